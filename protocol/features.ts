@@ -36,6 +36,7 @@ export const LEVELS = [
       "users",
     ],
   },
+  { level: 3, since: "0.3.0", features: [] },
 ] as const satisfies readonly {
   readonly level: number;
   readonly since: string;
