@@ -25,7 +25,7 @@ import { STRING_COMMANDS } from "./commands/strings.ts";
 import { SUBSTRING_COMMANDS } from "./commands/substrings.ts";
 import { TRANSACTION_COMMANDS } from "./commands/transactions.ts";
 
-const COMMANDS: readonly Command[] = [
+export const COMMANDS: readonly Command[] = [
   ...STRING_COMMANDS,
   ...SUBSTRING_COMMANDS,
   ...BIT_COMMANDS,

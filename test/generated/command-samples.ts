@@ -1,0 +1,169 @@
+/**
+ * Valid invocations of every Redis command and subcommand. A command without arguments needs no entry. Any other command fails the
+ * generated tests until it has an entry in `ARGUMENTS`.
+ */
+import { slotOf } from "../../protocol/slots.ts";
+import { utf8 } from "../../src/lib/bytes.ts";
+import type { KeyUse } from "../../src/security/permissions.ts";
+import type { Command } from "../../src/server/redis/command.ts";
+import { COMMANDS } from "../../src/server/redis/command-table.ts";
+import { dumpOf } from "../../src/server/redis/commands/dump-format.ts";
+
+export interface CommandSample {
+  readonly command: Command;
+  /** The invocation with its placeholders, such as `rename <both> <write>`. */
+  readonly text: string;
+  /** The access that each key needs. It is stated independently of the command table, so that tests can check the table. */
+  readonly keyUses: readonly KeyUse[];
+  /** The error of a command that fails even with valid arguments. */
+  readonly error: RegExp | undefined;
+  /** The command changes the mode of its connection or closes it. */
+  readonly changesConnection: boolean;
+  /** The command name and its arguments. */
+  args(names: SampleNames): Uint8Array[];
+}
+
+export interface SampleNames {
+  /** Two keys of one shard. The samples succeed if both hold an integer. */
+  readonly keys: readonly [string | Uint8Array, string | Uint8Array];
+  /** The prefix of the keys to scan. */
+  readonly prefix: string;
+  readonly channel: string;
+}
+
+/** The samples of EVALSHA succeed after this script has been loaded. */
+export const SAMPLE_SCRIPT = "return redis.call('get', KEYS[1])";
+
+/** The arguments by command names. `<read>`, `<write>`, `<both>` and `<some>` stand for the next key. */
+const ARGUMENTS: Readonly<Record<string, readonly string[]>> = {
+  "get dump ttl pttl expiretime pexpiretime bitcount": ["<read>"],
+  "set put": ["<write> 7", "<write> 7 XX EX 1000", "<both> 7 GET"],
+  "setnx append": ["<write> 7"],
+  "getset incrby decrby incrbyfloat cad": ["<both> 7"],
+  "mget lcs": ["<read> <read>"],
+  "mset msetnx": ["<write> 7 <write> 8"],
+  "strlen type memory|usage object|encoding object|refcount object|idletime object|freq": ["<some>"],
+  "incr decr getdel": ["<both>"],
+  cas: ["<both> 7 8"],
+  "getrange substr": ["<read> 0 -1"],
+  setrange: ["<write> 0 7"],
+  setbit: ["<both> 6 1"],
+  "getbit bitpos": ["<read> 1"],
+  bitop: ["OR <write> <read>"],
+  bitfield: ["<read> GET u8 0", "<both> SET u8 0 55", "<both> INCRBY u8 0 1"],
+  bitfield_ro: ["<read> GET u8 0"],
+  "del unlink delete": ["<write> <write>"],
+  "exists touch watch": ["<some> <some>"],
+  scan: ["0 COUNT 100"],
+  "keys config|get pubsub|channels pubsub|shardchannels": ["*"],
+  scanrange: ["<prefix> <prefix>~ LIMIT 10"],
+  scanprefix: ["<prefix> LIMIT 10"],
+  copy: ["<read> <write> REPLACE", "<read> <write> DB 2 REPLACE"],
+  "rename renamenx": ["<both> <write>"],
+  restore: ["<write> 0 <dump> REPLACE"],
+  "expire pexpire": ["<write> 1000000"],
+  expireat: ["<write> 9000000000"],
+  pexpireat: ["<write> 9000000000000"],
+  persist: ["<write>"],
+  "setex psetex": ["<write> 1000000 7"],
+  getex: ["<both>", "<both> EX 1000"],
+  move: ["<both> 2"],
+  eval: ["<script> 1 <both>"],
+  eval_ro: ["<script> 1 <read>"],
+  evalsha: ["<sha> 1 <both>"],
+  evalsha_ro: ["<sha> 1 <read>"],
+  "script|load": ["<script>"],
+  "script|exists": ["<sha>"],
+  "flushdb flushall script|flush": ["SYNC"],
+  "ping echo client|setname cluster|keyslot cluster|replicas cluster|slaves": ["sample"],
+  "hello select": ["2"],
+  auth: ["sample password"],
+  wait: ["0 0"],
+  swapdb: ["1 2"],
+  "client|setinfo": ["LIB-NAME sample"],
+  "client|kill": ["ID 999999999"],
+  "client|pause": ["0 WRITE"],
+  "client|no-touch client|no-evict client|reply": ["ON"],
+  "subscribe psubscribe ssubscribe unsubscribe punsubscribe sunsubscribe": ["<channel>"],
+  "pubsub|numsub pubsub|shardnumsub": ["<channel>"],
+  "publish spublish": ["<channel> message"],
+  "config|set": ["hz 10"],
+  "slowlog|get": ["-1"],
+  "latency|history latency|reset": ["command"],
+  "cluster|countkeysinslot": ["<slot>"],
+  "cluster|getkeysinslot": ["<slot> 10"],
+  "command|info command|docs latency|histogram": ["get"],
+  "command|getkeys": ["get sample"],
+  "acl|setuser": ["sample off"],
+  "acl|getuser acl|deluser": ["sample"],
+  "acl|dryrun": ["default get sample"],
+  "info monitor lolwut shutdown client|list command|list acl|cat acl|log acl|genpass": [""],
+};
+
+const ERRORS: Readonly<Record<string, RegExp>> = {
+  "move swapdb save shutdown": /not supported/,
+  "exec discard": /without MULTI/,
+  auth: /WRONGPASS/,
+  "object|freq": /LFU/,
+  "script|kill": /NOTBUSY/,
+  "config|rewrite acl|load": /file/,
+  "cluster|replicas cluster|slaves": /Unknown node/,
+};
+
+const CHANGES_CONNECTION = /^([ps]?subscribe|monitor|multi|watch|select|auth|reset|quit|readonly)$/;
+const KEY = /^<(read|write|both|some)>$/;
+
+export const COMMAND_SAMPLES: readonly CommandSample[] = COMMANDS.flatMap((command) => [
+  command,
+  ...command.subcommands.values(),
+]).flatMap((command) => argumentsOf(command).map((args) => sampleOf(command, args)));
+
+function argumentsOf({ name, row, subcommands }: Command): readonly string[] {
+  const listed = entryOf(ARGUMENTS, name);
+  if (listed !== undefined) return listed;
+  if (subcommands.size > 0) return ["HELP"];
+  if (row.syntax === undefined) return [""];
+  throw new Error(`the command ${name} has no sample: add one to ARGUMENTS`);
+}
+
+function sampleOf(command: Command, args: string): CommandSample {
+  const text = `${command.name.replace("|", " ")} ${args}`.trim();
+  const words = text.split(" ");
+  const isUnsupported = /^(Returns an error|Is refused)/.test(command.row.summary);
+  return {
+    command,
+    text,
+    keyUses: words.flatMap((word) => (KEY.exec(word)?.[1] as KeyUse | undefined) ?? []),
+    error: entryOf(ERRORS, command.name) ?? (isUnsupported ? /not supported/ : undefined),
+    changesConnection: CHANGES_CONNECTION.test(command.name),
+    args: (names) => {
+      const keys = [...names.keys];
+      return words.map((word) => bytesOf(KEY.test(word) ? keys.shift()! : substitute(word, names)));
+    },
+  };
+}
+
+function substitute(word: string, { keys, prefix, channel }: SampleNames): string | Uint8Array {
+  switch (word) {
+    case "<channel>":
+      return channel;
+    case "<script>":
+      return SAMPLE_SCRIPT;
+    case "<sha>":
+      return Bun.SHA1.hash(SAMPLE_SCRIPT, "hex");
+    case "<dump>":
+      return dumpOf(utf8("7"));
+    case "<slot>":
+      return String(slotOf(bytesOf(keys[0])));
+    default:
+      return word.replace("<prefix>", prefix);
+  }
+}
+
+function bytesOf(word: string | Uint8Array): Uint8Array {
+  return typeof word === "string" ? utf8(word) : word;
+}
+
+function entryOf<Value>(table: Readonly<Record<string, Value>>, name: string): Value | undefined {
+  return Object.entries(table).find(([names]) => names.split(" ").includes(name))?.[1];
+}
