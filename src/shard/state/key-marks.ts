@@ -21,7 +21,8 @@ export class KeyMarks {
   /** Marks a key. `exists`: whether it does now. */
   markOf(place: Uint8Array, exists: boolean): string {
     const name = nameOfBytes(place);
-    const changedAt = this.#changedAt.get(name) ?? 0;
+    // An untracked key may have changed at any time, so every token issued so far is invalid for it.
+    const changedAt = this.#changedAt.get(name) ?? this.#counter;
     this.#changedAt.delete(name);
     this.#changedAt.set(name, changedAt);
     if (this.#changedAt.size > KEYS_MAX) this.#changedAt.delete(this.#changedAt.keys().next().value!);
