@@ -3,7 +3,7 @@
  * in key order.
  */
 import { ByteWriter, CborReader } from "../../../protocol/cbor.ts";
-import { KEY_BYTES_MAX } from "../../../protocol/limits.ts";
+import { DATA_PREFIX_BYTES, ENGINE_LIMITS } from "../state/engine-keys.ts";
 import { HEAD_BYTES_MAX } from "./snapshot-head.ts";
 
 export type { SnapshotHead } from "./snapshot-head.ts";
@@ -26,6 +26,9 @@ export const DEFAULT_SNAPSHOT_SIZES: SnapshotSizes = {
   windowBytes: 1024 * 1024,
   giveUpMs: 30_000,
 };
+
+/** The key of an entry begins with the id of its keyspace. */
+const ENTRY_KEY_BYTES_MAX = ENGINE_LIMITS.keyBytesMax - DATA_PREFIX_BYTES;
 
 const HEAD = 0;
 const ENTRIES = 1;
@@ -97,7 +100,7 @@ export class PartReader {
       this.#hasEntries = true;
       while (!reader.atBreak()) {
         const key = reader.bytes();
-        if (key.length > KEY_BYTES_MAX) reader.refuse(`a key of ${key.length} bytes in a snapshot`);
+        if (key.length > ENTRY_KEY_BYTES_MAX) reader.refuse(`a key of ${key.length} bytes in a snapshot`);
         visit(key, reader.bytes(), reader.uint());
       }
     } else reader.refuse(`a snapshot's part of kind ${kind} with ${items} items`);

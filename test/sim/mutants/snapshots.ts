@@ -65,4 +65,10 @@ export const SNAPSHOT_MUTANTS: readonly Mutant[] = [
     "half: this.#deps.space?.half ?? 0,",
     "half: 0,",
   ),
+  mutant(
+    "snapshot-refuses-the-longest-key",
+    "src/shard/snapshot/snapshot-format.ts",
+    "ENGINE_LIMITS.keyBytesMax - DATA_PREFIX_BYTES",
+    "65_535",
+  ),
 ];

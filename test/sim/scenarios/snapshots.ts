@@ -1,5 +1,7 @@
 import type { GroupId, NodeId, ShardId } from "../../../protocol/ids.ts";
 import { nodeId, shardId } from "../../../protocol/ids.ts";
+import { KEY_BYTES_MAX } from "../../../protocol/limits.ts";
+import { NO_SESSION } from "../../../protocol/messages.ts";
 import type { GroupMessage, SnapshotPart } from "../../../protocol/peer-messages.ts";
 import type { Random } from "../../../src/lib/prng.ts";
 import type { VirtualClock } from "../../support/virtual-clock.ts";
@@ -68,7 +70,19 @@ export class InterruptedSnapshots {
       await this.#sleep(random.float() * REST_MS_MAX);
       const shard = shardId(random.below(this.#options.shards));
       const behind = this.#chooseFollower(shard);
-      if (behind !== undefined && !this.#isOver) await this.#breakStreamTo(behind, shard);
+      if (behind === undefined || this.#isOver) continue;
+      if (random.below(3) === 0) this.#putBoundaryKeys();
+      await this.#breakStreamTo(behind, shard);
+    }
+  }
+
+  /** Writes the shortest and the longest legal key, so that snapshots have to carry them. */
+  #putBoundaryKeys(): void {
+    const value = new Uint8Array(0);
+    for (const key of [new Uint8Array(0), new Uint8Array(KEY_BYTES_MAX)]) {
+      const put = { kind: "put", stamp: NO_SESSION, key, value, condition: "always" } as const;
+      // Only the leader accepts the put. The small forwarding queues of a simulated node would refuse it.
+      for (const machine of this.#options.machines) machine.execute(put, "redirect");
     }
   }
 
