@@ -12,7 +12,7 @@
  * | NOT_AN_INTEGER | ERR | with Redis' own texts |
  * | all others | ERR | |
  */
-import type { ErrorName } from "../../../protocol/errors.ts";
+import { ERRORS, type ErrorName } from "../../../protocol/errors.ts";
 import type { ClientResponse } from "../../../protocol/messages.ts";
 
 const CODES: Partial<Record<ErrorName, string>> = {
@@ -43,6 +43,15 @@ export function errorText(response: ClientResponse): string {
   if (error === "NOT_AN_INTEGER") return message.includes("overflow") ? OVERFLOW : NOT_AN_INTEGER;
   if (error === "CROSS_SHARD") return OTHER_SHARD;
   return `${CODES[error] ?? "ERR"} ${message}`;
+}
+
+/**
+ * The error line for one failed write of a command whose other writes may have been applied. The codes of retryable errors promise that
+ * nothing was done, so TIMEOUT replaces them.
+ */
+export function partialWriteText(response: ClientResponse): string {
+  if (response.kind !== "error" || !ERRORS[response.error].retryable) return errorText(response);
+  return `TIMEOUT the command may have been applied in part: ${response.message}`;
 }
 
 /** `name`: the command, a subcommand with its container (`client|id`). */

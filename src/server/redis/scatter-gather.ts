@@ -1,8 +1,10 @@
+import { ERRORS } from "../../../protocol/errors.ts";
 import type { ClientRequest, ClientResponse } from "../../../protocol/messages.ts";
 import type { ReplySink } from "../../../protocol/request-handler.ts";
+import { isWrite } from "../../../protocol/request-kinds.ts";
 import type { RespWriter } from "../../../protocol/resp.ts";
 import type { CommandContext, ListItems } from "./context.ts";
-import { errorText } from "./errors.ts";
+import { errorText, partialWriteText } from "./errors.ts";
 
 export interface ScatterGatherSteps {
   /** The request with this index, from 0 on. */
@@ -31,7 +33,11 @@ export class ScatterGather implements ReplySink {
   #sent = 0;
   #inFlight = 0;
   #bytes = 0;
-  #error: string | undefined;
+  /** The first failure: a response, or an error line. */
+  #error: ClientResponse | string | undefined;
+  #isWrite = false;
+  /** Whether any request was executed, or has an unknown outcome. */
+  #mayHaveExecuted = false;
   /** Requests are being sent, or will be at the end of the turn. */
   #isSending = false;
 
@@ -47,9 +53,10 @@ export class ScatterGather implements ReplySink {
   reply(index: number, response: ClientResponse): void {
     this.#inFlight--;
     if (response.kind === "value") this.#context.server.times.lookedUp(response.value !== undefined);
+    this.#mayHaveExecuted ||= response.kind !== "error" || ERRORS[response.error].outcome === "unknown";
     const bytes = this.#steps.collect(index, response);
     if (bytes === undefined) {
-      this.#error ??= errorText(response);
+      this.#error ??= response;
     } else {
       this.#bytes += bytes;
       if (!this.#context.reserve(bytes)) this.#error ??= this.#context.tooManyBytes;
@@ -70,7 +77,9 @@ export class ScatterGather implements ReplySink {
     while (this.#sent < until && this.#error === undefined) {
       this.#inFlight++;
       const index = this.#sent++;
-      this.#context.execute(this.#steps.request(index), this, index);
+      const request = this.#steps.request(index);
+      this.#isWrite ||= isWrite(request);
+      this.#context.execute(request, this, index);
     }
     this.#isSending = false;
     const isDone = this.#sent === this.#count || this.#error !== undefined;
@@ -92,8 +101,14 @@ export class ScatterGather implements ReplySink {
     }
     this.#context.reserve(-this.#bytes);
     const writer = this.#context.begin(this.#slot);
-    if (this.#error !== undefined) writer.error(this.#error);
+    if (this.#error !== undefined) writer.error(this.#textOf(this.#error));
     else if (typeof reply === "function") reply(writer);
     this.#context.end(this.#slot);
+  }
+
+  #textOf(error: ClientResponse | string): string {
+    if (typeof error === "string") return error;
+    const isPartial = this.#isWrite && this.#mayHaveExecuted && this.#count > 1;
+    return isPartial ? partialWriteText(error) : errorText(error);
   }
 }
