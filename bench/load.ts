@@ -48,10 +48,10 @@ async function main(args: readonly string[]): Promise<number> {
   }
   const progress = createProgress(process.stderr);
   if (options.loadKeys && !(await loadKeys(options, runner, clock, progress))) return 1;
-  const { summary, redirects } = await measure(options, runner, driver, clock, progress);
+  const { summary, resends } = await measure(options, runner, driver, clock, progress);
   driver.close();
-  console.log(textReport(options, summary, redirects));
-  if (options.json) console.log(jsonLine(options, summary, redirects));
+  console.log(textReport(options, summary, resends));
+  if (options.json) console.log(jsonLine(options, summary, resends));
   return summary.succeeded > 0 ? 0 : 1;
 }
 
@@ -120,7 +120,7 @@ async function measure(
   await Bun.sleep(options.warmupSeconds * 1000);
   const beginMs = clock.nowMs();
   recorder.begin(beginMs);
-  const redirectsBefore = driver.redirects;
+  const { redirects, retries } = driver;
   const timer = setInterval(() => {
     const now = clock.nowMs();
     progress.show(progressLine((now - beginMs) / 1000, recorder.look(now)));
@@ -131,5 +131,6 @@ async function measure(
   runner.stop();
   await done;
   progress.finish();
-  return { summary: recorder.summary(), redirects: driver.redirects - redirectsBefore };
+  const resends = { redirects: driver.redirects - redirects, retries: driver.retries - retries };
+  return { summary: recorder.summary(), resends };
 }

@@ -151,34 +151,52 @@ test("without a leader a request waits for one, and is not an error", async () =
   expect(driver.redirects).toBe(2);
 });
 
+test.each(["UNAVAILABLE", "OVERLOADED", "TIMEOUT"] as const)(
+  "%s is retried until the timeout",
+  async (error) => {
+    const nodes = await startCluster(1, [0]);
+    let refusals = 2;
+    answerWith(nodes[0]!, topologyOf.get(nodes[0]!)!, () =>
+      refusals-- > 0 ? { kind: "error", error, message: "later", leader: undefined } : DONE,
+    );
+    const { driver, log } = await openDriver(nodes, 60_000);
+    driver.submit(0, "put", 7, 0, clock.nowMs());
+    await log.until(1);
+    expect(log.answered).toEqual([0]);
+    expect([driver.retries, driver.redirects]).toEqual([2, 0]);
+    refusals = 1;
+    driver.submit(0, "put", 7, 0, clock.nowMs() - 60_000);
+    await log.until(2);
+    expect(log.failures[0]!.message).toEndWith(`${error} later`);
+  },
+);
+
 test("other errors are reported by their name", async () => {
   const nodes = await startCluster(1, [0]);
   answerWith(nodes[0]!, topologyOf.get(nodes[0]!)!, () => ({
     kind: "error",
-    error: "OVERLOADED",
-    message: "too much waits",
+    error: "DENIED",
+    message: "not allowed",
     leader: undefined,
   }));
   const { driver, log } = await openDriver(nodes);
   driver.submit(0, "put", 7, 0, clock.nowMs());
   await log.until(1);
-  expect(log.failures).toEqual([{ client: 0, error: "OVERLOADED", message: "too much waits" }]);
+  expect(log.failures).toEqual([{ client: 0, error: "DENIED", message: "not allowed" }]);
 });
 
-test("requests on a broken connection fail, and it reconnects", async () => {
+test("requests on a broken connection are retried after it reconnects", async () => {
   const nodes = await startCluster(1, [0]);
   const topology = topologyOf.get(nodes[0]!)!;
   answerWith(nodes[0]!, topology, () => {
     nodes[0]!.breakConnections();
+    answerWith(nodes[0]!, topology, () => DONE);
     return undefined;
   });
   const { driver, log } = await openDriver(nodes);
   driver.submit(0, "put", 7, 0, clock.nowMs());
   await log.until(1);
-  expect(log.failures[0]!.error).toBe("CONNECTION_LOST");
-  answerWith(nodes[0]!, topology, () => DONE);
-  driver.submit(0, "put", 7, 0, clock.nowMs());
-  await log.until(2);
+  expect(driver.retries).toBe(1);
   expect(log.answered).toEqual([0]);
 });
 

@@ -1,3 +1,4 @@
+import { ERRORS } from "../../protocol/errors.ts";
 import type { KeyspaceId } from "../../protocol/ids.ts";
 import {
   ASK_TOPOLOGY,
@@ -49,11 +50,12 @@ const CLIENT_MASK = 0xffff;
 
 /**
  * Sends requests in the binary protocol, with many clients on few connections. Writes and linearizable reads go to the
- * leader of the key's shard, stale reads and scans to all nodes in turn. The driver follows NOT_LEADER without
- * reporting it: a request fails only if no leader accepts it in time.
+ * leader of the key's shard, stale reads and scans to all nodes in turn. Like the client library, the driver
+ * follows redirects and retries temporary errors until the request times out. Its puts are idempotent and need no session.
  */
 export class BinaryDriver implements Driver, BinaryConnectionOwner {
   redirects = 0;
+  retries = 0;
   readonly #parts: BinaryDriverParts;
   readonly #clock: Clock;
   readonly #timeoutMs: number;
@@ -75,6 +77,8 @@ export class BinaryDriver implements Driver, BinaryConnectionOwner {
   readonly #sends: Uint16Array;
   readonly #redirectsInARow: Uint8Array;
   readonly #waitsOn: (BinaryConnection | undefined)[];
+  /** Why the latest attempt failed, for the message of a timeout. */
+  readonly #lastError: (string | undefined)[] = [];
   #parked: number[] = [];
 
   // One request of each kind, reused for each send.
@@ -160,6 +164,7 @@ export class BinaryDriver implements Driver, BinaryConnectionOwner {
     this.#key[client] = key;
     this.#scanLimit[client] = scanLimit;
     this.#begunMs[client] = nowMs;
+    this.#lastError[client] = undefined;
     this.#redirectsInARow[client] = 0;
     this.#send(client);
   }
@@ -192,11 +197,10 @@ export class BinaryDriver implements Driver, BinaryConnectionOwner {
 
   lost(connection: BinaryConnection, error: string, message: string): void {
     this.#settled(connection);
-    const now = this.#clock.nowMs();
     for (let client = 0; client < this.#waitsOn.length; client++) {
       if (this.#waitsOn[client] !== connection) continue;
       this.#waitsOn[client] = undefined;
-      this.#listener.failed(client, error, message, now);
+      this.#retry(client, error, message);
     }
   }
 
@@ -206,7 +210,8 @@ export class BinaryDriver implements Driver, BinaryConnectionOwner {
 
   #refused(client: number, response: ErrorResponse, nowMs: number): void {
     if (response.error !== "NOT_LEADER") {
-      this.#listener.failed(client, response.error, response.message, nowMs);
+      if (ERRORS[response.error].retryable) this.#retry(client, response.error, response.message);
+      else this.#listener.failed(client, response.error, response.message, nowMs);
       return;
     }
     this.redirects++;
@@ -219,6 +224,13 @@ export class BinaryDriver implements Driver, BinaryConnectionOwner {
     } else {
       this.#park(client);
     }
+  }
+
+  #retry(client: number, error: string, message: string): void {
+    this.retries++;
+    this.#lastError[client] = `${error} ${message}`;
+    this.#leaders[this.#shardOf(client)] = -1;
+    this.#park(client);
   }
 
   #send(client: number): void {
@@ -290,6 +302,7 @@ export class BinaryDriver implements Driver, BinaryConnectionOwner {
   }
 
   readonly #unpark = (): void => {
+    if (this.#closed) return;
     const parked = this.#parked;
     this.#parked = [];
     const now = this.#clock.nowMs();
@@ -298,7 +311,7 @@ export class BinaryDriver implements Driver, BinaryConnectionOwner {
         this.#listener.failed(
           client,
           "TIMEOUT",
-          `no leader accepted the request within ${this.#timeoutMs} ms`,
+          `no success within ${this.#timeoutMs} ms: ${this.#lastError[client] ?? "no leader accepted the request"}`,
           now,
         );
       } else {

@@ -24,6 +24,7 @@ export interface DriverConnection {
 /** Shares a fixed number of connections among the clients. Client `i` uses connection `i mod connections`. */
 export class ConnectionsDriver implements Driver {
   readonly redirects = 0;
+  readonly retries = 0;
   readonly #connections: readonly DriverConnection[];
   readonly #clock: Clock;
   readonly #timeoutMs: number;

@@ -10,7 +10,7 @@ export type RequestKind = "get" | "staleGet" | "put" | "scan";
  * Sends requests of numbered clients, each of which has at most one in flight. The state of a request is in arrays
  * indexed by the client's number, so no object is created for it.
  */
-export interface Driver {
+export interface Driver extends ResendCounts {
   /** Connects. Rejects with an error that lists what could not be reached. */
   open(listener: DriverListener): Promise<void>;
   /**
@@ -20,8 +20,14 @@ export interface Driver {
   submit(client: number, kind: RequestKind, key: number, scanLimit: number, nowMs: number): void;
   /** Closes all connections. Requests in flight get no answer. */
   close(): void;
-  /** How many requests were resent to another node. */
+}
+
+/** How often a driver sent requests again. Neither count is an error. */
+export interface ResendCounts {
+  /** After NOT_LEADER. */
   readonly redirects: number;
+  /** After another retryable error or a lost connection. */
+  readonly retries: number;
 }
 
 /** The options of every driver. */

@@ -20,7 +20,7 @@ function measured(): Recorder {
 }
 
 test("the JSON line has exactly the documented fields", () => {
-  const line = JSON.parse(jsonLine(OPTIONS, measured().summary(), 3));
+  const line = JSON.parse(jsonLine(OPTIONS, measured().summary(), { redirects: 3, retries: 4 }));
   expect(Object.keys(line)).toEqual([
     "workload",
     "protocol",
@@ -31,6 +31,7 @@ test("the JSON line has exactly the documented fields", () => {
     "p999_ms",
     "errors",
     "redirects",
+    "retries",
   ]);
   expect(line).toMatchObject({ workload: "b", protocol: "binary", clients: 8, ops_s: 500, errors: 2 });
   expect(line.p50_ms).toBeCloseTo(0.5, 2);
@@ -57,10 +58,11 @@ test("an interval covers the time since the last one, and the summary covers all
 });
 
 test("the text report counts errors by name and shows the first message of each", () => {
-  const text = textReport(OPTIONS, measured().summary(), 3);
+  const text = textReport(OPTIONS, measured().summary(), { redirects: 3, retries: 4 });
   expect(text).toContain("500 ops/s, 1,000 operations in 2 s");
   expect(text).toContain("1 reads found nothing");
   expect(text).toContain("3 requests (0.299%) were redirected");
+  expect(text).toContain("4 retries");
   expect(text).toContain("UNAVAILABLE: 2, the first: no majority");
   expect(text).not.toContain("TIMEOUT");
 });

@@ -1,11 +1,16 @@
+import type { ResendCounts } from "./driver.ts";
 import type { LoadOptions } from "./options.ts";
 import type { Interval, Summary } from "./recorder.ts";
 
 /**
- * The last line of the output with `--json`. `redirects` counts the measured time only. Times are rounded to
+ * The last line of the output with `--json`. Resends count in the measured time only. Times are rounded to
  * microseconds, the rate to whole operations.
  */
-export function jsonLine(options: LoadOptions, summary: Summary, redirects: number): string {
+export function jsonLine(
+  options: LoadOptions,
+  summary: Summary,
+  { redirects, retries }: ResendCounts,
+): string {
   return JSON.stringify({
     workload: options.workload,
     protocol: options.protocol,
@@ -16,6 +21,7 @@ export function jsonLine(options: LoadOptions, summary: Summary, redirects: numb
     p999_ms: thousandths(summary.p999),
     errors: summary.errors,
     redirects,
+    retries,
   });
 }
 
@@ -25,7 +31,11 @@ function share(redirects: number, { succeeded, errors }: Summary): string {
 }
 
 /** The figures of a run as text. */
-export function textReport(options: LoadOptions, summary: Summary, redirects: number): string {
+export function textReport(
+  options: LoadOptions,
+  summary: Summary,
+  { redirects, retries }: ResendCounts,
+): string {
   const loop =
     options.rate === undefined ? "closed loop" : `open loop, ${grouped(options.rate)} operations per second`;
   const lines = [
@@ -37,6 +47,7 @@ export function textReport(options: LoadOptions, summary: Summary, redirects: nu
   if (options.protocol === "binary") {
     lines.push(
       `  ${grouped(redirects)} requests (${share(redirects, summary)}) were redirected to another node`,
+      `  ${grouped(retries)} retries after temporary errors`,
     );
   }
   lines.push(`  ${grouped(summary.errors)} errors`);

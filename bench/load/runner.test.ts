@@ -44,6 +44,7 @@ class VirtualClock implements Clock {
 /** A server in virtual time. It answers after `serviceMs`, but not during the stall. */
 class StallingServer implements Driver {
   readonly redirects = 0;
+  readonly retries = 0;
   readonly submitted: { kind: RequestKind; key: number; atMs: number }[] = [];
   readonly #clock: VirtualClock;
   readonly #stall: { readonly fromMs: number; readonly toMs: number };
