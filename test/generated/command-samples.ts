@@ -101,7 +101,6 @@ const ARGUMENTS: Readonly<Record<string, readonly string[]>> = {
 };
 
 const ERRORS: Readonly<Record<string, RegExp>> = {
-  "move swapdb save shutdown": /not supported/,
   "exec discard": /without MULTI/,
   auth: /WRONGPASS/,
   "object|freq": /LFU/,
@@ -129,7 +128,7 @@ function argumentsOf({ name, row, subcommands }: Command): readonly string[] {
 function sampleOf(command: Command, args: string): CommandSample {
   const text = `${command.name.replace("|", " ")} ${args}`.trim();
   const words = text.split(" ");
-  const isUnsupported = /^(Returns an error|Is refused)/.test(command.row.summary);
+  const isUnsupported = command.row.summary.startsWith("Returns an error");
   return {
     command,
     text,
