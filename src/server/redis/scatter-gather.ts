@@ -3,6 +3,7 @@ import type { ClientRequest, ClientResponse } from "../../../protocol/messages.t
 import type { ReplySink } from "../../../protocol/request-handler.ts";
 import { isWrite } from "../../../protocol/request-kinds.ts";
 import type { RespWriter } from "../../../protocol/resp.ts";
+import { withoutSiblings } from "../../../protocol/siblings.ts";
 import type { CommandContext, ListItems } from "./context.ts";
 import { errorText, partialWriteText } from "./errors.ts";
 
@@ -50,7 +51,8 @@ export class ScatterGather implements ReplySink {
     this.#send();
   }
 
-  reply(index: number, response: ClientResponse): void {
+  reply(index: number, received: ClientResponse): void {
+    const response = withoutSiblings(received);
     this.#inFlight--;
     if (response.kind === "value") this.#context.server.times.lookedUp(response.value !== undefined);
     this.#mayHaveExecuted ||= response.kind !== "error" || ERRORS[response.error].outcome === "unknown";
