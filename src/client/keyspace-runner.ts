@@ -15,8 +15,8 @@ export interface KeyRunner {
 
 type InThisKeyspace = { -readonly [Field in keyof InKeyspace]: InKeyspace[Field] };
 
-/** A write without a context replaces nothing that it has not seen. */
-const NOTHING_SEEN = { level: undefined, context: undefined };
+/** Without a context, a put adds a sibling and a delete removes all siblings. */
+const NO_CONTEXT = { level: undefined, context: undefined };
 
 /** Adds a keyspace to each request, and passes it on to a runner that knows nothing of keyspaces. */
 export class KeyspaceRunner implements KeyRunner {
@@ -48,7 +48,7 @@ export class KeyspaceRunner implements KeyRunner {
       return inKeyspace.quorum === undefined ? this.#runner.run(request, answer, route) : refuseLevel(name);
     }
     const isWrite = REQUEST_KINDS[request.kind].access === "write";
-    if (isWrite && quorum?.conflicts === "siblings") inKeyspace.quorum ??= NOTHING_SEEN;
+    if (isWrite && quorum?.conflicts === "siblings") inKeyspace.quorum ??= NO_CONTEXT;
     const isToShard = route !== "any" && "slot" in route;
     return this.#runner.run(request, answer, isToShard ? { slot: route.slot, isLeaderless: true } : route);
   }

@@ -1,18 +1,21 @@
 /** What a client's write makes of a key's record, or why a leaderless keyspace refuses it. */
 import { errorResponse, ProtocolError } from "../../protocol/errors.ts";
 import type { ClientResponse, ErrorResponse, QuorumSettings, WriteRequest } from "../../protocol/messages.ts";
-import { equalBytes, utf8 } from "../lib/bytes.ts";
+import { equalBytes } from "../lib/bytes.ts";
 import { deleteCounter, increment, NO_COUNTER, totalOf } from "./core/counter.ts";
 import {
   type CounterRecord,
   expiryOf,
+  hasExpired,
   type QuorumRecord,
   type RegisterRecord,
+  type Sibling,
   type SiblingsRecord,
 } from "./core/record.ts";
-import { decodeVector, encodeVector } from "./core/record-format.ts";
+import { decodeVector, EXPIRY_MAX } from "./core/record-format.ts";
 import { deleteSiblings, NO_SIBLINGS, putSibling } from "./core/siblings.ts";
-import type { Actor, Stamp, VersionVector } from "./core/version.ts";
+import { type Actor, nextActor, type Stamp, type VersionVector } from "./core/version.ts";
+import { liveValueOf } from "./read-results.ts";
 
 /** A write of one key; a batch is one put for each of its keys. */
 export type KeyWrite = Exclude<WriteRequest, { readonly kind: "batch" | "call" | "clear" | "openSession" }>;
@@ -36,6 +39,9 @@ const INT64_MIN = -(1n << 63n);
 const INT64_MAX = (1n << 63n) - 1n;
 /** A key with more concurrent values is written without context, again and again. */
 const SIBLINGS_MAX = 100;
+/** How many 64-bit sums a node may have in one counter, and how far apart their actors are. */
+const SUMS_MAX = 64;
+const SUM_ACTOR_STEP = 2 ** 32;
 
 /** Applies a write to the record that this replica has. A response without a change means that there is nothing to write. */
 export function changeOf(
@@ -66,8 +72,7 @@ function changeRegister(
     value,
     expiresAt,
   });
-  const old =
-    before === undefined || isGone(before.value, expiryOf(before), nowMs) ? undefined : before.value;
+  const old = liveValueOf(before, nowMs)?.value;
   switch (write.kind) {
     case "put":
       if (write.condition !== "always") return needsOneOrder("a conditional put");
@@ -79,7 +84,7 @@ function changeRegister(
       const expiresAt = deadlineOf(write.expiry, write.expiryMs, nowMs);
       // A deadline that has passed deletes, as in other keyspaces.
       return change(
-        expiresAt !== 0 && expiresAt <= nowMs ? register(undefined) : register(write.value, expiresAt),
+        hasExpired(expiresAt, nowMs) ? register(undefined) : register(write.value, expiresAt),
         DONE,
       );
     }
@@ -115,8 +120,11 @@ function changeSiblings(
 ): Change | ClientResponse {
   const seen = contextOf(write, before);
   if ("kind" in seen) return seen;
+  const live = before.values.filter(({ expiresAt }) => !hasExpired(expiresAt, nowMs));
   const put = (value: Uint8Array, expiresAt: number): Change | ClientResponse => {
-    const record = putSibling(before, seen, { actor, stamp, value, expiresAt });
+    const written: Sibling = { actor, stamp, value, expiresAt };
+    const values = live.filter((sibling) => !isRedundant(sibling, written));
+    const record = putSibling({ ...before, values }, seen, written);
     if (record.values.length > SIBLINGS_MAX) {
       return errorResponse(
         "BAD_REQUEST",
@@ -134,8 +142,8 @@ function changeSiblings(
       if (write.expiry === "keep") return needsOneOrder("a put that keeps the deadline");
       return put(write.value, deadlineOf(write.expiry, write.expiryMs, nowMs));
     case "delete": {
-      const existed = before.values.some(({ value, expiresAt }) => !isGone(value, expiresAt, nowMs));
-      return change(deleteSiblings(before, seen, actor, stamp), existed ? DONE : NOTHING_DONE);
+      const record = deleteSiblings({ ...before, values: live }, seen, actor, stamp);
+      return change(record, record.values.length < live.length ? DONE : NOTHING_DONE);
     }
     case "expire":
       return errorResponse("BAD_REQUEST", "a keyspace with siblings sets deadlines only with a put");
@@ -146,10 +154,19 @@ function changeSiblings(
   }
 }
 
-/** Without any word about it (Redis clients know no contexts) a write replaces what the coordinator has. */
-function contextOf({ quorum }: KeyWrite, before: SiblingsRecord): VersionVector | ErrorResponse {
+/** Whether `written` has the same value as `sibling`, and lives at least as long. */
+function isRedundant(sibling: Sibling, written: Sibling): boolean {
+  const isOutlived = written.expiresAt === 0 || hasExpired(sibling.expiresAt, written.expiresAt);
+  return isOutlived && equalBytes(sibling.value, written.value);
+}
+
+/**
+ * The changes that a write replaces. Without a context, a delete replaces all values and a put none. Redis clients send no `quorum`, and all
+ * their writes replace all values.
+ */
+function contextOf({ kind, quorum }: KeyWrite, before: SiblingsRecord): VersionVector | ErrorResponse {
   if (quorum === undefined) return before.seen;
-  if (quorum.context === undefined) return [];
+  if (quorum.context === undefined) return kind === "delete" ? before.seen : [];
   try {
     return decodeVector(quorum.context);
   } catch (error) {
@@ -161,10 +178,10 @@ function contextOf({ quorum }: KeyWrite, before: SiblingsRecord): VersionVector 
 function changeCounter(
   write: KeyWrite,
   before: CounterRecord,
-  { actor, stamp }: ChangeAt,
+  { actor, stamp, nowMs }: ChangeAt,
 ): Change | ClientResponse {
   if (write.kind === "delete") {
-    const existed = before.parts.some((part) => part.stamp !== part.removedStamp);
+    const existed = liveValueOf(before, nowMs) !== undefined;
     return change(deleteCounter(before, stamp), existed ? DONE : NOTHING_DONE);
   }
   if (write.kind !== "increment") {
@@ -173,40 +190,18 @@ function changeCounter(
       "a keyspace of counters takes increments and deletions, and no other writes",
     );
   }
-  const record = increment(before, write.delta, actor, stamp);
-  const value = totalOf(record);
-  const own = record.parts.find((part) => part.actor === actor)!;
-  if (!isInt64(value) || !isInt64(own.total)) {
+  const value = totalOf(before) + write.delta;
+  if (!isInt64(value))
     return errorResponse("NOT_AN_INTEGER", `the counter would be ${value}, beyond 64 bits`);
+  // This node's sum can overflow while those of other nodes cancel it out. The node then continues in another sum.
+  for (let sum = 0; sum < SUMS_MAX; sum++) {
+    const record = increment(before, write.delta, nextActor(actor, sum * SUM_ACTOR_STEP), stamp);
+    if (record.parts.every(({ total }) => isInt64(total))) return change(record, { kind: "integer", value });
   }
-  return change(record, { kind: "integer", value });
-}
-
-/** What a client reads of a record. */
-export function answerOf(record: QuorumRecord | undefined, nowMs: number): ClientResponse {
-  switch (record?.kind) {
-    case undefined:
-      return { kind: "value", value: undefined, ageMs: 0 };
-    case "register": {
-      const isThere = !isGone(record.value, expiryOf(record), nowMs);
-      return { kind: "value", value: isThere ? record.value : undefined, ageMs: 0 };
-    }
-    case "siblings": {
-      const values = record.values.filter(({ value, expiresAt }) => !isGone(value, expiresAt, nowMs));
-      return {
-        kind: "siblings",
-        // A write that was repeated after a lost answer is there twice.
-        values: values.flatMap(({ value }, at) =>
-          values.findIndex((other) => equalBytes(other.value, value)) === at ? [value] : [],
-        ),
-        context: encodeVector(record.seen),
-      };
-    }
-    case "counter": {
-      const exists = record.parts.some((part) => part.stamp !== part.removedStamp);
-      return { kind: "value", value: exists ? utf8(String(totalOf(record))) : undefined, ageMs: 0 };
-    }
-  }
+  return errorResponse(
+    "NOT_AN_INTEGER",
+    "the sum of this node's increments is too large to store; delete the counter to reset it",
+  );
 }
 
 function change(record: QuorumRecord, response: ClientResponse): Change {
@@ -215,11 +210,7 @@ function change(record: QuorumRecord, response: ClientResponse): Change {
 
 function deadlineOf(expiry: "clear" | "after" | "at", ms: number, nowMs: number): number {
   if (expiry === "clear") return 0;
-  return Math.max(1, expiry === "after" ? Math.round(nowMs) + ms : ms);
-}
-
-function isGone(value: Uint8Array | undefined, expiresAt: number, nowMs: number): boolean {
-  return value === undefined || (expiresAt !== 0 && expiresAt <= nowMs);
+  return Math.min(Math.max(1, expiry === "after" ? Math.round(nowMs) + ms : ms), EXPIRY_MAX);
 }
 
 function isInt64(value: bigint): boolean {

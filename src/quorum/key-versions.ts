@@ -2,8 +2,6 @@
 import type { NodeId } from "../../protocol/ids.ts";
 import type { ClientResponse, KeyExplanation } from "../../protocol/messages.ts";
 import type { Engine } from "../storage/engine.ts";
-import { answerOf } from "./changes.ts";
-import type { QuorumRecord } from "./core/record.ts";
 import { latestOf } from "./core/record.ts";
 import { decodeRecord, mergeEncoded } from "./core/record-format.ts";
 import type { ReplicaSets } from "./core/replica-sets.ts";
@@ -11,6 +9,7 @@ import { msOf } from "./core/version.ts";
 import { recordKey } from "./keys.ts";
 import { ignoreNoAnswer, type Questions } from "./questions.ts";
 import type { QuorumContext } from "./quorum-context.ts";
+import { liveValueOf } from "./read-results.ts";
 import type { Place } from "./replica-messages.ts";
 
 /** No record has this hash, so each replica sends its own. */
@@ -46,7 +45,7 @@ export async function explainKey(
   const versions = sets.nodes.map((node) => versionAt(node, records, nowMs));
   const found = [...records.values()].filter((record) => record !== undefined);
   const merged = found.length === 0 ? undefined : decodeRecord(found.reduce(mergeEncoded));
-  const value = liveValue(merged, nowMs);
+  const live = liveValueOf(merged, nowMs);
   const { steps } = engine.trace(recordKey(place));
   return {
     kind: "explanation",
@@ -54,8 +53,8 @@ export async function explainKey(
       steps: steps.map(({ level = null, place: where, table = null, verdict }) => {
         return { place: where, level, table, verdict };
       }),
-      valueBytes: value?.length ?? null,
-      expiresAtMs: null,
+      valueBytes: live?.value.length ?? null,
+      expiresAtMs: live?.expiresAt || null,
       versions,
     },
   };
@@ -71,11 +70,6 @@ function versionAt(
   if (bytes === undefined) return { node, state: "nothing", changedAtMs: null, version: null };
   const record = decodeRecord(bytes);
   const latest = latestOf(record);
-  const state = liveValue(record, nowMs) === undefined ? "deleted" : "value";
+  const state = liveValueOf(record, nowMs) === undefined ? "deleted" : "value";
   return { node, state, changedAtMs: msOf(latest), version: latest.toString(36) };
-}
-
-function liveValue(record: QuorumRecord | undefined, nowMs: number): Uint8Array | undefined {
-  const answer = answerOf(record, nowMs);
-  return answer.kind === "siblings" ? answer.values.at(-1) : (answer as { value?: Uint8Array }).value;
 }

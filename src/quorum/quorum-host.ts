@@ -23,22 +23,17 @@ import type {
   ClientResponse,
   Consistency,
   ErrorResponse,
-  Exists,
-  Get,
   LeaderlessStatus,
   QuorumLevel,
   QuorumSettings,
   ReadRequest,
   Scan,
-  Ttl,
   WriteRequest,
 } from "../../protocol/messages.ts";
 import type { ReplySink } from "../../protocol/request-handler.ts";
 import type { Clock, Log } from "../env/env.ts";
 import type { Engine } from "../storage/engine.ts";
-import { answerOf, type ChangeAt, changeOf, type KeyWrite } from "./changes.ts";
-import type { QuorumRecord } from "./core/record.ts";
-import { expiryOf } from "./core/record.ts";
+import { type ChangeAt, changeOf, type KeyWrite } from "./changes.ts";
 import { decodeRecord, encodeRecord, latestStampOf } from "./core/record-format.ts";
 import type { ReplicaSets } from "./core/replica-sets.ts";
 import { repliesNeeded } from "./core/replica-sets.ts";
@@ -49,6 +44,7 @@ import { KEYSPACES_KEY } from "./keys.ts";
 import { Questions } from "./questions.ts";
 import type { QuorumContext } from "./quorum-context.ts";
 import { ReadCoordinator, type ReadObserver } from "./read-coordinator.ts";
+import { type KeyRead, responseToRead } from "./read-results.ts";
 import { type Acknowledgement, RecordStore } from "./record-store.ts";
 import { Repair, type RepairSettings } from "./repair.ts";
 import { Replica } from "./replica.ts";
@@ -454,7 +450,7 @@ export class QuorumHost {
     const observer: ReadObserver = {
       read: (bytes) => {
         const record = bytes === undefined ? undefined : decodeRecord(bytes);
-        reply(readAnswer(request, record, this.#deps.clock.wallMs()));
+        reply(responseToRead(request, settings.conflicts, record, this.#deps.clock.wallMs()));
       },
       failed: () => reply(unreachable(sets, level, "try again")),
     };
@@ -662,29 +658,9 @@ const REFUSALS = {
   tooLate: errorResponse("TOO_LATE", "the write reached this node after its limit; nothing was done"),
 } as const;
 
-/** A read of one key that a leaderless keyspace knows. */
-type KeyRead = Get | Exists | Ttl;
-
 function levelOfRead(consistency: Consistency, settings: QuorumSettings): QuorumLevel {
   if (consistency === "stale") return "one";
   return consistency === "linearizable" || consistency === "lease" ? settings.read : consistency;
-}
-
-function readAnswer(request: KeyRead, record: QuorumRecord | undefined, nowMs: number): ClientResponse {
-  const answer = answerOf(record, nowMs);
-  if (request.kind === "get") return answer;
-  const exists =
-    answer.kind === "siblings"
-      ? answer.values.length > 0
-      : (answer as { value?: unknown }).value !== undefined;
-  if (request.kind === "exists") return { kind: "boolean", value: exists };
-  if (!exists) return { kind: "integer", value: -2n };
-  const expiresAt = record?.kind === "register" ? expiryOf(record) : 0;
-  if (expiresAt === 0) return { kind: "integer", value: -1n };
-  return {
-    kind: "integer",
-    value: BigInt(request.form === "at" ? expiresAt : Math.max(0, Math.round(expiresAt - nowMs))),
-  };
 }
 
 function unreachable(sets: ReplicaSets, level: QuorumLevel, next: string): ErrorResponse {

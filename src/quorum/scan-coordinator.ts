@@ -7,10 +7,10 @@ import type { LogIndex, NodeId } from "../../protocol/ids.ts";
 import { SCAN_BYTES_MAX, SCAN_ENTRIES_MAX } from "../../protocol/limits.ts";
 import type { ClientResponse, KeyValue, QuorumLevel, Scan } from "../../protocol/messages.ts";
 import { compareBytes, nameOfBytes } from "../lib/bytes.ts";
-import { answerOf } from "./changes.ts";
 import { decodeRecord, mergeEncoded } from "./core/record-format.ts";
 import type { ReplicaSets } from "./core/replica-sets.ts";
 import type { QuorumContext } from "./quorum-context.ts";
+import { liveValueOf } from "./read-results.ts";
 import { readPage } from "./replica.ts";
 import type { KeyRecord } from "./replica-messages.ts";
 import { FIRST_PATIENCE_MS, longerPatienceMs, OUTDATED_MS_MAX } from "./write-coordinator.ts";
@@ -191,9 +191,7 @@ export class ScanCoordinator {
     const nowMs = this.#context.clock.wallMs();
     const { records, next } = mergePages(pages);
     for (const { key, record } of records) {
-      const answer = answerOf(decodeRecord(record), nowMs);
-      const value =
-        answer.kind === "siblings" ? answer.values.at(-1) : (answer as { value?: Uint8Array }).value;
+      const value = liveValueOf(decodeRecord(record), nowMs)?.value;
       if (value === undefined) continue;
       if (entries.length === scan.limit || pending.bytes >= SCAN_BYTES_MAX) {
         pending.done({ kind: "entries", entries, more: true });

@@ -15,11 +15,12 @@ export function totalOf({ parts }: CounterRecord): bigint {
 /**
  * The record after the replica `actor` has added `by`.
  *
- * An actor's first sum begins at 0. All replicas may have forgotten a deleted counter but one, which still has the actor's earlier sum as removed. So the new
- * part says that nothing of the new sum was removed.
+ * An actor's sum begins at 0, and again after a deletion of all its increments. Another replica may still have the earlier sum as removed, so the
+ * new part states that nothing of the new sum was removed.
  */
 export function increment(record: CounterRecord, by: bigint, actor: Actor, stamp: Stamp): CounterRecord {
-  const { removedStamp, removedTotal, total } = record.parts.find((part) => part.actor === actor) ?? {
+  const live = record.parts.find((part) => part.actor === actor && part.stamp !== part.removedStamp);
+  const { removedStamp, removedTotal, total } = live ?? {
     removedStamp: (stamp - 1) as Stamp,
     removedTotal: 0n,
     total: 0n,

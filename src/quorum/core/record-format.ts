@@ -31,6 +31,8 @@ const DOT_BYTES = 13;
 /** What a register without an expiry takes beside its value. */
 export const REGISTER_HEADER_BYTES = 1 + DOT_BYTES;
 const EXPIRY_BYTES = 6;
+/** The latest deadline that a record can hold, in the year 10889. */
+export const EXPIRY_MAX = 2 ** (8 * EXPIRY_BYTES) - 1;
 const PART_BYTES = DOT_BYTES + 8 + 7 + 8;
 const U32_RANGE = 0x1_0000_0000;
 const HIGH_SEED = 0x5bd1_e995;

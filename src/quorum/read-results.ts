@@ -1,0 +1,68 @@
+/** What clients read of a record. */
+import type { ClientResponse, Exists, Get, QuorumSettings, Ttl } from "../../protocol/messages.ts";
+import { equalBytes, utf8 } from "../lib/bytes.ts";
+import { totalOf } from "./core/counter.ts";
+import { expiryOf, hasExpired, type QuorumRecord, type SiblingsRecord } from "./core/record.ts";
+import { encodeVector } from "./core/record-format.ts";
+import { NO_SIBLINGS } from "./core/siblings.ts";
+
+/** A read of one key. */
+export type KeyRead = Get | Exists | Ttl;
+
+/** A value that is neither deleted nor expired. */
+export interface LiveValue {
+  readonly value: Uint8Array;
+  /** Milliseconds since the epoch; 0 for never. */
+  readonly expiresAt: number;
+}
+
+/** The response to a read. `record` is `undefined` if no replica has one. */
+export function responseToRead(
+  request: KeyRead,
+  conflicts: QuorumSettings["conflicts"],
+  record: QuorumRecord | undefined,
+  nowMs: number,
+): ClientResponse {
+  if (request.kind === "get" && conflicts === "siblings") {
+    return siblingsResponse((record as SiblingsRecord | undefined) ?? NO_SIBLINGS, nowMs);
+  }
+  const live = liveValueOf(record, nowMs);
+  if (request.kind === "get") return { kind: "value", value: live?.value, ageMs: 0 };
+  if (request.kind === "exists") return { kind: "boolean", value: live !== undefined };
+  if (live === undefined) return { kind: "integer", value: -2n };
+  const { expiresAt } = live;
+  if (expiresAt === 0) return { kind: "integer", value: -1n };
+  return {
+    kind: "integer",
+    value: BigInt(request.form === "at" ? expiresAt : Math.round(expiresAt - nowMs)),
+  };
+}
+
+/** The value of a key, or the newest of its siblings. */
+export function liveValueOf(record: QuorumRecord | undefined, nowMs: number): LiveValue | undefined {
+  switch (record?.kind) {
+    case undefined:
+      return undefined;
+    case "register": {
+      const { value } = record;
+      const expiresAt = expiryOf(record);
+      return value === undefined || hasExpired(expiresAt, nowMs) ? undefined : { value, expiresAt };
+    }
+    case "siblings":
+      return record.values.findLast(({ expiresAt }) => !hasExpired(expiresAt, nowMs));
+    case "counter": {
+      const exists = record.parts.some((part) => part.stamp !== part.removedStamp);
+      return exists ? { value: utf8(String(totalOf(record))), expiresAt: 0 } : undefined;
+    }
+  }
+}
+
+function siblingsResponse({ seen, values }: SiblingsRecord, nowMs: number): ClientResponse {
+  const live = values.filter(({ expiresAt }) => !hasExpired(expiresAt, nowMs)).map(({ value }) => value);
+  return {
+    kind: "siblings",
+    // A write that was retried on another node is stored twice.
+    values: live.filter((value, at) => live.findLastIndex((other) => equalBytes(other, value)) === at),
+    context: encodeVector(seen),
+  };
+}
