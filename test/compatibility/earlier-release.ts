@@ -1,23 +1,51 @@
-/** The source of earlier releases, from the history of this repository. */
-import { mkdtempSync, rmSync, symlinkSync } from "node:fs";
+/** The released versions, and their source from the history of this repository. */
+import { afterAll } from "bun:test";
+import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { ROOT } from "../house/source-files.ts";
 
-export interface EarlierRelease extends Disposable {
-  /** The root directory of its package. */
+export const RELEASES = [
+  {
+    version: "0.1.0",
+    commit: "6f59d9b",
+    featureLevel: 1,
+    nodeFile: "src/main.ts",
+    redisCasesFile: "src/server/text-cases.ts",
+  },
+  {
+    version: "0.2.0",
+    commit: "1c71804",
+    featureLevel: 2,
+    nodeFile: "src/bin/node.ts",
+    redisCasesFile: "test/support/server/redis-cases.ts",
+  },
+] as const;
+
+export type Release = (typeof RELEASES)[number];
+
+export type ReleasedSource = Release & {
+  /** The root directory of the package. */
   readonly root: string;
-}
+  /** The entry file of a node. */
+  readonly main: string;
+};
 
 /**
- * Unpacks the source of a commit into a temporary directory, with today's dependencies. Returns `undefined` if the
- * history lacks the commit, as in a shallow clone, and says so.
+ * Unpacks the source of releases, with today's dependencies, for the tests of the calling file. Leaves out releases that the
+ * history lacks, as in a shallow clone, and says so.
  */
-export async function earlierRelease(commit: string): Promise<EarlierRelease | undefined> {
-  const archive = Bun.spawnSync(
-    ["sh", "-c", 'git archive "$0" package.json tsconfig.json protocol src', commit],
-    { cwd: ROOT, stderr: "ignore" },
-  );
+export async function releasedSources(releases: readonly Release[] = RELEASES): Promise<ReleasedSource[]> {
+  const sources = (await Promise.all(releases.map(unpack))).filter((source) => source !== undefined);
+  afterAll(() => {
+    for (const { root } of sources) rmSync(root, { recursive: true });
+  });
+  return sources;
+}
+
+async function unpack(release: Release): Promise<ReleasedSource | undefined> {
+  const { commit, nodeFile } = release;
+  const archive = Bun.spawnSync(["sh", "-c", 'git archive "$0"', commit], { cwd: ROOT, stderr: "ignore" });
   if (archive.exitCode !== 0) {
     console.log(`skips tests with the code of ${commit}: this clone does not have the commit`);
     return undefined;
@@ -25,5 +53,9 @@ export async function earlierRelease(commit: string): Promise<EarlierRelease | u
   const root = mkdtempSync(join(tmpdir(), `flotilla-${commit}-`));
   await new Bun.Archive(archive.stdout).extract(root);
   symlinkSync(join(ROOT, "node_modules"), join(root, "node_modules"));
-  return { root, [Symbol.dispose]: () => rmSync(root, { recursive: true }) };
+  // Programs import the client library from the source, which saves a build.
+  const manifest = join(root, "package.json");
+  const exports = { ".": "./src/client/client.ts" };
+  writeFileSync(manifest, JSON.stringify({ ...JSON.parse(readFileSync(manifest, "utf8")), exports }));
+  return { ...release, root, main: join(root, nodeFile) };
 }

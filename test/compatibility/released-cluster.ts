@@ -1,4 +1,5 @@
 /** The three released nodes as processes, at free ports, on the code of today or of an earlier release. */
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Client } from "../../src/client/cluster-client.ts";
 import { bunTransport } from "../../src/env/bun-transport.ts";
@@ -8,22 +9,31 @@ import { systemRandom } from "../../src/env/system-random.ts";
 import { freePorts } from "../support/free-port.ts";
 import { NodeProcess } from "../support/node-process.ts";
 
-/** The ports that the nodes remember. */
-const PORTS = [17411, 17412, 17413] as const;
 /** Preloaded into a process, it maps ports as its environment variable `PORTS` says. */
 export const MAP_PORTS = join(import.meta.dir, "map-ports.ts");
 
 export class ReleasedCluster implements AsyncDisposable {
-  readonly #ports = new Map<number, number>(
-    freePorts(PORTS.length).map((port, index) => [PORTS[index]!, port]),
-  );
+  /** The ports that the nodes remember. */
+  readonly #remembered: readonly number[];
+  readonly #ports: ReadonlyMap<number, number>;
+  readonly #flags: readonly string[];
   readonly #directory: string;
   #nodes: NodeProcess[] = [];
   readonly #clients: Client[] = [];
 
-  /** `directory` holds the directories `n1` to `n3`. */
-  constructor(directory: string) {
+  /** `directory` holds the directories `n1` to `n3`, which remember the ports from `basePort` on. */
+  constructor(directory: string, { basePort = 17411, hasSecret = false } = {}) {
     this.#directory = directory;
+    this.#ports = new Map(freePorts(3).map((port, index) => [basePort + index, port]));
+    this.#remembered = [...this.#ports.keys()];
+    const secret = join(directory, "secret");
+    if (hasSecret) writeFileSync(secret, "example".repeat(10));
+    this.#flags = hasSecret ? ["--cluster-secret-file", secret] : [];
+  }
+
+  /** The port on which `n1` really listens. */
+  get firstPort(): number {
+    return this.#ports.get(this.#remembered[0]!)!;
   }
 
   /** The value of `PORTS` for processes that talk with the nodes. */
@@ -33,7 +43,7 @@ export class ReleasedCluster implements AsyncDisposable {
 
   /** Starts all nodes. `main` is their entry file, by default today's. */
   async start(main?: string): Promise<void> {
-    this.#nodes = PORTS.map((_, index) => this.#process(index, main));
+    this.#nodes = this.#remembered.map((_, index) => this.#process(index, main));
     await Promise.all(this.#nodes.map((node) => node.start()));
   }
 
@@ -58,7 +68,10 @@ export class ReleasedCluster implements AsyncDisposable {
   /** Starts another node, which joins the cluster. `main` is its entry file, by default today's. */
   async join(main?: string): Promise<void> {
     const [port] = freePorts(1) as [number];
-    const node = this.#process(this.#nodes.length, main, port, ["--join", `127.0.0.1:${PORTS[0]}`]);
+    const node = this.#process(this.#nodes.length, main, port, [
+      "--join",
+      `127.0.0.1:${this.#remembered[0]}`,
+    ]);
     this.#nodes.push(node);
     await node.start();
   }
@@ -69,7 +82,7 @@ export class ReleasedCluster implements AsyncDisposable {
       ...network,
       connect: (host, port, handler) => network.connect(host, this.#ports.get(port) ?? port, handler),
     };
-    const addresses = PORTS.map((port) => `127.0.0.1:${port}`);
+    const addresses = this.#remembered.map((port) => `127.0.0.1:${port}`);
     const client = await Client.open(
       { addresses, requestTimeoutMs: 15_000 },
       { clock: systemClock(), transport, random: systemRandom() },
@@ -86,14 +99,14 @@ export class ReleasedCluster implements AsyncDisposable {
   #process(
     index: number,
     main?: string,
-    port: number = PORTS[index]!,
+    port: number = this.#remembered[index]!,
     more: readonly string[] = [],
   ): NodeProcess {
     const id = `n${index + 1}`;
     // `$0` is Bun, `$1` today's entry file, and the node's flags follow.
     const otherMain = main === undefined ? "" : `shift; set -- "${main}" "$@"; `;
     const command = `${otherMain}PORTS=${this.ports} exec "$0" --preload "${MAP_PORTS}" "$@"`;
-    const args = ["--data", join(this.#directory, id), ...more];
+    const args = ["--data", join(this.#directory, id), ...this.#flags, ...more];
     return new NodeProcess(id, port, args, ["sh", "-c", command]);
   }
 }

@@ -1,8 +1,8 @@
 /**
- * A cluster of the first release is upgraded node by node while clients write and read. `SEED` selects the order and the node that is
+ * A cluster of each release is upgraded node by node while clients write and read. `SEED` selects the order and the node that is
  * killed; `ORDERS=all` tries every order.
  */
-import { afterAll, describe, expect, test } from "bun:test";
+import { describe, expect, test } from "bun:test";
 import { join } from "node:path";
 import { THIS_PROGRAM } from "../../protocol/features.ts";
 import type { Client } from "../../src/client/cluster-client.ts";
@@ -11,11 +11,10 @@ import { eventually } from "../support/eventually.ts";
 import { assertLinearizable } from "../support/linearizability.ts";
 import { testSeed } from "../support/seed.ts";
 import { startWorkload } from "../support/workload.ts";
-import { earlierRelease } from "./earlier-release.ts";
+import { releasedSources } from "./earlier-release.ts";
 import { ReleasedCluster } from "./released-cluster.ts";
 import { checkClusterData, unpackReleased } from "./released-data.ts";
 
-const RELEASE = "6f59d9b";
 const CLIENTS = 6;
 /** Acknowledged writes between two steps. */
 const WRITES = 100;
@@ -34,10 +33,6 @@ const random = seededRandom(testSeed("rolling upgrade"));
 const chosen = process.env.ORDERS === "all" ? ORDERS : [ORDERS[random.below(ORDERS.length)]!];
 const idOf = (index: number) => `n${index + 1}`;
 
-const release = await earlierRelease(RELEASE);
-const main = join(release?.root ?? "", "src/main.ts");
-afterAll(() => release?.[Symbol.dispose]());
-
 /** Waits until the whole cluster has today's feature level. */
 const untilRaised = (client: Client) =>
   eventually("the feature level rises", WAIT_MS_MAX, async () => {
@@ -46,11 +41,11 @@ const untilRaised = (client: Client) =>
     return upgrade === null && levels.every((level) => level === THIS_PROGRAM.featureLevel);
   });
 
-describe.skipIf(release === undefined)(RELEASE, () => {
+describe.each(await releasedSources())("$version", ({ commit, main, version, featureLevel }) => {
   test.each(chosen.map((order) => ({ order, names: order.map(idOf).join(", ") })))(
     "is upgraded under load in the order $names, and a node is killed in between",
     async ({ order }) => {
-      using data = await unpackReleased(RELEASE);
+      using data = await unpackReleased(commit);
       await using nodes = new ReleasedCluster(join(data.directory, "three"));
       await nodes.start(main);
       const clients = await Promise.all(Array.from({ length: CLIENTS }, () => nodes.connect()));
@@ -92,7 +87,7 @@ describe.skipIf(release === undefined)(RELEASE, () => {
   );
 
   test("a new node joins its cluster, and once all are upgraded, no old one can", async () => {
-    using data = await unpackReleased(RELEASE);
+    using data = await unpackReleased(commit);
     await using nodes = new ReleasedCluster(join(data.directory, "three"));
     await nodes.start(main);
     await nodes.join();
@@ -101,7 +96,7 @@ describe.skipIf(release === undefined)(RELEASE, () => {
     await untilRaised(client);
     await checkClusterData(client);
     await expect(nodes.join(main)).rejects.toThrow(
-      "n5 runs Flotilla 0.1.0 (feature level 1), but the cluster uses feature level 2: start n5 with Flotilla 0.2.0 or later",
+      `n5 runs Flotilla ${version} (feature level ${featureLevel}), but the cluster uses feature level 3: start n5 with Flotilla 0.3.0 or later`,
     );
   }, 60_000);
 });

@@ -6,16 +6,18 @@ import { fromUtf8, utf8 } from "../../src/lib/bytes.ts";
 import { open, type Store } from "../../src/storage/open.ts";
 import { freePorts } from "../support/free-port.ts";
 import { NodeProcess } from "../support/node-process.ts";
+import { RespClient } from "../support/server/resp-client.ts";
+import { RELEASES } from "./earlier-release.ts";
 import { ReleasedCluster } from "./released-cluster.ts";
 import { checkClusterData, engineEntries, LATER_MS, unpackReleased } from "./released-data.ts";
 
-const RELEASES = ["6f59d9b"];
+const COMMITS = RELEASES.map(({ commit }) => commit);
 
 function entriesOf(store: Store, now: number): [string, string][] {
   return [...store.scanSync({ now })].map(([key, value]) => [fromUtf8(key), fromUtf8(value)]);
 }
 
-test.each(RELEASES)("an embedded store of %s", async (release) => {
+test.each(COMMITS)("an embedded store of %s", async (release) => {
   using data = await unpackReleased(release);
   const directory = join(data.directory, "engine");
   const expected = engineEntries();
@@ -34,7 +36,7 @@ test.each(RELEASES)("an embedded store of %s", async (release) => {
   await again.close();
 });
 
-test.each(RELEASES)("a single node of %s, at another port", async (release) => {
+test.each(COMMITS)("a single node of %s, at another port", async (release) => {
   using data = await unpackReleased(release);
   const node = new NodeProcess("n1", freePorts(1)[0]!, ["--data", join(data.directory, "one/n1")]);
   for (const start of [0, 1]) {
@@ -47,7 +49,7 @@ test.each(RELEASES)("a single node of %s, at another port", async (release) => {
   }
 });
 
-test.each(RELEASES)("a cluster of %s", async (release) => {
+test.each(COMMITS)("a cluster of %s", async (release) => {
   using data = await unpackReleased(release);
   await using cluster = new ReleasedCluster(join(data.directory, "three"));
   for (const start of [0, 1]) {
@@ -58,3 +60,43 @@ test.each(RELEASES)("a cluster of %s", async (release) => {
     await cluster.stop();
   }
 });
+
+test("a killed cluster of 0.2.0 with leaderless keyspaces, databases and a user", async () => {
+  using data = await unpackReleased("1c71804");
+  await using cluster = new ReleasedCluster(join(data.directory, "killed"), {
+    basePort: 17431,
+    hasSecret: true,
+  });
+  for (const hits of [42, 43]) {
+    await cluster.start();
+    const client = await cluster.connect();
+    const bytes = Array.from({ length: 256 }, (_, byte) => byte);
+    expect(await client.getMany(bytes.map((byte) => Uint8Array.of(byte, 1)))).toEqual(
+      bytes.map((byte) => Uint8Array.of(byte, 0, byte)),
+    );
+    expect(await (await client.keyspace("lww")).getMany(bytes.map((n) => `q:${n}`))).toEqual(
+      bytes.map((n) => (n === 7 ? undefined : utf8(`v${n}`))),
+    );
+    const { values } = await (await client.keyspace("siblings")).getSiblings("cart");
+    expect(values.map(fromUtf8).sort()).toEqual(["apple", "pear"]);
+    const counter = await client.keyspace("counter");
+    expect(await counter.getText("hits")).toBe(String(hits));
+    await counter.increment("hits");
+
+    using redis = await RespClient.connect(cluster.firstPort);
+    for (const [command, reply] of Object.entries({
+      "SELECT 1": "+OK",
+      "MGET a b": "*2\r\n$2\r\nxy\r\n$3\r\nlua",
+      "PEXPIRETIME b": `:${LATER_MS}`,
+      "SELECT 2": "+OK",
+      DBSIZE: ":0",
+      "AUTH shop wrong": "-WRONGPASS",
+      "AUTH shop example": "+OK",
+      "GET shop:1": "$-1",
+      "GET a": "-NOPERM",
+    })) {
+      expect(await redis.call(...command.split(" ")), command).toStartWith(reply);
+    }
+    await cluster.stop();
+  }
+}, 60_000);

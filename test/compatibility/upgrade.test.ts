@@ -1,24 +1,23 @@
 /** The code of earlier releases together with today's: their nodes, client library, engine and Redis replies. */
-import { afterAll, describe, expect, test } from "bun:test";
+import { describe, expect, test } from "bun:test";
 import { join } from "node:path";
+import { THIS_PROGRAM } from "../../protocol/features.ts";
 import { open } from "../../src/storage/open.ts";
 import { Project } from "../package/runtimes.ts";
 import { eventually } from "../support/eventually.ts";
-import { RawClient } from "../support/server/raw-client.ts";
+import { endOfReply } from "../support/server/random/replies.ts";
+import { RespClient } from "../support/server/resp-client.ts";
 import { serverPerTest } from "../support/server/test-server.ts";
-import { earlierRelease } from "./earlier-release.ts";
+import { releasedSources } from "./earlier-release.ts";
 import { ReleasedCluster } from "./released-cluster.ts";
 import { checkClusterData, engineEntries, unpackReleased } from "./released-data.ts";
 import { runProgram } from "./run-program.ts";
 
 const SUCCESS = { code: 0, errors: "" };
 
-/** A `ping` with this word ends each reply. */
-const END = "the-reply-ends-here";
-
 const startServer = serverPerTest();
 
-/** Commands that were refused, and work today. */
+/** Commands that 0.1.0 refused, and that work today. */
 const ADDED = new Set(["select 1", "config set save x"]);
 
 /** Of an error, only the code is a promise. */
@@ -26,13 +25,9 @@ function withoutErrorText(reply: string): string {
   return reply.startsWith("-") ? reply.split(" ")[0]! : reply;
 }
 
-const release = await earlierRelease("6f59d9b");
-const root = release?.root ?? "";
-afterAll(() => release?.[Symbol.dispose]());
-
-describe.skipIf(release === undefined)("6f59d9b", () => {
+describe.each(await releasedSources())("$version", ({ commit, root, main, redisCasesFile, featureLevel }) => {
   test("it opens an embedded store that today's code has changed", async () => {
-    using data = await unpackReleased("6f59d9b");
+    using data = await unpackReleased(commit);
     const directory = join(data.directory, "engine");
     const store = await open(directory);
     await store.put(Buffer.from("z"), Buffer.from("new"));
@@ -52,33 +47,40 @@ describe.skipIf(release === undefined)("6f59d9b", () => {
     "today's server has its Redis replies: %s",
     async (list) => {
       const released: typeof import("../support/server/redis-cases.ts") = await import(
-        join(root, "src/server/text-cases.ts")
+        join(root, redisCasesFile)
       );
       expect(released[list].length).toBeGreaterThan(30);
-      const client = await RawClient.connect((await startServer()).port);
+      using client = await RespClient.connect((await startServer()).port);
       for (const [command, reply] of released[list]) {
-        if (ADDED.has(command)) continue;
-        client.write(`${command}\r\nping ${END}\r\n`);
-        await client.until(() => client.received.includes(`\r\n${END}\r\n`));
-        const found = (await client.take(client.received.length)).toString().split(`$${END.length}\r\n`)[0]!;
+        if (featureLevel === 1 && ADDED.has(command)) continue;
+        client.raw.write(`${command}\r\n`);
+        // A command such as SUBSCRIBE has several replies.
+        const expected = Buffer.from(reply);
+        let found = "";
+        for (let at = 0; at < expected.length; at = endOfReply(expected, at)!) {
+          found += `${Buffer.from(await client.next(), "latin1")}\r\n`;
+        }
         expect([command, withoutErrorText(found)]).toEqual([command, withoutErrorText(reply)]);
       }
     },
   );
 
   test("a cluster is upgraded node by node while clients use it, and downgraded until all nodes are new", async () => {
-    using data = await unpackReleased("6f59d9b");
-    const main = join(root, "src/main.ts");
-    await using nodes = new ReleasedCluster(join(data.directory, "three"));
-    const runClient = (library: string, prefix: string) =>
-      runProgram(library, "client.ts", ["127.0.0.1:17411", prefix], nodes.ports);
+    using data = await unpackReleased(commit);
+    await using nodes = new ReleasedCluster(join(data.directory, "three"), { hasSecret: featureLevel > 1 });
+    const runClient = async (library: string, prefix: string) => {
+      for (const program of ["client.ts", "client-0.2.0.ts"].slice(0, featureLevel)) {
+        expect(await runProgram(library, program, ["127.0.0.1:17411", prefix], nodes.ports)).toEqual(SUCCESS);
+      }
+    };
     await nodes.start(main);
     using project = new Project();
-    expect(await runClient(project.packageDirectory, "before-")).toEqual(SUCCESS);
+    await runClient(project.packageDirectory, "before-");
     const client = await nodes.connect();
     await nodes.upgrade(0);
-    expect(await runClient(root, "mixed-")).toEqual(SUCCESS);
+    await runClient(root, "mixed-");
     await nodes.upgrade(1);
+    await runClient(project.packageDirectory, "new-");
     await client.put("mixed", "yes");
 
     await nodes.stop();
@@ -88,21 +90,21 @@ describe.skipIf(release === undefined)("6f59d9b", () => {
     expect(await client.getText("mixed-user")).toBe("Ada Lovelace");
 
     for (const node of [2, 0, 1]) await nodes.upgrade(node);
-    expect(await runClient(root, "after-")).toEqual(SUCCESS);
+    await runClient(root, "after-");
     await checkClusterData(client);
 
     await eventually(
       "the feature level rises",
       10_000,
-      async () => (await client.status()).featureLevel === 2,
+      async () => (await client.status()).featureLevel === THIS_PROGRAM.featureLevel,
     );
     await nodes.stop();
     await expect(nodes.start(main)).rejects.toThrow(
-      "it has format 3, and this program knows 2 only; nothing was changed",
+      /(it has format|its cluster uses feature level) .*nothing was changed/,
     );
     await nodes.stop();
     await nodes.start();
     await checkClusterData(client);
     expect(await client.getText("after-user")).toBe("Ada Lovelace");
-  }, 60_000);
+  }, 120_000);
 });

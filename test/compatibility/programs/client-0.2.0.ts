@@ -1,0 +1,50 @@
+/** A program for the additions of 0.2.0 to the client library. Its arguments are an address and a prefix for names. */
+import { deepEqual, equal, ok, rejects } from "node:assert/strict";
+import { connect } from "flotilla";
+
+const [address = "", prefix = ""] = process.argv.slice(2);
+const options = { addresses: [address], requestTimeoutMs: 15_000 };
+const store = await connect(options);
+
+async function create(conflicts: "lww" | "siblings" | "counter") {
+  await store.createKeyspace(prefix + conflicts, { mode: "quorum", conflicts });
+  return await store.keyspace(prefix + conflicts);
+}
+
+const registers = await create("lww");
+const carts = await create("siblings");
+const counters = await create("counter");
+
+// Several keys, so that each node coordinates some.
+for (const key of "abcdefghijkl") {
+  await registers.put(key, "first", { consistency: "one" });
+  await registers.put(key, "second", { ttlMs: 600_000 });
+  equal(await registers.getText(key, { consistency: "all" }), "second");
+  ok((await registers.ttl(key))! <= 610_000);
+  await registers.delete(key);
+  equal(await registers.get(key), undefined);
+
+  await carts.put(key, "apple", { consistency: "all" });
+  await carts.put(key, "pear", { consistency: "all" });
+  const { values, context } = await carts.getSiblings(key);
+  equal(values.length, 2);
+  await carts.put(key, "both", { context });
+  deepEqual((await carts.getSiblings(key)).values, [new TextEncoder().encode("both")]);
+
+  await counters.increment(key, 40n);
+  await counters.increment(key, 2n);
+  equal(await counters.getText(key), "42");
+}
+
+await store.createKeyspace(`${prefix}jobs`, { colocated: true });
+const jobs = await store.keyspace(`${prefix}jobs`);
+await jobs.batch(Object.entries({ a: "1", b: "2" }), { atomic: true });
+equal(await jobs.getText("b"), "2");
+
+const user = `${prefix}reader`;
+await store.setUser(user, ["on", ">example", "allkeys", "+@read", "+@connection"]);
+const reader = await connect({ ...options, user, password: "example" });
+await rejects(reader.put("k", "v"), { code: "DENIED" });
+reader.close();
+await store.deleteUser(user);
+store.close();
