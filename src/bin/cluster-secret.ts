@@ -10,7 +10,7 @@ import { SECRET_FILE } from "../cluster/identity.ts";
 export function shareSecret(directories: readonly string[]): void {
   const paths = directories.map((directory) => join(directory, SECRET_FILE));
   const known = paths.find((path) => existsSync(path));
-  const secret = known === undefined ? `${randomBytes(32).toString("hex")}\n` : readFileSync(known, "utf8");
+  const secret = known === undefined ? `${randomBytes(32).toString("hex")}\n` : readFileSync(known);
   for (const path of paths) {
     if (existsSync(path)) continue;
     mkdirSync(dirname(path), { recursive: true });

@@ -1,6 +1,6 @@
-import { readFileSync } from "node:fs";
+import { decodeText } from "../lib/text-encoding.ts";
 import { FileError, type Log } from "./env.ts";
-import { attempt } from "./file-errors.ts";
+import { readSmallFile } from "./text-file.ts";
 
 const SECRET_CHARACTERS_MIN = 32;
 
@@ -15,13 +15,13 @@ export class SecretFile {
   constructor(path: string, log: Log) {
     this.#path = path;
     this.#log = log;
-    this.#lines = linesOf(path);
+    this.#lines = readSecrets(path);
   }
 
   /** The secrets. While the file is damaged or missing, the former ones. */
   readonly read = (): readonly string[] => {
     try {
-      this.#lines = linesOf(this.#path);
+      this.#lines = readSecrets(this.#path);
       this.#loggedProblem = "";
     } catch (error) {
       if (!(error instanceof FileError)) throw error;
@@ -34,15 +34,37 @@ export class SecretFile {
   };
 }
 
-function linesOf(path: string): readonly string[] {
-  const text = attempt(`cannot read ${path}`, () => readFileSync(path, "utf8"));
-  const lines = text.split("\n").flatMap((line) => line.trim() || []);
-  if (lines.length === 0) throw new FileError("EINVAL", `${path} has no secret`);
-  if (lines.some((line) => line.length < SECRET_CHARACTERS_MIN)) {
+/**
+ * Version 0.2.0 reads every secret file as UTF-8, even a binary or UTF-16 one. If that yields valid secrets, a node still proves itself with
+ * the first of them, so that rolling upgrades work. A node accepts all forms of a secret, so the encoding may differ between nodes.
+ */
+function readSecrets(path: string): readonly string[] {
+  const bytes = readSmallFile(path);
+  const decoded = linesOf(decodeText(bytes));
+  const secrets = [linesOf(bytes.toString()), decoded].find(
+    (lines) => lines.length > 0 && lines.every(isLongEnough),
+  );
+  if (secrets === undefined) {
     throw new FileError(
       "EINVAL",
-      `a secret in ${path} has less than ${SECRET_CHARACTERS_MIN} characters; make one with: openssl rand -hex 32`,
+      decoded.length === 0
+        ? `${path} has no secret`
+        : `a secret in ${path} has less than ${SECRET_CHARACTERS_MIN} characters; make one with: openssl rand -hex 32`,
     );
   }
-  return lines;
+  // Only ASCII keeps all its entropy in the other forms.
+  const ascii = decoded.filter((line) => isLongEnough(line) && /^[ -~]+$/.test(line));
+  return [...new Set([...secrets, ...ascii, ...ascii.flatMap(utf16Forms)])];
 }
+
+/** The first lines of the UTF-16 files that contain `secret`, read as UTF-8. */
+function utf16Forms(secret: string): readonly string[] {
+  return [secret, `\ufeff${secret}`]
+    .flatMap((text) => [text, `${text}\n`, `${text}\r\n`])
+    .flatMap((text) => [Buffer.from(text, "utf16le"), Buffer.from(text, "utf16le").swap16()])
+    .map((bytes) => linesOf(bytes.toString())[0]!);
+}
+
+const linesOf = (text: string): readonly string[] => text.split("\n").flatMap((line) => line.trim() || []);
+
+const isLongEnough = (secret: string): boolean => secret.length >= SECRET_CHARACTERS_MIN;

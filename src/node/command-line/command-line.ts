@@ -1,6 +1,8 @@
 /** Reads the arguments of the server commands. An error is one line, with the flag that the user may have meant. */
 import { Command, CommanderError } from "commander";
 import { version } from "../../../package.json";
+import { FileError } from "../../env/env.ts";
+import { expandHome } from "../../env/home-path.ts";
 import { numberFrom, SettingError } from "../../settings/setting.ts";
 
 export const EXIT_OK = 0;
@@ -21,7 +23,7 @@ export function newCommand(name: string, description: string, examples: string):
   return new Command(name)
     .description(description)
     .version(version, "--version", "print the version")
-    .helpOption("--help", "print this help")
+    .helpOption("-h, --help", "print this help")
     .addHelpText("after", examples);
 }
 
@@ -35,14 +37,24 @@ export function parseOptions<Options extends object>(command: Command, args: rea
     writeErr: () => {},
   });
   try {
-    return command.parse(args.flatMap(splitAtEquals), { from: "user" }).opts<Options>();
+    command.parse(args.flatMap(splitAtEquals), { from: "user" });
+    expandPaths(command);
+    return command.opts<Options>();
   } catch (error) {
+    if (error instanceof FileError) throw new Stop(error.message);
     if (!(error instanceof CommanderError)) throw error;
     if (error.exitCode === 0) throw new Stop(output.trimEnd(), EXIT_OK);
     if (error.code === "commander.excessArguments") {
       throw new Stop(`unexpected "${command.args[0]}": every setting has a flag, see --help`);
     }
     throw new Stop(sentence(error.message));
+  }
+}
+
+function expandPaths(command: Command): void {
+  for (const option of command.options.filter(({ flags }) => /<(file|directory)>$/.test(flags))) {
+    const path: unknown = command.getOptionValue(option.attributeName());
+    if (typeof path === "string") command.setOptionValue(option.attributeName(), expandHome(path));
   }
 }
 

@@ -1,8 +1,8 @@
 /** Reads a configuration file as people save it: in any Unicode encoding, and with what editors, chats and web pages do to text. */
-import { readFileSync } from "node:fs";
 import type { Command } from "commander";
 import { parse as parseToml } from "smol-toml";
-import { encodingOf } from "../../lib/text-encoding.ts";
+import { FileError } from "../../env/env.ts";
+import { readTextFile } from "../../env/text-file.ts";
 import { flagOf } from "../../settings/setting.ts";
 import { parseOptions, Stop } from "./command-line.ts";
 
@@ -46,10 +46,10 @@ function settingsIn(
 ): readonly (readonly [string, unknown])[] {
   let table: Record<string, unknown>;
   try {
-    const bytes = readFileSync(path);
-    table = parseToml(tidied(new TextDecoder(encodingOf(bytes)).decode(bytes)));
+    table = parseToml(tidied(readTextFile(path)));
   } catch (error) {
-    throw new Stop(`cannot read --config ${path}: ${(error as Error).message.trimEnd()}`);
+    const cause = error instanceof FileError ? error.cause : error;
+    throw new Stop(`cannot read --config ${path}: ${(cause as Error).message.trimEnd()}`);
   }
   const found = new Map<string, unknown>();
   const add = (entries: Record<string, unknown>, prefix: string): void => {
@@ -84,10 +84,9 @@ function textOf(value: unknown): string | undefined {
   return parts.includes(undefined) ? undefined : parts.join(",");
 }
 
-/** Undoes what other programs add to the text between the values: old line ends, code fences, special spaces and curly quotes. */
+/** Undoes what other programs add to the text between the values: code fences, special spaces and curly quotes. */
 function tidied(text: string): string {
   return text
-    .replace(/\r\n?/g, "\n")
     .replace(/^```.*$/gm, "")
     .replace(/^[^"'#\n]+/gm, (start) => start.replace(/[\p{Zs}\ufeff]/gu, " "))
     .replace(/^([^"'#\n]*= *)[“”„‘’]([^“”„‘’"\n]*)[“”‘’]/gm, '$1"$2"');
