@@ -10,6 +10,7 @@ import {
 import type { AppendRequest, Entry } from "../../protocol/peer-messages.ts";
 import { assert, broken } from "../lib/assert.ts";
 import { ConfigurationHistory, type Membership } from "./configuration.ts";
+import { LostEntriesError } from "./lost-entries.ts";
 import { NOTHING } from "./outbox.ts";
 import type { Install, LogReader, ReceivedSnapshot } from "./types.ts";
 
@@ -172,7 +173,7 @@ export class RaftLog {
   commitTo(index: LogIndex): void {
     if (index <= this.#commit) return;
     if (index > this.#last) {
-      broken(
+      throw new LostEntriesError(
         `raft log: told to commit ${index}, but the log ends at ${this.#last}: acknowledged entries were lost`,
       );
     }
