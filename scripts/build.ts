@@ -12,9 +12,12 @@ await Bun.build({
   target: "bun",
   minify: { whitespace: true, syntax: true },
   define: { WORKER_SOURCE: JSON.stringify(await workerSource()) },
-  compile:
-    target === undefined
-      ? { outfile: values.outfile }
-      : { outfile: values.outfile, target: target as Bun.Build.CompileTarget },
+  compile: {
+    outfile: values.outfile,
+    // Files in the working directory must not make the executable run code.
+    autoloadBunfig: false,
+    autoloadDotenv: false,
+    ...(target === undefined ? {} : { target: target as Bun.Build.CompileTarget }),
+  },
 });
 console.log(`made ${values.outfile}`);

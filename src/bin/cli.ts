@@ -3,6 +3,7 @@
 import { createInterface } from "node:readline";
 import { askSecret } from "../cli/ask-secret.ts";
 import { runOnce } from "../cli/cli.ts";
+import { withEnvFiles } from "../cli/env-files.ts";
 import { lookOf } from "../cli/terminal.ts";
 import { connect } from "../client/client.ts";
 
@@ -40,7 +41,7 @@ function ask(question: string): Promise<string> {
 }
 
 const code = await runOnce(process.argv.slice(2), {
-  variables: process.env,
+  variables: withEnvFiles(process.env),
   look: lookOf(process.stdout),
   connect,
   readInput: () => Bun.stdin.bytes(),

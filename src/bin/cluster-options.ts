@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import { LOG_LEVELS } from "../env/env.ts";
-import { ownCommand } from "../lib/own-command.ts";
+import { commandPrefix, ownCommand } from "../lib/own-command.ts";
 import { newCommand, numberOption, parseOptions, Stop } from "../node/command-line/command-line.ts";
 import { addSettingFlags, allSettings, Settings } from "../node/command-line/setting-flags.ts";
 import { DEFAULT_HOST, DEFAULT_PORT } from "../settings/config.ts";
@@ -88,7 +88,7 @@ export function parseClusterOptions(argv: readonly string[]): ClusterOptions {
     readonly stopWithStdin?: boolean;
     readonly json?: boolean;
   };
-  const flags = parseOptions<Flags>(clusterCommand(ownCommand("start", [], process.env)), argv);
+  const flags = parseOptions<Flags>(clusterCommand(commandPrefix("start", process.env)), argv);
   const settings = new Settings(flags);
   const passedOn: readonly SettingKey[] = ["host", "logLevel", ...SHARED_SETTINGS];
   for (const key of passedOn) settings.get(key);

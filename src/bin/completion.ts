@@ -12,7 +12,7 @@ const optionsOf = (command: Command) =>
 
 const shell = SHELLS.find((name) => name === process.argv[2]);
 if (shell === undefined) {
-  const isHelp = process.argv[2] === "--help";
+  const isHelp = process.argv[2] === "--help" || process.argv[2] === "-h";
   (isHelp ? process.stdout : process.stderr).write(
     `Usage: flotilla completion <shell>\n\nprint a script that completes commands and options: ${SHELLS.join(", ")}\n\n` +
       'Examples:\n  eval "$(flotilla completion bash)"\n  flotilla completion fish | source\n',
@@ -20,7 +20,6 @@ if (shell === undefined) {
   process.exitCode = isHelp ? 0 : 2;
 } else {
   const globals = addConnectionOptions(newCommand("flotilla", "", ""))
-    .option("--keyspace <name>", "keyspace of the keys")
     .option("--json", "print JSON")
     .option("--raw", "print keys and values as plain bytes");
   process.stdout.write(

@@ -3,7 +3,7 @@ import { mkdtempSync, openSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { formatAddress } from "../lib/address.ts";
-import { ownCommand } from "../lib/own-command.ts";
+import { commandPrefix } from "../lib/own-command.ts";
 import { newCommand, parseOptions, Stop } from "../node/command-line/command-line.ts";
 import { DEFAULT_HOST, DEFAULT_PORT } from "../settings/config.ts";
 import { runRepl } from "./run-repl.ts";
@@ -19,7 +19,7 @@ The cluster runs until you leave the prompt. Then its data is deleted.
 async function main(): Promise<number> {
   const { json } = parseOptions<{ readonly json?: boolean }>(
     newCommand(
-      ownCommand("demo", [], process.env),
+      commandPrefix("demo", process.env),
       "Runs a cluster of three nodes, and a prompt to try it.",
       EXAMPLES,
     ).option("--json", "print the replies of the prompt as JSON, one a line"),

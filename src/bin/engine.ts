@@ -2,7 +2,7 @@
 import { writeSync } from "node:fs";
 import { bunFileSystem } from "../env/bun-fs.ts";
 import { systemClock } from "../env/system-clock.ts";
-import { ownCommand } from "../lib/own-command.ts";
+import { commandPrefix } from "../lib/own-command.ts";
 import { runEngineCommand } from "../node/command-line/engine-command.ts";
 
 /** Output is written in parts of about this many characters. */
@@ -11,7 +11,7 @@ const BUFFERED_MAX = 64 * 1024;
 let buffered = "";
 
 const exitCode = await runEngineCommand(process.argv.slice(2), {
-  name: ownCommand("engine", [], process.env),
+  name: commandPrefix("engine", process.env),
   fs: bunFileSystem(),
   clock: systemClock(),
   isTerminal: process.stderr.isTTY === true,

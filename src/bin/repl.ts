@@ -3,27 +3,30 @@ import { Command, CommanderError } from "commander";
 import { askSecret } from "../cli/ask-secret.ts";
 import { UsageError } from "../cli/command.ts";
 import { addConnectionOptions, type ConnectionSettings, clientOptions } from "../cli/connection-options.ts";
-import { ownCommand } from "../lib/own-command.ts";
+import { checkNpmFlags } from "../cli/damaged-arguments.ts";
+import { withEnvFiles } from "../cli/env-files.ts";
+import { commandPrefix } from "../lib/own-command.ts";
 import { runRepl } from "./run-repl.ts";
 
 const EXIT_USAGE = 2;
 
 async function main(): Promise<number> {
-  const command = new Command(ownCommand("repl", [], process.env)).description(
+  const command = new Command(commandPrefix("repl", process.env)).description(
     "Opens a prompt for commands on a Flotilla cluster.",
   );
   const settings = addConnectionOptions(command)
     .option("--json", "print replies as JSON, one a line")
-    .helpOption("--help", "print this help")
+    .helpOption("-h, --help", "print this help")
     .exitOverride()
     .parse()
     .opts<ConnectionSettings & { readonly json?: boolean }>();
+  checkNpmFlags(process.env);
   const options = await clientOptions(
     settings,
-    process.env,
+    withEnvFiles(process.env),
     process.stdin.isTTY === true ? askSecret : undefined,
   );
-  return runRepl(options, settings.json === true);
+  return runRepl(options, settings.json === true, settings.keyspace);
 }
 
 try {

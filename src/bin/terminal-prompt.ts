@@ -4,8 +4,10 @@
  */
 import { createInterface, type Interface, type Key } from "node:readline";
 import { hintFor } from "../cli/hints.ts";
-import { HISTORY_LINES_MAX, readHistory, writeHistory } from "../cli/history.ts";
+import { HISTORY_LINES_MAX, mayContainSecret, readHistory, writeHistory } from "../cli/history.ts";
+import { selectsKeyspace } from "../cli/prompt-commands.ts";
 import type { Repl } from "../cli/repl.ts";
+import { markInvalid } from "../cli/script-lines.ts";
 
 const COMPLETION_WAIT_MS = 300;
 const CLEAR_TO_END = "\x1b[K";
@@ -59,7 +61,10 @@ export class TerminalPrompt {
     }) as Editor;
     const write = this.#editor._ttyWrite.bind(this.#editor);
     this.#editor._ttyWrite = (text, key) => this.#onKey(text, key, write);
-    this.#editor.on("history", (lines: string[]) => writeHistory(historyPath, lines));
+    this.#editor.on("history", (lines: string[]) => {
+      if (this.#answer !== undefined || mayContainSecret(lines[0] ?? "")) lines.shift();
+      writeHistory(historyPath, lines);
+    });
     this.#editor.on("line", (line) => this.#onLine(line));
     this.#editor.on("SIGINT", () => this.#onInterrupt());
     this.#editor.on("close", () => this.#onClose());
@@ -108,7 +113,12 @@ export class TerminalPrompt {
   async #runAll(): Promise<void> {
     this.#isRunning = true;
     for (let line = this.#waiting.shift(); line !== undefined; line = this.#waiting.shift()) {
-      if ((await this.#repl.run(line)) === "exit") this.#editor.close();
+      const result = await this.#repl.run(markInvalid(line));
+      if (result === "exit") this.#editor.close();
+      if (result === "failed" && selectsKeyspace(line) && this.#waiting.length > 0) {
+        this.#waiting.length = 0;
+        process.stderr.write("skipped the remaining lines: they would use the wrong keyspace\n");
+      }
       if (this.#isClosed) return;
     }
     this.#isRunning = false;

@@ -1,11 +1,13 @@
 import type { Client, ClientOptions } from "../client/client.ts";
 import { utf8 } from "../lib/bytes.ts";
-import { ownCommand } from "../lib/own-command.ts";
+import { commandPrefix } from "../lib/own-command.ts";
 import { UsageError } from "./command.ts";
 import { parseLine, type Settings, shellWord } from "./command-parser.ts";
 import { type AskSecret, clientOptions } from "./connection-options.ts";
+import { checkEncoding, checkNpmFlags } from "./damaged-arguments.ts";
 import { failureJson, failureText } from "./failure.ts";
 import { wrapped } from "./layout.ts";
+import { logIn, type Passwords } from "./password-file.ts";
 import { type Look, type Reply, shownText } from "./reply.ts";
 import { watch } from "./watch.ts";
 
@@ -34,14 +36,17 @@ export interface Surroundings {
 export async function runOnce(args: readonly string[], around: Surroundings): Promise<number> {
   const { variables } = around;
   const surface = variables.FLOTILLA_COMMAND === undefined ? "cli" : "flotilla";
-  const parsed = parseLine(args.map(shellWord), surface, ownCommand("", [], variables));
+  const parsed = parseLine(args.map(shellWord), surface, commandPrefix("", variables));
   if (parsed.kind === "usage") return usage(parsed.message, around);
   if (parsed.kind === "text") {
     around.writeOut(utf8(`${parsed.text}\n`));
     return EXIT_OK;
   }
-  let options: ClientOptions;
+  const say = (text: string): void => around.writeError(`${wrapped(text, around.look.columns)}\n`);
+  let options: ClientOptions & Passwords;
   try {
+    checkNpmFlags(variables);
+    checkEncoding(args, variables, say);
     if (parsed.settings.json === true && parsed.settings.raw === true) {
       throw new UsageError("--json and --raw exclude each other.");
     }
@@ -50,14 +55,13 @@ export async function runOnce(args: readonly string[], around: Surroundings): Pr
     if (!(error instanceof UsageError)) throw error;
     return usage(error.message, around);
   }
-  const say = (text: string): void => around.writeError(`${wrapped(text, around.look.columns)}\n`);
   const show = (reply: Reply): void => around.writeOut(rendered(reply, parsed.settings, around.look));
   const fail = (error: unknown): void => {
     if (parsed.settings.json === true) around.writeOut(utf8(`${JSON.stringify(failureJson(error))}\n`));
     else say(`error: ${failureText(error)}`);
   };
   try {
-    const client = await around.connect(options);
+    const client = await logIn(around.connect, options);
     try {
       const { keyspace } = parsed.settings;
       const inKeyspace = keyspace === undefined ? client : await client.keyspace(keyspace);
@@ -80,11 +84,16 @@ export async function runOnce(args: readonly string[], around: Surroundings): Pr
         reply = await reply.next();
         show(reply);
       }
+      if (reply.notice !== undefined && parsed.settings.json !== true) {
+        await around.flush();
+        around.writeError(`${reply.notice}\n`);
+      }
       return reply.ok ? EXIT_OK : EXIT_NO;
     } finally {
       client.close();
     }
   } catch (error) {
+    if (error instanceof UsageError) return usage(error.message, around);
     fail(error);
     return EXIT_NO;
   }

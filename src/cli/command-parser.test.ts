@@ -93,6 +93,7 @@ describe("help", () => {
         --ttl <time>           the key expires after this time: 500ms, 10s, 5m, 2h, 1d
         --consistency <level>  leaderless keyspaces: one, quorum, all or a number of
                                replicas
+        -h, --help             print this help
 
       Examples:
         put user:1 Ada

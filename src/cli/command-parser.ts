@@ -12,8 +12,10 @@ import { fromUtf8, utf8 } from "../lib/bytes.ts";
 import { type Action, type Command, type Options, UsageError } from "./command.ts";
 import { COMMAND_GROUPS } from "./commands.ts";
 import { addConnectionOptions, type ConnectionSettings } from "./connection-options.ts";
-import { PROGRAMS } from "./programs.ts";
+import { commandPosition, PROGRAMS } from "./programs.ts";
+import { findCommand } from "./prompt-commands.ts";
 import type { Word } from "./quoting.ts";
+import { redisEquivalent } from "./redis-equivalents.ts";
 
 export type ParsedLine =
   | { readonly kind: "action"; readonly action: Action; readonly settings: Settings }
@@ -23,7 +25,6 @@ export type ParsedLine =
 
 /** The options of `bun run cli` itself, which each command accepts too. The REPL has none of them. */
 export interface Settings extends ConnectionSettings {
-  readonly keyspace?: string;
   readonly json?: boolean;
   readonly raw?: boolean;
 }
@@ -46,16 +47,6 @@ Examples:
   $ ${name} --addr 10.0.0.5:7001 --json scan user: --limit 10
   $ ${name} put photo - < photo.jpg`;
 
-const REPL_NOTES = `
-Prompt:
-  use <keyspace>                  switch to another keyspace
-  timing [on|off]                 show how long each command takes
-  exit, quit, Ctrl-D              leave
-
-Put double quotes around keys and values with spaces or escapes:
-  put "a key" "\\x00\\xff"
-help <command> shows the arguments, options and examples of a command.`;
-
 /** Where a line comes from: a shell, with all commands of `flotilla` or only those on a cluster (`bun run cli`), or the prompt. */
 export type Surface = "flotilla" | "cli" | "repl";
 
@@ -73,21 +64,33 @@ export function parseLine(words: readonly Word[], surface: Surface, name = "flot
     command.exitOverride().configureOutput({ writeOut: write, writeErr: () => undefined });
   }
   if (words.length === 0) return { kind: "usage", message: program.helpInformation().trimEnd() };
+  const args = withLowerCaseNames(words.map(toArgument));
   try {
-    program.parse(words.map(toArgument), { from: "user" });
+    program.parse(args, { from: "user" });
   } catch (error) {
     if (error instanceof UsageError) return { kind: "usage", message: error.message };
     if (!(error instanceof CommanderError)) throw error;
     if (error.exitCode === 0) return { kind: "text", text: output.replace(/^Usage: +/, "Usage: ").trimEnd() };
     if (error.code === "commander.help") {
       // No command, or help on an unknown one: parsing that as a command suggests a correction.
-      const help = words.findIndex(({ bytes }) => fromUtf8(bytes) === "help");
+      const help = args.indexOf("help");
       return parseLine(help < 0 ? [] : words.slice(help + 1), surface, name);
     }
-    return { kind: "usage", message: usageMessage(error, surface) };
+    return { kind: "usage", message: usageMessage(error, surface, args[commandPosition(args)] ?? "") };
   }
   assert(planned !== undefined, "commander neither ran a command nor reported an error");
   return { kind: "action", action: planned, settings: program.opts<Settings>() };
+}
+
+/** Commands and their actions are case-insensitive, as in Redis. */
+function withLowerCaseNames(args: readonly string[]): readonly string[] {
+  const at = commandPosition(args);
+  const command = findCommand(args[at] ?? "");
+  const hasAction = command?.name === "help" || command?.arguments[0]?.choices !== undefined;
+  return args.map((word, index) => {
+    const isName = index === at || (hasAction && index === at + 1);
+    return isName && /^[a-z-]+$/i.test(word) ? word.toLowerCase() : word;
+  });
 }
 
 function newProgram(surface: Surface, name: string, planned: (action: Action) => void): CommanderCommand {
@@ -97,22 +100,21 @@ function newProgram(surface: Surface, name: string, planned: (action: Action) =>
       .description("Flotilla: a distributed key-value store. Runs a cluster, or one command on it.")
       .version(version, "--version", "print the version");
     addConnectionOptions(program)
-      .option("--keyspace <name>", "keyspace of the keys (default: default)")
       .option("--json", 'print JSON; binary as {"base64": "..."}')
       .option("--raw", "print keys and values as plain bytes")
-      .helpOption("--help", "print this help")
+      .helpOption("-h, --help", "print this help")
       .addHelpText("after", cliNotes(name));
     if (surface === "flotilla") addPrograms(program);
   } else {
-    program.usage("<command> [arguments]").helpOption(false).addHelpText("after", REPL_NOTES);
+    program.usage("<command> [arguments]").helpOption(false);
   }
   program.commandsGroup("Help:").helpCommand("help [command]", "print this list, or help on a command");
   program.configureHelp({ subcommandTerm: termOf });
   for (const { heading, commands } of COMMAND_GROUPS) {
     for (const command of commands) {
-      const added = addCommand(program, command, surface, planned).helpGroup(`${heading}:`);
-      if (surface !== "repl") added.helpOption("--help", "print this help");
-      else added.helpOption(false);
+      addCommand(program, command, surface, planned)
+        .helpGroup(`${heading}:`)
+        .helpOption("-h, --help", "print this help");
     }
   }
   return program;
@@ -163,9 +165,12 @@ function optionBytes(options: Record<string, string | true>): Options {
   );
 }
 
-function usageMessage(error: CommanderError, surface: Surface): string {
+function usageMessage(error: CommanderError, surface: Surface, command: string): string {
+  const equivalent = error.code === "commander.unknownCommand" ? redisEquivalent(command) : undefined;
+  if (equivalent !== undefined) return `${command} is a Redis command. Use ${equivalent}.`;
   const text = fromUtf8(toBytes(error.message.replace(/^error: /, ""))).replaceAll("\n", " ");
-  const help = surface !== "repl" ? "--help" : "help";
+  const topic = error.code === "commander.excessArguments" ? findCommand(command)?.name : undefined;
+  const help = topic !== undefined ? `help ${topic}` : surface !== "repl" ? "--help" : "help";
   const dash =
     error.code === "commander.unknownOption" ? " Put -- before keys and values that begin with a dash." : "";
   return `${text.replace(/\.$/, "")}.${dash} See ${help}.`;

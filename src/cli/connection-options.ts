@@ -1,9 +1,12 @@
 /** How the commands and the prompt reach the cluster: the options that both have, and the variables of the environment behind them. */
-import { readFileSync } from "node:fs";
 import type { Command as CommanderCommand } from "commander";
 import type { ClientOptions, ClientTls } from "../client/client.ts";
+import { FileError } from "../env/env.ts";
+import { expandHome } from "../env/home-path.ts";
+import { readSmallFile, readTextFile } from "../env/text-file.ts";
 import { addressesFrom, timeoutFrom } from "./addresses.ts";
 import { UsageError } from "./command.ts";
+import { type Passwords, passwordsInFile } from "./password-file.ts";
 
 export interface ConnectionSettings {
   readonly addr?: string;
@@ -14,6 +17,7 @@ export interface ConnectionSettings {
   readonly tlsKey?: string;
   readonly user?: string;
   readonly passwordFile?: string;
+  readonly keyspace?: string;
 }
 
 type Variables = Readonly<Record<string, string | undefined>>;
@@ -23,11 +27,12 @@ export function addConnectionOptions(command: CommanderCommand): CommanderComman
     .option("--addr <addresses>", "host:port of one or more nodes, with commas")
     .option("--timeout <ms>", "time limit of a request (default: 5000)")
     .option("--user <name>", "act for this user; asks for the password")
-    .option("--password-file <file>", "has the password")
+    .option("--password-file <file>", "read the password from this file")
     .option("--tls", "use TLS, and trust the system's authorities")
     .option("--tls-ca <file>", "use TLS, and trust this authority")
-    .option("--tls-cert <file>", "show this certificate")
-    .option("--tls-key <file>", "key of the certificate");
+    .option("--tls-cert <file>", "client certificate (PEM)")
+    .option("--tls-key <file>", "private key of the client certificate (PEM)")
+    .option("--keyspace <name>", "keyspace of the keys (default: default)");
 }
 
 /** Asks without showing the answer; `undefined`: there is no terminal. */
@@ -38,9 +43,9 @@ export async function clientOptions(
   settings: ConnectionSettings,
   variables: Variables,
   askSecret: AskSecret,
-): Promise<ClientOptions> {
+): Promise<ClientOptions & Passwords> {
   const user = settings.user ?? variables.FLOTILLA_USER;
-  const password = await passwordFrom(settings, variables, user, askSecret);
+  const passwords = await passwordFrom(settings, variables, user, askSecret);
   const timeoutMs = timeoutFrom(settings.timeout);
   const tls = tlsFrom(settings, variables);
   return {
@@ -48,7 +53,7 @@ export async function clientOptions(
     ...(timeoutMs === undefined ? {} : { requestTimeoutMs: timeoutMs }),
     ...(tls === undefined ? {} : { tls }),
     ...(user === undefined ? {} : { user }),
-    ...(password === undefined ? {} : { password }),
+    ...passwords,
   };
 }
 
@@ -57,18 +62,21 @@ async function passwordFrom(
   { FLOTILLA_PASSWORD: variable }: Variables,
   user: string | undefined,
   askSecret: AskSecret,
-): Promise<string | undefined> {
-  if (passwordFile !== undefined) return textOf("--password-file", passwordFile)?.replace(/\r?\n$/, "");
-  if (variable !== undefined && variable !== "") return variable;
-  if (user === undefined) return undefined;
-  if (askSecret !== undefined) return await askSecret(`password of ${user}: `);
+): Promise<Passwords> {
+  if (passwordFile !== undefined) {
+    const bytes = readOption("--password-file", passwordFile, readSmallFile);
+    return bytes === undefined ? {} : passwordsInFile(bytes);
+  }
+  if (variable !== undefined && variable !== "") return { password: variable };
+  if (user === undefined) return {};
+  if (askSecret !== undefined) return { password: await askSecret(`password of ${user}: `) };
   throw new UsageError("--user needs a password: put it into a --password-file, or into FLOTILLA_PASSWORD.");
 }
 
 function tlsFrom(settings: ConnectionSettings, variables: Variables): ClientTls | true | undefined {
-  const ca = textOf("--tls-ca", settings.tlsCa ?? variables.FLOTILLA_TLS_CA);
-  const cert = textOf("--tls-cert", settings.tlsCert ?? variables.FLOTILLA_TLS_CERT);
-  const key = textOf("--tls-key", settings.tlsKey ?? variables.FLOTILLA_TLS_KEY);
+  const ca = readPem("--tls-ca", settings.tlsCa ?? variables.FLOTILLA_TLS_CA);
+  const cert = readPem("--tls-cert", settings.tlsCert ?? variables.FLOTILLA_TLS_CERT);
+  const key = readPem("--tls-key", settings.tlsKey ?? variables.FLOTILLA_TLS_KEY);
   if ((cert === undefined) !== (key === undefined)) {
     throw new UsageError("--tls-cert and --tls-key belong together: give both or none.");
   }
@@ -79,11 +87,22 @@ function tlsFrom(settings: ConnectionSettings, variables: Variables): ClientTls 
   };
 }
 
-function textOf(option: string, path: string | undefined): string | undefined {
+function readPem(option: string, path: string | undefined): string | undefined {
+  const text = readOption(option, path, readTextFile);
+  if (text === undefined || text.includes("-----BEGIN ")) return text;
+  throw new UsageError(`${option} ${path} is not a PEM file: it has no -----BEGIN line.`);
+}
+
+function readOption<Content>(
+  option: string,
+  path: string | undefined,
+  read: (path: string) => Content,
+): Content | undefined {
   if (path === undefined || path === "") return undefined;
   try {
-    return readFileSync(path, "utf8");
+    return read(expandHome(path));
   } catch (error) {
-    throw new UsageError(`cannot read ${option} ${path}: ${(error as Error).message}`);
+    if (!(error instanceof FileError)) throw error;
+    throw new UsageError(`${option}: ${error.message}`);
   }
 }

@@ -33,9 +33,9 @@ function adviceOn(error: FlotillaError): string {
   return ADVICE[error.code] ?? "";
 }
 
-/** The same as JSON. */
-export function failureJson(error: unknown): unknown {
+/** The same as JSON. `line` is the position of the command in a script. */
+export function failureJson(error: unknown, line?: number): unknown {
   if (!(error instanceof FlotillaError)) throw error;
   const { code, message, outcome, retryable } = error;
-  return { error: { code, message, outcome, retryable } };
+  return { error: { code, message, outcome, retryable, line } };
 }

@@ -1,14 +1,25 @@
 /** The history file of the REPL. A history that can't be read or written is no error. */
 import { readFileSync, writeFileSync } from "node:fs";
+import { findCommand } from "./prompt-commands.ts";
 
 export const HISTORY_LINES_MAX = 1000;
+
+/** ACL rules with a password or its hash, Redis commands and options that take a password, and URLs with credentials. */
+const SECRET =
+  /\s["']?([<>]|[#!][0-9a-f]{64})|\b(auth2?|masterauth|requirepass)\s|(\s-a|-pass|password)[\s=]+\S|:\/\/\S*@/i;
+
+/** Whether a line must stay out of the history. Mistyped and unknown commands count too; keys and values do not. */
+export function mayContainSecret(line: string): boolean {
+  const [name = ""] = line.trim().split(/\s/, 1);
+  return findCommand(name)?.takesKeys !== true && SECRET.test(line);
+}
 
 /** The lines of a history file, newest first, as readline expects them. */
 export function readHistory(path: string): string[] {
   try {
     const lines = readFileSync(path, "utf8").split("\n");
     return lines
-      .filter((line) => line !== "")
+      .filter((line) => line !== "" && !mayContainSecret(line))
       .reverse()
       .slice(0, HISTORY_LINES_MAX);
   } catch {

@@ -19,5 +19,5 @@ test.each([
 
 test("all options with a value are known", () => {
   const options = addConnectionOptions(new Command()).options.filter(({ required }) => required);
-  expect([...options.map(({ long }) => long!), "--keyspace"]).toEqual([...OPTIONS_WITH_VALUE]);
+  expect(options.map(({ long }) => long!)).toEqual([...OPTIONS_WITH_VALUE]);
 });

@@ -45,6 +45,13 @@ export const OPTIONS_WITH_VALUE: readonly string[] = [
   "--keyspace",
 ];
 
+/** The index of the command's name, which may follow options. */
+export function commandPosition(args: readonly string[]): number {
+  let at = 0;
+  while (args[at]?.startsWith("-") === true) at += OPTIONS_WITH_VALUE.includes(args[at]!) ? 2 : 1;
+  return at;
+}
+
 /**
  * The program that a command line asks for, and its arguments: `--addr a:1 repl` and `help repl` too. `undefined`: it is a command on a
  * cluster.
@@ -52,10 +59,9 @@ export const OPTIONS_WITH_VALUE: readonly string[] = [
 export function programOf(
   args: readonly string[],
 ): { readonly name: string; readonly args: readonly string[] } | undefined {
-  let at = 0;
-  while (args[at]?.startsWith("-") === true) at += OPTIONS_WITH_VALUE.includes(args[at]!) ? 2 : 1;
-  const isHelp = args[at] === "help" && args.length === at + 2;
-  const word = args[isHelp ? at + 1 : at];
+  const at = commandPosition(args);
+  const isHelp = args[at]?.toLowerCase() === "help" && args.length === at + 2;
+  const word = args[isHelp ? at + 1 : at]?.toLowerCase();
   const program = PROGRAMS.find(
     ({ name, alias }) => word === name || (alias !== undefined && word === alias),
   );

@@ -61,6 +61,11 @@ function visibleCharacter(bytes: Uint8Array): string {
 
 /** Splits a line into words. */
 export function splitLine(line: string): SplitLine {
+  const invalid = line.search(/\p{Surrogate}/u);
+  if (invalid >= 0) {
+    const message = `invalid character encoding at column ${invalid + 1}: use UTF-8, or write bytes as "\\xNN"`;
+    return { kind: "malformed", message };
+  }
   const words: Word[] = [];
   let at = 0;
   for (;;) {

@@ -4,14 +4,14 @@
  */
 import { DEFAULT_KEYSPACE } from "../../protocol/ids.ts";
 import type { Client } from "../client/client.ts";
-import { FlotillaError } from "../client/client.ts";
 import { fromUtf8 } from "../lib/bytes.ts";
-import type { Action } from "./command.ts";
+import { type Action, UsageError } from "./command.ts";
 import { parseLine } from "./command-parser.ts";
-import { COMMANDS } from "./commands.ts";
 import { failureJson, failureText } from "./failure.ts";
 import { wrapped } from "./layout.ts";
-import { quoteIfNeeded, splitLine, unescapeText, type Word } from "./quoting.ts";
+import { findCommand, PROMPT_COMMANDS, promptHelp, usageOf } from "./prompt-commands.ts";
+import { completeLine } from "./prompt-completion.ts";
+import { splitLine, type Word } from "./quoting.ts";
 import { type Look, type Reply, shownText } from "./reply.ts";
 
 export interface ReplParts {
@@ -20,6 +20,8 @@ export interface ReplParts {
   readonly look: Look;
   /** Print replies as JSON, one a line. */
   readonly asJson?: boolean;
+  /** The initial keyspace. */
+  readonly keyspace?: string | undefined;
   connect(): Promise<Client>;
   nowMs(): number;
   /** `text` without a final newline. */
@@ -33,16 +35,7 @@ export interface ReplParts {
 /** `failed`: the line is wrong or its request failed. "no such key" is not a failure. */
 export type LineResult = "done" | "failed" | "exit";
 
-const LEAVE = "Usage: exit\n\nleave the prompt; quit and Ctrl-D do the same";
-/** The commands that only the REPL has, with their help. */
-const OWN_COMMANDS: Readonly<Record<string, string>> = {
-  help: "Usage: help [command]\n\nprint help, or help on a command",
-  use: "Usage: use <keyspace>\n\nswitch to another keyspace; use default switches back",
-  timing: "Usage: timing [on|off]\n\nshow how long each command takes",
-  exit: LEAVE,
-  quit: LEAVE,
-};
-const COMPLETED_KEYS_MAX = 50;
+const CLEAR_SCREEN = "\x1b[2J\x1b[H";
 
 const textOf = ({ bytes }: Word): string => fromUtf8(bytes);
 
@@ -54,11 +47,14 @@ export class Repl {
   /** The keyspace in use; `undefined`: the default one. */
   #keyspace: string | undefined;
   #timing = false;
+  /** The position of the running command in a script. */
+  #lineNumber: number | undefined;
   /** Ends the wait for the command that runs. */
   #cancel: (() => void) | undefined;
 
   constructor(parts: ReplParts) {
     this.#parts = parts;
+    this.#keyspace = parts.keyspace;
   }
 
   get prompt(): string {
@@ -66,57 +62,42 @@ export class Repl {
     return `${this.#parts.address}${keyspace}${this.#isUnreachable ? " (not connected)" : ""}> `;
   }
 
-  /** Connects before the first command, and prints the error if that fails. */
-  async connect(): Promise<void> {
+  /** Connects before the first command. Prints the error and returns `false` if that fails. */
+  async connect(): Promise<boolean> {
     try {
-      this.#client = await this.#connected();
+      this.#client ??= await this.#connected();
     } catch (error) {
-      this.#complain(`error: ${failureText(error)}`);
+      this.#wrong(failureText(error));
     }
+    return this.#client !== undefined;
   }
 
-  /** Runs a line and prints the reply. A line that begins with # is a comment. */
-  async run(line: string): Promise<LineResult> {
+  /** Runs a line and prints the reply. A line that begins with # is a comment. Errors name `lineNumber`. */
+  async run(line: string, lineNumber?: number): Promise<LineResult> {
+    this.#lineNumber = lineNumber;
     if (/^\s*#/.test(line)) return "done";
     const split = splitLine(line);
     if (split.kind === "malformed") return this.#wrong(`${split.message}.`);
     const [first] = split.words;
     if (first === undefined) return "done";
-    const name = textOf(first);
-    if (name === "exit" || name === "quit") return "exit";
-    if (name === "use") return this.#use(split.words.slice(1).map(textOf));
-    if (name === "timing") return this.#setTiming(split.words.slice(1).map(textOf));
-    const topic =
-      name === "help" && split.words.length === 2 ? OWN_COMMANDS[textOf(split.words[1]!)] : undefined;
-    if (topic !== undefined) {
-      this.#parts.print(topic);
-      return "done";
+    const own = findCommand(textOf(first), PROMPT_COMMANDS)?.name;
+    const args = own === undefined ? [] : split.words.slice(1).map(textOf);
+    if (own === "exit") return "exit";
+    if (own === "use") return this.#use(args);
+    if (own === "timing") return this.#setTiming(args);
+    if (own === "clear") return this.#parts.look.tables ? this.#print(CLEAR_SCREEN) : "done";
+    if (own === "help") {
+      if (args.length === 0) return this.#print(wrapped(promptHelp(), this.#parts.look.columns));
+      const topic = findCommand(args[0]!, PROMPT_COMMANDS);
+      if (topic !== undefined) return this.#print(`Usage: ${usageOf(topic)}\n\n${topic.summary}`);
     }
     const parsed = parseLine(split.words, "repl");
     if (parsed.kind === "usage") return this.#wrong(parsed.message);
-    if (parsed.kind === "action") return this.#perform(parsed.action);
-    this.#parts.print(parsed.text);
-    return "done";
+    return parsed.kind === "action" ? this.#perform(parsed.action) : this.#print(parsed.text);
   }
 
-  /** Completions of the last word of `line`, and that word, as readline expects them. */
-  async complete(line: string): Promise<[string[], string]> {
-    const command = /^\s*(\S*)$/.exec(line);
-    if (command !== null) {
-      const names = [
-        ...COMMANDS.flatMap(({ name, alias }) => [name, alias ?? name]),
-        ...Object.keys(OWN_COMMANDS),
-      ];
-      const hits = [...new Set(names)].filter((name) => name.startsWith(command[1]!)).sort();
-      return [hits.map((name) => `${name} `), command[1]!];
-    }
-    const last = /(?:"(?:[^"\\]|\\.)*|\S*)$/.exec(line)![0];
-    const words = line.trimStart().split(/\s+/);
-    const takesKeys = COMMANDS.some(
-      ({ name, alias, takesKeys }) => takesKeys && (name === words[0] || alias === words[0]),
-    );
-    if (!takesKeys || this.#client === undefined || last.startsWith("-")) return [[], last];
-    return [await this.#keysLike(this.#client, last), last];
+  complete(line: string): Promise<[string[], string]> {
+    return completeLine(line, this.#client);
   }
 
   close(): void {
@@ -149,8 +130,7 @@ export class Repl {
       this.#client = await client.keyspace(name);
     } catch (error) {
       if (before === undefined) client?.close();
-      this.#complain(`error: ${failureText(error)}`);
-      return "failed";
+      return this.#wrong(failureText(error));
     }
     this.#keyspace = name === DEFAULT_KEYSPACE ? undefined : name;
     this.#parts.print(`keyspace ${name}`);
@@ -176,8 +156,9 @@ export class Repl {
       if (outcome === "cancelled") this.#parts.print("(cancelled; if it was a change, it may still happen)");
       return "done";
     } catch (error) {
-      if (this.#parts.asJson === true) this.#parts.print(JSON.stringify(failureJson(error)));
-      else this.#complain(`error: ${failureText(error)}`);
+      if (error instanceof UsageError) return this.#wrong(error.message);
+      if (this.#parts.asJson !== true) return this.#wrong(failureText(error));
+      this.#parts.print(JSON.stringify(failureJson(error, this.#lineNumber)));
       return "failed";
     } finally {
       this.#cancel = undefined;
@@ -207,6 +188,12 @@ export class Repl {
     this.#parts.print(
       this.#parts.asJson === true ? JSON.stringify(reply.json()) : shownText(reply, this.#parts.look),
     );
+    if (reply.notice !== undefined && this.#parts.asJson !== true) this.#parts.printError(reply.notice);
+  }
+
+  #print(text: string): LineResult {
+    this.#parts.print(text);
+    return "done";
   }
 
   #complain(text: string): void {
@@ -214,7 +201,7 @@ export class Repl {
   }
 
   #setTiming(args: readonly string[]): LineResult {
-    const next = args[0] ?? (this.#timing ? "off" : "on");
+    const next = args[0]?.toLowerCase() ?? (this.#timing ? "off" : "on");
     if (args.length > 1 || (next !== "on" && next !== "off")) {
       return this.#wrong("timing takes on or off.");
     }
@@ -224,20 +211,8 @@ export class Repl {
   }
 
   #wrong(message: string): LineResult {
-    this.#complain(`error: ${message}`);
+    const where = this.#lineNumber === undefined ? "" : `line ${this.#lineNumber}: `;
+    this.#complain(`error: ${where}${message}`);
     return "failed";
-  }
-
-  async #keysLike(client: Client, typed: string): Promise<string[]> {
-    const prefix = typed.startsWith('"') ? unescapeText(typed.slice(1)) : typed;
-    const hits: string[] = [];
-    try {
-      const scan = client.scan({ prefix, limit: COMPLETED_KEYS_MAX, keysOnly: true, consistency: "stale" });
-      for await (const { key } of scan) hits.push(`${quoteIfNeeded(key)} `);
-    } catch (error) {
-      // Without a connection Tab completes nothing.
-      if (!(error instanceof FlotillaError)) throw error;
-    }
-    return hits;
   }
 }

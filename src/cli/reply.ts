@@ -20,6 +20,8 @@ export interface Reply {
   text(look: Look): string;
   /** The text is a value, which can be copied: its lines are not broken. */
   readonly isValue?: true;
+  /** Says that the reply is incomplete. Printed to standard error, so that it does not mix with the data. */
+  readonly notice?: string | undefined;
   /** A value for `JSON.stringify`. */
   json(): unknown;
   /** Fetches the next part of a long reply; called once this part was shown. */
@@ -71,18 +73,16 @@ export function integerReply(value: bigint): Reply {
 
 /** `more`: the scan has entries after the last one. */
 export function entriesReply(entries: readonly KeyValue[], keysOnly: boolean, more: boolean): Reply {
+  const last = more ? entries.at(-1) : undefined;
+  const next = last && quoteIfNeeded(Buffer.concat([last.key, Uint8Array.of(0)]));
   return {
     ok: true,
+    notice: next && `(more keys follow: raise --limit, or continue with --from ${next})`,
     text: (look) => {
       const lines = look.tables
         ? [entriesTable(entries, keysOnly, look)]
         : entries.map((e) => entryLine(e, keysOnly));
       if (entries.length === 0) lines.splice(0, lines.length, "(no keys)");
-      const last = entries.at(-1);
-      if (more && last !== undefined) {
-        const next = quoteIfNeeded(Buffer.concat([last.key, Uint8Array.of(0)]));
-        lines.push(`(more keys follow: raise --limit, or continue with --from ${next})`);
-      }
       return lines.join("\n");
     },
     json: () => ({

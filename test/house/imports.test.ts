@@ -36,7 +36,7 @@ const LAYERS = [
 
 /** Folders with stricter rules. */
 const ONLY: Readonly<Record<string, readonly string[]>> = {
-  "src/cli/": ["src/client/", PROTOCOL, LIB, ENV],
+  "src/cli/": ["src/client/", PROTOCOL, LIB, ENV, "src/env/text-file.ts", "src/env/home-path.ts"],
   "src/client/": [PROTOCOL, LIB, ENV],
   "src/server/": ["src/security/", PROTOCOL, LIB, ENV],
   "src/security/": [PROTOCOL, LIB],

@@ -4,9 +4,11 @@ import type { Keyspace, QuorumSettings } from "../../../protocol/messages.ts";
 import type { Client } from "../../client/client.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
 import { type Action, type Command, type Options, UsageError } from "../command.ts";
+import { quoteIfNeeded } from "../quoting.ts";
 import { type Reply, textReply } from "../reply.ts";
 import { plainTable } from "../table.ts";
 import { bytesOf, levelOf, textOf } from "./arguments.ts";
+import { DECLINED, isConfirmed } from "./consent.ts";
 
 const CONFLICTS = ["lww", "siblings", "counter"] as const satisfies readonly QuorumSettings["conflicts"][];
 const ACTIONS = ["create", "change", "list", "show", "drop"] as const;
@@ -40,9 +42,13 @@ export const KEYSPACE_COMMANDS: readonly Command[] = [
         summary: "create, raft: keep all keys in one shard, for transactions and scripts",
       },
       { flags: "--count", summary: "show: also count the keys, by reading all of them" },
+      { flags: "--yes", summary: "drop: do not ask for confirmation" },
     ],
     summary: "create, list, show or drop keyspaces",
-    details: ["A keyspace is a separate set of keys. drop deletes it and all its keys for good."],
+    details: [
+      "A keyspace is a separate set of keys. drop deletes it and all its keys for good.",
+      "On a terminal, drop asks for confirmation.",
+    ],
     examples: [
       "keyspace create orders",
       "keyspace create jobs --colocated",
@@ -79,7 +85,10 @@ function planKeyspace(args: readonly Uint8Array[], options: Options): Action {
   if (action === "show") return ({ client }) => show(client, name!, options.count !== undefined);
   if (action === "create") return planCreate(name!, options);
   if (action === "change") return planChange(name!, options);
-  return async ({ client }) => {
+  return async ({ client, ask }) => {
+    const question = `Drop the keyspace ${quoteIfNeeded(args[1]!)} and delete all its keys?`;
+    if (options.yes === undefined && ask !== undefined && !(await isConfirmed(ask, question)))
+      return DECLINED;
     await client.dropKeyspace(name!);
     return textReply(true, `dropped ${name}; its space is freed in the background`, { dropped: name });
   };

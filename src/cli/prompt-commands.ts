@@ -1,0 +1,59 @@
+/** The commands that only the prompt has, and the prompt's overview of all commands. */
+import type { Command } from "./command.ts";
+import { COMMAND_GROUPS, COMMANDS } from "./commands.ts";
+
+/** The part of a command that help, hints and completion need. */
+export type CommandSyntax = Omit<Command, "plan" | "examples">;
+
+const PLAIN = { arguments: [], options: [], takesKeys: false } as const;
+
+export const PROMPT_COMMANDS: readonly CommandSyntax[] = [
+  {
+    ...PLAIN,
+    name: "use",
+    arguments: [{ syntax: "<keyspace>", summary: "the keyspace's name" }],
+    summary: "switch to another keyspace; use default switches back",
+  },
+  {
+    ...PLAIN,
+    name: "timing",
+    arguments: [{ syntax: "[on|off]", summary: "default: toggle", choices: ["on", "off"] }],
+    summary: "show how long each command takes",
+  },
+  { ...PLAIN, name: "clear", summary: "clear the screen" },
+  {
+    ...PLAIN,
+    name: "help",
+    arguments: [{ syntax: "[command]", summary: "the command's name" }],
+    summary: "print help, or help on a command",
+  },
+  { ...PLAIN, name: "exit", alias: "quit", summary: "leave the prompt; Ctrl-D does the same" },
+];
+
+export const ALL_COMMANDS: readonly CommandSyntax[] = [...COMMANDS, ...PROMPT_COMMANDS];
+
+/** Finds a command by its name or alias, in any case. */
+export function findCommand(word: string, commands = ALL_COMMANDS): CommandSyntax | undefined {
+  return commands.find(({ name, alias }) => [name, alias].includes(word.toLowerCase()));
+}
+
+/** Whether a line is meant to change the keyspace, even if it is malformed or uses Redis' command. */
+export const selectsKeyspace = (line: string): boolean => /^\s*["']?(use|select)\b/i.test(line);
+
+export function usageOf({ name, alias, arguments: args }: CommandSyntax): string {
+  return [alias === undefined ? name : `${name}|${alias}`, ...args.map(({ syntax }) => syntax)].join(" ");
+}
+
+/** Fits a terminal of 80 by 24: only the key commands have a line each. */
+export function promptHelp(): string {
+  const [keys, ...others] = [...COMMAND_GROUPS, { heading: "Prompt", commands: PROMPT_COMMANDS }];
+  const width = Math.max(...keys!.commands.map((command) => usageOf(command).length));
+  return [
+    `${keys!.heading}:`,
+    ...keys!.commands.map((command) => `  ${usageOf(command).padEnd(width)}  ${command.summary}`),
+    ...others.map(({ heading, commands }) => `${heading}: ${commands.map(({ name }) => name).join(", ")}`),
+    "",
+    'Quote keys and values that have spaces or escapes: put "a key" "\\x00\\xff"',
+    "help <command> shows the arguments, options and examples of a command.",
+  ].join("\n");
+}

@@ -1,0 +1,74 @@
+/** Tab completion in the prompt: commands, actions, options, nodes, keyspaces and keys. */
+import { DEFAULT_KEYSPACE } from "../../protocol/ids.ts";
+import { type Client, FlotillaError } from "../client/client.ts";
+import { ALL_COMMANDS } from "./prompt-commands.ts";
+import { quoteIfNeeded, unescapeText } from "./quoting.ts";
+import { typedCommand } from "./typed-command.ts";
+
+const KEYS_MAX = 50;
+const COMMAND_NAMES = ALL_COMMANDS.flatMap(({ name, alias }) =>
+  alias === undefined ? [name] : [name, alias],
+);
+/** The values of options, by placeholder. */
+const OPTION_VALUES: ReadonlyMap<string, readonly string[]> = new Map([
+  ["level", ["one", "quorum", "all"]],
+  ["mode", ["raft", "quorum"]],
+  ["how", ["lww", "siblings", "counter"]],
+]);
+
+/** Returns the completions of the last word of `line`, and that word, as readline expects them. */
+export async function completeLine(line: string, client: Client | undefined): Promise<[string[], string]> {
+  const word = [...line.matchAll(/"(?:[^"\\]|\\.)*"?|\S+/g)].at(-1);
+  const start = word !== undefined && word.index + word[0].length === line.length ? word.index : line.length;
+  const last = line.slice(start);
+  try {
+    const hits = await completions(line.slice(0, start), last, client);
+    return [hits.map((hit) => `${hit} `), last];
+  } catch (error) {
+    // The cluster is unreachable, or the user lacks the permission.
+    if (error instanceof FlotillaError) return [[], last];
+    throw error;
+  }
+}
+
+async function completions(
+  before: string,
+  last: string,
+  client: Client | undefined,
+): Promise<readonly string[]> {
+  if (before.trim() === "") return matching(COMMAND_NAMES, last.toLowerCase());
+  const typed = typedCommand(before);
+  if (typed === undefined) return [];
+  const { command, missing, unused, optionValue } = typed;
+  const placeholder = (optionValue ?? missing[0]?.syntax)?.replace(/\W/g, "");
+  if (placeholder === undefined || last.startsWith("-")) {
+    return matching(
+      unused.map((flags) => flags.split(" ")[0]!),
+      last,
+    );
+  }
+  if (placeholder === "command") return matching(COMMAND_NAMES, last.toLowerCase());
+  const choices = optionValue === undefined ? missing[0]?.choices : OPTION_VALUES.get(placeholder);
+  if (choices !== undefined) return matching(choices, last.toLowerCase());
+  if (client === undefined) return [];
+  if (["node", "nodes", "successor"].includes(placeholder)) {
+    return matching(
+      (await client.topology()).nodes.map(({ id }) => id),
+      last,
+    );
+  }
+  if (placeholder === "keyspace" || command.name === "keyspace") {
+    return matching([DEFAULT_KEYSPACE, ...(await client.listKeyspaces()).map(({ name }) => name)], last);
+  }
+  return command.takesKeys ? await keysLike(client, last) : [];
+}
+
+function matching(words: readonly string[], prefix: string): readonly string[] {
+  return words.filter((word) => word.startsWith(prefix)).sort();
+}
+
+async function keysLike(client: Client, typed: string): Promise<readonly string[]> {
+  const prefix = typed.startsWith('"') ? unescapeText(typed.slice(1)) : typed;
+  const scan = client.scan({ prefix, limit: KEYS_MAX, keysOnly: true, consistency: "stale" });
+  return await Array.fromAsync(scan, ({ key }) => quoteIfNeeded(key));
+}
