@@ -45,13 +45,11 @@ test("a cause that the message already contains is not repeated", () => {
   ]);
 });
 
-test("errors are logged with their causes, bytes in hexadecimal, objects as JSON", () => {
+test("errors are logged with their causes, bytes in hexadecimal, objects and lists without JSON", () => {
   const error = new Error("cannot open n1", { cause: new Error("no such file") });
   expect(
     logged("info", (log) =>
-      log.error("failed", { error, bytes: new Uint8Array([1, 255]), big: { count: 5n } }),
+      log.error("failed", { error, bytes: new Uint8Array([1, 255]), big: { count: 5n, of: ["n1", "n2"] } }),
     ),
-  ).toEqual([
-    '@ error failed error="cannot open n1: no such file" bytes=0x01ff big="{\\"count\\":\\"5\\"}"\n',
-  ]);
+  ).toEqual(['@ error failed error="cannot open n1: no such file" bytes=0x01ff big.count=5 big.of=n1,n2\n']);
 });

@@ -17,11 +17,17 @@ export function consoleLog(level: LogLevel, write: (line: string) => void = toSt
 function nothing(): void {}
 
 function formatLine(level: LogLevel, message: string, fields: Fields | undefined): string {
-  let line = `${new Date().toISOString()} ${level} ${message.replaceAll(CONTROL, escapeControl)}`;
-  for (const key in fields) {
-    if (fields[key] !== undefined) line += ` ${key}=${formatValue(fields[key])}`;
+  return `${new Date().toISOString()} ${level} ${message.replaceAll(CONTROL, escapeControl)}${formatFields(fields, "")}\n`;
+}
+
+/** A nested object becomes one field per property, such as `syncMs.p99=12`: JSON would need escaped quotes. */
+function formatFields(fields: Fields | undefined, prefix: string): string {
+  let text = "";
+  for (const [key, value] of Object.entries(fields ?? {})) {
+    if (value?.constructor === Object) text += formatFields(value as Fields, `${prefix}${key}.`);
+    else if (value !== undefined) text += ` ${formatValue(prefix + key)}=${formatValue(value)}`;
   }
-  return `${line}\n`;
+  return text;
 }
 
 /** Control characters must not reach a terminal or break a line. */
@@ -39,6 +45,7 @@ function formatValue(value: unknown): string {
 function asText(value: unknown): string {
   if (value instanceof Error) return errorText(value);
   if (value instanceof Uint8Array) return `0x${Buffer.from(value).toString("hex")}`;
+  if (Array.isArray(value)) return value.map(asText).join(",");
   if (typeof value !== "object" || value === null) return String(value);
   return JSON.stringify(value, (_key, inner) => (typeof inner === "bigint" ? String(inner) : inner)) ?? "";
 }
