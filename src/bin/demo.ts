@@ -2,6 +2,8 @@
 import { mkdtempSync, openSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { FileError } from "../env/env.ts";
+import { attempt } from "../env/file-errors.ts";
 import { formatAddress } from "../lib/address.ts";
 import { commandPrefix } from "../lib/own-command.ts";
 import { newCommand, parseOptions, Stop } from "../node/command-line/command-line.ts";
@@ -26,7 +28,9 @@ async function main(): Promise<number> {
     process.argv.slice(2),
   );
   const port = freePort(DEFAULT_PORT);
-  const data = mkdtempSync(join(tmpdir(), "flotilla-demo-"));
+  const data = attempt("cannot create a temporary directory (see TMPDIR)", () =>
+    mkdtempSync(join(tmpdir(), "flotilla-demo-")),
+  );
   const log = join(data, "log");
   const flags = ["--port", String(port), "--data", join(data, "nodes"), "--stop-with-stdin", "--json"];
   const cluster = Bun.spawn([...selfCommand("start"), ...flags], {
@@ -84,7 +88,7 @@ function isFree(port: number): boolean {
 try {
   process.exitCode = await main();
 } catch (error) {
-  if (!(error instanceof Stop)) throw error;
-  (error.exitCode === 0 ? process.stdout : process.stderr).write(`${error.message}\n`);
-  process.exitCode = error.exitCode;
+  if (!(error instanceof Stop || error instanceof FileError)) throw error;
+  process.exitCode = error instanceof Stop ? error.exitCode : 1;
+  (process.exitCode === 0 ? process.stdout : process.stderr).write(`${error.message}\n`);
 }

@@ -7,10 +7,15 @@
  */
 import { mkdirSync } from "node:fs";
 import type { Subprocess } from "bun";
+import { localClusterIn } from "../cluster/local-cluster.ts";
+import { bunFileSystem } from "../env/bun-fs.ts";
+import { FileError } from "../env/env.ts";
+import { attempt } from "../env/file-errors.ts";
 import { LineOutput } from "../env/line-output.ts";
 import type { StopRequests } from "../env/stop-requests.ts";
 import { formatAddress, parseAddress } from "../lib/address.ts";
 import { ownCommand } from "../lib/own-command.ts";
+import { adviceOn } from "../node/command-line/advice.ts";
 import { Stop } from "../node/command-line/command-line.ts";
 import { howToConnect } from "../node/command-line/how-to-connect.ts";
 import { EXIT_CODES } from "../node/exit-codes.ts";
@@ -45,20 +50,36 @@ let stopping = false;
 /** All nodes that ran when this process was asked to stop have stopped as they should. */
 let stoppedCleanly = true;
 let announced = false;
+/** A new cluster needs all its nodes to bootstrap. */
+let isNewCluster = false;
 
 /** Returns a function that kills the nodes. */
 export function runCluster(argv: readonly string[], requests: StopRequests): () => void {
   options = readOptions(argv);
   void requests.first.then(stop);
   if (options.stopWithStdin) requests.followStandardInput();
-  mkdirSync(options.data, { recursive: true });
-  const planned = planNodes(options, complain);
-  if (options.certs === undefined) shareSecret(planned.map(({ directory }) => directory));
-  for (const node of planned) nodes.push(startNode(node));
+  for (const node of prepareNodes()) nodes.push(startNode(node));
   setTimeout(explainLateStart, START_NOTICE_MS);
   return () => {
     for (const node of nodes) node.process.kill("SIGKILL");
   };
+}
+
+function prepareNodes(): readonly PlannedNode[] {
+  try {
+    const failure = `cannot use the data directory ${options.data}`;
+    attempt(failure, () => mkdirSync(options.data, { recursive: true }));
+    isNewCluster = localClusterIn(bunFileSystem(), options.data)?.isCreated !== true;
+    const planned = planNodes(options, complain);
+    if (options.certs === undefined)
+      attempt(failure, () => shareSecret(planned.map(({ directory }) => directory)));
+    return planned;
+  } catch (error) {
+    if (!(error instanceof FileError)) throw error;
+    complain(error.message);
+    complain(adviceOn(error) ?? "Name another directory with --data.");
+    process.exit(EXIT_CODES.failed);
+  }
 }
 
 function say(line: string): void {
@@ -153,7 +174,13 @@ function onEnd(node: RunningNode): void {
   node.ended = true;
   const { exitCode, signalCode } = node.process;
   node.removed = exitCode === EXIT_CODES.removed;
-  if (!stopping) {
+  if (!stopping && isNewCluster && !node.serves) {
+    complain(
+      `${node.id} could not start, and a new cluster needs all its nodes. Fix the problem above; if a port is in use, choose another first port with --port.`,
+    );
+    stoppedCleanly = false;
+    stop();
+  } else if (!stopping) {
     const how = signalCode === null ? `ended with exit code ${exitCode}` : `was killed by ${signalCode}`;
     // A node that could not start has just logged the reason.
     const what = node.serves ? `${how}; start it again with` : "could not start; fix the problem, then run";

@@ -246,34 +246,42 @@ describe("bun run cluster", () => {
     expect(childrenOf(cluster.process.pid)).toHaveLength(2);
   });
 
-  test("a node that can't start is reported differently from a killed one", async () => {
-    const [port] = await freePorts(1);
-    const other = await serving("--id", "other", "--port", String(port));
-    const cluster = start("cluster.ts", [
-      "--nodes",
-      "1",
-      "--port",
-      String(port),
-      "--data",
-      join(directory, "beside"),
-    ]);
-    expect(await cluster.exitCode()).toBe(1);
-    expect(cluster.err).toMatch(
-      /^n1 \| cannot listen on .*\nn1 could not start; fix the problem, then run: bun run node --id n1 .*\nall nodes have ended\n$/,
-    );
-    await other.kill();
-  });
+  test("a port in use stops a new cluster, but an existing cluster waits for the node", async () => {
+    const hold = (port: number) => Bun.listen({ hostname: "127.0.0.1", port, socket: { data() {} } });
+    const startAt = (port: number) =>
+      start("cluster.ts", [
+        "--nodes",
+        "2",
+        "--shards",
+        "1",
+        "--port",
+        String(port),
+        "--data",
+        join(directory, "late"),
+      ]);
+    using taken = hold(portsInARow(2));
+    const refused = startAt(taken.port);
+    expect(await refused.exitCode()).toBe(1);
+    expect(refused.err).toMatch(/^n1 could not start, and a new cluster needs all its nodes.* --port\.$/m);
 
-  test("a cluster that does not get ready names the waiting nodes", async () => {
     const port = portsInARow(2);
-    const holder = Bun.listen({ hostname: "127.0.0.1", port, socket: { data() {} } });
-    const args = ["--nodes", "2", "--port", String(port), "--data", join(directory, "late")];
-    const cluster = start("cluster.ts", args);
-    await cluster.says(/^n1 could not start/m);
+    const created = startAt(port);
+    await created.says(/2 nodes serve/);
+    created.process.kill("SIGTERM");
+    expect(await created.exitCode()).toBe(0);
+
+    using _ = hold(port);
+    const cluster = startAt(port);
+    await cluster.says(/^n1 could not start; fix the problem, then run: bun run node --id n1 /m);
     await cluster.says(/^only n2 of 2 nodes left, which is no majority/m);
     await cluster.says(/^still waiting for leaders of all shards: n2$/m);
-    holder.stop(true);
-  }, 20_000);
+  }, 40_000);
+
+  test("an unusable data directory is reported without a stack trace", async () => {
+    const cluster = start("cluster.ts", ["--data", "/dev/null/data"]);
+    expect(await cluster.exitCode()).toBe(1);
+    expect(cluster.err).toMatch(/^cannot use the data directory \/dev\/null\/data: .*\n.* --data\.\n$/);
+  });
 
   test("all nodes stop if the runner is killed", async () => {
     const { cluster } = startCluster("orphaned");
