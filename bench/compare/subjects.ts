@@ -1,6 +1,6 @@
 /** What is compared with each peer. A subject measures both programs, in turns, and returns a sample of each. */
 import { join } from "node:path";
-import { counted } from "../../src/storage/tools/printable.ts";
+import { counted } from "../../src/lib/counted.ts";
 import type { EngineName, Figure, Op } from "../engine/benchmarks.ts";
 import type { WorkloadName } from "../load/workload.ts";
 import { loadCluster } from "./cluster-load.ts";

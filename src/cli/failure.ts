@@ -21,7 +21,12 @@ export function failureText(error: unknown): string {
 
 function adviceOn(error: FlotillaError): string {
   if (error.code === "UNAUTHENTICATED") {
-    return error.message.includes("use TLS") ? "Give --tls-ca." : "Give --user, and its password.";
+    return error.message.includes("use TLS")
+      ? "Name its certificate authority with --tls-ca."
+      : "Give --user, and its password.";
+  }
+  if (error.message.includes("with TLS: ")) {
+    return "Check that the node uses TLS, and that --tls-ca names the authority that signed its certificate.";
   }
   if (error.message.startsWith("cannot connect")) {
     const start = ownCommand("start", [], process.env);

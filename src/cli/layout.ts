@@ -1,5 +1,6 @@
 /** Fits text into the width of a terminal. */
 
+import { counted } from "../lib/counted.ts";
 import { quote } from "./quoting.ts";
 
 /** In UTF-8. */
@@ -31,6 +32,6 @@ export function quoteWithin(bytes: Uint8Array, columns: number): string {
   const quoted = quote(start);
   const width = Bun.stringWidth(quoted);
   if (start.length === bytes.length && width <= columns) return quoted;
-  const end = `…" (${bytes.length} bytes)`;
+  const end = `…" (${counted(bytes.length, "byte")})`;
   return Bun.sliceAnsi(quoted, 0, Math.max(2, Math.min(width - 1, columns - end.length))) + end;
 }

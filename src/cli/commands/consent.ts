@@ -1,6 +1,7 @@
 /** Changes that reduce redundancy: what they cost, and whether the user accepts that. */
 import type { ClusterStatus } from "../../../protocol/messages.ts";
 import { FlotillaError } from "../../client/client.ts";
+import { counted } from "../../lib/counted.ts";
 import type { CommandContext, CommandOption, Options } from "../command.ts";
 import { type Reply, textReply } from "../reply.ts";
 
@@ -98,5 +99,5 @@ export function costOfLearners(
   });
   if (short.length === 0) return undefined;
   const where = short.length === 1 ? `shard ${short[0]!.shard} has` : `${short.length} shards have`;
-  return `without the learner on ${node}, ${where} fewer than ${replicas} replicas that work.`;
+  return `without the learner on ${node}, ${where} fewer than ${counted(replicas, "replica that works", "replicas that work")}.`;
 }

@@ -1,5 +1,6 @@
 /** The command that deletes keys: one, several, or all that begin with a prefix. */
 import type { Client, WriteOptions } from "../../client/client.ts";
+import { counted } from "../../lib/counted.ts";
 import { type Command, type CommandContext, type Options, UsageError } from "../command.ts";
 import { quote } from "../quoting.ts";
 import { type Reply, textReply } from "../reply.ts";
@@ -51,7 +52,7 @@ async function deleteSeveral(
     return DECLINED;
   }
   const deleted = await deleteAll(client, keys, write);
-  return textReply(deleted > 0, `deleted ${deleted} of ${counted(keys.length)}`, { deleted });
+  return textReply(deleted > 0, `deleted ${deleted} of ${counted(keys.length, "key")}`, { deleted });
 }
 
 async function deletePrefix(
@@ -64,7 +65,7 @@ async function deletePrefix(
   if (yes === undefined) {
     let count = 0;
     for await (const _ of scan()) count++;
-    const what = `${counted(count)} ${count === 1 ? "begins" : "begin"} with ${quote(prefix)}`;
+    const what = `${counted(count, "key")} ${count === 1 ? "begins" : "begin"} with ${quote(prefix)}`;
     if (count === 0) return textReply(false, `${what}; nothing was deleted`, { deleted: 0 });
     if (ask === undefined) {
       return textReply(false, `${what}; nothing was deleted: that takes --yes`, { changed: false });
@@ -80,10 +81,8 @@ async function deletePrefix(
     batch = [];
   }
   deleted += await deleteAll(client, batch, write);
-  return textReply(deleted > 0, `deleted ${counted(deleted)}`, { deleted });
+  return textReply(deleted > 0, `deleted ${counted(deleted, "key")}`, { deleted });
 }
-
-const counted = (keys: number): string => `${keys} ${keys === 1 ? "key" : "keys"}`;
 
 /** How many keys there were. Tries all of them before it throws an error. */
 async function deleteAll(client: Client, keys: readonly Uint8Array[], write: WriteOptions): Promise<number> {

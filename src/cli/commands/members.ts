@@ -1,24 +1,28 @@
 /** The commands that take nodes out of use, and that move replicas and leaders. */
 import { fromUtf8 } from "../../lib/bytes.ts";
-import type { Command } from "../command.ts";
+import { type Command, UsageError } from "../command.ts";
 import { textReply } from "../reply.ts";
 import { placementReply } from "../views/placement.ts";
 import { bytesOf, shardOf, textOf } from "./arguments.ts";
 import { costOfLeaving, DECLINED, isAccepted, YES } from "./consent.ts";
 import { addressOfNode, idOfNode, NODE } from "./nodes.ts";
+import { untilVacated, WAIT } from "./waiting.ts";
 
 export const MEMBER_COMMANDS: readonly Command[] = [
   {
     name: "drain",
     arguments: [NODE],
-    options: [{ flags: "--undo", summary: "let the node hold shards again" }, YES],
+    options: [{ flags: "--undo", summary: "let the node hold shards again" }, WAIT, YES],
     summary: "move all shards off a node",
     details: ["The node stays in the cluster, and holds no shards until --undo."],
-    examples: ["drain n2", "drain n2 --undo"],
+    examples: ["drain n2", "drain n2 --wait", "drain n2 --undo"],
     takesKeys: false,
     plan:
       ([node], options) =>
       async (context) => {
+        if (options.undo !== undefined && options.wait !== undefined) {
+          throw new UsageError("--undo and --wait exclude each other.");
+        }
         const { client } = context;
         const name = await idOfNode(client, fromUtf8(node!));
         if (options.undo !== undefined) {
@@ -27,13 +31,15 @@ export const MEMBER_COMMANDS: readonly Command[] = [
         }
         if (!(await isAccepted(context, options, (status) => costOfLeaving(status, name)))) return DECLINED;
         await client.drainNode(name);
-        return textReply(true, `draining ${name}; status shows how far it is`, { drained: name });
+        if (options.wait) await untilVacated(context, name);
+        const text = options.wait ? `drained ${name}` : `draining ${name}; status shows how far it is`;
+        return textReply(true, text, { drained: name });
       },
   },
   {
     name: "remove",
     arguments: [NODE],
-    options: [YES],
+    options: [WAIT, YES],
     summary: "remove a node for good",
     details: ["Its shards move to other nodes. Its id can't be used again."],
     examples: ["remove n2"],
@@ -44,7 +50,9 @@ export const MEMBER_COMMANDS: readonly Command[] = [
         const name = await idOfNode(context.client, fromUtf8(node!));
         if (!(await isAccepted(context, options, (status) => costOfLeaving(status, name)))) return DECLINED;
         await context.client.removeNode(name);
-        return textReply(true, `removed ${name}; its shards move to other nodes`, { removed: name });
+        if (options.wait) await untilVacated(context, name);
+        const move = options.wait ? "have moved" : "move";
+        return textReply(true, `removed ${name}; its shards ${move} to other nodes`, { removed: name });
       },
   },
   {
@@ -53,7 +61,7 @@ export const MEMBER_COMMANDS: readonly Command[] = [
       { syntax: "<node>", summary: "the node to remove for good" },
       { syntax: "<successor>", summary: "the node that gets its shards; it must have joined already" },
     ],
-    options: [YES],
+    options: [WAIT, YES],
     summary: "remove a node, give its shards to another",
     examples: ["replace n2 n4"],
     takesKeys: false,
@@ -64,8 +72,10 @@ export const MEMBER_COMMANDS: readonly Command[] = [
         const next = await idOfNode(context.client, fromUtf8(successor!));
         if (!(await isAccepted(context, options, (status) => costOfLeaving(status, name)))) return DECLINED;
         await context.client.replaceNode(name, next);
+        if (options.wait) await untilVacated(context, name);
+        const move = options.wait ? "have moved" : "move";
         const json = { removed: name, successor: next };
-        return textReply(true, `removed ${name}; its shards move to ${next}`, json);
+        return textReply(true, `removed ${name}; its shards ${move} to ${next}`, json);
       },
   },
   {

@@ -2,6 +2,7 @@
 import type { KeyExplanation, Topology } from "../../../protocol/messages.ts";
 import { shardOfSlot, slotOf } from "../../../protocol/slots.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
+import { counted } from "../../lib/counted.ts";
 import { type Command, UsageError } from "../command.ts";
 import { quote } from "../quoting.ts";
 import type { Look, Reply } from "../reply.ts";
@@ -114,7 +115,7 @@ function valueText({ valueBytes, expiresAtMs, steps }: KeyExplanation): string {
     return `value     none: the key ${isMissing ? "was not found" : `is ${last.verdict}`}`;
   }
   const expiry = expiresAtMs === null ? "" : `, expires ${showTime(expiresAtMs)}`;
-  return `value     ${valueBytes} bytes${expiry}`;
+  return `value     ${counted(valueBytes, "byte")}${expiry}`;
 }
 
 const VERDICTS: Readonly<Record<string, string>> = {
@@ -160,7 +161,7 @@ function ringReply(topology: Topology): Reply {
       for (const { id, address, held, led } of rows) {
         table.push([id, address, String(held), share(held), String(led), share(led)]);
       }
-      return `${topology.shards.length} shards of ${16_384 / topology.shards.length} slots\n\n${table.toString()}`;
+      return `${counted(topology.shards.length, "shard")} of ${16_384 / topology.shards.length} slots\n\n${table.toString()}`;
     },
     json: () => ({ shards: topology.shards.length, nodes: rows }),
   };

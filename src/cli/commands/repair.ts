@@ -1,4 +1,6 @@
 /** The command that repairs leaderless keyspaces. */
+
+import { counted } from "../../lib/counted.ts";
 import type { Command } from "../command.ts";
 import { textReply } from "../reply.ts";
 import { bytesOf, shardOf } from "./arguments.ts";
@@ -31,14 +33,14 @@ export const REPAIR_COMMAND: Command = {
           if (done === shards || nowMs < saidMs + PROGRESS_EVERY_MS) return;
           saidMs = nowMs;
           const leftS = Math.ceil(((nowMs - startedMs) * (shards - done)) / done / 1000);
-          warn(`${done} of ${shards} shards repaired; about ${leftS} s left`);
+          warn(`${done} of ${counted(shards, "shard")} repaired; about ${leftS} s left`);
         },
       });
       const all = repaired.length + incomplete.length;
       const text =
         incomplete.length === 0
-          ? `repaired ${all} ${all === 1 ? "shard" : "shards"}: all replicas are equal`
-          : `repaired ${repaired.length} of ${all} shards; not all replicas can be reached of shard ${incomplete.join(", ")}`;
+          ? `repaired ${counted(all, "shard")}: all replicas are equal`
+          : `repaired ${repaired.length} of ${counted(all, "shard")}; not all replicas can be reached of shard ${incomplete.join(", ")}`;
       return textReply(incomplete.length === 0, text, { repaired, incomplete });
     };
   },

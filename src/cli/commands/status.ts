@@ -9,6 +9,7 @@ import { topologyReply } from "../views/topology.ts";
 import { versionReply } from "../views/version.ts";
 import { bytesOf, numberOf, shardOf } from "./arguments.ts";
 import { ASKED_NODE, addressOfNode } from "./nodes.ts";
+import { settledStatus } from "./waiting.ts";
 
 const WATCH_SECONDS = 2;
 const LOG_ENTRIES = 20;
@@ -112,7 +113,7 @@ export const STATUS_COMMANDS: readonly Command[] = [
 ];
 
 function planStatus(_args: readonly Uint8Array[], { watch }: Options): Action {
-  if (watch === undefined) return async ({ client }) => statusReply(await client.status());
+  if (watch === undefined) return async ({ client }) => statusReply(await settledStatus(client));
   const text = watch === true ? String(WATCH_SECONDS) : fromUtf8(watch);
   const afterMs = Number(text) * 1000;
   if (!/^\d+(\.\d+)?$/.test(text) || afterMs < 100 || afterMs > 3_600_000) {
@@ -120,7 +121,7 @@ function planStatus(_args: readonly Uint8Array[], { watch }: Options): Action {
   }
   return ({ client }) => {
     const ask = async (): Promise<Reply> => ({
-      ...statusReply(await client.status()),
+      ...statusReply(await settledStatus(client)),
       again: { afterMs, ask },
     });
     return ask();

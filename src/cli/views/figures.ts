@@ -1,5 +1,5 @@
 /** Figures and names in words, for people. An unknown figure is a dash, never a zero. */
-import type { ClockStatus, LatencyStatus } from "../../../protocol/messages.ts";
+import type { ClockStatus, LatencyStatus, ShardStatus } from "../../../protocol/messages.ts";
 
 export const NONE = "-";
 
@@ -9,6 +9,9 @@ export const clusterName = (id: string): string =>
 
 /** The system group is listed as shard -1. */
 export const shardName = (shard: number): string => (shard < 0 ? "system" : String(shard));
+
+export const roleName = (role: ShardStatus["role"]): string =>
+  role === "preCandidate" ? "pre-candidate" : role;
 
 /** For people: `1 d 0 h ahead of the other nodes' clocks`. */
 export function clockError({ aheadMs }: ClockStatus): string {

@@ -1,7 +1,8 @@
 /** How `status` and `info` sum up the shards of a cluster that has too many for a table in a terminal. */
 import pc from "picocolors";
-import type { ClusterStatus, NodeStatus } from "../../../protocol/messages.ts";
+import type { ClusterStatus, NodeStatus, ShardStatus } from "../../../protocol/messages.ts";
 import type { Look } from "../reply.ts";
+import { roleName } from "./figures.ts";
 
 /** With more shards, there is a summary instead of a table. */
 const SHARDS_IN_TABLE_MAX = 16;
@@ -37,9 +38,9 @@ export function shardsSummary({ nodes, shards }: ClusterStatus, look: Look): str
 
 /** The shards of one node by the role of its replica. */
 export function rolesSummary({ shards }: NodeStatus): string {
-  const roles = new Map<string, number[]>();
+  const roles = new Map<ShardStatus["role"], number[]>();
   for (const { role, shard } of shards) if (shard >= 0) roles.set(role, [...(roles.get(role) ?? []), shard]);
-  return [...roles].map(([role, numbers]) => `${role} in ${listed(numbers)}`).join("\n");
+  return [...roles].map(([role, numbers]) => `${roleName(role)} in ${listed(numbers)}`).join("\n");
 }
 
 /** For people: `12 shards: 0-9, 12, 15`. A long list is cut. */

@@ -1,8 +1,10 @@
 /** The replies to `members` and `log`. */
 import type { MemberState } from "../../../protocol/gossip-messages.ts";
 import type { ClusterStatus, GroupLogStatus, NodeStanding, ShardStatus } from "../../../protocol/messages.ts";
+import { counted } from "../../lib/counted.ts";
 import type { Reply } from "../reply.ts";
 import { plainTable } from "../table.ts";
+import { roleName } from "./figures.ts";
 import { memberWord } from "./state-word.ts";
 
 interface MemberRow {
@@ -36,8 +38,9 @@ export function membersReply(status: ClusterStatus): Reply {
       for (const { node, address, state, standing, votes, learns } of members) {
         table.push([node, address, memberWord(state, standing, look), String(votes), String(learns)]);
       }
-      const note = changing === 0 ? "" : `; ${changing} are changing their voters`;
-      return `${groups.length} groups with a leader, one of them the system group${note}\n\n${table.toString()}`;
+      const note =
+        changing === 0 ? "" : `; ${counted(changing, "is changing its", "are changing their")} voters`;
+      return `${counted(groups.length, "group")} with a leader, one of them the system group${note}\n\n${table.toString()}`;
     },
     json: () => ({ groups: groups.length, changing, members }),
   };
@@ -88,7 +91,7 @@ function facts(log: GroupLogStatus): string {
       ? `log empty, last entry was ${lastIndex}`
       : `log from ${firstIndex} to ${lastIndex}`;
   return [
-    `${name} on ${log.node}: ${log.role} in term ${log.term}, leader ${log.leader ?? "none"}`,
+    `${name} on ${log.node}: ${roleName(log.role)} in term ${log.term}, leader ${log.leader ?? "none"}`,
     `${range}, committed ${log.commitIndex}, applied ${log.appliedIndex}`,
     `${members.join("; ")} (since entry ${log.membersIndex})`,
     ...(replicas.length === 0 ? [] : [replicas.join("; ")]),

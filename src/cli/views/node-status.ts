@@ -1,11 +1,23 @@
 /** The reply to `info`. */
 import pc from "picocolors";
 import type { NodeStatus, ShardStatus } from "../../../protocol/messages.ts";
+import { counted } from "../../lib/counted.ts";
 import type { Look, Reply } from "../reply.ts";
 import { plainTable } from "../table.ts";
 import { dayOf } from "./certificates.ts";
-import { ago, bytes, clockError, duration, fullLatency, NONE, percent, shardName } from "./figures.ts";
+import {
+  ago,
+  bytes,
+  clockError,
+  duration,
+  fullLatency,
+  NONE,
+  percent,
+  roleName,
+  shardName,
+} from "./figures.ts";
 import { hasMany, rolesSummary } from "./many-shards.ts";
+import { serviceText } from "./node-service.ts";
 import { stateWord } from "./state-word.ts";
 
 export function nodeStatusReply(status: NodeStatus): Reply {
@@ -27,26 +39,29 @@ function facts(status: NodeStatus): string {
     ["node", `${status.id} at ${status.address}, version ${status.version}`],
     ["cluster", `${status.clusterId}, feature level ${status.featureLevel ?? 1}`],
     ["up for", duration(status.uptimeMs)],
-    ["serves", status.readOnly ? "only reads: a disk is full" : "reads and writes"],
+    ["serves", serviceText(status)],
     [
       "requests",
-      `${requests.reads} reads, ${requests.writes} writes, ${requests.errors} errors, ` +
+      `${counted(requests.reads, "read")}, ${counted(requests.writes, "write")}, ${counted(requests.errors, "error")}, ` +
         `${requests.redirected} redirected`,
     ],
-    ["load", `${Math.round(requests.perSecond)} requests a second on ${requests.connections} connections`],
+    [
+      "load",
+      `${counted(Math.round(requests.perSecond), "request")} a second on ${counted(requests.connections, "connection")}`,
+    ],
     ["reads", fullLatency(requests.readMs)],
     ["writes", fullLatency(requests.writeMs)],
     [
       "storage",
-      `${storage.tables} tables of ${bytes(storage.tableBytes)}, memtable ${bytes(storage.memtableBytes)}, ` +
-        `log ${bytes(storage.logBytes)}, ${storage.compactions} compactions`,
+      `${counted(storage.tables, "table")} of ${bytes(storage.tableBytes)}, memtable ${bytes(storage.memtableBytes)}, ` +
+        `log ${bytes(storage.logBytes)}, ${counted(storage.compactions, "compaction")}`,
     ],
     ["cache", storage.cacheHitRate === null ? NONE : `${percent(storage.cacheHitRate)} hits`],
     ["syncs", fullLatency(storage.syncMs)],
     [
       "disk",
       `${storage.slowDisk ? "slow: the node gives up its leaderships" : "fast enough"}; ` +
-        `slow ${storage.slowDiskSpells} times since the start`,
+        `slow ${counted(storage.slowDiskSpells, "time")} since the start`,
     ],
     ["memory", `${bytes(memory.residentBytes)} resident, ${bytes(memory.heapBytes)} heap`],
     ...clockFacts(status),
@@ -59,14 +74,14 @@ function facts(status: NodeStatus): string {
 
 function clockFacts({ clock }: NodeStatus): [string, string][] {
   if (clock === undefined) return [];
-  return [["clock", `${clockError(clock)}; jumped ${clock.jumps} times since the start`]];
+  return [["clock", `${clockError(clock)}; jumped ${counted(clock.jumps, "time")} since the start`]];
 }
 
 function accessFacts({ access }: NodeStatus): [string, string][] {
   if (access === undefined) return [];
   const { isExposed, isOpen, users } = access;
   const reach = isExposed ? "every client that reaches it" : "every client on this machine";
-  return [["clients", isOpen ? `${reach} may do everything` : `need one of ${users} users`]];
+  return [["clients", isOpen ? `${reach} may do everything` : `must log in (${counted(users, "user")})`]];
 }
 
 function tlsFacts({ tls }: NodeStatus): [string, string][] {
@@ -109,7 +124,7 @@ function replicasTable(status: NodeStatus, look: Look): string {
   for (const shard of status.shards) {
     table.push([
       shardName(shard.shard),
-      shard.role,
+      roleName(shard.role),
       shard.leader ?? "none",
       String(shard.term),
       String(shard.lastIndex),

@@ -240,7 +240,7 @@ test("info shows one node in full", () => {
     cluster   c0ffee, feature level 1
     up for    1 h 2 min
     serves    reads and writes
-    requests  10 reads, 20 writes, 1 errors, 2 redirected
+    requests  10 reads, 20 writes, 1 error, 2 redirected
     load      1234 requests a second on 3 connections
     reads     p50 0.21, p99 1.50, max 4.00 ms
     writes    -
@@ -272,7 +272,7 @@ test("status and info show a clock that is wrong, but not one of a node that doe
   const wrong = textWith({ aheadMs: -7_200_000, isWrong: true, jumps: 1 });
   expect(wrong).toContain("n1: slow disk, gives up its leaderships; its clock is 2 h 0 min behind the other");
   expect(wrong).toContain(
-    "clock     2 h 0 min behind the other nodes' clocks; jumped 1 times since the start",
+    "clock     2 h 0 min behind the other nodes' clocks; jumped 1 time since the start",
   );
   const right = textWith({ aheadMs: 3, isWrong: false, jumps: 0 });
   expect(right).not.toContain("its clock");

@@ -1,6 +1,7 @@
 /** The reply to `status`. */
 import pc from "picocolors";
 import type { ClusterStatus, NodeStatus } from "../../../protocol/messages.ts";
+import { counted } from "../../lib/counted.ts";
 import type { Look, Reply } from "../reply.ts";
 import { plainTable } from "../table.ts";
 import { expiryWarning } from "./certificates.ts";
@@ -66,7 +67,12 @@ function redundancyText({ nodes, redundancy, shards }: ClusterStatus, look: Look
   const { replicas, missing, toleratedFailures, toleratedLosses } = redundancy;
   const colors = pc.createColors(look.colors);
   const all = replicas * shards.length;
-  const held = missing === 0 ? `all ${all} replicas work` : `${missing} of ${all} replicas missing`;
+  const held =
+    missing === 0
+      ? all === 1
+        ? "the only replica works"
+        : `all ${all} replicas work`
+      : `${missing} of ${counted(all, "replica")} missing`;
   const text = `redundancy: ${held}; `;
   const down = nodes.filter(({ state }) => state === "dead" || state === "left").map(({ id }) => id);
   const silent = nodes.filter(({ status }) => status === null).map(({ id }) => id);
@@ -77,6 +83,7 @@ function redundancyText({ nodes, redundancy, shards }: ClusterStatus, look: Look
         : `no answer from ${silent.join(", ")}`;
     return [colors.red(`${text}${advice}`)];
   }
+  if (nodes.length === 1) return [colors.yellow("one node, no redundancy")];
   if (toleratedFailures > 0) {
     const may = `${text}${toleratedFailures} more ${toleratedFailures === 1 ? "node" : "nodes"} may fail`;
     return [missing === 0 ? may : colors.yellow(may)];
@@ -93,7 +100,9 @@ function leaderlessText({ nodes }: ClusterStatus): readonly string[] {
   for (const { node, records } of known.flatMap((each) => each.hints)) {
     hints.set(node, (hints.get(node) ?? 0) + records);
   }
-  const waiting = [...hints].map(([node, records]) => `${records} records wait for ${node}`).join(", ");
+  const waiting = [...hints]
+    .map(([node, records]) => `${counted(records, "record waits", "records wait")} for ${node}`)
+    .join(", ");
   const times = known.map(({ repairedAtMs }) => repairedAtMs);
   const oldest = times.includes(null) ? null : Math.min(...(times as number[]));
   const repaired =

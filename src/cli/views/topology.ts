@@ -1,5 +1,6 @@
 /** The reply to `topology`. */
 import type { Topology } from "../../../protocol/messages.ts";
+import { counted } from "../../lib/counted.ts";
 import type { Look, Reply } from "../reply.ts";
 import { plainTable } from "../table.ts";
 import { clusterName } from "./figures.ts";
@@ -22,5 +23,5 @@ function topologyTable(topology: Topology, look: Look): string {
   }
   const unled = topology.shards.flatMap(({ leader }, shard) => (leader === null ? [shard] : []));
   const note = unled.length === 0 ? "" : `\nwithout a leader: ${ranges(unled)}`;
-  return `${clusterName(topology.clusterId)}, ${topology.shards.length} shards\n\n${table.toString()}${note}`;
+  return `${clusterName(topology.clusterId)}, ${counted(topology.shards.length, "shard")}\n\n${table.toString()}${note}`;
 }

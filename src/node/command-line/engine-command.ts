@@ -7,14 +7,16 @@
  * | 1 | there are problems, or a repair is needed |
  * | 2 | the command could not run: wrong arguments, an open store, a newer format, a disk error |
  */
+
+import { join } from "node:path";
 import { type Command, CommanderError } from "commander";
 import { type Clock, FileError, type FileSystem } from "../../env/env.ts";
+import { counted } from "../../lib/counted.ts";
 import { wholeNumber } from "../../settings/setting.ts";
 import { LOCK } from "../../storage/files/file-names.ts";
 import { lockedBy } from "../../storage/recovery.ts";
 import { messageOf, StorageError } from "../../storage/storage-error.ts";
 import { dump, recognize } from "../../storage/tools/dump.ts";
-import { counted } from "../../storage/tools/printable.ts";
 import { showProblem } from "../../storage/tools/problem.ts";
 import { NO_PROGRESS, ProgressLine } from "../../storage/tools/progress.ts";
 import { repairStore } from "../../storage/tools/repair.ts";
@@ -241,8 +243,13 @@ function withStore<Result>(
   action: () => Result,
 ): Result {
   const { fs } = around;
-  if (!isStore(inventoryOf(fs, directory)))
-    throw new FileError("ENOENT", `there is no store in ${directory}: it has no CURRENT, tables or logs`);
+  if (!isStore(inventoryOf(fs, directory))) {
+    const inner = join(directory, "engine");
+    const reason = fs.exists(inner)
+      ? `it is a node's data directory, whose store is ${inner}`
+      : "it has no CURRENT, tables or logs";
+    throw new FileError("ENOENT", `there is no store in ${directory}: ${reason}`);
+  }
   const path = `${directory}/${LOCK}`;
   let lock: { release(): void } | undefined;
   if (writes || fs.exists(path)) {

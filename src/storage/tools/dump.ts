@@ -4,6 +4,7 @@
  */
 import type { FileSystem } from "../../env/env.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
+import { counted } from "../../lib/counted.ts";
 import { readU32, readU64 } from "../encoding.ts";
 import { CURRENT, parseFileName } from "../files/file-names.ts";
 import { WAL_MAGIC } from "../log/wal-files.ts";
@@ -21,7 +22,7 @@ import {
 } from "../write-batch.ts";
 import { type DataEntry, entriesOf } from "./data-block.ts";
 import { type LogPart, surveyLog } from "./log-survey.ts";
-import { counted, hexOf, showBytes, showShortened } from "./printable.ts";
+import { hexOf, showBytes, showShortened } from "./printable.ts";
 import { attempt, surveyTable } from "./table-survey.ts";
 import { damageText } from "./verify-table.ts";
 

@@ -1,7 +1,8 @@
 import { expect, test } from "bun:test";
 import * as fc from "fast-check";
 import { utf8 } from "../../lib/bytes.ts";
-import { counted, showBytes, showShortened, showSize } from "./printable.ts";
+import { counted } from "../../lib/counted.ts";
+import { showBytes, showShortened, showSize } from "./printable.ts";
 
 test("text is quoted with other bytes escaped, and mostly binary data is hex", () => {
   expect(showBytes(utf8("apple"))).toBe('"apple"');

@@ -40,11 +40,6 @@ export function showSize(bytes: number): string {
   return `${unit === 0 ? value : value.toFixed(1)} ${units[unit]}`;
 }
 
-/** `1 table`, `2 tables` */
-export function counted(count: number, noun: string, plural = `${noun}s`): string {
-  return `${count} ${count === 1 ? noun : plural}`;
-}
-
 function isPrintable(byte: number): boolean {
   return byte >= 0x20 && byte < 0x7f;
 }

@@ -7,6 +7,7 @@
  * tables that overlap are then merged by the sequence numbers of their entries.
  */
 import type { FileSystem } from "../../env/env.ts";
+import { counted } from "../../lib/counted.ts";
 import { CURRENT, fileName, filePath } from "../files/file-names.ts";
 import { byStart, overlap, rangeOf } from "../key-range.ts";
 import { WAL_MAGIC } from "../log/wal-files.ts";
@@ -17,7 +18,7 @@ import type { TableProperties } from "../table/table-format.ts";
 import { entriesOf } from "./data-block.ts";
 import { surveyLog } from "./log-survey.ts";
 import { type ManifestSurvey, surveyManifests } from "./manifest-survey.ts";
-import { counted, showBytes, showSize } from "./printable.ts";
+import { showBytes, showSize } from "./printable.ts";
 import type { Problem } from "./problem.ts";
 import { type LogSalvage, salvageLog } from "./salvage-log.ts";
 import { attempt, surveyTable } from "./table-survey.ts";

@@ -3,6 +3,7 @@
  * fit together. It continues behind damage, so one run reports all problems.
  */
 import type { FileSystem } from "../../env/env.ts";
+import { counted } from "../../lib/counted.ts";
 import { CURRENT, fileName, filePath, LOCK, parseFileName, TEMPORARY_SUFFIX } from "../files/file-names.ts";
 import { byStart, overlap } from "../key-range.ts";
 import { WAL_MAGIC } from "../log/wal-files.ts";
@@ -10,7 +11,7 @@ import { RECORD_BATCH, RECORD_END, surveyWal } from "../log/wal-recovery.ts";
 import { MANIFEST_MAGIC, type ManifestState, readManifest, type TableMeta } from "../manifest/manifest.ts";
 import { corrupt, StorageError } from "../storage-error.ts";
 import { surveyLog } from "./log-survey.ts";
-import { counted, showBytes, showSize } from "./printable.ts";
+import { showBytes, showSize } from "./printable.ts";
 import type { Problem } from "./problem.ts";
 import { attempt } from "./table-survey.ts";
 import { verifyTable } from "./verify-table.ts";

@@ -1,0 +1,80 @@
+/** Polls the status of a cluster while its leaders or replicas move. */
+import { setTimeout as delay } from "node:timers/promises";
+import type { ClusterStatus } from "../../../protocol/messages.ts";
+import { type Client, FlotillaError } from "../../client/client.ts";
+import { counted } from "../../lib/counted.ts";
+import type { CommandContext, CommandOption } from "../command.ts";
+
+export const WAIT: CommandOption = {
+  flags: "--wait",
+  summary: "return only when all shards have moved off the node",
+};
+
+const HANDOVER_POLL_MS = 50;
+const HANDOVER_MS_MAX = 1_000;
+const MOVE_POLL_MS = 250;
+const PROGRESS_EVERY_MS = 5_000;
+const FAILED_POLLS_MAX = 3;
+
+/** Returns the status once leadership transfers have ended. During a transfer a shard has no leader, but requests to it only wait. */
+export async function settledStatus(client: Client): Promise<ClusterStatus> {
+  let status = await client.status();
+  const deadlineMs = performance.now() + HANDOVER_MS_MAX;
+  while (isElecting(status) && performance.now() < deadlineMs) {
+    await delay(HANDOVER_POLL_MS);
+    status = await client.status();
+  }
+  return status;
+}
+
+/** Whether some shards have no leader, although a majority of each one's replicas answers. */
+function isElecting({ nodes, shards }: ClusterStatus): boolean {
+  const answering = new Set(nodes.filter(({ status }) => status !== null).map(({ id }) => id));
+  const unled = shards.filter(({ leader }) => leader === null);
+  return (
+    unled.length > 0 &&
+    unled.every(({ lag }) => lag.filter(({ node }) => answering.has(node)).length * 2 > lag.length)
+  );
+}
+
+/** Resolves when the cluster no longer needs `node`, and reports progress meanwhile. Rejects if the cluster stays unreachable. */
+export async function untilVacated({ client, warn }: CommandContext, node: string): Promise<void> {
+  let reportedMs = performance.now();
+  let failures = 0;
+  let wasLeaving = false;
+  for (; ; await delay(MOVE_POLL_MS)) {
+    let status: ClusterStatus;
+    try {
+      status = await client.status();
+    } catch (error) {
+      // The removed node may exit while it answers.
+      if (error instanceof FlotillaError && error.retryable && ++failures < FAILED_POLLS_MAX) continue;
+      throw error;
+    }
+    failures = 0;
+    const isLeaving = status.nodes.find(({ id }) => id === node)?.standing !== "member";
+    if (wasLeaving && !isLeaving)
+      throw new FlotillaError("BAD_REQUEST", `the drain of ${node} was undone`, "notDone");
+    wasLeaving = isLeaving;
+    const left = remainingWork(status, node);
+    if (left === undefined) return;
+    if (performance.now() < reportedMs + PROGRESS_EVERY_MS) continue;
+    reportedMs = performance.now();
+    const silent = status.nodes
+      .filter((other) => other.status === null && other.id !== node)
+      .map(({ id }) => id);
+    warn(`waiting for ${left}${silent.length === 0 ? "" : `; no answer from ${silent.join(", ")}`}`);
+  }
+}
+
+function remainingWork({ nodes, shards }: ClusterStatus, node: string): string | undefined {
+  const held = shards.filter(({ lag }) => lag.some((replica) => replica.node === node)).length;
+  if (held > 0) return `${counted(held, "shard")} to move off ${node}`;
+  // Only a leader is certain to know the members of its group.
+  if (shards.some(({ leader }) => leader === null)) return "all shards to have a leader";
+  const system = nodes
+    .flatMap(({ status }) => status?.shards ?? [])
+    .find(({ shard, role }) => shard < 0 && role === "leader");
+  const mayVote = system === undefined || [...system.voters, ...system.outgoing].some((id) => id === node);
+  return mayVote ? `${node} to give up its vote in the system group` : undefined;
+}
