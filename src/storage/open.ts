@@ -4,6 +4,7 @@ import { consoleLog } from "../env/console-log.ts";
 import { FileError } from "../env/env.ts";
 import { systemClock } from "../env/system-clock.ts";
 import { systemLimits } from "../env/system-limits.ts";
+import { record } from "../lib/arguments.ts";
 import { compareBytes } from "../lib/bytes.ts";
 import type {
   DurableEngine,
@@ -19,7 +20,16 @@ import { boundsOf } from "./iterator/range-iterator.ts";
 import { AsyncScan, Scan } from "./iterator/scan.ts";
 import { type LsmEnv, openLsm } from "./lsm.ts";
 import { type LsmOptions, sizesFor } from "./lsm-options.ts";
-import { invalid, StorageError } from "./storage-error.ts";
+import { StorageError } from "./storage-error.ts";
+import {
+  checkDirectory,
+  parsePutOptions,
+  parseRange,
+  parseReadOptions,
+  parseSpan,
+  parseTime,
+  parseWriteOptions,
+} from "./store-arguments.ts";
 import { assertBytes } from "./write-batch.ts";
 
 export type {
@@ -78,7 +88,9 @@ export interface ReadOptions {
  * await store.deleteRange(Buffer.from("greet"), Buffer.from("greeu"));
  * ```
  */
-export async function open(directory: string, { env, ...options }: OpenOptions = {}): Promise<Store> {
+export async function open(directory: string, settings: OpenOptions = {}): Promise<Store> {
+  checkDirectory(directory, "open");
+  const { env, ...options }: OpenOptions = record(settings || {}, "options", "open");
   if (env !== undefined) return new Store(await openLsm(env, directory, options), async () => {});
   const background = bunBackground();
   try {
@@ -111,7 +123,7 @@ const KEPT_BATCH_BYTES_MAX = 64 * 1024;
  * to 64 MiB, batches up to 256 MiB.
  *
  * Every call copies its arguments before it returns. Invalid arguments throw from the call itself, before anything
- * has happened: `TypeError` for what is not a Uint8Array, `INVALID` for what is too long or contradictory. Writes
+ * has happened: `TypeError` for a wrong type, `INVALID` for what is too long or contradictory. Writes
  * reject with `READ_ONLY` while the disk is full and with `FAILED` after a permanent fault. Reads throw `CORRUPT`
  * rather than return damaged bytes. After `close` every call fails with `CLOSED`.
  *
@@ -133,15 +145,16 @@ export class Store implements AsyncDisposable {
   }
 
   put(key: Uint8Array, value: Uint8Array, options?: PutOptions): Promise<void> {
+    const parsed = parsePutOptions(options, "options", "Store.put");
     this.#single.clear();
-    this.#single.put(key, value, options?.expiresAt);
-    return this.#writeSingle(options);
+    this.#single.put(key, value, parsed?.expiresAt);
+    return this.#writeSingle(parsed);
   }
 
   delete(key: Uint8Array, options?: WriteOptions): Promise<void> {
     this.#single.clear();
     this.#single.delete(key);
-    return this.#writeSingle(options);
+    return this.#writeSingle(parseWriteOptions(options, "options", "Store.delete"));
   }
 
   /**
@@ -151,17 +164,23 @@ export class Store implements AsyncDisposable {
   deleteRange(gte: Uint8Array, lt: Uint8Array, options?: WriteOptions): Promise<void> {
     this.#single.clear();
     this.#single.deleteRange(gte, lt);
-    return this.#writeSingle(options);
+    return this.#writeSingle(parseWriteOptions(options, "options", "Store.deleteRange"));
   }
 
   /** A new batch, to fill and pass to `write`. */
-  batch(): WriteBatch {
+  batch(): WriteBatch;
+  batch(operations?: unknown): WriteBatch {
+    // In LevelDB's libraries `batch(operations)` writes them. Here they would be lost without an error.
+    if (Array.isArray(operations))
+      throw new TypeError(
+        "batch takes no operations: add them to the batch that it returns, and pass that to write",
+      );
     return this.#engine.newBatch();
   }
 
   /** Writes a batch atomically. The batch can be changed again as soon as this returns. */
   write(batch: WriteBatch, options?: WriteOptions): Promise<void> {
-    return this.#engine.write(batch, options);
+    return this.#engine.write(batch, parseWriteOptions(options, "options", "Store.write"));
   }
 
   /** The value, owned by the caller, or `undefined`. The read itself is synchronous. */
@@ -176,8 +195,8 @@ export class Store implements AsyncDisposable {
   getSync(key: Uint8Array, options?: ReadOptions): Uint8Array | undefined {
     assertBytes(key, "a key");
     if (options === undefined) return this.#engine.getSync(key);
-    checkTime(options.now);
-    return this.#engine.getSync(key, options.snapshot, options.now);
+    const parsed = parseReadOptions(options, "options", "Store.get");
+    return this.#engine.getSync(key, parsed?.snapshot, parsed?.now);
   }
 
   /**
@@ -190,9 +209,9 @@ export class Store implements AsyncDisposable {
 
   /** `scan` without promises: the fastest way to collect entries. */
   scanSync(range: ScanRange = {}): Scan {
-    checkRange(range);
-    boundsOf(range);
-    return new Scan(() => this.#engine.iterate(range));
+    const parsed = parseRange(range, "range", "Store.scan") ?? {};
+    boundsOf(parsed);
+    return new Scan(() => this.#engine.iterate(parsed));
   }
 
   /**
@@ -200,8 +219,7 @@ export class Store implements AsyncDisposable {
    * value are borrowed until then. Close it, unless it reached the end without a `seek`.
    */
   iterate(range: ScanRange = {}): EngineIterator {
-    checkRange(range);
-    return this.#engine.iterate(range);
+    return this.#engine.iterate(parseRange(range, "range", "Store.iterate") ?? {});
   }
 
   /** The store as it is now, for reads and scans. Release it: until then, its data takes space. */
@@ -215,8 +233,7 @@ export class Store implements AsyncDisposable {
    * restart.
    */
   advanceTime(now: number): void {
-    checkTime(now);
-    this.#engine.advanceTime(now);
+    this.#engine.advanceTime(parseTime(now));
   }
 
   /**
@@ -232,9 +249,7 @@ export class Store implements AsyncDisposable {
    * Without a span it compacts the whole store. Takes as long as rewriting what has to be merged.
    */
   compact(span?: KeySpan): Promise<void> {
-    if (span?.gte !== undefined) assertBytes(span.gte, "gte");
-    if (span?.lt !== undefined) assertBytes(span.lt, "lt");
-    return this.#engine.compact(span);
+    return this.#engine.compact(parseSpan(span, "span", "Store.compact"));
   }
 
   /**
@@ -243,6 +258,7 @@ export class Store implements AsyncDisposable {
    * `ENOSPC`).
    */
   checkpoint(directory: string): Promise<void> {
+    checkDirectory(directory, "Store.checkpoint");
     return this.#engine.checkpoint(directory);
   }
 
@@ -278,22 +294,4 @@ export class Store implements AsyncDisposable {
     if (this.#single.byteLength > KEPT_BATCH_BYTES_MAX) this.#single = this.#engine.newBatch();
     return written;
   }
-}
-
-function checkRange(range: ScanRange): void {
-  const { gte, gt, lt, lte, prefix, limit, now } = range;
-  if (gte !== undefined) assertBytes(gte, "gte");
-  if (gt !== undefined) assertBytes(gt, "gt");
-  if (lt !== undefined) assertBytes(lt, "lt");
-  if (lte !== undefined) assertBytes(lte, "lte");
-  if (prefix !== undefined) assertBytes(prefix, "prefix");
-  checkTime(now);
-  if (limit !== undefined && limit !== Number.POSITIVE_INFINITY && !(Number.isInteger(limit) && limit >= 0))
-    throw invalid(`a scan's limit must be a whole number from 0 on, found ${limit}`);
-}
-
-/** A time that is not a number compares false with everything, so nothing would expire. */
-function checkTime(now: number | undefined): void {
-  if (now !== undefined && !(typeof now === "number" && now >= 0))
-    throw invalid(`a time must be a number of milliseconds, found ${String(now)}`);
 }
