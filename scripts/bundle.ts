@@ -7,8 +7,14 @@ export async function bundled(
   entry: string,
   target: "node" | "bun",
   define: Readonly<Record<string, string>> = {},
+  format: "esm" | "cjs" = "esm",
 ): Promise<string> {
-  const { outputs } = await Bun.build({ entrypoints: [join(ROOT, entry)], target, define: { ...define } });
+  const { outputs } = await Bun.build({
+    entrypoints: [join(ROOT, entry)],
+    target,
+    format,
+    define: { ...define },
+  });
   return outputs[0]!.text();
 }
 

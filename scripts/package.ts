@@ -5,12 +5,13 @@
  * | file | what it is |
  * | --- | --- |
  * | `client.js`, `protocol.js` | the client library and the protocol, for Node and Bun |
+ * | `*.cjs` | the files for Node as CommonJS, for versions that cannot `require` an ES module |
  * | `engine.js`, `engine-on-node.js` | the embedded engine for Bun, and an explanation for Node |
  * | `commands/` | all commands, for Bun; each loads only the parts that it needs |
  * | `licenses.txt` | the licenses of the libraries that are in the bundles |
- * | `types/` | the declarations of all of them |
+ * | `types/`, `types-cjs/` | the declarations of all of them, for ES modules and for CommonJS |
  */
-import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { bundled, workerSource } from "./bundle.ts";
 
@@ -24,15 +25,24 @@ const IMPORT = /(from |import\()"(\.[^"]+)\.ts"/g;
 const LIBRARY = /^\s*\/\/ (?:.*\/)?node_modules\/((?:@[^/\n]+\/)?[^/\n]+)\//gm;
 /** The entry points with declarations. */
 const TYPED = ["src/client/client.ts", "protocol/protocol.ts", "src/storage/open.ts"];
+/** The bundles that Node loads, with their entry points. */
+const FOR_NODE = {
+  client: "src/client/client.ts",
+  protocol: "protocol/protocol.ts",
+  "engine-on-node": "src/bin/engine-on-node.ts",
+};
+/** The licenses of code that is compiled into a WebAssembly file, and has no npm package of its own. */
+const COMPILED_LICENSES = join(import.meta.dir, "licenses");
 
 rmSync(TARGET, { recursive: true, force: true });
 mkdirSync(TARGET, { recursive: true });
 const withWorker = { WORKER_SOURCE: JSON.stringify(await workerSource()) };
-writeFileSync(join(TARGET, "client.js"), await bundled("src/client/client.ts", "node", {}));
-writeFileSync(join(TARGET, "protocol.js"), await bundled("protocol/protocol.ts", "node", {}));
+for (const [name, entry] of Object.entries(FOR_NODE)) {
+  writeFileSync(join(TARGET, `${name}.js`), await bundled(entry, "node"));
+  writeFileSync(join(TARGET, `${name}.cjs`), await bundled(entry, "node", {}, "cjs"));
+}
 writeFileSync(join(TARGET, "engine.js"), await bundled("src/storage/open.ts", "bun", withWorker));
 await buildCommands();
-writeFileSync(join(TARGET, "engine-on-node.js"), await bundled("src/bin/engine-on-node.ts", "node", {}));
 writeLicenses();
 if (!OPTIONS.includes("--no-types")) writeDeclarations();
 
@@ -47,7 +57,7 @@ async function buildCommands(): Promise<void> {
   });
 }
 
-/** Writes the licenses of all libraries that the bundles name. */
+/** Writes the licenses of all libraries in the package. */
 function writeLicenses(): void {
   const names = new Set<string>();
   for (const path of readdirSync(TARGET, { recursive: true, encoding: "utf8" })) {
@@ -55,10 +65,13 @@ function writeLicenses(): void {
     const text = readFileSync(join(TARGET, path), "utf8");
     for (const [, name] of text.matchAll(LIBRARY)) names.add(name!);
   }
-  const licenses = [...names].sort().map((name) => {
-    const text = readFileSync(join(ROOT, "node_modules", name, "LICENSE"), "utf8");
-    return `${name}\n\n${text.trim()}\n`;
-  });
+  const files = [
+    ...[...names].sort().map((name) => ({ name, path: join(ROOT, "node_modules", name, "LICENSE") })),
+    ...readdirSync(COMPILED_LICENSES)
+      .sort()
+      .map((name) => ({ name, path: join(COMPILED_LICENSES, name) })),
+  ];
+  const licenses = files.map(({ name, path }) => `${name}\n\n${readFileSync(path, "utf8").trim()}\n`);
   writeFileSync(join(TARGET, "licenses.txt"), licenses.join(`\n${"-".repeat(80)}\n\n`));
 }
 
@@ -92,6 +105,9 @@ function writeDeclarations(): void {
   for (const path of readdirSync(TYPES, { recursive: true, encoding: "utf8" })) {
     if (path.endsWith(".d.ts") && !needed.has(join(TYPES, path))) rmSync(join(TYPES, path));
   }
+  // TypeScript takes the module format of a declaration file from the nearest package.json.
+  cpSync(TYPES, `${TYPES}-cjs`, { recursive: true });
+  writeFileSync(join(`${TYPES}-cjs`, "package.json"), JSON.stringify({ type: "commonjs" }));
 }
 
 /**
