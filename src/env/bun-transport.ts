@@ -13,7 +13,7 @@
 import { lookup } from "node:dns/promises";
 import { isIP } from "node:net";
 import { formatAddress } from "../lib/address.ts";
-import { connectError } from "./connect-error.ts";
+import { connectError, tlsError } from "./connect-error.ts";
 import {
   type Connection,
   type ConnectionHandler,
@@ -263,7 +263,9 @@ class BunConnection implements Connection, SocketOwner {
   onServerKnown(socket: BunSocket, error: Error | null, { texts }: TlsSource): void {
     const fault = faultOfServer(socket, error, texts.ca !== undefined);
     if (fault !== undefined) {
-      this.destroy(new Error(`cannot connect to ${this.remote} with TLS: ${fault}`));
+      // A node that restarts resets its connections, which says nothing about its TLS settings.
+      const isReset = (error as { code?: string }).code === "ECONNRESET";
+      this.destroy(isReset ? connectError(this.remote, error) : tlsError(this.remote, fault));
       return;
     }
     this.#dialed = undefined;

@@ -2,10 +2,10 @@
  * Outgoing connections through `node:net`, for the client library on Node. Bun has it too, but its own sockets (`bun-transport.ts`) cost
  * less.
  */
-import { connect, isIP, type Socket } from "node:net";
+import { connect, isIP, Socket } from "node:net";
 import { connect as connectWithTls, type TLSSocket } from "node:tls";
 import { formatAddress } from "../lib/address.ts";
-import { connectError } from "./connect-error.ts";
+import { connectError, tlsError } from "./connect-error.ts";
 import { ConnectError, type Connection, type ConnectionHandler, type Transport } from "./env.ts";
 import { isMovedNode, type TlsTexts } from "./system-certificates.ts";
 
@@ -44,8 +44,13 @@ class NetConnection implements Connection {
       this.#isOpen = true;
       if (!this.#isFinishing) handler.opened(this);
     };
-    const socket =
-      tls === undefined ? connect(options, opened) : encrypted(options, tls, this.remote, opened);
+    let socket: Socket;
+    try {
+      socket = tls === undefined ? connect(options, opened) : encrypted(options, tls, this.remote, opened);
+    } catch (error) {
+      // Node throws at once if a key is unusable. The handler learns of it through `closed`, as of any other failure.
+      socket = new Socket().destroy(error as Error);
+    }
     socket.setNoDelay(true);
     socket.setKeepAlive(true, KEEP_ALIVE_MS);
     this.#socket = socket;
@@ -114,7 +119,7 @@ function encrypted(
       socket.authorized ||
       isMovedNode(fault ?? undefined, socket.getPeerX509Certificate(), tls.ca !== undefined);
     if (isTrusted) opened();
-    else socket.destroy(new ConnectError("EPROTO", `cannot connect to ${remote} with TLS: ${fault}`));
+    else socket.destroy(tlsError(remote, `the certificate of the server is not trusted (${fault})`));
   });
   return socket;
 }
