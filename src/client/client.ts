@@ -2,7 +2,7 @@
  * The client library, as a program imports it from `flotilla`:
  *
  * ```ts
- * const client = await connect({ addresses: ["127.0.0.1:7001"] });
+ * const client = await connect("127.0.0.1:7001");
  * await client.put("greeting", "hello");
  * await client.getText("greeting"); // "hello"
  * client.close();
@@ -19,17 +19,19 @@ export type { Keyspace, KeyspaceMode, QuorumLevel, QuorumSettings } from "../../
 export { parseAddress } from "../lib/address.ts";
 export type { Siblings } from "./answers.ts";
 export type { Bytes } from "./bytes.ts";
-export type {
-  BatchOptions,
-  Client,
-  ClientOptions,
-  ClientTls,
-  KeyspaceOptions,
-  ReadOptions,
-  WriteOptions,
-} from "./cluster-client.ts";
+export type { Client } from "./cluster-client.ts";
 export { connect } from "./connect.ts";
 export { FlotillaError, type Outcome } from "./errors.ts";
 export type { ExpiryOptions, PutOptions } from "./expiry.ts";
+export type {
+  BatchOptions,
+  ClientOptions,
+  ClientTls,
+  ClusterLocation,
+  ConnectOptions,
+  KeyspaceOptions,
+  ReadOptions,
+  WriteOptions,
+} from "./options.ts";
 export type { ClientCounts } from "./request-runner.ts";
 export type { ScanOptions, SnapshotOptions } from "./scan.ts";

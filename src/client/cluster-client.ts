@@ -1,12 +1,11 @@
 import type { ErrorName } from "../../protocol/errors.ts";
-import { DEFAULT_KEYSPACE, groupId, isNodeId, type NodeId, shardId } from "../../protocol/ids.ts";
+import { DEFAULT_KEYSPACE, groupId, type NodeId, nodeId, shardId } from "../../protocol/ids.ts";
 import {
   ANY_DEADLINE,
   ASK_TOPOLOGY,
   type ChangeMember,
   type ChangeReplica,
   type ClusterStatus,
-  type Consistency,
   type DeadlineCondition,
   type Expire,
   type GroupLogStatus,
@@ -14,14 +13,11 @@ import {
   type JoinedCluster,
   type KeyExplanation,
   type Keyspace,
-  type KeyspaceMode,
   type KeyValue,
   NO_SESSION,
   type NodeStatus,
   type PlacementStatus,
   type Put,
-  type QuorumLevel,
-  type QuorumSettings,
   type Topology,
   type Ttl,
 } from "../../protocol/messages.ts";
@@ -45,91 +41,17 @@ import {
 import { type Bytes, toBytes } from "./bytes.ts";
 import type { Answer, Outgoing } from "./call.ts";
 import { atCaller, callSite } from "./call-site.ts";
+import { checkMethods } from "./checked-methods.ts";
 import { FlotillaError } from "./errors.ts";
 import { CLEAR, type ExpiryOptions, expiryOf, type PutOptions } from "./expiry.ts";
 import { type KeyRunner, KeyspaceRunner, refuseLevel } from "./keyspace-runner.ts";
 import { changeKeyspace, createKeyspace, dropKeyspace, findKeyspace, listKeyspaces } from "./keyspaces.ts";
 import { byShard, deleteMany, getMany, putBatch, putMany, throwFirst } from "./many-keys.ts";
+import type { BatchOptions, ClientOptions, KeyspaceOptions, ReadOptions, WriteOptions } from "./options.ts";
 import { type RepairOutcome, repairShards } from "./repair.ts";
 import { type ClientCounts, type ClientEnv, RequestRunner, type RunnerOptions } from "./request-runner.ts";
 import { type ScanOptions, scanShards } from "./scan.ts";
-
-export interface ClientOptions {
-  /** `host:port` of one or more nodes. The client learns the other nodes from them. */
-  readonly addresses: readonly string[];
-  /**
-   * Encrypts all connections. `true`: trusts the authorities of the system. `ca`: PEM text of the authorities to trust instead; `cert` and
-   * `key`: the client's own certificate. Default: no encryption.
-   */
-  readonly tls?: boolean | ClientTls;
-  /** The user for which the client acts. Default: that of its certificate, or the user `default`. */
-  readonly user?: string;
-  readonly password?: Bytes;
-  /** The timeout of a request, with all retries. Default 5000 ms. */
-  readonly requestTimeoutMs?: number;
-  /** The timeout for connecting to a node. Default 1000 ms. */
-  readonly connectTimeoutMs?: number;
-  /** When a node has been silent for this long, reads that wait for it are sent to another node. Default 300 ms. */
-  readonly quietMs?: number;
-  /** When a node has been silent for this long while requests wait, its connection is closed. Default 2000 ms. */
-  readonly silenceMs?: number;
-  /**
-   * Use sessions, so that a write happens once even if it was sent again after a lost answer. Default true. Without sessions a
-   * write whose answer is lost fails with the outcome `unknown`, but the first write to each shard is faster.
-   */
-  readonly sessions?: boolean;
-  /** Most unanswered writes of a session; further writes wait. Default 1024. */
-  readonly sessionWindow?: number;
-}
-
-/** PEM texts. */
-export interface ClientTls {
-  readonly ca?: string;
-  readonly cert?: string;
-  readonly key?: string;
-}
-
-export interface ReadOptions {
-  /**
-   * `linearizable` (default): reads the latest acknowledged write. `lease`: the same and faster, if the cluster was started with a
-   * bound on clock drift and no clock exceeds it. `stale`: reads from a near replica, which may be behind. In a leaderless keyspace:
-   * how many replicas have to answer (`one`, `quorum`, `all` or a number); default: as the keyspace says.
-   */
-  readonly consistency?: Consistency;
-}
-
-/** For writes to leaderless keyspaces. */
-export interface WriteOptions {
-  /** How many replicas have to acknowledge the write. Default: as the keyspace says. */
-  readonly consistency?: QuorumLevel;
-  /** The `context` of `getSiblings`: the write replaces the values that it returned, and no others. */
-  readonly context?: Uint8Array;
-}
-
-export interface KeyspaceOptions {
-  /** `raft` (default): linearizable; `quorum`: leaderless, any replica takes reads and writes. */
-  readonly mode?: KeyspaceMode;
-  /** Of a leaderless keyspace: how many replicas answer a read or a write that does not say so itself. Default `quorum`. */
-  readonly read?: QuorumLevel;
-  readonly write?: QuorumLevel;
-  /**
-   * Of a leaderless keyspace, what becomes of concurrent writes. `lww` (default): the last writer wins; `siblings`: all values stay until a
-   * client has seen them; `counter`: values are numbers, and increments add up.
-   */
-  readonly conflicts?: QuorumSettings["conflicts"];
-  /**
-   * Of a leaderless keyspace: acknowledge writes although too few replicas answer, as long as one does. It keeps the writes for the others, and loses them with its
-   * disk. Default false.
-   */
-  readonly sloppy?: boolean;
-  /** All keys lie in one shard, so any of them can be written in one atomic batch. Not of a leaderless keyspace. Default false. */
-  readonly colocated?: boolean;
-}
-
-export interface BatchOptions {
-  /** Fail with CROSS_SHARD if the keys belong to several shards. Default false. */
-  readonly atomic?: boolean;
-}
+import { SIGNATURES } from "./signatures.ts";
 
 /** As in Redis, a password alone is that of this user. */
 const DEFAULT_USER = "default";
@@ -144,19 +66,25 @@ const SESSION_WINDOW = 1024;
  * `FlotillaError`. Do not change bytes that you pass in before the promise settles. Returned bytes belong to the caller.
  */
 export class Client {
+  static {
+    checkMethods(Client.prototype, SIGNATURES);
+  }
+
   readonly #runner: RequestRunner;
   /** Runs requests on keys, in the client's keyspace. */
   readonly #keys: KeyRunner;
   /** The keyspace of this client's keys. */
   readonly keyspaceName: string;
+  readonly #hasSiblings: boolean;
 
   private constructor(runner: RequestRunner, keyspace?: Keyspace) {
     this.#runner = runner;
     this.#keys = keyspace === undefined ? runner : new KeyspaceRunner(runner, keyspace);
     this.keyspaceName = keyspace?.name ?? DEFAULT_KEYSPACE;
+    this.#hasSiblings = keyspace?.quorum?.conflicts === "siblings";
   }
 
-  /** Resolves when a node has sent the topology. Rejects if none does within `requestTimeoutMs`, or if every address refuses. */
+  /** Resolves when a node has sent the topology. Rejects if none does within `requestTimeoutMs`, and at once if every address refuses the connection or fails with TLS. */
   static async open(options: ClientOptions, env: ClientEnv): Promise<Client> {
     const site = callSite();
     if (options.addresses.length === 0) {
@@ -166,13 +94,12 @@ export class Client {
     try {
       await runner.refresh();
     } catch (error) {
-      const { code, message } = error as FlotillaError;
-      const why = runner.isRefusedEverywhere ? "connection refused" : message;
+      const { code, message } = runner.connectFailure ?? (error as FlotillaError);
       runner.close();
       const where = options.addresses.join(", ");
       // The message has all that the cause could add, and programs print a cause with the client's own stack.
       throw atCaller(
-        new FlotillaError(code, `cannot connect to a cluster at ${where}: ${why}`, "notDone"),
+        new FlotillaError(code, `cannot connect to a cluster at ${where}: ${message}`, "notDone"),
         site,
       );
     }
@@ -220,7 +147,7 @@ export class Client {
    * Changes how many replicas answer the reads and writes of a leaderless keyspace that do not say so themselves. What is left out stays. Rejects with
    * BAD_REQUEST for a keyspace of the mode `raft`.
    */
-  changeKeyspace(name: string, levels: Pick<KeyspaceOptions, "read" | "write">): Promise<Keyspace> {
+  changeKeyspace(name: string, levels: Pick<KeyspaceOptions, "read" | "write"> = {}): Promise<Keyspace> {
     return changeKeyspace(this.#runner, name, levels);
   }
 
@@ -241,7 +168,11 @@ export class Client {
 
   /** All concurrent values of `key`, in a leaderless keyspace with `conflicts: "siblings"`. */
   getSiblings(key: Bytes, options?: ReadOptions): Promise<Siblings> {
-    return this.#get(key, options, SIBLINGS);
+    if (this.#hasSiblings) return this.#get(key, options, SIBLINGS);
+    return refused(
+      "BAD_REQUEST",
+      `getSiblings: keyspace ${this.keyspaceName} was not created with conflicts: "siblings"; use get`,
+    );
   }
 
   exists(key: Bytes, options?: ReadOptions): Promise<boolean> {
@@ -288,9 +219,9 @@ export class Client {
     return this.#ttl(key, "at", options);
   }
 
-  /** Makes `key` expire after this many milliseconds, or at a time. `false`: there is no such key. */
-  expire(key: Bytes, deadline: number | Omit<ExpiryOptions, "keepTtl">): Promise<boolean> {
-    const change = expiryOf(typeof deadline === "number" ? { ttlMs: deadline } : deadline);
+  /** Makes `key` expire `ttlMs` milliseconds from now, or at the time `{ expiresAtMs }`. `false`: there is no such key. */
+  expire(key: Bytes, ttlMs: number | Omit<ExpiryOptions, "keepTtl">): Promise<boolean> {
+    const change = expiryOf(typeof ttlMs === "number" ? { ttlMs } : ttlMs);
     if (typeof change === "string") return refused("BAD_REQUEST", `cannot set a deadline: ${change}`);
     if (change.expiry === "clear" || change.expiry === "keep") {
       return refused("BAD_REQUEST", "cannot set a deadline: none was given (use persist to remove one)");
@@ -315,12 +246,6 @@ export class Client {
    */
   increment(key: Bytes, delta: bigint | number = 1n, options?: WriteOptions): Promise<bigint> {
     const bytes = toBytes(key);
-    if (typeof delta === "number" && !Number.isSafeInteger(delta)) {
-      return refused(
-        "BAD_REQUEST",
-        `cannot increment by ${delta}: it is no safe integer (use a bigint for larger ones)`,
-      );
-    }
     return this.#write(
       { kind: "increment", stamp: NO_SESSION, key: bytes, delta: BigInt(delta) },
       bytes,
@@ -470,8 +395,7 @@ export class Client {
 
   /** Like `removeNode`, but all replicas of `node` move to `successor`, another member. */
   replaceNode(node: string, successor: string): Promise<boolean> {
-    if (!isNodeId(successor)) return refused("BAD_REQUEST", `"${successor}" is no node id`);
-    return this.#changeMember("replace", node, successor);
+    return this.#changeMember("replace", node, nodeId(successor));
   }
 
   /**
@@ -507,9 +431,9 @@ export class Client {
    * The current and planned moves of replicas. The cluster moves replicas by itself; without `dryRun` it looks for necessary moves
    * at once.
    */
-  rebalance(options: { readonly dryRun: boolean }): Promise<PlacementStatus> {
+  rebalance(options: { readonly dryRun?: boolean } = {}): Promise<PlacementStatus> {
     return this.#runner.run(
-      { kind: "rebalance", dryRun: options.dryRun, forwarded: false },
+      { kind: "rebalance", dryRun: options.dryRun ?? false, forwarded: false },
       PLACEMENT,
       "any",
     );
@@ -533,7 +457,7 @@ export class Client {
 
   /** Adds a node to the cluster. A node that is started with `--join` does this itself. */
   join(node: Omit<Join, "kind" | "forwarded">): Promise<JoinedCluster> {
-    return this.#runner.run({ kind: "join", ...node, forwarded: false }, JOINED, "any");
+    return this.#runner.run({ ...node, kind: "join", forwarded: false }, JOINED, "any");
   }
 
   /** Transfers the leadership of `shard` to the node `to`; without `shard`, of all shards that the node at `address` leads. */
@@ -541,10 +465,13 @@ export class Client {
     to: string,
     options: { readonly shard?: number; readonly address?: string } = {},
   ): Promise<boolean> {
-    if (!isNodeId(to)) return refused("BAD_REQUEST", `"${to}" is no node id`);
     const shard = options.shard === undefined ? undefined : shardId(options.shard);
     const route = options.address === undefined ? "any" : { address: options.address };
-    return this.#runner.run({ kind: "transferLeader", to, shard, forwarded: false }, BOOLEAN, route);
+    return this.#runner.run(
+      { kind: "transferLeader", to: nodeId(to), shard, forwarded: false },
+      BOOLEAN,
+      route,
+    );
   }
 
   /** Where the leader's engine looks for `key`, and what it finds. */
@@ -581,19 +508,17 @@ export class Client {
   }
 
   #changeMember(action: ChangeMember["action"], node: string, successor: NodeId | ""): Promise<boolean> {
-    if (!isNodeId(node)) return refused("BAD_REQUEST", `"${node}" is no node id`);
     return this.#runner.run(
-      { kind: "changeMember", action, node, successor, forwarded: false },
+      { kind: "changeMember", action, node: nodeId(node), successor, forwarded: false },
       BOOLEAN,
       "any",
     );
   }
 
   #changeReplica(action: ChangeReplica["action"], node: string, shard: number | undefined): Promise<boolean> {
-    if (!isNodeId(node)) return refused("BAD_REQUEST", `"${node}" is no node id`);
     const which = shard === undefined ? undefined : shardId(shard);
     return this.#runner.run(
-      { kind: "changeReplica", action, node, shard: which, forwarded: false },
+      { kind: "changeReplica", action, node: nodeId(node), shard: which, forwarded: false },
       BOOLEAN,
       "any",
     );

@@ -7,7 +7,7 @@
  * lost.
  */
 import { ByteWriter } from "../../protocol/cbor.ts";
-import { ProtocolError } from "../../protocol/errors.ts";
+import { type ErrorName, ProtocolError } from "../../protocol/errors.ts";
 import { type Frame, FrameReader } from "../../protocol/frame.ts";
 import { CLIENT_FRAME_BYTES_MAX } from "../../protocol/limits.ts";
 import type { Authenticate, ClientResponse } from "../../protocol/messages.ts";
@@ -35,11 +35,19 @@ export interface ConnectionOwner {
   quiet(call: Call, address: string): void;
   /** The node has sent a new topology to a subscriber. */
   pushed(response: ClientResponse, address: string): void;
-  /** The request exceeds the protocol's limits. */
+  /** The request cannot be encoded. */
   unsendable(call: Call, error: ProtocolError): void;
   /** Connecting failed, or the connection was lost. Called before `undelivered` for each of its calls. */
   unreachable(address: string): void;
 }
+
+/** Why connecting failed, if an immediate retry would fail in the same way. */
+export interface ConnectFailure {
+  readonly code: ErrorName;
+  readonly message: string;
+}
+
+export const NOT_LISTENING: ConnectFailure = { code: "UNAVAILABLE", message: "connection refused" };
 
 export interface ConnectionOptions {
   /** The timeout for connecting and the exchange of preambles. */
@@ -116,11 +124,15 @@ export class NodeConnection implements ConnectionHandler {
     return this.#quiet || (this.#state !== "ready" && this.#failedMs !== Number.NEGATIVE_INFINITY);
   }
 
-  /** Whether nothing listened at the address when the client last tried it. */
-  get isRefused(): boolean {
-    return (
-      this.#state === "none" && this.#failure instanceof ConnectError && this.#failure.code === "ECONNREFUSED"
-    );
+  /** Set if the last attempt found that nothing listens at the address, or that the TLS settings of the two sides do not match. */
+  get connectFailure(): ConnectFailure | undefined {
+    const failure = this.#failure;
+    if (this.#state !== "none") return undefined;
+    if (failure instanceof ProtocolError && failure.error === "UNAUTHENTICATED")
+      return { code: failure.error, message: failure.message };
+    if (!(failure instanceof ConnectError)) return undefined;
+    if (failure.code === "EPROTO") return { code: "UNAVAILABLE", message: failure.message };
+    return failure.code === "ECONNREFUSED" ? NOT_LISTENING : undefined;
   }
 
   /** The recent average time of reads, which includes the node's queues; `undefined`: not measured. */
@@ -256,7 +268,12 @@ export class NodeConnection implements ConnectionHandler {
       return undefined;
     }
     if (reply.error !== undefined) {
-      this.#abort(new Error(`${this.address} refused the connection: ${reply.error}: ${reply.message}`));
+      this.#abort(
+        new ProtocolError(
+          reply.error,
+          `${this.address} refused the connection: ${reply.error}: ${reply.message}`,
+        ),
+      );
       return undefined;
     }
     if (this.#options.login === undefined) this.#ready();
@@ -301,8 +318,11 @@ export class NodeConnection implements ConnectionHandler {
     try {
       encodeRequest(this.#writer, call.request, requestId);
     } catch (error) {
-      if (!(error instanceof ProtocolError)) throw error;
-      this.#owner.unsendable(call, error);
+      // Checked arguments can still fail, for example if the caller has transferred their buffer to a worker since.
+      this.#owner.unsendable(
+        call,
+        error instanceof ProtocolError ? error : new ProtocolError("BAD_REQUEST", String(error)),
+      );
       return;
     }
     call.requestId = requestId;

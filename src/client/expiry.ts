@@ -25,13 +25,7 @@ export function expiryOf(
   const given = [ttlMs !== undefined, expiresAtMs !== undefined, keepTtl === true];
   if (given.filter(Boolean).length > 1) return "only one of ttlMs, expiresAtMs and keepTtl may be given";
   if (keepTtl === true) return { expiry: "keep", expiryMs: 0 };
-  if (ttlMs !== undefined) {
-    if (!Number.isSafeInteger(ttlMs) || ttlMs < 1)
-      return `ttlMs is ${ttlMs}, and must be a whole number above 0`;
-    return { expiry: "after", expiryMs: ttlMs };
-  }
+  if (ttlMs !== undefined) return { expiry: "after", expiryMs: ttlMs };
   if (expiresAtMs === undefined) return CLEAR;
-  if (!Number.isSafeInteger(expiresAtMs) || expiresAtMs < 0)
-    return `expiresAtMs is ${expiresAtMs}, and must be a whole number of milliseconds`;
   return { expiry: "at", expiryMs: expiresAtMs };
 }

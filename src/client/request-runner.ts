@@ -23,9 +23,11 @@ import { type Answer, Call, type Outgoing, type Route } from "./call.ts";
 import { atCaller, callSite } from "./call-site.ts";
 import { ClusterTime } from "./cluster-time.ts";
 import {
+  type ConnectFailure,
   type ConnectionEnv,
   type ConnectionOptions,
   type ConnectionOwner,
+  NOT_LISTENING,
   NodeConnection,
 } from "./connection.ts";
 import { Deadlines } from "./deadlines.ts";
@@ -117,12 +119,12 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     return { requests: this.#routed, redirected: this.#misrouted };
   }
 
-  /** Whether a client that has never reached the cluster finds that nothing listens at any of its addresses. */
-  get isRefusedEverywhere(): boolean {
-    return (
-      this.shards === 0 &&
-      this.#options.addresses.every((address) => this.#connections.get(address)?.isRefused === true)
-    );
+  /** Set if the client has never reached the cluster, and none of its addresses is worth a retry. */
+  get connectFailure(): ConnectFailure | undefined {
+    if (this.shards > 0) return undefined;
+    const failures = this.#options.addresses.map((address) => this.#connections.get(address)?.connectFailure);
+    if (failures.includes(undefined)) return undefined;
+    return failures.find((failure) => failure !== NOT_LISTENING) ?? NOT_LISTENING;
   }
 
   nowMs(): number {
@@ -184,7 +186,7 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
   // The events of connections.
 
   answered(call: Call, found: ClientResponse): void {
-    const response = call.answer.kind === "value" ? withoutSiblings(found) : found;
+    const response = asExpected(found, call.answer.kind);
     const clock = call.isLeaderless ? clockOf(found) : undefined;
     if (clock !== undefined) {
       this.#time.passed(clock);
@@ -250,7 +252,7 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     call.problemCode = sent ? "TIMEOUT" : "UNAVAILABLE";
     call.problem = sent ? `the connection to ${address} was lost (${error.message})` : error.message;
     if (sent) this.#doubt(call);
-    if (call.address !== undefined || !this.#mayRetry(call) || this.isRefusedEverywhere) {
+    if (call.address !== undefined || !this.#mayRetry(call) || this.connectFailure !== undefined) {
       this.#fail(call, call.problemCode);
     } else if (call.attempts === 1 && isForAnyReplica(call)) this.#dispatch(call);
     else this.#retryLater(call);
@@ -572,6 +574,14 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     const consequence = call.isWrite ? `; ${outcomeInWords(outcome)}` : "";
     return new FlotillaError(code, `${failureOf(call, call.problem)}${consequence}`, outcome);
   }
+}
+
+/** Converts between the two kinds of response to a get. */
+function asExpected(response: ClientResponse, expected: ClientResponse["kind"]): ClientResponse {
+  if (expected === "value") return withoutSiblings(response);
+  // Nodes of version 0.2.0 report a key that was never written as a missing value, even in a keyspace with siblings.
+  const isMissing = expected === "siblings" && response.kind === "value" && response.value === undefined;
+  return isMissing ? { kind: "siblings", values: [], context: new Uint8Array() } : response;
 }
 
 /** Whether any replica can serve this: a stale read, or a request to a leaderless keyspace. */

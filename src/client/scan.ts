@@ -6,11 +6,10 @@ import type { Consistency, KeyValue } from "../../protocol/messages.ts";
 import { compareBytes, prefixEnd } from "../lib/bytes.ts";
 import { Heap } from "../lib/heap.ts";
 import { type Bytes, toBytes } from "./bytes.ts";
-import { FlotillaError } from "./errors.ts";
 import type { KeyRunner } from "./keyspace-runner.ts";
 import { afterKey, ShardScan, type SnapshotRequest } from "./shard-scan.ts";
 
-/** The keys to scan: those with `prefix`, or from `start` (included) to `end` (excluded). Default: all keys. */
+/** The keys to scan: those with `prefix`, and from `start` (included) to `end` (excluded). Default: all keys. */
 export interface ScanOptions {
   readonly prefix?: Bytes;
   readonly start?: Bytes;
@@ -46,13 +45,6 @@ const FIRST_PAGE_MIN = 16;
 export async function* scanShards(runner: KeyRunner, options: ScanOptions): AsyncGenerator<KeyValue, void> {
   const range = rangeOf(options);
   const left = options.limit ?? Number.POSITIVE_INFINITY;
-  if (options.limit !== undefined && !(Number.isSafeInteger(left) && left >= 0)) {
-    throw new FlotillaError(
-      "BAD_REQUEST",
-      `cannot scan: limit is ${left}, and must be a whole number`,
-      "notDone",
-    );
-  }
   if (range === undefined || left === 0) return;
   const request = {
     end: range.end,
@@ -99,10 +91,15 @@ function snapshotRequest(wanted: ScanOptions["snapshot"]): SnapshotRequest | und
 function rangeOf(
   options: ScanOptions,
 ): { readonly start: Uint8Array; readonly end: Uint8Array | undefined } | undefined {
-  const prefix = options.prefix === undefined ? undefined : toBytes(options.prefix);
-  const end =
-    prefix !== undefined ? prefixEnd(prefix) : options.end === undefined ? undefined : toBytes(options.end);
-  let start = prefix ?? toBytes(options.start ?? "");
+  let start = toBytes(options.start ?? "");
+  let end = options.end === undefined ? undefined : toBytes(options.end);
+  if (options.prefix !== undefined) {
+    const prefix = toBytes(options.prefix);
+    const afterPrefix = prefixEnd(prefix);
+    if (compareBytes(prefix, start) > 0) start = prefix;
+    if (end === undefined || (afterPrefix !== undefined && compareBytes(afterPrefix, end) < 0))
+      end = afterPrefix;
+  }
   if (options.after !== undefined) {
     const next = afterKey(toBytes(options.after));
     if (next === undefined) return undefined;

@@ -1,7 +1,8 @@
 /** A client of a fake cluster, and helpers for its requests and errors. */
 import type { ClientRequest } from "../../../protocol/messages.ts";
-import { Client, type ClientOptions } from "../../../src/client/cluster-client.ts";
+import { Client } from "../../../src/client/cluster-client.ts";
 import { FlotillaError } from "../../../src/client/errors.ts";
+import type { ClientOptions } from "../../../src/client/options.ts";
 import { FakeCluster, type FakeNode } from "./fake-cluster.ts";
 import { FakeWorld } from "./fake-world.ts";
 

@@ -1,0 +1,7 @@
+/** The number of Redis databases. Database 0 is the default keyspace; each other one is a colocated keyspace named by its number. */
+export const DATABASES = 16;
+
+/** Whether `name` is a number from 1 to 15. */
+export function isDatabase(name: string): boolean {
+  return /^[1-9][0-9]?$/.test(name) && Number(name) < DATABASES;
+}

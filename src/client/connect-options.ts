@@ -1,0 +1,163 @@
+/** Turns the arguments of `connect` into the options of a client. */
+import { parseAddress } from "../lib/address.ts";
+import {
+  ArgumentError,
+  flag,
+  integer,
+  nullable,
+  type OptionParsers,
+  optionsOf,
+  type Parser,
+  type Synonyms,
+  typeName,
+  unchecked,
+} from "../lib/arguments.ts";
+import { warnOnce } from "../lib/warn-once.ts";
+import { bytes, describeAddress, identifier, milliseconds } from "./argument-types.ts";
+import { type ClusterUrl, parseClusterUrl } from "./cluster-url.ts";
+import type { ClientOptions, ConnectOptions } from "./options.ts";
+
+/** The cluster that `flotilla start` runs. */
+export const DEFAULT_ADDRESSES = "127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003";
+
+export interface ConnectSettings {
+  readonly options: ClientOptions;
+  readonly database: string | undefined;
+}
+
+type Location = Partial<ClusterUrl> & Pick<ClusterUrl, "addresses">;
+
+const METHOD = "connect";
+const ADDRESS_FORMS = "host:port or a URL";
+/** About three days. Timers fire at once beyond 2^31 ms, and a login waits several times as long as connecting. */
+const TIMEOUT_MS_MAX = 2 ** 28;
+/** A session allocates a byte for each write of its window. */
+const SESSION_WINDOW_MAX = 2 ** 30;
+
+const SYNONYMS = {
+  addresses: [
+    "address",
+    "addr",
+    "url",
+    "uri",
+    "host",
+    "hostname",
+    "hosts",
+    "port",
+    "socket",
+    "nodes",
+    "endpoints",
+  ],
+  user: ["username"],
+  tls: ["ssl", "ca", "cert", "key"],
+  requestTimeoutMs: ["timeout", "timeoutms", "commandtimeout"],
+  connectTimeoutMs: ["connectiontimeout"],
+} satisfies Synonyms;
+
+function timeout(min: number): Parser {
+  return nullable((given, name, method) => Math.min(TIMEOUT_MS_MAX, milliseconds(min)(given, name, method)));
+}
+
+/** The runtimes also take the content as bytes or as a file, and lists of certificates. */
+const pem: Parser = (given, name) => {
+  const isContainer = ["Uint8Array", "ArrayBuffer", "Blob", "File", "Array"].includes(typeName(given));
+  if (!given || isContainer || (typeof given === "string" && given.includes("-----BEGIN"))) return given;
+  const found = typeof given === "string" ? "a string without a PEM block" : typeName(given);
+  throw new ArgumentError(`tls.${name}`, "the content of a PEM file", found);
+};
+
+const checkTls = optionsOf({ ca: pem, cert: pem, key: pem, passphrase: unchecked, servername: unchecked });
+
+/** The runtime receives the whole object, since it knows further options. */
+const tls: Parser = (given, name, method) => {
+  if (typeof given === "string" && given.includes("-----BEGIN"))
+    throw new ArgumentError(name, "a boolean or { ca, cert, key }", "string");
+  return typeof given === "object" ? checkTls(given, name, method) && given : flag(given, name, method);
+};
+
+const PARSERS: OptionParsers<ConnectOptions> = {
+  addresses: unchecked,
+  tls,
+  user: nullable(identifier),
+  password: nullable(bytes),
+  requestTimeoutMs: timeout(1),
+  connectTimeoutMs: timeout(1),
+  quietMs: timeout(0),
+  silenceMs: timeout(1),
+  sessions: flag,
+  sessionWindow: nullable((given, name, method) =>
+    integer(1, SESSION_WINDOW_MAX)((typeof given === "string" && Number(given)) || given, name, method),
+  ),
+};
+const parseOptions = optionsOf(PARSERS, SYNONYMS);
+
+/** `fallback`: the cluster to use if the arguments name none. Throws `ArgumentError`. */
+export function connectSettings(target: unknown, options: unknown, fallback: string): ConnectSettings {
+  const isOptionsOnly = typeName(target) === "object";
+  const given = isOptionsOnly ? target : options;
+  const parsed = {
+    ...(isOptionsOnly ? parseOptions(target, "options", METHOD) : undefined),
+    // `configurations.map(connect)` passes an index.
+    ...(isOptionsOnly && typeof options === "number" ? undefined : parseOptions(options, "options", METHOD)),
+  };
+  const named = (isOptionsOnly ? undefined : target) ?? parsed.addresses;
+  if (named === undefined || named === null) rejectUnknownOptions(given);
+  const location = locationOf(named ?? fallback);
+  if (location.requiresTls && parsed.tls === false)
+    throw new ArgumentError("tls", "enabled for a rediss:// URL", "false");
+  const { user = location.user, password = location.password, tls = location.requiresTls ?? false } = parsed;
+  if (user !== undefined && password === undefined && (typeof tls !== "object" || tls.cert === undefined)) {
+    warnOnce(
+      `${METHOD}: the option user has no effect without a password`,
+      () => "the client acts as the user default",
+    );
+  }
+  const login = { ...(user === undefined ? {} : { user }), ...(password === undefined ? {} : { password }) };
+  return {
+    options: { ...parsed, ...login, tls, addresses: location.addresses },
+    database: location.database,
+  };
+}
+
+/** With only a warning, `{ host, port }` would connect to the default cluster instead of the intended one. */
+function rejectUnknownOptions(options: unknown): void {
+  const unknown = Object.keys(options ?? {}).find((name) => !Object.hasOwn(PARSERS, name));
+  if (unknown === undefined) return;
+  throw new ArgumentError(
+    "addresses",
+    ADDRESS_FORMS,
+    `undefined and the unknown option ${JSON.stringify(unknown)}`,
+  );
+}
+
+function locationOf(given: unknown): Location {
+  const items = Array.isArray(given) || given instanceof Set ? [...given] : [given];
+  const urls: ClusterUrl[] = [];
+  const candidates = items.flatMap((item: unknown): readonly unknown[] => {
+    if (typeof item !== "string" && typeName(item) !== "URL") return [item];
+    const text = String(item).trim();
+    if (!text.includes("://"))
+      return text.includes("@") ? [text] : text.split(",").map((part) => part.trim());
+    const url = parseClusterUrl(text);
+    urls.push(url);
+    return url.addresses;
+  });
+  if (new Set(urls.map((url) => JSON.stringify({ ...url, addresses: [] }))).size > 1) {
+    throw new ArgumentError("addresses", "URLs that differ only in host and port", "different settings");
+  }
+  return { ...urls[0], addresses: validAddresses(candidates) };
+}
+
+/** One valid address is enough to find the cluster, so malformed ones beside it cause only a warning. */
+function validAddresses(candidates: readonly unknown[]): string[] {
+  const valid = candidates.filter(isAddress);
+  const [found] = candidates.filter((candidate) => !isAddress(candidate)).map(describeAddress);
+  if (valid.length === 0) throw new ArgumentError("addresses", ADDRESS_FORMS, found ?? "an empty list");
+  if (found !== undefined)
+    warnOnce(`${METHOD}: skipped a malformed address (${found})`, () => `use ${ADDRESS_FORMS}`);
+  return valid;
+}
+
+function isAddress(candidate: unknown): candidate is string {
+  return typeof candidate === "string" && !/[@/]/.test(candidate) && parseAddress(candidate) !== undefined;
+}

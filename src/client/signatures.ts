@@ -1,0 +1,159 @@
+/** The parameters of each method of `Client`, in order. The type checker demands a row for each method that sends requests. */
+import { SHARDS_MAX, SNAPSHOT_LEASE_MS_MAX } from "../../protocol/limits.ts";
+import {
+  ArgumentError,
+  callback,
+  flag,
+  integer,
+  listOf,
+  nullable,
+  oneOf,
+  optional,
+  optionsOf,
+  type Parser,
+  record,
+  type Synonyms,
+  text,
+  typeName,
+} from "../lib/arguments.ts";
+import {
+  address,
+  bytes,
+  consistency,
+  entry,
+  identifier,
+  int64,
+  key,
+  node,
+  quorumLevel,
+  value,
+} from "./argument-types.ts";
+import type { ExpiryOptions, PutOptions } from "./expiry.ts";
+import type { BatchOptions, KeyspaceOptions, ReadOptions, WriteOptions } from "./options.ts";
+import type { ScanOptions, SnapshotOptions } from "./scan.ts";
+
+const SYNONYMS: Synonyms = {
+  ttlMs: ["ex", "px", "expire", "expires", "expiry", "expiration", "expiresin", "expirein", "ttlseconds"],
+  expiresAtMs: ["exat", "pxat", "expireat", "deadline"],
+  condition: ["nx", "xx", "ifabsent", "ifpresent", "ifnotexists"],
+  consistency: ["level", "quorum", "stale"],
+  prefix: ["match", "pattern"],
+  start: ["gte", "from"],
+  after: ["gt", "cursor"],
+  end: ["lt", "lte", "to"],
+  limit: ["count"],
+};
+
+const shard = integer(0, SHARDS_MAX - 1);
+const expiry = { ttlMs: integer(1), expiresAtMs: integer(0), keepTtl: flag };
+const quorumWrite = { consistency: quorumLevel, context: bytes };
+const levels = { read: quorumLevel, write: quorumLevel };
+
+const read = { key, options: optionsOf<ReadOptions>({ consistency }, SYNONYMS) };
+const replicaChange = { node, options: optionsOf({ shard }) };
+const writeOptions = optionsOf<WriteOptions>(quorumWrite, SYNONYMS);
+const expiryOptions = optionsOf<ExpiryOptions>(expiry, SYNONYMS);
+const putOptions = optionsOf<PutOptions & WriteOptions>(
+  { condition: nullable(oneOf("always", "ifAbsent", "ifPresent")), ...expiry, ...quorumWrite },
+  SYNONYMS,
+);
+const snapshotOptions = optionsOf<SnapshotOptions>({
+  leaseMs: nullable(integer(1, SNAPSHOT_LEASE_MS_MAX)),
+  fallback: nullable(callback),
+});
+
+const snapshot: Parser = (given, name, method) =>
+  (typeof given === "object" ? snapshotOptions : flag)(given, name, method);
+
+const ttlOrOptions: Parser = (given, name, method) => {
+  if (typeof given === "number") return expiry.ttlMs(given, name, method);
+  if (typeName(given) === "object") return expiryOptions(given, name, method);
+  throw new ArgumentError(name, "a number of milliseconds or { expiresAtMs }", typeName(given));
+};
+
+const joiningNode: Parser = (given, name, method) => {
+  const fields = record(given, name, method);
+  node(fields.node, `${name}.node`, method);
+  text(fields.incarnation, `${name}.incarnation`, method);
+  address(fields.address, `${name}.address`, method);
+  record(fields.labels, `${name}.labels`, method);
+  return fields;
+};
+
+export const SIGNATURES = {
+  get: read,
+  getText: read,
+  getSiblings: read,
+  exists: read,
+  ttl: read,
+  expiresAt: read,
+  explain: read,
+  // `ttlMs && { ttlMs }` passes 0 for no options.
+  put: {
+    key,
+    value,
+    options: (given, name, method) => (given ? putOptions(given, name, method) : undefined),
+  },
+  expire: { key, ttlMs: ttlOrOptions },
+  persist: { key },
+  delete: { key, options: writeOptions },
+  increment: { key, delta: optional(int64), options: writeOptions },
+  compareAndSet: { key, expected: optional(value), value: optional(value) },
+  batch: { entries: listOf(entry), options: optionsOf<BatchOptions>({ atomic: flag }) },
+  getMany: { keys: listOf(key), options: read.options },
+  putMany: { entries: listOf(entry) },
+  deleteMany: { keys: listOf(key) },
+  scan: {
+    options: optionsOf<ScanOptions>(
+      {
+        prefix: bytes,
+        start: nullable(bytes),
+        end: bytes,
+        after: bytes,
+        limit: integer(0),
+        keysOnly: flag,
+        consistency,
+        snapshot,
+      },
+      SYNONYMS,
+    ),
+  },
+
+  keyspace: { name: identifier },
+  createKeyspace: {
+    name: identifier,
+    options: optionsOf<KeyspaceOptions>({
+      mode: oneOf("raft", "quorum"),
+      ...levels,
+      conflicts: nullable(oneOf("lww", "siblings", "counter")),
+      sloppy: flag,
+      colocated: flag,
+    }),
+  },
+  listKeyspaces: {},
+  changeKeyspace: { name: identifier, levels: optionsOf(levels) },
+  dropKeyspace: { name: identifier },
+
+  setUser: { name: identifier, rules: listOf(text) },
+  deleteUser: { name: identifier },
+  listUsers: {},
+  createToken: {},
+
+  ping: { address: optional(address) },
+  topology: {},
+  status: { options: optionsOf({ scope: nullable(oneOf("cluster", "node")), address }) },
+  groupLog: { options: optionsOf({ shard, address, limit: nullable(integer(0)) }) },
+  drainNode: { node },
+  undrainNode: { node },
+  removeNode: { node },
+  replaceNode: { node, successor: node },
+  addReplica: replicaChange,
+  promoteReplica: replicaChange,
+  demoteReplica: replicaChange,
+  removeReplica: replicaChange,
+  rebalance: { options: optionsOf({ dryRun: flag }) },
+  repair: { options: optionsOf({ shard, onProgress: nullable(callback) }) },
+  join: { node: joiningNode },
+  transferLeader: { to: node, options: optionsOf({ shard, address }) },
+  recover: { address, lost: listOf(node), groups: listOf(integer(0, SHARDS_MAX)) },
+} satisfies Record<string, Record<string, Parser>>;
