@@ -9,6 +9,7 @@ import { Command as CommanderCommand, CommanderError } from "commander";
 import { version } from "../../package.json";
 import { assert } from "../lib/assert.ts";
 import { fromUtf8, utf8 } from "../lib/bytes.ts";
+import { escapeControls } from "../lib/printable-text.ts";
 import { type Action, type Command, type Options, UsageError } from "./command.ts";
 import { COMMAND_GROUPS } from "./commands.ts";
 import { addConnectionOptions, type ConnectionSettings } from "./connection-options.ts";
@@ -68,7 +69,7 @@ export function parseLine(words: readonly Word[], surface: Surface, name = "flot
   try {
     program.parse(args, { from: "user" });
   } catch (error) {
-    if (error instanceof UsageError) return { kind: "usage", message: error.message };
+    if (error instanceof UsageError) return { kind: "usage", message: escapeControls(error.message) };
     if (!(error instanceof CommanderError)) throw error;
     if (error.exitCode === 0) return { kind: "text", text: output.replace(/^Usage: +/, "Usage: ").trimEnd() };
     if (error.code === "commander.help") {
@@ -173,7 +174,7 @@ function usageMessage(error: CommanderError, surface: Surface, command: string):
   const help = topic !== undefined ? `help ${topic}` : surface !== "repl" ? "--help" : "help";
   const dash =
     error.code === "commander.unknownOption" ? " Put -- before keys and values that begin with a dash." : "";
-  return `${text.replace(/\.$/, "")}.${dash} See ${help}.`;
+  return `${escapeControls(text).replace(/\.$/, "")}.${dash} See ${help}.`;
 }
 
 const toArgument = ({ bytes, quoted }: Word): string =>

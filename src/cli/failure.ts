@@ -1,6 +1,7 @@
 import type { ErrorName } from "../../protocol/errors.ts";
 import { FlotillaError } from "../client/client.ts";
 import { ownCommand } from "../lib/own-command.ts";
+import { escapeControls } from "../lib/printable-text.ts";
 
 const READ_FIRST = "Read the key before you write it again.";
 /** What to do about an error, where the user can do something. */
@@ -16,7 +17,7 @@ const ADVICE: Partial<Record<ErrorName, string>> = {
 /** What failed, and what to do about it. Throws errors that are not `FlotillaError`s. */
 export function failureText(error: unknown): string {
   if (!(error instanceof FlotillaError)) throw error;
-  return `${error.message}. ${adviceOn(error)}`.trimEnd();
+  return `${escapeControls(error.message)}. ${adviceOn(error)}`.trimEnd();
 }
 
 function adviceOn(error: FlotillaError): string {

@@ -1,3 +1,4 @@
+import { escapeControls } from "../lib/printable-text.ts";
 import { LOG_LEVELS, type Log, type LogLevel } from "./env.ts";
 import { LineOutput } from "./line-output.ts";
 
@@ -17,7 +18,7 @@ export function consoleLog(level: LogLevel, write: (line: string) => void = toSt
 function nothing(): void {}
 
 function formatLine(level: LogLevel, message: string, fields: Fields | undefined): string {
-  return `${new Date().toISOString()} ${level} ${message.replaceAll(CONTROL, escapeControl)}${formatFields(fields, "")}\n`;
+  return `${new Date().toISOString()} ${level} ${escapeControls(message)}${formatFields(fields, "")}\n`;
 }
 
 /** A nested object becomes one field per property, such as `syncMs.p99=12`: JSON would need escaped quotes. */
@@ -30,16 +31,12 @@ function formatFields(fields: Fields | undefined, prefix: string): string {
   return text;
 }
 
-/** Control characters must not reach a terminal or break a line. */
-const CONTROL = /\p{Cc}/gu;
-const escapeControl = (character: string): string =>
-  `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`;
 /** A value that needs no quotes. */
 const PLAIN = /^[^\s"=\p{Cc}]+$/u;
 
 function formatValue(value: unknown): string {
   const text = asText(value);
-  return PLAIN.test(text) ? text : JSON.stringify(text).replaceAll(CONTROL, escapeControl);
+  return escapeControls(PLAIN.test(text) ? text : JSON.stringify(text));
 }
 
 function asText(value: unknown): string {

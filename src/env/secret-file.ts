@@ -60,7 +60,7 @@ function readSecrets(path: string): readonly string[] {
 /** The first lines of the UTF-16 files that contain `secret`, read as UTF-8. */
 function utf16Forms(secret: string): readonly string[] {
   return [secret, `\ufeff${secret}`]
-    .flatMap((text) => [text, `${text}\n`, `${text}\r\n`])
+    .flatMap((text) => [text, `${text}\n`, `${text}\r\n`, `${text}\r`])
     .flatMap((text) => [Buffer.from(text, "utf16le"), Buffer.from(text, "utf16le").swap16()])
     .map((bytes) => linesOf(bytes.toString())[0]!);
 }

@@ -1,6 +1,6 @@
 /** The prompt as a person uses it, in a terminal of 60 columns, and with commands from a pipe. */
 import { afterAll, afterEach, expect, test } from "bun:test";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { ROOT } from "../house/source-files.ts";
@@ -76,6 +76,10 @@ test("it hints at arguments, searches the history, and asks before it deletes se
   await prompt.says('1 key begins with "user:". Delete it? (y/N)');
   prompt.type("y\r");
   await prompt.says("deleted 1 key");
+  prompt.type("user set bob on >hunter2\r");
+  await prompt.says("error: ");
+  // Neither the answer nor the password was saved.
+  expect(readFileSync(join(home, ".flotilla_history"), "utf8")).toEndWith("delete --prefix user:\n");
 });
 
 test("Ctrl-C cancels the command that runs, and Ctrl-D leaves quietly", async () => {

@@ -1,0 +1,25 @@
+import { expect, test } from "bun:test";
+import { mayContainSecret } from "./history.ts";
+
+test.each([
+  "user set bob on >hunter2",
+  'USER SET bob "<hunter 2',
+  "usr set bob '>hunter2'",
+  `user set bob #${"a".repeat(64)}`,
+  "user set bob --new-password hunter2",
+  "ACL SETUSER bob >hunter2",
+  "AUTH hunter2",
+  "hello 3 auth bob hunter2",
+  "config set requirepass hunter2",
+  "redis-cli -a hunter2",
+  "connect redis://bob:hunter2@localhost",
+])("%s stays out of the history", (line) => {
+  expect(mayContainSecret(line)).toBe(true);
+});
+
+test.each(['put page "<p>"', "put auth on", "use auth", "user list", "user set bob ~app:* --new-password"])(
+  "%s is kept",
+  (line) => {
+    expect(mayContainSecret(line)).toBe(false);
+  },
+);

@@ -1,0 +1,181 @@
+/** The installed command and the prompt, with the files, scripts and mistakes of users. */
+import { afterAll, expect, test } from "bun:test";
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { clientOptions } from "../../src/cli/connection-options.ts";
+import { hintFor } from "../../src/cli/hints.ts";
+import { logIn } from "../../src/cli/password-file.ts";
+import { ALL_COMMANDS } from "../../src/cli/prompt-commands.ts";
+import { Repl } from "../../src/cli/repl.ts";
+import { connect } from "../../src/client/client.ts";
+import { ROOT } from "../house/source-files.ts";
+import { CLI } from "../support/cli.ts";
+import { savedForms } from "../support/saved-forms.ts";
+import { sharedCluster } from "../support/shared-cluster.ts";
+
+const cluster = sharedCluster({ nodes: 1, shards: 1 });
+const directory = mkdtempSync(join(tmpdir(), "flotilla-input-"));
+afterAll(() => rmSync(directory, { recursive: true }));
+
+function saved(name: string, content: string | Uint8Array): string {
+  writeFileSync(join(directory, name), content);
+  return join(directory, name);
+}
+
+/** Runs a shell command without HOME, with `flotilla` on the PATH. */
+async function shell(command: string, variables: Record<string, string> = {}) {
+  const PATH = [join(ROOT, "bin"), process.env.PATH, dirname(process.execPath)].join(":");
+  const env = { PATH, FLOTILLA_ADDR: cluster().addresses()[0]!, ...variables };
+  const child = Bun.spawn(["sh", "-c", command], { cwd: directory, env, stderr: "pipe" });
+  const [output, errors, code] = await Promise.all([child.stdout.text(), child.stderr.text(), child.exited]);
+  return { output, errors, code };
+}
+
+function prompt(answers: string[] = []) {
+  const lines: string[] = [];
+  const repl = new Repl({
+    address: "",
+    look: { tables: true, colors: false, columns: 80, rows: 24 },
+    connect: () => cluster().connect(),
+    nowMs: () => 0,
+    print: (text) => void lines.push(text),
+    printError: (text) => void lines.push(text),
+    ask: async () => answers.shift() ?? "",
+  });
+  return { repl, say: (line: string) => repl.run(line).then(() => lines.splice(0).join("\n")) };
+}
+
+test("the command runs no code from the working directory, but reads its FLOTILLA_ variables", async () => {
+  mkdirSync(join(directory, "project"));
+  saved("project/preload.ts", 'console.log("preloaded");');
+  saved("project/bunfig.toml", 'preload = ["./preload.ts"]');
+  saved("project/.env", `FLOTILLA_ADDR=${cluster().addresses()[0]}`);
+  expect(await shell("cd project; unset FLOTILLA_ADDR; flotilla put a 1")).toEqual({
+    output: "OK\n",
+    errors: "",
+    code: 0,
+  });
+});
+
+test("a script names the lines that fail, and stops after a failed use", async () => {
+  saved("script", Buffer.from("# caf\xe9\nput s #fff\nput s caf\xe9\nuse tpm\nput s wrong\n", "latin1"));
+  const { code, errors } = await shell("flotilla repl < script");
+  expect(code).toBe(1);
+  expect(errors).toMatch(/^error: line 3: invalid character.*\nerror: line 4: .*tpm.*\nstopped at line 4/);
+  expect(await prompt().say("get s")).toBe('"#fff"');
+});
+
+test("repl --keyspace runs a script in that keyspace, or not at all", async () => {
+  const { say } = prompt();
+  const command = "echo put o 1 | flotilla repl --keyspace orders";
+  expect(await shell(command)).toMatchObject({ code: 1, output: "" });
+  await say("keyspace create orders");
+  expect(await shell(command)).toMatchObject({ code: 0, output: "OK\n" });
+  expect([await say("get o"), await say("use orders"), await say("get o")]).toEqual([
+    "(nil)",
+    "keyspace orders",
+    '"1"',
+  ]);
+});
+
+test("an argument with invalid UTF-8 is reported, and a real U+FFFD is stored", async () => {
+  expect((await shell("flotilla put u \"$(printf 'caf\\351')\"")).errors).toMatch(/argument 3 .*UTF-8/);
+  expect(await shell("flotilla put u \ufffd --if-absent")).toMatchObject({ code: 0, output: "OK\n" });
+});
+
+test("under npm, help shows the separator, and a flag that npm took stops the command", async () => {
+  const npm = { npm_config_user_agent: "npm/10", npm_lifecycle_event: "cli" };
+  const command = `"${process.execPath}" "${CLI}"`;
+  expect((await shell(`${command} -h`, npm)).output).toContain("$ npm run cli -- put greeting");
+  expect(await shell(`${command} put a 2`, { ...npm, npm_config_if_absent: "true" })).toMatchObject({
+    code: 2,
+    output: "",
+  });
+});
+
+test("a tilde in a configuration file is the home directory, unless the literal path exists", async () => {
+  saved("node.toml", 'join-token-file = "~/token"');
+  const start = async () =>
+    (await shell("flotilla node --id n9 --config node.toml --join 127.0.0.1:1", { HOME: directory })).errors;
+  expect(await start()).toContain(join(directory, "token"));
+  mkdirSync(join(directory, "~"));
+  saved("~/token", "");
+  expect(await start()).toContain("~/token, which is empty");
+});
+
+test("engine names the store in a node's data directory", async () => {
+  const data = cluster().nodes[0]!.dataDirectory;
+  expect((await shell(`flotilla engine verify "${data}"`)).errors).toContain(`whose store is ${data}/engine`);
+});
+
+test("keyspace drop asks on a terminal only", async () => {
+  const { say } = prompt(["n", "y"]);
+  for (const name of ["t1", "t2", "t3"]) await say(`keyspace create ${name}`);
+  expect(await say("keyspace drop t1")).toBe("nothing was changed");
+  expect(await say("keyspace drop t1")).toStartWith("dropped t1");
+  expect(await say("keyspace drop t2 --yes")).toStartWith("dropped t2");
+  expect((await shell("flotilla keyspace drop t3")).output).toStartWith("dropped t3");
+});
+
+test.each([
+  ["SET Case V", "OK"],
+  ["KEYSPACE LIST", "default"],
+  ["HELP GET", "Usage: get"],
+  ["get -h", "Usage: get"],
+  ["KEYS *", "scan [prefix] --keys-only"],
+  ["dbsize", "--count"],
+  ["set k v EX 10", "put."],
+  ["clear", "\x1b[2J"],
+  ["help constructor", "unknown command"],
+  ["a\x1bb", "a\\u001bb"],
+  ["user set bob --new-password", "password is missing"],
+  ["status", "\none node, no redundancy\n"],
+])("the prompt answers %j with %j", async (line, expected) => {
+  expect(await prompt().say(line)).toContain(expected);
+});
+
+test("help names every command on one screen", async () => {
+  const help = await prompt().say("help");
+  expect(help.split("\n").length).toBeLessThan(24);
+  expect(ALL_COMMANDS.filter(({ name }) => !help.includes(` ${name}`))).toEqual([]);
+  expect(hintFor("constructor ")).toBe("");
+});
+
+test.each([
+  ["drain n", "n1 "],
+  ["transfer-leader n1 --from ", "n1 "],
+  ["member add ", "n1 "],
+  ["USE d", "default "],
+  ["keyspace show d", "default "],
+  ["keyspace dr", "drop "],
+  ['put "a b" c --t', "--ttl "],
+  ["get a --consistency q", "quorum "],
+  ["help dr", "drain "],
+])("Tab completes %j with %j", async (line, expected) => {
+  const { repl } = prompt();
+  await repl.connect();
+  expect((await repl.complete(line))[0]).toEqual([expected]);
+});
+
+test("password and PEM files are read in every encoding", async () => {
+  const pem = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n";
+  for (const [at, form] of savedForms(" pässword \n\n").entries()) {
+    const settings = { passwordFile: saved("password", form), tlsCa: saved("ca", savedForms(pem)[at]!) };
+    expect(await clientOptions(settings, {}, undefined)).toMatchObject({
+      password: " pässword ",
+      tls: { ca: pem },
+    });
+  }
+});
+
+test("a password that version 0.2.0 read from a file still logs in", async () => {
+  const content = Buffer.from("\ufeffsecret", "utf16le");
+  await (await cluster().connect()).setUser("old", ["on", `>${content}`, "allkeys", "+@all"]);
+  const open = async (file: Uint8Array) => {
+    const settings = { addr: cluster().addresses()[0]!, user: "old", passwordFile: saved("password", file) };
+    (await logIn(connect, await clientOptions(settings, {}, undefined))).close();
+  };
+  await open(content);
+  await expect(open(Buffer.from("\ufeffwrong"))).rejects.toMatchObject({ code: "UNAUTHENTICATED" });
+});
