@@ -110,3 +110,34 @@ test("refusals that are repeated are logged now and then, without what may be a 
   for (let i = 0; i < 500; i++) access.note({ ...client, reason: "key", object: `key ${i}`, user: "app" });
   expect(events).toHaveLength(100);
 });
+
+test("concurrent logins cannot exceed the limit of wrong passwords for a user", async () => {
+  const { logIn, time } = start({ rules: [APP] });
+  const results = await Promise.all(Array.from({ length: 30 }, (_, i) => logIn("app", `guess ${i}`)));
+  expect(results).toEqual([...Array(20).fill("wrong"), ...Array(10).fill("busy")]);
+  expect(time.hashes).toBe(20);
+});
+
+test("concurrent logins cannot exceed the limit of wrong passwords for a host", async () => {
+  const { logIn, time } = start({ rules: [APP] });
+  await Promise.all(Array.from({ length: 300 }, (_, i) => logIn(`user${i}`, `guess ${i}`)));
+  expect(time.hashes).toBe(200);
+});
+
+test("concurrent logins with correct passwords all succeed", async () => {
+  const names = Array.from({ length: 300 }, (_, i) => `user${i}`);
+  const { logIn } = start({ rules: names.map((name) => [name, APP[1]]) });
+  const results = await Promise.all([...names, ...names].map((name) => logIn(name, "pw")));
+  expect(new Set(results)).toEqual(new Set(["done"]));
+});
+
+test.each([
+  [{ names: [], fault: "certificate has expired" }, "certificate has expired"],
+  [{ names: ["flotilla:user:gone"], fault: undefined }, "user gone does not exist or is disabled"],
+  [{ names: ["flotilla:user:off"], fault: undefined }, "user off does not exist or is disabled"],
+])("the log says why the client certificate %j was rejected", (encryption, reason) => {
+  const { access, events, log } = start({ requiresAuth: true, rules: [APP, ["off", ["off"]]] });
+  expect(access.userOf({ remote: "10.0.0.9:1", encryption })).toBeUndefined();
+  expect(JSON.stringify(log.lines)).toContain(reason);
+  expect(JSON.stringify(events)).toContain(reason);
+});

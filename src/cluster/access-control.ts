@@ -7,7 +7,7 @@ import { errorResponse } from "../../protocol/errors.ts";
 import type { KeyspaceId } from "../../protocol/ids.ts";
 import type { ClientRequest, ErrorResponse } from "../../protocol/messages.ts";
 import type { RequestHandler } from "../../protocol/request-handler.ts";
-import type { Clock, Connection, Log } from "../env/env.ts";
+import type { Clock, Connection, Encryption, Log } from "../env/env.ts";
 import { isLoopback, parseAddress } from "../lib/address.ts";
 import { sha256 } from "../lib/sha256.ts";
 import { type NamedCommand, Permissions } from "../security/permissions.ts";
@@ -62,6 +62,7 @@ const UNKNOWN_USERS = errorResponse(
   "UNAVAILABLE",
   "this node has just joined, and does not know the cluster's users yet; try again",
 );
+const USER_URI = "flotilla:user:";
 const DENIALS_MAX = 128;
 /** A denial that is repeated within this time is counted, as in Redis. */
 const SAME_DENIAL_MS = 60_000;
@@ -125,10 +126,8 @@ export class AccessControl implements Access {
   }
 
   userOf({ remote, encryption }: Pick<Connection, "remote" | "encryption">): string | undefined {
-    for (const name of encryption?.names ?? []) {
-      const user = name.startsWith("flotilla:user:") ? name.slice("flotilla:user:".length) : undefined;
-      if (user !== undefined && userNamed(this.#users, user)?.isOn === true) return user;
-    }
+    const certified = encryption === undefined ? undefined : this.#certifiedUser(remote, encryption);
+    if (certified !== undefined) return certified;
     if (this.#parts.requiresAuth) {
       return this.#users.length === 0 && this.#isLocal(remote) ? DEFAULT_USER_NAME : undefined;
     }
@@ -136,21 +135,34 @@ export class AccessControl implements Access {
     return byDefault.isOn && !byDefault.needsPassword ? DEFAULT_USER_NAME : undefined;
   }
 
+  /** The user that a client certificate authenticates. Logs why a certificate is rejected. */
+  #certifiedUser(client: string, { names, fault }: Encryption): string | undefined {
+    const named = names.flatMap((name) => (name.startsWith(USER_URI) ? name.slice(USER_URI.length) : []));
+    const user = named.find((name) => userNamed(this.#users, name)?.isOn === true);
+    if (user !== undefined || this.isOpen || !this.areUsersKnown) return user;
+    const error = named.length > 0 ? `user ${named[0]} does not exist or is disabled` : fault;
+    if (error !== undefined) {
+      this.note({ reason: "auth", object: `client certificate: ${error}`, user: named[0] ?? "", client });
+    }
+    return undefined;
+  }
+
   #isLocal(remote: string): boolean {
     const host = hostOf(remote);
     return isLoopback(host) || this.#parts.ownHosts.includes(host.replace("::ffff:", ""));
   }
 
-  async authenticate(remote: string, name: string, password: Uint8Array): Promise<Login> {
+  async authenticate(remote: string, name: string, borrowed: Uint8Array): Promise<Login> {
     if (this.isOpen) return name === DEFAULT_USER_NAME ? { kind: "done", user: name } : { kind: "wrong" };
-    const host = hostOf(remote);
-    if (!this.areUsersKnown || this.#failedLogins.mustWait(host, name)) return { kind: "busy" };
+    if (!this.areUsersKnown) return { kind: "busy" };
+    const password = new Uint8Array(borrowed);
     const isJoining = name === JOINING_USER;
-    const isRight = isJoining ? this.#isToken(password) : await this.#isPassword(name, password);
+    const isRight = await this.#failedLogins.attempt(hostOf(remote), name, async () =>
+      isJoining ? this.#isToken(password) : await this.#isPassword(name, password),
+    );
     if (isRight === undefined) return { kind: "busy" };
     // The token stays with the request to join, which uses it up.
     if (isRight) return { kind: "done", user: isJoining ? JOINING_PREFIX + sha256(password) : name };
-    this.#failedLogins.failed(host, name);
     return { kind: "wrong" };
   }
 

@@ -6,6 +6,9 @@ const FAILURES_OF_HOST_MAX = 200;
 const WINDOW_MS = 60_000;
 const KNOWN_MAX = 10_000;
 
+/** Resolves with whether a password is correct; `undefined`: the node is too busy to check it. */
+type Check = () => Promise<boolean | undefined>;
+
 interface Failures {
   count: number;
   readonly sinceMs: number;
@@ -16,18 +19,51 @@ export class FailedLogins {
   readonly #clock: Pick<Clock, "nowMs">;
   /** By host, and by host and user, the oldest window first. */
   readonly #known = new Map<string, Failures>();
+  /** By host and user: the last attempt in the queue. */
+  readonly #queues = new Map<string, Promise<unknown>>();
+  /** By host: the checks in flight. */
+  readonly #inFlight = new Map<string, Set<Promise<unknown>>>();
 
   constructor(clock: Pick<Clock, "nowMs">) {
     this.#clock = clock;
   }
 
-  mustWait(host: string, user: string): boolean {
-    return this.#countOf(host) >= FAILURES_OF_HOST_MAX || this.#countOf(nameOf(host, user)) >= FAILURES_MAX;
+  /**
+   * Runs `check` and counts a result of `false`. Resolves with `undefined`, without a check, if the host has to wait. Attempts for one
+   * user run one at a time, so that concurrent connections cannot exceed the limit.
+   */
+  async attempt(host: string, user: string, check: Check): Promise<boolean | undefined> {
+    const name = nameOf(host, user);
+    const run = () => this.#run(host, name, check);
+    const result = this.#queues.get(name)?.then(run, run) ?? run();
+    this.#queues.set(name, result);
+    try {
+      return await result;
+    } finally {
+      if (this.#queues.get(name) === result) this.#queues.delete(name);
+    }
   }
 
-  failed(host: string, user: string): void {
-    this.#count(host);
-    this.#count(nameOf(host, user));
+  async #run(host: string, name: string, check: Check): Promise<boolean | undefined> {
+    let checks: Set<Promise<unknown>>;
+    for (;;) {
+      const allowed = FAILURES_OF_HOST_MAX - this.#countOf(host);
+      if (allowed <= 0 || this.#countOf(name) >= FAILURES_MAX) return undefined;
+      checks = this.#inFlight.get(host) ?? new Set();
+      // Each check in flight may still fail.
+      if (checks.size < allowed) break;
+      await Promise.allSettled([[...checks].at(-1)]);
+    }
+    const result = check();
+    this.#inFlight.set(host, checks.add(result));
+    try {
+      const isCorrect = await result;
+      if (isCorrect === false) for (const key of [host, name]) this.#count(key);
+      return isCorrect;
+    } finally {
+      checks.delete(result);
+      if (checks.size === 0) this.#inFlight.delete(host);
+    }
   }
 
   #count(name: string): void {
