@@ -53,7 +53,7 @@ const JOIN_LABELS_MAX = 256;
 const LOST_MAX = 4096;
 
 /** Most rules that are read. A user has far fewer. */
-const USER_RULES_MAX = 4096;
+export const USER_RULES_MAX = 4096;
 
 /** What all of them have in common. */
 const ADMIN = { access: "admin", retry: "always", byteFields: {} } as const;
