@@ -1,5 +1,6 @@
 import { withCaller } from "../../../protocol/caller.ts";
 import { shardId } from "../../../protocol/ids.ts";
+import { keyAfter } from "../../../protocol/key-after.ts";
 import { SCAN_ENTRIES_MAX } from "../../../protocol/limits.ts";
 import type { ClientRequest, ClientResponse, Keyspace, Scan } from "../../../protocol/messages.ts";
 import type { RequestHandler } from "../../../protocol/request-handler.ts";
@@ -7,7 +8,6 @@ import type { Clock, Log } from "../../env/env.ts";
 import { type Access, SERVER } from "../access.ts";
 import type { ClusterMap, RedirectMode } from "./cluster-map.ts";
 import { isDatabase, shardOfDatabase } from "./databases.ts";
-import { keyAfter } from "./key-after.ts";
 
 /** A database with keys. */
 export interface DatabaseCount {

@@ -1,4 +1,5 @@
 import type { ShardId } from "../../../protocol/ids.ts";
+import { keyAfter } from "../../../protocol/key-after.ts";
 import { SCAN_ENTRIES_MAX } from "../../../protocol/limits.ts";
 import type { ClientResponse, KeyValue } from "../../../protocol/messages.ts";
 import type { ReplySink } from "../../../protocol/request-handler.ts";
@@ -6,7 +7,6 @@ import type { RespWriter } from "../../../protocol/resp.ts";
 import { BufferedReply } from "./buffered-reply.ts";
 import type { CommandContext, ListItems } from "./context.ts";
 import { shardOfDatabase } from "./databases.ts";
-import { keyAfter } from "./key-after.ts";
 
 export interface RangeScanSteps {
   readonly start: Uint8Array;
