@@ -21,6 +21,7 @@ import {
   type Topology,
   type Ttl,
 } from "../../protocol/messages.ts";
+import { warnOnce } from "../lib/warn-once.ts";
 import {
   BOOLEAN,
   CLUSTER_STATUS,
@@ -75,13 +76,14 @@ export class Client {
   readonly #keys: KeyRunner;
   /** The keyspace of this client's keys. */
   readonly keyspaceName: string;
-  readonly #hasSiblings: boolean;
+  /** The settings of a leaderless keyspace. */
+  readonly #quorum: Keyspace["quorum"];
 
   private constructor(runner: RequestRunner, keyspace?: Keyspace) {
     this.#runner = runner;
     this.#keys = keyspace === undefined ? runner : new KeyspaceRunner(runner, keyspace);
     this.keyspaceName = keyspace?.name ?? DEFAULT_KEYSPACE;
-    this.#hasSiblings = keyspace?.quorum?.conflicts === "siblings";
+    this.#quorum = keyspace?.quorum;
   }
 
   /** Resolves when a node has sent the topology. Rejects if none does within `requestTimeoutMs`, and at once if every address refuses the connection or fails with TLS. */
@@ -168,7 +170,7 @@ export class Client {
 
   /** All concurrent values of `key`, in a leaderless keyspace with `conflicts: "siblings"`. */
   getSiblings(key: Bytes, options?: ReadOptions): Promise<Siblings> {
-    if (this.#hasSiblings) return this.#get(key, options, SIBLINGS);
+    if (this.#quorum?.conflicts === "siblings") return this.#get(key, options, SIBLINGS);
     return refused(
       "BAD_REQUEST",
       `getSiblings: keyspace ${this.keyspaceName} was not created with conflicts: "siblings"; use get`,
@@ -279,6 +281,12 @@ export class Client {
       return refused(
         "CROSS_SHARD",
         `cannot write an atomic batch: its keys belong to ${groups.length} shards; give them the same {hash tag}`,
+      );
+    }
+    if (options?.atomic === true && this.#quorum !== undefined) {
+      warnOnce(
+        "batch: a leaderless keyspace writes each key separately",
+        () => "an atomic batch needs the mode raft",
       );
     }
     const results = await Promise.allSettled(groups.map((group) => putBatch(this.#keys, group)));
