@@ -80,7 +80,7 @@ export function parseLine(words: readonly Word[], surface: Surface, name = "flot
     return { kind: "usage", message: usageMessage(error, surface, args[commandPosition(args)] ?? "") };
   }
   assert(planned !== undefined, "commander neither ran a command nor reported an error");
-  return { kind: "action", action: planned, settings: program.opts<Settings>() };
+  return { kind: "action", action: planned, settings: settingsOf(program.opts()) };
 }
 
 /** Commands and their actions are case-insensitive, as in Redis. */
@@ -158,6 +158,12 @@ function addCommand(
     planned(command.plan(given, optionBytes(added.opts())));
   });
   return added;
+}
+
+function settingsOf(options: Record<string, string | true>): Settings {
+  return Object.fromEntries(
+    Object.entries(options).map(([name, value]) => [name, value === true ? true : fromUtf8(toBytes(value))]),
+  );
 }
 
 function optionBytes(options: Record<string, string | true>): Options {

@@ -4,8 +4,8 @@ import { decodeText } from "../lib/text-encoding.ts";
 
 export interface Passwords {
   readonly password?: string;
-  /** The password file as version 0.2.0 read it, if that differs. A user that was created from the same file has this password. */
-  readonly legacyPassword?: string;
+  /** Other readings of an ambiguous password file, in the order in which to try them. */
+  readonly alternatives?: readonly string[];
 }
 
 /** Drops the blank lines around a password. Spaces in the password's own line belong to the password. */
@@ -18,20 +18,25 @@ export function decodePassword(bytes: Uint8Array): string {
 
 export function passwordsInFile(bytes: Buffer): Passwords {
   const password = decodePassword(bytes);
-  const legacyPassword = bytes.toString().replace(/\r?\n$/, "");
-  return password === legacyPassword ? { password } : { password, legacyPassword };
+  // Version 0.2.0 read files this way, so a user that it created from the same file has this password.
+  const literal = bytes.toString().replace(/\r?\n$/, "");
+  // On Windows, `echo secret > file` writes a trailing space.
+  const readings = new Set([password, literal, password.trim()]);
+  return { password, alternatives: [...readings].slice(1) };
 }
 
-/** Connects with the password, and with the legacy password if the cluster rejects the first. */
+/** Connects with the password, or with the first alternative that the cluster accepts. */
 export async function logIn(
   connect: (options: ClientOptions) => Promise<Client>,
-  { legacyPassword, ...options }: ClientOptions & Passwords,
+  { alternatives = [], ...options }: ClientOptions & Passwords,
 ): Promise<Client> {
   try {
     return await connect(options);
   } catch (error) {
-    const isRejected = error instanceof FlotillaError && error.code === "UNAUTHENTICATED";
-    if (!isRejected || legacyPassword === undefined) throw error;
-    return await connect({ ...options, password: legacyPassword });
+    if (!(error instanceof FlotillaError) || error.code !== "UNAUTHENTICATED") throw error;
+    const [password, ...others] = alternatives;
+    if (password !== undefined) return await logIn(connect, { ...options, password, alternatives: others });
+    if (options.password !== "") throw error;
+    throw new FlotillaError(error.code, `the password is empty: ${error.message}`, error.outcome);
   }
 }
