@@ -1,5 +1,5 @@
 import type { ShardId } from "../../../protocol/ids.ts";
-import { keyAfter } from "../../../protocol/key-after.ts";
+import { keyAfter, legalRange } from "../../../protocol/key-after.ts";
 import { SCAN_ENTRIES_MAX } from "../../../protocol/limits.ts";
 import type { ClientResponse, KeyValue } from "../../../protocol/messages.ts";
 import type { ReplySink } from "../../../protocol/request-handler.ts";
@@ -36,8 +36,8 @@ export class RangeScan implements ReplySink {
   constructor(context: CommandContext, slot: number, steps: RangeScanSteps) {
     this.#context = context;
     this.#reply = new BufferedReply(context, slot);
-    this.#steps = steps;
-    this.#start = steps.start;
+    this.#steps = { ...steps, ...legalRange(steps) };
+    this.#start = this.#steps.start;
     this.#left = steps.limit;
     this.#send();
   }

@@ -1,5 +1,5 @@
 import { shardId } from "../../../protocol/ids.ts";
-import { keyAfter } from "../../../protocol/key-after.ts";
+import { keyAfter, legalRange } from "../../../protocol/key-after.ts";
 import { SCAN_ENTRIES_MAX } from "../../../protocol/limits.ts";
 import type { ClientResponse, KeyValue } from "../../../protocol/messages.ts";
 import type { ReplySink } from "../../../protocol/request-handler.ts";
@@ -49,12 +49,12 @@ export class ShardScan implements ReplySink {
   ) {
     this.#context = context;
     this.#reply = new BufferedReply(context, slot);
-    this.#steps = steps;
+    this.#steps = { ...steps, ...legalRange(steps) };
     this.#shards = shards;
     this.#keysLeft = steps.limit;
     this.#shardsLeft = steps.shardsMax;
     this.#shard = position.shard;
-    this.#start = steps.start;
+    this.#start = this.#steps.start;
     if ("hash" in position) {
       this.#soughtHash = position.hash;
       // The first release has cursors of shard 0 that look like those of a very high one.
