@@ -8,6 +8,7 @@ import {
   createUserCertificate,
   DEFAULT_DAYS,
 } from "../env/certificate-authority.ts";
+import { FileError } from "../env/env.ts";
 import { ownCommand } from "../lib/own-command.ts";
 import { newCommand, numberOption, parseOptions, Stop } from "../node/command-line/command-line.ts";
 
@@ -24,7 +25,8 @@ Examples:
   ${NAME} client app
       a certificate with which a client logs in as the user app
 
-Run certs node or certs client again to renew a certificate. Nodes notice the new files by themselves.
+Run certs node or certs client again to renew a certificate. Without --host, a node keeps its hosts.
+Nodes notice the new files by themselves.
 `;
 
 interface Flags {
@@ -52,7 +54,7 @@ function main(argv: readonly string[]): void {
   days(add("node <id>", "make the certificate of a node"))
     .option("--host <hosts>", "names and addresses of the node, with commas; this machine's are always in it")
     .action((id: string, flags: Flags) => {
-      const hosts = flags.host?.split(",").map((host) => host.trim()) ?? [];
+      const hosts = flags.host?.split(",").map((host) => host.trim());
       made = () => createNodeCertificate(flags.dir, id, hosts, daysOf(flags));
     });
   days(add("client <user>", "make the certificate of a user")).action((user: string, flags: Flags) => {
@@ -72,7 +74,8 @@ function daysOf({ days }: Flags): number {
 try {
   main(process.argv.slice(2));
 } catch (error) {
-  if (!(error instanceof Stop || error instanceof CertificateError)) throw error;
+  if (!(error instanceof Stop || error instanceof CertificateError || error instanceof FileError))
+    throw error;
   const isAnswer = error instanceof Stop && error.exitCode === 0;
   (isAnswer ? process.stdout : process.stderr).write(`${error.message}\n`);
   process.exitCode = error instanceof Stop ? error.exitCode : 1;

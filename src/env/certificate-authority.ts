@@ -4,19 +4,12 @@
  * sides of a connection look for it.
  */
 import { X509Certificate } from "node:crypto";
-import {
-  chmodSync,
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  writeFileSync,
-} from "node:fs";
+import { chmodSync, mkdirSync, mkdtempSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { isIP } from "node:net";
 import { join } from "node:path";
+import { attempt, fileError } from "./file-errors.ts";
 import { namesIn } from "./system-certificates.ts";
+import { readTextFile } from "./text-file.ts";
 
 /** The certificate can't be made; the message is a sentence for the user. */
 export class CertificateError extends Error {
@@ -47,29 +40,35 @@ export function authorityIn(directory: string): CertificatePaths {
 /** Creates an authority in `directory`. Refuses to replace one: its certificates would all become worthless. */
 export function createAuthority(directory: string): CertificatePaths {
   const paths = authorityIn(directory);
-  if (existsSync(paths.key) || existsSync(paths.cert)) {
+  if (exists(paths.key) || exists(paths.cert)) {
     throw new CertificateError(
       `${directory} has an authority already; delete ${paths.key} and ${paths.cert} to start again`,
     );
   }
-  mkdirSync(directory, { recursive: true, mode: 0o700 });
+  attempt(`cannot create ${directory}`, () => mkdirSync(directory, { recursive: true, mode: 0o700 }));
   const extensions = [
     "basicConstraints=critical,CA:TRUE",
     "keyUsage=critical,keyCertSign,cRLSign",
     "subjectKeyIdentifier=hash",
   ];
-  make(directory, AUTHORITY, "Flotilla authority", extensions, AUTHORITY_DAYS, undefined);
+  // Verifiers find an issuer by its subject, and a file holds two authorities while one replaces the other.
+  const subject = `Flotilla authority ${crypto.randomUUID()}`;
+  make(directory, AUTHORITY, subject, extensions, AUTHORITY_DAYS, undefined);
   return paths;
 }
 
-/** Creates or replaces the certificate of a node. `hosts`: names and addresses at which clients reach it, beside those of its own machine. */
+/**
+ * Creates or replaces the certificate of a node. `hosts`: names and addresses at which clients reach it, beside those of its own machine;
+ * by default those of the certificate that is replaced.
+ */
 export function createNodeCertificate(
   directory: string,
   node: string,
-  hosts: readonly string[] = [],
+  hosts?: readonly string[],
   days = DEFAULT_DAYS,
 ): CertificatePaths {
-  const alternatives = [...new Set([...LOCAL_HOSTS, ...hosts])].map((host) => {
+  const wanted = hosts ?? hostsIn(existingCertificate(pathsIn(directory, node).cert));
+  const alternatives = [...new Set([...LOCAL_HOSTS, ...wanted])].map((host) => {
     if (isIP(host) !== 0) return `IP:${host}`;
     if (HOST.test(host)) return `DNS:${host}`;
     throw new CertificateError(`"${host}" is neither a host name nor an address`);
@@ -100,13 +99,14 @@ function create(
     );
   }
   const authority = authorityIn(directory);
-  if (!existsSync(authority.key)) {
+  if (!exists(authority.key)) {
     throw new CertificateError(
       `${directory} has no authority; create one with: certs init --dir ${directory}`,
     );
   }
   const paths = pathsIn(directory, name);
-  if (existsSync(paths.cert) && !namesIn(new X509Certificate(readFileSync(paths.cert))).includes(identity)) {
+  const existing = existingCertificate(paths.cert);
+  if (existing !== undefined && !namesIn(existing).includes(identity)) {
     throw new CertificateError(
       `${paths.cert} belongs to another node or user; choose another name, or another directory`,
     );
@@ -114,11 +114,36 @@ function create(
   const extensions = [
     "basicConstraints=critical,CA:FALSE",
     "keyUsage=critical,digitalSignature",
+    // RFC 5280, 4.2.1.1. OpenSSL adds these by itself only since version 3.
+    "subjectKeyIdentifier=hash",
+    "authorityKeyIdentifier=keyid,issuer",
     `extendedKeyUsage=${usage}`,
     `subjectAltName=${[`URI:${identity}`, ...alternatives].join(",")}`,
   ];
   make(directory, name, name, extensions, days, authority);
   return paths;
+}
+
+/** Unlike `existsSync`, reports a directory that cannot be read. */
+function exists(path: string): boolean {
+  return attempt(`cannot read ${path}`, () => statSync(path, { throwIfNoEntry: false })) !== undefined;
+}
+
+function existingCertificate(path: string): X509Certificate | undefined {
+  if (!exists(path)) return undefined;
+  const text = readTextFile(path);
+  try {
+    return new X509Certificate(text);
+  } catch (cause) {
+    throw new CertificateError(`${path} is not a PEM certificate; move it away and try again`, { cause });
+  }
+}
+
+function hostsIn(certificate: X509Certificate | undefined): string[] {
+  return (certificate?.subjectAltName ?? "")
+    .split(", ")
+    .flatMap((entry) => /^(?:DNS|IP Address):(.+)$/.exec(entry)?.[1] ?? [])
+    .map((host) => (host === "0:0:0:0:0:0:0:1" ? "::1" : host));
 }
 
 /** Makes a key and a certificate, signed by `authority` or by itself. They appear together, so that a node never reads half of them. */
@@ -130,7 +155,7 @@ function make(
   days: number,
   authority: CertificatePaths | undefined,
 ): void {
-  const work = mkdtempSync(join(directory, ".new-"));
+  const work = attempt(`cannot write to ${directory}`, () => mkdtempSync(join(directory, ".new-")));
   try {
     const made = pathsIn(work, name);
     const request = join(work, "request");
@@ -153,6 +178,8 @@ function make(
     const final = pathsIn(directory, name);
     renameSync(made.key, final.key);
     renameSync(made.cert, final.cert);
+  } catch (error) {
+    throw error instanceof CertificateError ? error : fileError(`cannot write to ${directory}`, error);
   } finally {
     rmSync(work, { recursive: true, force: true });
   }

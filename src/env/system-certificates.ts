@@ -2,10 +2,19 @@
  * The certificate of this process and the authority that it trusts, from PEM files. The files may be replaced while the process runs:
  * new connections then use the new ones.
  */
-import { createPrivateKey, X509Certificate } from "node:crypto";
-import { readFileSync, statSync } from "node:fs";
+import { createPrivateKey, type X509Certificate } from "node:crypto";
+import { statSync } from "node:fs";
+import {
+  buildChain,
+  type CertificateChain,
+  certificatesIn,
+  chainDefects,
+  firstExpiryMs,
+  isTruncated,
+} from "./certificate-chain.ts";
 import { FileError, type Log, type OwnCertificate } from "./env.ts";
-import { attempt } from "./file-errors.ts";
+import { codeOf } from "./file-errors.ts";
+import { readTextFile } from "./text-file.ts";
 
 /** PEM texts, as Bun's sockets take them. */
 export interface TlsTexts {
@@ -34,14 +43,19 @@ export interface TlsFiles {
 const CHECK_MS = 1_000;
 const NAME = /^URI:(flotilla:(?:node|user):[\w.-]+)$/;
 
+interface LoadedFiles {
+  readonly texts: Required<TlsTexts>;
+  readonly certificate: OwnCertificate;
+  readonly chain: CertificateChain;
+}
+
 export class CertificateFiles implements TlsSource {
   readonly isDefault: boolean;
   readonly #files: TlsFiles;
   readonly #log: Log;
   #stamp: string;
   #loggedProblem = "";
-  #texts: Required<TlsTexts>;
-  #certificate: OwnCertificate;
+  #loaded: LoadedFiles;
 
   /** Throws `FileError` if a file can't be read or used. */
   constructor(files: TlsFiles, isDefault: boolean, log: Log) {
@@ -49,17 +63,19 @@ export class CertificateFiles implements TlsSource {
     this.isDefault = isDefault;
     this.#log = log;
     this.#stamp = this.#currentStamp();
-    this.#texts = readTexts(files);
-    this.#certificate = inspect(files, this.#texts);
+    this.#loaded = load(files);
+    // Not an error: a single node may have a public certificate, and use its authority only for clients.
+    for (const reason of defectsOf(this.#loaded))
+      log.warn("other nodes and clients may refuse the certificate", { file: files.cert, reason });
     setInterval(() => this.#check(), CHECK_MS).unref();
   }
 
   get texts(): TlsTexts {
-    return this.#texts;
+    return this.#loaded.texts;
   }
 
   get certificate(): OwnCertificate {
-    return this.#certificate;
+    return this.#loaded.certificate;
   }
 
   /** Changes with each of the files. */
@@ -67,8 +83,12 @@ export class CertificateFiles implements TlsSource {
     const { ca, cert, key } = this.#files;
     return [ca, cert, key]
       .map((path) => {
-        const found = statSync(path, { throwIfNoEntry: false });
-        return found === undefined ? "missing" : `${found.ino}.${found.size}.${found.mtimeMs}`;
+        try {
+          const { ino, size, mtimeMs } = statSync(path);
+          return `${ino}.${size}.${mtimeMs}`;
+        } catch (error) {
+          return codeOf(error);
+        }
       })
       .join();
   }
@@ -76,16 +96,20 @@ export class CertificateFiles implements TlsSource {
   /** Reads changed files. While only some are replaced they do not fit together, and the former ones stay in use. */
   #check(): void {
     const stamp = this.#currentStamp();
-    if (stamp === this.#stamp) return;
+    if (stamp === this.#stamp) {
+      this.#loggedProblem = "";
+      return;
+    }
     try {
-      const texts = readTexts(this.#files);
-      this.#certificate = inspect(this.#files, texts);
-      this.#texts = texts;
+      const loaded = load(this.#files);
+      const defect = newDefect(this.#loaded, loaded);
+      if (defect !== undefined) throw new FileError("EINVAL", `${this.#files.cert}: ${defect}`);
+      this.#loaded = loaded;
       this.#stamp = stamp;
       this.#loggedProblem = "";
       this.#log.info("new connections use the new certificate", {
         file: this.#files.cert,
-        expires: new Date(this.#certificate.expiresAtMs).toISOString(),
+        expires: new Date(loaded.certificate.expiresAtMs).toISOString(),
       });
     } catch (error) {
       if (!(error instanceof FileError)) throw error;
@@ -114,36 +138,44 @@ export function isMovedNode(
   return namesIn(certificate).some((name) => name.startsWith("flotilla:node:"));
 }
 
-function readTexts({ ca, cert, key }: TlsFiles): Required<TlsTexts> {
-  return { ca: readText(ca), cert: readText(cert), key: readText(key) };
+/** Why `next` would break connections that work with `current`, or `undefined`. */
+function newDefect(current: LoadedFiles, next: LoadedFiles): string | undefined {
+  const nodes = current.certificate.names.filter((name) => name.startsWith("flotilla:node:"));
+  if (nodes.length > 0 && !nodes.some((name) => next.certificate.names.includes(name))) {
+    return `the certificate lacks the name ${nodes.join(" or ")}`;
+  }
+  const tolerated = defectsOf(current);
+  return defectsOf(next).find((defect) => !tolerated.includes(defect));
 }
 
-function readText(path: string): string {
-  return attempt(`cannot read ${path}`, () => readFileSync(path, "utf8"));
+function defectsOf({ texts, chain }: LoadedFiles): string[] {
+  const truncated = (["ca", "cert"] as const).filter((file) => isTruncated(texts[file]));
+  return [
+    ...truncated.map((file) => `the file of --tls-${file} is truncated`),
+    ...chainDefects(chain, Date.now()),
+  ];
 }
 
-function inspect(files: TlsFiles, { ca, cert, key }: Required<TlsTexts>): OwnCertificate {
-  const certificate = parsed(files.cert, () => new X509Certificate(cert));
-  const privateKey = parsed(files.key, () => createPrivateKey(key));
-  if (!certificate.checkPrivateKey(privateKey)) {
+function load(files: TlsFiles): LoadedFiles {
+  const texts = { ca: readTextFile(files.ca), cert: readTextFile(files.cert), key: readTextFile(files.key) };
+  const presented = parsed(files.cert, () => certificatesIn(texts.cert));
+  const leaf = presented[0]!;
+  const privateKey = parsed(files.key, () => createPrivateKey(texts.key));
+  if (!leaf.checkPrivateKey(privateKey)) {
     throw new FileError(
       "EINVAL",
       `the key in ${files.key} does not belong to the certificate in ${files.cert}`,
     );
   }
-  const authorities = parsed(files.ca, () => certificatesIn(ca));
-  const issuer = authorities.find((authority) => certificate.checkIssued(authority)) ?? authorities[0];
-  return {
-    names: namesIn(certificate),
-    expiresAtMs: Date.parse(certificate.validTo),
-    authorityExpiresAtMs: issuer === undefined ? undefined : Date.parse(issuer.validTo),
+  const authorities = parsed(files.ca, () => certificatesIn(texts.ca));
+  const chain = parsed(files.cert, () => buildChain(presented, authorities));
+  const issuers = chain.path.slice(1);
+  const certificate = {
+    names: namesIn(leaf),
+    expiresAtMs: Date.parse(leaf.validTo),
+    authorityExpiresAtMs: firstExpiryMs(issuers.length > 0 ? issuers : authorities.slice(0, 1)),
   };
-}
-
-function certificatesIn(text: string): X509Certificate[] {
-  const blocks = text.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g);
-  if (blocks === null) throw new Error("it has no certificate");
-  return blocks.map((block) => new X509Certificate(block));
+  return { texts, certificate, chain };
 }
 
 function parsed<Value>(path: string, parse: () => Value): Value {

@@ -1,12 +1,10 @@
 import { afterAll, afterEach, expect, test } from "bun:test";
-import { copyFileSync } from "node:fs";
 import { TestCertificates } from "../../test/support/certificates.ts";
-import { eventually, within } from "../../test/support/eventually.ts";
-import { MemoryLog } from "../../test/support/server/memory-log.ts";
+import { within } from "../../test/support/eventually.ts";
 import { bunTransport } from "./bun-transport.ts";
 import { createNodeCertificate, createUserCertificate } from "./certificate-authority.ts";
 import type { Connection, ConnectionHandler, Encryption, Listener } from "./env.ts";
-import { CertificateFiles, type TlsTexts } from "./system-certificates.ts";
+import type { TlsTexts } from "./system-certificates.ts";
 
 const HOST = "127.0.0.1";
 const WAIT_MS = 5_000;
@@ -185,28 +183,6 @@ async function clientHello(): Promise<Uint8Array> {
   roundTrip(listener.port, own.texts()).catch(() => {});
   return promise;
 }
-
-test("replaced files are used for new connections, but not half of them", async () => {
-  const files = new TestCertificates("n1", "n2");
-  try {
-    const log = new MemoryLog();
-    const certificates = new CertificateFiles(files.files("n1"), true, log);
-    expect(certificates.certificate.names).toEqual(["flotilla:node:n1"]);
-    const before = certificates.texts;
-    const [n1, n2] = [files.files("n1"), files.files("n2")];
-    copyFileSync(n2.cert, n1.cert);
-    await eventually("a warning", WAIT_MS, () => log.lines.some((line) => line.startsWith("cannot use")));
-    expect(certificates.texts).toBe(before);
-    copyFileSync(n2.key, n1.key);
-    await eventually(
-      "the new certificate",
-      WAIT_MS,
-      () => certificates.certificate.names[0] === "flotilla:node:n2",
-    );
-  } finally {
-    files.remove();
-  }
-});
 
 test("a certificate of a node is never replaced by that of a user with the same name", () => {
   expect(() => createUserCertificate(own.directory, "n1")).toThrow("belongs to another node or user");

@@ -13,9 +13,9 @@ export function expiryWarning(
   { expiresAtMs, authorityExpiresAtMs }: TlsStatus,
   nowMs: number,
 ): string | undefined {
-  const own = warningOn("its certificate", expiresAtMs, nowMs);
-  if (own !== undefined || authorityExpiresAtMs === null) return own;
-  return warningOn("the certificate of its authority", authorityExpiresAtMs, nowMs);
+  return authorityExpiresAtMs !== null && authorityExpiresAtMs < expiresAtMs
+    ? warningOn("the certificate of its authority", authorityExpiresAtMs, nowMs)
+    : warningOn("its certificate", expiresAtMs, nowMs);
 }
 
 function warningOn(what: string, expiresAtMs: number, nowMs: number): string | undefined {
