@@ -7,10 +7,12 @@ import type { ReplySink } from "../../protocol/request-handler.ts";
 import { type Clock, FileError, type FileHandle, type FileSystem, type Log } from "../env/env.ts";
 import { utf8 } from "../lib/bytes.ts";
 import type { Audit, AuditEvent, AuditedClient } from "../server/access.ts";
+import { auditLine, resultOf, userChangeDetails } from "./audit-text.ts";
 
 export const AUDIT_FILE = "audit.log";
 const FILE_BYTES_MAX = 16 * 1024 * 1024;
 const OLD_FILES = 4;
+const DENIALS_PER_MINUTE_MAX = 100;
 
 /** Which requests of operators are changes. TypeScript asks for an answer for each new one. */
 const IS_CHANGE: Readonly<Record<AdminRequest["kind"], boolean>> = {
@@ -51,6 +53,7 @@ export class AuditLog implements Audit {
   readonly #parts: AuditLogParts;
   #file: FileHandle | undefined;
   #size = 0;
+  #denials = { minute: 0, count: 0 };
   #hasFailed = false;
   #isStarted = false;
 
@@ -62,12 +65,15 @@ export class AuditLog implements Audit {
     if (IS_CHANGE[request.kind as AdminRequest["kind"]] !== true) return sink;
     if (request.kind === "rebalance" && request.dryRun) return sink;
     // The request may lead to another one, and the keyspace may be gone when it is answered.
-    const details = this.#detailsOf(request as AdminRequest);
+    const fields = this.#detailsOf(request as AdminRequest);
     const { user, client: address } = client;
     return {
       reply: (requestId, response) => {
-        const result = response.kind === "error" ? `${response.error}: ${response.message}` : "done";
-        this.record({ event: request.kind, user, client: address, details, result });
+        const hasFailed = response.kind === "error";
+        if (!hasFailed || response.error !== "DENIED" || this.#admitDenial()) {
+          const details = request.kind === "changeUser" ? userChangeDetails(request, hasFailed) : fields;
+          this.record({ event: request.kind, user, client: address, details, result: resultOf(response) });
+        }
         sink.reply(requestId, response);
       },
     };
@@ -81,7 +87,7 @@ export class AuditLog implements Audit {
   record(event: AuditEvent): void {
     if (!this.#isStarted) return;
     const time = new Date(this.#parts.clock.wallMs()).toISOString();
-    const line = utf8(`${JSON.stringify({ time, ...event })}\n`);
+    const line = utf8(auditLine(time, event));
     try {
       if (this.#file === undefined) this.#open();
       else if (this.#size + line.length > (this.#parts.fileBytesMax ?? FILE_BYTES_MAX)) this.#rotate();
@@ -100,6 +106,13 @@ export class AuditLog implements Audit {
     this.#close();
   }
 
+  /** Limits the rate of denied changes, with which any user could otherwise rotate the history away. */
+  #admitDenial(): boolean {
+    const minute = Math.floor(this.#parts.clock.wallMs() / 60_000);
+    if (minute !== this.#denials.minute) this.#denials = { minute, count: 0 };
+    return ++this.#denials.count <= DENIALS_PER_MINUTE_MAX;
+  }
+
   #close(): void {
     this.#file?.close();
     this.#file = undefined;
@@ -112,7 +125,6 @@ export class AuditLog implements Audit {
     delete details.forwarded;
     delete details.caller;
     delete details.token;
-    if (request.kind === "changeUser") details.rules = request.rules?.map(withoutPassword) ?? "deleted";
     if (request.kind === "changeKeyspace" || request.kind === "dropKeyspace") {
       details.name = this.#parts.nameOf(request.id);
     }
@@ -136,8 +148,4 @@ export class AuditLog implements Audit {
     }
     this.#open();
   }
-}
-
-function withoutPassword(rule: string): string {
-  return /^[<>#!]/.test(rule) ? `${rule[0]}(redacted)` : rule;
 }

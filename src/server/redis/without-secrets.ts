@@ -10,13 +10,20 @@ export function withoutSecrets(name: string, args: Arguments): Arguments {
       return hiddenFrom(args, 1);
     // Subcommands with a wrong number of arguments have the name of their container.
     case "acl":
+    case "config":
+      return hiddenFrom(args, /^[A-Z]*$/.test(optionName(args[1]!)) ? 2 : 1);
     case "acl|setuser":
       return hiddenFrom(args, 2);
+    case "acl|dryrun":
+      return hiddenFrom(args, 4);
+    // The arguments may be malformed, so a password is not expected in a certain position.
     case "hello":
-      // The arguments may be wrong, so no password is looked for in a certain place.
-      return hiddenFrom(args, args.findIndex((arg) => optionName(arg) === "AUTH") + 1 || args.length);
-    case "config|set":
-      return args.map((arg, i) => (/PASS|AUTH/.test(optionName(args[i - 1] ?? REDACTED)) ? REDACTED : arg));
+    case "config|set": {
+      const at = args.findIndex((arg) => /PASS|AUTH/.test(optionName(arg)));
+      if (at < 0) return args;
+      const isOptionName = /^[A-Z-]*(PASS|AUTH)$/.test(optionName(args[at]!));
+      return hiddenFrom(args, isOptionName ? at + 1 : at);
+    }
     default:
       return args;
   }

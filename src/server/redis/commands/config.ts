@@ -82,12 +82,15 @@ function set(context: CommandContext, args: Arguments, slot: number): void {
   );
   const { access, settings } = context.server;
   const refusal = settings.change(changes);
+  // Any refused value or unknown name may be a password, as in `CONFIG SET requirepass two words`.
+  const names = new Set(settings.all().map(([name]) => name));
+  const redacted = changes.map(([name]) => [names.has(name) ? name : "(unknown)", "(redacted)"] as const);
   access.audit.record({
     event: "configSet",
     user: context.identity.user,
     client: context.identity.client,
-    details: Object.fromEntries(changes),
-    result: refusal ?? "done",
+    details: Object.fromEntries(refusal === undefined ? changes : redacted),
+    result: refusal?.replace(/ - '.*/s, "") ?? "done",
   });
   if (refusal === undefined) context.simple(slot, "OK");
   else context.error(slot, refusal);
