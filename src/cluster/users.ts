@@ -7,14 +7,12 @@ import type { ChangeUser, ClientResponse, CreateToken, ErrorResponse } from "../
 import type { Clock } from "../env/env.ts";
 import { utf8 } from "../lib/bytes.ts";
 import { sha256 } from "../lib/sha256.ts";
-import { commandsNamed } from "../security/permissions.ts";
-import { isRedisName } from "../security/redis-names.ts";
-import { ADD_PASSWORD, newUser, REMOVE_PASSWORD, type User, withRule } from "../security/user.ts";
 import { faultOfUser, userNamed } from "../security/user-facts.ts";
-import { fingerprintOf, lineOf } from "../security/user-text.ts";
+import { lineOf } from "../security/user-text.ts";
 import type { SystemFacts } from "../shard/state/system-facts.ts";
 import type { AccessControl } from "./access-control.ts";
 import type { Proposal, SystemRequestHandler } from "./system-requests.ts";
+import { prepareUserChange } from "./user-change.ts";
 
 export interface UsersParts {
   readonly clock: Pick<Clock, "wallMs">;
@@ -51,59 +49,9 @@ export class Users {
   }
 
   /** The request with hashes instead of passwords, or why one of its rules is refused. */
-  async prepare(request: ChangeUser): Promise<ChangeUser | ErrorResponse> {
-    if (request.rules === undefined) return request;
-    let user = userNamed(this.#parts.facts().users, request.user) ?? newUser(request.user);
-    const rules: string[] = [];
-    for (const rule of request.rules) {
-      const prepared = await this.#prepareRule(user, rule);
-      const changed = "fault" in prepared ? prepared.fault : withRule(user, prepared.rule, this.#knows);
-      if (typeof changed === "string") {
-        // Passwords must not appear in errors.
-        const shown = /^[<>]/.test(rule) ? `${rule[0]}...` : rule;
-        return errorResponse("BAD_REQUEST", `Error in ACL SETUSER modifier '${shown}': ${changed}`);
-      }
-      user = changed;
-      if ("rule" in prepared) rules.push(prepared.rule);
-    }
-    return { ...request, rules };
-  }
-
-  readonly #knows = (name: string): boolean =>
-    commandsNamed(name, this.#parts.access.known).length > 0 || isRedisName(name);
-
-  async #prepareRule(
-    user: User,
-    rule: string,
-  ): Promise<{ readonly rule: string } | { readonly fault: string }> {
-    const { passwords } = this.#parts.access;
-    const rest = rule.slice(1);
-    switch (rule[0]) {
-      case ">":
-        return { rule: ADD_PASSWORD + (await passwords.hash(utf8(rest))) };
-      case "<":
-        for (const hash of user.passwords) {
-          if (await passwords.check([hash], utf8(rest))) return { rule: REMOVE_PASSWORD + hash };
-        }
-        return { fault: "The password you are trying to remove from the user does not exist" };
-      case "!": {
-        const hash = user.passwords.find((known) => fingerprintOf(known) === rest);
-        if (hash !== undefined) return { rule: REMOVE_PASSWORD + hash };
-        return { fault: "The password hash you are trying to remove from the user does not exist" };
-      }
-      case "#":
-        return {
-          fault:
-            "Flotilla stores slow hashes, which can't be made from the SHA-256 of a password: give the password itself, with '>'",
-        };
-      case "(":
-        return { fault: "Selectors are not supported" };
-      // The rules with hashes, which only this method makes.
-      case "h":
-        return { fault: "Syntax error" };
-      default:
-        return { rule };
-    }
+  prepare(request: ChangeUser): Promise<ChangeUser | ErrorResponse> {
+    const { access, facts } = this.#parts;
+    return prepareUserChange(request, userNamed(facts().users, request.user), access);
   }
 
   #change({ user, rules }: ChangeUser): ClientResponse | Proposal {

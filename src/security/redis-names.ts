@@ -15,7 +15,7 @@ const NAMES: ReadonlySet<string> = new Set(
   memory|stats migrate module module|list module|load module|loadex module|unload pfadd pfcount pfdebug pfmerge
   pfselftest psync replconf replicaof restore-asking rpop rpoplpush rpush rpushx sadd save scard script|debug
   sdiff sdiffstore sentinel shutdown sinter sintercard sinterstore sismember slaveof smembers smismember smove
-  sort sort_ro spop srandmember srem sscan sunion sunionstore sync xack xadd xautoclaim xclaim xdel xgroup
+  sort sort_ro spop srandmember srem sscan sunion sunionstore sync waitaof xack xadd xautoclaim xclaim xdel xgroup
   xgroup|create xgroup|createconsumer xgroup|delconsumer xgroup|destroy xgroup|setid xinfo xinfo|consumers
   xinfo|groups xinfo|stream xlen xpending xrange xread xreadgroup xrevrange xsetid xtrim zadd zcard zcount zdiff
   zdiffstore zincrby zinter zintercard zinterstore zlexcount zmpop zmscore zpopmax zpopmin zrandmember zrange

@@ -1,4 +1,6 @@
 /** Users as Redis' ACL LIST and ACL GETUSER describe them. */
+
+import { escapeCharacter } from "../lib/printable-text.ts";
 import { sha256 } from "../lib/sha256.ts";
 import type { User } from "./user.ts";
 
@@ -21,13 +23,19 @@ export function keyRulesOf({ keys, keyspaces }: User): readonly string[] {
 /** The line of ACL LIST. Its rules make the same user, but for the passwords. */
 export function lineOf(user: User): string {
   const channels = user.channels.map((channel) => `&${channel}`);
-  return [
-    `user ${user.name}`,
-    ...flagsOf(user),
-    ...user.passwords.map((hash) => `#${fingerprintOf(hash)}`),
-    ...keyRulesOf(user),
-    ...(user.channels.includes("*") ? [] : ["resetchannels"]),
-    ...channels,
-    ...user.commands,
-  ].join(" ");
+  return (
+    [
+      "user",
+      user.name,
+      ...flagsOf(user),
+      ...user.passwords.map((hash) => `#${fingerprintOf(hash)}`),
+      ...keyRulesOf(user),
+      ...(user.channels.includes("*") ? [] : ["resetchannels"]),
+      ...channels,
+      ...user.commands,
+    ]
+      // Version 0.2.0 stored patterns with white space, which would look like further rules or users.
+      .map((word) => word.replace(/[ \t-\r]/g, escapeCharacter))
+      .join(" ")
+  );
 }

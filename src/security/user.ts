@@ -63,14 +63,10 @@ export function faultOfName(name: string): string | undefined {
   return name.length >= 1 && name.length <= 256 ? undefined : "Usernames must have 1 to 256 characters";
 }
 
-/** The user after a rule, or why the rule is invalid. `knows`: whether there is a command or a category with this name. */
-export function withRule(
-  user: User,
-  rule: string,
-  knows: (name: string) => boolean = () => true,
-): User | string {
+/** The user after a rule, or why the rule is invalid. The result must be the same in all versions: see `rule-validation.ts`. */
+export function withRule(user: User, rule: string): User | string {
   if (rule.length > ITEM_CHARACTERS_MAX) return "The rule is too long";
-  const changed = afterWord(user, rule) ?? afterSign(user, rule, knows);
+  const changed = afterWord(user, rule) ?? afterSign(user, rule);
   if (typeof changed === "string") return changed;
   const lists = [changed.passwords, changed.commands, changed.keys, changed.channels, changed.keyspaces];
   return lists.some(({ length }) => length > ITEMS_MAX) ? "The user has too many rules" : changed;
@@ -117,7 +113,7 @@ function afterWord(user: User, rule: string): User | undefined {
 }
 
 /** Rules that begin with a sign, and name something. */
-function afterSign(user: User, rule: string, knows: (name: string) => boolean): User | string {
+function afterSign(user: User, rule: string): User | string {
   if (rule.startsWith(ADD_PASSWORD)) {
     const hash = rule.slice(ADD_PASSWORD.length);
     return { ...user, needsPassword: true, passwords: withItem(user.passwords, hash) };
@@ -146,7 +142,6 @@ function afterSign(user: User, rule: string, knows: (name: string) => boolean): 
   const sign = rule[0];
   if ((sign === "+" || sign === "-") && rule.length > 1) {
     const name = rule.slice(1).toLowerCase();
-    if (!knows(name)) return "Unknown command or category name in ACL";
     return { ...user, commands: withCommand(user.commands, sign, name) };
   }
   return "Syntax error";

@@ -1,5 +1,6 @@
 /** The commands for users, and for tokens with which nodes join. */
 import { fromUtf8 } from "../../lib/bytes.ts";
+import { escapeControls } from "../../lib/printable-text.ts";
 import { type Action, type Command, type CommandContext, type Options, UsageError } from "../command.ts";
 import { textReply } from "../reply.ts";
 
@@ -59,7 +60,7 @@ function planUser(args: readonly Uint8Array[], options: Options): Action {
     if (name !== undefined) throw new UsageError("user list takes no name.");
     return async ({ client }) => {
       const users = await client.listUsers();
-      return textReply(true, users.join("\n"), { users });
+      return textReply(true, users.map(escapeControls).join("\n"), { users });
     };
   }
   if (name === undefined) throw new UsageError(`user ${action} needs the name of a user.`);
@@ -68,19 +69,34 @@ function planUser(args: readonly Uint8Array[], options: Options): Action {
     return async ({ client }) => {
       const isDeleted = await client.deleteUser(name);
       const text = isDeleted ? `deleted ${name}` : `there is no user ${name}`;
-      return textReply(isDeleted, text, { deleted: isDeleted });
+      return textReply(isDeleted, escapeControls(text), { deleted: isDeleted });
     };
   }
-  if (rules.some((rule) => /^[<>]/.test(rule))) {
+  if (rules.some((rule) => /(^|\s)[<>]/.test(rule))) {
     throw new UsageError(
       "others can read arguments: use --new-password instead of a rule with the password.",
     );
   }
   return async (context) => {
-    const secret = options.newPassword === undefined ? [] : ["on", `>${await newPassword(name, context)}`];
-    await context.client.setUser(name, [...secret, ...rules]);
-    return textReply(true, `changed ${name}`, { changed: true });
+    const password = options.newPassword === undefined ? undefined : await newPassword(name, context);
+    const verb = (await isNewUser(name, context)) ? "created" : "changed";
+    await context.client.setUser(name, password === undefined ? rules : withPassword(rules, password));
+    return textReply(true, `${verb} ${escapeControls(name)}`, { changed: true });
   };
+}
+
+/** Adds `on` and the password after the resets that would undo them. */
+function withPassword(rules: readonly string[], password: string): readonly string[] {
+  const after = (reset: RegExp): number => rules.findLastIndex((rule) => reset.test(rule)) + 1;
+  return rules.toSpliced(after(/^reset(pass)?$/i), 0, `>${password}`).toSpliced(after(/^reset$/i), 0, "on");
+}
+
+/** `false` also if the client may not list users. */
+function isNewUser(name: string, { client }: CommandContext): Promise<boolean> {
+  return client.listUsers().then(
+    (lines) => !lines.some((line) => line.startsWith(`user ${name} `)),
+    () => false,
+  );
 }
 
 async function newPassword(name: string, { askSecret, readInput }: CommandContext): Promise<string> {

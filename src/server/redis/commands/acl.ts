@@ -5,6 +5,7 @@ import type { RespWriter } from "../../../../protocol/resp.ts";
 import { fromUtf8 } from "../../../lib/bytes.ts";
 import type { NamedCommand } from "../../../security/permissions.ts";
 import { OPERATIONS } from "../../../security/request-rules.ts";
+import { decodeRule } from "../../../security/rule-text.ts";
 import { fingerprintOf, flagsOf, keyRulesOf, lineOf } from "../../../security/user-text.ts";
 import type { LoggedDenial } from "../../access.ts";
 import { type Arguments, hasArity, optionName, parseCount } from "../arguments.ts";
@@ -50,7 +51,7 @@ export function aclCommand(
         summary: "Creates or changes a user.",
         syntax: "username [rule ...]",
         run: (context, args, slot) => {
-          const [user, ...rules] = args.slice(2).map(fromUtf8);
+          const [user, ...rules] = args.slice(2).map(decodeRule);
           change(context, user!, rules, (response) => {
             if (response.kind === "boolean") context.simple(slot, "OK");
             else context.error(slot, errorText(response));
