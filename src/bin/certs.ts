@@ -9,12 +9,13 @@ import {
   DEFAULT_DAYS,
 } from "../env/certificate-authority.ts";
 import { FileError } from "../env/env.ts";
-import { ownCommand } from "../lib/own-command.ts";
+import { expandHome } from "../env/home-path.ts";
+import { commandPrefix } from "../lib/own-command.ts";
 import { newCommand, numberOption, parseOptions, Stop } from "../node/command-line/command-line.ts";
 
 const DAYS_MAX = 3650;
 
-const NAME = ownCommand("certs", [], process.env);
+const NAME = commandPrefix("certs", process.env);
 
 const EXAMPLES = `
 Examples:
@@ -43,8 +44,8 @@ function main(argv: readonly string[]): void {
     program
       .command(syntax)
       .description(summary)
-      .helpOption("--help", "print this help")
-      .option("--dir <directory>", "has the certificates", "./certs")
+      .helpOption("-h, --help", "print this help")
+      .option("--dir <directory>", "directory of the certificates", expandHome, "./certs")
       .option("--json", "print one JSON object");
   const days = (command: Command): Command =>
     command.option("--days <number>", `how long it is valid (default: ${DEFAULT_DAYS})`);
