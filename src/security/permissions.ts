@@ -1,7 +1,7 @@
 /**
  * What a user may do, made ready for being asked for each command. The checks allocate nothing.
  */
-import { compareBytes, equalBytes, prefixEnd, utf8 } from "../lib/bytes.ts";
+import { compareBytes, equalBytes, fromUtf8, prefixEnd, utf8 } from "../lib/bytes.ts";
 import { globMatches, globPrefix } from "../lib/glob.ts";
 import type { User } from "./user.ts";
 
@@ -9,6 +9,8 @@ import type { User } from "./user.ts";
 export interface NamedCommand {
   readonly name: string;
   readonly categories: readonly string[];
+  /** Rules about this other command apply too. */
+  readonly aliasOf?: string | undefined;
 }
 
 /** What a command does to a key. `some`: a user with any access to the key may do it. */
@@ -22,18 +24,21 @@ interface Pattern {
   readonly prefix: Uint8Array | undefined;
 }
 
+/** By name: whether a command is always allowed, or the first arguments that it is allowed with, in lower case. */
+type AllowedCommands = ReadonlyMap<string, "always" | readonly string[]>;
+
 const STAR = 0x2a;
 
 export class Permissions {
   /** Everything is allowed. */
   readonly isUnlimited: boolean;
-  readonly #commands: ReadonlySet<string>;
+  readonly hasAllKeyspaces: boolean;
+  readonly #commands: AllowedCommands;
   readonly #keys: readonly Pattern[];
   readonly #hasAllKeys: boolean;
   readonly #channels: readonly Uint8Array[];
   readonly #hasAllChannels: boolean;
   readonly #keyspaces: readonly Uint8Array[];
-  readonly #hasAllKeyspaces: boolean;
 
   /** `known`: all commands. Rules about others, which a newer version has, have no effect. */
   constructor(user: User, known: readonly NamedCommand[]) {
@@ -43,16 +48,18 @@ export class Permissions {
     this.#channels = user.channels.map(utf8);
     this.#hasAllChannels = user.channels.includes("*");
     this.#keyspaces = user.keyspaces.map(utf8);
-    this.#hasAllKeyspaces = user.keyspaces.includes("*");
+    this.hasAllKeyspaces = user.keyspaces.includes("*");
     this.isUnlimited =
       this.#hasAllKeys &&
       this.#hasAllChannels &&
-      this.#hasAllKeyspaces &&
-      this.#commands.size === known.length;
+      this.hasAllKeyspaces &&
+      known.every(({ name }) => this.mayRun(name));
   }
 
-  mayRun(command: string): boolean {
-    return this.#commands.has(command);
+  mayRun(command: string, firstArgument?: Uint8Array): boolean {
+    const allowed = this.#commands.get(command);
+    if (allowed === "always") return true;
+    return firstArgument !== undefined && allowed?.includes(fromUtf8(firstArgument).toLowerCase()) === true;
   }
 
   mayUseKey(key: Uint8Array, use: KeyUse): boolean {
@@ -62,7 +69,7 @@ export class Permissions {
     for (const pattern of this.#keys) {
       const { prefix } = pattern;
       if (prefix === undefined ? !globMatches(pattern.glob, key) : !startsWith(key, prefix)) continue;
-      // As in Redis, one pattern may allow reading and another one writing.
+      // Unlike in Redis, one pattern may allow reading and another one writing.
       canRead ||= pattern.canRead;
       canWrite ||= pattern.canWrite;
       if (isEnough(canRead, canWrite, use)) return true;
@@ -88,25 +95,32 @@ export class Permissions {
   }
 
   mayUseKeyspace(name: string): boolean {
-    return this.#hasAllKeyspaces || this.#keyspaces.some((allowed) => globMatches(allowed, utf8(name)));
+    return this.hasAllKeyspaces || this.#keyspaces.some((allowed) => globMatches(allowed, utf8(name)));
   }
 }
 
-/** The names that a rule stands for: those of a category, or of a command with its subcommands. */
+/** The names that a rule stands for: those of a category, or of a command with its subcommands and aliases. */
 export function commandsNamed(name: string, known: readonly NamedCommand[]): readonly string[] {
   const found = name.startsWith("@")
     ? known.filter(({ categories }) => name === "@all" || categories.includes(name.slice(1)))
-    : known.filter((command) => command.name === name || command.name.startsWith(`${name}|`));
+    : known.filter(
+        (command) => command.name === name || command.aliasOf === name || command.name.startsWith(`${name}|`),
+      );
   return found.map((command) => command.name);
 }
 
-function commandsOf(rules: readonly string[], known: readonly NamedCommand[]): ReadonlySet<string> {
-  const allowed = new Set<string>();
+function commandsOf(rules: readonly string[], known: readonly NamedCommand[]): AllowedCommands {
+  const allowed = new Map<string, "always" | readonly string[]>();
   for (const rule of rules) {
-    for (const name of commandsNamed(rule.slice(1), known)) {
-      if (rule.startsWith("+")) allowed.add(name);
+    const names = commandsNamed(rule.slice(1), known);
+    for (const name of names) {
+      if (rule.startsWith("+")) allowed.set(name, "always");
       else allowed.delete(name);
     }
+    const [, command, argument] = /^\+(.+)\|(.+)$/.exec(rule) ?? [];
+    if (names.length > 0 || command === undefined) continue;
+    const before = allowed.get(command) ?? [];
+    if (before !== "always") allowed.set(command, [...before, argument!]);
   }
   return allowed;
 }

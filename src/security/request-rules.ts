@@ -2,17 +2,21 @@
  * What a user needs for each kind of request. Redis commands were checked as commands before they became requests, so only their keys
  * and keyspaces are looked at here. For a new kind of request, TypeScript asks for a row.
  */
+
+import { isDatabase } from "../../protocol/databases.ts";
 import { DEFAULT_KEYSPACE, type KeyspaceId } from "../../protocol/ids.ts";
 import type { ClientRequest, InKeyspace } from "../../protocol/messages.ts";
 import { REQUEST_KINDS } from "../../protocol/request-kinds.ts";
-import { fromUtf8 } from "../lib/bytes.ts";
+import { fromUtf8, utf8 } from "../lib/bytes.ts";
 import type { KeyUse, NamedCommand, Permissions } from "./permissions.ts";
 
 interface RequestRule<Request> {
   /** The command that the user must be allowed; `undefined`: none, any user may do this. */
-  readonly command: string | undefined;
+  readonly command: string | undefined | ((request: Request) => string);
   /** What happens to the keys of the request. Without it, it has none. */
   readonly keys?: KeyUse | ((request: Request) => KeyUse);
+  /** The keyspace that an administrative request concerns: its name or id. */
+  readonly manages?: (request: Request) => string | KeyspaceId;
   /** Only nodes send it to each other. */
   readonly isInternal?: true;
 }
@@ -35,7 +39,10 @@ export const REQUEST_RULES: {
 } = {
   put: { command: "set", keys: "write" },
   putWith: { command: "set", keys: ({ answersOld }) => (answersOld ? "both" : "write") },
-  expire: { command: "pexpire", keys: ({ answersOld }) => (answersOld ? "both" : "write") },
+  expire: {
+    command: ({ answersOld }) => (answersOld ? "getex" : "pexpire"),
+    keys: ({ answersOld }) => (answersOld ? "both" : "write"),
+  },
   delete: { command: "del", keys: "write" },
   increment: { command: "incrby", keys: "both" },
   compareAndSet: { command: "cas", keys: "both" },
@@ -48,7 +55,7 @@ export const REQUEST_RULES: {
 
   get: { command: "get", keys: "read" },
   exists: { command: "exists", keys: "some" },
-  ttl: { command: "pttl", keys: "some" },
+  ttl: { command: "pttl", keys: "read" },
   explain: { command: "get", keys: "read" },
   scan: { command: "scan" },
   openSnapshot: { command: "scan" },
@@ -58,9 +65,9 @@ export const REQUEST_RULES: {
   topology: ANYONE,
   listKeyspaces: ANYONE,
   status: { command: "info" },
-  createKeyspace: { command: "manage|keyspaces" },
-  dropKeyspace: { command: "manage|keyspaces" },
-  changeKeyspace: { command: "manage|keyspaces" },
+  createKeyspace: { command: "manage|keyspaces", manages: ({ name }) => name },
+  dropKeyspace: { command: "manage|keyspaces", manages: ({ id }) => id },
+  changeKeyspace: { command: "manage|keyspaces", manages: ({ id }) => id },
   repair: { command: "manage|replicas" },
   changeMember: { command: "manage|members" },
   join: { command: "manage|join" },
@@ -71,7 +78,7 @@ export const REQUEST_RULES: {
   recover: { command: "manage|recovery" },
   redisClients: { command: undefined, isInternal: true },
   authenticate: ANYONE,
-  changeUser: { command: "acl|setuser" },
+  changeUser: { command: ({ rules }) => (rules === undefined ? "acl|deluser" : "acl|setuser") },
   listUsers: { command: "acl|list" },
   createToken: { command: "manage|members" },
 };
@@ -92,18 +99,40 @@ export function refusalOf(
   nameOf: (keyspace: KeyspaceId) => string,
 ): RequestRefusal | undefined {
   if (permissions.isUnlimited) return undefined;
-  const { command, keys } = REQUEST_RULES[request.kind] as RequestRule<ClientRequest>;
-  if (!wasCommand && command !== undefined && !permissions.mayRun(command)) {
+  const rule = REQUEST_RULES[request.kind] as RequestRule<ClientRequest>;
+  const command = typeof rule.command === "function" ? rule.command(request) : rule.command;
+  if (
+    !wasCommand &&
+    command !== undefined &&
+    !permissions.mayRun(command) &&
+    !isAllowedBySelect(permissions, request)
+  ) {
     return { reason: "command", object: command, message: `the user has no permission for ${command}` };
   }
-  const { keyspace } = request as InKeyspace;
-  if (REQUEST_KINDS[request.kind].access !== "admin" && request.kind !== "openSession") {
-    const name = keyspace === undefined ? DEFAULT_KEYSPACE : nameOf(keyspace);
-    if (!permissions.mayUseKeyspace(name)) return refusalOfKeyspace(name);
+  const usesKeys = REQUEST_KINDS[request.kind].access !== "admin" && request.kind !== "openSession";
+  const keyspace = usesKeys
+    ? ((request as InKeyspace).keyspace ?? DEFAULT_KEYSPACE)
+    : rule.manages?.(request);
+  if (keyspace !== undefined) {
+    const name = typeof keyspace === "string" ? keyspace : nameOf(keyspace);
+    if (!permissions.mayUseKeyspace(name)) return refusalOfKeyspace(name || `#${keyspace}`);
   }
-  if (request.kind === "createKeyspace" && !permissions.mayUseKeyspace(request.name)) {
-    return refusalOfKeyspace(request.name);
-  }
+  return authorizeKeys(permissions, request, wasCommand);
+}
+
+/** SELECT creates a database at first use, and the client library does the same for a URL with a database number. */
+function isAllowedBySelect(permissions: Permissions, request: ClientRequest): boolean {
+  if (request.kind !== "createKeyspace" || request.mode !== "raft" || !request.colocated) return false;
+  return isDatabase(request.name) && permissions.mayRun("select", utf8(request.name));
+}
+
+/** Checks the keys and key ranges of a request. `undefined`: the user may use them. */
+export function authorizeKeys(
+  permissions: Permissions,
+  request: ClientRequest,
+  wasCommand: boolean,
+): RequestRefusal | undefined {
+  const { keys } = REQUEST_RULES[request.kind] as RequestRule<ClientRequest>;
   if (request.kind === "scan") return refusalOfScan(permissions, request, wasCommand);
   if (request.kind === "clear" && !wasCommand && !permissions.mayUseRange(FIRST_KEY, undefined, "write")) {
     return { reason: "key", object: "*", message: "the user has no access to all keys" };
@@ -125,7 +154,7 @@ interface WithKey {
   readonly key: Uint8Array;
 }
 
-function refusalOfKeyspace(name: string): RequestRefusal {
+export function refusalOfKeyspace(name: string): RequestRefusal {
   return { reason: "keyspace", object: name, message: `the user has no access to keyspace ${name}` };
 }
 

@@ -4,7 +4,6 @@ import { startSecured } from "../../../test/support/server/secured-server.ts";
 import { serverPerTest } from "../../../test/support/server/test-server.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import { Permissions } from "../../security/permissions.ts";
-import { OPERATIONS, REQUEST_RULES } from "../../security/request-rules.ts";
 import { newUser } from "../../security/user.ts";
 import { afterChange } from "../../security/user-facts.ts";
 import { CATEGORIES, type Command } from "./command.ts";
@@ -55,12 +54,6 @@ test.each(NAMED_COMMANDS)(
   },
 );
 
-test("requests of the binary protocol need commands that exist", () => {
-  const known = [...NAMED_COMMANDS, ...OPERATIONS].map(({ name }) => name);
-  for (const { command } of Object.values(REQUEST_RULES))
-    if (command !== undefined) expect(known).toContain(command);
-});
-
 test("users are created, described and deleted as in Redis", async () => {
   const { port } = await startSecured(start);
   const client = await RawClient.connect(port);
@@ -87,7 +80,7 @@ test("users are created, described and deleted as in Redis", async () => {
       "ACL SETUSER alice <secret",
       "-ERR Error in ACL SETUSER modifier '<...': The password you are trying to remove from the user does not exist\r\n",
     ],
-    ["ACL SETUSER alice hash>x", "-ERR Error in ACL SETUSER modifier 'hash>x': Syntax error\r\n"],
+    ["ACL SETUSER alice hash>x", "-ERR Error in ACL SETUSER modifier 'hash>...': Syntax error\r\n"],
     ["ACL DELUSER default", "-ERR The 'default' user cannot be removed\r\n"],
     ["ACL DELUSER alice nosuch", ":1\r\n"],
     ["ACL GETUSER alice", "$-1\r\n"],

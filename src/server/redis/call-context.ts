@@ -1,7 +1,9 @@
 import type { CallStore } from "../../../protocol/call-runner.ts";
-import type { ClientRequest, Keyspace } from "../../../protocol/messages.ts";
+import { errorResponse } from "../../../protocol/errors.ts";
+import type { ClientRequest, ClientResponse, Keyspace } from "../../../protocol/messages.ts";
 import type { ReplySink } from "../../../protocol/request-handler.ts";
 import type { RespWriter } from "../../../protocol/resp.ts";
+import { authorizeKeys } from "../../security/request-rules.ts";
 import type { Arguments } from "./arguments.ts";
 import { changeNamesOf } from "./change-names.ts";
 import { type Command, commandIn } from "./command.ts";
@@ -36,6 +38,7 @@ export class CallContext implements CommandContext {
   readonly #writer: RespWriter;
   /** Work that commands put off to the end of the turn. */
   readonly #later: (() => void)[];
+  #origin: "multi" | "lua" = "multi";
 
   /** `server`: its clock puts work off into `later`. */
   constructor(
@@ -72,6 +75,7 @@ export class CallContext implements CommandContext {
       this.#writer.error(errorOf(missing, user));
       return;
     }
+    this.#origin = origin;
     this.#store.changeNames = changeNamesOf(command.name);
     if (command.evaluate === undefined) command.run(this, args, 0);
     else this.call(command, args);
@@ -83,11 +87,23 @@ export class CallContext implements CommandContext {
   }
 
   request(request: ClientRequest, _slot: number, shape: Shape): void {
-    writeResponse(this.#writer, shape, this.#store.execute(request));
+    writeResponse(this.#writer, shape, this.#executeAsUser(request));
   }
 
   execute(request: ClientRequest, sink: ReplySink, requestId: number): void {
-    sink.reply(requestId, this.#store.execute(request));
+    sink.reply(requestId, this.#executeAsUser(request));
+  }
+
+  /** The arguments of a command do not name all keys that it uses: it may scan a range. */
+  #executeAsUser(request: ClientRequest): ClientResponse {
+    const { access } = this.server;
+    const { user } = this.identity;
+    if (user === undefined || access.isOpen) return this.#store.execute(request);
+    const refusal = authorizeKeys(access.permissionsOf(user), request, true);
+    if (refusal === undefined) return this.#store.execute(request);
+    const { message, ...denial } = refusal;
+    access.note({ ...denial, user, client: "", context: this.#origin });
+    return errorResponse("DENIED", message);
   }
 
   call({ evaluate }: LeaderCommand, args: Arguments): void {

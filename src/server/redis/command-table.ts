@@ -55,7 +55,7 @@ export const COMMANDS: readonly Command[] = [
 export const NAMED_COMMANDS: readonly NamedCommand[] = COMMANDS.flatMap((command) => [
   command,
   ...command.subcommands.values(),
-]).map(({ name, categories }) => ({ name, categories }));
+]).map(({ name, categories, row }) => ({ name, categories, aliasOf: row.aliasOf }));
 
 interface Entry {
   readonly command: Command;

@@ -1,7 +1,7 @@
 /**
  * How a Redis command is declared. One row has all that the server knows of a command: it checks and orders commands by it, and
  * answers COMMAND from it. To add a command, add a row to its family's list in `commands/`, and its replies to
- * `test/support/server/redis-cases.ts`.
+ * `test/support/server/redis-cases.ts`. It also needs a sample in `test/generated/command-samples.ts`.
  */
 import type { KeyUse } from "../../security/permissions.ts";
 import {
@@ -21,6 +21,10 @@ import type { Evaluate, LeaderCommand } from "./key-access.ts";
 export interface CommandRow {
   /** In lower case. */
   readonly name: string;
+  /** The command of which this is another name. ACL rules about that command apply to this one too. */
+  readonly aliasOf?: string;
+  /** Reveals keys or values of every keyspace, so a user needs access to all keyspaces. */
+  readonly revealsAllKeyspaces?: true;
   /** Number of arguments with the name; `-n` is at least n. */
   readonly arity: number;
   /** `write` and `readonly` also decide what the command has to wait for; see `Access`. */

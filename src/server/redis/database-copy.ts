@@ -1,3 +1,4 @@
+import { withCaller } from "../../../protocol/caller.ts";
 import { ByteWriter } from "../../../protocol/cbor.ts";
 import { appendCommand } from "../../../protocol/command-list.ts";
 import {
@@ -7,10 +8,12 @@ import {
   NO_SESSION,
 } from "../../../protocol/messages.ts";
 import { equalBytes, fromUtf8, utf8 } from "../../lib/bytes.ts";
+import { SERVER } from "../access.ts";
 import { CLEAR, type ExpiryChange } from "./commands/expiry-options.ts";
 import type { CommandContext } from "./context.ts";
 import { findDatabase } from "./database-search.ts";
 import { errorText, SAME_OBJECTS } from "./errors.ts";
+import { authorizeDatabases } from "./keyspace-access.ts";
 import { SHAPE } from "./reply-shapes.ts";
 
 export interface DatabaseCopy {
@@ -31,8 +34,14 @@ const EXPIRY = utf8("pexpiretime");
  */
 export function copyToDatabase(context: CommandContext, slot: number, copy: DatabaseCopy): void {
   const { from, to, database, replaces } = copy;
-  // The handler must not be called from within its own response.
-  const { clock } = context.server;
+  const { access, clock, handler } = context.server;
+  const denial = authorizeDatabases(access, context.identity, [context.database]);
+  if (denial !== undefined) {
+    context.error(slot, denial);
+    return;
+  }
+  // The user may read the key with COPY, but may lack the commands of the query.
+  const query = withCaller(queryFor(from, context.database), access.isOpen ? undefined : SERVER);
 
   const write = (target: Keyspace | undefined, response: ClientResponse): void => {
     if (response.kind !== "value" || response.value === undefined) {
@@ -56,18 +65,20 @@ export function copyToDatabase(context: CommandContext, slot: number, copy: Data
       context.error(slot, SAME_OBJECTS);
     } else {
       const reply = (_id: number, response: ClientResponse): void => write(found.database, response);
-      clock.endOfTurn(() => context.execute(queryFor(from), { reply }, 0));
+      // The handler must not be called from within its own response.
+      clock.endOfTurn(() => handler.execute(query, { reply }, 0, "forward"));
     }
   });
 }
 
 /** Reads value and expiry in one step. */
-function queryFor(key: Uint8Array): ClientRequest {
+function queryFor(key: Uint8Array, database: Keyspace | undefined): ClientRequest {
   const commands = new ByteWriter();
   appendCommand(commands, [GET, key]);
   appendCommand(commands, [EXPIRY, key]);
   return {
     kind: "query",
+    keyspace: database?.id,
     key,
     commands: commands.copy(),
     isTransaction: true,

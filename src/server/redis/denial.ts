@@ -1,9 +1,10 @@
 /** Which commands a user may run. It is asked for each command: of a connection, of a transaction and of a script. */
-import { fromUtf8 } from "../../lib/bytes.ts";
+import { fromUtf8, utf8 } from "../../lib/bytes.ts";
 import type { KeyUse, Permissions } from "../../security/permissions.ts";
 import type { Denial } from "../access.ts";
 import type { Arguments } from "./arguments.ts";
 import { type Command, keysIn, type UsedKeys, useOf } from "./command.ts";
+import { scriptOf } from "./scripts/script.ts";
 
 /** What a user lacks for a command; `undefined`: nothing. */
 export type Missing = Pick<Denial, "reason" | "object">;
@@ -12,7 +13,8 @@ export type Missing = Pick<Denial, "reason" | "object">;
 export function missingFor(permissions: Permissions, command: Command, args: Arguments): Missing | undefined {
   if (permissions.isUnlimited) return undefined;
   const { name, row, usedKeys } = command;
-  if (!permissions.mayRun(name)) return { reason: "command", object: name };
+  if (!permissions.mayRun(name, args[1])) return { reason: "command", object: name };
+  if (row.revealsAllKeyspaces && !permissions.hasAllKeyspaces) return { reason: "keyspace", object: "*" };
   for (const used of usedKeys) {
     const found = missingKey(permissions, used, row.keyUse?.(args) ?? used.use, args);
     if (found !== undefined) return { reason: "key", object: fromUtf8(found) };
@@ -38,12 +40,15 @@ export function missingOnLeader(
 ): Missing | undefined {
   const missing = missingFor(permissions, command, args);
   const isScript = missing?.reason === "command" && command.row.countsKeys !== undefined;
-  return isScript && permissions.mayRun(command.name.replace("eval", "evalsha")) ? undefined : missing;
+  if (!isScript || args.length < 2) return missing;
+  const sha = utf8(scriptOf(args[1]!).sha);
+  return permissions.mayRun(command.name.replace("eval", "evalsha"), sha) ? undefined : missing;
 }
 
 /** In the words of Redis. */
 export function errorOf({ reason, object }: Missing, user: string): string {
   if (reason === "command") return `NOPERM User ${user} has no permissions to run the '${object}' command`;
+  if (reason === "keyspace") return `NOPERM User ${user} needs access to all keyspaces to run this command`;
   return `NOPERM No permissions to access a ${reason}`;
 }
 

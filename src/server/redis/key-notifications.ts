@@ -4,14 +4,18 @@
  */
 import { ByteWriter, CborReader } from "../../../protocol/cbor.ts";
 import { appendCommand, nextCommand } from "../../../protocol/command-list.ts";
+import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
 import type { RedisClients } from "../../../protocol/messages.ts";
 import type { ReplySink } from "../../../protocol/request-handler.ts";
 import { concatBytes, fromUtf8, utf8 } from "../../lib/bytes.ts";
+import type { Access } from "../access.ts";
+import { mayUseKeyspace } from "./keyspace-access.ts";
 import { FeedReader, type FeedServer, OtherFeeds } from "./node-feeds.ts";
 import type { Settings } from "./settings.ts";
-import type { Subscriptions } from "./subscriptions.ts";
+import type { ReceiverFilter, Subscriptions } from "./subscriptions.ts";
 
 export interface NotifyingServer extends FeedServer {
+  readonly access: Access;
   readonly subscriptions: Subscriptions;
   readonly settings: Pick<Settings, "keyEvents">;
 }
@@ -117,15 +121,18 @@ export class KeyNotifications {
   }
 
   #publish(database: Uint8Array, key: Uint8Array, event: Uint8Array): void {
-    const { settings, subscriptions } = this.#server;
+    const { access, settings, subscriptions } = this.#server;
     const { keyEvents } = settings;
     const kind = KINDS[fromUtf8(event)] ?? "$";
     if (!keyEvents.includes("A") && !keyEvents.includes(kind)) return;
+    const name = fromUtf8(database);
+    const mayReceive: ReceiverFilter = ({ identity }) =>
+      mayUseKeyspace(access, identity.user, name === "0" ? DEFAULT_KEYSPACE : name);
     if (keyEvents.includes("K")) {
-      subscriptions.publish("channels", concatBytes([KEYSPACE, database, COLON, key]), event);
+      subscriptions.publish("channels", concatBytes([KEYSPACE, database, COLON, key]), event, mayReceive);
     }
     if (keyEvents.includes("E")) {
-      subscriptions.publish("channels", concatBytes([KEYEVENT, database, COLON, event]), key);
+      subscriptions.publish("channels", concatBytes([KEYEVENT, database, COLON, event]), key, mayReceive);
     }
   }
 }

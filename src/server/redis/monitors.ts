@@ -4,6 +4,7 @@ import type { ReplySink } from "../../../protocol/request-handler.ts";
 import { fromUtf8, utf8 } from "../../lib/bytes.ts";
 import { escapeByte } from "../../lib/escape-byte.ts";
 import { globMatches } from "../../lib/glob.ts";
+import type { Access } from "../access.ts";
 import { type Arguments, type KeyPositions, lastKeyIn, optionName } from "./arguments.ts";
 import { FeedReader, type FeedServer, OtherFeeds } from "./node-feeds.ts";
 import type { Subscriber } from "./subscriptions.ts";
@@ -47,13 +48,17 @@ interface Monitor {
   readonly others: FeedReader;
 }
 
+interface MonitoredServer extends FeedServer {
+  readonly access: Access;
+}
+
 export class Monitors {
-  readonly #server: FeedServer;
+  readonly #server: MonitoredServer;
   readonly #own = new Map<Subscriber, Monitor>();
   readonly #ofOthers: OtherFeeds<Filter>;
   #lastId = 0;
 
-  constructor(server: FeedServer) {
+  constructor(server: MonitoredServer) {
     this.#server = server;
     this.#ofOthers = new OtherFeeds(server.clock, (options) => filterOf(options) ?? {});
   }
@@ -70,7 +75,9 @@ export class Monitors {
   add(subscriber: Subscriber, options: Arguments, filter: Filter, ready: () => void): void {
     this.remove(subscriber);
     const id = `${this.#server.cluster.self}/${++this.#lastId}`;
-    const others = new FeedReader(this.#server, "commands", id, options, (lines) => subscriber.push(lines));
+    const others = new FeedReader(this.#server, "commands", id, options, (lines) =>
+      this.#push(subscriber, lines),
+    );
     this.#own.set(subscriber, { filter, others });
     others.start(ready);
   }
@@ -90,12 +97,21 @@ export class Monitors {
     };
     for (const [subscriber, { filter }] of this.#own) {
       const shown = lineFor(filter);
-      if (shown !== undefined) subscriber.push(shown);
+      if (shown !== undefined) this.#push(subscriber, shown);
     }
     this.#ofOthers.forEach((feed) => {
       const shown = lineFor(feed.filter);
       if (shown !== undefined) feed.add(shown);
     });
+  }
+
+  /** The user of a monitor may have lost its permission since it sent MONITOR. */
+  #push(subscriber: Subscriber, lines: Uint8Array): void {
+    const { access } = this.#server;
+    const { user } = subscriber.identity;
+    const permissions = user === undefined ? undefined : access.permissionsOf(user);
+    if (access.isOpen || (permissions?.hasAllKeyspaces && permissions.mayRun("monitor")))
+      subscriber.push(lines);
   }
 
   /** Another node asks for the commands that its monitor has not got yet. */

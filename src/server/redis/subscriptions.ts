@@ -9,10 +9,14 @@ export type Topic = (typeof TOPICS)[number];
 
 /** A connection that may have subscriptions. */
 export interface Subscriber {
+  readonly identity: { readonly user: string | undefined };
   readonly protocolVersion: 2 | 3;
   /** Sends a message that is no reply. It is complete, and in the connection's version of the protocol. */
   push(message: Uint8Array): void;
 }
+
+/** Withholds a message from the subscribers for which it returns `false`. */
+export type ReceiverFilter = (subscriber: Subscriber) => boolean;
 
 interface Subscribed {
   readonly name: Uint8Array;
@@ -102,13 +106,19 @@ export class Subscriptions {
   }
 
   /** Sends a message to the subscribers of `channel`, and returns their number. A client with several subscriptions counts for each. */
-  publish(topic: "channels" | "shardChannels", channel: Uint8Array, content: Uint8Array): number {
+  publish(
+    topic: "channels" | "shardChannels",
+    channel: Uint8Array,
+    content: Uint8Array,
+    mayReceive?: ReceiverFilter,
+  ): number {
     const direct = this.#topics[topic].get(nameOfBytes(channel));
     const word = topic === "channels" ? MESSAGE : SHARD_MESSAGE;
-    let count = direct === undefined ? 0 : send(direct.subscribers, [word, channel, content]);
+    let count = direct === undefined ? 0 : send(direct.subscribers, [word, channel, content], mayReceive);
     if (topic === "shardChannels") return count;
     for (const { name, subscribers } of this.#topics.patterns.values()) {
-      if (globMatches(name, channel)) count += send(subscribers, [PATTERN_MESSAGE, name, channel, content]);
+      if (globMatches(name, channel))
+        count += send(subscribers, [PATTERN_MESSAGE, name, channel, content], mayReceive);
     }
     return count;
   }
@@ -120,7 +130,11 @@ const SHARD_MESSAGE = Buffer.from("smessage");
 const STAR = 0x2a;
 
 /** The two versions of the protocol differ in the first byte. */
-function send(subscribers: ReadonlySet<Subscriber>, parts: readonly Uint8Array[]): number {
+function send(
+  subscribers: ReadonlySet<Subscriber>,
+  parts: readonly Uint8Array[],
+  mayReceive: ReceiverFilter | undefined,
+): number {
   const writer = new ByteWriter(64 + parts.reduce((bytes, part) => bytes + part.length + 16, 0));
   const resp = new RespWriter(writer);
   resp.protocolVersion = 3;
@@ -131,6 +145,7 @@ function send(subscribers: ReadonlySet<Subscriber>, parts: readonly Uint8Array[]
   // A subscriber that is disconnected, because it reads nothing, leaves the set meanwhile.
   const count = subscribers.size;
   for (const subscriber of subscribers) {
+    if (mayReceive?.(subscriber) === false) continue;
     if (subscriber.protocolVersion === 3) {
       subscriber.push(push);
       continue;

@@ -15,6 +15,7 @@ import type { CommandContext } from "../context.ts";
 import { findDatabase } from "../database-search.ts";
 import { DATABASES, isDatabase, shardOfDatabase } from "../databases.ts";
 import { errorText, LOADING, NO_DATABASE, NOT_AN_INTEGER, SYNTAX_ERROR } from "../errors.ts";
+import { authorizeDatabases } from "../keyspace-access.ts";
 import { ScatterGather } from "../scatter-gather.ts";
 
 export const DATABASE_COMMANDS: readonly CommandRow[] = [
@@ -135,6 +136,13 @@ function flush(context: CommandContext, slot: number, keyspaces: readonly (Keysp
   const shards = context.server.cluster.topology()?.shards.length;
   if (shards === undefined) {
     context.error(slot, LOADING);
+    return;
+  }
+  // A flush that is refused for one keyspace must not empty the others.
+  const denial =
+    keyspaces.length > 1 ? authorizeDatabases(context.server.access, context.identity, keyspaces) : undefined;
+  if (denial !== undefined) {
+    context.error(slot, denial);
     return;
   }
   const requests = keyspaces.flatMap((keyspace): ClientRequest[] => {

@@ -1,4 +1,6 @@
 /** Commands that show what clients do, and how long it takes. All but MONITOR are about this node alone. */
+
+import { withoutSiblings } from "../../../../protocol/siblings.ts";
 import { fromUtf8 } from "../../../lib/bytes.ts";
 import { type Arguments, optionName, parseCount } from "../arguments.ts";
 import { type CommandRow, keyAt } from "../command.ts";
@@ -22,6 +24,7 @@ export const DIAGNOSTIC_COMMANDS: readonly CommandRow[] = [
     summary:
       "Shows the commands of all clients on all nodes. The patterns choose by command, key, and client address.",
     syntax: "[COMMAND pattern:pattern] [MATCH pattern:pattern] [CLIENT pattern:pattern]",
+    revealsAllKeyspaces: true,
     run: monitor,
   },
   {
@@ -39,6 +42,7 @@ export const DIAGNOSTIC_COMMANDS: readonly CommandRow[] = [
         tips: [ALL_NODES, CHANGING],
         summary: "Returns the latest slow commands.",
         syntax: "[count:integer]",
+        revealsAllKeyspaces: true,
         run: getSlow,
       },
       {
@@ -249,7 +253,8 @@ function usage(context: CommandContext, args: Arguments, slot: number): void {
       return;
     }
   }
-  const reply = (_requestId: number, response: Parameters<typeof errorText>[0]): void => {
+  const reply = (_requestId: number, found: Parameters<typeof errorText>[0]): void => {
+    const response = withoutSiblings(found);
     const writer = context.begin(slot);
     if (response.kind !== "value") writer.error(errorText(response));
     else if (response.value === undefined) writer.nullBulk();

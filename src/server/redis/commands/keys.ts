@@ -45,6 +45,7 @@ export const KEY_COMMANDS: readonly CommandRow[] = [
   },
   {
     name: "delete",
+    aliasOf: "del",
     arity: -2,
     flags: ["write"],
     keys: [keysFrom(1, 1, "RM", "delete")],

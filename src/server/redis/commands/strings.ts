@@ -45,6 +45,7 @@ export const STRING_COMMANDS: readonly CommandRow[] = [
   },
   {
     name: "put",
+    aliasOf: "set",
     arity: -3,
     flags: ["write", "denyoom"],
     keys: [keyAt(1, "RW", "access", "update", "variable_flags")],
