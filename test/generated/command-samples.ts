@@ -77,7 +77,7 @@ const ARGUMENTS: Readonly<Record<string, readonly string[]>> = {
   "flushdb flushall script|flush": ["SYNC"],
   "ping echo client|setname cluster|keyslot cluster|replicas cluster|slaves": ["sample"],
   "hello select": ["2"],
-  auth: ["sample password"],
+  auth: ["default password"],
   wait: ["0 0"],
   swapdb: ["1 2"],
   "client|setinfo": ["LIB-NAME sample"],
@@ -102,7 +102,6 @@ const ARGUMENTS: Readonly<Record<string, readonly string[]>> = {
 
 const ERRORS: Readonly<Record<string, RegExp>> = {
   "exec discard": /without MULTI/,
-  auth: /WRONGPASS/,
   "object|freq": /LFU/,
   "script|kill": /NOTBUSY/,
   "config|rewrite acl|load": /file/,

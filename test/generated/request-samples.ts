@@ -1,0 +1,117 @@
+/** Valid requests of the binary protocol, with the permissions that they need. A new kind of request does not compile without a row. */
+import { type KeyspaceId, nodeId, shardId } from "../../protocol/ids.ts";
+import { ANY_DEADLINE, ASK_TOPOLOGY, type ClientRequest, NO_SESSION } from "../../protocol/messages.ts";
+import { prefixEnd, utf8 } from "../../src/lib/bytes.ts";
+import type { KeyUse } from "../../src/security/permissions.ts";
+
+export interface RequestSample<Request = ClientRequest> {
+  readonly request: Request;
+  /** The command that a user needs; `undefined`: none. */
+  readonly command?: string;
+  /** The access that the key needs. `all`: write access to every key. */
+  readonly keyUse?: KeyUse | "all";
+  /** Only nodes may send the request. */
+  readonly isInternal?: true;
+}
+
+type Samples = {
+  readonly [Kind in ClientRequest["kind"]]: readonly RequestSample<
+    Omit<Extract<ClientRequest, { kind: Kind }>, "kind">
+  >[];
+};
+
+export interface RequestNames {
+  readonly key: Uint8Array;
+  readonly keyspace: KeyspaceId | undefined;
+  /** The address of the node n1. */
+  readonly address: string;
+  /** The keyspace to create, change or drop. */
+  readonly managed: { readonly id: KeyspaceId; readonly name: string };
+}
+
+/** No sample changes the members: each names an unknown node, or joins under an id that is taken. */
+export function requestSamples({ key, keyspace, managed, address }: RequestNames): readonly RequestSample[] {
+  const [value, shard, node, forwarded] = [utf8("7"), shardId(0), nodeId("absent"), false];
+  const consistency = "linearizable";
+  const read = { keyspace, key, consistency } as const;
+  const write = { keyspace, key, stamp: NO_SESSION };
+  const put = { ...write, value, condition: "always" } as const;
+  const expiry = { expiry: "after", expiryMs: 1_000_000 } as const;
+  const expire = { ...write, ...expiry, condition: ANY_DEADLINE };
+  const scan = {
+    keyspace,
+    start: key,
+    end: prefixEnd(key),
+    limit: 10,
+    consistency,
+    shard: undefined,
+  } as const;
+  const call = { commands: value, isTransaction: false, protocolVersion: 2 } as const;
+  const samples: Samples = {
+    put: [{ request: put, command: "set", keyUse: "write" }],
+    putWith: [
+      { request: { ...put, ...expiry, answersOld: false }, command: "set", keyUse: "write" },
+      { request: { ...put, ...expiry, answersOld: true }, command: "set", keyUse: "both" },
+    ],
+    expire: [
+      { request: { ...expire, answersOld: false }, command: "pexpire", keyUse: "write" },
+      { request: { ...expire, answersOld: true }, command: "getex", keyUse: "both" },
+    ],
+    delete: [{ request: write, command: "del", keyUse: "write" }],
+    increment: [{ request: { ...write, delta: 1n }, command: "incrby", keyUse: "both" }],
+    compareAndSet: [{ request: { ...write, expected: value, value }, command: "cas", keyUse: "both" }],
+    batch: [{ request: { ...write, entries: [{ key, value }] }, command: "mset", keyUse: "write" }],
+    clear: [{ request: { ...write, shard }, command: "flushdb", keyUse: "all" }],
+    call: [{ request: { ...write, ...call }, isInternal: true }],
+    query: [{ request: { ...read, ...call }, isInternal: true }],
+    openSession: [{ request: { shard } }],
+    get: [{ request: read, command: "get", keyUse: "read" }],
+    exists: [{ request: read, command: "exists", keyUse: "some" }],
+    ttl: [{ request: { ...read, form: "left" }, command: "pttl", keyUse: "read" }],
+    explain: [{ request: read, command: "get", keyUse: "read" }],
+    scan: [
+      { request: { ...scan, keysOnly: false }, command: "scan", keyUse: "read" },
+      { request: { ...scan, keysOnly: true }, command: "scan", keyUse: "some" },
+    ],
+    openSnapshot: [{ request: { keyspace, shard, leaseMs: 1, consistency }, command: "scan" }],
+    closeSnapshot: [{ request: { snapshot: 1 } }],
+    ping: [{ request: {} }],
+    topology: [{ request: ASK_TOPOLOGY }],
+    listKeyspaces: [{ request: { consistency, forwarded } }],
+    status: [{ request: { scope: "cluster" }, command: "info" }],
+    createKeyspace: [
+      { request: { name: managed.name, mode: "raft", token: 1, forwarded }, command: "manage|keyspaces" },
+    ],
+    changeKeyspace: [
+      { request: { id: managed.id, read: "one", write: "one", forwarded }, command: "manage|keyspaces" },
+    ],
+    dropKeyspace: [{ request: { id: managed.id, forwarded }, command: "manage|keyspaces" }],
+    repair: [{ request: { shard, sinceMs: undefined }, command: "manage|replicas" }],
+    changeMember: [
+      { request: { action: "drain", node, successor: "", forwarded }, command: "manage|members" },
+    ],
+    join: [
+      {
+        request: { node: nodeId("n1"), incarnation: "other", address, labels: {}, forwarded },
+        command: "manage|join",
+      },
+    ],
+    changeReplica: [{ request: { action: "add", node, shard, forwarded }, command: "manage|replicas" }],
+    rebalance: [{ request: { dryRun: true, forwarded }, command: "manage|replicas" }],
+    transferLeader: [{ request: { to: node, shard, forwarded }, command: "manage|replicas" }],
+    groupLog: [{ request: { shard, limit: 100 }, command: "manage|replicas" }],
+    recover: [{ request: { lost: [node], groups: [] }, command: "manage|recovery" }],
+    redisClients: [{ request: { node, subject: "channels", name: key, content: value }, isInternal: true }],
+    authenticate: [{ request: { user: "default", password: value } }],
+    changeUser: [
+      { request: { user: "sample", rules: ["off"], forwarded }, command: "acl|setuser" },
+      { request: { user: "sample", rules: undefined, forwarded }, command: "acl|deluser" },
+      { request: { user: "sample", rules: ["off"], forwarded: true }, isInternal: true },
+    ],
+    listUsers: [{ request: {}, command: "acl|list" }],
+    createToken: [{ request: { forwarded }, command: "manage|members" }],
+  };
+  return Object.entries(samples).flatMap(([kind, ofKind]) =>
+    ofKind.map((sample) => ({ ...sample, request: { ...sample.request, kind } as ClientRequest })),
+  );
+}
