@@ -14,7 +14,7 @@ const start = serverPerTest();
 const OK = "+OK\r\n";
 const bulk = (text: string): string => `$${text.length}\r\n${text}\r\n`;
 
-const REFUSED_HASH = "-ERR Error in ACL SETUSER modifier '#abc': Flotilla stores slow hashes";
+const REFUSED_HASH = "-ERR Error in ACL SETUSER modifier '#...': Flotilla stores slow hashes";
 
 /** Sends each command and expects its reply. */
 async function converse(client: RawClient, ...cases: readonly (readonly [string, string])[]): Promise<void> {
