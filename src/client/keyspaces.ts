@@ -1,22 +1,39 @@
 /** Requests about keyspaces. */
 import { isKeyspaceName, keyspaceId } from "../../protocol/ids.ts";
-import type { Keyspace, QuorumSettings } from "../../protocol/messages.ts";
+import type { Consistency, Keyspace, QuorumSettings } from "../../protocol/messages.ts";
 import { INTEGER, KEYSPACES } from "./answers.ts";
 import { FlotillaError } from "./errors.ts";
 import type { RequestRunner } from "./request-runner.ts";
 
+/** How long `findKeyspace` waits for the system group before it also asks a single node. */
+const STALE_AFTER_MS = 500;
+
 /** The created keyspaces, sorted by id. `default` is not among them. */
-export function listKeyspaces(runner: RequestRunner): Promise<readonly Keyspace[]> {
-  return runner.run(
-    { kind: "listKeyspaces", consistency: "linearizable", forwarded: false },
-    KEYSPACES,
-    "any",
-  );
+export function listKeyspaces(
+  runner: RequestRunner,
+  consistency: Consistency = "linearizable",
+): Promise<readonly Keyspace[]> {
+  return runner.run({ kind: "listKeyspaces", consistency, forwarded: false }, KEYSPACES, "any");
 }
 
-/** Rejects with NO_KEYSPACE if there is no keyspace with this name. */
-export async function findKeyspace(runner: RequestRunner, name: string): Promise<Keyspace> {
-  const found = (await listKeyspaces(runner)).find((keyspace) => keyspace.name === name);
+/**
+ * Resolves a name for requests on keys. Rejects with NO_KEYSPACE if there is no such keyspace.
+ *
+ * Leaderless keyspaces and stale reads work while the system group has no majority, so the list of a single node is the fallback. That
+ * is safe because ids are never reused. Only the system group can tell that a keyspace does not exist.
+ */
+export function findKeyspace(runner: RequestRunner, name: string): Promise<Keyspace> {
+  return new Promise((resolve, reject) => {
+    const askOneNode = (): Promise<void> => lookUp(runner, name, "stale").then(resolve, () => undefined);
+    const timer = runner.timer(Math.min(STALE_AFTER_MS, runner.requestTimeoutMs / 2), askOneNode);
+    lookUp(runner, name, "linearizable")
+      .finally(() => timer.cancel())
+      .then(resolve, reject);
+  });
+}
+
+async function lookUp(runner: RequestRunner, name: string, consistency: Consistency): Promise<Keyspace> {
+  const found = (await listKeyspaces(runner, consistency)).find((keyspace) => keyspace.name === name);
   if (found !== undefined) return found;
   throw new FlotillaError("NO_KEYSPACE", `there is no keyspace ${JSON.stringify(name)}`, "notDone");
 }
@@ -43,7 +60,7 @@ export async function createKeyspace(
 }
 
 export async function dropKeyspace(runner: RequestRunner, name: string): Promise<void> {
-  const { id } = await findKeyspace(runner, name);
+  const { id } = await lookUp(runner, name, "linearizable");
   await runner.run({ kind: "dropKeyspace", id, forwarded: false }, INTEGER, "any");
 }
 
@@ -52,7 +69,7 @@ export async function changeKeyspace(
   name: string,
   levels: Partial<Pick<QuorumSettings, "read" | "write">>,
 ): Promise<Keyspace> {
-  const keyspace = await findKeyspace(runner, name);
+  const keyspace = await lookUp(runner, name, "linearizable");
   const { id, quorum } = keyspace;
   const read = levels.read ?? quorum?.read ?? "quorum";
   const write = levels.write ?? quorum?.write ?? "quorum";

@@ -17,6 +17,7 @@ import type { ClientResponse, ErrorResponse, Topology } from "../../protocol/mes
 import { describeRequest } from "../../protocol/request-kinds.ts";
 import { withoutSiblings } from "../../protocol/siblings.ts";
 import { shardOfSlot, slotOf } from "../../protocol/slots.ts";
+import type { Timer } from "../env/env.ts";
 import type { Random } from "../lib/prng.ts";
 import { SESSION, SHARDED_TOPOLOGY } from "./answers.ts";
 import { type Answer, Call, type Outgoing, type Route } from "./call.ts";
@@ -115,6 +116,10 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     return slotOf(key);
   }
 
+  get requestTimeoutMs(): number {
+    return this.#options.requestTimeoutMs;
+  }
+
   get counts(): ClientCounts {
     return { requests: this.#routed, redirected: this.#misrouted };
   }
@@ -131,9 +136,13 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     return this.#env.clock.nowMs();
   }
 
+  timer(delayMs: number, callback: () => void): Timer {
+    return this.#env.clock.timer(delayMs, callback);
+  }
+
   /** Resolves after `delayMs`. */
   pause(delayMs: number): Promise<void> {
-    return new Promise((resolve) => this.#env.clock.timer(delayMs, resolve));
+    return new Promise((resolve) => this.timer(delayMs, resolve));
   }
 
   /** A random number of 53 bits, which is practically unique. */
