@@ -2,12 +2,14 @@
  * Scans of all shards. The next key may be in any shard, since shards divide the keys by hash. So the client reads each shard in
  * key order from its leader, and merges the results. It fetches each entry once, and only when the caller gets near it.
  */
+
+import { keyAfter } from "../../protocol/key-after.ts";
 import type { Consistency, KeyValue } from "../../protocol/messages.ts";
 import { compareBytes, prefixEnd } from "../lib/bytes.ts";
 import { Heap } from "../lib/heap.ts";
 import { type Bytes, toBytes } from "./bytes.ts";
 import type { KeyRunner } from "./keyspace-runner.ts";
-import { afterKey, ShardScan, type SnapshotRequest } from "./shard-scan.ts";
+import { ShardScan, type SnapshotRequest } from "./shard-scan.ts";
 
 /** The keys to scan: those with `prefix`, and from `start` (included) to `end` (excluded). Default: all keys. */
 export interface ScanOptions {
@@ -101,7 +103,7 @@ function rangeOf(
       end = afterPrefix;
   }
   if (options.after !== undefined) {
-    const next = afterKey(toBytes(options.after));
+    const next = keyAfter(toBytes(options.after));
     if (next === undefined) return undefined;
     if (compareBytes(next, start) > 0) start = next;
   }

@@ -1,8 +1,8 @@
 import type { ErrorName } from "../../protocol/errors.ts";
 import { type ShardId, shardId } from "../../protocol/ids.ts";
-import { KEY_BYTES_MAX, SCAN_ENTRIES_MAX, SLOTS } from "../../protocol/limits.ts";
+import { keyAfter } from "../../protocol/key-after.ts";
+import { SCAN_ENTRIES_MAX, SLOTS } from "../../protocol/limits.ts";
 import type { Consistency, KeyValue } from "../../protocol/messages.ts";
-import { concatBytes, prefixEnd } from "../lib/bytes.ts";
 import { BOOLEAN, ENTRIES, type OpenedSnapshot, SNAPSHOT } from "./answers.ts";
 import { FlotillaError } from "./errors.ts";
 import type { KeyRunner } from "./keyspace-runner.ts";
@@ -112,7 +112,7 @@ export class ShardScan {
     this.#pageEntries = Math.min(2 * limit, SCAN_ENTRIES_MAX);
     this.#fetching = this.#page(start, limit).then(({ entries, more }) => {
       const last = entries.at(-1);
-      this.#start = more && last !== undefined ? afterKey(last.key) : undefined;
+      this.#start = more && last !== undefined ? keyAfter(last.key) : undefined;
       return entries;
     });
     // `ready` reports the error, if the caller still calls it.
@@ -152,9 +152,4 @@ export class ShardScan {
   get #slot(): number {
     return Math.ceil((this.#shard * SLOTS) / this.#runner.shards);
   }
-}
-
-/** The smallest key after `key`. `undefined`: there is none; that needs a key of the greatest length. */
-export function afterKey(key: Uint8Array): Uint8Array | undefined {
-  return key.length < KEY_BYTES_MAX ? concatBytes([key, Uint8Array.of(0)]) : prefixEnd(key);
 }
