@@ -8,6 +8,8 @@ const escaped = (character: string): string => `\\x${character.charCodeAt(0).toS
  * escaped.
  */
 export function quoteKey(key: Uint8Array): string {
+  // A key whose buffer was transferred is empty, and its `subarray` throws.
+  if (key.length === 0) return '""';
   const shown = key.subarray(0, SHOWN_BYTES_MAX);
   let text: string;
   try {

@@ -5,6 +5,7 @@ import {
   mkdirSync,
   mkdtempSync,
   readdirSync,
+  readFileSync,
   rmSync,
   statSync,
   symlinkSync,
@@ -36,6 +37,13 @@ const store = await connect({ addresses: [process.argv[2]] });
 await store.put("greeting", "hello");
 console.log(await store.getText("greeting"));
 store.close();`;
+const COMMONJS_PROGRAM = `
+const { connect } = require("flotilla");
+const { slotOf } = require("flotilla/protocol");
+connect(process.argv[2]).then(async (store) => {
+  console.log(await store.getText("greeting"), String(slotOf(Buffer.from("123456789"))));
+  store.close();
+});`;
 const TYPED_PROGRAM = `
 import { type Client, connect, FlotillaError } from "flotilla";
 import { open } from "flotilla/engine";
@@ -115,6 +123,12 @@ test("the package is small, and has neither data nor dependencies", () => {
   expect(run(source, "cat", "package.json")).toBe(run(ROOT, "cat", "package.json"));
 });
 
+test("the package has the license of the compiled Lua interpreter", () => {
+  expect(readFileSync(join(project, "node_modules/flotilla/dist/licenses.txt"), "utf8")).toContain(
+    "Lua.org, PUC-Rio",
+  );
+});
+
 test("its command runs a cluster, and its client works on it", async () => {
   const command = join(project, "node_modules/.bin/flotilla");
   const [port] = freePorts(1);
@@ -127,6 +141,14 @@ test("its command runs a cluster, and its client works on it", async () => {
   const address = `127.0.0.1:${port}`;
   writeFileSync(join(project, "client.mjs"), CLIENT_PROGRAM);
   for (const runtime of RUNTIMES) expect(run(project, runtime, "client.mjs", address)).toBe("hello\n");
+  writeFileSync(join(project, "client.cjs"), COMMONJS_PROGRAM);
+  for (const runtime of RUNTIMES) {
+    // Node before 20.19 cannot require an ES module.
+    const isRecentNode =
+      runtime === "node" && run(project, "node", "-p", "process.features.require_module") === "true\n";
+    const flags = isRecentNode ? ["--no-experimental-require-module"] : [];
+    expect(run(project, runtime, ...flags, "client.cjs", address)).toBe("hello 12739\n");
+  }
   expect(run(project, command, "--addr", address, "get", "greeting")).toBe('"hello"\n');
   cluster.process.kill("SIGTERM");
   expect(await cluster.exitCode()).toBe(0);
@@ -159,6 +181,7 @@ test("on Node, the engine says that it needs Bun", () => {
 
 test.each([
   ["nodenext", "nodenext"],
+  ["node16", "node16"],
   ["esnext", "bundler"],
 ])(
   "a strict TypeScript project has no errors with module %s, resolved as in %s",
