@@ -45,6 +45,7 @@ export function aclCommand(
       },
       {
         name: "setuser",
+        isBarrier: true,
         arity: -3,
         flags: ["admin", "noscript", "loading", "stale"],
         group: "server",
@@ -60,6 +61,7 @@ export function aclCommand(
       },
       {
         name: "deluser",
+        isBarrier: true,
         arity: -3,
         flags: ["admin", "noscript", "loading", "stale"],
         group: "server",
