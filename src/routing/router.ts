@@ -152,7 +152,9 @@ export class Router implements RequestHandler {
     const { access, forwarder } = this.#parts;
     const denial = access.refusalOf(request);
     if (denial !== undefined) {
-      sink.reply(requestId, denial);
+      // Rules name keyspaces, so they deny an id that this node does not know yet. The client must retry in that case.
+      const hasId = request.kind === "dropKeyspace" || request.kind === "changeKeyspace";
+      sink.reply(requestId, (hasId ? this.#parts.keyspaces.refusal(request.id) : undefined) ?? denial);
       return;
     }
     // The casts are safe: `RequestTo` is computed from the targets in the table.
