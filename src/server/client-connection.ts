@@ -205,7 +205,12 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
     this.#parts.handler.execute(request, sink, slot, "redirect");
   }
 
-  #refusalOf({ kind }: ClientRequest): ErrorResponse | undefined {
+  #refusalOf(request: ClientRequest): ErrorResponse | undefined {
+    const { kind } = request;
+    // A forwarded change holds password hashes, and its rules are not validated again.
+    if (kind === "changeUser" && request.forwarded) {
+      return errorResponse("BAD_REQUEST", "only nodes forward a changeUser");
+    }
     if (REQUEST_RULES[kind].isInternal === true) {
       return errorResponse("BAD_REQUEST", `only nodes send each other a ${kind}`);
     }
