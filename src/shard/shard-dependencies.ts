@@ -36,7 +36,7 @@ export interface ShardDependencies {
   readonly snapshots: SnapshotSizes;
   /** Makes everything written to the engine durable, with the meta of all groups. */
   readonly flushEngine: () => Promise<void>;
-  readonly log: Pick<Log, "info" | "warn">;
+  readonly log: Log;
   /** Whether a learner has the shard's data of leaderless keyspaces. */
   readonly hasLeaderlessData: (learner: NodeId) => boolean;
   /** The node must stop. */

@@ -109,7 +109,7 @@ function setUp(
     streams: plentiful(1),
     snapshots: DEFAULT_SNAPSHOT_SIZES,
     flushEngine: () => flushed ?? engine.flush(),
-    log: { info: () => {}, warn: () => {} },
+    log: { info: () => {}, warn: () => {}, debug: () => {}, error: () => {} },
     hasLeaderlessData: () => true,
     fail: (error) => void failures.push(error),
     buffers: new EntryBuffers(1024),

@@ -514,7 +514,7 @@ export class Shard {
     const next = stepTowards(members, desired, (node) => this.#mayVote(node));
     if (next === undefined || this.#yieldsTo(next.voters)) return true;
     if (typeof this.#core.changeMembers(next) !== "number") return true;
-    this.#deps.log.info("changes the members of a group", { group: this.group, ...next });
+    this.#deps.log.debug("changes the members of a group", { group: this.group, ...next });
     this.#deps.wake(this);
     return true;
   }

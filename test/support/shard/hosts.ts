@@ -202,7 +202,12 @@ export class Member {
           initialConfiguration: members,
           space: isSystem ? undefined : new ShardSpace(shardOfGroup(group), engine, keys),
           flushEngine: () => engine.flush(),
-          log: { info: (message) => void hosts.told.push(`${id} ${message}`), warn: silent },
+          log: {
+            info: (message) => void hosts.told.push(`${id} ${message}`),
+            warn: silent,
+            debug: silent,
+            error: silent,
+          },
           hasLeaderlessData: () => true,
           fail: (error) => void this.fatal.push(error),
           machine: isSystem
