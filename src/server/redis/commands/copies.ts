@@ -202,11 +202,14 @@ function rename(keys: KeyAccess, from: Uint8Array, to: Uint8Array, replaces: boo
 function restore(keys: KeyAccess, args: Arguments, reply: RespWriter): void {
   let replaces = false;
   let isAbsolute = false;
+  let evictionOption: string | undefined;
   for (let i = 4; i < args.length; i++) {
     const option = optionName(args[i]!);
     if (option === "REPLACE") replaces = true;
     else if (option === "ABSTTL") isAbsolute = true;
     else if ((option === "IDLETIME" || option === "FREQ") && i + 1 < args.length) {
+      evictionOption ??= option;
+      if (option !== evictionOption) throw new CommandError(SYNTAX_ERROR);
       const value = integer(args[++i]!);
       if (option === "IDLETIME" && value < 0)
         throw new CommandError("ERR Invalid IDLETIME value, must be >= 0");
