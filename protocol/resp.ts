@@ -7,7 +7,7 @@
  */
 
 import { utf8 } from "../src/lib/bytes.ts";
-import { formatNumber } from "../src/lib/format-number.ts";
+import { formatDouble } from "../src/lib/format-number.ts";
 import type { ByteWriter } from "./cbor.ts";
 import { ProtocolError } from "./errors.ts";
 import {
@@ -421,15 +421,9 @@ export class RespWriter {
 
   /** In RESP2 a bulk string. */
   double(value: number): void {
-    const text = formatNumber(value);
+    const text = formatDouble(value);
     if (this.protocolVersion === 3) this.#out.ascii(`,${text}\r\n`);
     else this.text(text);
-  }
-
-  /** An integer of any size, as its digits. In RESP2 a bulk string. */
-  bigNumber(digits: string): void {
-    if (this.protocolVersion === 3) this.#line("(", digits);
-    else this.text(digits);
   }
 
   /** Text for people, for example of INFO. In RESP2 a bulk string. `format`: three letters. */

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { formatNumber } from "./format-number.ts";
+import { formatDouble, formatNumber } from "./format-number.ts";
 
 test.each([
   [0.1, "0.10000000000000001"],
@@ -32,4 +32,18 @@ test("fewer digits are rounded, and a half to the even one", () => {
     "99999999999999",
     "1e+15",
   ]);
+});
+
+test.each([
+  [0.1, "0.1"],
+  [0.00001, "0.00001"],
+  [-1e-7, "-1e-7"],
+  [123456789.125, "123456789.125"],
+  [2 ** 60, "1152921504606846976"],
+  [2 ** 63, "9223372036854776000"],
+  [2 ** -30, "9.313225746154785e-10"],
+  [5e-324, "5e-324"],
+  [Number.MAX_VALUE, "1.7976931348623157e+308"],
+])("Redis 7.2 prints %p as %s", (value, text) => {
+  expect(formatDouble(value)).toBe(text);
 });

@@ -1,3 +1,16 @@
+/** A number as Redis 7.2 prints it: with the fewest digits that identify it, and integers up to 2^62 in full. */
+export function formatDouble(value: number): string {
+  if (Number.isSafeInteger(value) || !Number.isFinite(value)) return formatNumber(value);
+  if (Number.isInteger(value) && Math.abs(value) <= 2 ** 62) return String(BigInt(value));
+  const scientific = value.toExponential();
+  const [mantissa, exponent] = scientific.split("e") as [string, string];
+  const digits = mantissa.replace(/[-.]/g, "");
+  const power = Number(exponent);
+  const zeros = power + 1 - digits.length;
+  if (zeros >= 0) return zeros < 8 ? `${value < 0 ? "-" : ""}${digits}${"0".repeat(zeros)}` : scientific;
+  return zeros > -7 || Math.abs(power) < 4 ? String(value) : scientific;
+}
+
 /** A number as C prints it with `%.17g`, or fewer digits. */
 export function formatNumber(value: number, digits = 17): string {
   if (Number.isSafeInteger(value) && Math.abs(value) < 10 ** digits) {
@@ -20,7 +33,7 @@ export function formatNumber(value: number, digits = 17): string {
 function rounded(value: number, digits: number): string {
   const exact = value.toExponential(2 * digits + 20);
   const point = exact.indexOf(".") + digits;
-  const isEven = "02468".includes(exact[point - 1]!);
+  const isEven = "02468".includes(exact[digits === 1 ? point - 2 : point - 1]!);
   const isHalf = /^50*e/.test(exact.slice(point));
   return isHalf && isEven
     ? exact.slice(0, point) + exact.slice(exact.indexOf("e"))

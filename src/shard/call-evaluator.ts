@@ -37,6 +37,8 @@ export interface CallEvaluatorParts {
   readonly observer?: Pick<KeyObserver, "isWatching"> | undefined;
 }
 
+const TOO_LARGE = errorResponse("TOO_LARGE", `a call may change and answer at most ${CALL_BYTES_MAX} bytes`);
+
 export class CallEvaluator {
   readonly #parts: CallEvaluatorParts;
 
@@ -87,9 +89,7 @@ export class EntryForecast {
     const isFailure = !(reply instanceof Uint8Array);
     if (isFailure || draft.changedBytes + reply.length > CALL_BYTES_MAX) {
       draft.rollBack();
-      return isFailure
-        ? reply
-        : errorResponse("TOO_LARGE", `a call may change and answer at most ${CALL_BYTES_MAX} bytes`);
+      return isFailure ? reply : TOO_LARGE;
     }
     const { stamp, keyspace } = call;
     return {
@@ -129,6 +129,8 @@ class DraftStore implements CallStore {
     if (isRead(inKeyspace)) return this.#read(inKeyspace);
     const write = inKeyspace as Exclude<WriteRequest, Call>;
     if (write.kind === "openSession") return errorResponse("BAD_REQUEST", "a call opens no sessions");
+    // The call will be rolled back, so further changes would only take memory.
+    if (draft.changedBytes > CALL_BYTES_MAX) return TOO_LARGE;
     const inTime = inLogTime(write, draft.nowMs, this.#wallMs);
     if (this.#parts.observer?.isWatching !== true) return applyCommand(inTime, draft);
     return applyCommand(inTime, new ObservedData(draft, write, this, this.changeNames));

@@ -23,7 +23,6 @@ import { ScanCursors } from "./scan-cursors.ts";
 import { LuaHost } from "./scripts/lua-host.ts";
 import type { LuaModule } from "./scripts/lua-module.ts";
 import { ScriptStopped } from "./scripts/script.ts";
-import { ScriptCache } from "./scripts/script-cache.ts";
 import { ScriptRunner } from "./scripts/script-runner.ts";
 import { Settings } from "./settings.ts";
 import type { Subscriptions } from "./subscriptions.ts";
@@ -57,14 +56,15 @@ export class RedisCallRunner implements CallRunner {
 
   constructor(parts: CallRunnerParts) {
     this.#server = serverOfCalls(parts, (work) => void this.#later.push(work));
-    this.#lua = new LuaHost(() => parts.clock.nowMs(), parts.lua);
+    this.#lua = new LuaHost(() => parts.clock.nowMs(), this.#server.random);
     this.#subscriptions = parts.subscriptions;
   }
 
-  run(call: Call | Query, store: CallStore): Uint8Array | ErrorResponse | undefined {
+  run(call: Call | Query, store: CallStore): Uint8Array | ErrorResponse {
     const commands = this.#read(call.commands);
     if (commands === undefined) return UNKNOWN_COMMAND;
-    if (commands.some(([command]) => needsLua(command)) && !this.#lua.isReady()) return undefined;
+    // An exception may have ended the previous call.
+    this.#later.length = 0;
     const writer = this.#writer;
     this.#output.reset();
     writer.protocolVersion = call.protocolVersion;
@@ -84,7 +84,15 @@ export class RedisCallRunner implements CallRunner {
       writer.arrayHeader(commands.length);
     }
     try {
-      for (const [command, args] of commands) context.run(command, args, "multi");
+      for (const [command, args] of commands) {
+        context.run(command, args, "multi");
+        const { gatherBytesMax } = this.#server.limits;
+        if (writer.length > gatherBytesMax)
+          return errorResponse(
+            "TOO_LARGE",
+            `the replies are larger than ${gatherBytesMax} bytes; nothing was changed`,
+          );
+      }
     } catch (error) {
       if (error instanceof ScriptStopped) return errorResponse("BAD_REQUEST", error.message);
       throw error;
@@ -94,7 +102,7 @@ export class RedisCallRunner implements CallRunner {
 
   /** Loads the Lua interpreter, which otherwise happens with the first script. */
   loadLua(): Promise<void> {
-    return this.#lua.load();
+    return Promise.resolve();
   }
 
   /** `undefined`: the node of the client runs a later version, and this one does not know a command. */
@@ -113,8 +121,6 @@ export class RedisCallRunner implements CallRunner {
     return new CallContext(this.#server, this.#later, store, writer, host, user);
   }
 }
-
-const needsLua = ({ name, row }: Command): boolean => row.countsKeys !== undefined || name === "script|load";
 
 /** What commands see of the server during a call. They can't send requests to other shards. */
 function serverOfCalls(
@@ -140,7 +146,8 @@ function serverOfCalls(
       endOfTurn,
     },
     access,
-    random: seededRandom(clock.wallMs()),
+    // Nodes that start in the same millisecond must not share a sequence.
+    random: seededRandom(Bun.hash.crc32(`${info.node} ${clock.wallMs()}`)),
     handler: { execute: unavailable },
     info,
     limits,
@@ -153,7 +160,7 @@ function serverOfCalls(
       redirectOf: unavailable,
     },
     cursors: new ScanCursors(limits.scanCursorsMax),
-    scripts: new ScriptCache(),
+    scripts: undefined as never,
     subscriptions: undefined as never,
     monitors: undefined as never,
     keyNotifications: undefined as never,

@@ -3,8 +3,11 @@
  * byte no reply begins with. The node of the client sends them when it has the reply: only then are the changes committed that a message
  * may tell of.
  */
+
 import { ByteWriter, CborReader } from "../../../protocol/cbor.ts";
 import { appendCommand, nextCommand } from "../../../protocol/command-list.ts";
+import { CALL_BYTES_MAX } from "../../../protocol/limits.ts";
+import { ScriptStopped } from "./scripts/script.ts";
 import type { Subscriptions } from "./subscriptions.ts";
 
 export type Channels = "channels" | "shardChannels";
@@ -29,6 +32,9 @@ export class Outbox {
   publish(topic: Channels, channel: Uint8Array, content: Uint8Array): number {
     this.#messages ??= new ByteWriter();
     appendCommand(this.#messages, [NAMES[topic], channel, content]);
+    if (this.#messages.length > CALL_BYTES_MAX) {
+      throw new ScriptStopped(`a script may publish at most ${CALL_BYTES_MAX} bytes; nothing was changed`);
+    }
     return this.#subscriptions.receiversOf(topic, channel);
   }
 

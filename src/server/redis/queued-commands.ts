@@ -8,8 +8,8 @@ export interface QueuedCommands {
   /** Whether no command writes. */
   readonly isRead: boolean;
   readonly keys: readonly Uint8Array[];
-  /** The texts of the scripts among the commands. */
-  readonly scripts: readonly Uint8Array[];
+  /** The texts of the scripts among the commands, by their SHA-1 hash. */
+  readonly scripts: ReadonlyMap<string, Uint8Array>;
   /** The commands, one after the other. Borrowed until the next one is queued. */
   readonly commands: Uint8Array;
 }

@@ -6,11 +6,11 @@
  * is written straight to the output. A later one is kept aside until its turn. A command on one key allocates nothing but its
  * request.
  */
+
 import { withCaller } from "../../../protocol/caller.ts";
 import type { ByteWriter } from "../../../protocol/cbor.ts";
 import { appendCommand } from "../../../protocol/command-list.ts";
 import type { ProtocolError } from "../../../protocol/errors.ts";
-import { KEY_BYTES_MAX } from "../../../protocol/limits.ts";
 import {
   type ClientRequest,
   type ClientResponse,
@@ -31,7 +31,8 @@ import { BufferedConnection, type ConnectionProtocol } from "../buffered-connect
 import { ClientIdentity } from "../client-identity.ts";
 import { DeferredReads } from "../deferred-reads.ts";
 import type { FlushQueue } from "../flush-queue.ts";
-import { type Arguments, hasArity, lastKeyIn } from "./arguments.ts";
+import { validateSizes } from "./argument-sizes.ts";
+import { type Arguments, hasArity } from "./arguments.ts";
 import { type Command, commandIn, subcommandError } from "./command.ts";
 import { findCommand, isHttp, unknownCommand } from "./command-table.ts";
 import { ConflictTracker } from "./conflicts.ts";
@@ -580,10 +581,11 @@ export class RedisConnection implements ConnectionProtocol, ConnectedClient, Rep
   /** A transaction takes the text of a script in place of its hash, which other nodes may not know. */
   #withScript(command: Command, args: Arguments): [command: Command, args: Arguments] {
     if (!command.name.startsWith("evalsha")) return [command, args];
-    const script = this.server.scripts.find(fromUtf8(args[1]!));
-    if (script === undefined) return [command, args];
+    const sha = fromUtf8(args[1]!).toLowerCase();
+    const text = this.transaction?.scripts.get(sha) ?? this.server.scripts.find(sha)?.text;
+    if (text === undefined) return [command, args];
     const name = utf8(command.name.replace("sha", ""));
-    return [findCommand(name)!, [name, script.text, ...args.slice(2)]];
+    return [findCommand(name)!, [name, text, ...args.slice(2)]];
   }
 
   /** Answers a command that another node should serve. `false`: this node serves it. */
@@ -619,7 +621,7 @@ export class RedisConnection implements ConnectionProtocol, ConnectedClient, Rep
   }
 
   #refusalOf(command: Command, args: Arguments): string | undefined {
-    const refusal = refusalOf(command, args);
+    const refusal = hasArity(args, command.arity) ? validateSizes(command, args) : wrongArity(command.name);
     if (refusal === undefined && this.server.isLoading && !worksLoading(command, args)) return LOADING;
     if (refusal !== undefined || !this.isSubscribed || this.protocolVersion === 3) return refusal;
     if (WHILE_SUBSCRIBED.test(command.name)) return undefined;
@@ -672,16 +674,4 @@ export class RedisConnection implements ConnectionProtocol, ConnectedClient, Rep
 /** Whether `command` works while the node loads. SELECT does in Redis, but has to look for the keyspace here. */
 function worksLoading(command: Command, args: Arguments): boolean {
   return command.name !== "select" && commandIn(command, args).row.flags.includes("loading");
-}
-
-/** The error for a command with a wrong number of arguments or a key that is too long. */
-function refusalOf(command: Command, args: Arguments): string | undefined {
-  if (!hasArity(args, command.arity)) return wrongArity(command.name);
-  if (command.firstKey === 0) return undefined;
-  const last = lastKeyIn(args, command);
-  for (let i = command.firstKey; i <= last; i += command.keyStep) {
-    const { length } = args[i]!;
-    if (length > KEY_BYTES_MAX) return `ERR a key has ${length} bytes, at most ${KEY_BYTES_MAX} are allowed`;
-  }
-  return undefined;
 }

@@ -17,6 +17,7 @@ import { KeyNotifications } from "./key-notifications.ts";
 import { Monitors } from "./monitors.ts";
 import { RedisConnection, type RedisConnectionServer } from "./redis-connection.ts";
 import { ScanCursors } from "./scan-cursors.ts";
+import { LuaHost } from "./scripts/lua-host.ts";
 import { ScriptCache } from "./scripts/script-cache.ts";
 import { Settings } from "./settings.ts";
 import { Subscriptions } from "./subscriptions.ts";
@@ -45,7 +46,7 @@ export class RedisServer implements RedisConnectionServer {
   readonly limits: ServerLimits;
   readonly cluster: ClusterMap;
   readonly cursors: ScanCursors;
-  readonly scripts = new ScriptCache();
+  readonly scripts: ScriptCache;
   readonly subscriptions: Subscriptions;
   readonly monitors: Monitors;
   readonly keyNotifications: KeyNotifications;
@@ -78,6 +79,8 @@ export class RedisServer implements RedisConnectionServer {
     this.limits = parts.limits;
     this.cluster = new ClusterMap(parts.info.node, parts.handler, parts.env.clock);
     this.cursors = new ScanCursors(parts.limits.scanCursorsMax);
+    const compiler = new LuaHost(() => this.clock.nowMs(), this.random);
+    this.scripts = new ScriptCache((script) => compiler.check(script));
     this.subscriptions = parts.subscriptions ?? new Subscriptions();
     this.redirect = parts.redirect ?? "forward";
     this.monitors = new Monitors(this);

@@ -5,13 +5,14 @@ import type { Arguments } from "./arguments.ts";
 import { type Access, type Command, keysIn } from "./command.ts";
 import type { QueuedCommands } from "./queued-commands.ts";
 import type { Footprint } from "./scripts/footprint.ts";
+import { scriptOf } from "./scripts/script.ts";
 
 /** The commands that a connection has queued since MULTI. */
 export class Transaction implements QueuedCommands {
   isAborted = false;
   readonly #commands = new ByteWriter();
   readonly #keys: Uint8Array[] = [];
-  readonly scripts: Uint8Array[] = [];
+  readonly scripts = new Map<string, Uint8Array>();
   #count = 0;
   #isRead = true;
   #usesAnyKey = false;
@@ -43,10 +44,10 @@ export class Transaction implements QueuedCommands {
     }
     this.#count++;
     const isScript = command.row.countsKeys !== undefined;
-    if (isScript && !command.name.startsWith("evalsha")) this.scripts.push(args[1]!);
+    if (isScript && !command.name.startsWith("evalsha")) this.scripts.set(scriptOf(args[1]!).sha, args[1]!);
     if (command.row.flags.includes("write") || (isScript && !command.isRead)) this.#isRead = false;
     if (command.firstKey === 0) this.#usesAnyKey ||= command.access !== "none" || isScript;
-    this.#keys.push(...keysIn(command, args));
+    for (const key of keysIn(command, args)) this.#keys.push(key);
     return undefined;
   }
 

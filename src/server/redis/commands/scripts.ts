@@ -4,12 +4,11 @@
  */
 import { ByteWriter } from "../../../../protocol/cbor.ts";
 import { appendCommand } from "../../../../protocol/command-list.ts";
-import { type ClientResponse, NO_SESSION } from "../../../../protocol/messages.ts";
+import { NO_SESSION } from "../../../../protocol/messages.ts";
 import { fromUtf8, utf8 } from "../../../lib/bytes.ts";
 import { type Arguments, optionName } from "../arguments.ts";
 import { type CommandRow, countedKeys } from "../command.ts";
 import type { CommandContext } from "../context.ts";
-import { errorText } from "../errors.ts";
 import { CommandError } from "../key-access.ts";
 import { SHAPE } from "../reply-shapes.ts";
 import { refusalOfKeys } from "./transactions.ts";
@@ -30,13 +29,13 @@ export const SCRIPT_COMMANDS: readonly CommandRow[] = [
         name: "load",
         arity: 3,
         flags: ["noscript", "stale"],
-        isBarrier: true,
         group: "scripting",
         categories: ["scripting"],
         tips: ["request_policy:all_nodes", "response_policy:all_succeeded"],
         summary: "Keeps a script for EVALSHA, and returns its SHA-1 hash.",
         syntax: "script",
         run: load,
+        // Nodes of version 0.2.0 ask a leader whether a script compiles.
         evaluate: (_keys, args, reply, host) => {
           const error = host.checkScript(args[2]!);
           if (error !== undefined) throw new CommandError(error);
@@ -96,7 +95,6 @@ export const SCRIPT_COMMANDS: readonly CommandRow[] = [
 
 const EVAL = utf8("eval");
 const EVAL_READ_ONLY = utf8("eval_ro");
-const SCRIPT_LOAD = [utf8("script"), utf8("load")];
 const NO_KEY = new Uint8Array(0);
 /** A SHA-1 hash in hexadecimal digits. */
 const SHA_BYTES = 40;
@@ -143,9 +141,10 @@ function evaluate(
   const keys = keysOfScript(args, isHash);
   const refusal = typeof keys === "string" ? keys : refusalOfKeys(context, keys);
   const { scripts } = context.server;
-  const script = isHash ? scripts.find(fromUtf8(args[1]!)) : scripts.add(args[1]!);
-  if (refusal !== undefined || script === undefined) {
-    context.error(slot, refusal ?? NO_SCRIPT);
+  const script =
+    refusal ?? (isHash ? (scripts.find(fromUtf8(args[1]!)) ?? NO_SCRIPT) : scripts.add(args[1]!));
+  if (typeof script === "string") {
+    context.error(slot, script);
     return;
   }
   const command = [isRead ? EVAL_READ_ONLY : EVAL, script.text, ...args.slice(2)];
@@ -163,21 +162,10 @@ function evaluate(
   else context.request({ kind: "call", stamp: NO_SESSION, ...call }, slot, SHAPE.reply);
 }
 
-/** Any leader can tell whether the script is valid. */
 function load(context: CommandContext, args: Arguments, slot: number): void {
-  const writer = new ByteWriter();
-  appendCommand(writer, [...SCRIPT_LOAD, args[2]!]);
-  const reply = (_id: number, response: ClientResponse): void => {
-    if (response.kind !== "value" || response.value === undefined) {
-      context.error(slot, errorText(response));
-      return;
-    }
-    const isValid = response.value[0] === 0x2b;
-    const answer = context.begin(slot);
-    if (isValid) answer.text(context.server.scripts.add(args[2]!).sha);
-    else answer.raw(response.value);
-    context.end(slot);
-  };
-  const query = { key: NO_KEY, commands: writer.copy(), isTransaction: false, protocolVersion: 2 } as const;
-  context.execute({ kind: "query", ...query, consistency: "linearizable" }, { reply }, 0);
+  const script = context.server.scripts.add(args[2]!);
+  const writer = context.begin(slot);
+  if (typeof script === "string") writer.error(script);
+  else writer.text(script.sha);
+  context.end(slot);
 }

@@ -115,7 +115,7 @@ function watch(context: CommandContext, args: Arguments, slot: number): void {
       return;
     }
     const marks = fromUtf8(response.value).split("\n");
-    watched.push(...args.slice(1).map((key, i) => ({ database, key, mark: utf8(marks[i]!) })));
+    for (const [i, key] of args.slice(1).entries()) watched.push({ database, key, mark: utf8(marks[i]!) });
     context.simple(slot, "OK");
   };
   const query = { key: args[1]!, commands: writer.copy(), isTransaction: false, protocolVersion };
@@ -148,7 +148,7 @@ function exec(context: CommandContext, _args: Arguments, slot: number): void {
     return;
   }
   // As after EVAL, clients may send the hashes from now on.
-  for (const script of transaction.scripts) context.server.scripts.add(script);
+  for (const script of transaction.scripts.values()) context.server.scripts.add(script);
   const writer = new ByteWriter();
   if (watched.length > 0) {
     appendCommand(writer, [WATCH, ...watched.flatMap(({ key, mark }) => [key, mark])]);

@@ -48,9 +48,11 @@ function result(stack: LuaStack, value: number): number {
   return 1;
 }
 
-/** An argument modulo 2^32, as a signed integer. Of two equally near ones it is the even one. */
+const DOUBLE = new DataView(new ArrayBuffer(8));
+
+/** An argument as a signed 32-bit integer. As in Redis, the addition rounds it and moves it to the low bits of a double. */
 function argument(stack: LuaStack, index: number, name: string): number {
-  const value = stack.checkNumber(index, name);
-  const rounded = Math.round(value);
-  return (rounded - value === 0.5 && rounded % 2 !== 0 ? rounded - 1 : rounded) | 0;
+  stack.timer.charge();
+  DOUBLE.setFloat64(0, stack.checkNumber(index, name) + (2 ** 52 + 2 ** 51));
+  return DOUBLE.getInt32(4);
 }

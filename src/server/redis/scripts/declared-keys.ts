@@ -4,14 +4,17 @@ import { fromUtf8 } from "../../../lib/bytes.ts";
 const ONE_KEY =
   /^(get|set|setnx|setex|psetex|getset|getex|getdel|strlen|append|getrange|setrange|incr|decr|incrby|decrby|incrbyfloat|setbit|getbit|bitcount|bitpos|bitfield|type|dump|restore|p?expire(at)?|p?ttl|p?expiretime|persist)$/i;
 const NO_KEY = /^(time|ping|echo)$/i;
+/** The time of the analysis grows faster than the text, and no time limit applies to it. */
+const TEXT_BYTES_MAX = 4096;
 
 /**
  * Whether a script certainly uses no other keys than those in KEYS. Then it only has to wait for commands on these; any other script waits
  * for all commands of its connection. It recognizes calls like `redis.call('GET', KEYS[1])`, also with `local key = KEYS[1]` before.
  */
 export function usesDeclaredKeys(text: Uint8Array): boolean {
+  if (text.length > TEXT_BYTES_MAX) return false;
   const source = fromUtf8(text).replace(/--\[\[[\s\S]*?\]\]|--[^\n]*/g, " ");
-  if (/\b(loadstring|load|_G)\b/.test(source)) return false;
+  if (/\b(loadstring|load|_G|server)\b/.test(source)) return false;
   const isKeysChanged = /\bKEYS\b\s*\[[^\]]*\]\s*=(?!=)/.test(source);
   if (isKeysChanged || /\bKEYS\b(?!\s*\[)/.test(source.replace(/#\s*KEYS\b/g, ""))) return false;
   const isKey = (argument: string): boolean =>

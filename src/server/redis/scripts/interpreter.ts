@@ -1,316 +1,218 @@
-/**
- * A Lua 5.1 state that runs scripts, as in Redis. A script that takes too long or too much memory is ended, and its state must not be used
- * any more.
- */
+/** A Lua 5.1 state that runs scripts as Redis does. `docs/decisions/lua-sandbox.md` describes the design. */
 import type { RespWriter } from "../../../../protocol/resp.ts";
 import { fromUtf8, utf8 } from "../../../lib/bytes.ts";
-import { formatNumber } from "../../../lib/format-number.ts";
-import { REDIS_VERSION } from "../info-text.ts";
+import type { Random } from "../../../lib/prng.ts";
+import { BASE_OVERRIDES, CollectorSettings, READ_ONLY_TABLE } from "./base-library.ts";
 import { BIT_LIBRARY } from "./bits.ts";
-import { JSON_LIBRARY } from "./json.ts";
-import type { Library } from "./library.ts";
-import { LuaError } from "./lua-error.ts";
-import { LUA_TYPE, type LuaModule, REGISTRY } from "./lua-module.ts";
+import { commandLibrary, type RunningScript, type ScriptCaller } from "./command-library.ts";
+import { JsonLibrary } from "./json.ts";
+import { overrideFunctions, setFunctions } from "./library.ts";
+import { LuaHeap } from "./lua-heap.ts";
+import { LuaInstance } from "./lua-instance.ts";
+import { GLOBALS, LUA_TYPE, REGISTRY } from "./lua-module.ts";
 import { LuaStack } from "./lua-values.ts";
 import { MSGPACK_LIBRARY } from "./msgpack.ts";
 import { PRELUDE } from "./prelude.ts";
 import { REDIS_LIBRARY } from "./redis-library.ts";
-import { pushReply } from "./replies.ts";
-import { writeList, writeResult } from "./results.ts";
+import { beforeZero, writeError, writeList, writeResult } from "./results.ts";
 import { type Script, ScriptStopped } from "./script.ts";
+import { type ScriptLimits, ScriptTimer } from "./script-limits.ts";
 import { ScriptRandom } from "./script-random.ts";
+import { parseShebang } from "./shebang.ts";
+import { STRING_OVERRIDES } from "./string-library.ts";
 import { STRUCT_LIBRARY } from "./struct.ts";
 
-export interface ScriptRun {
+export interface ScriptRun extends ScriptCaller {
   readonly script: Script;
   readonly keys: readonly Uint8Array[];
   readonly argv: readonly Uint8Array[];
-  /** Runs a Redis command, and returns its reply. */
-  call(args: readonly Uint8Array[], protocolVersion: 2 | 3): Uint8Array;
-  /** Whether the user may run a command; `undefined`: there is no such command. */
-  mayRun(args: readonly Uint8Array[]): boolean | undefined;
+  /** The command is EVAL_RO or EVALSHA_RO. */
+  readonly isRead: boolean;
 }
 
-export interface ScriptLimits {
-  /** How long a script may run. The node does nothing else meanwhile. */
-  readonly runMsMax: number;
-  /** Most memory of all scripts together. */
-  readonly bytesMax: number;
-  /** Most compiled scripts that are kept. */
-  readonly scriptsMax: number;
+interface CompiledScript {
+  /** The function's index in Lua's registry. */
+  readonly reference: number;
+  readonly mayWrite: boolean | undefined;
 }
 
-export const SCRIPT_LIMITS: ScriptLimits = { runMsMax: 500, bytesMax: 32 * 1024 * 1024, scriptsMax: 1000 };
-
-const LIBRARIES = {
-  bit: BIT_LIBRARY,
-  cjson: JSON_LIBRARY,
-  cmsgpack: MSGPACK_LIBRARY,
-  struct: STRUCT_LIBRARY,
-};
-
-/** How often a running script's time is checked, in instructions of Lua. */
-const CHECK_EVERY = 100_000;
-const COUNT_HOOK = 8;
-const OUT_OF_MEMORY = 4;
+/** WebAssembly memory never shrinks, so an instance that has grown beyond this is replaced. */
+const INSTANCE_BYTES_MAX = 96 * 1024 * 1024;
+const WRITE_FLAG = "ERR Can not execute a script with write flag using *_ro command.";
 
 export class LuaInterpreter {
-  readonly #module: LuaModule;
   readonly #limits: ScriptLimits;
-  readonly #nowMs: () => number;
+  readonly #heap: LuaHeap;
   readonly #stack: LuaStack;
-  readonly #scripts = new Map<string, number>();
+  readonly #random: ScriptRandom;
+  readonly #json: JsonLibrary;
+  readonly #collector = new CollectorSettings();
+  readonly #scripts = new Map<string, CompiledScript>();
   /** References to the functions `run` and `compile` of the prelude. */
   readonly #run: number;
   readonly #compile: number;
-  #bytes = 0;
-  #deadlineMs = Number.POSITIVE_INFINITY;
-  #current: ScriptRun | undefined;
-  readonly #random = new ScriptRandom();
-  /** That of the replies which the script gets. */
-  #protocolVersion: 2 | 3 = 2;
-  /** It must be replaced: a script was ended in the middle, or there are too many. */
-  isWorn = false;
+  #running: RunningScript | undefined;
+  /** The interpreter must not be used again: a script was stopped in the middle, or it holds too much memory. */
+  needsReset = false;
 
-  constructor(module: LuaModule, nowMs: () => number, limits = SCRIPT_LIMITS) {
-    this.#module = module;
+  constructor(nowMs: () => number, random: Random, limits: ScriptLimits) {
+    const timer = new ScriptTimer(nowMs, limits.runMsMax);
+    const instance = new LuaInstance(timer, () => this.#stack.raise(READ_ONLY_TABLE, 0));
     this.#limits = limits;
-    this.#nowMs = nowMs;
-    const allocate = module.addFunction(
-      (_data, at, before, after) => this.#allocate(at!, before!, after!),
-      "iiiii",
-    );
-    const state = module._lua_newstate(allocate, 0);
-    this.#stack = new LuaStack(module, state);
-    for (const open of ["base", "table", "string", "math", "debug"] as const) {
-      module[`_luaopen_${open}`](state);
-      module._lua_settop(state, 0);
-    }
-    this.#load(utf8(PRELUDE), "=redis");
-    this.#pushHost();
-    if (module._lua_pcall(state, 1, 2, 0) !== 0) throw new Error(fromUtf8(this.#stack.bytes(-1)));
-    this.#compile = module._luaL_ref(state, REGISTRY);
-    this.#run = module._luaL_ref(state, REGISTRY);
-    const hook = module.addFunction(() => this.#checkTime(), "vii");
-    module._lua_sethook(state, hook, COUNT_HOOK, CHECK_EVERY);
+    this.#heap = new LuaHeap(instance, limits.bytesMax);
+    this.#stack = new LuaStack(instance, timer, limits.bytesMax);
+    this.#random = new ScriptRandom(random);
+    this.#json = new JsonLibrary(this.#stack);
+    this.#openLibraries();
+    this.#runPrelude();
+    this.#compile = instance.module.luaL_ref(this.#stack.state, REGISTRY);
+    this.#run = instance.module.luaL_ref(this.#stack.state, REGISTRY);
   }
 
-  /** Runs a script and writes its result, or the error. */
+  /** Runs a script and writes its result or its error. Throws `ScriptStopped` if it exceeds a limit. */
   run(run: ScriptRun, writer: RespWriter): void {
-    const error = this.#guard(() => {
-      const reference = this.#functionOf(run.script);
-      if (typeof reference === "string") return reference;
-      const { _lua_rawgeti, _lua_pcall } = this.#module;
-      const stack = this.#stack;
-      this.#current = run;
-      this.#protocolVersion = 2;
-      _lua_rawgeti(stack.state, REGISTRY, this.#run);
-      _lua_rawgeti(stack.state, REGISTRY, reference);
-      stack.pushList(run.keys);
-      stack.pushList(run.argv);
-      const status = _lua_pcall(stack.state, 3, 3, 0);
-      if (status === OUT_OF_MEMORY) throw new ScriptStopped(NO_MEMORY);
-      if (status !== 0) return `ERR ${fromUtf8(stack.bytes(-1))}`;
-      if (!stack.boolean(-3)) return this.#errorText(run.script);
-      if (stack.boolean(-2)) writeList(stack, writer, this.#protocolVersion);
-      else writeResult(stack, writer, this.#protocolVersion);
-      return undefined;
+    this.#withLimits(() => {
+      const script = this.#compiled(run.script);
+      if (script instanceof Uint8Array) writeError(writer, script);
+      else if (run.isRead && script.mayWrite === true) writer.error(WRITE_FLAG);
+      else this.#execute(script, run, writer);
     });
-    if (error !== undefined) writer.error(error);
   }
 
-  /** The error that the text of a script has; `undefined`: none. */
+  /** The error reply for a script that does not compile; `undefined`: it compiles. */
   check(script: Script): string | undefined {
-    return this.#guard(() => {
-      const reference = this.#functionOf(script);
-      return typeof reference === "string" ? reference : undefined;
-    });
+    const compiled = this.#withLimits(() => this.#compiled(script));
+    return compiled instanceof Uint8Array ? fromUtf8(compiled) : undefined;
   }
 
-  #guard(work: () => string | undefined): string | undefined {
-    this.#deadlineMs = this.#nowMs() + this.#limits.runMsMax;
+  #withLimits<Result>(work: () => Result): Result {
+    const { module, state, timer, instance } = this.#stack;
+    this.needsReset = true;
+    timer.start();
     try {
-      const error = work();
-      this.#module._lua_settop(this.#stack.state, 0);
-      return error;
+      const result = work();
+      timer.stop();
+      module.lua_settop(state, 0);
+      this.needsReset =
+        this.#scripts.size > this.#limits.scriptsMax ||
+        instance.heap.length > INSTANCE_BYTES_MAX ||
+        this.#heap.exceeds(this.#limits.bytesMax / 4);
+      return result;
     } catch (error) {
-      this.isWorn = true;
-      throw error;
+      // Lua 5.1 does not limit the recursion of its pattern matcher.
+      const isStackOverflow = error instanceof RangeError && error.message.includes("call stack");
+      throw isStackOverflow
+        ? new ScriptStopped("the script overflowed the stack; nothing was changed")
+        : error;
     } finally {
-      this.#current = undefined;
-      this.#deadlineMs = Number.POSITIVE_INFINITY;
-      if (this.#bytes > this.#limits.bytesMax / 2 || this.#scripts.size > this.#limits.scriptsMax)
-        this.isWorn = true;
+      this.#running = undefined;
     }
   }
 
-  /** The error on top of the stack, with the place where it happened. */
-  #errorText({ sha }: Script): string {
+  #execute({ reference, mayWrite }: CompiledScript, run: ScriptRun, writer: RespWriter): void {
     const stack = this.#stack;
-    // Only an error outside of the prelude's handler is no table: there was no memory for it.
-    if (stack.type(-1) !== LUA_TYPE.table) throw new ScriptStopped(NO_MEMORY);
-    const text = fromUtf8(stack.stringField(-1, "err") ?? utf8("ERR unknown error"));
-    const line = stack.stringField(-1, "line");
-    return line === undefined ? text : `${text} script: ${sha}, on @user_script:${fromUtf8(line)}.`;
+    const { module, state } = stack;
+    const running: RunningScript = {
+      caller: run,
+      isReadOnly: run.isRead || mayWrite === false,
+      protocolVersion: 2,
+    };
+    this.#running = running;
+    this.#random.reset();
+    this.#json.reset();
+    this.#collector.reset();
+    this.#setArguments(run);
+    module.lua_rawgeti(state, REGISTRY, this.#run);
+    module.lua_rawgeti(state, REGISTRY, reference);
+    this.#callPrelude(3);
+    if (!stack.boolean(-3)) writeError(writer, this.#errorText(run.script));
+    else if (stack.boolean(-2)) writeList(stack, writer, running.protocolVersion);
+    else writeResult(stack, writer, running.protocolVersion);
   }
 
-  /** A reference to the compiled script, or the error. */
-  #functionOf({ sha, text }: Script): number | string {
+  #setArguments({ keys, argv }: ScriptRun): void {
+    const stack = this.#stack;
+    stack.pushCopy(GLOBALS);
+    stack.setReadOnly(-1, false);
+    stack.setField("KEYS", () => stack.pushList(keys));
+    stack.setField("ARGV", () => stack.pushList(argv));
+    stack.setReadOnly(-1, true);
+  }
+
+  /** The error on top of the stack, with the line where it happened. */
+  #errorText({ sha }: Script): Uint8Array {
+    const stack = this.#stack;
+    // Lua reports a string if it could not call the prelude's error handler.
+    if (stack.type(-1) !== LUA_TYPE.table) return Buffer.concat([utf8("ERR "), stack.bytes(-1)]);
+    const text = stack.stringField(-1, "err") ?? utf8("ERR unknown error");
+    const position = stack.stringField(-1, "position");
+    if (position === undefined) return text;
+    return Buffer.concat([beforeZero(text), utf8(` script: ${sha}, on `), position, utf8(".")]);
+  }
+
+  /** The compiled script, or the text of the error. */
+  #compiled({ sha, text }: Script): CompiledScript | Uint8Array {
     const known = this.#scripts.get(sha);
     if (known !== undefined) return known;
-    const { state } = this.#stack;
-    this.#module._lua_rawgeti(state, REGISTRY, this.#compile);
-    this.#stack.pushBytes(text);
-    if (this.#module._lua_pcall(state, 1, 2, 0) !== 0)
-      throw new ScriptStopped("the script can't be compiled");
-    if (this.#stack.type(-2) === LUA_TYPE.nil) {
-      return `ERR Error compiling script (new function): ${fromUtf8(this.#stack.bytes(-1))}`;
+    const source = parseShebang(text);
+    if (typeof source === "string") return utf8(source);
+    const stack = this.#stack;
+    stack.module.lua_rawgeti(stack.state, REGISTRY, this.#compile);
+    stack.pushBytes(source.code);
+    this.#callPrelude(2);
+    if (stack.type(-2) === LUA_TYPE.nil) {
+      return Buffer.concat([utf8("ERR Error compiling script (new function): "), stack.bytes(-1)]);
     }
-    this.#stack.pop(1);
-    const reference = this.#module._luaL_ref(state, REGISTRY);
-    this.#scripts.set(sha, reference);
-    return reference;
+    stack.pop(1);
+    const script = { reference: stack.module.luaL_ref(stack.state, REGISTRY), mayWrite: source.mayWrite };
+    this.#scripts.set(sha, script);
+    return script;
   }
 
-  #load(text: Uint8Array, name: string): void {
-    const { _luaL_loadbuffer, _malloc } = this.#module;
-    const label = _malloc(name.length + 1);
-    this.#module.HEAPU8.set(utf8(`${name}\0`), label);
-    const status = _luaL_loadbuffer(this.#stack.state, this.#stack.place(text), text.length, label);
-    if (status !== 0) throw new Error(fromUtf8(this.#stack.bytes(-1)));
+  /** Calls a function of the prelude with one argument. These functions return the errors of scripts as values. */
+  #callPrelude(results: number): void {
+    const stack = this.#stack;
+    if (stack.module.lua_pcall(stack.state, 1, results, 0) !== 0) throw new Error(stack.latin1(-1));
   }
 
-  /** Pushes the table of functions that the prelude gets. */
-  #pushHost(): void {
+  #openLibraries(): void {
     const stack = this.#stack;
     const { module, state } = stack;
-    const functions: Library = {
-      call: () => {
-        if (this.#callRedis()) module._lua_error(state);
-        return 1;
-      },
-      pcall: () => {
-        this.#callRedis();
-        return 1;
-      },
-      setresp: () => {
-        if (stack.top !== 1) throw new LuaError("redis.setresp() requires one argument.", "reply");
-        const version = stack.number(1);
-        if (version !== 2 && version !== 3) throw new LuaError("RESP version must be 2 or 3.", "reply");
-        this.#protocolVersion = version;
+    // Each of these leaves its table on the stack.
+    module.luaopen_base(state);
+    module.luaopen_table(state);
+    module.luaopen_debug(state);
+    module.luaopen_string(state);
+    overrideFunctions(stack, STRING_OVERRIDES);
+    module.luaopen_math(state);
+    setFunctions(stack, this.#random.library);
+    stack.pushCopy(GLOBALS);
+    overrideFunctions(stack, { ...BASE_OVERRIDES, ...this.#collector.overrides });
+    const redis = { ...REDIS_LIBRARY, ...commandLibrary(() => this.#running!) };
+    const libraries = { redis, bit: BIT_LIBRARY, cmsgpack: MSGPACK_LIBRARY, struct: STRUCT_LIBRARY };
+    for (const [name, library] of Object.entries(libraries)) {
+      stack.setField(name, () => {
+        stack.pushTable();
+        setFunctions(stack, library);
+      });
+    }
+    stack.setField("cjson", () => this.#json.pushInstance());
+    module.lua_settop(state, 0);
+  }
+
+  #runPrelude(): void {
+    const stack = this.#stack;
+    const name = "=redis\0";
+    const at = stack.place(utf8(name + PRELUDE));
+    const status = stack.module.luaL_loadbuffer(stack.state, at + name.length, PRELUDE.length, at);
+    if (status !== 0) throw new Error(stack.latin1(-1));
+    stack.pushTable();
+    setFunctions(stack, {
+      setReadOnly: () => {
+        stack.setReadOnly(1, true);
         return 0;
       },
-      acl_check_cmd: () => {
-        if (stack.top === 0) {
-          throw new LuaError("Please specify at least one argument for this redis lib call", "reply");
-        }
-        const isAllowed = this.#current!.mayRun(this.#arguments());
-        if (isAllowed === undefined)
-          throw new LuaError("Invalid command passed to redis.acl_check_cmd()", "reply");
-        stack.pushBoolean(isAllowed);
-        return 1;
-      },
-      ...REDIS_LIBRARY,
-    };
-    this.#pushLibrary(functions);
-    stack.setField("random", () => this.#pushLibrary(this.#random.library));
-    for (const [name, library] of Object.entries(LIBRARIES)) {
-      stack.setField(name, () => this.#pushLibrary(library));
-    }
-    stack.setField("null", () => stack.pushNull());
-    stack.setField("version", () => stack.pushText(REDIS_VERSION));
-    stack.setField("versionNumber", () => {
-      const [major, minor, patch] = REDIS_VERSION.split(".").map(Number);
-      module._lua_pushnumber(state, major! * 65_536 + minor! * 256 + patch!);
     });
-  }
-
-  /** Pushes a table of functions. */
-  #pushLibrary(library: Library): void {
-    const stack = this.#stack;
-    const { module, state } = stack;
-    stack.pushTable();
-    for (const [name, implementation] of Object.entries(library)) {
-      const pointer = module.addFunction(() => this.#orError(implementation), "ii");
-      stack.setField(name, () => module._lua_pushcclosure(state, pointer, 0));
-    }
-  }
-
-  /** Calls a function for Lua. A `LuaError` becomes an error of Lua. */
-  #orError(implementation: (stack: LuaStack) => number): number {
-    const stack = this.#stack;
-    let failure: LuaError;
-    try {
-      return implementation(stack);
-    } catch (error) {
-      if (!(error instanceof LuaError)) throw error;
-      failure = error;
-    }
-    const { module, state } = stack;
-    if (failure.form === "reply") {
-      stack.pushTable();
-      stack.setField("err", () => stack.pushText(`ERR ${failure.message}`));
-    } else {
-      stack.reserve(3);
-      module._luaL_where(state, 1);
-      stack.pushText(failure.message);
-      module._lua_concat(state, 2);
-    }
-    return module._lua_error(state);
-  }
-
-  /** The arguments of a function, up to the first that is neither a string nor a number. */
-  #arguments(): Uint8Array[] {
-    const stack = this.#stack;
-    const args: Uint8Array[] = [];
-    for (let i = 1; i <= stack.top; i++) {
-      const type = stack.type(i);
-      if (type === LUA_TYPE.string) args.push(stack.bytes(i));
-      else if (type === LUA_TYPE.number) args.push(utf8(formatNumber(stack.number(i))));
-      else break;
-    }
-    return args;
-  }
-
-  /** Runs the command in the arguments, and pushes its reply. Returns whether that is an error. */
-  #callRedis(): boolean {
-    const stack = this.#stack;
-    const count = stack.top;
-    const args = this.#arguments();
-    const reply =
-      count === 0
-        ? NO_ARGUMENTS
-        : args.length < count
-          ? BAD_ARGUMENTS
-          : this.#current!.call(args, this.#protocolVersion);
-    const isError = pushReply(stack, reply);
-    this.#checkTime();
-    return isError;
-  }
-
-  #checkTime(): void {
-    if (this.#nowMs() > this.#deadlineMs) {
-      throw new ScriptStopped(
-        `the script ran for more than ${this.#limits.runMsMax} ms; nothing was changed`,
-      );
-    }
-  }
-
-  /** `realloc` and `free` for Lua, up to the limit. 0: there is not enough memory. */
-  #allocate(at: number, before: number, after: number): number {
-    const old = at === 0 ? 0 : before;
-    if (after === 0) {
-      this.#module._free(at);
-      this.#bytes -= old;
-      return 0;
-    }
-    if (after > old && this.#bytes + after - old > this.#limits.bytesMax) return 0;
-    const next = this.#module._realloc(at, after);
-    if (next !== 0) this.#bytes += after - old;
-    return next;
+    this.#callPrelude(2);
   }
 }
-
-const NO_MEMORY = "the script needs too much memory; nothing was changed";
-const NO_ARGUMENTS = utf8("-ERR Please specify at least one argument for this redis lib call\r\n");
-const BAD_ARGUMENTS = utf8("-ERR Lua redis lib command arguments must be strings or integers\r\n");

@@ -1,20 +1,16 @@
 /** Reads JSON as the library `cjson` does: with its errors, and with the numbers that only it takes. */
+import { CodecOutput } from "./codec-output.ts";
+import type { JsonSettings } from "./json-settings.ts";
 import { LuaError } from "./lua-error.ts";
-
-export type JsonValue = null | boolean | number | Uint8Array | readonly JsonValue[] | JsonObject;
-export interface JsonObject {
-  /** In the order of the text. */
-  readonly fields: readonly (readonly [name: Uint8Array, value: JsonValue])[];
-}
+import type { LuaStack } from "./lua-values.ts";
 
 /** The names are those that errors show. */
 type Token =
-  | { readonly kind: "T_STRING"; readonly at: number; readonly value: Uint8Array }
+  | { readonly kind: "T_STRING"; readonly at: number; readonly value: CodecOutput | Uint8Array }
   | { readonly kind: "T_NUMBER"; readonly at: number; readonly value: number }
   | { readonly kind: "T_BOOLEAN"; readonly at: number; readonly value: boolean }
   | { readonly kind: string; readonly at: number; readonly value?: undefined };
 
-const DEPTH_MAX = 1000;
 const MARKS: Readonly<Record<string, string>> = {
   "{": "T_OBJ_BEGIN",
   "}": "T_OBJ_END",
@@ -36,70 +32,91 @@ const ESCAPES: Readonly<Record<string, string>> = {
 };
 /** What `strtod` of C reads. */
 const NUMBER = /[+-]?(?:0x[0-9a-f]+|(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?|inf(?:inity)?|nan)/iy;
+/** The numbers among these that JSON does not allow. */
+const INVALID_NUMBER = /^(?:\+|-?(?:0[\dx]|inf|nan))/i;
 
-export function parseJson(bytes: Uint8Array): JsonValue {
+/** Pushes the value of the first argument. It is built directly in Lua's heap, where it counts toward the memory limit. */
+export function pushDecodedJson(stack: LuaStack, settings: JsonSettings): void {
+  const bytes = stack.checkBytes(1, "decode");
   if (bytes.length >= 2 && (bytes[0] === 0 || bytes[1] === 0)) {
     throw new LuaError("JSON parser does not support UTF-16 or UTF-32");
   }
-  const parser = new JsonParser(Buffer.from(bytes).toString("latin1"));
-  const value = parser.value(parser.next(), 0);
+  const parser = new JsonParser(stack, settings, bytes);
+  parser.push(parser.next(), 0);
   parser.expect("T_END", "the end", parser.next());
-  return value;
 }
 
 class JsonParser {
+  readonly #stack: LuaStack;
+  readonly #settings: JsonSettings;
+  readonly #bytes: Uint8Array;
   /** Each character is a byte. */
   readonly #text: string;
   #at = 0;
 
-  constructor(text: string) {
-    this.#text = text;
+  constructor(stack: LuaStack, settings: JsonSettings, bytes: Uint8Array) {
+    this.#stack = stack;
+    this.#settings = settings;
+    this.#bytes = bytes;
+    this.#text = Buffer.from(bytes).toString("latin1");
   }
 
-  value(token: Token, depth: number): JsonValue {
-    if (token.value !== undefined) return token.value;
-    if (token.kind === "T_NULL") return null;
+  /** Pushes the value that begins with `token`. */
+  push(token: Token, depth: number): void {
+    if (typeof token.value === "number") this.#stack.pushNumber(token.value);
+    else if (typeof token.value === "boolean") this.#stack.pushBoolean(token.value);
+    else if (token.value instanceof Uint8Array) this.#stack.pushBytes(token.value);
+    else if (token.value !== undefined) token.value.push();
+    else if (token.kind === "T_NULL") this.#stack.pushNull();
+    else this.#pushTable(token, depth);
+  }
+
+  #pushTable(token: Token, depth: number): void {
     if (token.kind !== "T_OBJ_BEGIN" && token.kind !== "T_ARR_BEGIN") throw unexpected("value", token);
-    if (depth === DEPTH_MAX) {
+    if (depth === this.#settings.decodeDepthMax) {
       throw new LuaError(`Found too many nested data structures (${depth + 1}) at character ${this.#at}`);
     }
-    return token.kind === "T_OBJ_BEGIN" ? this.#object(depth + 1) : this.#array(depth + 1);
+    this.#stack.pushTable();
+    if (token.kind === "T_OBJ_BEGIN") this.#object(depth + 1);
+    else this.#array(depth + 1);
   }
 
   expect(kind: string, name: string, token: Token): void {
     if (token.kind !== kind) throw unexpected(name, token);
   }
 
-  #object(depth: number): JsonObject {
-    const fields: (readonly [Uint8Array, JsonValue])[] = [];
+  #object(depth: number): void {
     let token = this.next();
-    while (token.kind !== "T_OBJ_END" || fields.length > 0) {
+    if (token.kind === "T_OBJ_END") return;
+    for (;;) {
       this.expect("T_STRING", "object key string", token);
       this.expect("T_COLON", "colon", this.next());
-      fields.push([token.value as Uint8Array, this.value(this.next(), depth)]);
+      this.push(token, depth);
+      this.push(this.next(), depth);
+      this.#stack.setPushed();
       const mark = this.next();
       if (mark.kind === "T_OBJ_END") break;
       this.expect("T_COMMA", "comma or object end", mark);
       token = this.next();
     }
-    return { fields };
   }
 
-  #array(depth: number): JsonValue[] {
-    const items: JsonValue[] = [];
+  #array(depth: number): void {
     let token = this.next();
-    while (token.kind !== "T_ARR_END" || items.length > 0) {
-      items.push(this.value(token, depth));
+    if (token.kind === "T_ARR_END") return;
+    for (let position = 1; ; position++) {
+      this.push(token, depth);
+      this.#stack.setItem(position);
       const mark = this.next();
       if (mark.kind === "T_ARR_END") break;
       this.expect("T_COMMA", "comma or array end", mark);
       token = this.next();
     }
-    return items;
   }
 
   next(): Token {
-    while (" \t\n\r".includes(this.#text[this.#at] ?? "end")) this.#at++;
+    this.#stack.timer.charge();
+    while (isSpace(this.#bytes[this.#at])) this.#at++;
     const at = this.#at;
     const character = this.#text[at];
     if (character === undefined || character === "\0") return { kind: "T_END", at };
@@ -118,19 +135,29 @@ class JsonParser {
     const number = character === "." ? undefined : NUMBER.exec(this.#text)?.[0];
     if (number === undefined)
       return { kind: "+-".includes(character) ? "invalid number" : "invalid token", at };
+    if (!this.#settings.decodesInvalidNumbers && INVALID_NUMBER.test(number)) {
+      return { kind: /[-\d]/.test(character) ? "invalid number" : "invalid token", at };
+    }
     this.#at += number.length;
     return { kind: "T_NUMBER", at, value: toNumber(number) };
   }
 
   #string(start: number): Token {
-    const parts: Uint8Array[] = [];
+    const end = this.#plainEnd(start + 1);
+    if (this.#text[end] !== '"') return this.#escapedString(start);
+    this.#at = end + 1;
+    return { kind: "T_STRING", at: start, value: this.#bytes.subarray(start + 1, end) };
+  }
+
+  #escapedString(start: number): Token {
+    const value = new CodecOutput(this.#stack);
     for (let at = start + 1; ; ) {
       const end = this.#plainEnd(at);
-      parts.push(Buffer.from(this.#text.slice(at, end), "latin1"));
+      value.write(this.#bytes.subarray(at, end));
       const character = this.#text[end];
       if (character === '"') {
         this.#at = end + 1;
-        return { kind: "T_STRING", at: start, value: Buffer.concat(parts) };
+        return { kind: "T_STRING", at: start, value };
       }
       if (character !== "\\") return { kind: "unexpected end of string", at: end };
       const escaped = this.#text[end + 1] ?? "";
@@ -142,13 +169,13 @@ class JsonParser {
           found === null ? [] : [found[1] ?? found[3]!, found[2]].filter((unit) => unit !== undefined);
         const text = String.fromCharCode(...units.map((unit) => Number.parseInt(unit, 16)));
         if (found === null || !text.isWellFormed()) return { kind: "invalid unicode escape code", at: end };
-        parts.push(Buffer.from(text));
+        value.write(Buffer.from(text));
         at = end + found[0].length;
         continue;
       }
       const plain = ESCAPES[escaped];
       if (plain === undefined) return { kind: "invalid escape code", at: end };
-      parts.push(Buffer.from(plain));
+      value.write(plain);
       at = end + 2;
     }
   }
@@ -161,9 +188,14 @@ class JsonParser {
   }
 }
 
+const isSpace = (byte: number | undefined): boolean =>
+  byte === 0x20 || byte === 0x09 || byte === 0x0a || byte === 0x0d;
+
 function toNumber(text: string): number {
   const [, sign, digits] = /^([+-]?)(.*)$/.exec(text)!;
-  const value = /^inf/i.test(digits!) ? Number.POSITIVE_INFINITY : Number(digits);
+  let value = /^inf/i.test(digits!) ? Number.POSITIVE_INFINITY : Number(digits);
+  // `Number` rounds a long hexadecimal number more than once.
+  if (value > 2 ** 53 && Number.isFinite(value) && /^0x/i.test(digits!)) value = Number(BigInt(digits!));
   return sign === "-" ? -value : value;
 }
 

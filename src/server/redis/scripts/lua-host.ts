@@ -1,42 +1,40 @@
-import { LuaInterpreter } from "./interpreter.ts";
-import { type LuaModule, loadLua } from "./lua-module.ts";
+import type { RespWriter } from "../../../../protocol/resp.ts";
+import type { Random } from "../../../lib/prng.ts";
+import { LuaInterpreter, type ScriptRun } from "./interpreter.ts";
+import { type Script, ScriptStopped } from "./script.ts";
+import { SCRIPT_LIMITS, type ScriptLimits } from "./script-limits.ts";
 
-/** The Lua interpreter of a node. It is loaded for the first script, and replaced when it is worn. */
+/** Creates a Lua interpreter for the first script, and replaces it when it needs a reset. */
 export class LuaHost {
-  readonly #nowMs: () => number;
-  readonly #loaded: LuaModule | undefined;
+  readonly #create: () => LuaInterpreter;
   #interpreter: LuaInterpreter | undefined;
-  #loading: Promise<void> | undefined;
 
-  /** `loaded`: the library, if it need not be loaded any more. */
-  constructor(nowMs: () => number, loaded?: LuaModule) {
-    this.#nowMs = nowMs;
-    this.#loaded = loaded;
+  /** `random` seeds `math.random` for each script. */
+  constructor(nowMs: () => number, random: Random, limits: ScriptLimits = SCRIPT_LIMITS) {
+    this.#create = () => new LuaInterpreter(nowMs, random, limits);
   }
 
-  /** Whether scripts can run now. If not, the interpreter is being loaded, which takes some milliseconds. */
-  isReady(): boolean {
-    if (this.#interpreter !== undefined && !this.#interpreter.isWorn) return true;
-    if (this.#loaded !== undefined) {
-      this.#interpreter = new LuaInterpreter(this.#loaded, this.#nowMs);
-      return true;
+  /** See `LuaInterpreter.run`. */
+  run(run: ScriptRun, writer: RespWriter): void {
+    this.#use((interpreter) => interpreter.run(run, writer));
+  }
+
+  /** The error reply for a script that does not compile within the limits; `undefined`: it does. */
+  check(script: Script): string | undefined {
+    try {
+      return this.#use((interpreter) => interpreter.check(script));
+    } catch (error) {
+      if (error instanceof ScriptStopped) return `ERR ${error.message}`;
+      throw error;
     }
-    this.#interpreter = undefined;
-    void this.load();
-    return false;
   }
 
-  load(): Promise<void> {
-    const take = (module: LuaModule): void => {
-      this.#loading = undefined;
-      this.#interpreter = new LuaInterpreter(module, this.#nowMs);
-    };
-    this.#loading ??= loadLua().then(take);
-    return this.#loading;
-  }
-
-  /** To be used only after `isReady` returned true. */
-  get interpreter(): LuaInterpreter {
-    return this.#interpreter!;
+  #use<Result>(work: (interpreter: LuaInterpreter) => Result): Result {
+    this.#interpreter ??= this.#create();
+    try {
+      return work(this.#interpreter);
+    } finally {
+      if (this.#interpreter.needsReset) this.#interpreter = undefined;
+    }
   }
 }

@@ -1,4 +1,6 @@
 /** The library `cmsgpack` of scripts: MessagePack, as https://msgpack.org/ defines it. */
+import { toInt, toLong } from "./c-integers.ts";
+import { CodecOutput } from "./codec-output.ts";
 import type { Library } from "./library.ts";
 import { badArgument, LuaError } from "./lua-error.ts";
 import { LUA_TYPE } from "./lua-module.ts";
@@ -8,9 +10,9 @@ export const MSGPACK_LIBRARY: Library = {
   pack: (stack) => {
     const count = stack.top;
     if (count === 0) throw badArgument(0, "pack", "MessagePack pack needs input.");
-    const parts: Uint8Array[] = [];
-    for (let i = 1; i <= count; i++) pack(stack, i, 0, parts);
-    stack.pushBytes(Buffer.concat(parts));
+    const output = new CodecOutput(stack);
+    for (let i = 1; i <= count; i++) pack(stack, i, 0, output);
+    output.push();
     return 1;
   },
   unpack: (stack) => unpackFrom(stack, "unpack", 0, 0),
@@ -20,7 +22,7 @@ export const MSGPACK_LIBRARY: Library = {
       stack,
       "unpack_limit",
       offsetOf(stack, 3, "unpack_limit"),
-      stack.checkNumber(2, "unpack_limit"),
+      toLong(stack.checkNumber(2, "unpack_limit")),
     ),
 };
 
@@ -28,49 +30,42 @@ export const MSGPACK_LIBRARY: Library = {
 const DEPTH_MAX = 16;
 const UNPACKED_DEPTH_MAX = 1000;
 
-/** Adds the value at `index`, which is counted from the bottom, to `parts`. */
-function pack(stack: LuaStack, index: number, depth: number, parts: Uint8Array[]): void {
+/** Adds the value at `index`, which is counted from the bottom, to `output`. */
+function pack(stack: LuaStack, index: number, depth: number, output: CodecOutput): void {
   switch (stack.type(index)) {
     case LUA_TYPE.boolean:
-      parts.push(Uint8Array.of(stack.boolean(index) ? 0xc3 : 0xc2));
+      output.write(Uint8Array.of(stack.boolean(index) ? 0xc3 : 0xc2));
       return;
     case LUA_TYPE.number:
-      parts.push(packNumber(stack.number(index)));
+      output.write(packNumber(stack.number(index)));
       return;
     case LUA_TYPE.string: {
       const bytes = stack.bytes(index);
-      parts.push(header(bytes.length, 0xa0, 32, [0xd9, 0xda, 0xdb]), bytes);
+      output.write(header(bytes.length, 0xa0, 32, [0xd9, 0xda, 0xdb]));
+      output.write(bytes);
       return;
     }
     case LUA_TYPE.table:
       if (depth < DEPTH_MAX) {
-        packTable(stack, index, depth, parts);
+        packTable(stack, index, depth, output);
         return;
       }
   }
-  parts.push(Uint8Array.of(0xc0));
+  output.write(Uint8Array.of(0xc0));
 }
 
-function packTable(stack: LuaStack, index: number, depth: number, parts: Uint8Array[]): void {
-  const fields: Uint8Array[] = [];
-  const items = new Map<number, Uint8Array>();
-  let count = 0;
-  stack.eachField(index, (key) => {
-    count++;
-    const value: Uint8Array[] = [];
-    pack(stack, key + 1, depth + 1, value);
-    const bytes = Buffer.concat(value);
-    if (stack.type(key) === LUA_TYPE.number) items.set(stack.number(key), bytes);
-    pack(stack, key, depth + 1, fields);
-    fields.push(bytes);
-  });
-  const isList = Array.from({ length: count }, (_, i) => i + 1).every((position) => items.has(position));
-  if (!isList) {
-    parts.push(header(count, 0x80, 16, [undefined, 0xde, 0xdf]), ...fields);
+function packTable(stack: LuaStack, index: number, depth: number, output: CodecOutput): void {
+  const { count, length } = stack.measureTable(index);
+  if (length === count) {
+    output.write(header(count, 0x90, 16, [undefined, 0xdc, 0xdd]));
+    stack.eachItem(index, count, (item) => pack(stack, item, depth + 1, output));
     return;
   }
-  parts.push(header(count, 0x90, 16, [undefined, 0xdc, 0xdd]));
-  for (let position = 1; position <= count; position++) parts.push(items.get(position)!);
+  output.write(header(count, 0x80, 16, [undefined, 0xde, 0xdf]));
+  stack.eachField(index, (key) => {
+    pack(stack, key, depth + 1, output);
+    pack(stack, key + 1, depth + 1, output);
+  });
 }
 
 /** The length of something: in the first byte below `shortMax`, else behind the code for its one, two or four bytes. */
@@ -112,38 +107,43 @@ function withCode(code: number, length: number, write: (bytes: Buffer) => void):
 }
 
 function offsetOf(stack: LuaStack, index: number, name: string): number {
-  return stack.top < index ? 0 : stack.checkNumber(index, name);
+  return stack.isAbsent(index) ? 0 : toLong(stack.checkNumber(index, name));
 }
 
-/** Pushes up to `limit` values; 0: all. The offset behind them comes first, or -1 at the end, unless all values are asked for. */
+/** Pushes the next offset (-1 at the end) and up to `limit` values. If `offset` and `limit` are 0, it pushes all values and no offset. */
 function unpackFrom(stack: LuaStack, name: string, offset: number, limit: number): number {
   const bytes = stack.checkBytes(1, name);
   if (offset < 0 || limit < 0) {
-    throw new LuaError(`Invalid request to unpack with offset of ${offset} and limit of ${bytes.length}.`);
+    throw new LuaError(
+      `Invalid request to unpack with offset of ${toInt(offset)} and limit of ${bytes.length}.`,
+    );
   }
   if (offset > bytes.length) {
-    throw new LuaError(`Start offset ${offset} greater than input length ${bytes.length}.`);
+    throw new LuaError(`Start offset ${toInt(offset)} greater than input length ${bytes.length}.`);
   }
-  const reader = new MsgpackReader(bytes, offset);
-  const values: unknown[] = [];
-  while (!reader.isAtEnd && (limit === 0 || values.length < limit)) {
-    values.push(reader.next());
-  }
-  stack.reserve(values.length + 1);
-  const hasOffset = limit > 0 || offset > 0;
-  if (hasOffset) stack.pushNumber(reader.isAtEnd ? -1 : reader.offset);
-  for (const value of values) push(stack, value as Unpacked);
-  return values.length + (hasOffset ? 1 : 0);
+  const reader = new MsgpackReader(stack, bytes, offset);
+  const takesAll = limit === 0 && offset === 0;
+  // The offset will replace the first argument.
+  stack.pop(stack.top - 1);
+  let count = 0;
+  for (; !reader.isAtEnd && (takesAll || count < limit); count++) reader.pushNext();
+  if (takesAll) return count;
+  stack.pushNumber(reader.isAtEnd ? -1 : reader.offset);
+  stack.replace(1);
+  return count + 1;
 }
 
-type Unpacked = null | boolean | number | Uint8Array | readonly Unpacked[] | ReadonlyMap<Unpacked, Unpacked>;
+/** A value, or the header of a table. */
+type Item = null | boolean | number | Uint8Array | { readonly items: number } | { readonly fields: number };
 
+/** Builds values directly in Lua's heap, where they count toward the memory limit. */
 class MsgpackReader {
+  readonly #stack: LuaStack;
   readonly #bytes: Buffer;
   offset: number;
-  #depth = 0;
 
-  constructor(bytes: Uint8Array, offset: number) {
+  constructor(stack: LuaStack, bytes: Uint8Array, offset: number) {
+    this.#stack = stack;
     this.#bytes = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
     this.offset = offset;
   }
@@ -152,18 +152,24 @@ class MsgpackReader {
     return this.offset === this.#bytes.length;
   }
 
-  next(): Unpacked {
-    if (++this.#depth > UNPACKED_DEPTH_MAX)
-      throw new LuaError("stack overflow (the input is nested too deep)");
-    const value = this.#read(this.#uint(1));
-    this.#depth--;
-    return value;
+  pushNext(depth = 1): void {
+    if (depth > UNPACKED_DEPTH_MAX) throw new LuaError("stack overflow (the input is nested too deep)");
+    const stack = this.#stack;
+    stack.timer.charge();
+    stack.reserve(2);
+    const item = this.#read(this.#uint(1));
+    if (item === null) stack.pushNil();
+    else if (typeof item === "boolean") stack.pushBoolean(item);
+    else if (typeof item === "number") stack.pushNumber(item);
+    else if (item instanceof Uint8Array) stack.pushBytes(item);
+    else if ("items" in item) this.#pushList(item.items, depth + 1);
+    else this.#pushMap(item.fields, depth + 1);
   }
 
-  #read(code: number): Unpacked {
+  #read(code: number): Item {
     if (code < 0x80) return code;
-    if (code < 0x90) return this.#map(code & 0x0f);
-    if (code < 0xa0) return this.#list(code & 0x0f);
+    if (code < 0x90) return { fields: code & 0x0f };
+    if (code < 0xa0) return { items: code & 0x0f };
     if (code < 0xc0) return this.#take(code & 0x1f);
     if (code >= 0xe0) return code - 0x100;
     switch (code) {
@@ -183,12 +189,13 @@ class MsgpackReader {
       case 0xcc:
       case 0xcd:
       case 0xce:
-      case 0xcf:
         return this.#uint(2 ** (code - 0xcc));
       case 0xd0:
       case 0xd1:
       case 0xd2:
         return Buffer.from(this.#take(2 ** (code - 0xd0))).readIntBE(0, 2 ** (code - 0xd0));
+      // Redis reads an unsigned 64-bit integer as a signed one.
+      case 0xcf:
       case 0xd3:
         return Number(Buffer.from(this.#take(8)).readBigInt64BE());
       case 0xd9:
@@ -197,10 +204,10 @@ class MsgpackReader {
         return this.#take(this.#uint(2 ** (code - 0xd9)));
       case 0xdc:
       case 0xdd:
-        return this.#list(this.#uint(2 ** (code - 0xdb)));
+        return { items: this.#uint(2 ** (code - 0xdb)) };
       case 0xde:
       case 0xdf:
-        return this.#map(this.#uint(2 ** (code - 0xdd)));
+        return { fields: this.#uint(2 ** (code - 0xdd)) };
       default:
         throw new LuaError("Bad data format in input.");
     }
@@ -216,42 +223,20 @@ class MsgpackReader {
     return this.#take(length).reduce((value, byte) => value * 256 + byte, 0);
   }
 
-  #list(length: number): Unpacked[] {
-    const items: Unpacked[] = [];
-    while (items.length < length) items.push(this.next());
-    return items;
+  #pushList(length: number, depth: number): void {
+    this.#stack.pushTable();
+    for (let position = 1; position <= length; position++) {
+      this.pushNext(depth);
+      this.#stack.setItem(position);
+    }
   }
 
-  #map(length: number): Map<Unpacked, Unpacked> {
-    const fields = new Map<Unpacked, Unpacked>();
+  #pushMap(length: number, depth: number): void {
+    this.#stack.pushTable();
     for (let i = 0; i < length; i++) {
-      const key = this.next();
-      fields.set(key, this.next());
-    }
-    return fields;
-  }
-}
-
-function push(stack: LuaStack, value: Unpacked): void {
-  if (value === null) stack.pushNil();
-  else if (typeof value === "boolean") stack.pushBoolean(value);
-  else if (typeof value === "number") stack.pushNumber(value);
-  else if (value instanceof Uint8Array) stack.pushBytes(value);
-  else {
-    stack.pushTable();
-    if (value instanceof Map) {
-      for (const [key, item] of value) {
-        // Lua has no field without a name.
-        if (key === null) continue;
-        push(stack, key);
-        push(stack, item);
-        stack.setPushed();
-      }
-      return;
-    }
-    for (const [i, item] of (value as readonly Unpacked[]).entries()) {
-      push(stack, item);
-      stack.setItem(i + 1);
+      this.pushNext(depth);
+      this.pushNext(depth);
+      this.#stack.setPushed();
     }
   }
 }

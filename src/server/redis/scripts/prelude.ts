@@ -1,113 +1,74 @@
 /**
- * What scripts find in Lua, as far as it is written in Lua. `host` has the functions that `interpreter.ts` implements. The chunk returns
- * the function that runs a script, and the one that compiles it.
- *
- * Functions that raise errors for their caller are functions of the host. A function of Lua would hide the caller after `return f()`.
- *
- * Scripts share one state, so they must not leave anything behind: all globals and libraries are read-only.
+ * The part of the sandbox that is written in Lua. It runs once, after the libraries are installed, and makes every table that scripts
+ * can reach read-only. It returns the function that runs a script, and the one that compiles it.
  */
+import { REDIS_VERSION } from "../info-text.ts";
+
+const VERSION_NUMBER = REDIS_VERSION.split(".").reduce((number, part) => 256 * number + Number(part), 0);
+
 export const PRELUDE = `
 local host = ...
 local getinfo = debug.getinfo
-local setfenv, setmetatable, rawget, type, tostring = setfenv, setmetatable, rawget, type, tostring
-local error, pcall, xpcall, loadstring, select = error, pcall, xpcall, loadstring, select
+local rawget, type, xpcall = rawget, type, xpcall
 
-local globals = {}
-local function readonly(library)
-  return setmetatable({}, {
-    __index = library,
-    __newindex = function() error('Attempt to modify a readonly table', 2) end,
-    __metatable = false,
-  })
-end
-local sandbox = setmetatable({}, {
-  __index = function(_, name)
-    local value = globals[name]
-    if value == nil then
-      error("Script attempted to access nonexistent global variable '" .. tostring(name) .. "'", 2)
-    end
-    return value
-  end,
-  __newindex = function() error('Attempt to modify a readonly table', 2) end,
-  __metatable = false,
-})
+for name in ('debug dofile loadfile print getfenv setfenv newproxy'):gmatch('%a+') do _G[name] = nil end
 
-local names = 'assert error getmetatable ipairs next pairs rawequal rawget rawset select setmetatable tonumber tostring type unpack'
-for name in names:gmatch('%a+') do globals[name] = _G[name] end
-globals._G = sandbox
-globals._VERSION = _VERSION
-globals.table = readonly(table)
-math.random, math.randomseed = host.random.random, host.random.randomseed
-globals.math = readonly(math)
-globals.string = readonly(string)
-getmetatable('').__metatable = false
-string.dump = nil
-
--- Where an error comes from, as Redis adds it to the error's text.
-local function located(err)
-  if type(err) ~= 'table' then err = { err = 'ERR ' .. tostring(err) } end
-  if err.line == nil then
-    for level = 2, 12 do
-      local info = getinfo(level, 'Sl')
-      if info == nil then break end
-      if info.source == '@user_script' then
-        err.line = tostring(info.currentline)
-        break
-      end
-    end
-  end
-  return err
-end
-
-globals.pcall = function(f, ...)
-  local results = { pcall(f, ...) }
-  local failure = results[2]
-  if not results[1] and type(failure) == 'table' and failure.err then return false, failure.err end
-  return unpack(results, 1, table.maxn(results))
-end
-globals.xpcall = xpcall
-globals.loadstring = function(text, name)
-  if tostring(text):byte(1) == 27 then return nil, 'attempt to load chunk with wrong mode' end
-  local f, message = loadstring(text, name or '@user_script')
-  if f then setfenv(f, sandbox) end
-  return f, message
-end
-globals.load = function(reader, name)
+-- The reader must not run during compilation, when the compiler has values that the collector does not see.
+function load(reader, name)
   local parts = {}
   for part in reader do
     if part == '' then break end
     parts[#parts + 1] = part
   end
-  return globals.loadstring(table.concat(parts), name)
+  return loadstring(table.concat(parts), name or '=(load)')
 end
 
-local redis = {
-  call = host.call,
-  pcall = host.pcall,
-  error_reply = host.error_reply,
-  status_reply = host.status_reply,
-  sha1hex = host.sha1hex,
-  log = host.log,
-  setresp = host.setresp,
-  acl_check_cmd = host.acl_check_cmd,
-  set_repl = host.set_repl,
+for name, value in pairs({
   replicate_commands = function() return true end,
   breakpoint = function() return false end,
   debug = function() end,
   LOG_DEBUG = 0, LOG_VERBOSE = 1, LOG_NOTICE = 2, LOG_WARNING = 3,
-  REPL_NONE = 0, REPL_SLAVE = 1, REPL_REPLICA = 1, REPL_AOF = 2, REPL_ALL = 3,
-  REDIS_VERSION = host.version, REDIS_VERSION_NUM = host.versionNumber,
-}
-globals.redis = readonly(redis)
-globals.server = globals.redis
+  REPL_NONE = 0, REPL_AOF = 1, REPL_SLAVE = 2, REPL_REPLICA = 2, REPL_ALL = 3,
+  REDIS_VERSION = '${REDIS_VERSION}', REDIS_VERSION_NUM = ${VERSION_NUMBER},
+}) do redis[name] = value end
+server = redis
+cmsgpack._NAME, cmsgpack._VERSION = 'cmsgpack', 'lua-cmsgpack 0.4.0'
 
-host.cjson.null = host.null
-host.cjson._NAME, host.cjson._VERSION = 'cjson', '2.1.0'
-host.cmsgpack._NAME = 'cmsgpack'
-for _, name in ipairs({ 'bit', 'cjson', 'cmsgpack', 'struct' }) do globals[name] = readonly(host[name]) end
+setmetatable(_G, {
+  __index = function(_, name)
+    error("Script attempted to access nonexistent global variable '" .. tostring(name) .. "'", 2)
+  end,
+})
 
--- Most tables are lists. That is found out faster here than by the host.
-local function withKind(ok, result)
+local frozen = {}
+local function freeze(value)
+  if type(value) ~= 'table' or frozen[value] then return end
+  frozen[value] = true
+  host.setReadOnly(value)
+  freeze(getmetatable(value))
+  for _, field in pairs(value) do freeze(field) end
+end
+freeze(_G)
+freeze(getmetatable(''))
+
+-- Adds the line of the script that an error comes from.
+local function located(err)
+  local failure = {}
+  if type(err) == 'table' then failure.err = rawget(err, 'err') else failure.err = 'ERR ' .. tostring(err) end
+  for level = 2, 12 do
+    local info = getinfo(level, 'Sl')
+    if info == nil then break end
+    if info.currentline > 0 and info.source ~= '=redis' then
+      failure.position = info.source .. ':' .. info.currentline
+      break
+    end
+  end
+  return failure
+end
+
+local function run(script)
+  local ok, result = xpcall(script, located)
+  -- Most tables are lists. Lua finds that out faster than the host.
   local isList = type(result) == 'table'
     and rawget(result, 'err') == nil and rawget(result, 'ok') == nil and rawget(result, 'double') == nil
     and rawget(result, 'map') == nil and rawget(result, 'set') == nil
@@ -115,17 +76,8 @@ local function withKind(ok, result)
   return ok, isList, result
 end
 
-local function run(script, keys, argv)
-  globals.KEYS = keys
-  globals.ARGV = argv
-  return withKind(xpcall(script, located))
-end
-
 local function compile(text)
-  if text:byte(1) == 27 then return nil, 'bytecode is not allowed' end
-  local script, message = loadstring(text, '@user_script')
-  if script then setfenv(script, sandbox) end
-  return script, message
+  return loadstring(text, '@user_script')
 end
 
 return run, compile

@@ -30,17 +30,18 @@ export const REDIS_LIBRARY: Library = {
   /** The log of a node is for its operator. */
   log: (stack) => {
     if (stack.top < 2) throw new LuaError("redis.log() requires two arguments or more.", "reply");
-    if (stack.type(1) !== LUA_TYPE.number) {
+    if (!stack.isNumber(1)) {
       throw new LuaError("First argument must be a number (log level).", "reply");
     }
-    const level = stack.number(1);
-    if (level < 0 || level > LOG_LEVEL_MAX) throw new LuaError("Invalid debug level.", "reply");
+    const level = Math.trunc(stack.number(1));
+    if (!(level >= 0 && level <= LOG_LEVEL_MAX)) throw new LuaError("Invalid debug level.", "reply");
     return 0;
   },
   /** What a script changes is always replicated. */
   set_repl: (stack) => {
     if (stack.top !== 1) throw new LuaError("redis.set_repl() requires two arguments.", "reply");
-    if ((stack.number(1) & ~REPLICATION_FLAGS) !== 0) {
+    const flags = Math.trunc(stack.number(1));
+    if (!(flags >= 0 && flags <= REPLICATION_FLAGS)) {
       throw new LuaError(
         "Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.",
         "reply",
@@ -53,7 +54,7 @@ export const REDIS_LIBRARY: Library = {
 /** The only argument, if it is a string. Each character is a byte. */
 function onlyText(stack: LuaStack): string | undefined {
   const isText = stack.top === 1 && stack.type(1) === LUA_TYPE.string;
-  return isText ? Buffer.from(stack.bytes(1)).toString("latin1") : undefined;
+  return isText ? stack.latin1(1) : undefined;
 }
 
 function pushField(stack: LuaStack, name: string, value: Uint8Array): number {

@@ -13,6 +13,7 @@ export function pushReply(stack: LuaStack, reply: Uint8Array): boolean {
 
 /** Pushes the item that begins at `at`, and returns its end. */
 function pushItem(stack: LuaStack, reply: Uint8Array, at: number): number {
+  stack.timer.charge();
   const lineEnd = reply.indexOf(CR, at);
   const line = reply.subarray(at + 1, lineEnd);
   const next = lineEnd + 2;

@@ -1,6 +1,8 @@
 /** The result of a script as a reply, as Redis' documentation says. */
+
 import type { RespWriter } from "../../../../protocol/resp.ts";
-import { fromUtf8 } from "../../../lib/bytes.ts";
+import { fromUtf8, utf8 } from "../../../lib/bytes.ts";
+import { toLong } from "./c-integers.ts";
 import { LUA_TYPE } from "./lua-module.ts";
 import type { LuaStack } from "./lua-values.ts";
 
@@ -13,12 +15,9 @@ export function writeResult(stack: LuaStack, writer: RespWriter, scriptVersion: 
     case LUA_TYPE.string:
       writer.bulk(stack.bytes(-1));
       break;
-    case LUA_TYPE.number: {
-      const value = Math.trunc(stack.number(-1));
-      // As a processor converts what does not fit.
-      writer.integer(Math.abs(value) < 2 ** 63 ? BigInt(value) : -(1n << 63n));
+    case LUA_TYPE.number:
+      writer.integer(BigInt(toLong(stack.number(-1))));
       break;
-    }
     case LUA_TYPE.boolean:
       if (scriptVersion === 3) writer.boolean(stack.boolean(-1));
       else if (stack.boolean(-1)) writer.integer(1);
@@ -32,6 +31,33 @@ export function writeResult(stack: LuaStack, writer: RespWriter, scriptVersion: 
       writer.nullBulk();
   }
   stack.pop(1);
+  stack.checkSize(writer.length);
+}
+
+/** Writes an error reply whose text need not be UTF-8. Like Redis, it drops line breaks at the end. */
+export function writeError(writer: RespWriter, text: Uint8Array): void {
+  const message = beforeZero(text);
+  writeLine(writer, "-", message.subarray(0, message.findLastIndex((byte) => !isLineBreak(byte)) + 1));
+}
+
+/** The bytes that Redis sees where it takes a Lua string as a C string. */
+export function beforeZero(text: Uint8Array): Uint8Array {
+  const end = text.indexOf(0);
+  return end < 0 ? text : text.subarray(0, end);
+}
+
+function writeLine(writer: RespWriter, type: string, text: Uint8Array): void {
+  writer.raw(Buffer.concat([utf8(type), replaceLineBreaks(text), LINE_END]));
+}
+
+const LINE_END = utf8("\r\n");
+const SPACE = 0x20;
+const isLineBreak = (byte: number): boolean => byte === 0x0d || byte === 0x0a;
+
+/** Changes `text`. */
+function replaceLineBreaks(text: Uint8Array): Uint8Array {
+  for (let i = 0; i < text.length; i++) if (isLineBreak(text[i]!)) text[i] = SPACE;
+  return text;
 }
 
 function writeTable(stack: LuaStack, writer: RespWriter, scriptVersion: 2 | 3, depth: number): void {
@@ -39,12 +65,12 @@ function writeTable(stack: LuaStack, writer: RespWriter, scriptVersion: 2 | 3, d
   // A table with one of these fields stands for a type that Lua does not have.
   const error = stack.stringField(-1, "err");
   if (error !== undefined) {
-    writer.error(fromUtf8(error));
+    writeError(writer, error);
     return;
   }
   const status = stack.stringField(-1, "ok");
   if (status !== undefined) {
-    writer.simple(fromUtf8(status));
+    writeLine(writer, "+", beforeZero(status));
     return;
   }
   if (stack.pushField("double", LUA_TYPE.number)) {
@@ -54,7 +80,7 @@ function writeTable(stack: LuaStack, writer: RespWriter, scriptVersion: 2 | 3, d
   }
   const writeNext = (): void => writeResult(stack, writer, scriptVersion, depth + 1);
   if (stack.pushField("map", LUA_TYPE.table)) {
-    writer.mapHeader(stack.countFields());
+    writer.mapHeader(stack.measureTable(stack.top).count);
     stack.eachField(stack.top, (key) => {
       stack.pushCopy(key);
       writeNext();
@@ -65,7 +91,7 @@ function writeTable(stack: LuaStack, writer: RespWriter, scriptVersion: 2 | 3, d
     return;
   }
   if (stack.pushField("set", LUA_TYPE.table)) {
-    writer.setHeader(stack.countFields());
+    writer.setHeader(stack.measureTable(stack.top).count);
     stack.eachField(stack.top, (key) => {
       stack.pushCopy(key);
       writeNext();
@@ -75,7 +101,8 @@ function writeTable(stack: LuaStack, writer: RespWriter, scriptVersion: 2 | 3, d
   }
   const bigNumber = stack.stringField(-1, "big_number");
   if (bigNumber !== undefined) {
-    writer.bigNumber(fromUtf8(bigNumber).replace(/[\r\n]/g, " "));
+    if (writer.protocolVersion === 3) writeLine(writer, "(", bigNumber);
+    else writer.bulk(replaceLineBreaks(bigNumber));
     return;
   }
   if (stack.pushField("verbatim_string", LUA_TYPE.table)) {
@@ -83,7 +110,7 @@ function writeTable(stack: LuaStack, writer: RespWriter, scriptVersion: 2 | 3, d
     const format = stack.stringField(-1, "format");
     stack.pop(1);
     if (text !== undefined && format !== undefined) {
-      writer.verbatim(text, fromUtf8(format));
+      writer.verbatim(text, fromUtf8(format.subarray(0, 3)));
       return;
     }
   }

@@ -12,16 +12,25 @@ const BYTES_MAX = 32 * 1024 * 1024;
 /** The scripts that the clients of this node have sent. The oldest are forgotten first; clients send them again then. */
 export class ScriptCache {
   readonly #scripts = new Map<string, KnownScript>();
+  readonly #validate: (script: Script) => string | undefined;
   #bytes = 0;
+
+  /** `validate` returns the error reply for a script that does not compile. */
+  constructor(validate: (script: Script) => string | undefined) {
+    this.#validate = validate;
+  }
 
   get size(): number {
     return this.#scripts.size;
   }
 
-  add(text: Uint8Array): KnownScript {
+  /** Returns the error reply for a script that does not compile, and does not keep it. */
+  add(text: Uint8Array): KnownScript | string {
     const { sha } = scriptOf(text);
     const known = this.#scripts.get(sha);
     if (known !== undefined) return known;
+    const error = this.#validate({ sha, text });
+    if (error !== undefined) return error;
     const script = { sha, text: new Uint8Array(text), usesDeclaredKeys: usesDeclaredKeys(text) };
     this.#scripts.set(sha, script);
     this.#bytes += text.length;

@@ -1,3 +1,5 @@
+import type { Random } from "../../../lib/prng.ts";
+import { toInt } from "./c-integers.ts";
 import type { Library } from "./library.ts";
 import { badArgument, LuaError } from "./lua-error.ts";
 import type { LuaStack } from "./lua-values.ts";
@@ -7,9 +9,19 @@ const INCREMENT = 0xbn;
 const MASK = (1n << 48n) - 1n;
 const LARGEST = 2 ** 31 - 1;
 
-/** The random numbers of scripts: the same as in Redis, from the start of the interpreter or from a seed on. */
+/** The random numbers of scripts. Each script starts from a new seed. After `math.randomseed`, it gets the same numbers as in Redis. */
 export class ScriptRandom {
-  #state = 0x1234_abcd_330en;
+  readonly #seeds: Random;
+  /** `undefined`: the script has not used the generator yet. */
+  #state: bigint | undefined;
+
+  constructor(seeds: Random) {
+    this.#seeds = seeds;
+  }
+
+  reset(): void {
+    this.#state = undefined;
+  }
 
   /** In place of the functions of `math`. */
   readonly library: Library = {
@@ -35,10 +47,11 @@ export class ScriptRandom {
 
   /** From 0 up to 1, which is excluded: `lrand48` of C. */
   #next(): number {
+    this.#state ??= BigInt(this.#seeds.below(2 ** 32) * 2 ** 16 + this.#seeds.below(2 ** 16));
     this.#state = (this.#state * MULTIPLIER + INCREMENT) & MASK;
     return (Number(this.#state >> 17n) % LARGEST) / LARGEST;
   }
 }
 
 const integer = (stack: LuaStack, index: number, name: string): number =>
-  Math.trunc(stack.checkNumber(index, name)) | 0;
+  toInt(stack.checkNumber(index, name));

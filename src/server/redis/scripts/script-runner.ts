@@ -1,6 +1,7 @@
 import type { ByteWriter } from "../../../../protocol/cbor.ts";
 import { RespWriter } from "../../../../protocol/resp.ts";
 import { utf8 } from "../../../lib/bytes.ts";
+import { validateSizes } from "../argument-sizes.ts";
 import { type Arguments, hasArity } from "../arguments.ts";
 import type { CallContext } from "../call-context.ts";
 import { type Command, commandIn, subcommandError } from "../command.ts";
@@ -55,16 +56,17 @@ export class ScriptRunner implements CallHost {
     isRead: boolean,
     reply: RespWriter,
   ): void {
-    const call = (args: Arguments, version: 2 | 3): Uint8Array => this.#call(args, version, isRead);
+    const call = (args: Arguments, version: 2 | 3, isReadOnly: boolean): Uint8Array =>
+      this.#call(args, version, isReadOnly);
     const mayRun = (args: Arguments): boolean | undefined => {
       const command = findCommand(args[0]!);
       return command && this.#commands().context.missingFor(command, args) === undefined;
     };
-    this.#lua.interpreter.run({ script: scriptOf(text), keys, argv, call, mayRun }, reply);
+    this.#lua.run({ script: scriptOf(text), keys, argv, isRead, call, mayRun }, reply);
   }
 
   checkScript(text: Uint8Array): string | undefined {
-    return this.#lua.interpreter.check(scriptOf(text));
+    return this.#lua.check(scriptOf(text));
   }
 
   #commands(): Commands {
@@ -83,6 +85,8 @@ export class ScriptRunner implements CallHost {
     const problem = subcommandError(command, args);
     if (problem !== undefined) return problem.includes("wrong number") ? WRONG_ARITY : UNKNOWN;
     if (!isAllowed(command)) return NOT_ALLOWED;
+    const sizeError = validateSizes(command, args);
+    if (sizeError !== undefined) return utf8(`-${sizeError}\r\n`);
     // Like Redis, also refuse PUBLISH.
     const changes = command.row.flags.includes("write") || command.access === "afterWrites";
     if (isRead && changes) return READ_ONLY;

@@ -1,8 +1,11 @@
 /** The library `struct` of scripts: numbers and strings as C lays them out in memory, on a processor with 64 bits. */
+import { toLong, toUnsignedLong } from "./c-integers.ts";
+import { CodecOutput } from "./codec-output.ts";
 import type { Library } from "./library.ts";
 import { badArgument, LuaError } from "./lua-error.ts";
 import { LUA_TYPE } from "./lua-module.ts";
 import type { LuaStack } from "./lua-values.ts";
+import type { ScriptTimer } from "./script-limits.ts";
 
 export const STRUCT_LIBRARY: Library = { pack, unpack, size };
 
@@ -23,18 +26,21 @@ interface Item {
 class Format {
   readonly #text: string;
   readonly #name: string;
+  readonly #timer: ScriptTimer;
   #at = 0;
   #isLittle = true;
   #alignment = 1;
 
   constructor(stack: LuaStack, name: string) {
-    this.#text = Buffer.from(stack.checkBytes(1, name)).toString("latin1").split("\0")[0]!;
+    this.#text = Buffer.from(stack.checkBytes(1, name)).toString("latin1").split("\0", 1)[0]!;
     this.#name = name;
+    this.#timer = stack.timer;
   }
 
   /** `offset`: where the item would begin. */
   next(offset: number): Item | undefined {
     for (;;) {
+      this.#timer.charge();
       const code = this.#text[this.#at++];
       if (code === undefined) return undefined;
       if (code === ">" || code === "<") this.#isLittle = code === "<";
@@ -77,13 +83,11 @@ function pack(stack: LuaStack): number {
   const format = new Format(stack, "pack");
   // As in the original, a missing argument is nil.
   stack.pushNil();
-  const parts: Uint8Array[] = [];
-  let length = 0;
+  const output = new CodecOutput(stack);
   let argument = 2;
-  for (let item = format.next(0); item !== undefined; item = format.next(length)) {
+  for (let item = format.next(0); item !== undefined; item = format.next(output.length)) {
     const { code, bytes, gap } = item;
-    parts.push(new Uint8Array(gap));
-    length += gap;
+    output.write(new Uint8Array(gap));
     let part: Uint8Array;
     if (code === "x") part = new Uint8Array(1);
     else if (code === "c" || code === "s") {
@@ -92,10 +96,9 @@ function pack(stack: LuaStack): number {
       const taken = bytes === 0 ? text : text.subarray(0, bytes);
       part = code === "s" ? Buffer.concat([taken, new Uint8Array(1)]) : taken;
     } else part = packNumber(item, stack.checkNumber(argument++, "pack"));
-    parts.push(part);
-    length += part.length;
+    output.write(part);
   }
-  stack.pushBytes(Buffer.concat(parts));
+  output.push();
   return 1;
 }
 
@@ -104,7 +107,7 @@ function packNumber({ code, bytes, isLittle }: Item, value: number): Uint8Array 
   if (code === "f") result.writeFloatLE(value);
   else if (code === "d") result.writeDoubleLE(value);
   else {
-    let rest = BigInt.asUintN(64, BigInt(Number.isFinite(value) ? Math.trunc(value) : 0));
+    let rest = toUnsignedLong(value);
     for (let i = 0; i < bytes; i++, rest >>= 8n) result[i] = Number(rest & 0xffn);
   }
   return isLittle ? result : result.reverse();
@@ -113,10 +116,11 @@ function packNumber({ code, bytes, isLittle }: Item, value: number): Uint8Array 
 function unpack(stack: LuaStack): number {
   const format = new Format(stack, "unpack");
   const data = Buffer.from(stack.checkBytes(2, "unpack"));
-  let offset = stack.top < 3 ? 0 : Math.trunc(stack.checkNumber(3, "unpack")) - 1;
-  if (offset < 0) throw badArgument(3, "unpack", "offset must be 1 or greater");
+  const position = stack.isAbsent(3) ? 1 : toLong(stack.checkNumber(3, "unpack"));
+  if (position === 0) throw badArgument(3, "unpack", "offset must be 1 or greater");
+  let offset = Number(toUnsignedLong(position)) - 1;
   const checkLength = (bytes: number): void => {
-    if (bytes < 0 || offset + bytes > data.length) throw badArgument(2, "unpack", "data string too short");
+    if (offset + bytes > data.length) throw badArgument(2, "unpack", "data string too short");
   };
   let count = 0;
   for (let item = format.next(offset); item !== undefined; item = format.next(offset)) {
@@ -130,7 +134,7 @@ function unpack(stack: LuaStack): number {
       if (count === 0 || stack.type(-1) !== LUA_TYPE.number) {
         throw new LuaError("format 'c0' needs a previous size");
       }
-      bytes = stack.number(-1);
+      bytes = Number(toUnsignedLong(stack.number(-1)));
       stack.pop(1);
       count--;
       checkLength(bytes);

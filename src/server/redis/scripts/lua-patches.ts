@@ -1,0 +1,94 @@
+/**
+ * The changes that Lua 5.1 needs to run the scripts of several users. They are applied to the WebAssembly binary of wasmoon-lua5.1
+ * when it is loaded. `docs/decisions/lua-sandbox.md` gives the reasons, and tells how to find these positions in another build.
+ */
+import { createHash } from "node:crypto";
+import { insertCode, leb128 } from "./wasm-code.ts";
+
+/** The build that the positions below refer to. */
+const SHA256 = "cba969b97e8a319eba8996b5df488aed5cdd22a56f2de53b42598e474014e610";
+const IMPORTED_FUNCTIONS = 27;
+const FUNCTIONS = { lua_tonumber: 47, lua_tointeger: 48, luaH_set: 418, luaH_setnum: 419 } as const;
+/** The instruction of `luaD_precall` that loads the frame size for the stack check. */
+const FRAME_SIZE_OFFSET = 0xadc9;
+
+/** The host functions that the patches call: their slots after the end of the function table, and their type indexes. */
+export const CALLBACKS = {
+  checkTime: { slot: 177, type: 12 },
+  refuseWrite: { slot: 178, type: 12 },
+  toInteger: { slot: 179, type: 4 },
+} as const;
+
+/** A table is read-only if it has this bit, which the garbage collector does not use, in its field `marked`. */
+export const READ_ONLY_FLAG = { offset: 5, bit: 0x80 } as const;
+
+/** Counts loop iterations. The program does not use the first kilobyte of its memory. */
+const COUNTER_ADDRESS = 16;
+const ITERATIONS_PER_CHECK = 2 ** 14;
+
+const LOOP = 0x03;
+const RETURN = 0x0f;
+const CALL = 0x10;
+const IS_ZERO = 0x45;
+const DOUBLE_LESS = 0x63;
+const ADD = 0x6a;
+const MULTIPLY = 0x6c;
+const AND = 0x71;
+const DOUBLE_ABS = 0x99;
+const TO_DOUBLE = 0xb7;
+
+type Code = readonly number[];
+const constant = (value: number): Code => [0x41, ...leb128(value)];
+const parameter = (index: number): Code => [0x20, index];
+const load = (address: number): Code => [...constant(address), 0x28, 2, 0];
+const store = (address: number, value: Code): Code => [...constant(address), ...value, 0x36, 2, 0];
+const byteField = (pointer: Code, offset: number): Code => [...pointer, 0x2d, 0, offset];
+const when = (condition: Code, body: Code): Code => [...condition, 0x04, 0x40, ...body, 0x0b];
+
+function call(name: keyof typeof CALLBACKS, ...args: Code[]): Code {
+  const { slot, type } = CALLBACKS[name];
+  return [...args.flat(), ...constant(slot), 0x11, type, 0];
+}
+
+/** Lua's own hook runs only between instructions. This runs in every loop, also in the libraries and the compiler. */
+const COUNT_ITERATION = [
+  ...store(COUNTER_ADDRESS, [...load(COUNTER_ADDRESS), ...constant(1), ADD]),
+  ...when([...load(COUNTER_ADDRESS), ...constant(ITERATIONS_PER_CHECK - 1), AND, IS_ZERO], call("checkTime")),
+];
+
+/** Every write to a table, raw or not, begins with `luaH_set(state, table, key)` or `luaH_setnum`. */
+const CHECK_WRITABLE = when(
+  [...byteField(parameter(1), READ_ONLY_FLAG.offset), ...constant(READ_ONLY_FLAG.bit), AND],
+  call("refuseWrite"),
+);
+
+const NUMBER_ARGUMENT = [...parameter(0), ...parameter(1), CALL, ...leb128(FUNCTIONS.lua_tonumber)];
+/** The host converts the integer arguments of library functions that do not fit into 32 bits. */
+const CONVERT_LARGE_INTEGER = when(
+  [...NUMBER_ARGUMENT, DOUBLE_ABS, ...constant(2 ** 31 - 1), TO_DOUBLE, DOUBLE_LESS, IS_ZERO],
+  [...call("toInteger", parameter(0), parameter(1)), RETURN],
+);
+
+/** A variadic function copies its parameters on the stack, and Lua 5.1 reserves no room for the copy (CVE-2014-5461). */
+const RESERVE_TWO_FRAMES = [...constant(2), MULTIPLY];
+
+const ENTRY_CODE: ReadonlyMap<number, Code> = new Map([
+  [FUNCTIONS.luaH_set, CHECK_WRITABLE],
+  [FUNCTIONS.luaH_setnum, CHECK_WRITABLE],
+  [FUNCTIONS.lua_tointeger, CONVERT_LARGE_INTEGER],
+]);
+
+/** Returns the patched binary. Throws if `binary` is not the expected build. */
+export function patchLua(binary: Uint8Array): Uint8Array {
+  const found = createHash("sha256").update(binary).digest("hex");
+  if (found !== SHA256) {
+    throw new Error(`cannot load the Lua interpreter: its SHA-256 hash is ${found}, expected ${SHA256}`);
+  }
+  return insertCode(binary, {
+    atEntry: (index) => ENTRY_CODE.get(IMPORTED_FUNCTIONS + index) ?? [],
+    after: ({ opcode, offset }) => {
+      if (opcode === LOOP) return COUNT_ITERATION;
+      return offset === FRAME_SIZE_OFFSET ? RESERVE_TWO_FRAMES : undefined;
+    },
+  });
+}

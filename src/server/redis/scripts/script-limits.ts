@@ -1,0 +1,54 @@
+import { ScriptStopped } from "./script.ts";
+
+export interface ScriptLimits {
+  /** How long a script may run. The node does nothing else meanwhile. */
+  readonly runMsMax: number;
+  /** The maximum size of the reachable Lua values, of a codec's output, and of a result. */
+  readonly bytesMax: number;
+  /** The maximum number of compiled scripts that are kept. */
+  readonly scriptsMax: number;
+}
+
+export const SCRIPT_LIMITS: ScriptLimits = { runMsMax: 500, bytesMax: 32 * 1024 * 1024, scriptsMax: 1000 };
+
+export function outOfMemory(): ScriptStopped {
+  return new ScriptStopped("the script needs too much memory; nothing was changed");
+}
+
+/** The clock is read after this many bytes were processed. Each step also counts as `STEP_BYTES`. */
+const BYTES_PER_CHECK = 256 * 1024;
+const STEP_BYTES = 128;
+
+/** Stops a script at its deadline. */
+export class ScriptTimer {
+  readonly #nowMs: () => number;
+  readonly #runMsMax: number;
+  #deadlineMs = Number.POSITIVE_INFINITY;
+  #bytes = 0;
+
+  constructor(nowMs: () => number, runMsMax: number) {
+    this.#nowMs = nowMs;
+    this.#runMsMax = runMsMax;
+  }
+
+  start(): void {
+    this.#deadlineMs = this.#nowMs() + this.#runMsMax;
+  }
+
+  stop(): void {
+    this.#deadlineMs = Number.POSITIVE_INFINITY;
+  }
+
+  /** Accounts for a step of work on `bytes` bytes. Every JavaScript loop whose length a script controls must reach this. */
+  charge(bytes = 0): void {
+    this.#bytes += STEP_BYTES + bytes;
+    if (this.#bytes >= BYTES_PER_CHECK) this.check();
+  }
+
+  check(): void {
+    this.#bytes = 0;
+    if (this.#nowMs() > this.#deadlineMs) {
+      throw new ScriptStopped(`the script ran for more than ${this.#runMsMax} ms; nothing was changed`);
+    }
+  }
+}
