@@ -29,6 +29,7 @@ import { ClientIdentity } from "./client-identity.ts";
 import { DeferredReads, isDeferrable } from "./deferred-reads.ts";
 import type { FlushQueue } from "./flush-queue.ts";
 import type { ServerLimits } from "./limits.ts";
+import { failureResponse } from "./request-failure.ts";
 import type { ServerConnection } from "./server-connection.ts";
 import type { TopologyFeed, TopologySubscriber, TopologyUpdate } from "./topology-feed.ts";
 
@@ -60,6 +61,8 @@ const LATER = errorResponse("OVERLOADED", "too many attempts to authenticate; tr
 
 /** Slots do not wrap around here; `DeferredReads` wants a mask. */
 const SLOT_MASK = 0x7fff_ffff;
+/** In place of the id of a request that was answered. */
+const ANSWERED = -1;
 
 class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscriber {
   readonly protocolName = "binary";
@@ -122,6 +125,7 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
 
   /** A client that used one id twice gets two responses with that id. */
   reply(slot: number, response: ClientResponse): void {
+    if (this.#ids[slot] === ANSWERED) return;
     const read = this.#reads[slot];
     if (read !== undefined) {
       this.#deferred.answered(slot);
@@ -134,14 +138,36 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
     }
     if (response.kind === "topology") this.#knownView = response.topology.view;
     this.#freeSlots.push(slot);
+    this.#answer(slot, response);
+  }
+
+  #answer(slot: number, response: ClientResponse): void {
+    const requestId = this.#ids[slot]!;
+    this.#ids[slot] = ANSWERED;
     this.#inFlight--;
-    this.#respond(this.#ids[slot]!, response);
+    this.#respond(requestId, response);
+  }
+
+  /** After an exception the handler may still reply, so the slot is not used again. */
+  #dispatch(request: ClientRequest, slot: number): void {
+    const { access, handler, env } = this.#parts;
+    try {
+      const isAdmin = REQUEST_KINDS[request.kind].access === "admin";
+      const sink = isAdmin ? access.audit.watch(request, this.#identity, this) : this;
+      handler.execute(request, sink, slot, "redirect");
+    } catch (error) {
+      const response = failureResponse(error, env.log);
+      if (this.#ids[slot] === ANSWERED) return;
+      this.#deferred.answered(slot);
+      this.#reads[slot] = undefined;
+      this.#answer(slot, response);
+    }
   }
 
   retryReads(): void {
     while (!this.#deferred.isEmpty && this.#hasRoom()) {
       const slot = this.#deferred.first(0, SLOT_MASK);
-      this.#parts.handler.execute(this.#deferred.take(slot), this, slot, "redirect");
+      this.#dispatch(this.#deferred.take(slot), slot);
     }
   }
 
@@ -176,8 +202,8 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
     try {
       request = decodeRequest(frame);
     } catch (error) {
-      if (!(error instanceof ProtocolError)) throw error;
-      this.#respondError(frame.requestId, error.error, error.message);
+      if (error instanceof ProtocolError) this.#respondError(frame.requestId, error.error, error.message);
+      else this.#respond(frame.requestId, failureResponse(error, this.#parts.env.log));
       return;
     }
     const refusal = this.#refusalOf(request);
@@ -187,7 +213,13 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
     }
     if (request.kind === "authenticate") {
       this.#inFlight++;
-      void this.#authenticate(request, frame.requestId);
+      const { requestId } = frame;
+      void this.#authenticate(request)
+        .catch((error: unknown) => failureResponse(error, this.#parts.env.log))
+        .then((response) => {
+          this.#inFlight--;
+          this.#respond(requestId, response);
+        });
       return;
     }
     setCaller(request, this.#parts.access.isOpen ? undefined : this.#identity.caller);
@@ -200,9 +232,7 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
     const slot = this.#freeSlots.pop() ?? this.#ids.length;
     this.#ids[slot] = frame.requestId;
     this.#reads[slot] = isDeferrable(request) ? request : undefined;
-    const isAdmin = REQUEST_KINDS[request.kind].access === "admin";
-    const sink = isAdmin ? this.#parts.access.audit.watch(request, this.#identity, this) : this;
-    this.#parts.handler.execute(request, sink, slot, "redirect");
+    this.#dispatch(request, slot);
   }
 
   #refusalOf(request: ClientRequest): ErrorResponse | undefined {
@@ -220,22 +250,27 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
     return access.users.length === 0 ? NO_USERS : UNKNOWN_CLIENT;
   }
 
-  async #authenticate({ user, password }: Authenticate, requestId: number): Promise<void> {
+  async #authenticate({ user, password }: Authenticate): Promise<ClientResponse> {
     const result = await this.#identity.logIn(user, password);
-    this.#inFlight--;
-    if (result === "done") this.#respond(requestId, { kind: "boolean", value: true });
-    else this.#respond(requestId, result === "busy" ? LATER : WRONG);
     if (result !== "done") {
       const client = this.connection.remote;
       this.#parts.access.note({ reason: "auth", object: "authenticate", user, client });
     }
     if (this.#identity.hasFailed) this.connection.quit();
-    this.connection.queueFlush();
+    if (result === "done") return { kind: "boolean", value: true };
+    return result === "busy" ? LATER : WRONG;
   }
 
   #respond(requestId: number, response: ClientResponse): void {
     if (this.connection.isClosed) return;
-    encodeResponse(this.connection.output, response, requestId);
+    const { output } = this.connection;
+    const start = output.length;
+    try {
+      encodeResponse(output, response, requestId);
+    } catch (error) {
+      output.truncate(start);
+      encodeResponse(output, failureResponse(error, this.#parts.env.log), requestId);
+    }
     this.connection.written();
   }
 

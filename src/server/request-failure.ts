@@ -1,0 +1,36 @@
+/** An unexpected exception fails the request that caused it. Only a broken invariant or a failing disk stops the node. */
+import { errorResponse } from "../../protocol/errors.ts";
+import type { ErrorResponse } from "../../protocol/messages.ts";
+import type { Log } from "../env/env.ts";
+
+/** By name, because most of these classes belong to folders that the server may not import. */
+const FATAL_ERRORS = [
+  "AssertionError",
+  "FileError",
+  "StorageError",
+  "LogDamageError",
+  "LogSyncError",
+  "NewerVersionError",
+];
+
+/** The text of an exception may hold the data of other users, so only the log gets it. */
+const INTERNAL = errorResponse(
+  "INTERNAL",
+  "the request failed because of an internal error; see the log of the node",
+);
+
+/** Logs an exception and returns the response to its request. Throws the exception again if the node must stop. */
+export function failureResponse(error: unknown, log: Pick<Log, "error">): ErrorResponse {
+  if (isFatal(error)) throw error;
+  log.error("a request failed because of a bug in Flotilla", {
+    error,
+    stack: error instanceof Error ? error.stack : undefined,
+  });
+  return INTERNAL;
+}
+
+function isFatal(error: unknown): boolean {
+  if (!(error instanceof Error) || !FATAL_ERRORS.includes(error.name)) return false;
+  // The engine refuses an invalid argument before it changes anything.
+  return !("code" in error && error.code === "INVALID");
+}
