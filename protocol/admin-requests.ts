@@ -22,6 +22,7 @@ import {
   expectItems,
 } from "./request-fields.ts";
 import type { RequestKind } from "./request-kinds.ts";
+import { REQUIREMENTS } from "./requirements.ts";
 
 const CONFLICTS = ["lww", "siblings", "counter"] as const satisfies readonly QuorumSettings["conflicts"][];
 const CLIENTS_SUBJECTS = [
@@ -515,6 +516,26 @@ export const ADMIN_REQUESTS = {
       return { kind: "createToken", forwarded: reader.bool() };
     },
     describe: () => "creation of a token",
+  },
+  changeRequirement: {
+    type: 60,
+    ...ADMIN,
+    feature: "requirements",
+    target: "administration",
+    needsShards: false,
+    encode(writer, { name, isRequired, forwarded }) {
+      writer.arrayHeader(3);
+      writer.uint(REQUIREMENTS.indexOf(name));
+      writer.bool(isRequired);
+      writer.bool(forwarded);
+    },
+    decode(reader) {
+      expectItems(reader, 3);
+      const number = reader.uint();
+      const name = REQUIREMENTS[number] ?? reader.refuse(`the requirement ${number}`);
+      return { kind: "changeRequirement", name, isRequired: reader.bool(), forwarded: reader.bool() };
+    },
+    describe: ({ name }) => `change of the requirement ${name}`,
   },
 } as const satisfies {
   readonly [Kind in AdminRequest["kind"]]: RequestKind<Extract<AdminRequest, { readonly kind: Kind }>>;

@@ -36,7 +36,14 @@ export const LEVELS = [
       "users",
     ],
   },
-  { level: 3, since: "0.3.0", features: [] },
+  {
+    level: 3,
+    since: "0.3.0",
+    features: [
+      /** The system group records that the cluster requires authentication or TLS. */
+      "requirements",
+    ],
+  },
 ] as const satisfies readonly {
   readonly level: number;
   readonly since: string;

@@ -31,6 +31,7 @@ import type {
   TopologyNode,
 } from "./messages.ts";
 import type { ConfigurationReport, PeerChallenge, PeerHello } from "./peer-messages.ts";
+import { requirementsSchema } from "./requirements.ts";
 import {
   boolean,
   dictionary,
@@ -105,6 +106,7 @@ export const joinedSchema: Schema<JoinedCluster> = record<JoinedCluster>({
   replicas: whole(1, 65_535),
   virtualNodes: whole(1, 65_535),
   nodes: list(record<JoinedCluster["nodes"][number]>({ id: node, address: text })),
+  requires: optional(list(text)),
 });
 
 const moves = list(
@@ -227,7 +229,14 @@ export const nodeStatusSchema: Schema<NodeStatus> = record<NodeStatus>({
   requests,
   storage,
   memory: record<NodeStatus["memory"]>({ residentBytes: number, heapBytes: number }),
-  access: optional(record<AccessStatus>({ users: number, isOpen: boolean, isExposed: boolean })),
+  access: optional(
+    record<AccessStatus>({
+      users: number,
+      isOpen: boolean,
+      isExposed: boolean,
+      requires: optional(list(text)),
+    }),
+  ),
   tls: optional(
     record<TlsStatus>({
       isRequired: boolean,
@@ -301,6 +310,7 @@ export const clusterStatusSchema: Schema<ClusterStatus> = record<ClusterStatus>(
     }),
   ),
   featureLevel: optional(number),
+  requirements: optional(requirementsSchema),
   upgrade: optional(
     nullable(record<NonNullable<ClusterStatus["upgrade"]>>({ featureLevel: number, waitsFor: list(node) })),
   ),
@@ -319,6 +329,7 @@ export const helloSchema: Schema<PeerHello> = record<PeerHello>({
   promiseMs: whole(0, 86_400_000),
   program: optional(programSchema),
   takesTls: optional(boolean),
+  requires: optional(list(text)),
   challenge: optional(text),
   proof: optional(text),
 });

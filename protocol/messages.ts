@@ -1,8 +1,10 @@
 /** Requests and responses. `request-codec.ts` and `response-codec.ts` turn them into frames and back. */
+
 import type { ErrorName } from "./errors.ts";
 import type { Program } from "./features.ts";
 import type { MemberState, NodeLoad } from "./gossip-messages.ts";
 import type { GroupId, KeyspaceId, NodeId, ShardId } from "./ids.ts";
+import type { ClusterRequirements, Requirement } from "./requirements.ts";
 
 /**
  * `linearizable`: reads the latest acknowledged write (ReadIndex, Raft thesis §6.4). `stale`: reads what the node's replica has
@@ -260,7 +262,8 @@ export type AdminRequest =
   | Authenticate
   | ChangeUser
   | ListUsers
-  | CreateToken;
+  | CreateToken
+  | ChangeRequirement;
 
 /**
  * Compares the replicas of the shard's leaderless keyspaces. The shard's leader answers: without `sinceMs` with its time; otherwise whether a repair that began then or
@@ -299,6 +302,13 @@ export interface ListUsers {
 /** Makes a token with which one node may join the cluster within the next hour. The answer is the token, as text. */
 export interface CreateToken {
   readonly kind: "createToken";
+  readonly forwarded: boolean;
+}
+/** Lifts a requirement of the cluster, or records it again. */
+export interface ChangeRequirement {
+  readonly kind: "changeRequirement";
+  readonly name: Requirement;
+  readonly isRequired: boolean;
   readonly forwarded: boolean;
 }
 
@@ -559,6 +569,8 @@ export interface ShardPlace {
 
 /** What a new member needs to know about its cluster. */
 export interface JoinedCluster {
+  /** The requirements that the new member inherits. Missing before 0.3.0. */
+  readonly requires?: readonly string[];
   readonly clusterId: string;
   readonly shards: number;
   readonly replicas: number;
@@ -625,6 +637,8 @@ export interface AccessStatus {
   readonly isOpen: boolean;
   /** Other machines can reach the node. */
   readonly isExposed: boolean;
+  /** The requirements that the node enforces: `auth`, `tls`. Missing before 0.3.0. */
+  readonly requires?: readonly string[];
 }
 /** The certificate of a node. Times are in milliseconds since the Unix epoch. */
 export interface TlsStatus {
@@ -764,6 +778,8 @@ export interface StorageStatus {
   readonly slowDiskSpells: number;
 }
 export interface ClusterStatus {
+  /** Whether the cluster requires authentication and TLS. Missing before 0.3.0. */
+  readonly requirements?: ClusterRequirements;
   readonly clusterId: string;
   /**
    * All members. `state` and `load` come from the answering node's gossip. `status` comes from the member itself; if it is `null`,

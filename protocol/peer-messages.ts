@@ -156,6 +156,8 @@ export interface PeerHello {
   readonly program?: Program;
   /** Whether the node takes TLS connections. */
   readonly takesTls?: boolean;
+  /** The requirements that the node enforces: `auth`, `tls`. Missing before 0.3.0. */
+  readonly requires?: readonly string[];
   /** Hexadecimal, from a connecting node that knows the cluster's secret: the other node answers it with its own challenge. */
   readonly challenge?: string;
   /** The answer to the challenge of the other node. */

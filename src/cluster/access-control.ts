@@ -21,6 +21,7 @@ import {
   type LoggedDenial,
   type Login,
   SERVER,
+  UNKNOWN_USERS,
 } from "../server/access.ts";
 import { FailedLogins } from "./failed-logins.ts";
 import { PasswordChecks } from "./password-checks.ts";
@@ -32,6 +33,8 @@ export interface AccessControlParts {
   readonly commands: readonly NamedCommand[];
   /** Refuse everything before a client has authenticated. */
   readonly requiresAuth: boolean;
+  /** The node joins with a token, so its cluster has users. */
+  readonly expectsUsers?: boolean;
   /** The addresses of this node: a client of the same machine comes from one of them, or from a loopback address. */
   readonly ownHosts: readonly string[];
   readonly nameOf: (keyspace: KeyspaceId) => string;
@@ -58,10 +61,6 @@ const HARMLESS: ReadonlySet<ClientRequest["kind"]> = new Set<ClientRequest["kind
   "listKeyspaces",
   "redisClients",
 ]);
-const UNKNOWN_USERS = errorResponse(
-  "UNAVAILABLE",
-  "this node has just joined, and does not know the cluster's users yet; try again",
-);
 const USER_URI = "flotilla:user:";
 const DENIALS_MAX = 128;
 /** A denial that is repeated within this time is counted, as in Redis. */
@@ -80,6 +79,7 @@ export class AccessControl implements Access {
   /** By user; made when they are first needed. */
   readonly #permissions = new Map<string, Permissions>();
   #users: readonly User[] = [];
+  #requiresAuth: boolean;
   #denials: LoggedDenial[] = [];
   #lastDenial = 0;
   /** What was logged of them in this minute. */
@@ -91,7 +91,20 @@ export class AccessControl implements Access {
     this.#known = [...parts.commands, ...OPERATIONS];
     this.passwords = parts.passwords ?? new PasswordChecks();
     this.#failedLogins = new FailedLogins(parts.clock);
-    this.isOpen = !parts.requiresAuth;
+    this.#requiresAuth = parts.requiresAuth;
+    this.isOpen = !parts.requiresAuth && parts.expectsUsers !== true;
+  }
+
+  /** Requires authentication from now on. */
+  requireAuth(): void {
+    this.#requiresAuth = true;
+    this.#permissions.clear();
+    this.isOpen = false;
+  }
+
+  /** The cluster has users, or may have, but this node does not know them yet. */
+  get #awaitsUsers(): boolean {
+    return !this.areUsersKnown && (this.#requiresAuth || this.#parts.expectsUsers === true);
   }
 
   /**
@@ -100,18 +113,17 @@ export class AccessControl implements Access {
    */
   learn(users: readonly User[], areKnown: boolean): boolean {
     this.areUsersKnown = areKnown;
+    this.isOpen = users.length === 0 && !this.#requiresAuth && !this.#awaitsUsers;
     if (users === this.#users) return false;
     this.#users = users;
     this.#permissions.clear();
-    this.isOpen = users.length === 0 && !this.#parts.requiresAuth;
     return true;
   }
 
   get users(): readonly User[] {
-    const { requiresAuth } = this.#parts;
     const byDefault = userNamed(this.#users, DEFAULT_USER_NAME)!;
     const isListed = this.#users.includes(byDefault);
-    return isListed || requiresAuth ? this.#users : [byDefault, ...this.#users];
+    return isListed || this.#requiresAuth ? this.#users : [byDefault, ...this.#users];
   }
 
   /** Whether a client may do everything without having authenticated. The user `default` allows it until it is changed. */
@@ -126,9 +138,10 @@ export class AccessControl implements Access {
   }
 
   userOf({ remote, encryption }: Pick<Connection, "remote" | "encryption">): string | undefined {
+    if (this.#awaitsUsers) return undefined;
     const certified = encryption === undefined ? undefined : this.#certifiedUser(remote, encryption);
     if (certified !== undefined) return certified;
-    if (this.#parts.requiresAuth) {
+    if (this.#requiresAuth) {
       return this.#users.length === 0 && this.#isLocal(remote) ? DEFAULT_USER_NAME : undefined;
     }
     const byDefault = userNamed(this.#users, DEFAULT_USER_NAME)!;
@@ -256,7 +269,7 @@ export class AccessControl implements Access {
   #effective(name: string): User {
     if (name.startsWith(JOINING_PREFIX)) return JOINING;
     if (name === SERVER.user) return SERVER_USER;
-    if (name === DEFAULT_USER_NAME && this.#parts.requiresAuth) {
+    if (name === DEFAULT_USER_NAME && this.#requiresAuth) {
       if (this.#users.length === 0) return FOUNDING;
       const listed = this.#users.find((user) => user.name === name);
       return listed?.needsPassword === true ? listed : POWERLESS;
@@ -268,7 +281,7 @@ export class AccessControl implements Access {
   async #isPassword(name: string, password: Uint8Array): Promise<boolean | undefined> {
     const user = userNamed(this.#users, name);
     const mayLogIn = user?.isOn === true;
-    if (mayLogIn && !user.needsPassword && !this.#parts.requiresAuth) return true;
+    if (mayLogIn && !user.needsPassword && !this.#requiresAuth) return true;
     const isRight = await this.passwords.check(mayLogIn ? user.passwords : [], password);
     if (isRight !== true) return isRight;
     // The user may have changed meanwhile. After a start the same users come once more, as new objects.

@@ -68,6 +68,7 @@ function setUp() {
     clock,
     timeoutMs: 1000,
     users: { handlers: {} },
+    requirements: { inherited: [] },
     placement: { view },
     host: {
       systemShard: {

@@ -7,6 +7,7 @@ import { groupOfShard, type NodeId, SYSTEM_GROUP } from "../../protocol/ids.ts";
 import type {
   ChangeMember,
   ChangeReplica,
+  ChangeRequirement,
   ChangeUser,
   ClientResponse,
   ErrorResponse,
@@ -31,6 +32,7 @@ import type { QuorumService } from "../quorum/quorum-service.ts";
 import type { ShardHost } from "../shard/shard-host.ts";
 import { faultOf, type ReplicaChange, type SystemCommand } from "../shard/state/system-facts.ts";
 import { tokenOf } from "./access-control.ts";
+import type { Administrators } from "./administrators.ts";
 import { type Keyspaces, keyspaceHandlers } from "./keyspaces.ts";
 import type { LeaderHints } from "./leader-hints.ts";
 import { LeaderTransfer } from "./leader-transfer.ts";
@@ -38,6 +40,7 @@ import type { Membership } from "./membership.ts";
 import { PendingAnswers } from "./pending-answers.ts";
 import type { Placement } from "./placement.ts";
 import type { Recovery } from "./recovery.ts";
+import type { Requirements } from "./requirements.ts";
 import {
   type Proposal,
   type SystemRequest,
@@ -66,6 +69,8 @@ export interface AdministrationDependencies {
   readonly recovery: Pick<Recovery, "begin">;
   readonly leaderless: Pick<QuorumService, "repair">;
   readonly users: Users;
+  readonly administrators: Pick<Administrators, "approve">;
+  readonly requirements: Requirements;
   /** How long a request may wait until its effect is visible. */
   readonly timeoutMs: number;
 }
@@ -98,6 +103,7 @@ export class Administration {
     else if (request.kind === "listUsers") sink.reply(requestId, this.#deps.users.list());
     else if (request.kind === "changeUser" && !request.forwarded)
       void this.#changeUser(request, sink, requestId);
+    else if (request.kind === "changeRequirement") this.#changeRequirement(request, sink, requestId);
     else if (request.kind === "recover")
       this.#pending.add(this.#deps.recovery.begin(request), sink, requestId);
     else {
@@ -124,6 +130,20 @@ export class Administration {
       },
     };
     this.#systemRequests.execute(prepared, handler, whenDone, 0);
+  }
+
+  /** Responds once this node has saved the change too, so that it can be restarted at once. */
+  #changeRequirement(request: ChangeRequirement, sink: ReplySink, requestId: number): void {
+    const { membership } = this.#deps;
+    const isApplied = () =>
+      (membership.facts.requirements[request.name] === "required") === request.isRequired;
+    const whenDone: ReplySink = {
+      reply: (_id, response) => {
+        if (response.kind === "error") sink.reply(requestId, response);
+        else this.#pending.add(() => (isApplied() ? response : undefined), sink, requestId);
+      },
+    };
+    this.#systemRequests.execute(request, this.#handlers.changeRequirement, whenDone, 0);
   }
 
   /** The cluster's facts have changed: requests may wait for that. */
@@ -155,10 +175,19 @@ export class Administration {
   }
 }
 
-function handlers({ keyspaces, membership, placement, users }: AdministrationDependencies): Handlers {
+function handlers(deps: AdministrationDependencies): Handlers {
+  const { administrators, keyspaces, membership, placement, requirements, users } = deps;
   return {
     ...keyspaceHandlers(keyspaces),
     ...users.handlers,
+    changeUser: {
+      decide: (request) => {
+        const decision = users.handlers.changeUser.decide(request);
+        if (decision.kind !== "proposal" || !requirements.isEnforcedByAny("auth")) return decision;
+        return administrators.approve(request) ?? decision;
+      },
+    },
+    changeRequirement: requirements,
     changeMember: { decide: (request) => changeMember(membership, request) },
     changeReplica: { decide: (request) => changeReplica(membership, placement, request) },
     join: {
@@ -167,7 +196,7 @@ function handlers({ keyspaces, membership, placement, users }: AdministrationDep
         const isFinal = "error" in admission && FINAL_REFUSALS.has(admission.error);
         return isFinal ? errorResponse(admission.error, admission.message) : undefined;
       },
-      decide: (request) => join(membership, request),
+      decide: (request) => join(membership, request, requirements.inherited),
     },
     rebalance: {
       answerLocally: (request) => (request.dryRun ? dryRun(membership, placement) : undefined),
@@ -193,10 +222,10 @@ function changeMember(membership: Membership, request: ChangeMember): ClientResp
   return { kind: "proposal", command, answer, fault };
 }
 
-function join(membership: Membership, request: Join): ClientResponse | Proposal {
+function join(membership: Membership, request: Join, requires: readonly string[]): ClientResponse | Proposal {
   const answer = (): ClientResponse | undefined => {
     const cluster = membership.joined(request);
-    return cluster === undefined ? undefined : { kind: "joined", cluster };
+    return cluster === undefined ? undefined : { kind: "joined", cluster: { ...cluster, requires } };
   };
   const known = answer();
   if (known !== undefined) return known;

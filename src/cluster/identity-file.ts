@@ -2,7 +2,7 @@ import type { NodeId } from "../../protocol/ids.ts";
 import type { Env } from "../env/env.ts";
 import { isShortage } from "../storage/storage-error.ts";
 import type { BootstrapState } from "./bootstrap.ts";
-import { type Identity, writeIdentity } from "./identity.ts";
+import { type Identity, type LastStart, writeIdentity } from "./identity.ts";
 import type { SavedFacts } from "./membership.ts";
 
 /** The identity file of a running node. */
@@ -33,6 +33,12 @@ export class IdentityFile {
   /** Saves the facts if they are new. After a full disk, the next call tries again. */
   saveFacts(facts: SavedFacts): void {
     if (facts !== this.facts) this.#write({ ...this.#identity, facts });
+  }
+
+  /** After a full disk, the next successful write includes the settings. */
+  saveLastStart(lastStart: LastStart): void {
+    this.#identity = { ...this.#identity, lastStart };
+    this.#write(this.#identity);
   }
 
   /** The cluster has removed this node for good. */

@@ -4,6 +4,7 @@
  * logs: with it a restarted node needs to be told nothing.
  */
 
+import { resolve } from "node:path";
 import {
   type FeatureLevel,
   FIRST_LEVEL,
@@ -12,6 +13,7 @@ import {
   THIS_PROGRAM,
 } from "../../protocol/features.ts";
 import type { NodeId } from "../../protocol/ids.ts";
+import { NO_REQUIREMENTS, type Requirement, storedRequirements } from "../../protocol/requirements.ts";
 import type { Env, FileSystem } from "../env/env.ts";
 import { parseAddress } from "../lib/address.ts";
 import { fromUtf8, utf8 } from "../lib/bytes.ts";
@@ -67,6 +69,14 @@ export interface LastStart {
   /** `host:port` where other nodes and clients reach it. */
   readonly address: string;
   readonly labels: Readonly<Record<string, string>>;
+  /** Missing if a version before 0.3.0 ran last. */
+  readonly security?: SavedSecurity;
+}
+
+/** The security settings of the last run, with absolute paths. */
+export interface SavedSecurity extends Pick<NodeConfig, "tls" | "clusterSecretFile"> {
+  /** Includes the requirements inherited from the cluster. */
+  readonly requires: readonly Requirement[];
 }
 
 const NOTHING_SAVED: SavedFacts = {
@@ -77,6 +87,7 @@ const NOTHING_SAVED: SavedFacts = {
   nodes: {},
   featureLevel: FIRST_LEVEL,
   users: [],
+  requirements: NO_REQUIREMENTS,
   initialVoters: [],
 };
 
@@ -95,12 +106,13 @@ interface StoredIdentity {
   readonly promiseMs: number;
   /** Missing if there are none, as in the first release. */
   readonly lost?: readonly NodeId[];
-  readonly facts: Omit<SavedFacts, "initialVoters" | "featureLevel" | "users"> & {
+  readonly facts: Omit<SavedFacts, "initialVoters" | "featureLevel" | "users" | "requirements"> & {
     readonly first: SavedFacts["initialVoters"];
     /** In format 3. */
     readonly featureLevel?: FeatureLevel;
     /** Missing if there are none. */
     readonly users?: SavedFacts["users"];
+    readonly requirements?: SavedFacts["requirements"];
   };
   /** Earlier versions do not have these two. They accept them, and drop them when they write. */
   readonly lastStart?: LastStart;
@@ -108,7 +120,7 @@ interface StoredIdentity {
 }
 
 function toStored({ initialMembers, bootstrap, facts, ...identity }: Identity): StoredIdentity {
-  const { initialVoters, featureLevel, users, ...rest } = facts;
+  const { initialVoters, featureLevel, users, requirements, ...rest } = facts;
   const isFirst = featureLevel.level === FIRST_LEVEL.level;
   return {
     format: isFirst ? FIRST_FORMAT : FORMAT,
@@ -125,6 +137,7 @@ function toStored({ initialMembers, bootstrap, facts, ...identity }: Identity): 
       first: initialVoters,
       ...(isFirst ? {} : { featureLevel }),
       ...(users.length === 0 ? {} : { users }),
+      ...storedRequirements(requirements),
     },
     ...(identity.lastStart === undefined ? {} : { lastStart: identity.lastStart }),
     ...(identity.isRemoved ? { removed: true } : {}),
@@ -132,7 +145,7 @@ function toStored({ initialMembers, bootstrap, facts, ...identity }: Identity): 
 }
 
 function fromStored({ founders, founding, facts, ...stored }: StoredIdentity): Identity {
-  const { first, featureLevel = FIRST_LEVEL, users = [], ...rest } = facts;
+  const { first, featureLevel = FIRST_LEVEL, users = [], requirements = NO_REQUIREMENTS, ...rest } = facts;
   return {
     node: stored.node,
     incarnation: stored.incarnation,
@@ -142,7 +155,7 @@ function fromStored({ founders, founding, facts, ...stored }: StoredIdentity): I
     bootstrap: { incarnations: founding.noted, isRecordedByAll: founding.isNotedByAll },
     promiseMs: stored.promiseMs,
     lost: stored.lost ?? [],
-    facts: { ...rest, featureLevel, users, initialVoters: first },
+    facts: { ...rest, featureLevel, users, requirements, initialVoters: first },
     lastStart: stored.lastStart,
     isRemoved: stored.removed === true,
   };
@@ -254,7 +267,7 @@ function newIdentity(env: Pick<Env, "random">, config: NodeConfig): Identity {
     promiseMs: 0,
     lost: [],
     facts: NOTHING_SAVED,
-    lastStart: lastStartOf(config),
+    lastStart: lastStartOf(config, []),
     isRemoved: false,
   };
 }
@@ -267,9 +280,14 @@ export interface KnownNode extends LastStart {
 }
 
 /** What the next start finds as the last one. */
-export function lastStartOf(config: NodeConfig): LastStart {
-  const { host, port, labels = {} } = config;
-  return { host, port, address: addressOf(config), labels };
+export function lastStartOf(config: NodeConfig, requires: readonly Requirement[]): LastStart {
+  const { host, port, labels = {}, tls, clusterSecretFile } = config;
+  const security = {
+    requires,
+    tls: tls && { cert: resolve(tls.cert), key: resolve(tls.key), ca: resolve(tls.ca) },
+    clusterSecretFile: clusterSecretFile && resolve(clusterSecretFile),
+  };
+  return { host, port, address: addressOf(config), labels, security };
 }
 
 /** Throws `StartError` if the configuration contradicts the identity. */

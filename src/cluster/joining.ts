@@ -1,10 +1,12 @@
 import type { ErrorName } from "../../protocol/errors.ts";
 import { FIRST_LEVEL, featuresAt } from "../../protocol/features.ts";
 import type { Join, JoinedCluster, Topology } from "../../protocol/messages.ts";
+import { NO_REQUIREMENTS } from "../../protocol/requirements.ts";
 import { Client } from "../client/cluster-client.ts";
 import { FlotillaError } from "../client/errors.ts";
 import type { Env, Transport } from "../env/env.ts";
 import { formatAddress, parseAddress } from "../lib/address.ts";
+import { ONLY_TLS } from "../server/handshake.ts";
 import { StartError } from "../settings/start-error.ts";
 import type { NodeFact } from "../shard/state/system-facts.ts";
 import { JOINING_USER } from "./access-control.ts";
@@ -49,11 +51,7 @@ export async function joinCluster(
       isEncrypted = hasCertificate && !isEncrypted;
       if (FINAL.has(error.code) && !isTlsMissing) {
         const isRemoved = error.code === "REMOVED";
-        const needsToken = error.code === "UNAUTHENTICATED" || error.code === "DENIED";
-        const advice = needsToken
-          ? "; make a token with the command token create, and start this node with --join-token-file"
-          : "";
-        throw new StartError(`${node.node} can't join the cluster: ${error.message}${advice}`, {
+        throw new StartError(`${node.node} can't join the cluster: ${error.message}${adviceOn(error)}`, {
           cause: error,
           isRemoved,
         });
@@ -67,6 +65,14 @@ export async function joinCluster(
     await new Promise<void>((resolve) => env.clock.timer(PAUSE_MS, resolve));
   }
   return undefined;
+}
+
+function adviceOn({ code, message }: FlotillaError): string {
+  if (message.includes(ONLY_TLS)) {
+    return "; the cluster requires TLS, so start the new node with --tls-cert, --tls-key and --tls-ca";
+  }
+  if (code !== "UNAUTHENTICATED" && code !== "DENIED") return "";
+  return "; make a token with the command token create, and start this node with --join-token-file";
 }
 
 function encrypting(transport: Transport): Transport {
@@ -151,6 +157,7 @@ export function factsOfJoined({
     nodes: Object.fromEntries(known),
     featureLevel: FIRST_LEVEL,
     users: [],
+    requirements: NO_REQUIREMENTS,
     initialVoters: [],
   };
 }

@@ -30,7 +30,14 @@ export interface KnownNode {
 export interface SavedFacts
   extends Pick<
     SystemFacts,
-    "version" | "clusterId" | "settings" | "incarnations" | "nodes" | "featureLevel" | "users"
+    | "version"
+    | "clusterId"
+    | "settings"
+    | "incarnations"
+    | "nodes"
+    | "featureLevel"
+    | "users"
+    | "requirements"
   > {
   /** By shard: the first voters of its group. */
   readonly initialVoters: readonly (readonly NodeId[])[];
@@ -285,11 +292,9 @@ export class Membership {
     this.#appliedFacts = facts;
     const before = this.#facts.nodes;
     if (facts.version >= this.#saved.version) this.#keep(facts);
-    const { version, clusterId, settings, incarnations, nodes, featureLevel, users } = this.#saved;
-    this.#facts =
-      facts.version >= version
-        ? facts
-        : { ...facts, version, clusterId, settings, incarnations, nodes, featureLevel, users };
+    const { initialVoters: _, ...saved } = this.#saved;
+    const { version, nodes } = saved;
+    this.#facts = facts.version >= version ? facts : { ...facts, ...saved };
     for (const [id, { address: was }] of Object.entries(before)) {
       const address = nodes[id]?.address;
       if (address === was || id === this.#deps.self) continue;
@@ -307,9 +312,10 @@ export class Membership {
     return true;
   }
 
-  /** `false` on a node that has joined, until it hears the facts of the system group for the first time. */
+  /** `false` on a node that has joined, until it has replayed the system log up to its own admission: earlier users are outdated. */
   get knowsUsers(): boolean {
-    return this.#facts.version > 0 || this.#facts.clusterId === "";
+    const { clusterId, nodes, version } = this.#facts;
+    return clusterId === "" || (version > 0 && nodes[this.#deps.self] !== undefined);
   }
 
   /** The facts of the state machine; `undefined` before there are any. */
@@ -318,18 +324,30 @@ export class Membership {
   }
 
   #keep(facts: SystemFacts): void {
-    const { version, clusterId, settings, incarnations, nodes, featureLevel, users, shards } = facts;
+    const { version, clusterId, settings, incarnations, nodes, featureLevel, users, requirements, shards } =
+      facts;
     const known = this.#saved;
     const isSame =
       clusterId === known.clusterId &&
       incarnations === known.incarnations &&
       nodes === known.nodes &&
       users === known.users &&
+      requirements === known.requirements &&
       featureLevel.level === known.featureLevel.level &&
       known.initialVoters.length === shards.length;
     if (isSame) return;
     const initialVoters = shards.map((set) => set.initialVoters);
-    this.#saved = { version, clusterId, settings, incarnations, nodes, featureLevel, users, initialVoters };
+    this.#saved = {
+      version,
+      clusterId,
+      settings,
+      incarnations,
+      nodes,
+      featureLevel,
+      users,
+      requirements,
+      initialVoters,
+    };
   }
 
   hello(): PeerHello {

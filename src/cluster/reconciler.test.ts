@@ -52,6 +52,7 @@ function setUp(clusterId: string) {
     replicas: { follow: note("replicas"), takeReports: () => reports },
     keyspaces: { propagateDrops: note("drops") },
     placement: { driver: { turn: note("placement") } },
+    requirements: { commands: () => [] },
     discovery: { turn: note("discovery") },
     directory: { update: note("addresses") },
     peers: {

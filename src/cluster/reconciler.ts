@@ -15,6 +15,7 @@ import type { Membership } from "./membership.ts";
 import type { PeerDirectory } from "./peer-directory.ts";
 import type { Placement } from "./placement.ts";
 import type { Replicas } from "./replicas.ts";
+import type { Requirements } from "./requirements.ts";
 
 export interface ReconcilerDependencies {
   readonly self: NodeId;
@@ -27,6 +28,7 @@ export interface ReconcilerDependencies {
   readonly keyspaces: Pick<Keyspaces, "propagateDrops">;
   readonly placement: Pick<Placement, "driver">;
   readonly discovery: Pick<Discovery, "turn">;
+  readonly requirements: Pick<Requirements, "commands">;
   readonly directory: PeerDirectory;
   readonly peers: Pick<Peers, "membersChanged" | "report">;
   readonly gossip: Pick<ClusterGossip, "membersChanged">;
@@ -59,6 +61,7 @@ export class Reconciler {
       placement.driver.turn();
       // A new cluster has its features from the start.
       this.#proposeLevel();
+      this.#proposeRequirements();
     }
     if (membership.facts.clusterId === "") {
       // A new leader bootstraps the cluster at once. `maintain` repeats the proposal, which fails without a majority.
@@ -82,6 +85,7 @@ export class Reconciler {
     discovery.turn();
     keyspaces.propagateDrops();
     this.#proposeLevel();
+    this.#proposeRequirements();
     if (host.systemShard.isLeader) this.#proposeMissingFacts();
     placement.driver.turn();
   }
@@ -113,6 +117,11 @@ export class Reconciler {
     const { appliedIndex, lastIndex } = host.systemShard.status();
     const command = appliedIndex === lastIndex ? membership.levelCommand() : undefined;
     if (command !== undefined) this.#propose(command);
+  }
+
+  #proposeRequirements(): void {
+    const { host, requirements } = this.#deps;
+    if (host.systemShard.isLeader) for (const command of requirements.commands()) this.#propose(command);
   }
 
   #proposeMissingFacts(): void {

@@ -10,8 +10,10 @@ import type { AccessStatus, ClientRequest, ClientResponse, Get } from "../../pro
 import type { ConfigurationReport, GroupMessage } from "../../protocol/peer-messages.ts";
 import type { PeerListener } from "../../protocol/peer-network.ts";
 import type { ReplySink, RequestHandler, Routing } from "../../protocol/request-handler.ts";
+import { requiredIn } from "../../protocol/requirements.ts";
 import { AccessControl } from "../cluster/access-control.ts";
 import { Administration } from "../cluster/administration.ts";
+import { Administrators } from "../cluster/administrators.ts";
 import { AuditLog } from "../cluster/audit-log.ts";
 import { Bootstrap } from "../cluster/bootstrap.ts";
 import { ClusterClock } from "../cluster/cluster-clock.ts";
@@ -21,6 +23,7 @@ import { Discovery } from "../cluster/discovery.ts";
 import { upgradeOf } from "../cluster/feature-levels.ts";
 import {
   type Identity,
+  type LastStart,
   LOCK_FILE,
   lastStartOf,
   randomId,
@@ -38,6 +41,7 @@ import { createPlacement, initialReplicaSets, type Placement } from "../cluster/
 import { Reconciler } from "../cluster/reconciler.ts";
 import { Recovery } from "../cluster/recovery.ts";
 import { Replicas, type ReplicasDependencies } from "../cluster/replicas.ts";
+import { Requirements } from "../cluster/requirements.ts";
 import { topologyOf } from "../cluster/topology.ts";
 import { Users } from "../cluster/users.ts";
 import { waitingText } from "../cluster/waiting.ts";
@@ -80,6 +84,7 @@ import { makeDurableDirectory } from "../storage/files/durable-directory.ts";
 import { openLsm } from "../storage/lsm.ts";
 import type { LsmOptions } from "../storage/lsm-options.ts";
 import { isShortage, StorageError } from "../storage/storage-error.ts";
+import { Enforcement } from "./enforcement.ts";
 import { createQuorumMode, createQuorumService } from "./leaderless.ts";
 
 export interface FlotillaNode extends RequestHandler {
@@ -156,6 +161,7 @@ class Node implements FlotillaNode, PeerListener {
   readonly #gossip: ClusterGossip;
   readonly #server: Server;
   readonly #access: AccessControl;
+  readonly #enforcement: Enforcement;
   readonly #audit: AuditLog;
   readonly #calls: RedisCallRunner;
   readonly #startedMs: number;
@@ -180,6 +186,7 @@ class Node implements FlotillaNode, PeerListener {
     this.#timings = timingsOf({ ...DEFAULT_TIMING_OPTIONS, ...config.timings });
     this.#startedMs = env.clock.nowMs();
     this.#startedAtMs = Math.max(0, Math.round(env.clock.wallMs()));
+    this.#enforcement = new Enforcement(config, env.log);
     this.#directory = new PeerDirectory(config.id, env.log);
     this.#clock = new ClusterClock({
       clock: env.clock,
@@ -192,12 +199,15 @@ class Node implements FlotillaNode, PeerListener {
       self: config.id,
       addresses: this.#directory.addresses,
       hello: () => {
-        const hello = this.#running!.membership.hello();
+        const hello = { ...this.#running!.membership.hello(), requires: this.#enforcement.names };
         return env.transport.certificate === undefined ? hello : { ...hello, takesTls: true };
       },
-      requiresTls: config.requireTls === true,
+      requiresTls: () => this.#enforcement.has("tls"),
       secrets: options.secrets,
-      requiresProof: () => (this.#running?.membership.facts.users.length ?? 0) > 0,
+      requiresProof: () =>
+        this.#access.areUsersKnown
+          ? (this.#running?.membership.facts.users.length ?? 0) > 0
+          : config.joinToken !== undefined,
       admit: (hello) => (this.#running === undefined ? STARTING : this.#running.membership.admit(hello)),
       refusalOfUnknown: (hello) => {
         this.#running?.discovery.metUnknownNode();
@@ -252,6 +262,7 @@ class Node implements FlotillaNode, PeerListener {
       log: env.log,
       commands: NAMED_COMMANDS,
       requiresAuth: config.requireAuth === true,
+      expectsUsers: config.joinToken !== undefined,
       ownHosts: [config.host, parseAddress(addressOf(config))?.host ?? config.host],
       nameOf,
       tokens: () => this.#running?.membership.facts.tokens ?? [],
@@ -273,7 +284,7 @@ class Node implements FlotillaNode, PeerListener {
       peers: this.#peers,
       info,
       redirect: config.redirect ?? "forward",
-      requiresTls: config.requireTls === true,
+      requiresTls: () => this.#enforcement.has("tls"),
       limits: serverLimits,
     });
   }
@@ -319,6 +330,7 @@ class Node implements FlotillaNode, PeerListener {
     const { host, membership } = this.#running!;
     const isReady = () =>
       membership.appliedFacts !== undefined &&
+      membership.knowsUsers &&
       upgradeOf(membership.facts, membership.programs)?.waitsFor.length !== 0 &&
       host.shards.every((shard) => shard.leader !== undefined);
     while (!isReady()) {
@@ -326,7 +338,11 @@ class Node implements FlotillaNode, PeerListener {
       await new Promise<void>((resolve) => this.#env.clock.timer(this.#timings.tickMs, resolve));
     }
     const { isOpen, isExposed } = this.#accessStatus;
-    if (isOpen && isExposed) {
+    if (isOpen && membership.facts.users.length > 0) {
+      this.#env.log.warn(
+        "the cluster has users, but this node gives unauthenticated clients full access: restart it with --require-auth",
+      );
+    } else if (isOpen && isExposed) {
       const { host } = this.#config;
       this.#env.log.warn(
         "every client that reaches this node may do everything: create users to prevent that",
@@ -337,7 +353,24 @@ class Node implements FlotillaNode, PeerListener {
 
   get #accessStatus(): AccessStatus {
     const { isOpenToAll, users } = this.#access;
-    return { users: users.length, isOpen: isOpenToAll, isExposed: !isLoopback(this.#config.host) };
+    return {
+      users: users.length,
+      isOpen: isOpenToAll,
+      isExposed: !isLoopback(this.#config.host),
+      requires: this.#enforcement.names,
+    };
+  }
+
+  /** Enforces the cluster's requirements, and returns whether one is new. Throws `StartError` if this node cannot. */
+  #inherit(required: readonly string[]): boolean {
+    if (!this.#enforcement.inherit(required)) return false;
+    if (this.#enforcement.has("auth")) this.#access.requireAuth();
+    this.#env.clock.endOfTurn(() => this.#server.sweep());
+    return true;
+  }
+
+  get #lastStart(): LastStart {
+    return lastStartOf(this.#config, this.#enforcement.names);
   }
 
   waitsFor(): string | undefined {
@@ -450,8 +483,11 @@ class Node implements FlotillaNode, PeerListener {
     try {
       const { identity: known, isNew, newSeeds } = readIdentity(this.#env, this.#config, this.#program);
       const { promiseMs } = this.#timings;
+      // The port is open already, so the saved protection must apply before the first `await`.
+      this.#inherit(requiredIn(known.facts.requirements));
+      this.#access.learn(known.facts.users, false);
       await this.#refuseOtherCluster(known, newSeeds);
-      const identity = { ...known, promiseMs, lastStart: lastStartOf(this.#config) };
+      const identity = { ...known, promiseMs, lastStart: this.#lastStart };
       if (known.promiseMs > promiseMs) await this.#waitOutPromise(known.promiseMs);
       if (isNew || known.promiseMs !== promiseMs) writeIdentity(fs, directory, identity);
       else if (newSeeds.length > 0 || !Bun.deepEquals(known.lastStart, identity.lastStart)) {
@@ -473,7 +509,10 @@ class Node implements FlotillaNode, PeerListener {
       writeIdentity(this.#env.fs, this.#config.dataDirectory, identity);
     } catch (error) {
       if (!isShortage(error)) throw error;
-      this.#env.log.warn("cannot save the address and the labels of this node now", { error });
+      this.#env.log.warn(
+        "cannot save the address, labels and security settings now: repeat their flags at the next start",
+        { error },
+      );
     }
   }
 
@@ -521,7 +560,8 @@ class Node implements FlotillaNode, PeerListener {
       this.#config.joinToken,
     );
     if (cluster === undefined) throw new StartError(`${node} was stopped before it could join`);
-    const joined = { ...identity, facts: factsOfJoined(cluster) };
+    this.#inherit(cluster.requires ?? []);
+    const joined = { ...identity, facts: factsOfJoined(cluster), lastStart: this.#lastStart };
     writeIdentity(this.#env.fs, this.#config.dataDirectory, joined);
     return joined;
   }
@@ -569,6 +609,9 @@ class Node implements FlotillaNode, PeerListener {
     const systemMachine = new SystemMachine((facts) => {
       keyspaces.learn(facts.keyspaces);
       if (membership.learn(facts)) identityFile.saveFacts(membership.savedFacts);
+      if (membership.knowsUsers && this.#inherit(requiredIn(membership.facts.requirements))) {
+        identityFile.saveLastStart(this.#lastStart);
+      }
       const haveUsersChanged = this.#access.learn(membership.facts.users, membership.knowsUsers);
       if (haveUsersChanged) env.clock.endOfTurn(() => this.#server.sweep());
     });
@@ -669,7 +712,15 @@ class Node implements FlotillaNode, PeerListener {
       save: (lost) => identityFile.saveLost(lost),
       shutOut: () => reconciler.followFacts(),
     });
+    const administrators = new Administrators(() => membership.facts.users, this.#access.known);
+    const requirements = new Requirements({
+      facts: () => membership.facts,
+      enforcedBy: (node) => (node === id ? this.#enforcement.names : this.#peers.helloOf(node)?.requires),
+      hasAdministrator: () => administrators.exist,
+    });
     const router = this.#buildRouter({
+      administrators,
+      requirements,
       engine,
       host,
       keyspaces,
@@ -691,6 +742,7 @@ class Node implements FlotillaNode, PeerListener {
       keyspaces,
       placement,
       discovery,
+      requirements,
       directory: this.#directory,
       peers: this.#peers,
       gossip: this.#gossip,
@@ -721,6 +773,8 @@ class Node implements FlotillaNode, PeerListener {
   }
 
   #buildRouter({
+    administrators,
+    requirements,
     engine,
     host,
     keyspaces,
@@ -734,6 +788,8 @@ class Node implements FlotillaNode, PeerListener {
     readonly keyspaces: Keyspaces;
     readonly placement: Placement;
     readonly recovery: Recovery;
+    readonly administrators: Administrators;
+    readonly requirements: Requirements;
   }): Router {
     const { id } = this.#config;
     const { clock } = this.#env;
@@ -800,7 +856,7 @@ class Node implements FlotillaNode, PeerListener {
         logStore,
         clock: this.#clock,
         certificate: () => this.#env.transport.certificate,
-        requiresTls: this.#config.requireTls === true,
+        requiresTls: this.#enforcement.has("tls"),
         access: () => this.#accessStatus,
         memoryUse: this.#env.memoryUse,
         leaderless: () => leaderless.status,
@@ -826,6 +882,8 @@ class Node implements FlotillaNode, PeerListener {
         placement,
         recovery,
         leaderless,
+        administrators,
+        requirements,
         users: new Users({
           clock,
           access: this.#access,
@@ -862,6 +920,7 @@ class Node implements FlotillaNode, PeerListener {
             featureLevel: membership.facts.featureLevel.level,
             upgrade: upgradeOf(membership.facts, membership.programs),
           },
+          requirements: membership.facts.requirements,
           deadlineMs: this.#timings.statusTimeoutMs,
           sink,
           requestId,

@@ -20,7 +20,12 @@ import {
   FLAG_DECLINES,
   PEER_TYPES,
 } from "../../protocol/peer-codec.ts";
-import type { AppendRequest, ConfigurationReport, GroupMessage } from "../../protocol/peer-messages.ts";
+import type {
+  AppendRequest,
+  ConfigurationReport,
+  GroupMessage,
+  PeerHello,
+} from "../../protocol/peer-messages.ts";
 import { encodePreamble, parsePreambleReply } from "../../protocol/preamble.ts";
 import { encodeRequest } from "../../protocol/request-codec.ts";
 import type { ReplySink } from "../../protocol/request-handler.ts";
@@ -66,7 +71,7 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
   /** The first bytes of an incomplete reply to the preamble. */
   #preambleReply: Uint8Array = new Uint8Array(0);
   readonly #long = new LongMessages();
-  #program: Program = FIRST_RELEASE;
+  #hello: PeerHello | undefined;
   #takesParts = false;
   #takesAges = false;
   /** Was sent with the hello; empty without a secret. */
@@ -188,6 +193,15 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
 
   get isConnected(): boolean {
     return this.#phase === "ready";
+  }
+
+  /** The hello of the node, while it is connected. */
+  get hello(): PeerHello | undefined {
+    return this.isConnected ? this.#hello : undefined;
+  }
+
+  get #program(): Program {
+    return this.#hello?.program ?? FIRST_RELEASE;
   }
 
   /** The certificate was checked with the hello, or the node knows the cluster's secret. */
@@ -378,7 +392,7 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
     this.#reader = new FrameReader(PEER_FRAME_BYTES_MAX);
     this.#preambleReply = new Uint8Array(0);
     const { host, port } = this.#address;
-    const isEncrypted = this.#deps.requiresTls === true || this.#takesTls;
+    const isEncrypted = this.#deps.requiresTls?.() === true || this.#takesTls;
     this.#connection = this.#deps.env.transport.connect(host, port, this, isEncrypted);
   }
 
@@ -468,7 +482,7 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
       return;
     }
     this.#phase = "ready";
-    this.#program = hello.program ?? FIRST_RELEASE;
+    this.#hello = hello;
     this.#takesParts = this.#supports("messageParts");
     this.#takesAges = this.#supports("commitAges");
     this.#retryMs = this.#deps.limits.reconnectMsMin;

@@ -89,7 +89,7 @@ class Node {
       self: this.id,
       addresses: this.addresses,
       hello: () => ({ ...helloOf(this.id), program: this.program, takesTls: this.tls !== undefined }),
-      requiresTls: this.requiresTls,
+      requiresTls: () => this.requiresTls,
       requiresProof: () => this.requiresProof,
       secrets: this.secrets === undefined ? undefined : () => this.secrets!,
       admit: (hello) => this.admit(hello),
@@ -117,7 +117,7 @@ class Node {
       peers: this.peers,
       info: { node: this.id, version: "0.0.0", processId: 1 },
       limits: all,
-      requiresTls: this.requiresTls,
+      requiresTls: () => this.requiresTls,
     });
     this.listener = await this.server.listen("127.0.0.1", port);
     this.peers.start();

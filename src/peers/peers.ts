@@ -61,7 +61,7 @@ export interface PeersDependencies {
     readonly heard: (node: NodeId, declines: boolean) => void;
   };
   /** Connect only with TLS. Without it, nodes connect with TLS if both take it. */
-  readonly requiresTls?: boolean;
+  readonly requiresTls?: () => boolean;
   /** Whether nodes must prove their identity to each other: otherwise anyone could bypass the users as a node. */
   readonly requiresProof?: () => boolean;
   /** The secrets of the cluster, the one in use first: with them, nodes without certificates prove their identity. */
@@ -89,6 +89,8 @@ export interface Peers extends PeerNetwork, GossipNetwork, PeerAcceptor {
   ping(): void;
   /** Whether this node has a connection to `node`. */
   isConnected(node: NodeId): boolean;
+  /** The hello of `node`, while this node has a connection to it. */
+  helloOf(node: NodeId): PeerHello | undefined;
   /** Whether `node` is connected, and has proven that it is this member of the cluster. */
   isProven(node: NodeId): boolean;
   /** Raft messages that were dropped because a peer was not connected, or its queue was full. */
@@ -218,6 +220,10 @@ class PeerSet implements Peers {
 
   isConnected(node: NodeId): boolean {
     return this.#outgoing.get(node)?.isConnected === true;
+  }
+
+  helloOf(node: NodeId): PeerHello | undefined {
+    return this.#outgoing.get(node)?.hello;
   }
 
   isProven(node: NodeId): boolean {

@@ -1,5 +1,6 @@
 /** Users as the server sees them: for which one a connection acts, and what that user may do. */
 import type { Caller } from "../../protocol/caller.ts";
+import { errorResponse } from "../../protocol/errors.ts";
 import type { ClientRequest } from "../../protocol/messages.ts";
 import type { ReplySink } from "../../protocol/request-handler.ts";
 import type { Connection } from "../env/env.ts";
@@ -8,6 +9,11 @@ import type { User } from "../security/user.ts";
 
 /** For what the server itself reads, such as the number of keys. No user can have a name with blanks. */
 export const SERVER: Caller = { user: "this server", isCommand: true };
+
+export const UNKNOWN_USERS = errorResponse(
+  "UNAVAILABLE",
+  "this node is starting, and does not know the cluster's users yet; try again",
+);
 
 /** The user that a connection acts for from now on, or why there is none. `busy`: too many attempts failed or wait; nothing was checked. */
 export type Login =

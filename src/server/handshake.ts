@@ -21,7 +21,7 @@ export interface ProtocolAcceptor {
   acceptPeer(connection: Connection): ServerConnection | undefined;
 }
 
-const ONLY_TLS = "this node takes only encrypted connections: use TLS";
+export const ONLY_TLS = "this node takes only encrypted connections: use TLS";
 
 /** A new connection whose protocol is not known yet. It has until a deadline to send its preamble or first command. */
 export class Handshake implements ServerConnection {

@@ -54,8 +54,8 @@ export interface ServerParts {
   readonly redirect?: RedirectMode;
   /** Those of the Redis clients. The node passes them if others need them too. */
   readonly subscriptions?: Subscriptions;
-  /** Refuse connections without TLS. */
-  readonly requiresTls?: boolean;
+  /** Whether to refuse connections without TLS. When this becomes true, the next sweep closes the open ones. */
+  readonly requiresTls?: () => boolean;
 }
 
 /** Takes over the connections of peers. */
@@ -179,7 +179,7 @@ class PortServer implements Server, ConnectionHandler, ProtocolAcceptor {
         env.log,
         env.clock.nowMs() + limits.handshakeMsMax,
         this,
-        this.#parts.requiresTls === true,
+        this.#parts.requiresTls?.() === true,
       ),
     );
   }
@@ -283,9 +283,12 @@ class PortServer implements Server, ConnectionHandler, ProtocolAcceptor {
   sweep(): void {
     const nowMs = this.#parts.env.clock.nowMs();
     const isLate = this.#phase !== "serving" && nowMs >= this.#deadlineMs;
+    const requiresTls = this.#parts.requiresTls?.() === true;
     for (const [connection, owner] of this.#connections) {
       if (isLate && (this.#phase === "leaving" || !this.#isPeer(connection))) connection.destroy();
-      else owner.sweep(nowMs);
+      else if (requiresTls && connection.encryption === undefined && !(owner instanceof Handshake)) {
+        connection.destroy();
+      } else owner.sweep(nowMs);
     }
     this.#boundUnfinishedRequests();
     if (this.#phase === "serving") this.#feed.sweep();

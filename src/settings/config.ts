@@ -37,9 +37,9 @@ export interface NodeConfig {
   /** Has the secret with which nodes without certificates prove their identity. */
   readonly clusterSecretFile?: string | undefined;
   /** Refuse connections without TLS. */
-  readonly requireTls?: boolean;
+  readonly requireTls?: boolean | undefined;
   /** Refuse clients that have not authenticated. */
-  readonly requireAuth?: boolean;
+  readonly requireAuth?: boolean | undefined;
   readonly logLevel: LogLevel;
   /** Timings that differ from the defaults. */
   readonly timings?: Partial<TimingOptions>;

@@ -124,6 +124,7 @@ export const NODE_SETTINGS = {
   requireTls: setting<boolean>({
     placeholder: "",
     help: "refuse connections without TLS, and connect to other nodes only with TLS",
+    negationHelp: "accept connections without TLS again, unless the cluster requires TLS",
     default: false,
     isSwitch: true,
     parse: (text) => text === "true",
@@ -131,6 +132,21 @@ export const NODE_SETTINGS = {
   requireAuth: setting<boolean>({
     placeholder: "",
     help: "refuse clients that have not authenticated as a user",
+    negationHelp: "accept unauthenticated clients again, unless the cluster requires authentication",
+    default: false,
+    isSwitch: true,
+    parse: (text) => text === "true",
+  }),
+  forgetTls: setting<boolean>({
+    placeholder: "",
+    help: "stop using the TLS files of the last start",
+    default: false,
+    isSwitch: true,
+    parse: (text) => text === "true",
+  }),
+  forgetSecretFile: setting<boolean>({
+    placeholder: "",
+    help: "stop using the --cluster-secret-file of the last start",
     default: false,
     isSwitch: true,
     parse: (text) => text === "true",

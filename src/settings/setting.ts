@@ -9,6 +9,8 @@ export interface Setting<Value> {
   readonly isRepeatable?: boolean;
   /** The flag has no value: it turns something on. */
   readonly isSwitch?: boolean;
+  /** The help of `--no-<flag>`, for a switch that the node remembers. */
+  readonly negationHelp?: string;
   /** Reads the value. Throws `SettingError`. */
   readonly parse: (text: string) => Value;
 }

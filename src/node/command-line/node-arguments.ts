@@ -5,6 +5,7 @@ import { formatAddress, parseAddress } from "../../lib/address.ts";
 import { DEFAULT_HOST, DEFAULT_PORT, type NodeConfig, reachableHost } from "../../settings/config.ts";
 import type { SettingTexts } from "../../settings/node-settings.ts";
 import { type EXIT_OK, type EXIT_USAGE, newCommand, parseOptions, Stop } from "./command-line.ts";
+import { securityOf } from "./security-arguments.ts";
 import { addSettingFlags, Settings } from "./setting-flags.ts";
 
 /** `stop`: print `text` (the help, the version, or an error) and exit with `exitCode`. */
@@ -26,7 +27,7 @@ interface Flags extends SettingTexts {
 
 /**
  * Reads the arguments of `flotilla node`. Bad usage is a result, not an exception. `knownIn` reads a data directory, whose node goes on with
- * the address and the labels that it had, unless the arguments have others. `name`: the command as users type it.
+ * the address, labels and security settings that it had, unless the arguments have others. `name`: the command as users type it.
  */
 export function parseNodeConfig(
   argv: readonly string[],
@@ -104,7 +105,6 @@ function configOf(settings: Settings, knownIn: (directory: string) => KnownNode 
   if (seeds !== undefined && members.length > 0) {
     throw new Stop("--join and --peers exclude each other: --peers creates a cluster, --join joins one");
   }
-  const tls = tlsOf(settings);
   return {
     id,
     host,
@@ -119,24 +119,10 @@ function configOf(settings: Settings, knownIn: (directory: string) => KnownNode 
     virtualNodes: settings.get("virtualNodes"),
     moveMibPerSecond: settings.get("moveMibPerSecond"),
     redirect: settings.getOrDefault("redirect"),
-    ...(tls === undefined ? {} : { tls, requireTls: settings.getOrDefault("requireTls") }),
-    clusterSecretFile: settings.get("clusterSecretFile"),
-    ...(settings.getOrDefault("requireAuth") ? { requireAuth: true } : {}),
+    ...securityOf(settings, known?.security),
     logLevel: settings.getOrDefault("logLevel"),
     timings: settings.timings(),
   };
-}
-
-function tlsOf(settings: Settings): NodeConfig["tls"] {
-  const [cert, key, ca] = [settings.get("tlsCert"), settings.get("tlsKey"), settings.get("tlsCa")];
-  if (cert !== undefined && key !== undefined && ca !== undefined) return { cert, key, ca };
-  if (cert !== undefined || key !== undefined || ca !== undefined) {
-    throw new Stop("--tls-cert, --tls-key and --tls-ca belong together: give all three or none");
-  }
-  if (settings.getOrDefault("requireTls")) {
-    throw new Stop("--require-tls needs the node's certificate: --tls-cert, --tls-key and --tls-ca");
-  }
-  return undefined;
 }
 
 /** The address of a node that now listens on `host` and `port`. What `--advertise` had set to something else stays. */

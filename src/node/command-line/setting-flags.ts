@@ -24,10 +24,12 @@ export function addSettingFlags(command: Command, keys: readonly SettingKey[] = 
       help,
       isRepeatable,
       isSwitch,
+      negationHelp,
       placeholder,
     } = NODE_SETTINGS[key] as Setting<unknown>;
     if (isSwitch === true) {
       command.option(`--${flagOf(key)}`, help);
+      if (negationHelp !== undefined) command.option(`--no-${flagOf(key)}`, negationHelp);
       continue;
     }
     const flag = `--${flagOf(key)} <${placeholder}>`;
@@ -64,7 +66,7 @@ export class Settings {
     const text = this.#flags[key] ?? this.#file[key];
     if (text === undefined) return undefined;
     try {
-      // The value of a switch is `true`.
+      // The value of a switch is a boolean.
       return NODE_SETTINGS[key].parse(String(text)) as SettingValue<Key>;
     } catch (error) {
       if (error instanceof SettingError) throw new Stop(`${this.nameOf(key)} ${error.message}`);

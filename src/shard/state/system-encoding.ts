@@ -14,6 +14,7 @@ import {
 } from "../../../protocol/features.ts";
 import type { NodeId } from "../../../protocol/ids.ts";
 import { featureLevelSchema, programSchema } from "../../../protocol/message-schemas.ts";
+import { NO_REQUIREMENTS, requirementsSchema, storedRequirements } from "../../../protocol/requirements.ts";
 import {
   dictionary,
   list,
@@ -48,6 +49,7 @@ type StoredCommand =
   | Command<"systemVoters">
   | Command<"raiseLevel">
   | Command<"notePrograms">
+  | Command<"changeRequirement">
   | UserCommand
   | KeyspaceCommand;
 
@@ -57,6 +59,7 @@ const NEW_COMMANDS: Partial<Record<SystemCommand["kind"], FeatureName>> = {
   changeKeyspace: "leaderless",
   changeUser: "users",
   addToken: "users",
+  changeRequirement: "requirements",
 };
 
 interface StoredChange {
@@ -77,13 +80,14 @@ interface StoredSet {
 }
 
 export interface StoredFacts
-  extends Omit<SystemFacts, "shards" | "featureLevel" | "programs" | "users" | "tokens"> {
+  extends Omit<SystemFacts, "shards" | "featureLevel" | "programs" | "users" | "tokens" | "requirements"> {
   readonly shards: readonly StoredSet[];
   /** Above level 1. */
   readonly featureLevel?: FeatureLevel;
   readonly programs?: SystemFacts["programs"];
   readonly users?: SystemFacts["users"];
   readonly tokens?: SystemFacts["tokens"];
+  readonly requirements?: SystemFacts["requirements"];
 }
 
 /** What `SystemMachine` applies. Borrowed until the next call of `encodeObject`. */
@@ -165,14 +169,35 @@ function fromStoredChange({ shard, version, wanted, copies, promoted }: StoredCh
 }
 
 /** The facts as plain data for a snapshot. */
-export function dumpFacts({ featureLevel, programs, users, tokens, ...facts }: SystemFacts): StoredFacts {
-  const dump = { ...facts, shards: facts.shards.map(toStoredSet) };
+export function dumpFacts({
+  featureLevel,
+  programs,
+  users,
+  tokens,
+  requirements,
+  ...facts
+}: SystemFacts): StoredFacts {
+  const dump = { ...facts, shards: facts.shards.map(toStoredSet), ...storedRequirements(requirements) };
   return featureLevel.level === FIRST_LEVEL.level ? dump : { ...dump, featureLevel, programs, users, tokens };
 }
 
 export function restoreFacts(dump: StoredFacts): SystemFacts {
-  const { featureLevel = FIRST_LEVEL, programs = {}, users = [], tokens = [] } = dump;
-  return { ...dump, shards: dump.shards.map(fromStoredSet), featureLevel, programs, users, tokens };
+  const {
+    featureLevel = FIRST_LEVEL,
+    programs = {},
+    users = [],
+    tokens = [],
+    requirements = NO_REQUIREMENTS,
+  } = dump;
+  return {
+    ...dump,
+    shards: dump.shards.map(fromStoredSet),
+    featureLevel,
+    programs,
+    users,
+    tokens,
+    requirements,
+  };
 }
 
 function toStoredSet(set: ReplicaSet): StoredSet {
@@ -237,4 +262,5 @@ export const storedFactsSchema: Schema<StoredFacts> = record<StoredFacts>({
   programs: optional(dictionary(node, programSchema)),
   users: optional(usersSchema),
   tokens: optional(tokensSchema),
+  requirements: optional(requirementsSchema),
 });

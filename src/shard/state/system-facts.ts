@@ -11,6 +11,12 @@ import { type FeatureLevel, FIRST_LEVEL, type Program } from "../../../protocol/
 import type { NodeId } from "../../../protocol/ids.ts";
 import { REPLICAS_MAX } from "../../../protocol/limits.ts";
 import type { Configuration } from "../../../protocol/peer-messages.ts";
+import {
+  type ClusterRequirements,
+  NO_REQUIREMENTS,
+  type Requirement,
+  type RequirementState,
+} from "../../../protocol/requirements.ts";
 import type { User } from "../../security/user.ts";
 import { faultOfUser, type JoinToken, type UserCommand } from "../../security/user-facts.ts";
 import { type ClusterSettings, faultOfLabels, faultOfSettings } from "../../settings/cluster-settings.ts";
@@ -77,6 +83,7 @@ export interface SystemFacts {
   /** Sorted by name. Empty: the cluster knows no users, and checks nothing. */
   readonly users: readonly User[];
   readonly tokens: readonly JoinToken[];
+  readonly requirements: ClusterRequirements;
 }
 
 export type Programs = Readonly<Record<string, Program>>;
@@ -94,6 +101,7 @@ export const NO_FACTS: SystemFacts = {
   programs: {},
   users: [],
   tokens: [],
+  requirements: NO_REQUIREMENTS,
 };
 
 export type SystemCommand =
@@ -132,6 +140,13 @@ export type SystemCommand =
   /** Raises the feature level. `programs` has every node that receives the log; all of them support the level. */
   | { readonly kind: "raiseLevel"; readonly to: FeatureLevel; readonly programs: Programs }
   | { readonly kind: "notePrograms"; readonly programs: Programs }
+  /** Has an effect only in the state `from`, so that a repeated proposal cannot undo an administrator's change. */
+  | {
+      readonly kind: "changeRequirement";
+      readonly name: Requirement;
+      readonly from: RequirementState;
+      readonly to: RequirementState;
+    }
   | KeyspaceCommand
   | UserCommand;
 
@@ -189,6 +204,7 @@ export function faultOf(facts: SystemFacts, command: SystemCommand): string | un
     case "dropKeyspace":
     case "notePrograms":
     case "addToken":
+    case "changeRequirement":
       return undefined;
   }
 }

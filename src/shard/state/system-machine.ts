@@ -117,6 +117,11 @@ export function applied(facts: SystemFacts, command: SystemCommand): SystemFacts
       const users = afterChange(facts.users, command.user, command.rules);
       return users === facts.users ? facts : { ...facts, users };
     }
+    case "changeRequirement": {
+      const { name, from, to } = command;
+      if (facts.requirements[name] !== from) return facts;
+      return { ...facts, requirements: { ...facts.requirements, [name]: to } };
+    }
     case "addToken":
       return { ...facts, tokens: afterToken(facts.tokens, command) };
     case "createKeyspace":

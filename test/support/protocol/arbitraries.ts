@@ -226,6 +226,12 @@ export const anyRequest: fc.Arbitrary<ClientRequest> = fc.oneof(
     rules: optional(fc.array(fc.string(), { maxLength: 4 })),
     forwarded: fc.boolean(),
   }),
+  fc.record({
+    kind: fc.constant("changeRequirement" as const),
+    name: fc.constantFrom("auth" as const, "tls" as const),
+    isRequired: fc.boolean(),
+    forwarded: fc.boolean(),
+  }),
   fc.constantFrom({ kind: "listUsers" } as const, { kind: "createToken", forwarded: true } as const),
   fc.record({ kind: fc.constant("groupLog" as const), shard: optional(shard), limit: wholeNumber }),
   fc.record({

@@ -281,6 +281,7 @@ export class MapHandler implements RequestHandler {
       case "changeUser":
       case "listUsers":
       case "createToken":
+      case "changeRequirement":
         return failure("BAD_REQUEST", `the map knows no ${request.kind}`);
     }
   }

@@ -1,0 +1,37 @@
+/** The command that lifts and restores the cluster's security requirements. */
+import { REQUIREMENTS } from "../../../protocol/requirements.ts";
+import { fromUtf8 } from "../../lib/bytes.ts";
+import { type Command, UsageError } from "../command.ts";
+import { textReply } from "../reply.ts";
+
+export const REQUIRE_COMMAND: Command = {
+  name: "require",
+  arguments: [
+    { syntax: "<what>", summary: "auth or tls", choices: REQUIREMENTS },
+    { syntax: "<state>", summary: "off lifts the requirement, on restores it", choices: ["on", "off"] },
+  ],
+  options: [],
+  summary: "lift or restore required authentication or TLS",
+  details: [
+    "The cluster records a requirement once all members enforce it. After off,",
+    "each node enforces it until you restart that node with --no-require-auth",
+    "or --no-require-tls.",
+  ],
+  examples: ["require auth off", "require tls on"],
+  takesKeys: false,
+  plan: (args) => {
+    const [what, state] = args.map((argument) => fromUtf8(argument));
+    const name = REQUIREMENTS.find((known) => known === what);
+    if (name === undefined || (state !== "on" && state !== "off")) {
+      throw new UsageError("require takes auth or tls, then on or off.");
+    }
+    const required = state === "on";
+    const text = required
+      ? `the cluster requires ${name}`
+      : `the cluster no longer requires ${name}; to turn it off, restart each node with --no-require-${name}`;
+    return async ({ client }) => {
+      await client.setRequirement(name, required);
+      return textReply(true, text, { requirement: name, required });
+    };
+  },
+};

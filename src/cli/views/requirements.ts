@@ -1,0 +1,21 @@
+import pc from "picocolors";
+import type { ClusterStatus } from "../../../protocol/messages.ts";
+import { REQUIREMENTS } from "../../../protocol/requirements.ts";
+import type { Look } from "../reply.ts";
+
+const LABELS = { auth: "authentication", tls: "TLS" } as const;
+
+/** A line of `status` for each requirement that the cluster or one of its nodes has. */
+export function requirementsText({ nodes, requirements }: ClusterStatus, look: Look): readonly string[] {
+  const { yellow } = pc.createColors(look.colors);
+  return REQUIREMENTS.flatMap((name) => {
+    if (requirements?.[name] === "required") return `${LABELS[name]}: required by the cluster`;
+    const nodesWith = (isEnforced: boolean) =>
+      nodes
+        .filter(({ status }) => status?.access?.requires?.includes(name) === isEnforced)
+        .map(({ id }) => id);
+    const [enforcing, open] = [nodesWith(true).join(", "), nodesWith(false).join(", ")];
+    if (enforcing === "") return [];
+    return yellow(`${LABELS[name]}: required by ${enforcing}, but not by ${open || "the cluster"}`);
+  });
+}
