@@ -30,7 +30,7 @@ import type {
   Topology,
   TopologyNode,
 } from "./messages.ts";
-import type { ConfigurationReport, PeerChallenge, PeerHello } from "./peer-messages.ts";
+import type { ConfigurationReport, PeerChallenge, PeerHello, Starts } from "./peer-messages.ts";
 import { requirementsSchema } from "./requirements.ts";
 import {
   boolean,
@@ -328,6 +328,9 @@ export const helloSchema: Schema<PeerHello> = record<PeerHello>({
   leaseMs: whole(0, 86_400_000),
   promiseMs: whole(0, 86_400_000),
   program: optional(programSchema),
+  runId: optional(text),
+  starts: optional(record<Starts>({ count: number, runIds: list(text) })),
+  to: optional(node),
   takesTls: optional(boolean),
   requires: optional(list(text)),
   challenge: optional(text),

@@ -154,6 +154,11 @@ export interface PeerHello {
   readonly labels: Readonly<Record<string, string>>;
   /** Default: the first release, which does not send it. */
   readonly program?: Program;
+  /** The random id of the process. Missing before 0.3.0, like the next two. */
+  readonly runId?: string;
+  readonly starts?: Starts;
+  /** From the connecting node: the node that it wants to reach. */
+  readonly to?: NodeId;
   /** Whether the node takes TLS connections. */
   readonly takesTls?: boolean;
   /** The requirements that the node enforces: `auth`, `tls`. Missing before 0.3.0. */
@@ -162,6 +167,13 @@ export interface PeerHello {
   readonly challenge?: string;
   /** The answer to the challenge of the other node. */
   readonly proof?: string;
+}
+
+/** The history of a data directory, by which peers recognize an outdated copy. */
+export interface Starts {
+  readonly count: number;
+  /** Of the latest starts, the newest first. */
+  readonly runIds: readonly string[];
 }
 
 /** Answers a hello with a challenge. The connecting node then repeats its hello, with its own answer. */

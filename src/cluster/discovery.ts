@@ -27,6 +27,8 @@ export class Discovery {
   /** Turns without any connection. */
   #aloneTurns = 0;
   #isAsking = false;
+  /** The seeds are tried as addresses of members, and some member is not connected yet. */
+  #isGuessing = false;
 
   constructor(deps: DiscoveryDependencies) {
     this.#deps = deps;
@@ -39,8 +41,9 @@ export class Discovery {
 
   /** Call it about once a second. */
   turn(): void {
-    if (this.#metUnknownNode) this.#askPeers();
     const peers = this.#deps.peers.status();
+    this.#isGuessing &&= peers.some(({ connected }) => !connected);
+    if (this.#metUnknownNode || this.#isGuessing) this.#askPeers();
     const isAlone = peers.length > 0 && !peers.some(({ connected }) => connected);
     this.#aloneTurns = isAlone ? this.#aloneTurns + 1 : 0;
     const isLost = this.#aloneTurns >= ALONE_TURNS_MAX && this.#deps.membership.facts.clusterId !== "";
@@ -68,6 +71,19 @@ export class Discovery {
     findCluster(env, [...new Set([...seeds, ...others])]).then((found) => {
       this.#isAsking = false;
       if (found !== undefined) membership.hearOf(found.clusterId, found.nodes);
+      else this.#trySeeds(seeds.filter((seed) => !others.includes(seed)));
     }, onFatal);
+  }
+
+  /** A secured node gives its topology only to users and peers. So this node tries each seed as the address of every member. */
+  #trySeeds(seeds: readonly string[]): void {
+    const { membership } = this.#deps;
+    for (const address of seeds) {
+      this.#isGuessing = true;
+      membership.hearOf(
+        membership.facts.clusterId,
+        membership.nodes.map(({ id }) => ({ id, address })),
+      );
+    }
   }
 }

@@ -16,8 +16,6 @@ import type { NodeId } from "../../protocol/ids.ts";
 import { NO_REQUIREMENTS, type Requirement, storedRequirements } from "../../protocol/requirements.ts";
 import type { Env, FileSystem } from "../env/env.ts";
 import { parseAddress } from "../lib/address.ts";
-import { fromUtf8, utf8 } from "../lib/bytes.ts";
-import { xxh64 } from "../lib/hash.ts";
 import { type ClusterSettings, faultOfSettings } from "../settings/cluster-settings.ts";
 import {
   addressOf,
@@ -29,6 +27,7 @@ import {
 import { StartError } from "../settings/start-error.ts";
 
 import { type BootstrapState, NOTHING_RECORDED } from "./bootstrap.ts";
+import { readJson, writeJson } from "./checked-json.ts";
 import type { SavedFacts } from "./membership.ts";
 
 /**
@@ -159,13 +158,6 @@ function fromStored({ founders, founding, facts, ...stored }: StoredIdentity): I
     lastStart: stored.lastStart,
     isRemoved: stored.removed === true,
   };
-}
-
-/** XXH64 of the identity as JSON without spaces: a flipped bit must not turn this node, or a peer, into another one. */
-function checksumOf(identity: StoredIdentity): string {
-  return xxh64(utf8(JSON.stringify(identity)))
-    .toString(16)
-    .padStart(16, "0");
 }
 
 /** A new incarnation or cluster id: 16 hexadecimal digits. */
@@ -304,10 +296,13 @@ function check(identity: Identity, config: NodeConfig): void {
   }
   const initialMembers = identity.initialMembers.map(({ id }) => id);
   const named = members.map(({ id }) => id);
-  if (named.length > 0 && initialMembers.length > 0 && initialMembers.join() !== named.join()) {
+  const current = Object.keys(nodes).filter((id) => nodes[id]!.state !== "removed");
+  // A list of all current members gives their new addresses.
+  const isCurrent = named.every((id) => id in nodes) && current.every((id) => named.includes(id as NodeId));
+  if (named.length > 0 && initialMembers.length > 0 && initialMembers.join() !== named.join() && !isCurrent) {
     refuse(
       `belongs to a cluster of ${initialMembers.join(", ")}, not of ${named.join(", ")}`,
-      "--peers lists the initial members, even if others have joined or left since. Repeat it as at the first start, or omit it",
+      "--peers lists the initial members or all current ones. Correct it, or omit it",
     );
   }
   const known = clusterId === "" ? named : Object.keys(nodes);
@@ -337,19 +332,7 @@ function check(identity: Identity, config: NodeConfig): void {
 
 /** Replaces the identity file atomically and durably. */
 export function writeIdentity(fs: FileSystem, directory: string, identity: Identity): void {
-  const stored = toStored(identity);
-  const bytes = utf8(`${JSON.stringify({ ...stored, checksum: checksumOf(stored) }, null, 2)}\n`);
-  const path = `${directory}/${FILE}`;
-  fs.remove(`${path}.new`);
-  const file = fs.open(`${path}.new`, "create");
-  try {
-    file.write(bytes, 0, bytes.length, 0);
-    file.syncNow();
-  } finally {
-    file.close();
-  }
-  fs.rename(`${path}.new`, path);
-  fs.syncDirectorySync(directory);
+  writeJson(fs, directory, FILE, toStored(identity));
 }
 
 /** Has the secret of the cluster, if a node is not told another file. */
@@ -359,25 +342,11 @@ export const SECRET_FILE = "cluster-secret";
 export const LOCK_FILE = "LOCK";
 
 function parseIdentity(fs: FileSystem, path: string, program: Program): Identity {
-  const file = fs.open(path, "read");
-  try {
-    const bytes = new Uint8Array(file.size());
-    file.read(bytes, 0, bytes.length, 0);
-    return checked(JSON.parse(fromUtf8(bytes)), program);
-  } catch (error) {
-    throw new StartError(`cannot read ${path}: ${(error as Error).message}; nothing was changed`, {
-      cause: error,
-    });
-  } finally {
-    file.close();
-  }
+  return fromStored(readJson<StoredIdentity>(fs, path, (found) => validate(found, program)));
 }
 
 /** Checks every field, because people open this file in editors. */
-function checked(json: unknown, program: Program): Identity {
-  const { checksum, ...found } = (
-    typeof json === "object" && json !== null ? json : {}
-  ) as Partial<StoredIdentity> & { readonly checksum?: string };
+function validate(found: Partial<StoredIdentity>, program: Program): void {
   const {
     format,
     node,
@@ -427,10 +396,4 @@ function checked(json: unknown, program: Program): Identity {
     isObject(facts.nodes) &&
     Array.isArray(facts.first);
   if (!isWhole) throw new Error("it is incomplete");
-  const stored = found as StoredIdentity;
-  const expected = checksumOf(stored);
-  if (checksum !== expected) {
-    throw new Error(`its checksum is ${checksum ?? "missing"}, expected ${expected}`);
-  }
-  return fromStored(stored);
 }

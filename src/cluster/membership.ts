@@ -1,6 +1,13 @@
 import type { ErrorName } from "../../protocol/errors.ts";
 import { type FeatureLevel, FIRST_RELEASE, nameOf, type Program } from "../../protocol/features.ts";
-import { type GroupId, type NodeId, nodeId, SYSTEM_GROUP, shardOfGroup } from "../../protocol/ids.ts";
+import {
+  type GroupId,
+  type NodeId,
+  nodeId,
+  type ShardId,
+  SYSTEM_GROUP,
+  shardOfGroup,
+} from "../../protocol/ids.ts";
 import type { ChangeMember, Join, JoinedCluster } from "../../protocol/messages.ts";
 import type { PeerHello } from "../../protocol/peer-messages.ts";
 import type { Members } from "../raft/configuration.ts";
@@ -131,6 +138,11 @@ export class Membership {
     return this.#facts.shards.length > 0 ? this.#facts.shards : this.#firstSets;
   }
 
+  /** The nodes to ask for a shard: its voters, or all members while a restarted node does not know the voters. Any member can redirect. */
+  contactsFor(shard: ShardId): readonly NodeId[] {
+    return this.#facts.shards[shard]?.current.voters ?? this.nodes.map(({ id }) => id);
+  }
+
   /** The facts to save in the identity file: a new object after each change. */
   get savedFacts(): SavedFacts {
     return this.#saved;
@@ -248,6 +260,10 @@ export class Membership {
     return rows.sort((a, b) => (a.id < b.id ? -1 : 1));
   }
 
+  #isListed(node: string): boolean {
+    return this.#deps.listed.some(({ id }) => id === node);
+  }
+
   #isHeld(node: NodeId): boolean {
     return this.#leaving === undefined || this.#leaving.has(node) || this.#deps.isInGroup(node);
   }
@@ -298,6 +314,8 @@ export class Membership {
     for (const [id, { address: was }] of Object.entries(before)) {
       const address = nodes[id]?.address;
       if (address === was || id === this.#deps.self) continue;
+      // With --peers, a restored backup must not fall back to the addresses of its originals.
+      if (address !== undefined && address === this.addressOf(nodeId(id)) && this.#isListed(id)) continue;
       // A node that has joined replays old facts. Those may not have a node yet, and then its former address.
       this.#noteAlternative(nodeId(id), was);
       if (address !== undefined) this.#moved(nodeId(id), address);
@@ -487,12 +505,15 @@ export class Membership {
   }
 
   /**
-   * `by` refuses this node. Returns the reason as a sentence if this is final: the node was removed, or so many members refuse it for its
-   * data or its cluster that the others are no majority.
+   * `by` refuses this node. Returns the reason as a sentence if this is final: the node was removed, runs on a copy of a member's
+   * directory, or so many members refuse it for its data or its cluster that the others are no majority.
    */
   refused(by: NodeId, error: ErrorName, message: string): string | undefined {
     if (error === "REMOVED") return `this node was removed from the cluster, as ${by} reports`;
     if (error !== "WRONG_CLUSTER" && error !== "WRONG_INCARNATION") return undefined;
+    // A copy must not wait for a chance to take the place of its original.
+    if (error === "WRONG_INCARNATION" && this.#facts.clusterId !== "")
+      return `${by} refuses this node: ${message}`;
     this.#refusals.set(by, message);
     const { length } = this.nodes;
     return length - this.#refusals.size > length / 2 ? undefined : `${by} refuses this node: ${message}`;

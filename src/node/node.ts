@@ -7,7 +7,7 @@ import { type ErrorName, errorResponse } from "../../protocol/errors.ts";
 import { featuresAt, type Program, THIS_PROGRAM } from "../../protocol/features.ts";
 import { type GroupId, keyspaceId, type NodeId, SYSTEM_GROUP, shardOfGroup } from "../../protocol/ids.ts";
 import type { AccessStatus, ClientRequest, ClientResponse, Get } from "../../protocol/messages.ts";
-import type { ConfigurationReport, GroupMessage } from "../../protocol/peer-messages.ts";
+import type { ConfigurationReport, GroupMessage, PeerHello } from "../../protocol/peer-messages.ts";
 import type { PeerListener } from "../../protocol/peer-network.ts";
 import type { ReplySink, RequestHandler, Routing } from "../../protocol/request-handler.ts";
 import { requiredIn } from "../../protocol/requirements.ts";
@@ -42,12 +42,13 @@ import { Reconciler } from "../cluster/reconciler.ts";
 import { Recovery } from "../cluster/recovery.ts";
 import { Replicas, type ReplicasDependencies } from "../cluster/replicas.ts";
 import { Requirements } from "../cluster/requirements.ts";
+import { StartHistory } from "../cluster/start-history.ts";
 import { topologyOf } from "../cluster/topology.ts";
 import { Users } from "../cluster/users.ts";
 import { waitingText } from "../cluster/waiting.ts";
 import { type Env, FileError, type FileLock, type Listener } from "../env/env.ts";
 import { isLoopback, parseAddress } from "../lib/address.ts";
-import { createPeers, type Peers } from "../peers/peers.ts";
+import { createPeers, type Peers, type Refusal } from "../peers/peers.ts";
 import type { QuorumService } from "../quorum/quorum-service.ts";
 import { DEFAULT_REPAIR, type RepairSettings } from "../quorum/repair.ts";
 import { Forwarder } from "../routing/forwarder.ts";
@@ -139,6 +140,7 @@ interface Running {
   readonly host: ShardHost;
   readonly bootstrap: Bootstrap;
   readonly identityFile: IdentityFile;
+  readonly starts: StartHistory;
   readonly membership: Membership;
   readonly replicas: Replicas;
   readonly discovery: Discovery;
@@ -164,6 +166,7 @@ class Node implements FlotillaNode, PeerListener {
   readonly #enforcement: Enforcement;
   readonly #audit: AuditLog;
   readonly #calls: RedisCallRunner;
+  readonly #runId: string;
   readonly #startedMs: number;
   readonly #startedAtMs: number;
   /** The nodes that this one has an outgoing connection to. */
@@ -184,6 +187,7 @@ class Node implements FlotillaNode, PeerListener {
     this.#program = options.program ?? THIS_PROGRAM;
     const { version } = this.#program;
     this.#timings = timingsOf({ ...DEFAULT_TIMING_OPTIONS, ...config.timings });
+    this.#runId = randomId(env.random);
     this.#startedMs = env.clock.nowMs();
     this.#startedAtMs = Math.max(0, Math.round(env.clock.wallMs()));
     this.#enforcement = new Enforcement(config, env.log);
@@ -198,17 +202,14 @@ class Node implements FlotillaNode, PeerListener {
       env,
       self: config.id,
       addresses: this.#directory.addresses,
-      hello: () => {
-        const hello = { ...this.#running!.membership.hello(), requires: this.#enforcement.names };
-        return env.transport.certificate === undefined ? hello : { ...hello, takesTls: true };
-      },
+      hello: () => this.#hello(),
       requiresTls: () => this.#enforcement.has("tls"),
       secrets: options.secrets,
       requiresProof: () =>
         this.#access.areUsersKnown
           ? (this.#running?.membership.facts.users.length ?? 0) > 0
           : config.joinToken !== undefined,
-      admit: (hello) => (this.#running === undefined ? STARTING : this.#running.membership.admit(hello)),
+      admit: (hello) => this.#admit(hello),
       refusalOfUnknown: (hello) => {
         this.#running?.discovery.metUnknownNode();
         return this.#running?.membership.refusalOf(hello) ?? STARTING;
@@ -327,14 +328,17 @@ class Node implements FlotillaNode, PeerListener {
   }
 
   async ready(): Promise<void> {
-    const { host, membership } = this.#running!;
+    const { host, membership, starts } = this.#running!;
     const isReady = () =>
       membership.appliedFacts !== undefined &&
       membership.knowsUsers &&
       upgradeOf(membership.facts, membership.programs)?.waitsFor.length !== 0 &&
       host.shards.every((shard) => shard.leader !== undefined);
     while (!isReady()) {
-      if (this.#refusal !== undefined) throw this.#refusal;
+      if (this.#refusal !== undefined) {
+        starts.markRefused();
+        throw this.#refusal;
+      }
       await new Promise<void>((resolve) => this.#env.clock.timer(this.#timings.tickMs, resolve));
     }
     const { isOpen, isExposed } = this.#accessStatus;
@@ -442,6 +446,29 @@ class Node implements FlotillaNode, PeerListener {
     this.#running?.leaderless.host?.disconnected(node);
     this.#running?.host.disconnected(node);
     this.#gossip.connectionChanged(node);
+  }
+
+  #hello(): PeerHello {
+    const { membership, starts } = this.#running!;
+    const hello = {
+      ...membership.hello(),
+      runId: this.#runId,
+      starts: starts.own,
+      requires: this.#enforcement.names,
+    };
+    return this.#env.transport.certificate === undefined ? hello : { ...hello, takesTls: true };
+  }
+
+  #admit(hello: PeerHello): Refusal | undefined {
+    if (this.#running === undefined) return STARTING;
+    const { membership, starts } = this.#running;
+    const refusal = starts.validate(hello) ?? membership.admit(hello);
+    try {
+      if (refusal === undefined) starts.record(hello);
+    } catch (error) {
+      this.#options.onFatal(error as Error);
+    }
+    return refusal;
   }
 
   #refusedBy(peer: NodeId, error: ErrorName, message: string): void {
@@ -581,6 +608,7 @@ class Node implements FlotillaNode, PeerListener {
     const engine = await openLsm(env, `${dataDirectory}/engine`, engineOptions, seals);
     const logStore = LogStore.open(env, `${dataDirectory}/raft-log`, this.#options.log);
     const buffer = new ApplyBuffer(engine);
+    const starts = new StartHistory(env, dataDirectory, this.#runId);
 
     const bootstrap = new Bootstrap({
       self: id,
@@ -757,6 +785,7 @@ class Node implements FlotillaNode, PeerListener {
       logStore,
       host,
       bootstrap,
+      starts,
       identityFile,
       membership,
       replicas,
@@ -798,7 +827,7 @@ class Node implements FlotillaNode, PeerListener {
     const leaders = new LeaderHints({
       self: id,
       host,
-      holdersOf: (shard) => membership.facts.shards[shard]?.current.voters ?? [],
+      holdersOf: (shard) => membership.contactsFor(shard),
       isConnected: (node) => this.#peers.isConnected(node),
       heardOf: (shard) => view.leaderHintOf(shard),
     });
@@ -815,7 +844,7 @@ class Node implements FlotillaNode, PeerListener {
       self: id,
       host,
       service: leaderless,
-      replicasOf: (shard) => membership.facts.shards[shard]?.current.voters ?? [],
+      replicasOf: (shard) => membership.contactsFor(shard),
       isReachable: (node) => this.#isReachable(node),
       addressOf: (node) => membership.addressOf(node),
     });

@@ -54,7 +54,7 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
   /** Puts long frames together. */
   readonly #parts = new FrameReader(PEER_FRAME_BYTES_MAX);
   /** `undefined` until the node is admitted. */
-  #node: NodeId | undefined;
+  #hello: PeerHello | undefined;
   /** Was sent to the node, which must answer it with its next hello. */
   #challenge: string | undefined;
   #isProven = false;
@@ -81,6 +81,15 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
     this.#deliver = (group, message) => deps.listener.received(group, message, this.#dateMs);
     this.#acceptedMs = deps.env.clock.nowMs();
     this.#silence = new Silence(this.#acceptedMs, deps.limits.peerIdlePingMs);
+  }
+
+  /** The hello of the admitted node, while the connection is open. */
+  get hello(): PeerHello | undefined {
+    return this.#closed ? undefined : this.#hello;
+  }
+
+  get #node(): NodeId | undefined {
+    return this.#hello?.node;
   }
 
   /** Peers are trusted, and a hello is small. */
@@ -203,7 +212,7 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
       throw new ProtocolError("BAD_REQUEST", "more came before the hello was answered");
     }
     this.#reader = new FrameReader(PEER_FRAME_BYTES_MAX);
-    this.#node = hello.node;
+    this.#hello = hello;
     encodeHello(this.#writer, this.#deps.hello());
     this.#send();
     this.#events.admitted(this, hello.node);

@@ -65,6 +65,8 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
   readonly #forwards: ForwardTable;
   /** Dates the messages of the node. */
   readonly dates: MessageDates;
+  /** When this node sent the last ping that got a response. */
+  confirmedAliveMs = Number.NEGATIVE_INFINITY;
   #phase: "idle" | "waiting" | "connecting" | "preamble" | "hello" | "ready" | "stopped" = "idle";
   #connection: Connection | undefined;
   #reader = new FrameReader(PEER_FRAME_BYTES_MAX);
@@ -434,7 +436,8 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
     const hasSecret = secrets !== undefined && this.#connection?.encryption === undefined;
     this.#challenge = hasSecret ? newChallenge(env.random) : "";
     this.#knowsSecret = false;
-    encodeHello(this.#writer, hasSecret ? { ...hello(), challenge: this.#challenge } : hello());
+    const own = { ...hello(), to: this.#node };
+    encodeHello(this.#writer, hasSecret ? { ...own, challenge: this.#challenge } : own);
     this.flush();
   }
 
@@ -448,7 +451,11 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
     }
     this.#knowsSecret = isProof(known, this.#node, self, this.#challenge, proof);
     this.#challenge = "";
-    encodeHello(this.#writer, { ...hello(), proof: proofOf(known[0]!, self, this.#node, challenge) });
+    encodeHello(this.#writer, {
+      ...hello(),
+      to: this.#node,
+      proof: proofOf(known[0]!, self, this.#node, challenge),
+    });
     this.flush();
   }
 
@@ -499,6 +506,7 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
   #read(frame: Frame): void {
     if (frame.type === PEER_TYPES.pong) {
       if (frame.requestId === this.#pingNumber) {
+        this.confirmedAliveMs = this.#pingedMs;
         this.#deps.heardClock?.(this.#node, decodePeerPong(frame), this.#pingedMs);
       }
       return;

@@ -24,6 +24,10 @@ export function checkHello(
   encryption: Encryption | undefined,
   knowsSecret: boolean,
 ): Refusal | undefined {
+  // Admitting the connection would replace the working one of the same peer.
+  if (hello.to !== undefined && hello.to !== deps.self) {
+    return { error: "UNAVAILABLE", message: `the node at this address is ${deps.self}, not ${hello.to}` };
+  }
   if (hello.node === deps.self) {
     return { error: "WRONG_CLUSTER", message: `${deps.self} can't connect to itself` };
   }

@@ -17,6 +17,7 @@ import { FlushQueue } from "../server/flush-queue.ts";
 import { assertServerLimits, type ServerLimits } from "../server/limits.ts";
 import type { PeerAcceptor } from "../server/server.ts";
 import type { ServerConnection } from "../server/server-connection.ts";
+import { Duplicates } from "./duplicates.ts";
 import { IncomingPeer } from "./incoming-peer.ts";
 import { OutgoingPeer } from "./outgoing-peer.ts";
 
@@ -114,7 +115,12 @@ class PeerSet implements Peers {
   #sweepTimer: Timer | undefined;
 
   constructor(deps: PeersDependencies) {
-    this.#deps = deps;
+    const duplicates = new Duplicates(deps.env.clock);
+    const admit = (hello: PeerHello): Refusal | undefined => {
+      const [incoming, outgoing] = [this.#incoming.get(hello.node)?.hello, this.#outgoing.get(hello.node)];
+      return duplicates.validate(hello, { incoming, outgoing }) ?? deps.admit(hello);
+    };
+    this.#deps = { ...deps, admit };
     this.#flushQueue = new FlushQueue(deps.env.clock);
     this.membersChanged();
   }
