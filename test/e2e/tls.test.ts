@@ -13,15 +13,10 @@ import { eventually } from "../support/eventually.ts";
 const certificates = new TestCertificates("n1", "n2", "n3", "n4");
 afterAll(() => certificates.remove());
 
-function flagsOf(id: string): string[] {
-  const { ca, cert, key } = certificates.files(id);
-  return ["--tls-ca", ca, "--tls-cert", cert, "--tls-key", key];
-}
-
 async function restartAll(cluster: TestCluster, ...more: string[]): Promise<void> {
   for (const { id } of cluster.nodes) {
     expect(await cluster.node(id).kill("SIGTERM")).toMatchObject({ code: 0 });
-    const node = cluster.withFlags(id, ...flagsOf(id), ...more);
+    const node = cluster.withFlags(id, ...certificates.flags(id), ...more);
     await node.start();
     await cluster.untilCaughtUp(node);
   }
@@ -98,7 +93,7 @@ async function checkUsers(cluster: TestCluster): Promise<void> {
   const operator = await cluster.connect({ tls, user: "operator", password: "secret2" });
   const tokenFile = join(certificates.directory, "token");
   writeFileSync(tokenFile, await operator.createToken());
-  await cluster.joiner("n4", "--join-token-file", tokenFile, ...flagsOf("n4")).start();
+  await cluster.joiner("n4", "--join-token-file", tokenFile, ...certificates.flags("n4")).start();
   await operator.setUser("default", ["off"]);
   // The other nodes learn of it with the next heartbeat.
   await eventually("no node takes clients without a password", 5_000, () =>

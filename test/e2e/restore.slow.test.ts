@@ -1,0 +1,101 @@
+/** Backups beside the live cluster, and nodes that return at other addresses. */
+import { expect, test } from "bun:test";
+import { TestCertificates } from "../support/certificates.ts";
+import { type TestCluster, withCluster } from "../support/cluster.ts";
+import { backUp, copyOf, expectRefusal } from "../support/copies.ts";
+import { eventually } from "../support/eventually.ts";
+import { freePorts } from "../support/free-port.ts";
+
+/** Adds n3, and takes a cold backup in which `key` is "old". In the live cluster it is then "new". */
+async function growAndBackUp(cluster: TestCluster): Promise<void> {
+  await cluster.joiner("n3").start();
+  await (await cluster.connect()).put("key", "old");
+  await cluster.untilCaughtUp(cluster.node("n3"));
+  await Promise.all(cluster.nodes.map((node) => node.kill("SIGTERM")));
+  for (const node of cluster.nodes) backUp(node);
+  await Promise.all(cluster.nodes.map((node) => node.start()));
+  for (const { address } of cluster.nodes) {
+    const client = await cluster.connect();
+    await eventually("all nodes are connected", 20_000, async () =>
+      (await client.status({ scope: "node", address })).peers.every(({ connected }) => connected),
+    );
+  }
+  await (await cluster.connect()).put("key", "new");
+}
+
+test("an outdated copy is refused while its original is down, at any address", async () => {
+  await withCluster({ nodes: 2, shards: 2 }, async (cluster) => {
+    await growAndBackUp(cluster);
+    const n3 = cluster.node("n3");
+    await Promise.all(cluster.nodes.map((node) => node.kill()));
+    await Promise.all(cluster.others(n3).map((node) => node.start()));
+    await expectRefusal(copyOf(n3), "outdated copy");
+    await expectRefusal(copyOf(n3, n3.port), "outdated copy");
+    const moved = cluster.moved("n3");
+    await moved.start();
+    await cluster.untilCaughtUp(moved);
+  });
+}, 120_000);
+
+test("a complete backup runs beside the live cluster with --peers", async () => {
+  await withCluster({ nodes: 2, shards: 2 }, async (cluster) => {
+    await growAndBackUp(cluster);
+    const ports = freePorts(3);
+    const peers = cluster.nodes.map(({ id }, at) => `${id}=127.0.0.1:${ports[at]}`).join();
+    const copies = cluster.nodes.map((node, at) => copyOf(node, ports[at], "--peers", peers));
+    try {
+      await Promise.all(copies.map((copy) => copy.start()));
+      const restored = await cluster.connect({ addresses: cluster.addresses(copies) });
+      expect(await restored.getText("key")).toBe("old");
+      await restored.put("key", "restored");
+      await copies[0]!.kill();
+      await copies[0]!.start();
+      expect(await restored.getText("key")).toBe("restored");
+      expect(await (await cluster.connect()).getText("key")).toBe("new");
+      expect(cluster.nodes.flatMap(({ lines }) => lines).join()).not.toContain("refused a peer");
+    } finally {
+      await Promise.all(copies.map((copy) => copy.kill()));
+    }
+  });
+}, 120_000);
+
+test("a node returns at a new address while the connections of its frozen machine are still open", async () => {
+  await withCluster({ shards: 2 }, async (cluster) => {
+    const n3 = cluster.node("n3");
+    await cluster.untilCaughtUp(n3);
+    n3.pause();
+    backUp(n3);
+    const moved = copyOf(n3);
+    cluster.nodes = [...cluster.nodes, moved];
+    await moved.start();
+    await eventually("n3 is ready", 30_000, () => moved.lines.some((line) => line.startsWith("ready")));
+  });
+}, 120_000);
+
+test("a secured cluster is restored on new ports with --join", async () => {
+  const certificates = new TestCertificates("n1", "n2", "n3");
+  await withCluster({ shards: 2 }, async (cluster) => {
+    await (await cluster.connect()).put("key", "value");
+    await Promise.all(cluster.nodes.map((node) => node.kill()));
+    await Promise.all(
+      cluster.nodes.map(({ id }) =>
+        cluster.withFlags(id, ...certificates.flags(id), "--require-tls", "--require-auth").start(),
+      ),
+    );
+    const tls = certificates.texts();
+    const founder = await cluster.connect({ tls });
+    await eventually("admin exists", 20_000, () =>
+      founder.setUser("admin", ["on", ">pw", "allkeys", "+@all"]).then(() => true),
+    );
+    await Promise.all(cluster.nodes.map((node) => node.kill("SIGTERM")));
+    const { address } = cluster.moved("n1");
+    for (const id of ["n2", "n3"]) cluster.moved(id, "--join", address);
+    await Promise.all(cluster.nodes.map((node) => node.start()));
+    await eventually("all nodes are ready", 60_000, () =>
+      cluster.nodes.every(({ lines }) => lines.some((line) => line.startsWith("ready"))),
+    );
+    expect(await (await cluster.connect({ tls, user: "admin", password: "pw" })).getText("key")).toBe(
+      "value",
+    );
+  }).finally(() => certificates.remove());
+}, 120_000);
