@@ -20,6 +20,7 @@ const IS_CHANGE: Readonly<Record<AdminRequest["kind"], boolean>> = {
   changeKeyspace: true,
   changeMember: true,
   changeReplica: true,
+  changeRequirement: true,
   changeUser: true,
   closeSnapshot: false,
   createKeyspace: true,

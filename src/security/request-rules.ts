@@ -80,6 +80,7 @@ export const REQUEST_RULES: {
   authenticate: ANYONE,
   changeUser: { command: ({ rules }) => (rules === undefined ? "acl|deluser" : "acl|setuser") },
   listUsers: { command: "acl|list" },
+  changeRequirement: { command: "acl|setuser" },
   createToken: { command: "manage|members" },
 };
 

@@ -7,6 +7,7 @@ import { TestCertificates } from "../support/certificates.ts";
 import { cli, type Ran } from "../support/cli.ts";
 import { TestCluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
+import { tlsFlags } from "../support/tls-flags.ts";
 
 const certificates = new TestCertificates("n1", "n2").user("admin");
 const tls = certificates.texts();
@@ -14,7 +15,7 @@ let cluster: TestCluster;
 
 const asAdmin = (): Promise<Client> => cluster.connect({ tls: certificates.texts("admin") });
 const run = (...args: string[]): Promise<Ran> =>
-  cli(cluster.addresses(), ...certificates.flags("admin"), ...args);
+  cli(cluster.addresses(), ...tlsFlags(certificates, "admin"), ...args);
 
 /** The error that a client without a login gets from one node, or "served". */
 async function probe(id: string, options: Partial<ClientOptions> = {}): Promise<string> {
@@ -38,7 +39,7 @@ async function restart(id: string, ...flags: string[]): Promise<void> {
 }
 
 beforeAll(async () => {
-  const flags = [...certificates.flags("n1"), "--require-tls", "--require-auth"];
+  const flags = [...tlsFlags(certificates, "n1"), "--require-tls", "--require-auth"];
   cluster = await TestCluster.prepare({ nodes: 1, shards: 1, flags });
   await cluster.node("n1").start();
   await eventually("n1 is ready", 20_000, () =>
@@ -75,7 +76,7 @@ test("a joining node needs a certificate, and inherits the requirements", async 
   cluster.nodes = [cluster.node("n1")];
   const tokenFile = join(certificates.directory, "token");
   writeFileSync(tokenFile, await (await asAdmin()).createToken());
-  await cluster.joiner("n2", "--join-token-file", tokenFile, ...certificates.flags("n2")).start();
+  await cluster.joiner("n2", "--join-token-file", tokenFile, ...tlsFlags(certificates, "n2")).start();
   await expectProtected("n2");
   expect((await run("status")).output).toContain("authentication: required by the cluster");
 });

@@ -5,6 +5,7 @@ import { type TestCluster, withCluster } from "../support/cluster.ts";
 import { backUp, copyOf, expectRefusal } from "../support/copies.ts";
 import { eventually } from "../support/eventually.ts";
 import { freePorts } from "../support/free-port.ts";
+import { tlsFlags } from "../support/tls-flags.ts";
 
 /** Adds n3, and takes a cold backup in which `key` is "old". In the live cluster it is then "new". */
 async function growAndBackUp(cluster: TestCluster): Promise<void> {
@@ -79,7 +80,7 @@ test("a secured cluster is restored on new ports with --join", async () => {
     await Promise.all(cluster.nodes.map((node) => node.kill()));
     await Promise.all(
       cluster.nodes.map(({ id }) =>
-        cluster.withFlags(id, ...certificates.flags(id), "--require-tls", "--require-auth").start(),
+        cluster.withFlags(id, ...tlsFlags(certificates, id), "--require-tls", "--require-auth").start(),
       ),
     );
     const tls = certificates.texts();

@@ -9,6 +9,7 @@ import { TestCertificates } from "../support/certificates.ts";
 import { cli } from "../support/cli.ts";
 import { type TestCluster, withCluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
+import { tlsFlags } from "../support/tls-flags.ts";
 
 const certificates = new TestCertificates("n1", "n2", "n3", "n4");
 afterAll(() => certificates.remove());
@@ -16,7 +17,7 @@ afterAll(() => certificates.remove());
 async function restartAll(cluster: TestCluster, ...more: string[]): Promise<void> {
   for (const { id } of cluster.nodes) {
     expect(await cluster.node(id).kill("SIGTERM")).toMatchObject({ code: 0 });
-    const node = cluster.withFlags(id, ...certificates.flags(id), ...more);
+    const node = cluster.withFlags(id, ...tlsFlags(certificates, id), ...more);
     await node.start();
     await cluster.untilCaughtUp(node);
   }
@@ -93,7 +94,7 @@ async function checkUsers(cluster: TestCluster): Promise<void> {
   const operator = await cluster.connect({ tls, user: "operator", password: "secret2" });
   const tokenFile = join(certificates.directory, "token");
   writeFileSync(tokenFile, await operator.createToken());
-  await cluster.joiner("n4", "--join-token-file", tokenFile, ...certificates.flags("n4")).start();
+  await cluster.joiner("n4", "--join-token-file", tokenFile, ...tlsFlags(certificates, "n4")).start();
   await operator.setUser("default", ["off"]);
   // The other nodes learn of it with the next heartbeat.
   await eventually("no node takes clients without a password", 5_000, () =>
