@@ -1,3 +1,4 @@
+import { existsSync } from "node:fs";
 import type { Command } from "commander";
 import { LOG_LEVELS } from "../env/env.ts";
 import { commandPrefix, ownCommand } from "../lib/own-command.ts";
@@ -92,7 +93,8 @@ export function parseClusterOptions(argv: readonly string[]): ClusterOptions {
   const settings = new Settings(flags);
   const passedOn: readonly SettingKey[] = ["host", "logLevel", ...SHARED_SETTINGS];
   for (const key of passedOn) settings.get(key);
-  if (settings.getOrDefault("requireTls") && flags.certs === undefined) {
+  // Existing nodes may remember their certificates.
+  if (settings.getOrDefault("requireTls") && flags.certs === undefined && !existsSync(flags.data)) {
     throw new Stop("--require-tls needs the certificates of the nodes: --certs");
   }
   const nodes = numberOption("--nodes", flags.nodes, NODES_MAX);
@@ -110,8 +112,9 @@ export function parseClusterOptions(argv: readonly string[]): ClusterOptions {
   };
 }
 
-/** The value of a switch is `true`. */
-function flagsFor(key: SettingKey, value: string | true | undefined): readonly string[] {
+/** The value of a switch is a boolean. */
+function flagsFor(key: SettingKey, value: string | boolean | undefined): readonly string[] {
   if (value === undefined) return [];
+  if (value === false) return [`--no-${flagOf(key)}`];
   return value === true ? [`--${flagOf(key)}`] : [`--${flagOf(key)}`, value];
 }

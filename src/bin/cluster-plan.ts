@@ -39,7 +39,11 @@ export function planNodes(options: ClusterOptions, complain: (line: string) => v
         ? node.address
         : addressAt(options, at, node.address),
   }));
-  if (!existing.isCreated || (existing.isAsCreated && existing.nodes.every(({ directory }) => directory))) {
+  const hasMoved = moved.some(({ address }, at) => address !== existing.nodes[at]!.address);
+  if (
+    !existing.isCreated ||
+    ((existing.isAsCreated || hasMoved) && existing.nodes.every(({ directory }) => directory))
+  ) {
     return planCreation(options, moved);
   }
   for (const { id, address, directory } of moved) {
@@ -97,22 +101,11 @@ function planRestart(
   };
 }
 
-export function authorityFile({ certs }: ClusterOptions): string | undefined {
-  return certs === undefined ? undefined : join(certs, "ca.crt");
-}
-
 /** The certificate of a node, as flags. */
 function certificateFlags(options: ClusterOptions, id: string): readonly string[] {
   if (options.certs === undefined) return [];
   const file = (name: string): string => join(options.certs!, name);
-  return [
-    "--tls-cert",
-    file(`${id}.crt`),
-    "--tls-key",
-    file(`${id}.key`),
-    "--tls-ca",
-    authorityFile(options)!,
-  ];
+  return ["--tls-cert", file(`${id}.crt`), "--tls-key", file(`${id}.key`), "--tls-ca", file("ca.crt")];
 }
 
 /** The address of the node at this place. Only what was given differs from the address that it had. */

@@ -7,6 +7,7 @@
  */
 import { mkdirSync } from "node:fs";
 import type { Subprocess } from "bun";
+import { knownNodeIn } from "../cluster/identity.ts";
 import { localClusterIn } from "../cluster/local-cluster.ts";
 import { bunFileSystem } from "../env/bun-fs.ts";
 import { FileError } from "../env/env.ts";
@@ -20,7 +21,7 @@ import { Stop } from "../node/command-line/command-line.ts";
 import { howToConnect } from "../node/command-line/how-to-connect.ts";
 import { EXIT_CODES } from "../node/exit-codes.ts";
 import { type ClusterOptions, parseClusterOptions } from "./cluster-options.ts";
-import { authorityFile, type PlannedNode, planNodes } from "./cluster-plan.ts";
+import { type PlannedNode, planNodes } from "./cluster-plan.ts";
 import { shareSecret } from "./cluster-secret.ts";
 import { selfCommand } from "./self.ts";
 
@@ -31,6 +32,7 @@ const STOP_NOTICE_MS = 1_500;
 interface RunningNode {
   readonly id: string;
   readonly address: string;
+  readonly directory: string;
   /** The arguments of `bun run node` that start it. */
   readonly args: readonly string[];
   readonly process: Subprocess<"pipe", "pipe", "pipe">;
@@ -101,7 +103,7 @@ function readOptions(argv: readonly string[]): ClusterOptions {
   }
 }
 
-function startNode({ id, address, args }: PlannedNode): RunningNode {
+function startNode({ id, address, directory, args }: PlannedNode): RunningNode {
   const child = Bun.spawn([...selfCommand("node"), ...args, "--stop-with-stdin"], {
     stdin: "pipe",
     stdout: "pipe",
@@ -112,6 +114,7 @@ function startNode({ id, address, args }: PlannedNode): RunningNode {
   const node: RunningNode = {
     id,
     address,
+    directory,
     args,
     process: child,
     serves: false,
@@ -144,10 +147,11 @@ function announceWhenReady(): void {
     say(JSON.stringify({ event: "ready", nodes: started }));
     return;
   }
+  const ca = knownNodeIn(bunFileSystem(), alive[0]!.directory)?.security?.tls?.ca;
   const processes = alive.map((node) => `${node.id} is process ${node.process.pid}`).join(", ");
   say(
     `${count} node${nodes.length === 1 ? " serves" : "s serve"} on ${addressesOf(nodes)} (${processes}); ` +
-      `connect with: ${howToConnect(alive[0]!.address, authorityFile(options))}; Ctrl-C stops`,
+      `connect with: ${howToConnect(alive[0]!.address, ca)}; Ctrl-C stops`,
   );
 }
 

@@ -16,11 +16,12 @@ import { LineOutput } from "../env/line-output.ts";
 import type { StopRequests } from "../env/stop-requests.ts";
 import { formatAddress } from "../lib/address.ts";
 import { AssertionError } from "../lib/assert.ts";
-import { ownCommand } from "../lib/own-command.ts";
+import { commandPrefix, ownCommand } from "../lib/own-command.ts";
 import { howToConnect } from "../node/command-line/how-to-connect.ts";
 import { parseNodeConfig } from "../node/command-line/node-arguments.ts";
 import { EXIT_CODES } from "../node/exit-codes.ts";
 import type { FlotillaNode } from "../node/node.ts";
+import { LostEntriesError } from "../raft/lost-entries.ts";
 import { addressOf, type NodeConfig } from "../settings/config.ts";
 import { StartError } from "../settings/start-error.ts";
 import { DEFAULT_TIMING_OPTIONS, timingsOf } from "../settings/timings.ts";
@@ -32,7 +33,7 @@ const standardOutput = new LineOutput(1);
 const standardError = new LineOutput(2);
 
 export async function runNode(argv: readonly string[], requests: StopRequests): Promise<void> {
-  const parsed = parseNodeConfig(argv, knownIn, ownCommand("node", [], process.env));
+  const parsed = parseNodeConfig(argv, knownIn, commandPrefix("node", process.env));
   if (parsed.kind === "stop") {
     if (parsed.exitCode === EXIT_CODES.stopped) print(parsed.text);
     else complain(parsed.text);
@@ -203,11 +204,12 @@ async function stopInTime(node: FlotillaNode, log: Log, { timings }: NodeConfig)
 /** Logs the reason and ends the process, which can no longer trust its state or its disk. */
 function die(log: Log, reason: unknown, code: number = EXIT_CODES.bug, advice?: string): never {
   const error = reason instanceof Error ? reason : new Error(String(reason));
-  const isBug = code === EXIT_CODES.bug || error instanceof AssertionError;
+  const isBug =
+    !(error instanceof LostEntriesError) && (code === EXIT_CODES.bug || error instanceof AssertionError);
   log.error(isBug ? "exiting because of a bug in Flotilla" : "exiting: the node can't continue", { error });
   if (isBug && error.stack !== undefined) complain(error.stack);
   if (advice !== undefined) complain(advice);
-  process.exit(isBug ? EXIT_CODES.bug : code);
+  process.exit(isBug ? EXIT_CODES.bug : EXIT_CODES.disk);
 }
 
 function servingLine(config: NodeConfig): string {

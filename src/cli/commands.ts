@@ -8,6 +8,7 @@ import { PLACE_COMMANDS } from "./commands/places.ts";
 import { RECOVER_COMMAND } from "./commands/recover.ts";
 import { REPAIR_COMMAND } from "./commands/repair.ts";
 import { REPLICA_COMMANDS } from "./commands/replicas.ts";
+import { REQUIRE_COMMAND } from "./commands/require.ts";
 import { STATUS_COMMANDS } from "./commands/status.ts";
 import { USER_COMMANDS } from "./commands/users.ts";
 
@@ -21,7 +22,14 @@ export const COMMAND_GROUPS: readonly CommandGroup[] = [
   { heading: "Looking at the cluster", commands: [...STATUS_COMMANDS, ...PLACE_COMMANDS] },
   {
     heading: "Changing the cluster",
-    commands: [...USER_COMMANDS, ...MEMBER_COMMANDS, ...REPLICA_COMMANDS, REPAIR_COMMAND, RECOVER_COMMAND],
+    commands: [
+      ...USER_COMMANDS,
+      REQUIRE_COMMAND,
+      ...MEMBER_COMMANDS,
+      ...REPLICA_COMMANDS,
+      REPAIR_COMMAND,
+      RECOVER_COMMAND,
+    ],
   },
 ];
 

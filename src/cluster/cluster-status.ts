@@ -9,6 +9,7 @@ import type {
 } from "../../protocol/messages.ts";
 import type { PeerNetwork } from "../../protocol/peer-network.ts";
 import type { ReplySink } from "../../protocol/request-handler.ts";
+import type { ClusterRequirements } from "../../protocol/requirements.ts";
 import type { Clock, Timer } from "../env/env.ts";
 import type { ShardReplicas } from "../placement/plan.ts";
 import { isReplicaNode, learnersOf } from "../shard/state/system-facts.ts";
@@ -48,6 +49,7 @@ export class StatusCollector implements ReplySink {
   readonly #sets: readonly ShardReplicas[];
   readonly #replicas: number;
   readonly #levels: Required<Pick<ClusterStatus, "featureLevel" | "upgrade">>;
+  readonly #requirements: ClusterRequirements;
   readonly #outlook: (heldOf: (node: NodeId) => Held | undefined) => MoveOutlook;
   readonly #statuses: (NodeStatus | undefined)[];
   readonly #errors: (string | undefined)[];
@@ -69,6 +71,7 @@ export class StatusCollector implements ReplySink {
     readonly outlook: (heldOf: (node: NodeId) => Held | undefined) => MoveOutlook;
     readonly own: NodeStatus;
     readonly levels: Required<Pick<ClusterStatus, "featureLevel" | "upgrade">>;
+    readonly requirements: ClusterRequirements;
     readonly deadlineMs: number;
     readonly sink: ReplySink;
     readonly requestId: number;
@@ -78,6 +81,7 @@ export class StatusCollector implements ReplySink {
     this.#sets = deps.sets;
     this.#replicas = deps.replicas;
     this.#levels = deps.levels;
+    this.#requirements = deps.requirements;
     this.#outlook = deps.outlook;
     this.#statuses = members.map((member) => (member.id === own.id ? own : undefined));
     this.#errors = members.map(({ state }) => (isGone(state) ? GONE[state] : undefined));
@@ -118,7 +122,10 @@ export class StatusCollector implements ReplySink {
       this.#replicas,
       outlook,
     );
-    this.#sink.reply(this.#requestId, { kind: "clusterStatus", status: { ...status, ...this.#levels } });
+    this.#sink.reply(this.#requestId, {
+      kind: "clusterStatus",
+      status: { ...status, ...this.#levels, requirements: this.#requirements },
+    });
   }
 }
 

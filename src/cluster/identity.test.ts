@@ -139,6 +139,7 @@ test("a directory says where its node was started, and with which labels", () =>
     port: 17_799,
     address: "db1:7001",
     labels: { zone: "x" },
+    security: { requires: [] },
     isDerived: false,
   });
 });

@@ -27,7 +27,8 @@ const listed = members.map((id) => ({ id, address: `${id}:7001` }));
 const fact = (id: string, state: NodeState = "member") =>
   ({ address: `${id}:7001`, labels: {}, state, successor: "" }) as const;
 const NODES: SystemFacts["nodes"] = Object.fromEntries(members.map((id) => [id, fact(id)]));
-const NOTHING: SavedFacts = { ...NO_FACTS, initialVoters: [] };
+const { shards: _, ...WITHOUT_SHARDS } = NO_FACTS;
+const NOTHING: SavedFacts = { ...WITHOUT_SHARDS, initialVoters: [] };
 
 const foundingOf = (
   self: NodeId,
@@ -112,7 +113,7 @@ test("a node that lost its disk can't return under its old name, and learns how 
   const known = membership({ clusterId: "aa", incarnations: { n2: "two" } });
   const refusal = known.admit(hello({ incarnation: "other" }));
   expect(refusal?.error).toBe("WRONG_INCARNATION");
-  expect(refusal?.message).toContain("cli replace n2 <new name>");
+  expect(refusal?.message).toContain("flotilla replace n2 <new name>");
 });
 
 test("the first admitted hello binds a node to its data directory", () => {
@@ -139,6 +140,14 @@ test("the binding survives a restart, and a node that can't be recorded is not a
   expect(restarted.mayTakePart).toBe(true);
   expect(restarted.admit(hello({ incarnation: "other" }))).toBeUndefined();
   expect(restarted.admit(hello({ node: n3 }))).toBeUndefined();
+});
+
+test("a joined node does not trust the users in log entries from before its admission", () => {
+  const joined = membership({ clusterId: "aa", nodes: NODES });
+  joined.learn(bootstrapped({ version: 1, nodes: { n2: fact("n2") } }));
+  expect(joined.knowsUsers).toBe(false);
+  joined.learn(bootstrapped({ version: 9 }));
+  expect(joined.knowsUsers).toBe(true);
 });
 
 test("saved facts stay valid while the state machine replays its log", () => {
@@ -432,7 +441,10 @@ test("while the level is being raised, no older node is admitted", () => {
   expect(leader.admit({ ...old, program: FIRST_RELEASE })).toBeUndefined();
   expect(leader.levelCommand()).toBeUndefined();
   expect(leader.admit({ ...old, program: THIS_PROGRAM })).toBeUndefined();
-  expect(leader.levelCommand()).toMatchObject({ kind: "raiseLevel", to: featureLevel(2) });
+  expect(leader.levelCommand()).toMatchObject({
+    kind: "raiseLevel",
+    to: featureLevel(THIS_PROGRAM.featureLevel),
+  });
   expect(leader.admit(old)?.error).toBe("WRONG_CLUSTER");
   leader.forgetProposedLevel();
   expect(leader.admit(old)).toBeUndefined();

@@ -653,6 +653,6 @@ function wipedMessage(node: NodeId, incarnation: string, known: string): string 
   return (
     `${node} is already a member with another data directory (incarnation ${known}, found ${incarnation}). Start it with ` +
     `its own data directory. If that is lost, start a node with a new name and --join, then run: ` +
-    `cli replace ${node} <new name>`
+    `flotilla replace ${node} <new name>`
   );
 }

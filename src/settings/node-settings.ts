@@ -2,10 +2,11 @@
  * Every setting of a node. A new one needs an entry here and a property of `NodeConfig` (`config.ts`), which
  * `node/command-line/node-arguments.ts` fills; its flag, its key in a configuration file and its help follow from the entry.
  */
-import { readFileSync } from "node:fs";
+
 import { isNodeId, type NodeId } from "../../protocol/ids.ts";
 import { REPLICAS_MAX, SHARDS_MAX } from "../../protocol/limits.ts";
 import { LOG_LEVELS, type LogLevel } from "../env/env.ts";
+import { readTextFile } from "../env/text-file.ts";
 import { parseAddress } from "../lib/address.ts";
 import { faultOfLabels, isShardCount, VIRTUAL_NODES_MAX } from "./cluster-settings.ts";
 import {
@@ -57,7 +58,7 @@ export const NODE_SETTINGS = {
   }),
   joinTokenFile: setting<string>({
     placeholder: "file",
-    help: "has the token for joining a cluster with users: see bun run cli token --help",
+    help: "has the token for joining a cluster with users: see flotilla token --help",
     parse: readSecret,
   }),
   advertise: setting<string>({
@@ -193,9 +194,9 @@ function parseFile(text: string): string {
 function readSecret(path: string): string {
   let text: string;
   try {
-    text = readFileSync(path, "utf8").trim();
+    text = readTextFile(path).trim();
   } catch (error) {
-    throw new SettingError(`can't be read: ${(error as Error).message}`);
+    throw new SettingError(`can't be read: ${(((error as Error).cause ?? error) as Error).message}`);
   }
   if (text !== "") return text;
   throw new SettingError(`names ${path}, which is empty`);

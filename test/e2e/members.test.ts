@@ -132,7 +132,7 @@ test("a node finds the others after all their addresses changed; a node with a l
 
     await back.kill("SIGKILL");
     cluster.wipe("n3");
-    await expect(back.start()).rejects.toThrow("cli replace n3 <new name>");
+    await expect(back.start()).rejects.toThrow("flotilla replace n3 <new name>");
   });
 }, 180_000);
 

@@ -45,6 +45,7 @@ const COMMANDS_OF: Readonly<Record<string, readonly string[]>> = {
   "user list": ["user list"],
   "user delete": ["user delete app"],
   token: ["token create"],
+  require: ["require auth off"],
   repair: ["repair"],
   recover: ["recover --dry-run"],
 };

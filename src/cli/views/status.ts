@@ -17,6 +17,7 @@ import {
   shardName,
 } from "./figures.ts";
 import { hasMany, shardsSummary } from "./many-shards.ts";
+import { requirementsText } from "./requirements.ts";
 import { memberWord } from "./state-word.ts";
 import { levelOf, upgradeText } from "./version.ts";
 
@@ -29,7 +30,12 @@ export function statusReply(status: ClusterStatus): Reply {
     ok: status.shards.every(({ leader }) => leader !== null) && status.shards.length > 0,
     text: (look) =>
       [
-        [summary(status, look), ...redundancyText(status, look), ...leaderlessText(status)].join("\n"),
+        [
+          summary(status, look),
+          ...redundancyText(status, look),
+          ...leaderlessText(status),
+          ...requirementsText(status, look),
+        ].join("\n"),
         [nodesTable(status, look), ...upgradeText(status)].join("\n"),
         loadTable(status, look),
         ...movesText(status, look),

@@ -29,7 +29,8 @@ export function readSettingsFile<Options extends object>(path: string, command: 
     if (!isSwitch) return [`--${key}`, text];
     if (text !== "true" && text !== "false")
       throw new Stop(`${path}: ${key} must be true or false, found "${text}"`);
-    return text === "true" ? [`--${key}`] : [];
+    if (text === "true") return [`--${key}`];
+    return optionOf(`no-${key}`) === undefined ? [] : [`--no-${key}`];
   });
   try {
     return parseOptions<Options>(command.helpOption(false), args);

@@ -127,10 +127,10 @@ test("above the first level, a snapshot has the level and the programs", () => {
 });
 
 test("a node that is too old for a command stops, and names the version that it needs", () => {
-  const next = { level: 3, since: "0.3.0" };
+  const next = { level: 99, since: "9.0.0" };
   const raise: SystemCommand = { kind: "raiseLevel", to: next, programs: {} };
   expect(() => decodeSystemCommand(encodeSystemCommand(raise))).toThrow(
-    "start the node with Flotilla 0.3.0 or later",
+    "start the node with Flotilla 9.0.0 or later",
   );
   const note: SystemCommand = { kind: "notePrograms", programs: {} };
   expect(decodeSystemCommand(encodeSystemCommand(note))).toEqual(note);
