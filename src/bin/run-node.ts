@@ -17,6 +17,7 @@ import type { StopRequests } from "../env/stop-requests.ts";
 import { formatAddress } from "../lib/address.ts";
 import { AssertionError } from "../lib/assert.ts";
 import { commandPrefix, ownCommand } from "../lib/own-command.ts";
+import { adviceOn } from "../node/command-line/advice.ts";
 import { howToConnect } from "../node/command-line/how-to-connect.ts";
 import { parseNodeConfig } from "../node/command-line/node-arguments.ts";
 import { EXIT_CODES } from "../node/exit-codes.ts";
@@ -74,7 +75,6 @@ export async function runNode(argv: readonly string[], requests: StopRequests): 
     if (requests.isStopping) return;
     // Like a port in use, an unreadable directory is for the user to fix.
     if (!(error instanceof StartError || error instanceof FileError)) throw error;
-    const { adviceOn } = await import("../node/command-line/advice.ts");
     complain(error.message);
     const advice = adviceOn(error);
     if (advice !== undefined) complain(advice);
@@ -108,7 +108,6 @@ async function build(
     { createNode },
     { describeSizes, faultOfMachine, machineSizes },
     { systemLimits, systemMemoryUse },
-    { adviceOn },
     { bunTransport },
     { CertificateFiles },
     { SecretFile },
@@ -119,7 +118,6 @@ async function build(
     import("../node/node.ts"),
     import("../node/machine-sizes.ts"),
     import("../env/system-limits.ts"),
-    import("../node/command-line/advice.ts"),
     import("../env/bun-transport.ts"),
     import("../env/system-certificates.ts"),
     import("../env/secret-file.ts"),
@@ -147,7 +145,7 @@ async function build(
   };
   const node = createNode(env, config, {
     ...sizes,
-    onFatal: (error) => die(log, error, EXIT_CODES.disk, adviceOn(error)),
+    onFatal: (error) => die(log, error, EXIT_CODES.disk),
     onRemoved,
     secrets,
   });
@@ -202,12 +200,13 @@ async function stopInTime(node: FlotillaNode, log: Log, { timings }: NodeConfig)
 }
 
 /** Logs the reason and ends the process, which can no longer trust its state or its disk. */
-function die(log: Log, reason: unknown, code: number = EXIT_CODES.bug, advice?: string): never {
+function die(log: Log, reason: unknown, code: number = EXIT_CODES.bug): never {
   const error = reason instanceof Error ? reason : new Error(String(reason));
   const isBug =
     !(error instanceof LostEntriesError) && (code === EXIT_CODES.bug || error instanceof AssertionError);
   log.error(isBug ? "exiting because of a bug in Flotilla" : "exiting: the node can't continue", { error });
   if (isBug && error.stack !== undefined) complain(error.stack);
+  const advice = adviceOn(error);
   if (advice !== undefined) complain(advice);
   process.exit(isBug ? EXIT_CODES.bug : EXIT_CODES.disk);
 }

@@ -74,7 +74,7 @@ test("a node returns at a new address while the connections of its frozen machin
 }, 120_000);
 
 test("a secured cluster is restored on new ports with --join", async () => {
-  const certificates = new TestCertificates("n1", "n2", "n3");
+  const certificates = new TestCertificates("n1", "n2", "n3").user("admin");
   await withCluster({ shards: 2 }, async (cluster) => {
     await (await cluster.connect()).put("key", "value");
     await Promise.all(cluster.nodes.map((node) => node.kill()));
@@ -86,7 +86,7 @@ test("a secured cluster is restored on new ports with --join", async () => {
     const tls = certificates.texts();
     const founder = await cluster.connect({ tls });
     await eventually("admin exists", 20_000, () =>
-      founder.setUser("admin", ["on", ">pw", "allkeys", "+@all"]).then(() => true),
+      founder.setUser("admin", ["on", "allkeys", "+@all"]).then(() => true),
     );
     await Promise.all(cluster.nodes.map((node) => node.kill("SIGTERM")));
     const { address } = cluster.moved("n1");
@@ -95,8 +95,6 @@ test("a secured cluster is restored on new ports with --join", async () => {
     await eventually("all nodes are ready", 60_000, () =>
       cluster.nodes.every(({ lines }) => lines.some((line) => line.startsWith("ready"))),
     );
-    expect(await (await cluster.connect({ tls, user: "admin", password: "pw" })).getText("key")).toBe(
-      "value",
-    );
+    expect(await (await cluster.connect({ tls: certificates.texts("admin") })).getText("key")).toBe("value");
   }).finally(() => certificates.remove());
 }, 120_000);
