@@ -383,6 +383,14 @@ export class Client {
     return (await this.#runner.run({ kind: "createToken", forwarded: false }, TEXT, "any")) ?? "";
   }
 
+  /**
+   * Lifts or restores the cluster's requirement of authentication or TLS. Each node enforces a lifted requirement until it is restarted
+   * with `--no-require-auth` or `--no-require-tls`. Restoring rejects with BAD_REQUEST unless all members enforce it.
+   */
+  async setRequirement(name: "auth" | "tls", isRequired: boolean): Promise<void> {
+    await this.#runner.run({ kind: "changeRequirement", name, isRequired, forwarded: false }, BOOLEAN, "any");
+  }
+
   /** Moves all replicas of a node to others; the node stays a member. Resolves when that is committed, before the replicas move. */
   drainNode(node: string): Promise<boolean> {
     return this.#changeMember("drain", node, "");

@@ -138,6 +138,11 @@ export const SIGNATURES = {
   deleteUser: { name: identifier },
   listUsers: {},
   createToken: {},
+  setRequirement: {
+    name: oneOf("auth", "tls"),
+    // `flag` would read `null` as false, and lift the requirement.
+    isRequired: (given: unknown, name: string) => flag(given ?? undefined, name),
+  },
 
   ping: { address: optional(address) },
   topology: {},

@@ -9,6 +9,7 @@ import type { ClientRequest, ErrorResponse } from "../../protocol/messages.ts";
 import type { RequestHandler } from "../../protocol/request-handler.ts";
 import type { Clock, Connection, Encryption, Log } from "../env/env.ts";
 import { isLoopback, parseAddress } from "../lib/address.ts";
+import { shorten } from "../lib/printable-text.ts";
 import { sha256 } from "../lib/sha256.ts";
 import { type NamedCommand, Permissions } from "../security/permissions.ts";
 import { OPERATIONS, refusalOf } from "../security/request-rules.ts";
@@ -218,7 +219,9 @@ export class AccessControl implements Access {
     };
   }
 
-  note(denial: Denial): void {
+  note(full: Denial): void {
+    const info = full.info === undefined ? {} : { info: shorten(full.info, 1024) };
+    const denial = { ...full, object: shorten(full.object), user: shorten(full.user), ...info };
     const nowMs = this.#parts.clock.wallMs();
     const { reason, object, user } = denial;
     const at = this.#denials.findIndex(

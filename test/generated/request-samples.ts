@@ -109,6 +109,7 @@ export function requestSamples({ key, keyspace, managed, address }: RequestNames
       { request: { user: "sample", rules: ["off"], forwarded: true }, isInternal: true },
     ],
     listUsers: [{ request: {}, command: "acl|list" }],
+    changeRequirement: [{ request: { name: "tls", isRequired: false, forwarded }, command: "acl|setuser" }],
     createToken: [{ request: { forwarded }, command: "manage|members" }],
   };
   return Object.entries(samples).flatMap(([kind, ofKind]) =>
