@@ -141,7 +141,7 @@ export const SIGNATURES = {
   setRequirement: {
     name: oneOf("auth", "tls"),
     // `flag` would read `null` as false, and lift the requirement.
-    isRequired: (given: unknown, name: string) => flag(given ?? undefined, name),
+    isRequired: (...[given, ...rest]: Parameters<typeof flag>) => flag(given ?? undefined, ...rest),
   },
 
   ping: { address: optional(address) },

@@ -1,7 +1,7 @@
 import type { ErrorName } from "../../protocol/errors.ts";
 import { FIRST_LEVEL, featuresAt } from "../../protocol/features.ts";
 import type { Join, JoinedCluster, Topology } from "../../protocol/messages.ts";
-import { NO_REQUIREMENTS } from "../../protocol/requirements.ts";
+import type { Requirement } from "../../protocol/requirements.ts";
 import { Client } from "../client/cluster-client.ts";
 import { FlotillaError } from "../client/errors.ts";
 import type { Env, Transport } from "../env/env.ts";
@@ -144,7 +144,9 @@ export function factsOfJoined({
   shards,
   replicas,
   virtualNodes,
+  requires = [],
 }: JoinedCluster): SavedFacts {
+  const stateOf = (name: Requirement) => (requires.includes(name) ? "required" : "off");
   const known = nodes.map(({ id, address }): [string, NodeFact] => [
     id,
     { address, labels: {}, state: "member", successor: "" },
@@ -157,7 +159,7 @@ export function factsOfJoined({
     nodes: Object.fromEntries(known),
     featureLevel: FIRST_LEVEL,
     users: [],
-    requirements: NO_REQUIREMENTS,
+    requirements: { auth: stateOf("auth"), tls: stateOf("tls") },
     initialVoters: [],
   };
 }

@@ -142,10 +142,12 @@ test("the binding survives a restart, and a node that can't be recorded is not a
   expect(restarted.admit(hello({ node: n3 }))).toBeUndefined();
 });
 
-test("a joined node does not trust the users in log entries from before its admission", () => {
-  const joined = membership({ clusterId: "aa", nodes: NODES });
+test("a joined node does not trust the users and requirements in log entries from before its admission", () => {
+  const requirements = { auth: "required", tls: "off" } as const;
+  const joined = membership({ clusterId: "aa", nodes: NODES, requirements });
   joined.learn(bootstrapped({ version: 1, nodes: { n2: fact("n2") } }));
   expect(joined.knowsUsers).toBe(false);
+  expect(joined.savedFacts.requirements).toEqual(requirements);
   joined.learn(bootstrapped({ version: 9 }));
   expect(joined.knowsUsers).toBe(true);
 });

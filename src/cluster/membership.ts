@@ -342,9 +342,10 @@ export class Membership {
   }
 
   #keep(facts: SystemFacts): void {
-    const { version, clusterId, settings, incarnations, nodes, featureLevel, users, requirements, shards } =
-      facts;
+    const { version, clusterId, settings, incarnations, nodes, featureLevel, users, shards } = facts;
     const known = this.#saved;
+    // The response to a join is newer than the log entries before the admission.
+    const { requirements } = nodes[this.#deps.self] === undefined ? known : facts;
     const isSame =
       clusterId === known.clusterId &&
       incarnations === known.incarnations &&

@@ -23,7 +23,7 @@ import { REQUEST_KINDS } from "../../protocol/request-kinds.ts";
 import { encodeResponse } from "../../protocol/response-codec.ts";
 import type { Connection, Env } from "../env/env.ts";
 import { REQUEST_RULES } from "../security/request-rules.ts";
-import type { Access } from "./access.ts";
+import { type Access, UNKNOWN_USERS } from "./access.ts";
 import { BufferedConnection, type ConnectionProtocol } from "./buffered-connection.ts";
 import { ClientIdentity } from "./client-identity.ts";
 import { DeferredReads, isDeferrable } from "./deferred-reads.ts";
@@ -247,6 +247,7 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
     const { access } = this.#parts;
     const isKnown = access.isOpen || this.#identity.caller !== undefined;
     if (isKnown || kind === "authenticate" || kind === "ping") return undefined;
+    if (!access.areUsersKnown) return UNKNOWN_USERS;
     return access.users.length === 0 ? NO_USERS : UNKNOWN_CLIENT;
   }
 
