@@ -19,7 +19,7 @@ import type {
 import type { PeerNetwork } from "../../protocol/peer-network.ts";
 import type { ReplySink } from "../../protocol/request-handler.ts";
 import type { RequestTo } from "../../protocol/request-kinds.ts";
-import type { Clock } from "../env/env.ts";
+import type { Clock, Log } from "../env/env.ts";
 import { parseAddress } from "../lib/address.ts";
 import {
   isDesired,
@@ -29,6 +29,7 @@ import {
   shardsOf,
 } from "../placement/replica-requests.ts";
 import type { QuorumService } from "../quorum/quorum-service.ts";
+import { failureResponse } from "../server/request-failure.ts";
 import type { ShardHost } from "../shard/shard-host.ts";
 import { faultOf, type ReplicaChange, type SystemCommand } from "../shard/state/system-facts.ts";
 import { tokenOf } from "./access-control.ts";
@@ -60,6 +61,7 @@ type AdministrationRequest = RequestTo<"administration" | "keyspaces">;
 export interface AdministrationDependencies {
   readonly self: NodeId;
   readonly clock: Clock;
+  readonly log: Log;
   readonly host: ShardHost;
   readonly membership: Membership;
   readonly keyspaces: Keyspaces;
@@ -102,7 +104,9 @@ export class Administration {
     else if (request.kind === "repair") sink.reply(requestId, this.#repair(request));
     else if (request.kind === "listUsers") sink.reply(requestId, this.#deps.users.list());
     else if (request.kind === "changeUser" && !request.forwarded)
-      void this.#changeUser(request, sink, requestId);
+      this.#changeUser(request, sink, requestId).catch((error: unknown) =>
+        sink.reply(requestId, failureResponse(error, this.#deps.log)),
+      );
     else if (request.kind === "changeRequirement") this.#changeRequirement(request, sink, requestId);
     else if (request.kind === "recover")
       this.#pending.add(this.#deps.recovery.begin(request), sink, requestId);

@@ -57,7 +57,6 @@ import { Router } from "../routing/router.ts";
 import { DEFAULT_SERVER_LIMITS, type ServerLimits } from "../server/limits.ts";
 import { RedisCallRunner } from "../server/redis/call-runner.ts";
 import { NAMED_COMMANDS } from "../server/redis/command-table.ts";
-import type { LuaModule } from "../server/redis/scripts/lua-module.ts";
 import { Subscriptions } from "../server/redis/subscriptions.ts";
 import { createServer, type Server } from "../server/server.ts";
 import {
@@ -118,8 +117,6 @@ export interface NodeOptions {
   readonly repair?: RepairSettings;
   /** The version that the node says it is, and the feature level up to which it works. Default: this one. */
   readonly program?: Program;
-  /** The library for Redis scripts. Without it, the first script has it loaded, in real time. */
-  readonly lua?: LuaModule;
 }
 
 export function createNode(env: Env, config: NodeConfig, options: NodeOptions): FlotillaNode {
@@ -275,7 +272,6 @@ class Node implements FlotillaNode, PeerListener {
       info,
       limits: serverLimits,
       subscriptions,
-      lua: options.lua,
     });
     this.#server = createServer({
       subscriptions,
@@ -901,6 +897,7 @@ class Node implements FlotillaNode, PeerListener {
       topology: (request) =>
         topology.answer(request, this.#clock.isSettled ? this.#clock.wallMs() : undefined),
       administration: new Administration({
+        log: this.#env.log,
         self: id,
         clock,
         host,

@@ -1,5 +1,5 @@
 import { ByteWriter } from "../../protocol/cbor.ts";
-import { type ErrorName, ProtocolError } from "../../protocol/errors.ts";
+import { type ErrorName, errorResponse, ProtocolError } from "../../protocol/errors.ts";
 import { FLAG_FORWARDED, FLAG_RELAY, type Frame, FrameReader } from "../../protocol/frame.ts";
 import { decodeGossip, encodeGossip } from "../../protocol/gossip-codec.ts";
 import type { GossipMessage } from "../../protocol/gossip-messages.ts";
@@ -22,6 +22,7 @@ import { decodeResponse, encodeResponse, RESPONSE_TYPES } from "../../protocol/r
 import type { Connection } from "../env/env.ts";
 import { Backpressure } from "../server/backpressure.ts";
 import type { Flushable, FlushQueue } from "../server/flush-queue.ts";
+import { failureResponse } from "../server/request-failure.ts";
 import type { ServerConnection } from "../server/server-connection.ts";
 import { checkHello, expectHello, HELLO_BYTES_MAX } from "./peer-hello.ts";
 import { isProof, newChallenge, proofOf } from "./peer-proof.ts";
@@ -120,7 +121,13 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
   reply(requestId: number, response: ClientResponse): void {
     this.#inFlight--;
     if (this.#closed) return;
+    const start = this.#writer.length;
     encodeResponse(this.#writer, response, requestId);
+    if (this.#writer.length - start > PEER_FRAME_BYTES_MAX) {
+      this.#writer.truncate(start);
+      const message = `a response between nodes may have at most ${PEER_FRAME_BYTES_MAX} bytes`;
+      encodeResponse(this.#writer, errorResponse("TOO_LARGE", message), requestId);
+    }
     this.#mark();
     this.#leaveIfDone();
   }
@@ -300,7 +307,11 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
       return;
     }
     const routing = (frame.flags & FLAG_RELAY) === 0 ? "redirect" : "relay";
-    this.#deps.handler.execute(request, this, frame.requestId, routing);
+    try {
+      this.#deps.handler.execute(request, this, frame.requestId, routing);
+    } catch (error) {
+      this.reply(frame.requestId, failureResponse(error, this.#deps.env.log));
+    }
   }
 
   #answerError(requestId: number, error: ErrorName, message: string): void {

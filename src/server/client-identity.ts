@@ -60,8 +60,9 @@ export class ClientIdentity {
 
   async logIn(user: string, password: Uint8Array): Promise<Login["kind"]> {
     this.isChecking = true;
-    const login = await this.#access.authenticate(this.#connection.remote, user, password);
-    this.isChecking = false;
+    const login = await this.#access.authenticate(this.#connection.remote, user, password).finally(() => {
+      this.isChecking = false;
+    });
     if (login.kind === "done") this.#become(login.user);
     else this.#failures++;
     return login.kind;
