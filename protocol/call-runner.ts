@@ -21,7 +21,7 @@ export interface ChangeNames {
 export interface CallRunner {
   /**
    * Runs the commands of a call. Returns the reply in Redis' protocol, borrowed until the next call, or the reason why none of them
-   * takes effect; `undefined`: it can't run them yet, and will soon.
+   * takes effect.
    */
-  run(call: Call | Query, store: CallStore): Uint8Array | ErrorResponse | undefined;
+  run(call: Call | Query, store: CallStore): Uint8Array | ErrorResponse;
 }

@@ -5,6 +5,7 @@ import { Backpressure } from "./backpressure.ts";
 import type { Flushable, FlushQueue } from "./flush-queue.ts";
 import type { HeldInput } from "./large-inputs.ts";
 import type { ServerLimits } from "./limits.ts";
+import { failureResponse } from "./request-failure.ts";
 import type { ServerConnection } from "./server-connection.ts";
 import { UnfinishedRequest } from "./unfinished-request.ts";
 
@@ -257,8 +258,9 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
       }
       protocol.checkInput();
     } catch (error) {
-      if (!(error instanceof ProtocolError)) throw error;
-      protocol.refuse(error);
+      if (error instanceof ProtocolError) protocol.refuse(error);
+      // The protocol could not attribute the exception to a request, so the state of the connection is unknown.
+      else this.disconnect(failureResponse(error, this.#env.log).message);
     } finally {
       this.#isHandling = false;
     }

@@ -29,7 +29,8 @@ export function failureResponse(error: unknown, log: Pick<Log, "error">): ErrorR
   return INTERNAL;
 }
 
-function isFatal(error: unknown): boolean {
+/** Whether an exception reports a broken invariant or a failing disk. */
+export function isFatal(error: unknown): boolean {
   if (!(error instanceof Error) || !FATAL_ERRORS.includes(error.name)) return false;
   // The engine refuses an invalid argument before it changes anything.
   return !("code" in error && error.code === "INVALID");

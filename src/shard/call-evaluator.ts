@@ -5,6 +5,7 @@
  * The leader runs calls when it has applied its whole log, so it sees what every replica will have at that place of the log. Several
  * calls and other writes go into the next entry together. Each call sees those before it in a draft.
  */
+
 import type { CallRunner, CallStore, ChangeNames } from "../../protocol/call-runner.ts";
 import { errorResponse } from "../../protocol/errors.ts";
 import type { KeyspaceId } from "../../protocol/ids.ts";
@@ -20,7 +21,9 @@ import type {
   WriteRequest,
 } from "../../protocol/messages.ts";
 import { isRead } from "../../protocol/request-kinds.ts";
+import type { Log } from "../env/env.ts";
 import { compareBytes } from "../lib/bytes.ts";
+import { failureResponse } from "../server/request-failure.ts";
 import { deadlineOnWall, inLogTime } from "./entry-clock.ts";
 import { refusalOf, type ShardPlaces } from "./shard-places.ts";
 import type { ShardReader } from "./shard-reader.ts";
@@ -77,19 +80,22 @@ export class EntryForecast {
     this.#draft.commit(undefined);
   }
 
-  /** Runs a call. Returns what the log must hold, or the response if nothing is to be logged; `undefined`: it has to wait. */
-  run(call: Call): Effects | ClientResponse | undefined {
+  /** Runs a call. Returns what the log must hold, or the response if nothing is to be logged. `log` gets exceptions. */
+  run(call: Call, log: Log): Effects | ClientResponse {
     const { machine, runner } = this.#parts;
     const refusal = machine.refusalOf(call);
     if (refusal !== undefined) return refusal;
     const draft = this.#draft;
     const store = new DraftStore(this.#parts, draft, call, this.#wallMs);
-    const reply = runner.run(call, store);
-    if (reply === undefined) return undefined;
-    const isFailure = !(reply instanceof Uint8Array);
-    if (isFailure || draft.changedBytes + reply.length > CALL_BYTES_MAX) {
+    let reply: Uint8Array | ClientResponse;
+    try {
+      reply = runner.run(call, store);
+    } catch (error) {
+      reply = failureResponse(error, log);
+    }
+    if (!(reply instanceof Uint8Array) || draft.changedBytes + reply.length > CALL_BYTES_MAX) {
       draft.rollBack();
-      return isFailure ? reply : TOO_LARGE;
+      return reply instanceof Uint8Array ? TOO_LARGE : reply;
     }
     const { stamp, keyspace } = call;
     return {

@@ -3,6 +3,7 @@ import { logIndex, nodeId, shardId, term } from "../../protocol/ids.ts";
 import type { ClientResponse, Scan } from "../../protocol/messages.ts";
 import { inlineBackground } from "../../test/support/inline-background.ts";
 import { MemoryFileSystem } from "../../test/support/memory-fs.ts";
+import { MemoryLog } from "../../test/support/server/memory-log.ts";
 import { ScriptedCore } from "../../test/support/shard/scripted-core.ts";
 import { VirtualClock } from "../../test/support/virtual-clock.ts";
 import { consoleLog } from "../env/console-log.ts";
@@ -41,7 +42,14 @@ test("a scan over many deleted keys goes on in later turns, and finds what is be
   const core = new ScriptedCore();
   core.lead(1);
   const state = { index: logIndex(1), logTimeMs: 1, mayExpire: false } as AppliedState;
-  const deps = { self: nodeId("n1"), clock, pauses: undefined, reader, stats: new RequestStats() };
+  const deps = {
+    self: nodeId("n1"),
+    clock,
+    pauses: undefined,
+    reader,
+    stats: new RequestStats(),
+    log: new MemoryLog(),
+  };
   const reads = new ReadPath(deps, core, state, { timeMs: 1, wallMs: 1 }, () => term(1));
   const answers: ClientResponse[] = [];
   reads.add(SCAN, { reply: (_id, response) => void answers.push(response) }, 1, 0);

@@ -17,6 +17,7 @@ import {
 import type { ReplySink } from "../../protocol/request-handler.ts";
 import { reachedByMajority } from "../raft/quorum.ts";
 import type { Output, RaftCore } from "../raft/types.ts";
+import { failureResponse } from "../server/request-failure.ts";
 import type { AppliedState } from "./applied-state.ts";
 import { ReadQueue, type WaitingRead } from "./read-queue.ts";
 import type { ShardDependencies } from "./shard-dependencies.ts";
@@ -24,7 +25,7 @@ import type { ReadTime } from "./shard-reader.ts";
 import { Staleness } from "./staleness.ts";
 import { notLeader, type WriteQueue } from "./write-queue.ts";
 
-type Dependencies = Pick<ShardDependencies, "self" | "clock" | "pauses" | "reader" | "stats">;
+type Dependencies = Pick<ShardDependencies, "self" | "clock" | "pauses" | "reader" | "stats" | "log">;
 
 /** A read of one key that never takes long, unless the value is long. */
 export type KeyRead = Extract<ReadRequest, { readonly kind: "get" | "exists" }>;
@@ -105,7 +106,7 @@ export class ReadPath {
 
   /** The answer from what this replica has applied. `undefined`: it is long, or needs an entry that moves the log's time. */
   answerAtOnce(request: KeyRead): ClientResponse | undefined {
-    const response = this.#deps.reader.read(request, 0, this.#timeOfRead(true));
+    const response = this.#read(request, 0, this.#timeOfRead(true));
     if (response === undefined || costOf(response) > LONG_BYTES) return undefined;
     this.#deps.stats.read(0);
     return response;
@@ -122,11 +123,11 @@ export class ReadPath {
     nowMs: number,
     mayWait: boolean,
   ): boolean {
-    const { reader, stats } = this.#deps;
+    const { stats } = this.#deps;
     const response =
       request.kind === "scan"
         ? undefined
-        : reader.read(request, this.#statedAgeMs(nowMs), this.#timeOfRead(false));
+        : this.#read(request, this.#statedAgeMs(nowMs), this.#timeOfRead(false));
     if (response === undefined || costOf(response) > LONG_BYTES) {
       if (!mayWait) return false;
       const read = { request, sink, requestId, startedMs: nowMs };
@@ -136,6 +137,20 @@ export class ReadPath {
     stats.read(0);
     sink.reply(requestId, response);
     return true;
+  }
+
+  /** A read changes nothing, so an exception concerns only its request. */
+  #read(
+    request: ReadRequest,
+    ageMs: number,
+    time: Readonly<ReadTime>,
+    deletedKeysMax?: number,
+  ): ClientResponse | undefined {
+    try {
+      return this.#deps.reader.read(request, ageMs, time, deletedKeysMax);
+    } catch (error) {
+      return failureResponse(error, this.#deps.log);
+    }
   }
 
   /** The age that an answer states. */
@@ -240,7 +255,7 @@ export class ReadPath {
     const { read, heedsClock, isStale } = postponed;
     const time = this.#timeOfRead(heedsClock);
     const ageMs = isStale ? this.#statedAgeMs(nowMs) : 0;
-    const response = this.#deps.reader.read(read.request, ageMs, time, DELETED_KEYS_PER_TURN);
+    const response = this.#read(read.request, ageMs, time, DELETED_KEYS_PER_TURN);
     if (response === undefined) {
       this.#serveLater([read], moveLogTime);
     } else if (response.kind === "entries" && response.more && response.entries.length === 0) {
@@ -299,7 +314,6 @@ export class ReadPath {
     nowMs: number,
     turn: ReadTurn,
   ): readonly WaitingRead[] | undefined {
-    const { reader } = this.#deps;
     const time = this.#timeOfRead(heedsClock);
     let late: WaitingRead[] | undefined;
     for (const read of reads) {
@@ -307,7 +321,7 @@ export class ReadPath {
         this.#postponed.push({ read, heedsClock, isStale: false });
         continue;
       }
-      const response = reader.read(read.request, 0, time);
+      const response = this.#read(read.request, 0, time);
       if (response === undefined) {
         late ??= [];
         late.push(read);

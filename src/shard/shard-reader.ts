@@ -25,7 +25,6 @@ import { deadlineIn } from "./state/expiry.ts";
 import type { KeyMarks } from "./state/key-marks.ts";
 
 /** What `ttl` replies for a key without a deadline, and for a missing key, as in Redis. */
-const NOT_READY = errorResponse("UNAVAILABLE", "this node is starting its Lua interpreter; nothing was done");
 const NO_DEADLINE = -1n;
 const NO_KEY = -2n;
 const NOTHING = new Uint8Array(0);
@@ -135,7 +134,6 @@ export class ShardReader {
       },
     });
     if (isLate) return undefined;
-    if (reply === undefined) return NOT_READY;
     return reply instanceof Uint8Array ? { kind: "value", value: reply, ageMs } : reply;
   }
 

@@ -60,7 +60,7 @@ const append = (key: string, text: string, stamp = NO_SESSION): Call => ({
   protocolVersion: 2,
 });
 
-function appendTo({ key, commands }: Call | Query, store: CallStore): Uint8Array | undefined {
+function appendTo({ key, commands }: Call | Query, store: CallStore): Uint8Array {
   const old = store.execute({ kind: "get", key, consistency: "linearizable" });
   const value = concatBytes([(old.kind === "value" && old.value) || utf8(""), commands]);
   store.execute({ kind: "put", stamp: NO_SESSION, key, value, condition: "always" });
@@ -93,8 +93,6 @@ function setUp(
   const reader = new ShardReader(SHARD, engine, keys, NO_SNAPSHOTS);
   const places = { holds: () => true, holdsAll: () => true };
   const failures: Error[] = [];
-  const runner = { isReady: true };
-  const run: typeof appendTo = (call, store) => (runner.isReady ? appendTo(call, store) : undefined);
   const parts: ShardDependencies = {
     self: nodeId("n1"),
     group: GROUP,
@@ -104,7 +102,7 @@ function setUp(
     logStore,
     machine,
     reader,
-    calls: new CallEvaluator({ machine, reader, places, runner: { run } }),
+    calls: new CallEvaluator({ machine, reader, places, runner: { run: appendTo } }),
     space: new ShardSpace(SHARD, engine, keys),
     streams: plentiful(1),
     snapshots: DEFAULT_SNAPSHOT_SIZES,
@@ -141,7 +139,6 @@ function setUp(
     disk,
     machine,
     awake,
-    runner,
     built: built!,
     /** Drives the shard as the host does at the end of a turn. */
     turn: () => {
@@ -364,21 +361,6 @@ describe("calls", () => {
     write(8, append("a", "3"));
     turn();
     expect(commit()).toEqual([[8, "123"]]);
-  });
-
-  test("wait with the writes behind them while their interpreter is loaded", () => {
-    const { runner, turn, write, commit } = leader();
-    runner.isReady = false;
-    write(1, append("a", "1"));
-    write(2, put("a", "2"));
-    turn();
-    expect(commit()).toEqual([]);
-    runner.isReady = true;
-    turn();
-    expect(commit()).toEqual([
-      [1, "1"],
-      [2, true],
-    ]);
   });
 
   test("are refused when leadership is lost, and when they have waited too long", () => {

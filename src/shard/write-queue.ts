@@ -3,7 +3,9 @@ import { INDEX_ZERO, type LogIndex, type Term } from "../../protocol/ids.ts";
 import type { KeepKeyspaces, LogCommand } from "../../protocol/log-command.ts";
 import type { ErrorResponse, WriteRequest } from "../../protocol/messages.ts";
 import type { ReplySink } from "../../protocol/request-handler.ts";
+import { AssertionError } from "../lib/assert.ts";
 import type { RaftCore } from "../raft/types.ts";
+import { isFatal } from "../server/request-failure.ts";
 import type { AppliedState } from "./applied-state.ts";
 import type { EntryForecast } from "./call-evaluator.ts";
 import { EntryClock, inLogTime } from "./entry-clock.ts";
@@ -11,7 +13,7 @@ import { Proposal, ProposalQueue } from "./proposals.ts";
 import type { ShardDependencies } from "./shard-dependencies.ts";
 import { CommandBatch } from "./state/command-batch.ts";
 
-type Dependencies = Pick<ShardDependencies, "clock" | "buffers" | "stats" | "limits" | "calls">;
+type Dependencies = Pick<ShardDependencies, "clock" | "buffers" | "stats" | "limits" | "calls" | "log">;
 
 /** A write that waits until everything in the log is applied: a call, or one that came after a call. */
 interface HeldWrite {
@@ -146,6 +148,15 @@ export class WriteQueue {
 
   /** Proposes the gathered writes in one entry, or else those held writes that can be. Refuses them if this node does not lead. */
   propose(): void {
+    try {
+      this.#propose();
+    } catch (cause) {
+      // A request may have triggered this, but the entry holds the writes of others too.
+      throw isFatal(cause) ? cause : new AssertionError("cannot propose a log entry", { cause });
+    }
+  }
+
+  #propose(): void {
     if (this.#gathering === undefined && this.#held.length > 0) {
       if (this.#core.role !== "leader") this.#failHeld(this.#held.splice(0), notLeader());
       else if (this.canRelease) this.#release();
@@ -180,9 +191,7 @@ export class WriteQueue {
         this.#gather(request, sink, requestId, startedMs);
         continue;
       }
-      const outcome = forecast!.run(request);
-      // The writes behind it wait with it. The next tick tries again.
-      if (outcome === undefined) break;
+      const outcome = forecast!.run(request, this.#deps.log);
       if (outcome.kind === "effects") this.#gather(outcome, sink, requestId, startedMs);
       else sink.reply(requestId, outcome);
     }

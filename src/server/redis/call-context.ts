@@ -39,6 +39,8 @@ export class CallContext implements CommandContext {
   /** Work that commands put off to the end of the turn. */
   readonly #later: (() => void)[];
   #origin: "multi" | "lua" = "multi";
+  /** What the running command has gathered for its reply. */
+  #reservedBytes = 0;
 
   /** `server`: its clock puts work off into `later`. */
   constructor(
@@ -76,6 +78,7 @@ export class CallContext implements CommandContext {
       return;
     }
     this.#origin = origin;
+    this.#reservedBytes = 0;
     this.#store.changeNames = changeNamesOf(command.name);
     if (command.evaluate === undefined) command.run(this, args, 0);
     else this.call(command, args);
@@ -136,8 +139,9 @@ export class CallContext implements CommandContext {
     this.#writer.error(message);
   }
 
-  reserve(): boolean {
-    return true;
+  reserve(bytes: number): boolean {
+    this.#reservedBytes += bytes;
+    return this.#reservedBytes <= this.server.limits.gatherBytesMax;
   }
 
   push(): void {}

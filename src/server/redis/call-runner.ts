@@ -21,7 +21,6 @@ import type { CallHost } from "./key-access.ts";
 import { Outbox } from "./outbox.ts";
 import { ScanCursors } from "./scan-cursors.ts";
 import { LuaHost } from "./scripts/lua-host.ts";
-import type { LuaModule } from "./scripts/lua-module.ts";
 import { ScriptStopped } from "./scripts/script.ts";
 import { ScriptRunner } from "./scripts/script-runner.ts";
 import { Settings } from "./settings.ts";
@@ -34,8 +33,6 @@ export interface CallRunnerParts {
   readonly limits: ServerLimits;
   /** Those of the node's clients. */
   readonly subscriptions: Pick<Subscriptions, "receiversOf">;
-  /** The library for scripts. Without it, the first script has it loaded. */
-  readonly lua?: LuaModule | undefined;
 }
 
 const UNKNOWN_COMMAND = errorResponse(
@@ -98,11 +95,6 @@ export class RedisCallRunner implements CallRunner {
       throw error;
     }
     return outbox.before(this.#output.view());
-  }
-
-  /** Loads the Lua interpreter, which otherwise happens with the first script. */
-  loadLua(): Promise<void> {
-    return Promise.resolve();
   }
 
   /** `undefined`: the node of the client runs a later version, and this one does not know a command. */

@@ -68,7 +68,7 @@ export interface CommandRow {
 }
 
 /** Answers a command under `slot`, now or later, exactly once. The number of arguments was checked. */
-export type RunCommand = (context: CommandContext, args: Arguments, slot: number) => void;
+export type RunCommand = (context: CommandContext, args: Arguments, slot: number) => void | Promise<void>;
 
 export type CommandFlag =
   | "admin"
@@ -268,14 +268,11 @@ function dispatch(
   runAlone: RunCommand | undefined,
 ): RunCommand {
   return (context, args, slot) => {
-    if (args.length === 1) {
-      runAlone?.(context, args, slot);
-      return;
-    }
+    if (args.length === 1) return runAlone?.(context, args, slot);
     const error = subcommandError({ name, subcommands }, args);
     if (error !== undefined) context.error(slot, error);
     else if (isHelp(args)) writeHelp(context, slot, name, subcommands);
-    else subcommands.get(optionName(args[1]!))!.run(context, args, slot);
+    else return subcommands.get(optionName(args[1]!))!.run(context, args, slot);
   };
 }
 

@@ -3,8 +3,7 @@
  * in any order, but replies leave in the order of the commands.
  *
  * Each command in flight has a slot in a ring, and the slot's number is the id of its request. The reply of the oldest command
- * is written straight to the output. A later one is kept aside until its turn. A command on one key allocates nothing but its
- * request.
+ * is written straight to the output. A later one is kept aside until its turn.
  */
 
 import { withCaller } from "../../../protocol/caller.ts";
@@ -31,14 +30,16 @@ import { BufferedConnection, type ConnectionProtocol } from "../buffered-connect
 import { ClientIdentity } from "../client-identity.ts";
 import { DeferredReads } from "../deferred-reads.ts";
 import type { FlushQueue } from "../flush-queue.ts";
+import { failureResponse } from "../request-failure.ts";
 import { validateSizes } from "./argument-sizes.ts";
 import { type Arguments, hasArity } from "./arguments.ts";
 import { type Command, commandIn, subcommandError } from "./command.ts";
+import type { CommandGuard, Execution } from "./command-guard.ts";
 import { findCommand, isHttp, unknownCommand } from "./command-table.ts";
 import { ConflictTracker } from "./conflicts.ts";
 import type { ConnectedClient, ListItems, ServerContext } from "./context.ts";
 import { errorOf, missingFor } from "./denial.ts";
-import { LOADING, wrongArity } from "./errors.ts";
+import { errorText, LOADING, wrongArity } from "./errors.ts";
 import type { LeaderCommand } from "./key-access.ts";
 import { ListReply } from "./list-reply.ts";
 import { publishToAll } from "./other-nodes.ts";
@@ -53,6 +54,7 @@ import type { Transaction } from "./transaction.ts";
 /** What a connection needs from the server beyond what its commands do. */
 export interface RedisConnectionServer extends ServerContext {
   readonly log: Log;
+  readonly guard: CommandGuard;
   moved: number;
   /** Where replies are written before their turn. Empty except between `begin` and `end` of a reply. */
   readonly scratch: ByteWriter;
@@ -92,6 +94,8 @@ export class RedisConnection implements ConnectionProtocol, ConnectedClient, Rep
   /** The ring: slots from `#head`, the oldest command in flight, up to and excluding `#tail`. */
   readonly #mask: number;
   readonly #shapes: Uint8Array;
+  /** By slot: the id of its requests, where that is not the slot's number. A failure changes it, so that a late response is ignored. */
+  readonly #requestIds: number[] = [];
   /** 1 where CLIENT REPLY suppresses the reply. */
   readonly #suppressed: Uint8Array;
   /** Replies that came before their turn, and their length in all. */
@@ -119,6 +123,7 @@ export class RedisConnection implements ConnectionProtocol, ConnectedClient, Rep
   /** Where it is written, and how many errors were written there before. */
   #replyWriter: RespWriter;
   #errorsBefore = 0;
+  #replyStart = 0;
 
   /** A command that was read and has to wait. */
   #blocked: Command | undefined;
@@ -193,6 +198,23 @@ export class RedisConnection implements ConnectionProtocol, ConnectedClient, Rep
     }
     const args = this.#blockedArgs ?? this.input.next();
     if (args === undefined) return false;
+    const tail = this.#tail;
+    try {
+      return this.#handle(args);
+    } catch (error) {
+      // The command has taken a slot, so its reply is in an unknown state.
+      if (this.#tail !== tail) throw error;
+      const response = failureResponse(error, this.server.log);
+      this.#blocked = undefined;
+      this.#blockedArgs = undefined;
+      if (this.transaction !== undefined) this.transaction.isAborted = true;
+      this.error(this.#takeSlot(), errorText(response));
+      return true;
+    }
+  }
+
+  /** Refuses, queues or starts a command. `false`: it has to wait. */
+  #handle(args: Arguments): boolean {
     const command = this.#blocked ?? findCommand(args[0]!);
     if (command === undefined) {
       this.#refuseUnknown(args);
@@ -242,7 +264,9 @@ export class RedisConnection implements ConnectionProtocol, ConnectedClient, Rep
     this.#startedMs[slot] = this.server.times.startMs();
     // As in Redis, administrators are not watched.
     if (monitors.areWatching && !target.row.flags.includes("admin")) monitors.show(target, args, this);
-    command.run(this, args, slot);
+    this.server.guard.run({ client: this, slot, args, pendingCallbacks: 0 }, () =>
+      command.run(this, args, slot),
+    );
     // Most reads of a single node are answered by now, and no later command can conflict with them.
     if (isAlone && this.#head !== this.#tail) this.#mayStart(slot, starting, startingArgs);
     return true;
@@ -282,7 +306,7 @@ export class RedisConnection implements ConnectionProtocol, ConnectedClient, Rep
     while (!this.#deferred.isEmpty) {
       const slot = this.#deferred.first(this.#head, this.#mask);
       if (!this.#hasRoom(slot)) return;
-      this.server.handler.execute(this.#deferred.take(slot), this, slot, "forward");
+      this.server.handler.execute(this.#deferred.take(slot), this, this.#requestIdOf(slot), "forward");
     }
   }
 
@@ -317,7 +341,7 @@ export class RedisConnection implements ConnectionProtocol, ConnectedClient, Rep
     const scoped = this.#scoped(request);
     const mayBeLong = shape === SHAPE.value || request.kind === "query";
     if (mayBeLong && this.#suppressed[slot] === 0) this.#reads[slot] = scoped as ReadRequest;
-    this.server.handler.execute(scoped, this, slot, "forward");
+    this.server.handler.execute(scoped, this, this.#requestIdOf(slot), "forward");
   }
 
   execute(request: ClientRequest, sink: ReplySink, requestId: number): void {
@@ -344,7 +368,36 @@ export class RedisConnection implements ConnectionProtocol, ConnectedClient, Rep
   }
 
   /** Writes the response to a request that a command sent with `request`. */
-  reply(slot: number, found: ClientResponse): void {
+  reply(requestId: number, response: ClientResponse): void {
+    const slot = requestId & this.#mask;
+    if (requestId !== this.#requestIdOf(slot)) return;
+    const args = this.#runningArgs[slot]!;
+    try {
+      this.#writeResponse(slot, response);
+    } catch (error) {
+      this.fail({ client: this, slot, args, pendingCallbacks: 0 }, error);
+    }
+  }
+
+  /** Answers a command that has thrown an exception. */
+  fail({ slot, args, pendingCallbacks }: Execution, error: unknown): void {
+    const response = failureResponse(error, this.server.log);
+    if (this.#writing !== -1) this.#replyWriter.truncate(this.#replyStart);
+    this.#writing = -1;
+    this.server.scratch.reset();
+    if (this.#runningArgs[slot] !== args || this.connection.isClosed) return;
+    this.#requestIds[slot] = this.#requestIdOf(slot) + this.#mask + 1;
+    this.#reads[slot] = undefined;
+    this.error(slot, errorText(response));
+    // The command could still write a reply, which the client would take for that of a later command.
+    if (pendingCallbacks > 0) this.connection.finish();
+  }
+
+  #requestIdOf(slot: number): number {
+    return this.#requestIds[slot] ?? slot;
+  }
+
+  #writeResponse(slot: number, found: ClientResponse): void {
     let response = withoutSiblings(found);
     const read = this.#reads[slot];
     if (read !== undefined) {
@@ -380,6 +433,7 @@ export class RedisConnection implements ConnectionProtocol, ConnectedClient, Rep
     const writer = isNext ? this.#writer : this.server.scratchWriter(this.#writer.protocolVersion);
     this.#replyWriter = writer;
     this.#errorsBefore = writer.errors;
+    this.#replyStart = writer.length;
     return writer;
   }
 

@@ -10,6 +10,7 @@ import type { NodeInfo } from "../node-info.ts";
 import type { ServerConnection } from "../server-connection.ts";
 import { ClientPause } from "./client-pause.ts";
 import { ClusterMap, type RedirectMode } from "./cluster-map.ts";
+import { CommandGuard } from "./command-guard.ts";
 import { CommandTimes } from "./command-times.ts";
 import type { ConnectedClient, Traffic } from "./context.ts";
 import { KeyCounts } from "./key-counts.ts";
@@ -36,6 +37,7 @@ const NO_TRAFFIC: Traffic = { receivedBytes: 0, sentBytes: 0 };
 
 /** Accepts Redis connections, and holds what they share. */
 export class RedisServer implements RedisConnectionServer {
+  readonly guard: CommandGuard;
   readonly clock: Clock;
   readonly random: Random;
   readonly runId: string;
@@ -70,10 +72,11 @@ export class RedisServer implements RedisConnectionServer {
   #rated: { readonly atMs: number; readonly traffic: Traffic; readonly rates: Traffic };
 
   constructor(parts: RedisServerParts, flushQueue: FlushQueue, port: () => number) {
-    this.clock = parts.env.clock;
+    this.guard = new CommandGuard(parts.handler, parts.env);
+    this.clock = this.guard.clock;
     this.random = seededRandom(parts.env.clock.wallMs());
     this.log = parts.env.log;
-    this.handler = parts.handler;
+    this.handler = this.guard.handler;
     this.access = parts.access;
     this.info = parts.info;
     this.limits = parts.limits;

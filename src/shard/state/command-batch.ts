@@ -37,14 +37,19 @@ export class CommandBatch {
     return this.#writer?.length ?? HEADER_BYTES;
   }
 
+  /** Leaves the batch unchanged if it throws. */
   add(request: LogCommand): void {
     const writer = this.#begun();
     const required = requirementOf(request);
-    if (required !== undefined && required.level > this.#level) {
-      encodeRequirement(writer, required);
-      this.#level = required.level;
+    const { length } = writer;
+    try {
+      if (required !== undefined && required.level > this.#level) encodeRequirement(writer, required);
+      encodeLogCommand(writer, request);
+    } catch (error) {
+      writer.truncate(length);
+      throw error;
     }
-    encodeLogCommand(writer, request);
+    this.#level = Math.max(this.#level, required?.level ?? 1);
   }
 
   /** Adds an encoded command. It must be the only one in its entry. */

@@ -168,7 +168,6 @@ export class MapHandler implements RequestHandler {
           markOf: (key) => String(this.values.changesOf(keyOf(key, request))),
           isUnchanged: (key, mark) => mark === String(this.values.changesOf(keyOf(key, request))),
         });
-        if (reply === undefined) throw new Error("the interpreter is being replaced");
         return reply instanceof Uint8Array ? { kind: "value", value: reply, ageMs: 0 } : reply;
       }
       case "clear": {
@@ -322,8 +321,6 @@ const RUNNER = new RedisCallRunner({
   limits: DEFAULT_SERVER_LIMITS,
   subscriptions: { receiversOf: (topic, channel) => subscriptionsOfCall.receiversOf(topic, channel) },
 });
-
-await RUNNER.loadLua();
 
 /** Each byte of a key becomes one character. A keyspace is a character before them, above those that bytes become. */
 const keyOf = (key: Uint8Array, { keyspace }: InKeyspace): string =>

@@ -1,0 +1,163 @@
+/** A real node in this process. Each test makes one function throw, as a bug would. */
+import { afterAll, afterEach, beforeAll, expect, mock, spyOn, test } from "bun:test";
+import { ByteWriter } from "../../protocol/cbor.ts";
+import { nodeId } from "../../protocol/ids.ts";
+import { type ClientRequest, NO_SESSION } from "../../protocol/messages.ts";
+import { RespWriter } from "../../protocol/resp.ts";
+import { AccessControl } from "../../src/cluster/access-control.ts";
+import { PasswordChecks } from "../../src/cluster/password-checks.ts";
+import { bunTransport } from "../../src/env/bun-transport.ts";
+import { FileError } from "../../src/env/env.ts";
+import { systemClock } from "../../src/env/system-clock.ts";
+import { systemMemoryUse } from "../../src/env/system-limits.ts";
+import { AssertionError } from "../../src/lib/assert.ts";
+import { utf8 } from "../../src/lib/bytes.ts";
+import { seededRandom } from "../../src/lib/prng.ts";
+import { createNode, type FlotillaNode } from "../../src/node/node.ts";
+import { Forwarder } from "../../src/routing/forwarder.ts";
+import { Outbox } from "../../src/server/redis/outbox.ts";
+import { ScatterGather } from "../../src/server/redis/scatter-gather.ts";
+import { ScriptCache } from "../../src/server/redis/scripts/script-cache.ts";
+import { failureResponse } from "../../src/server/request-failure.ts";
+import { memberAt } from "../../src/settings/config.ts";
+import { LogSyncError } from "../../src/shard/log/log-errors.ts";
+import { ShardReader } from "../../src/shard/shard-reader.ts";
+import { corrupt } from "../../src/storage/storage-error.ts";
+import { freePorts } from "../support/free-port.ts";
+import { inlineBackground } from "../support/inline-background.ts";
+import { MemoryFileSystem } from "../support/memory-fs.ts";
+import { BinaryClient } from "../support/server/binary-client.ts";
+import { MemoryLog } from "../support/server/memory-log.ts";
+import { RespClient } from "../support/server/resp-client.ts";
+
+const INTERNAL = "-ERR the request failed because of an internal error; see the log of the node";
+const port = freePorts(1)[0]!;
+const log = new MemoryLog();
+const fatal: Error[] = [];
+let node: FlotillaNode;
+
+beforeAll(async () => {
+  const fs = new MemoryFileSystem();
+  const env = {
+    clock: systemClock(),
+    fs,
+    random: seededRandom(1),
+    background: inlineBackground(fs),
+    transport: bunTransport(),
+    log,
+    memoryUse: systemMemoryUse,
+  };
+  const member = memberAt(nodeId("n1"), "127.0.0.1", port);
+  const config = {
+    ...member,
+    dataDirectory: "/data",
+    members: [member],
+    shards: 1,
+    logLevel: "error",
+  } as const;
+  node = createNode(env, config, { onFatal: (error) => void fatal.push(error) });
+  await node.start();
+  await node.ready();
+});
+afterEach(() => {
+  mock.restore();
+  expect(fatal).toEqual([]);
+});
+afterAll(() => node.stop());
+
+/** The next call of the method throws or rejects. With `isAfter`, it does its work first. */
+function plantBug({ prototype }: { readonly prototype: object }, method: string, isAfter = false): void {
+  const methods = prototype as Record<string, (...args: unknown[]) => unknown>;
+  const original = methods[method]!;
+  log.lines.length = 0;
+  spyOn(methods, method).mockImplementationOnce(function (this: unknown, ...args) {
+    if (isAfter) original.apply(this, args);
+    const bug = new TypeError("planted bug");
+    if (original.constructor.name === "AsyncFunction") return Promise.reject(bug);
+    throw bug;
+  });
+}
+
+test.each<[string, string[], Parameters<typeof plantBug>]>([
+  ["before the command starts", ["EVAL", "return 1", "0"], [ScriptCache, "find"]],
+  ["in the middle of a reply", ["TIME"], [RespWriter, "arrayHeader", true]],
+  ["in routing", ["SET", "a", "1"], [Forwarder, "execute"]],
+  ["after a request was accepted", ["INCR", "n"], [Forwarder, "execute", true]],
+  ["in one of several requests", ["MGET", "a", "b"], [Forwarder, "execute"]],
+  ["in the middle of a log entry", ["SET", "a", "1"], [ByteWriter, "bytes"]],
+  ["while a response is written", ["INCR", "n"], [RespWriter, "integer", true]],
+  ["in a callback", ["MGET", "a", "b"], [ScatterGather, "reply"]],
+  ["in the promise of AUTH", ["AUTH", "user", "password"], [AccessControl, "authenticate"]],
+  ["in the promise of a user change", ["ACL", "SETUSER", "user", ">password"], [PasswordChecks, "hash"]],
+  ["in a read on the leader", ["KEYS", "*"], [ShardReader, "read"]],
+])("an exception %s fails one Redis command", async (_where, command, bug) => {
+  using client = await RespClient.connect(port);
+  await client.call("SET", "k", "before");
+  plantBug(...bug);
+  const replies = await client.pipeline([command, ["SET", "k", "after"], ["GET", "k"]]);
+  expect(replies).toEqual([INTERNAL, "+OK", "$5\r\nafter"]);
+  expect(log.lines.join()).toContain("planted bug");
+});
+
+test("a command that fails with requests in flight ends its connection after the error", async () => {
+  using client = await RespClient.connect(port);
+  plantBug(ScatterGather, "reply");
+  expect(await client.call("DEL", "a", "b", "c")).toBe(INTERNAL);
+  await expect(client.next()).rejects.toThrow("the connection ended");
+});
+
+test("an exception on the leader rolls a script back", async () => {
+  using client = await RespClient.connect(port);
+  plantBug(Outbox, "publish");
+  const script = [
+    "EVAL",
+    "local n = redis.call('incr', KEYS[1]) redis.call('publish', 'c', n) return n",
+    "1",
+    "count",
+  ];
+  expect(await client.pipeline([script, script])).toEqual([INTERNAL, ":1"]);
+});
+
+const PUT = {
+  kind: "put",
+  stamp: NO_SESSION,
+  condition: "always",
+  key: utf8("k"),
+  value: utf8("v"),
+} as const;
+
+test.each<[string, ClientRequest, Parameters<typeof plantBug>]>([
+  ["in routing", PUT, [Forwarder, "execute"]],
+  ["after a request was accepted", PUT, [Forwarder, "execute", true]],
+  ["while a response is written", PUT, [ByteWriter, "bool"]],
+  [
+    "in a read on the leader",
+    { kind: "get", key: utf8("k"), consistency: "linearizable" },
+    [ShardReader, "read"],
+  ],
+  [
+    "in a promise",
+    { kind: "authenticate", user: "user", password: utf8("password") },
+    [AccessControl, "authenticate"],
+  ],
+])("an exception %s fails one binary request", async (_where, request, bug) => {
+  const client = await BinaryClient.connect(port);
+  client.send(request, 1);
+  plantBug(...bug);
+  expect(await client.next()).toMatchObject({ id: 1, response: { error: "INTERNAL" } });
+  client.send(PUT, 2);
+  expect(await client.next()).toEqual({ id: 2, response: { kind: "boolean", value: true } });
+  client.raw.close();
+});
+
+test("a broken invariant and a failing disk are not caught", () => {
+  const broken = new AssertionError("broken");
+  for (const error of [
+    broken,
+    new FileError("EIO", "read"),
+    corrupt("table", 0, "checksum"),
+    new LogSyncError("sync"),
+  ]) {
+    expect(() => failureResponse(error, log)).toThrow(error);
+  }
+});
