@@ -44,6 +44,7 @@ import { Availability } from "./scenarios/availability.ts";
 import { loseFounderDisk } from "./scenarios/bootstrap.ts";
 import { Figure8 } from "./scenarios/figure-8.ts";
 import { IdleLearners } from "./scenarios/idle-learners.ts";
+import { returnLate } from "./scenarios/late-return.ts";
 import { LeaderLoss } from "./scenarios/leader-loss.ts";
 import { loseMajority } from "./scenarios/lost-majority.ts";
 import { QuiescedLeader } from "./scenarios/quiesced-leader.ts";
@@ -334,6 +335,17 @@ class Simulation {
     }
     if (scenario === "snapshots") this.#snapshotFaults.start();
     if (scenario === "availability") this.#startAvailability();
+    if (scenario === "late-return") {
+      void returnLate({
+        clock: this.#clock,
+        random: streamOf(this.#options.seed, "return"),
+        network: this.#network,
+        founders: this.#machines.slice(0, nodes),
+        shards: this.#profile.shards,
+        untilMs: faultsMs,
+        trace: this.#traceEvent,
+      });
+    }
     this.#leaderLoss?.start();
     this.#upgrade?.start();
     this.#clients.start(clients);

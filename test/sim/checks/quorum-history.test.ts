@@ -6,11 +6,10 @@ const write = (value: string | undefined, startedAt: number, endedAt: number) =>
   startedAt,
   endedAt,
 });
-const read = (value: string | undefined, startedAt: number, endedAt = startedAt + 1, isLasting = true) => ({
+const read = (value: string | undefined, startedAt: number, endedAt = startedAt + 1) => ({
   value,
   startedAt,
   endedAt,
-  isLasting,
 });
 const UNKNOWN = Number.POSITIVE_INFINITY;
 
@@ -27,7 +26,10 @@ test("a register may return the latest value or a concurrent one", () => {
   expect(faultOfRegister(writes, reads)).toBeUndefined();
   // A write that is sent again wins over a concurrent one that was seen meanwhile.
   expect(
-    faultOfRegister([write("a", 0, 9), write("b", 1, 9)], [read("a", 2), read("b", 4), read("a", 6)]),
+    faultOfRegister(
+      [{ ...write("a", 0, 9), mayRepeat: true }, write("b", 1, 9)],
+      [read("a", 2), read("b", 4), read("a", 6)],
+    ),
   ).toBeUndefined();
 });
 
@@ -35,6 +37,11 @@ test.each([
   ["a lost write", [write("a", 0, 1), write("b", 2, 3)], [read("a", 4)]],
   ["a deletion that comes undone", [write("a", 0, 1), write(undefined, 2, 3)], [read("a", 4)]],
   ["a value that was never written", [write("a", 0, 1)], [read("b", 4)]],
+  [
+    "a write that takes effect twice",
+    [write("a", 0, 9), write("b", 1, 9)],
+    [read("a", 2), read("b", 4), read("a", 6)],
+  ],
   ["a missing value", [write("a", 0, 1)], [read(undefined, 4)]],
   ["a read that goes back", [write("a", 0, 1), write("b", 2, UNKNOWN)], [read("b", 4), read("a", 6)]],
   [
@@ -46,9 +53,11 @@ test.each([
   expect(faultOfRegister(writes, reads)).toBeDefined();
 });
 
-test("a scan does not bind later reads", () => {
-  const writes = [write("a", 0, 1), write("b", 2, UNKNOWN)];
-  expect(faultOfRegister(writes, [read("b", 4, 5, false), read("a", 6)])).toBeUndefined();
+test("pipelined writes keep their order", () => {
+  const first = write("a", 0, 5);
+  const writes = [first, { ...write("b", 1, 4), follows: first }];
+  expect(faultOfRegister(writes, [read("a", 2), read("b", 6)])).toBeUndefined();
+  expect(faultOfRegister(writes, [read("a", 6)])).toContain("had replaced it");
 });
 
 test("a counter includes every acknowledged increment, each once", () => {

@@ -1,7 +1,7 @@
 /**
  * Checks what clients saw of leaderless keyspaces, where reads and writes asked a majority of the replicas (R + W > N).
  *
- * That is less than linearizability: a write may take effect more than once until its client has the answer, so a concurrent
+ * That is less than linearizability: a write that the client library retries may take effect more than once, so a concurrent
  * write can be seen in between. But an acknowledged write is never lost, except to a later or a concurrent one, no read returns
  * what was replaced before it began, and no read returns something older than an earlier read did. That includes the session
  * guarantees: a client reads its own writes, and never goes back.
@@ -16,12 +16,14 @@ interface Span {
 /** A put, or a deletion if `value` is undefined. Each put has a value of its own. */
 export interface RegisterWrite extends Span {
   readonly value: string | undefined;
+  /** The acknowledged write before this one in the pipeline of a connection. */
+  readonly follows?: RegisterWrite | undefined;
+  /** Whether the client may have sent it to several nodes. */
+  readonly mayRepeat?: boolean;
 }
 
 export interface RegisterRead extends Span {
   readonly value: string | undefined;
-  /** Whether a majority has what was read before the read ends. Scans do not write back. */
-  readonly isLasting: boolean;
 }
 
 /** Every key is missing at first. */
@@ -39,7 +41,7 @@ export function faultOfRegister(
     const written = all.filter(({ startedAt, value }) => value === read.value && startedAt < read.endedAt);
     if (written.length === 0) return `${show(read.value)} was read, but not written`;
     const replacing = (origin: RegisterWrite) =>
-      all.find((write) => precedes(origin, write) && precedes(write, read));
+      all.find((write) => isOlder(origin, write) && precedes(write, read));
     const origins = written.filter((origin) => replacing(origin) === undefined);
     if (origins.length === 0) {
       const by = show(replacing(written[0]!)!.value);
@@ -50,15 +52,37 @@ export function faultOfRegister(
   for (const { read, origins } of seen) {
     const newer = seen.find(
       (earlier) =>
-        earlier.read.isLasting &&
         precedes(earlier.read, read) &&
-        earlier.origins.every((later) => origins.every((origin) => precedes(origin, later))),
+        earlier.origins.every((later) => origins.every((origin) => isOlder(origin, later))),
     );
     if (newer !== undefined) {
       return `${show(read.value)} was read at ${read.startedAt}, after the newer ${show(newer.read.value)} was`;
     }
   }
+  return faultOfRepetition(writes, reads);
+}
+
+/** A put that was sent once takes effect once: no other value is read between two reads of its value. */
+function faultOfRepetition(
+  writes: readonly RegisterWrite[],
+  reads: readonly RegisterRead[],
+): string | undefined {
+  for (const { mayRepeat, value } of writes) {
+    if (value === undefined || mayRepeat === true) continue;
+    const own = reads.filter((read) => read.value === value);
+    const between = reads.find(
+      (other) =>
+        other.value !== value &&
+        own.some((read) => precedes(read, other)) &&
+        own.some((read) => precedes(other, read)),
+    );
+    if (between !== undefined) return `${value} was read before and after ${show(between.value)}`;
+  }
   return undefined;
+}
+
+function isOlder(a: RegisterWrite, b: RegisterWrite): boolean {
+  return b.follows === a || precedes(a, b);
 }
 
 /** An increment by a positive number. */

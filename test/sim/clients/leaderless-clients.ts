@@ -2,6 +2,7 @@
  * Clients of leaderless keyspaces, beside those of the others. They ask for a majority of the replicas, so that their histories must keep what
  * `checks/quorum-history.ts` checks. Other keys expire, or are written on single replicas: those only have to be the same on all replicas in the end.
  */
+import { setClock } from "../../../protocol/causal-clock.ts";
 import { ERRORS } from "../../../protocol/errors.ts";
 import { type KeyspaceId, keyspaceId, type ShardId, shardId } from "../../../protocol/ids.ts";
 import {
@@ -15,6 +16,7 @@ import {
 } from "../../../protocol/messages.ts";
 import { fromUtf8, utf8 } from "../../../src/lib/bytes.ts";
 import type { Random } from "../../../src/lib/prng.ts";
+import { stampAt } from "../../../src/quorum/core/version.ts";
 import type { Action } from "../../support/history.ts";
 import type { VirtualClock } from "../../support/virtual-clock.ts";
 import {
@@ -54,6 +56,10 @@ const SIBLINGS = ["s0", "s1"];
 
 /** Every so many writes, one has a key of its own. */
 const ONCE_EVERY = 4;
+/** Half of those keys are deleted after this long, and never written again. */
+const DELETE_AFTER_MS = 2_000;
+/** How far ahead the clock of a client may be after it has given up an attempt. */
+const CLOCK_AHEAD_MS = 1_000;
 
 const PAUSE_MS_MAX = 60;
 const RETRY_MS_MAX = 300;
@@ -77,6 +83,8 @@ export class LeaderlessClients {
   readonly #registers = new Map<string, { writes: RegisterWrite[]; reads: RegisterRead[] }>();
   readonly #counters = new Map<string, { increments: Increment[]; reads: CounterRead[] }>();
   readonly #siblings = new Map<string, { writes: SiblingWrite[]; reads: SiblingRead[] }>();
+  /** Keys to delete, the earliest first. */
+  readonly #deletions: { readonly key: string; readonly dueMs: number }[] = [];
   #isStopped = false;
   #running = 0;
   #serial = 0;
@@ -192,6 +200,7 @@ export class LeaderlessClients {
       else if (dice < 19) await this.#useLoosely(pick(LOOSE));
       else await this.#scan();
       if (this.#serial % ONCE_EVERY === 0) await this.#writeOnce();
+      await this.#deleteDueKey();
       await this.#pause(PAUSE_MS_MAX);
     }
   }
@@ -214,7 +223,7 @@ export class LeaderlessClients {
           this.#counters.get(key)!.increments.push({ delta: done.delta, startedAt, endedAt });
         } else {
           const value = done.kind === "put" ? done.value : undefined;
-          this.#registers.get(key)!.writes.push({ value, startedAt, endedAt });
+          this.#registers.get(key)!.writes.push({ value, startedAt, endedAt, mayRepeat: true });
         }
       }
       await this.#pause(PAUSE_MS_MAX);
@@ -226,29 +235,63 @@ export class LeaderlessClients {
     const dice = this.#options.random.below(8);
     if (dice < 3) return { kind: "get" };
     if (this.#counters.has(key)) return { kind: "increment", delta: BigInt(1 + dice) };
-    return dice === 3 ? { kind: "delete" } : { kind: "put", value: `v${this.#serial++}` };
+    return dice === 3 ? { kind: "delete" } : { kind: "put", value: this.#newValue() };
   }
 
   #keepRead(key: string, value: string | undefined, startedAt: number, endedAt: number): void {
     const counter = this.#counters.get(key);
     if (counter !== undefined) counter.reads.push({ value: BigInt(value ?? 0), startedAt, endedAt });
-    else this.#registers.get(key)!.reads.push({ value, startedAt, endedAt, isLasting: true });
+    else this.#registers.get(key)!.reads.push({ value, startedAt, endedAt });
   }
 
   async #useRegister(key: string): Promise<void> {
     const dice = this.#options.random.below(20);
-    if (dice < 9) {
+    if (dice < 8) await this.#read(key, this.#anyMachine());
+    else if (dice < 13) await this.#write(key, [this.#newValue()]);
+    else if (dice < 15) await this.#write(key, [undefined]);
+    else {
+      const isPipeline = dice < 18;
+      if (!isPipeline) await this.#expireAhead(key);
+      await this.#write(key, isPipeline ? [this.#newValue(), this.#newValue()] : [this.#newValue()]);
       await this.#read(key, this.#anyMachine());
-      return;
     }
-    const value = dice < 17 ? `v${this.#serial++}` : undefined;
-    const keyspace = this.#keyspaces.get("lww")!;
-    const request: ClientRequest =
-      value === undefined
-        ? { kind: "delete", stamp: NO_SESSION, key: utf8(key), keyspace }
-        : { ...PUT, key: utf8(key), value: utf8(value), keyspace };
-    const { endedAt, hasFailed, startedAt } = await this.#ask(request, this.#anyMachine());
-    if (!hasFailed) this.#registers.get(key)!.writes.push({ value, startedAt, endedAt });
+  }
+
+  /** Sends writes of a register to one node as a pipeline. `undefined` stands for a deletion. */
+  async #write(key: string, values: readonly (string | undefined)[]): Promise<void> {
+    const machine = this.#anyMachine();
+    const target = { stamp: NO_SESSION, key: utf8(key), keyspace: this.#keyspaces.get("lww")! };
+    const requestOf = (value: string | undefined): ClientRequest =>
+      value === undefined ? { ...target, kind: "delete" } : { ...PUT, ...target, value: utf8(value) };
+    const outcomes = await Promise.all(values.map((value) => this.#ask(requestOf(value), machine)));
+    let follows: RegisterWrite | undefined;
+    for (const [at, { endedAt, hasFailed, response, startedAt }] of outcomes.entries()) {
+      const write: RegisterWrite = { value: values[at], startedAt, endedAt, follows };
+      if (!hasFailed) this.#registers.get(key)!.writes.push(write);
+      if (response !== undefined) follows = write;
+    }
+  }
+
+  /** Deletes a register by a deadline in the past, with a timestamp that is ahead of the other nodes' clocks. */
+  async #expireAhead(key: string): Promise<void> {
+    const request: ClientRequest = {
+      kind: "expire",
+      stamp: NO_SESSION,
+      key: utf8(key),
+      expiry: "at",
+      expiryMs: 1,
+      condition: ANY_DEADLINE,
+      answersOld: false,
+      keyspace: this.#keyspaces.get("lww")!,
+    };
+    setClock(request, stampAt(this.#options.clock.wallMs() + CLOCK_AHEAD_MS));
+    const { endedAt, hasFailed, response, startedAt } = await this.#ask(request, this.#anyMachine());
+    if (response?.kind === "boolean" && !response.value) this.#keepRead(key, undefined, startedAt, endedAt);
+    else if (!hasFailed) this.#registers.get(key)!.writes.push({ value: undefined, startedAt, endedAt });
+  }
+
+  #newValue(): string {
+    return `v${this.#serial++}`;
   }
 
   async #useCounter(key: string): Promise<void> {
@@ -271,7 +314,7 @@ export class LeaderlessClients {
     const dice = random.below(4);
     if (dice === 0 || (dice < 3 && found === undefined)) return;
     const [replaces, context] = dice < 3 ? [found!.values, found!.context] : [[], undefined];
-    const value = `v${this.#serial++}`;
+    const value = this.#newValue();
     const quorum: QuorumWrite = { level: undefined, context };
     const keyspace = this.#keyspaces.get("siblings")!;
     const request = { ...PUT, key: utf8(key), value: utf8(value), keyspace, quorum };
@@ -281,9 +324,18 @@ export class LeaderlessClients {
 
   /** No later write can bring this key to a replica that has missed it. */
   async #writeOnce(): Promise<void> {
-    const number = this.#serial++;
-    const target = { key: utf8(`once${number}`), keyspace: this.#keyspaces.get("lww")! };
-    await this.#ask({ ...PUT, ...target, value: utf8(`v${number}`) }, this.#anyMachine());
+    const { clock, random } = this.#options;
+    const key = `once${this.#serial}`;
+    this.#registers.set(key, { writes: [], reads: [] });
+    await this.#write(key, [this.#newValue()]);
+    if (random.below(2) === 0) this.#deletions.push({ key, dueMs: clock.nowMs() + DELETE_AFTER_MS });
+  }
+
+  async #deleteDueKey(): Promise<void> {
+    const [first] = this.#deletions;
+    if (first === undefined || first.dueMs > this.#options.clock.nowMs()) return;
+    this.#deletions.shift();
+    await this.#write(first.key, [undefined]);
   }
 
   async #useLoosely(key: string): Promise<void> {
@@ -295,7 +347,7 @@ export class LeaderlessClients {
     };
     const target = { stamp: NO_SESSION, key: utf8(key), keyspace: this.#keyspaces.get("lww")!, quorum };
     const expiryMs = 1 + random.below(TTL_MS_MAX);
-    const value = utf8(`v${this.#serial++}`);
+    const value = utf8(this.#newValue());
     const requests: readonly ClientRequest[] = [
       { ...target, kind: "put", value, condition: "always" },
       {
@@ -325,7 +377,7 @@ export class LeaderlessClients {
     for (const [key, { reads }] of this.#registers) {
       // In a long run there are more keys than a page has room for.
       if (response.more && key > last) continue;
-      reads.push({ value: found.get(key), startedAt, endedAt, isLasting: false });
+      reads.push({ value: found.get(key), startedAt, endedAt });
     }
   }
 
@@ -351,12 +403,8 @@ export class LeaderlessClients {
     if (keyspace === undefined) return { values: [], context: new Uint8Array(0) };
     const request = { kind: "get", key: utf8(key), consistency: "quorum", keyspace } as const;
     const { endedAt, response, startedAt } = await this.#ask(request, machine);
-    // A key that was never written has no values and no context.
-    if (response?.kind !== "siblings" && response?.kind !== "value") return undefined;
-    const [values, context] =
-      response.kind === "siblings"
-        ? [response.values.map(fromUtf8), response.context.slice()]
-        : [[], new Uint8Array(0)];
+    if (response?.kind !== "siblings") return undefined;
+    const [values, context] = [response.values.map(fromUtf8), response.context.slice()];
     this.#siblings.get(key)!.reads.push({ values, startedAt, endedAt });
     return { values, context };
   }

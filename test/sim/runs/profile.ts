@@ -127,6 +127,7 @@ const FAULTS_NEEDED: Readonly<Record<Scenario, readonly FaultKind[]>> = {
   availability: [],
   "wrong-clock": ["jump", "restart"],
   hints: ["partition"],
+  "late-return": [],
   upgrade: [],
   "lost-majority": [],
 };
@@ -249,6 +250,16 @@ const PROFILE_CHANGES: Readonly<Record<Scenario, (random: Random, drawn: Profile
     // A node that ends forgets which of its last writes the others still lack.
     kinds: kinds.filter((kind) => CUTTING.includes(kind)),
     lostAfterMs: DEFAULT_TIMING_OPTIONS.lostAfterMs,
+    isLeaderless: true,
+  }),
+  "late-return": (random, { kinds }) => ({
+    nodes: SPARSE_NODES,
+    replicas: 3,
+    shards: 4,
+    faultsMs: 17_000 + random.below(3000),
+    normal: { syncMs: 4, latencyMs: 2 << random.below(2) },
+    kinds: kinds.filter((kind) => UNTIMED.includes(kind)),
+    lostAfterMs: 2000,
     isLeaderless: true,
   }),
   "wrong-clock": (random, { kinds }) => ({

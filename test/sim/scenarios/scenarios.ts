@@ -20,6 +20,8 @@ export const SCENARIOS = [
   "wrong-clock",
   /** Leaderless keyspaces without repairs, on nodes that can't always reach each other: each write must reach all replicas by itself. */
   "hints",
+  /** A replaced node gets its shards back before it learns that it had lost them. Deleted leaderless keys must stay deleted. */
+  "late-return",
   /** The nodes begin as an old version and are upgraded one by one. */
   "upgrade",
   /** A majority loses its disks for good, and an operator recovers the cluster from the rest. */
