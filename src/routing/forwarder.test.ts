@@ -29,7 +29,9 @@ interface Sent {
 const answer = ({ sink, id }: Sent, response: ClientResponse) => sink.reply(id, response);
 
 /** A forwarder on node n1, with a clock that the test turns and a network that keeps the requests for the test to answer. */
-function setUp(options: { readonly hasSessions?: boolean; readonly relay?: NodeId } = {}) {
+function setUp(
+  options: { readonly hasSessions?: boolean; readonly isLeaderless?: boolean; readonly relay?: NodeId } = {},
+) {
   let nowMs = 0;
   const silent = new Set<NodeId>();
   const timers: (() => void)[] = [];
@@ -73,7 +75,10 @@ function setUp(options: { readonly hasSessions?: boolean; readonly relay?: NodeI
     sending: () => undefined,
     answered: () => {},
     answerAtOnce: () => undefined,
-    canAnswerHere: (_shard, request) => "consistency" in request && request.consistency === "stale",
+    canAnswerHere: (_shard, request) =>
+      options.isLeaderless === true
+        ? leader === SELF
+        : "consistency" in request && request.consistency === "stale",
     execute: (_shard, request, sink, id) => forward(SELF, request, sink, id),
     hasSessions: options.hasSessions === true,
     unavailable: () => errorResponse("UNAVAILABLE", "the shard has no leader"),
@@ -134,6 +139,21 @@ test("a request is executed here if it is not to be forwarded, if this node lead
   elect("n1");
   execute(4, "linearizable", "forward");
   expect(sent[3]!.node).toBe(SELF);
+});
+
+test("a node that becomes a leaderless replica executes a write after those that it has forwarded", () => {
+  const { sent, put, elect, wait } = setUp({ isLeaderless: true });
+  elect("n2");
+  put(1, "k", "first");
+  elect("n1");
+  put(2, "k", "second");
+  expect(sent).toHaveLength(1);
+  answer(sent[0]!, errorResponse("NOT_LEADER", "n2 has no replica"));
+  wait(20);
+  put(3, "k", "third");
+  expect(sent.slice(1)).toMatchObject(
+    ["first", "second", "third"].map((value) => ({ node: SELF, request: { value: utf8(value) } })),
+  );
 });
 
 test("the caller receives the leader's answer under its own request id", () => {

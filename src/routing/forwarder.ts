@@ -163,12 +163,18 @@ export class Forwarder implements ReplySink {
       return;
     }
     const isRefused = routing === "redirect" || (routing === "relay" && mode.nodeFor(shard) === undefined);
-    if (isRefused || mode.canAnswerHere(shard, request)) {
+    if (isRefused || (mode.canAnswerHere(shard, request) && !this.#wouldOvertake(mode, shard, request))) {
       mode.execute(shard, request, sink, requestId);
     } else {
       // Even if this node leads the shard: it may be about to hand over, and then the request goes to the next leader.
       this.#forward(mode, shard, request, sink, requestId);
     }
+  }
+
+  /** Whether the request is a write, and earlier requests for its shard are queued or may be sent again. */
+  #wouldOvertake(mode: Mode, shard: ShardId, request: ShardRequest): boolean {
+    const lane = this.#lanes.get(mode)?.[shard];
+    return lane !== undefined && lane.waiting.length + lane.underWay > 0 && isWrite(request);
   }
 
   /** The answer to the request that was sent under the id `id`. */
