@@ -91,20 +91,24 @@ function changeRegister(
     case "delete":
       return change(register(undefined), old === undefined ? NOTHING_DONE : DONE);
     case "expire": {
-      if (old === undefined)
-        return write.answersOld ? { kind: "value", value: undefined, ageMs: 0 } : NOTHING_DONE;
-      const response: ClientResponse = write.answersOld ? { kind: "value", value: old, ageMs: 0 } : DONE;
-      const current = expiryOf(before!);
+      // The value is copied because the response outlives the borrowed record.
+      const oldValue: ClientResponse | undefined = write.answersOld
+        ? { kind: "value", value: old?.slice(), ageMs: 0 }
+        : undefined;
+      if (before === undefined) return oldValue ?? NOTHING_DONE;
+      const current = expiryOf(before);
       const expiresAt = deadlineOf(write.expiry, write.expiryMs, nowMs);
       const { ifNone, ifSome, ifLater, ifEarlier } = write.condition;
       const [was, willBe] = [current || Number.POSITIVE_INFINITY, expiresAt || Number.POSITIVE_INFINITY];
       const applies =
+        old !== undefined &&
         !(ifNone && current !== 0) &&
         !(ifSome && current === 0) &&
         !(ifLater && willBe <= was) &&
         !(ifEarlier && willBe >= was);
-      if (!applies) return write.answersOld ? response : NOTHING_DONE;
-      return change({ ...before!, deadline: { actor, stamp, expiresAt } }, response);
+      // The response reveals the record, so the record is replicated even if it is unchanged, as after a read.
+      if (!applies) return change(before, oldValue ?? NOTHING_DONE);
+      return change({ ...before, deadline: { actor, stamp, expiresAt } }, oldValue ?? DONE);
     }
     case "increment":
       return needsOneOrder("an increment", " or the conflicts counter");

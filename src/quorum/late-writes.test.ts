@@ -1,6 +1,6 @@
 /** Attempts of writes that reach a replica late, or whose outcome their client did not wait for (`protocol/causal-clock.ts`). */
 import { expect, test } from "bun:test";
-import { clockOf, limitAt, setClock, setLimit, timeOf } from "../../protocol/causal-clock.ts";
+import { clockOf, limitAt, limitOf, setClock, setLimit, timeOf } from "../../protocol/causal-clock.ts";
 import { nodeId } from "../../protocol/ids.ts";
 import { NO_SESSION, type WriteRequest } from "../../protocol/messages.ts";
 import { KEYSPACE, LWW, QuorumCluster } from "../../test/support/quorum/quorum-cluster.ts";
@@ -61,12 +61,10 @@ test("a write that its coordinator brings to the others late loses against what 
   // The coordinator's clock is ahead, so that its stamp is the highest.
   cluster.members.get(n1)!.skewMs = 900;
   const first = attempt(cluster, put("k", "old"));
-  cluster.lossPercent = 100;
   const unheard = cluster.execute(n1, first);
-  await cluster.pass(100);
-  cluster.lossPercent = 0;
+  await cluster.clock.until(() => Object.keys(cluster.recordsOf(n1)).length === 1);
   cluster.isolate(n1);
-  const clock = limitAt(cluster.clock.wallMs() - 100, 0);
+  const clock = limitOf(first)!;
   const retry = await cluster.answer(n2, attempt(cluster, put("k", "old"), clock));
   await cluster.answer(n2, attempt(cluster, { ...TARGET, kind: "delete", key: utf8("k") }, clockOf(retry)!));
   cluster.heal();
@@ -85,7 +83,7 @@ test("a coordinator that finds a later write does not go above the limit", async
   await cluster.answer(n2, put("k", "new"));
   cluster.heal();
   const answer = await cluster.answer(n1, late);
-  expect(answer).toMatchObject({ error: "TIMEOUT", message: expect.stringContaining("has a later write") });
+  expect(answer).toMatchObject({ error: "TOO_LATE" });
   expect(await read(cluster, "k")).toBe("new");
 });
 
@@ -103,9 +101,10 @@ test("a late deletion of a counter does not remove later increments", async () =
 test("a batch of which only a part came too late may have taken effect", async () => {
   const cluster = await started();
   const entries = Array.from({ length: 1_000 }, (_, at) => ({ key: utf8(`k${at}`), value: utf8("v") }));
-  const batch = attempt(cluster, { ...TARGET, kind: "batch", entries } as const);
+  const clock = stampAt(cluster.clock.wallMs() + 1_000);
+  const batch = attempt(cluster, { ...TARGET, kind: "batch", entries } as const, clock);
   // Each key takes a stamp, and there is room for about half of them.
-  setLimit(batch, stampAt(cluster.clock.wallMs()) + 500);
+  setLimit(batch, clock + 500);
   expect(await cluster.answer(n1, batch)).toMatchObject({ error: "TIMEOUT" });
   expect([await read(cluster, "k0"), await read(cluster, "k999")]).toEqual(["v", undefined]);
 });

@@ -349,7 +349,8 @@ describe("an acknowledged write of a leaderless keyspace", () => {
   });
 
   test("was acknowledged by replicas that have it, not by late answers from before a restart", async () => {
-    const cluster = await started(random());
+    // A write to two of four replicas does not read first.
+    const cluster = await started(random(), 4, { ...LWW, write: 2 });
     void cluster.execute(n1, put("k", "before"));
     // The answers are on their way when the node starts again.
     await cluster.clock.until(() => Object.keys(cluster.recordsOf(n2)).length === 1);
@@ -370,17 +371,19 @@ describe("an acknowledged write of a leaderless keyspace", () => {
 });
 
 test("a node that lags behind a change of the replicas serves as soon as it knows of it", async () => {
-  const cluster = await started(seededRandom(testSeed("quorum-host members")));
+  const cluster = await started(seededRandom(testSeed("quorum-host members")), 4);
   await cluster.answer(n1, put("k", "before"));
   cluster.outdated.set(n1, cluster.sets);
   cluster.sets = new ReplicaSets({ voters: cluster.nodes, outgoing: [], learners: [] }, logIndex(2));
-  const answers = [put("k", "after"), get("k")].map((request) => cluster.execute(n1, request));
+  // The first write is refused in its read round, the second one while it is replicated.
+  const answers = [put("a", "v"), put("b", "v", 2), get("k")].map((request) => cluster.execute(n1, request));
   await cluster.pass(300);
   cluster.outdated.clear();
   await cluster.pass(300);
   expect(await Promise.all(answers)).toEqual([
     { kind: "boolean", value: true },
-    { kind: "value", value: utf8("after"), ageMs: 0 },
+    { kind: "boolean", value: true },
+    { kind: "value", value: utf8("before"), ageMs: 0 },
   ]);
 });
 
@@ -398,9 +401,9 @@ test.each([false, true])(
     for (const request of [put("k", "after"), get("k"), scan]) {
       void cluster.execute(n1, request).then((answer) => answers.push(answer));
     }
-    await cluster.pass(800);
+    await cluster.pass(sloppy ? 1_400 : 800);
     expect(answers.map((answer) => answer.kind === "error" && answer.error).sort()).toEqual([
-      "TIMEOUT",
+      sloppy ? "TIMEOUT" : "UNAVAILABLE",
       "UNAVAILABLE",
       "UNAVAILABLE",
     ]);
@@ -530,7 +533,7 @@ test("no replica gets a count that a crash of its node could still undo", async 
   const { engine } = cluster.members.get(n1)!;
   const write = engine.write.bind(engine);
   engine.write = () => new Promise(() => {});
-  void cluster.execute(n1, add("k", 10n));
+  void cluster.execute(n1, { ...add("k", 10n), quorum: { level: "one", context: undefined } });
   cluster.heal();
   // The third replica lacks the first increment, so this read brings it the record.
   void cluster.execute(n1, get("k", "all"));

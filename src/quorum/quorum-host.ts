@@ -6,6 +6,7 @@
  *
  * | part | what it does |
  * |---|---|
+ * | `key-writer.ts`, `read-rounds.ts` | order clients' writes, and turn them into records |
  * | `write-coordinator.ts`, `read-coordinator.ts`, `scan-coordinator.ts` | ask the replicas, and count their answers |
  * | `replica.ts` | answers other coordinators |
  * | `record-store.ts` | the records on this node's disk |
@@ -14,15 +15,13 @@
  *
  * It does not choose the replicas: they are the voters of the shard's Raft group.
  */
-import { clockOf, limitOf, setLimit } from "../../protocol/causal-clock.ts";
+import { clockOf } from "../../protocol/causal-clock.ts";
 import { ByteWriter } from "../../protocol/cbor.ts";
-import { ERRORS, errorResponse } from "../../protocol/errors.ts";
+import { errorResponse } from "../../protocol/errors.ts";
 import { type KeyspaceId, logIndex, type NodeId, type ShardId } from "../../protocol/ids.ts";
 import type {
-  Batch,
   ClientResponse,
   Consistency,
-  ErrorResponse,
   LeaderlessStatus,
   QuorumLevel,
   QuorumSettings,
@@ -33,13 +32,13 @@ import type {
 import type { ReplySink } from "../../protocol/request-handler.ts";
 import type { Clock, Log } from "../env/env.ts";
 import type { Engine } from "../storage/engine.ts";
-import { type ChangeAt, changeOf, type KeyWrite } from "./changes.ts";
-import { decodeRecord, encodeRecord, latestStampOf } from "./core/record-format.ts";
+import { decodeRecord } from "./core/record-format.ts";
 import type { ReplicaSets } from "./core/replica-sets.ts";
-import { repliesNeeded } from "./core/replica-sets.ts";
-import { type Actor, msOf, NO_STAMP, nextActor, type Stamp } from "./core/version.ts";
+import { type Actor, msOf, NO_STAMP, type Stamp } from "./core/version.ts";
+import { REPLICAS_UNKNOWN, STOPPED, unreachable } from "./errors.ts";
 import { Hints } from "./hints.ts";
 import { explainKey } from "./key-versions.ts";
+import { KeyWriter } from "./key-writer.ts";
 import { KEYSPACES_KEY } from "./keys.ts";
 import { Questions } from "./questions.ts";
 import type { QuorumContext } from "./quorum-context.ts";
@@ -58,7 +57,7 @@ import { Roots } from "./roots.ts";
 import { ScanCoordinator } from "./scan-coordinator.ts";
 import { ShardSurvey } from "./shard-survey.ts";
 import { Stamps } from "./stamps.ts";
-import { WriteCoordinator, type WriteFailure } from "./write-coordinator.ts";
+import { WriteCoordinator } from "./write-coordinator.ts";
 
 export interface QuorumDependencies {
   readonly self: NodeId;
@@ -100,6 +99,7 @@ export class QuorumHost {
   readonly #store: RecordStore;
   readonly #writes: WriteCoordinator;
   readonly #reads: ReadCoordinator;
+  readonly #writer: KeyWriter;
   readonly #scans: ScanCoordinator;
   readonly #replica: Replica;
   readonly #survey: ShardSurvey;
@@ -149,7 +149,8 @@ export class QuorumHost {
     };
     this.#writes = new WriteCoordinator(this.#context, takeId);
     this.#reads = new ReadCoordinator(this.#context, this.#writes, takeId);
-    this.#scans = new ScanCoordinator(this.#context, takeId);
+    this.#writer = new KeyWriter(this.#context, deps.actor, this.#reads, this.#writes);
+    this.#scans = new ScanCoordinator(this.#context, this.#writes, takeId);
     this.#replica = new Replica(this.#context);
     this.#survey = new ShardSurvey(clock, engine, this.#store);
     this.hints = new Hints(this.#context, engine, takeId);
@@ -178,7 +179,7 @@ export class QuorumHost {
     const { keyspace } = request as { readonly keyspace?: KeyspaceId };
     const settings = keyspace === undefined ? undefined : this.#deps.settingsOf(keyspace);
     if (sets === undefined || settings === undefined) {
-      reply(errorResponse("UNAVAILABLE", "this node does not know the replicas of the key yet; try again"));
+      reply(REPLICAS_UNKNOWN);
       return;
     }
     switch (request.kind) {
@@ -222,10 +223,10 @@ export class QuorumHost {
         this.#scan(request, sets, levelOfRead(request.consistency, settings), reply);
         return;
       case "batch":
-        this.#writeBatch(shard, request, sets, settings, reply);
+        this.#writer.writeBatch(shard, request, sets, settings, reply);
         return;
       default:
-        this.#write(shard, request, sets, settings, reply);
+        this.#writer.write(shard, request, sets, settings, reply);
     }
   }
 
@@ -314,11 +315,6 @@ export class QuorumHost {
     };
   }
 
-  /** How many requests wait for replicas. */
-  get pending(): number {
-    return this.#writes.pendingCount + this.#reads.pendingCount;
-  }
-
   /** The engine can be closed afterwards. */
   stop(): void {
     this.#endTurn();
@@ -337,105 +333,6 @@ export class QuorumHost {
       timer: (delayMs, callback) => clock.timer(delayMs, untilStop(callback)),
       endOfTurn: (callback) => clock.endOfTurn(untilStop(callback)),
     };
-  }
-
-  #write(
-    shard: ShardId,
-    request: KeyWrite,
-    sets: ReplicaSets,
-    settings: QuorumSettings,
-    reply: (response: ClientResponse) => void,
-  ): void {
-    const level = request.quorum?.level ?? settings.write;
-    const place = this.#placeOf(shard, request.keyspace!, request.key);
-    // A deadline is judged by the value that the client could read, which this replica may lack.
-    if (request.kind === "expire" && !sets.isEnough(settings.read, sets.bitOf(this.#deps.self))) {
-      this.#reads.read(place, sets, settings.read, {
-        read: () => this.#change(place, request, sets, level, settings, reply),
-        failed: () => reply(unreachable(sets, settings.read, "nothing was done")),
-      });
-      return;
-    }
-    this.#change(place, request, sets, level, settings, reply);
-  }
-
-  #change(
-    place: Place,
-    request: KeyWrite,
-    sets: ReplicaSets,
-    level: QuorumLevel,
-    settings: QuorumSettings,
-    reply: (response: ClientResponse) => void,
-  ): void {
-    const { nextStamp, store } = this.#context;
-    const countsHints = settings.sloppy === true;
-    const refusal = this.#refusalOf(sets, level, countsHints);
-    const before = store.newest(place);
-    const latest = before === undefined ? NO_STAMP : latestStampOf(before);
-    const limit = limitOf(request) as Stamp | undefined;
-    const stamp = refusal === undefined ? nextStamp(latest, limit) : "noTime";
-    if (typeof stamp === "string") {
-      reply(refusal ?? REFUSALS[stamp]);
-      return;
-    }
-    const at: ChangeAt = { actor: this.#actorFor(place.shard), stamp, nowMs: this.#deps.clock.wallMs() };
-    // The last writer wins, whatever was there.
-    const isBlind = settings.conflicts === "lww" && request.kind === "put";
-    const known = before === undefined || isBlind ? undefined : decodeRecord(before);
-    const change = changeOf(request, settings.conflicts, known, at);
-    if (change.kind !== "change") {
-      reply(change);
-      return;
-    }
-    const record = encodeRecord(change.record);
-    store.put(place, before, record);
-    const role = settings.conflicts !== "lww" ? "count" : request.kind === "expire" ? "known" : "value";
-    this.#writes.replicate(
-      place,
-      record,
-      sets,
-      { level, role, limit, countsHints },
-      {
-        written: (failure) =>
-          reply(failure === undefined ? change.response : failureOf(failure, sets, level)),
-      },
-    );
-  }
-
-  /**
-   * The actor of this node's changes to a shard. An actor's sum in a counter includes all that it has ever added, so a node that has deleted
-   * its data of the shard goes on as another one.
-   */
-  #actorFor(shard: ShardId): Actor {
-    return nextActor(this.#deps.actor, this.#store.deletionsOf(shard));
-  }
-
-  /** Each key by itself: a leaderless keyspace can't write several keys together or not at all. */
-  #writeBatch(
-    shard: ShardId,
-    batch: Batch,
-    sets: ReplicaSets,
-    settings: QuorumSettings,
-    reply: (response: ClientResponse) => void,
-  ): void {
-    const { entries, keyspace, quorum, stamp } = batch;
-    let left = entries.length;
-    let done = 0;
-    let failure: ErrorResponse | undefined;
-    const collect = (response: ClientResponse) => {
-      if (response.kind === "error") failure ??= response;
-      else done++;
-      left--;
-      if (left > 0) return;
-      const isPartial = failure !== undefined && done > 0 && ERRORS[failure.error].retryable;
-      reply(isPartial ? PARTLY_WRITTEN : (failure ?? { kind: "boolean", value: true }));
-    };
-    const limit = limitOf(batch);
-    for (const { key, value } of entries) {
-      const put: KeyWrite = { kind: "put", stamp, key, value, condition: "always", keyspace, quorum };
-      if (limit !== undefined) setLimit(put, limit);
-      this.#write(shard, put, sets, settings, collect);
-    }
   }
 
   #read(
@@ -467,23 +364,6 @@ export class QuorumHost {
     );
   }
 
-  /** Why a write can't succeed now. Found before anything is written, so a retry is safe. */
-  #refusalOf(sets: ReplicaSets, level: QuorumLevel, countsHints: boolean): ErrorResponse | undefined {
-    const { isReachable, self } = this.#deps;
-    const { readOnlyReason } = this.#store;
-    if (readOnlyReason !== undefined) return errorResponse("READ_ONLY", readOnlyReason);
-    if (!sets.canBeEnough(level, 0)) {
-      return errorResponse(
-        "BAD_REQUEST",
-        `${level} replicas are asked for, and the shard has ${sets.nodes.length}`,
-      );
-    }
-    if (countsHints) return undefined;
-    let failed = 0;
-    for (const node of sets.nodes) if (node !== self && !isReachable(node)) failed |= sets.bitOf(node);
-    return sets.canBeEnough(level, failed) ? undefined : unreachable(sets, level, "nothing was done");
-  }
-
   /** The key is copied: it is a part of the request's frame. */
   #placeOf(shard: ShardId, keyspace: KeyspaceId, key: Uint8Array): Place {
     return { shard, keyspace, key: key.slice() };
@@ -509,7 +389,7 @@ export class QuorumHost {
         return;
       case "written":
         if (this.hints.written(message.id, from) || this.#questions.answered(message)) return;
-        this.#writes.written(message.id, from, message.later);
+        this.#writes.written(message.id, from);
         return;
       case "record":
         if (!this.#questions.answered(message)) this.#reads.answered(message.id, from, message.record);
@@ -584,7 +464,7 @@ export class QuorumHost {
     this.#schedule();
     for (const { hintFor, id, later, node } of acknowledgements) {
       if (hintFor !== undefined) this.#writes.hinted(id, hintFor, true);
-      else if (node === undefined) this.#writes.written(id, this.#deps.self, later);
+      else if (node === undefined) this.#writes.written(id, this.#deps.self);
       else this.#send(node, { kind: "written", id, later });
     }
   }
@@ -622,6 +502,7 @@ export class QuorumHost {
   }
 
   #endTurn(): void {
+    this.#writer.endTurn();
     this.#turnScheduled = false;
     this.stamps.endTurn();
     for (const [node, writer] of this.#outbox) this.#flush(node, writer);
@@ -648,40 +529,7 @@ export class QuorumHost {
   }
 }
 
-const STOPPED = errorResponse("SHUTTING_DOWN", "this node is stopping; try again");
-const PARTLY_WRITTEN = errorResponse(
-  "TIMEOUT",
-  "a part of the batch was written, and the rest may still be; write it again",
-);
-const REFUSALS = {
-  noTime: errorResponse("UNAVAILABLE", "this node does not know the time of the cluster yet; try again"),
-  tooLate: errorResponse("TOO_LATE", "the write reached this node after its limit; nothing was done"),
-} as const;
-
 function levelOfRead(consistency: Consistency, settings: QuorumSettings): QuorumLevel {
   if (consistency === "stale") return "one";
   return consistency === "linearizable" || consistency === "lease" ? settings.read : consistency;
-}
-
-function unreachable(sets: ReplicaSets, level: QuorumLevel, next: string): ErrorResponse {
-  const needed = repliesNeeded(level, sets.nodes.length);
-  return errorResponse(
-    "UNAVAILABLE",
-    `fewer than ${needed} of the key's ${sets.nodes.length} replicas can be reached; ${next}`,
-  );
-}
-
-function failureOf(failure: WriteFailure, sets: ReplicaSets, level: QuorumLevel): ErrorResponse {
-  const needed = repliesNeeded(level, sets.nodes.length);
-  const what = {
-    unreachable: "a replica was lost",
-    slow: "a replica did not answer in time",
-    readOnly: "the disk of a replica is full",
-    noTime: "this node does not know the time of the cluster now",
-    tooLate: "a replica has a later write",
-  }[failure];
-  return errorResponse(
-    "TIMEOUT",
-    `${what}, so fewer than ${needed} replicas have acknowledged the write; it may still take effect`,
-  );
 }

@@ -7,7 +7,7 @@
  */
 import type { LogIndex, NodeId } from "../../protocol/ids.ts";
 import type { QuorumLevel } from "../../protocol/messages.ts";
-import { hashOfRecord, isRegister, latestStampOf, mergeEncoded } from "./core/record-format.ts";
+import { hashOfRecord, latestStampOf, mergeEncoded } from "./core/record-format.ts";
 import type { ReplicaSets } from "./core/replica-sets.ts";
 import type { QuorumContext } from "./quorum-context.ts";
 import type { Place } from "./replica-messages.ts";
@@ -31,6 +31,8 @@ interface PendingRead {
   readonly sets: ReplicaSets;
   readonly level: QuorumLevel;
   readonly startedMs: number;
+  /** Only in a read for a write: how long it waits for silent replicas. */
+  readonly writeWaitMs: number | undefined;
   /** As in `PendingWrite`. */
   sentMs: number;
   patienceMs: number;
@@ -65,16 +67,36 @@ export class ReadCoordinator {
     this.#takeId = takeId;
   }
 
-  get pendingCount(): number {
-    return this.#pending.size;
+  read(place: Place, sets: ReplicaSets, level: QuorumLevel, observer: ReadObserver): void {
+    this.#start(place, sets, level, undefined, observer);
   }
 
-  read(place: Place, sets: ReplicaSets, level: QuorumLevel, observer: ReadObserver): void {
+  /**
+   * Reads without read repair, because a write follows. The observer owns its record, and gets `undefined` if the replicas have nothing new
+   * for this node. The read fails after `waitMs`, or after the request timeout.
+   */
+  readForWrite(
+    place: Place,
+    sets: ReplicaSets,
+    level: QuorumLevel,
+    waitMs: number,
+    observer: ReadObserver,
+  ): void {
+    this.#start(place, sets, level, waitMs, observer);
+  }
+
+  #start(
+    place: Place,
+    sets: ReplicaSets,
+    level: QuorumLevel,
+    writeWaitMs: number | undefined,
+    observer: ReadObserver,
+  ): void {
     const { clock, isReachable, self, store } = this.#context;
     const durable = store.durable(place);
     const ownBit = sets.bitOf(self);
     if (sets.isEnough(level, ownBit)) {
-      observer.read(durable);
+      observer.read(writeWaitMs === undefined ? durable : undefined);
       return;
     }
     // Borrowed from the engine, and needed until the others have answered.
@@ -88,6 +110,7 @@ export class ReadCoordinator {
       sets,
       level,
       startedMs: nowMs,
+      writeWaitMs,
       sentMs: nowMs,
       patienceMs: FIRST_PATIENCE_MS,
       answered: ownBit,
@@ -115,7 +138,8 @@ export class ReadCoordinator {
     const { isReachable } = this.#context;
     for (const read of this.#pending.values()) {
       if (read.isOutdated && this.#renew(read)) continue;
-      if (read.isOutdated && read.startedMs + OUTDATED_MS_MAX < nowMs) {
+      const waitMs = read.isOutdated ? OUTDATED_MS_MAX : read.writeWaitMs;
+      if (waitMs !== undefined && read.startedMs + waitMs < nowMs) {
         for (const node of read.sets.nodes) this.#fail(read, node);
         continue;
       }
@@ -149,7 +173,7 @@ export class ReadCoordinator {
     this.#pending.delete(read.id);
     if (observer === undefined) return true;
     if (sets === undefined) observer.failed();
-    else this.read(place, sets, level, observer);
+    else this.#start(place, sets, level, read.writeWaitMs, observer);
     return true;
   }
 
@@ -164,11 +188,13 @@ export class ReadCoordinator {
     if (read === undefined) return;
     const bit = read.sets.bitOf(node);
     if (((read.answered | read.failed) & bit) !== 0) return;
+    read.answered |= bit;
+    if (record !== "same") {
+      read.hashes[read.sets.nodes.indexOf(node)] = record === undefined ? 0 : hashOfRecord(record);
+    }
     const theirs = record === "same" ? read.own : record;
     if (theirs !== undefined) this.#context.observe(latestStampOf(theirs));
-    read.answered |= bit;
-    read.hashes[read.sets.nodes.indexOf(node)] = theirs === undefined ? 0 : hashOfRecord(theirs);
-    if (theirs !== undefined && theirs !== read.merged) {
+    if (theirs !== undefined && theirs !== read.own) {
       const merged = read.merged === undefined ? theirs : mergeEncoded(read.merged, theirs);
       // The bytes are a part of a frame.
       read.merged = merged === theirs ? theirs.slice() : merged;
@@ -214,15 +240,19 @@ export class ReadCoordinator {
       read.observer = undefined;
       observer.failed();
     }
-    if (!isOver) return;
-    this.#pending.delete(read.id);
+    const isForWrite = read.writeWaitMs !== undefined;
+    if (isOver || (isForWrite && read.observer === undefined)) this.#pending.delete(read.id);
     // The late answers may have shown more.
-    if (read.observer === undefined) this.#repair(read, level, NO_OBSERVER);
+    if (isOver && !isForWrite) this.#repair(read, level, NO_OBSERVER);
   }
 
   /** Answers at once if the replicas agree, or if the level makes no promise about the next read. */
   #finish(read: PendingRead, observer: ReadObserver): void {
     const { merged } = read;
+    if (read.writeWaitMs !== undefined) {
+      observer.read(merged === read.own ? undefined : merged);
+      return;
+    }
     // A later read of as many replicas meets one of those that have answered this one.
     const promises = read.sets.overlaps(read.level);
     if (!promises || !this.#disagree(read)) {
@@ -244,19 +274,7 @@ export class ReadCoordinator {
   #repair(read: PendingRead, level: QuorumLevel, observer: WriteObserver): void {
     const { merged, place, sets } = read;
     if (merged === undefined || !this.#disagree(read)) return;
-    const { store } = this.#context;
-    const isPending = store.isPending(place);
-    const before = store.newest(place);
-    const record = before === undefined ? merged : mergeEncoded(before, merged);
-    if (record !== before) store.put(place, before, record);
-    this.#writes.replicate(
-      place,
-      record === before ? record.slice() : record,
-      sets,
-      // What is on its way to the disk may have a count of this node that a crash could still undo.
-      { level, role: isPending && !isRegister(record) ? "count" : "known", countsHints: false },
-      observer,
-    );
+    this.#writes.writeBack(place, merged, sets, level, observer);
     read.hashes.fill(hashOfRecord(merged));
   }
 }

@@ -9,7 +9,7 @@ import type { Clock } from "../env/env.ts";
 import { bytesOfName, nameOfBytes } from "../lib/bytes.ts";
 import type { Engine, EngineIterator, WriteBatch } from "../storage/engine.ts";
 import type { HashTree } from "./core/hash-tree.ts";
-import { deadFromEncoded } from "./core/record-format.ts";
+import { deadFromEncoded, mergeEncoded } from "./core/record-format.ts";
 import type { Stamp } from "./core/version.ts";
 import {
   ALL_RECORDS,
@@ -115,6 +115,14 @@ export class RecordStore {
     const deadFrom = deadFromEncoded(record);
     if (deadFrom !== undefined) this.#batch.put(deadKey(place, deadFrom), NOTHING);
     this.#keepPending(key, record);
+  }
+
+  /** Merges a record, which the store may keep, into the newest one. The result is borrowed until the next call. */
+  merge(place: Place, record: Uint8Array): Uint8Array {
+    const before = this.newest(place);
+    const merged = before === undefined ? record : mergeEncoded(before, record);
+    if (merged !== before) this.put(place, before, merged);
+    return merged;
   }
 
   /** Removes a record that every replica has had for long, and its place among the dead. */

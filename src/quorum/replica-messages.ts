@@ -40,7 +40,7 @@ export interface KeyHash {
 interface Fields {
   /** Merge this record into yours. */
   write: Place & { readonly version: LogIndex; readonly record: Uint8Array };
-  /** It is durable. `later`: the stamp of the replica's own record where that is a later write, else 0. */
+  /** It is durable. `later`: the stamp of the replica's own record where that is a later write, else 0. Only coordinators of version 0.2.0 use it. */
   written: { readonly later: Stamp };
   /** Send your record, unless it has the hash `known`. */
   read: Place & { readonly version: LogIndex; readonly known: number };

@@ -1,23 +1,36 @@
 /**
  * Scans a shard: asks as many replicas as the client wants for the next records in order, merges what they send, and leaves out what is deleted. A page of a
  * replica may end early, so a key counts only up to the end of the shortest page: behind it another replica may lack records.
+ *
+ * A scan of a majority writes back the records on which the replicas differ before it responds, as a read does (`read-coordinator.ts`).
  */
 
 import type { LogIndex, NodeId } from "../../protocol/ids.ts";
 import { SCAN_BYTES_MAX, SCAN_ENTRIES_MAX } from "../../protocol/limits.ts";
 import type { ClientResponse, KeyValue, QuorumLevel, Scan } from "../../protocol/messages.ts";
 import { compareBytes, nameOfBytes } from "../lib/bytes.ts";
-import { decodeRecord, mergeEncoded } from "./core/record-format.ts";
+import { decodeRecord, hashOfRecord, latestStampOf, mergeEncoded } from "./core/record-format.ts";
 import type { ReplicaSets } from "./core/replica-sets.ts";
 import type { QuorumContext } from "./quorum-context.ts";
 import { liveValueOf } from "./read-results.ts";
 import { readPage } from "./replica.ts";
 import type { KeyRecord } from "./replica-messages.ts";
-import { FIRST_PATIENCE_MS, longerPatienceMs, OUTDATED_MS_MAX } from "./write-coordinator.ts";
+import {
+  FIRST_PATIENCE_MS,
+  longerPatienceMs,
+  OUTDATED_MS_MAX,
+  type WriteCoordinator,
+  type WriteFailure,
+} from "./write-coordinator.ts";
 
 export interface Page {
   readonly more: boolean;
   readonly records: readonly KeyRecord[];
+}
+
+interface MergedRecord extends KeyRecord {
+  /** Equals the number of pages only if all of them have this record. */
+  readonly copies: number;
 }
 
 interface PendingScan {
@@ -47,11 +60,13 @@ const NEXT_PAGE_ENTRIES = 1000;
 
 export class ScanCoordinator {
   readonly #context: QuorumContext;
+  readonly #writes: WriteCoordinator;
   readonly #pending = new Map<number, PendingScan>();
   readonly #takeId: () => number;
 
-  constructor(context: QuorumContext, takeId: () => number) {
+  constructor(context: QuorumContext, writes: WriteCoordinator, takeId: () => number) {
     this.#context = context;
+    this.#writes = writes;
     this.#takeId = takeId;
   }
 
@@ -178,18 +193,41 @@ export class ScanCoordinator {
     const { answered, failed, level, sets } = pending;
     if (sets.isEnough(level, answered)) {
       this.#pending.delete(pending.id);
-      this.#take(pending);
+      this.#reconcile(pending);
     } else if (!sets.canBeEnough(level, failed)) {
       this.#pending.delete(pending.id);
       pending.done(undefined);
     }
   }
 
-  /** Adds what the pages tell, and asks for the next ones or ends. */
-  #take(pending: PendingScan): void {
-    const { entries, pages, scan } = pending;
-    const nowMs = this.#context.clock.wallMs();
+  /** Merges the pages, and continues once enough replicas have the merged records. */
+  #reconcile(pending: PendingScan): void {
+    const { level, pages, scan, sets } = pending;
     const { records, next } = mergePages(pages);
+    const differing = records.filter(({ copies }) => copies < pages.length);
+    for (const { record } of differing) this.#context.observe(latestStampOf(record));
+    if (differing.length === 0 || !sets.overlaps(level)) {
+      this.#take(pending, records, next);
+      return;
+    }
+    let left = differing.length;
+    let hasFailed = false;
+    const written = (failure: WriteFailure | undefined): void => {
+      hasFailed ||= failure !== undefined;
+      if (--left > 0) return;
+      if (hasFailed) pending.done(undefined);
+      else this.#take(pending, records, next);
+    };
+    for (const { key, record } of differing) {
+      const place = { shard: scan.shard!, keyspace: scan.keyspace!, key };
+      this.#writes.writeBack(place, record, sets, level, { written });
+    }
+  }
+
+  /** Adds the records to the result, and asks for the pages from `next` on or ends. */
+  #take(pending: PendingScan, records: readonly KeyRecord[], next: Uint8Array | undefined): void {
+    const { entries, scan } = pending;
+    const nowMs = this.#context.clock.wallMs();
     for (const { key, record } of records) {
       const value = liveValueOf(decodeRecord(record), nowMs)?.value;
       if (value === undefined) continue;
@@ -217,8 +255,8 @@ function pageOf({ entries, scan, start }: PendingScan): Parameters<typeof readPa
 }
 
 /** The merged records up to the end of the shortest page. `next`: where the next pages begin, if there may be more. */
-export function mergePages(pages: readonly Page[]): {
-  readonly records: readonly KeyRecord[];
+function mergePages(pages: readonly Page[]): {
+  readonly records: readonly MergedRecord[];
   readonly next: Uint8Array | undefined;
 } {
   let end: Uint8Array | undefined;
@@ -226,16 +264,16 @@ export function mergePages(pages: readonly Page[]): {
     const last = records.at(-1)?.key;
     if (more && last !== undefined && (end === undefined || compareBytes(last, end) < 0)) end = last;
   }
-  const merged = new Map<string, KeyRecord>();
+  const merged = new Map<string, MergedRecord>();
   for (const { records } of pages) {
     for (const { key, record } of records) {
       if (end !== undefined && compareBytes(key, end) > 0) break;
       const name = nameOfBytes(key);
       const known = merged.get(name);
-      merged.set(
-        name,
-        known === undefined ? { key, record } : { key, record: mergeEncoded(known.record, record) },
-      );
+      if (known === undefined) merged.set(name, { key, record, copies: 1 });
+      else if (hashOfRecord(known.record) === hashOfRecord(record))
+        merged.set(name, { key, record, copies: known.copies + 1 });
+      else merged.set(name, { key, record: mergeEncoded(known.record, record), copies: 0 });
     }
   }
   const records = [...merged.values()].sort((a, b) => compareBytes(a.key, b.key));

@@ -5,39 +5,27 @@
  * time, gets a hint: this node sends it the record later. So the number of answers that a client asks for decides when it hears of its write,
  * not where the write goes.
  *
- * The last writer wins by stamps, and a clock may be behind: a replica that holds a later write says so. If enough other replicas accept the record, that
- * write was not acknowledged before this one began, and may win. Otherwise the coordinator stamps the record above it and writes it again, before the client
- * is answered: an acknowledged write must not lose against one that was there before.
- *
  * A replica that knows newer replicas of the shard refuses. The record is then sent again once this node knows them too.
  */
 import type { LogIndex, NodeId } from "../../protocol/ids.ts";
 import type { QuorumLevel } from "../../protocol/messages.ts";
-import { latestStampOf, restampRegister } from "./core/record-format.ts";
+import { isRegister, latestStampOf } from "./core/record-format.ts";
 import type { ReplicaSets } from "./core/replica-sets.ts";
-import { NO_STAMP, type Stamp } from "./core/version.ts";
+import { NO_STAMP } from "./core/version.ts";
 import type { QuorumContext } from "./quorum-context.ts";
 import type { Place, RefusalReason } from "./replica-messages.ts";
 
 /** Why a record is not on enough replicas. It may be on some, and reach the others later. */
-export type WriteFailure = "unreachable" | "slow" | "readOnly" | "noTime" | "tooLate";
-
-/**
- * What a record is to the node that sends it.
- *
- * - `value`: a new value of a register, which wins over what its replicas have.
- * - `count`: it has this node's own count of changes. No other node may know that before it is durable here, or else another change could get the same
- *   count after a crash.
- * - `known`: changes that are decided already, such as those of a repair. A replica with a later one keeps that.
- */
-export type RecordRole = "value" | "count" | "known";
+export type WriteFailure = "unreachable" | "slow" | "readOnly";
 
 /** What has to become of a record. */
 export interface WriteGoal {
   readonly level: QuorumLevel;
-  readonly role: RecordRole;
-  /** The highest stamp that a `value` may get, see `protocol/causal-clock.ts`. */
-  readonly limit?: Stamp | undefined;
+  /**
+   * Whether the record must be durable here before it is sent. In siblings and counters, a node's change stands for all its earlier ones, so no
+   * replica may have a change that this node could lose in a crash.
+   */
+  readonly syncsFirst: boolean;
   /** Whether a durable hint counts as the answer of a replica that does not answer: a sloppy quorum. */
   readonly countsHints: boolean;
 }
@@ -66,9 +54,6 @@ interface PendingWrite {
   /** The bits of the replicas whose hints will count as answers once they are durable. */
   hinted: number;
   failure: WriteFailure;
-  /** The bits of the replicas that hold a later write, and the latest stamp of those. */
-  overtaken: number;
-  later: Stamp;
   /** Whether a replica has refused because it knows newer replicas. */
   isOutdated: boolean;
   /** The other replicas get the record only when it is durable here. */
@@ -102,8 +87,18 @@ export class WriteCoordinator {
     this.#takeId = takeId;
   }
 
-  get pendingCount(): number {
-    return this.#pending.size;
+  /** Read repair: stores a record that was merged from the replicas' responses, and replicates it. */
+  writeBack(
+    place: Place,
+    merged: Uint8Array,
+    sets: ReplicaSets,
+    level: QuorumLevel,
+    observer: WriteObserver,
+  ): void {
+    const { store } = this.#context;
+    const syncsFirst = store.isPending(place) && !isRegister(merged);
+    const record = store.merge(place, merged).slice();
+    this.replicate(place, record, sets, { level, syncsFirst, countsHints: false }, observer);
   }
 
   /** Replicates a record that the caller has put into the store. */
@@ -131,10 +126,8 @@ export class WriteCoordinator {
       lost: 0,
       hinted: 0,
       failure: "unreachable",
-      overtaken: 0,
-      later: NO_STAMP,
       isOutdated: false,
-      isHeldBack: goal.role === "count" || !isReserved(latestStampOf(record)),
+      isHeldBack: goal.syncsFirst || !isReserved(latestStampOf(record)),
       observer,
     };
     this.#pending.set(id, write);
@@ -142,17 +135,11 @@ export class WriteCoordinator {
     if (!write.isHeldBack) this.#send(write);
   }
 
-  /** The record is durable at `node`, or `later` is the stamp of a later write there. */
-  written(id: number, node: NodeId, later: Stamp): void {
+  /** The record is durable at `node`. */
+  written(id: number, node: NodeId): void {
     const write = this.#pending.get(id);
     if (write === undefined) return;
-    const bit = write.sets.bitOf(node);
-    // If the replica has the record by an earlier answer, the later write came after it.
-    const isOvertaken = later !== NO_STAMP && write.goal.role === "value" && (write.answered & bit) === 0;
-    if (isOvertaken) {
-      write.overtaken |= bit;
-      if (later > write.later) write.later = later;
-    } else write.answered |= bit;
+    write.answered |= write.sets.bitOf(node);
     if (write.isHeldBack && node === this.#context.self) {
       write.isHeldBack = false;
       this.#send(write);
@@ -203,10 +190,6 @@ export class WriteCoordinator {
       if (write.isHeldBack || write.sentMs + write.patienceMs > nowMs) continue;
       write.sentMs = nowMs;
       write.patienceMs = longerPatienceMs(write.patienceMs);
-      if (write.overtaken !== 0 && write.observer !== undefined) {
-        this.#restamp(write, write.observer);
-        continue;
-      }
       for (const node of write.sets.nodes) {
         if (node !== self && isOpen(write, node) && isReachable(node)) this.#sendTo(node, write);
       }
@@ -236,7 +219,6 @@ export class WriteCoordinator {
     write.failed = 0;
     write.lost = 0;
     write.hinted = 0;
-    write.overtaken = 0;
     write.answered = 0;
     for (const node of before.nodes) {
       if ((answered & before.bitOf(node)) !== 0) write.answered |= sets.bitOf(node);
@@ -277,24 +259,6 @@ export class WriteCoordinator {
     this.#context.send(node, { kind: "write", id, shard, version: sets.version, keyspace, key, record });
   }
 
-  /** Writes the record once more, above the later write that a replica has. */
-  #restamp(write: PendingWrite, observer: WriteObserver): void {
-    const context = this.#context;
-    const { later, place } = write;
-    const before = context.store.newest(place);
-    const latest = Math.max(later, before === undefined ? NO_STAMP : latestStampOf(before)) as Stamp;
-    const stamp = context.nextStamp(latest, write.goal.limit);
-    this.#pending.delete(write.id);
-    write.observer = undefined;
-    if (typeof stamp === "string") {
-      observer.written(stamp);
-      return;
-    }
-    const record = restampRegister(write.record, stamp);
-    context.store.put(place, before, record);
-    this.replicate(place, record, write.sets, write.goal, observer);
-  }
-
   #lose(write: PendingWrite, node: NodeId): void {
     this.#fail(write, node);
     write.lost |= write.failed & write.sets.bitOf(node);
@@ -329,9 +293,9 @@ export class WriteCoordinator {
   }
 
   #advance(write: PendingWrite): void {
-    const { answered, failed, goal, observer, overtaken, sets } = write;
+    const { answered, failed, goal, observer, sets } = write;
     const { level } = goal;
-    const isOver = (answered | failed | overtaken) === sets.allBits;
+    const isOver = (answered | failed) === sets.allBits;
     if (isOver) this.#pending.delete(write.id);
     if (observer === undefined) return;
     if (sets.isEnough(level, answered)) {
@@ -340,13 +304,11 @@ export class WriteCoordinator {
     } else if (!sets.canBeEnough(level, failed)) {
       write.observer = undefined;
       observer.written(write.failure);
-    } else if (!sets.canBeEnough(level, failed | overtaken)) {
-      this.#restamp(write, observer);
     }
   }
 }
 
 /** Whether the replica has not answered yet. */
-function isOpen({ answered, failed, hinted, overtaken, sets }: PendingWrite, node: NodeId): boolean {
-  return ((answered | failed | hinted | overtaken) & sets.bitOf(node)) === 0;
+function isOpen({ answered, failed, hinted, sets }: PendingWrite, node: NodeId): boolean {
+  return ((answered | failed | hinted) & sets.bitOf(node)) === 0;
 }

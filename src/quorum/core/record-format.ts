@@ -152,15 +152,6 @@ export function mergeEncoded(a: Uint8Array, b: Uint8Array): Uint8Array {
   return merged === x ? a : merged === y ? b : encodeRecord(merged);
 }
 
-/** A copy of a register with another stamp. */
-export function restampRegister(register: Uint8Array, stamp: Stamp): Uint8Array {
-  const copy = register.slice();
-  const writer = new RecordWriter(copy);
-  writer.u8(copy[0]!);
-  writer.stamp(stamp);
-  return copy;
-}
-
 /** The stamp of a register. */
 export function stampOfRegister(register: Uint8Array): Stamp {
   const reader = new RecordReader(register);

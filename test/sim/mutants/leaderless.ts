@@ -2,6 +2,7 @@
 import { type Mutant, mutant } from "./mutant.ts";
 
 const WRITES = "src/quorum/write-coordinator.ts";
+const WRITER = "src/quorum/key-writer.ts";
 const REPLICA = "src/quorum/replica.ts";
 const SERVICE = "src/quorum/quorum-service.ts";
 
@@ -9,7 +10,7 @@ const BUGS: readonly Mutant[] = [
   mutant(
     "count-is-sent-before-it-is-durable",
     WRITES,
-    'isHeldBack: goal.role === "count" || !isReserved(latestStampOf(record)),',
+    "isHeldBack: goal.syncsFirst || !isReserved(latestStampOf(record)),",
     "isHeldBack: false,",
   ),
   mutant("hint-counts-as-an-answer", WRITES, "if (write.goal.countsHints) {", "if (write.id >= 0) {"),
@@ -17,17 +18,49 @@ const BUGS: readonly Mutant[] = [
     ...mutant(
       "other-replicas-are-given-up-when-enough-have-answered",
       WRITES,
-      "const isOver = (answered | failed | overtaken) === sets.allBits;",
-      "const isOver = (answered | failed | overtaken) === sets.allBits || sets.isEnough(level, answered);",
+      "const isOver = (answered | failed) === sets.allBits;",
+      "const isOver = (answered | failed) === sets.allBits || sets.isEnough(level, answered);",
     ),
     scenario: "hints",
   },
-  mutant(
-    "later-write-on-a-replica-is-ignored",
-    WRITES,
-    "if (isOvertaken) {",
-    "if (isOvertaken && write.id < 0) {",
-  ),
+  {
+    ...mutant(
+      "write-does-not-read-first",
+      WRITER,
+      "const readLevel = needsMajority ? level :",
+      'const readLevel = needsMajority && request.kind !== "expire" ? "one" :',
+    ),
+    scenario: "hints",
+  },
+  {
+    name: "new-value-inherits-an-earlier-deadline",
+    file: "src/quorum/core/record-format.ts",
+    edits: [
+      {
+        find: "stampOfRegister(record) : latestOf(decodeRecord(record));",
+        replace: "stampOfRegister(record) : stampOfRegister(record);",
+      },
+    ],
+    scenario: "hints",
+  },
+  {
+    ...mutant(
+      "pipelined-write-overtakes-an-earlier-one",
+      "src/quorum/read-rounds.ts",
+      "queue.writes.push(write);",
+      "queue.writes.unshift(write);",
+    ),
+    scenario: "hints",
+  },
+  {
+    ...mutant(
+      "scan-does-not-write-back",
+      "src/quorum/scan-coordinator.ts",
+      "differing.length === 0 || !sets.overlaps(level)",
+      "differing.length >= 0",
+    ),
+    scenario: "hints",
+  },
   mutant(
     "replica-takes-older-records",
     REPLICA,
@@ -82,9 +115,9 @@ const BUGS: readonly Mutant[] = [
   // Found by the simulator.
   mutant(
     "sum-of-a-counter-begins-anew-with-the-same-actor",
-    "src/quorum/quorum-host.ts",
-    "nextActor(this.#deps.actor, this.#store.deletionsOf(shard))",
-    "nextActor(this.#deps.actor, 0)",
+    WRITER,
+    "nextActor(this.#actor, store.deletionsOf(place.shard))",
+    "this.#actor",
   ),
   mutant(
     "initial-replica-deletes-its-records-after-a-restart",

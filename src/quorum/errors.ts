@@ -1,0 +1,40 @@
+/** The errors with which a coordinator responds. */
+import { errorResponse } from "../../protocol/errors.ts";
+import type { ErrorResponse, QuorumLevel } from "../../protocol/messages.ts";
+import { type ReplicaSets, repliesNeeded } from "./core/replica-sets.ts";
+import type { WriteFailure } from "./write-coordinator.ts";
+
+export const REPLICAS_UNKNOWN = errorResponse(
+  "UNAVAILABLE",
+  "this node does not know the replicas of the key yet; try again",
+);
+export const STOPPED = errorResponse("SHUTTING_DOWN", "this node is stopping; try again");
+export const PARTLY_WRITTEN = errorResponse(
+  "TIMEOUT",
+  "a part of the batch was written, and the rest may still be; write it again",
+);
+export const STAMP_ERRORS = {
+  noTime: errorResponse("UNAVAILABLE", "this node does not know the time of the cluster yet; try again"),
+  tooLate: errorResponse("TOO_LATE", "the write reached this node after its limit; nothing was done"),
+} as const;
+
+export function unreachable(sets: ReplicaSets, level: QuorumLevel, next: string): ErrorResponse {
+  const needed = repliesNeeded(level, sets.nodes.length);
+  return errorResponse(
+    "UNAVAILABLE",
+    `fewer than ${needed} of the key's ${sets.nodes.length} replicas can be reached; ${next}`,
+  );
+}
+
+export function failureOf(failure: WriteFailure, sets: ReplicaSets, level: QuorumLevel): ErrorResponse {
+  const needed = repliesNeeded(level, sets.nodes.length);
+  const what = {
+    unreachable: "a replica was lost",
+    slow: "a replica did not answer in time",
+    readOnly: "the disk of a replica is full",
+  }[failure];
+  return errorResponse(
+    "TIMEOUT",
+    `${what}, so fewer than ${needed} replicas have acknowledged the write; it may still take effect`,
+  );
+}

@@ -1,0 +1,176 @@
+/** Executes clients' writes: reads the key from other replicas, gives the change its only timestamp, stores it and replicates it. */
+import { limitOf, setLimit } from "../../protocol/causal-clock.ts";
+import { ERRORS, errorResponse } from "../../protocol/errors.ts";
+import type { ShardId } from "../../protocol/ids.ts";
+import type {
+  Batch,
+  ClientResponse,
+  ErrorResponse,
+  QuorumLevel,
+  QuorumSettings,
+} from "../../protocol/messages.ts";
+import { type ChangeAt, changeOf, type KeyWrite } from "./changes.ts";
+import { decodeRecord, encodeRecord, latestStampOf } from "./core/record-format.ts";
+import type { ReplicaSets } from "./core/replica-sets.ts";
+import { type Actor, NO_STAMP, nextActor, type Stamp } from "./core/version.ts";
+import { failureOf, PARTLY_WRITTEN, REPLICAS_UNKNOWN, STAMP_ERRORS, unreachable } from "./errors.ts";
+import type { QuorumContext } from "./quorum-context.ts";
+import type { ReadCoordinator } from "./read-coordinator.ts";
+import { type QueuedWrite, ReadRounds } from "./read-rounds.ts";
+import type { WriteCoordinator } from "./write-coordinator.ts";
+
+type Reply = (response: ClientResponse) => void;
+
+interface ClientWrite extends QueuedWrite {
+  readonly request: KeyWrite;
+  readonly level: QuorumLevel;
+  /** Whether the write fails if its read does. */
+  readonly requiresRead: boolean;
+  readonly reply: Reply;
+}
+
+/** How long a write that needs no majority waits for its read. It must get its timestamp within a second (`protocol/causal-clock.ts`). */
+const SHORT_READ_WAIT_MS = 400;
+
+export class KeyWriter {
+  readonly #context: QuorumContext;
+  readonly #actor: Actor;
+  readonly #writes: WriteCoordinator;
+  readonly #rounds: ReadRounds<ClientWrite>;
+
+  constructor(context: QuorumContext, actor: Actor, reads: ReadCoordinator, writes: WriteCoordinator) {
+    this.#context = context;
+    this.#actor = actor;
+    this.#writes = writes;
+    this.#rounds = new ReadRounds(context, reads, (write, hasReadFailed) =>
+      this.#proceed(write, hasReadFailed),
+    );
+  }
+
+  write(shard: ShardId, request: KeyWrite, sets: ReplicaSets, settings: QuorumSettings, reply: Reply): void {
+    const requestedLevel = request.quorum?.level;
+    const level = requestedLevel ?? settings.write;
+    const ownBit = sets.bitOf(this.#context.self);
+    const needsMajority = sets.overlaps(level) && settings.sloppy !== true;
+    const readLevel = needsMajority ? level : readLevelWithoutMajority(request, sets, level, settings);
+    this.#rounds.add({
+      // The key is a part of the request's frame, and replication outlasts the response.
+      place: { shard, keyspace: request.keyspace!, key: request.key.slice() },
+      requestedLevel,
+      readLevel: sets.isEnough(readLevel, ownBit) ? undefined : readLevel,
+      readWaitMs: needsMajority ? Number.POSITIVE_INFINITY : SHORT_READ_WAIT_MS,
+      requiresRead: needsMajority || (request.kind === "expire" && !sets.isEnough(settings.read, ownBit)),
+      request,
+      level,
+      reply,
+    });
+  }
+
+  /** Each key by itself: a leaderless keyspace can't write several keys together or not at all. */
+  writeBatch(shard: ShardId, batch: Batch, sets: ReplicaSets, settings: QuorumSettings, reply: Reply): void {
+    const { entries, keyspace, quorum, stamp } = batch;
+    let left = entries.length;
+    let done = 0;
+    let failure: ErrorResponse | undefined;
+    const collect = (response: ClientResponse) => {
+      if (response.kind === "error") failure ??= response;
+      else done++;
+      left--;
+      if (left > 0) return;
+      const isPartial = failure !== undefined && done > 0 && ERRORS[failure.error].retryable;
+      reply(isPartial ? PARTLY_WRITTEN : (failure ?? { kind: "boolean", value: true }));
+    };
+    const limit = limitOf(batch);
+    for (const { key, value } of entries) {
+      const put: KeyWrite = { kind: "put", stamp, key, value, condition: "always", keyspace, quorum };
+      if (limit !== undefined) setLimit(put, limit);
+      this.write(shard, put, sets, settings, collect);
+    }
+  }
+
+  /** Call it at the end of each turn of the event loop, before messages are sent. */
+  endTurn(): void {
+    this.#rounds.endTurn();
+  }
+
+  #proceed(write: ClientWrite, hasReadFailed: boolean): void {
+    const { self, setsOf, settingsOf } = this.#context;
+    const { level, place, readLevel, reply, requiresRead } = write;
+    // During the read, the shard may have moved or the keyspace may have been dropped.
+    const sets = setsOf(place.shard);
+    const settings = settingsOf(place.keyspace);
+    if (sets === undefined || sets.bitOf(self) === 0 || settings === undefined) {
+      reply(REPLICAS_UNKNOWN);
+      return;
+    }
+    const error = this.#validate(sets, level, settings.sloppy === true);
+    if (error !== undefined) reply(error);
+    else if (hasReadFailed && requiresRead) reply(unreachable(sets, readLevel ?? level, "nothing was done"));
+    else this.#apply(write, sets, settings);
+  }
+
+  #apply(
+    { level, place, reply, request }: ClientWrite,
+    sets: ReplicaSets,
+    { conflicts, sloppy }: QuorumSettings,
+  ): void {
+    const { clock, nextStamp, store } = this.#context;
+    const before = store.newest(place);
+    const latest = before === undefined ? NO_STAMP : latestStampOf(before);
+    const stamp = nextStamp(latest, limitOf(request) as Stamp | undefined);
+    if (typeof stamp === "string") {
+      reply(STAMP_ERRORS[stamp]);
+      return;
+    }
+    // An actor's sum in a counter includes all its increments, so a node that has deleted its data continues as another actor.
+    const actor = nextActor(this.#actor, store.deletionsOf(place.shard));
+    const at: ChangeAt = { actor, stamp, nowMs: clock.wallMs() };
+    const isBlind = conflicts === "lww" && request.kind === "put";
+    const known = before === undefined || isBlind ? undefined : decodeRecord(before);
+    const change = changeOf(request, conflicts, known, at);
+    if (change.kind !== "change") {
+      reply(change);
+      return;
+    }
+    const record = encodeRecord(change.record);
+    store.put(place, before, record);
+    const { response } = change;
+    this.#writes.replicate(
+      place,
+      record,
+      sets,
+      { level, syncsFirst: conflicts !== "lww", countsHints: sloppy === true },
+      { written: (failure) => reply(failure === undefined ? response : failureOf(failure, sets, level)) },
+    );
+  }
+
+  /** Why a write can't succeed now. Found before anything is written, so a retry is safe. */
+  #validate(sets: ReplicaSets, level: QuorumLevel, countsHints: boolean): ErrorResponse | undefined {
+    const { isReachable, self, store } = this.#context;
+    const { readOnlyReason } = store;
+    if (readOnlyReason !== undefined) return errorResponse("READ_ONLY", readOnlyReason);
+    if (!sets.canBeEnough(level, 0)) {
+      return errorResponse(
+        "BAD_REQUEST",
+        `${level} replicas are asked for, and the shard has ${sets.nodes.length}`,
+      );
+    }
+    if (countsHints) return undefined;
+    let failed = 0;
+    for (const node of sets.nodes) if (node !== self && !isReachable(node)) failed |= sets.bitOf(node);
+    return sets.canBeEnough(level, failed) ? undefined : unreachable(sets, level, "nothing was done");
+  }
+}
+
+/** How many replicas a sloppy write, or a write to a minority, tries to read first. */
+function readLevelWithoutMajority(
+  { kind }: KeyWrite,
+  sets: ReplicaSets,
+  level: QuorumLevel,
+  settings: QuorumSettings,
+): QuorumLevel {
+  if (sets.overlaps(level)) return "quorum";
+  // These writes affect only what the coordinator has, so it first fetches what the client could read.
+  const needsValue = kind === "expire" || (kind === "delete" && settings.conflicts !== "lww");
+  return needsValue ? settings.read : "one";
+}
