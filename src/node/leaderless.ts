@@ -56,6 +56,7 @@ export function createQuorumService(deps: LeaderlessDependencies): QuorumService
         log: env.log,
         engine,
         setsOf,
+        memberSince: (shard) => host.shard(shard)!.memberSince,
         settingsOf: (keyspace) => deps.keyspaces().quorumSettings(keyspace),
         ledShards: () => ledShards(host),
         heldShards: () => heldShards(host),

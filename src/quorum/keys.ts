@@ -10,6 +10,7 @@
  * | 04 shard(2) | the stamp up to which all replicas were repaired (8), and up to which dead records were forgotten (8) |
  * | 05 | what this node knows of the cluster's keyspaces |
  * | 06 shard(2) | how often this node has deleted the shard's data (4) |
+ * | 07 shard(2) | the log index of the last configuration that this replica served under (8) |
  */
 import {
   type KeyspaceId,
@@ -29,6 +30,7 @@ const DEAD = 2;
 const HINT = 3;
 const REPAIR = 4;
 const DELETIONS = 6;
+const CONFIGURATION = 7;
 
 /** What this node knows of the cluster's keyspaces. */
 export const KEYSPACES_KEY = Uint8Array.of(5);
@@ -130,6 +132,10 @@ export function repairKey(shard: ShardId): Uint8Array {
 
 export function deletionsKey(shard: ShardId): Uint8Array {
   return ofShard(DELETIONS, shard);
+}
+
+export function configurationKey(shard: ShardId): Uint8Array {
+  return ofShard(CONFIGURATION, shard);
 }
 
 function ofShard(kind: number, shard: number): Uint8Array {

@@ -18,7 +18,7 @@
 import { clockOf } from "../../protocol/causal-clock.ts";
 import { ByteWriter } from "../../protocol/cbor.ts";
 import { errorResponse } from "../../protocol/errors.ts";
-import { type KeyspaceId, logIndex, type NodeId, type ShardId } from "../../protocol/ids.ts";
+import { type KeyspaceId, type LogIndex, logIndex, type NodeId, type ShardId } from "../../protocol/ids.ts";
 import type {
   ClientResponse,
   Consistency,
@@ -56,6 +56,7 @@ import {
 import { Roots } from "./roots.ts";
 import { ScanCoordinator } from "./scan-coordinator.ts";
 import { ShardSurvey } from "./shard-survey.ts";
+import { StaleReplicas } from "./stale-replicas.ts";
 import { Stamps } from "./stamps.ts";
 import { WriteCoordinator } from "./write-coordinator.ts";
 
@@ -68,6 +69,8 @@ export interface QuorumDependencies {
   readonly log: Log;
   readonly engine: Engine;
   readonly setsOf: (shard: ShardId) => ReplicaSets | undefined;
+  /** See `StaleReplicasDependencies`. */
+  readonly memberSince: (shard: ShardId) => LogIndex;
   readonly settingsOf: (keyspace: KeyspaceId) => QuorumSettings | undefined;
   /** The shards whose Raft groups this node leads: it repairs them. */
   readonly ledShards: () => Iterable<ShardId>;
@@ -120,7 +123,7 @@ export class QuorumHost {
   constructor(deps: QuorumDependencies) {
     const clock = this.#clockUntilStop(deps.clock);
     this.#deps = { ...deps, clock };
-    const { engine, isReachable, log, self, setsOf, settingsOf } = deps;
+    const { engine, isReachable, log, memberSince, self, setsOf, settingsOf } = deps;
     this.stamps = new Stamps(this.#deps);
     const { stamps } = this;
     this.#store = new RecordStore({
@@ -133,12 +136,20 @@ export class QuorumHost {
     // Answers to an earlier life of this node may still come: they must not have the ids of new messages.
     this.#nextId = Math.floor(clock.wallMs() * IDS_PER_MS) % IDS;
     const takeId = () => this.#nextId++;
+    const staleReplicas = new StaleReplicas({
+      self,
+      engine,
+      store: this.#store,
+      setsOf,
+      memberSince,
+      onCleared: (shard) => this.#survey.cleared(shard),
+    });
     this.#context = {
       self,
       clock,
       log,
       store: this.#store,
-      setsOf,
+      setsOf: (shard) => staleReplicas.setsOf(shard),
       settingsOf,
       isReachable,
       nextStamp: (latest, limit) => stamps.next(latest, limit),
@@ -175,7 +186,7 @@ export class QuorumHost {
       return;
     }
     this.#schedule();
-    const sets = this.#deps.setsOf(shard);
+    const sets = this.#context.setsOf(shard);
     const { keyspace } = request as { readonly keyspace?: KeyspaceId };
     const settings = keyspace === undefined ? undefined : this.#deps.settingsOf(keyspace);
     if (sets === undefined || settings === undefined) {
@@ -433,7 +444,7 @@ export class QuorumHost {
     message: Extract<ReplicaMessage, { readonly kind: "below" | "hashes" }>,
   ): Promise<void> {
     const { id, shard } = message;
-    const version = this.#deps.setsOf(shard)?.version;
+    const version = this.#context.setsOf(shard)?.version;
     if (version === undefined) {
       this.#send(from, { kind: "refused", id, reason: "membership", version: NO_VERSION });
       return;

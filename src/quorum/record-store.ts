@@ -18,6 +18,7 @@ import {
   endOfRecords,
   placeOfRecord,
   recordKey,
+  recordsOfShard,
   spansOfShard,
 } from "./keys.ts";
 import type { Place } from "./replica-messages.ts";
@@ -208,6 +209,12 @@ export class RecordStore {
   /** What stands for all records of a shard; `undefined`: its hash tree is not there now. */
   rootOf(shard: ShardId): number | undefined {
     return this.#trees.current(shard)?.root;
+  }
+
+  /** Whether a shard has any record, durable or not. */
+  hasRecords(shard: ShardId): boolean {
+    using records = this.#deps.engine.iterate({ ...recordsOfShard(shard), keysOnly: true });
+    return records.next() || [...this.#pendingOf(shard)].length > 0;
   }
 
   /** Deletes everything of a shard. Calls `done` when that is durable, or with `false` if the disk is full. */

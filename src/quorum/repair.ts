@@ -112,9 +112,9 @@ export class Repair {
     return this.#merged.get(shard)?.version === this.#context.setsOf(shard)?.version;
   }
 
-  /** Whether a learner has everything that the voters have, and so may vote. */
+  /** Whether a learner has everything that the voters have, and so may vote. A repair under earlier members does not count: the learner may have left since. */
   isSynced(shard: ShardId, learner: NodeId): boolean {
-    return this.#merged.get(shard)?.learners.has(learner) === true;
+    return this.hasMerged(shard) && this.#merged.get(shard)?.learners.has(learner) === true;
   }
 
   /** Compares all replicas of a shard. True: all of them took part. */

@@ -150,6 +150,18 @@ describe("the configurations of a log", () => {
     expect([n1, n3].map((node) => configurations.isVoterOfAny(node))).toEqual([false, true]);
   });
 
+  test("a removal or a snapshot interrupts a membership, and a commit does not", () => {
+    const both = initialConfiguration([n1, n2]);
+    const entries = [entry(2, both), entry(3, initialConfiguration([n1])), entry(4, both), entry(5, both)];
+    const configurations = new ConfigurationHistory({ index: at(1), configuration: both }, entries);
+    for (let commit = 1; commit <= 5; commit++) {
+      configurations.committed(at(commit));
+      expect([n1, n2].map((node) => configurations.memberSince(node))).toEqual([at(1), at(4)]);
+    }
+    configurations.reset({ index: at(20), configuration: both });
+    expect(configurations.memberSince(n1)).toBe(at(20));
+  });
+
   test("a snapshot brings its own", () => {
     const configurations = history();
     configurations.reset({ index: at(20), configuration: two });

@@ -130,6 +130,8 @@ export function sameNodes(a: readonly NodeId[], b: readonly NodeId[]): boolean {
 /** The configurations in a log that can still be rolled back. The last one applies. */
 export class ConfigurationHistory {
   #memberships: Membership[];
+  /** For members of the first of these: an earlier configuration from which on they have been members. */
+  readonly #joined = new Map<NodeId, LogIndex>();
 
   /** `base` applies at the start. `entries` are the config entries of the log. */
   constructor(base: Membership, entries: readonly Entry[]) {
@@ -145,6 +147,13 @@ export class ConfigurationHistory {
   isVoterOfAny(node: NodeId): boolean {
     for (const { configuration } of this.#memberships) if (isVoter(configuration, node)) return true;
     return false;
+  }
+
+  /** The index of the earliest configuration from which `node`, a current member, is known to have been a member without interruption. */
+  memberSince(node: NodeId): LogIndex {
+    const absent = this.#memberships.findLastIndex(({ configuration }) => !isMember(configuration, node));
+    const { index } = this.#memberships[absent + 1] ?? this.current;
+    return absent < 0 ? (this.#joined.get(node) ?? index) : index;
   }
 
   /** A config entry was appended: it applies from now on. */
@@ -171,11 +180,18 @@ export class ConfigurationHistory {
 
   /** Entries up to `commit` can't be rolled back: older configurations are forgotten. */
   committed(commit: LogIndex): void {
-    while (this.#memberships.length > 1 && this.#memberships[1]!.index <= commit) this.#memberships.shift();
+    while (this.#memberships.length > 1 && this.#memberships[1]!.index <= commit) {
+      const { configuration, index } = this.#memberships.shift()!;
+      for (const node of membersOf(configuration)) {
+        if (!isMember(this.#memberships[0]!.configuration, node)) this.#joined.delete(node);
+        else if (!this.#joined.has(node)) this.#joined.set(node, index);
+      }
+    }
   }
 
   /** A snapshot replaced the log. */
   reset(base: Membership): void {
     this.#memberships = [base];
+    this.#joined.clear();
   }
 }

@@ -66,6 +66,11 @@ export class RaftLog {
     return this.#history.current;
   }
 
+  /** See `ConfigurationHistory`. */
+  memberSince(node: NodeId): LogIndex {
+    return this.#history.memberSince(node);
+  }
+
   /** Whether `node` is a voter in any configuration that can still apply. */
   isVoterOfAny(node: NodeId): boolean {
     return this.#history.isVoterOfAny(node);

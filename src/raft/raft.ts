@@ -148,6 +148,10 @@ class Raft implements RaftCore {
     return this.#log.membership;
   }
 
+  get memberSince(): LogIndex {
+    return this.#log.memberSince(this.#config.id);
+  }
+
   get quiescent(): boolean {
     return this.#quiescent;
   }

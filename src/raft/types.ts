@@ -201,6 +201,8 @@ export interface RaftCore {
 
   /** The latest configuration in the log. It applies whether or not it is committed. */
   readonly membership: Membership;
+  /** The index from which the log proves that this node has been a member without interruption. */
+  readonly memberSince: LogIndex;
 
   /** One tick passed. Does nothing while quiescent: the owner may stop ticking. */
   tick(): void;

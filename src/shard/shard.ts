@@ -550,6 +550,11 @@ export class Shard {
     return this.#core.membership.index;
   }
 
+  /** The index from which the log proves that this node has been a member without interruption. */
+  get memberSince(): LogIndex {
+    return this.#core.memberSince;
+  }
+
   /** Whether `members` are at least as new as what any earlier replica on this node knew. */
   get hasFormerLog(): boolean {
     return this.#core.hasFormerLog;

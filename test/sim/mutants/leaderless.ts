@@ -112,6 +112,15 @@ const BUGS: readonly Mutant[] = [
     "return this.#opening === undefined || this.#host?.prepareShard(shard) === true;",
     "return shard >= 0;",
   ),
+  {
+    ...mutant(
+      "replica-that-missed-its-removal-keeps-its-data",
+      "src/quorum/stale-replicas.ts",
+      "served < memberSince(shard)",
+      "memberSince(shard) < 0",
+    ),
+    scenario: "late-return",
+  },
   // Found by the simulator.
   mutant(
     "sum-of-a-counter-begins-anew-with-the-same-actor",

@@ -2,6 +2,7 @@
 import {
   type KeyspaceId,
   keyspaceId,
+  type LogIndex,
   logIndex,
   type NodeId,
   nodeId,
@@ -46,6 +47,8 @@ export class QuorumCluster {
   sets: ReplicaSets;
   /** The replicas as single nodes know them, where that differs from `sets`. */
   readonly outdated = new Map<NodeId, ReplicaSets>();
+  /** The configuration that has added a node, if it is not the first. */
+  readonly memberSince = new Map<NodeId, LogIndex>();
   lossPercent = 0;
   /** How many frames the nodes have sent each other. */
   frames = 0;
@@ -88,6 +91,7 @@ export class QuorumCluster {
       engine,
       setsOf: (shard) =>
         this.shards.has(shard) && !this.withoutReplica.has(node) ? this.#setsAt(node) : undefined,
+      memberSince: () => this.memberSince.get(node) ?? logIndex(1),
       settingsOf: () => this.#settings,
       ledShards: () => (this.leader === node ? this.shards : []),
       heldShards: () => this.shards,

@@ -39,6 +39,7 @@ export class ScriptedCore implements RaftCore {
   readonly persistedUpTo: [index: number, term: number][] = [];
   membership: Membership = { index: INDEX_ZERO, configuration: NO_MEMBERS };
   readonly hasFormerLog = true;
+  readonly memberSince = INDEX_ZERO;
   ticks = 0;
   #round = 0;
 
