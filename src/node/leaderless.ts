@@ -9,6 +9,7 @@ import type { Keyspaces } from "../cluster/keyspaces.ts";
 import type { Clock, Env } from "../env/env.ts";
 import { ReplicaSets } from "../quorum/core/replica-sets.ts";
 import { actor } from "../quorum/core/version.ts";
+import { ENGINE_KEY_BYTES_MAX } from "../quorum/keys.ts";
 import { QuorumHost } from "../quorum/quorum-host.ts";
 import { QuorumService } from "../quorum/quorum-service.ts";
 import type { RepairSettings } from "../quorum/repair.ts";
@@ -46,7 +47,8 @@ export function createQuorumService(deps: LeaderlessDependencies): QuorumService
   const setsOf = replicaSetsOf(host, self);
   return new QuorumService({
     hasData: env.fs.exists(directory),
-    openEngine: () => openLsm(env, directory, { ...deps.engineOptions, onFatal }),
+    openEngine: () =>
+      openLsm(env, directory, { ...deps.engineOptions, keyBytesMax: ENGINE_KEY_BYTES_MAX, onFatal }),
     createHost: (engine) =>
       new QuorumHost({
         self,

@@ -20,6 +20,7 @@ import {
   type ShardId,
   shardId,
 } from "../../protocol/ids.ts";
+import { KEY_BYTES_MAX } from "../../protocol/limits.ts";
 import { fromUtf8, utf8 } from "../lib/bytes.ts";
 import type { Stamp } from "./core/version.ts";
 import type { Place } from "./replica-messages.ts";
@@ -38,6 +39,8 @@ export const KEYSPACES_KEY = Uint8Array.of(5);
 export const CLOCK_KEY = Uint8Array.of(0);
 const RECORD_PREFIX_BYTES = 7;
 const PLACE_BYTES = 6;
+/** The longest engine key: a hint, with a node id of up to 255 bytes. */
+export const ENGINE_KEY_BYTES_MAX = 2 + 255 + PLACE_BYTES + KEY_BYTES_MAX;
 
 export function recordKey({ shard, keyspace, key }: Place): Uint8Array {
   const bytes = new Uint8Array(RECORD_PREFIX_BYTES + key.length);

@@ -6,6 +6,7 @@
  */
 
 import type { LogIndex, NodeId } from "../../protocol/ids.ts";
+import { keyAfter } from "../../protocol/key-after.ts";
 import { SCAN_BYTES_MAX, SCAN_ENTRIES_MAX } from "../../protocol/limits.ts";
 import type { ClientResponse, KeyValue, QuorumLevel, Scan } from "../../protocol/messages.ts";
 import { compareBytes, nameOfBytes } from "../lib/bytes.ts";
@@ -277,12 +278,5 @@ function mergePages(pages: readonly Page[]): {
     }
   }
   const records = [...merged.values()].sort((a, b) => compareBytes(a.key, b.key));
-  return { records, next: end === undefined ? undefined : successorOf(end) };
-}
-
-/** The first key after `key`. */
-function successorOf(key: Uint8Array): Uint8Array {
-  const next = new Uint8Array(key.length + 1);
-  next.set(key);
-  return next;
+  return { records, next: end === undefined ? undefined : keyAfter(end) };
 }

@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { tmpdir } from "node:os";
 import { fileURLToPath } from "node:url";
 import { RedisClient } from "bun";
+import { KEY_BYTES_MAX } from "../../protocol/limits.ts";
 import { fromUtf8, utf8 } from "../../src/lib/bytes.ts";
 import { cli } from "../support/cli.ts";
 import { withCluster } from "../support/cluster.ts";
@@ -32,6 +33,11 @@ test("any node takes reads and writes, through every interface", async () => {
     expect(await codeOf(client.put("a", "1", { consistency: "one" }))).toBe("BAD_REQUEST notDone");
     expect(await codeOf(sessions.increment("n"))).toBe("BAD_REQUEST notDone");
     expect(await codeOf(sessions.compareAndSet("k10", "v0", "v"))).toBe("BAD_REQUEST notDone");
+    // Hints and the index of deletions have longer engine keys than records.
+    await cluster.node("n3").kill();
+    const longest = "k".repeat(KEY_BYTES_MAX);
+    expect(await sessions.put(longest, "v", { ttlMs: 60_000 })).toBe(true);
+    expect(await sessions.delete(longest)).toBe(true);
   });
 }, 60_000);
 
@@ -41,12 +47,22 @@ test("concurrent values and counters", async () => {
     await client.createKeyspace("carts", { mode: "quorum", conflicts: "siblings" });
     await client.createKeyspace("likes", { mode: "quorum", conflicts: "counter" });
     const carts = await client.keyspace("carts");
+    const missing = await carts.getSiblings("ada");
+    expect(missing.values).toEqual([]);
     await carts.put("ada", "apple");
+    expect(await carts.delete("ada", { context: missing.context })).toBe(false);
     await carts.put("ada", "pear");
     const { context, values } = await carts.getSiblings("ada");
     expect(values.map(fromUtf8)).toEqual(["apple", "pear"]);
     await carts.put("ada", "apple, pear", { context });
     expect((await carts.getSiblings("ada")).values).toEqual([utf8("apple, pear")]);
+    const redis = new RedisClient(`redis://${cluster.addresses()[1]}`);
+    await redis.send("SELECT", ["carts"]);
+    expect(await redis.mget("ada", "none")).toEqual(["apple, pear", null]);
+    expect(await redis.send("MEMORY", ["USAGE", "ada"])).toBe(14);
+    redis.close();
+    expect(await carts.delete("ada")).toBe(true);
+    expect(await carts.get("ada")).toBeUndefined();
     const likes = await client.keyspace("likes");
     await Promise.all(Array.from({ length: 40 }, () => likes.increment("post")));
     expect(await likes.getText("post", { consistency: "all" })).toBe("40");
