@@ -42,6 +42,8 @@ export const LEVELS = [
     features: [
       /** The system group records that the cluster requires authentication or TLS. */
       "requirements",
+      /** A frame between leaderless replicas that exceeds the frame limit is sent in parts. */
+      "replicaFrameParts",
     ],
   },
 ] as const satisfies readonly {

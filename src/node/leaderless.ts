@@ -1,5 +1,6 @@
 /** Puts the leaderless mode of a node together. */
 import { decodeObject } from "../../protocol/cbor-object.ts";
+import type { Features } from "../../protocol/features.ts";
 import type { NodeId, ShardId } from "../../protocol/ids.ts";
 import { SYSTEM_GROUP, shardOfGroup } from "../../protocol/ids.ts";
 import type { Configuration } from "../../protocol/peer-messages.ts";
@@ -29,6 +30,7 @@ export interface LeaderlessDependencies {
   readonly directory: string;
   readonly engineOptions: Partial<LsmOptions>;
   readonly repair: RepairSettings;
+  readonly features: Features;
   readonly host: ShardHost;
   readonly keyspaces: () => Keyspaces;
   readonly network: PeerNetwork;
@@ -55,6 +57,7 @@ export function createQuorumService(deps: LeaderlessDependencies): QuorumService
         actor: actor(Number.parseInt(incarnation.slice(0, ACTOR_DIGITS), 16) || 1),
         clock,
         isTimeSettled: () => clock.isSettled,
+        features: deps.features,
         log: env.log,
         engine,
         setsOf,

@@ -670,6 +670,7 @@ class Node implements FlotillaNode, PeerListener {
       directory: `${dataDirectory}/quorum`,
       engineOptions,
       repair: this.#options.repair ?? DEFAULT_REPAIR,
+      features: featuresAt(() => membership.facts.featureLevel.level),
       host,
       keyspaces: () => keyspaces,
       network: this.#peers,

@@ -15,7 +15,7 @@ import {
 import { decodeVector, EXPIRY_MAX } from "./core/record-format.ts";
 import { deleteSiblings, NO_SIBLINGS, putSibling } from "./core/siblings.ts";
 import { type Actor, nextActor, type Stamp, type VersionVector } from "./core/version.ts";
-import { liveValueOf } from "./read-results.ts";
+import { liveValueOf, SIBLINGS_BYTES_MAX } from "./read-results.ts";
 
 /** A write of one key; a batch is one put for each of its keys. */
 export type KeyWrite = Exclude<WriteRequest, { readonly kind: "batch" | "call" | "clear" | "openSession" }>;
@@ -135,6 +135,13 @@ function changeSiblings(
         `the key has ${SIBLINGS_MAX} concurrent values; read them, and pass the context of the answer to the next write`,
       );
     }
+    // Merged siblings may exceed the limit already. A put that does not enlarge them is accepted.
+    if (bytesOf(record.values) > Math.max(SIBLINGS_BYTES_MAX, bytesOf(live))) {
+      return errorResponse(
+        "TOO_LARGE",
+        `the concurrent values of the key would exceed ${SIBLINGS_BYTES_MAX} bytes; read them, and pass their context to the next write`,
+      );
+    }
     return change(record, DONE);
   };
   switch (write.kind) {
@@ -156,6 +163,10 @@ function changeSiblings(
     case "compareAndSet":
       return needsOneOrder("a compare-and-set");
   }
+}
+
+function bytesOf(siblings: readonly Sibling[]): number {
+  return siblings.reduce((sum, { value }) => sum + value.length, 0);
 }
 
 /** Whether `written` has the same value as `sibling`, and lives at least as long. */

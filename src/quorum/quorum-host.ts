@@ -16,8 +16,8 @@
  * It does not choose the replicas: they are the voters of the shard's Raft group.
  */
 import { clockOf } from "../../protocol/causal-clock.ts";
-import { ByteWriter } from "../../protocol/cbor.ts";
 import { errorResponse } from "../../protocol/errors.ts";
+import type { Features } from "../../protocol/features.ts";
 import { type KeyspaceId, type LogIndex, logIndex, type NodeId, type ShardId } from "../../protocol/ids.ts";
 import type {
   ClientResponse,
@@ -47,12 +47,8 @@ import { type KeyRead, responseToRead } from "./read-results.ts";
 import { type Acknowledgement, RecordStore } from "./record-store.ts";
 import { Repair, type RepairSettings } from "./repair.ts";
 import { Replica } from "./replica.ts";
-import {
-  decodeReplicaMessages,
-  encodeReplicaMessage,
-  type Place,
-  type ReplicaMessage,
-} from "./replica-messages.ts";
+import { ReplicaFrames } from "./replica-frames.ts";
+import type { Place, ReplicaMessage } from "./replica-messages.ts";
 import { Roots } from "./roots.ts";
 import { ScanCoordinator } from "./scan-coordinator.ts";
 import { ShardSurvey } from "./shard-survey.ts";
@@ -66,6 +62,7 @@ export interface QuorumDependencies {
   readonly clock: Clock;
   /** Whether the clock's `wallMs` can be relied on now. */
   readonly isTimeSettled: () => boolean;
+  readonly features: Features;
   readonly log: Log;
   readonly engine: Engine;
   readonly setsOf: (shard: ShardId) => ReplicaSets | undefined;
@@ -92,8 +89,6 @@ const IDS = 2 ** 30;
 const NO_VERSION = logIndex(0);
 /** When a full disk has refused to delete the data of dropped keyspaces. */
 const DELETION_RETRY_MS = 5_000;
-/** A frame that has grown to this leaves before the end of the turn. */
-const FRAME_BYTES_MAX = 1024 * 1024;
 
 export class QuorumHost {
   readonly #deps: QuorumDependencies;
@@ -110,8 +105,7 @@ export class QuorumHost {
   readonly repair: Repair;
   readonly #questions: Questions;
   readonly #roots: Roots;
-  /** The messages of this turn, by receiver. */
-  readonly #outbox = new Map<NodeId, ByteWriter>();
+  readonly #frames: ReplicaFrames;
   /** Shards whose old data is being deleted. */
   readonly #cleared = new Map<ShardId, "clearing" | "cleared">();
   /** As `keepKeyspaces` last got them. */
@@ -136,6 +130,12 @@ export class QuorumHost {
     // Answers to an earlier life of this node may still come: they must not have the ids of new messages.
     this.#nextId = Math.floor(clock.wallMs() * IDS_PER_MS) % IDS;
     const takeId = () => this.#nextId++;
+    this.#frames = new ReplicaFrames({
+      features: deps.features,
+      send: deps.send,
+      receive: (from, message) => this.#receive(from, message),
+      takeId,
+    });
     const staleReplicas = new StaleReplicas({
       self,
       engine,
@@ -245,12 +245,12 @@ export class QuorumHost {
   received(from: NodeId, body: Uint8Array): void {
     if (this.#isStopped) return;
     this.#schedule();
-    decodeReplicaMessages(body, (message) => this.#receive(from, message));
+    this.#frames.received(from, body);
   }
 
   disconnected(node: NodeId): void {
     this.#schedule();
-    this.#outbox.delete(node);
+    this.#frames.disconnected(node);
     this.#writes.disconnected(node);
     this.#reads.disconnected(node);
     this.#scans.disconnected(node);
@@ -491,19 +491,7 @@ export class QuorumHost {
 
   #send(node: NodeId, message: ReplicaMessage): void {
     this.#schedule();
-    let writer = this.#outbox.get(node);
-    if (writer === undefined) {
-      writer = new ByteWriter();
-      this.#outbox.set(node, writer);
-    }
-    encodeReplicaMessage(writer, message);
-    if (writer.length > FRAME_BYTES_MAX) this.#flush(node, writer);
-  }
-
-  #flush(node: NodeId, writer: ByteWriter): void {
-    if (writer.length === 0) return;
-    this.#deps.send(node, writer.view());
-    writer.reset();
+    this.#frames.add(node, message);
   }
 
   #schedule(): void {
@@ -516,7 +504,7 @@ export class QuorumHost {
     this.#writer.endTurn();
     this.#turnScheduled = false;
     this.stamps.endTurn();
-    for (const [node, writer] of this.#outbox) this.#flush(node, writer);
+    this.#frames.endTurn();
     this.#store.commit();
   }
 

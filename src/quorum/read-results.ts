@@ -1,10 +1,15 @@
 /** What clients read of a record. */
+import { CLIENT_FRAME_BYTES_MAX } from "../../protocol/limits.ts";
 import type { ClientResponse, Exists, Get, QuorumSettings, Ttl } from "../../protocol/messages.ts";
 import { equalBytes, utf8 } from "../lib/bytes.ts";
 import { totalOf } from "./core/counter.ts";
-import { expiryOf, hasExpired, type QuorumRecord, type SiblingsRecord } from "./core/record.ts";
+import { expiryOf, hasExpired, type QuorumRecord, type Sibling, type SiblingsRecord } from "./core/record.ts";
 import { encodeVector } from "./core/record-format.ts";
 import { NO_SIBLINGS } from "./core/siblings.ts";
+import type { Stamp } from "./core/version.ts";
+
+/** The most bytes of siblings that fit into one response, beside their context. */
+export const SIBLINGS_BYTES_MAX = CLIENT_FRAME_BYTES_MAX - 64 * 1024;
 
 /** A read of one key. */
 export type KeyRead = Get | Exists | Ttl;
@@ -57,12 +62,22 @@ export function liveValueOf(record: QuorumRecord | undefined, nowMs: number): Li
   }
 }
 
-function siblingsResponse({ seen, values }: SiblingsRecord, nowMs: number): ClientResponse {
-  const live = values.filter(({ expiresAt }) => !hasExpired(expiresAt, nowMs)).map(({ value }) => value);
-  return {
-    kind: "siblings",
+/** The newest values that fit into a response. The context excludes the others, so a write with it leaves them for the next read. */
+function siblingsResponse(record: SiblingsRecord, nowMs: number): ClientResponse {
+  const values: Uint8Array[] = [];
+  const omitted: Sibling[] = [];
+  let bytes = 0;
+  for (const sibling of record.values.toReversed()) {
+    const { expiresAt, value } = sibling;
     // A write that was retried on another node is stored twice.
-    values: live.filter((value, at) => live.findLastIndex((other) => equalBytes(other, value)) === at),
-    context: encodeVector(seen),
-  };
+    if (hasExpired(expiresAt, nowMs) || values.some((other) => equalBytes(other, value))) continue;
+    bytes += value.length;
+    if (bytes <= SIBLINGS_BYTES_MAX) values.unshift(value);
+    else omitted.unshift(sibling);
+  }
+  const seen = record.seen.map((dot) => {
+    const oldest = omitted.find(({ actor }) => actor === dot.actor);
+    return oldest === undefined ? dot : { actor: dot.actor, stamp: (oldest.stamp - 1) as Stamp };
+  });
+  return { kind: "siblings", values, context: encodeVector(seen) };
 }

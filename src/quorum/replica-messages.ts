@@ -87,6 +87,8 @@ interface Fields {
   roots: { readonly began: Stamp; readonly roots: readonly ShardRoot[] };
   /** `isAhead`: as in `hashed`. */
   differing: { readonly isAhead: boolean; readonly shards: readonly ShardId[] };
+  /** A piece of the body of a frame that exceeds the frame limit. The pieces share their `id`. Needs the feature `replicaFrameParts`. */
+  part: { readonly offset: number; readonly more: boolean; readonly bytes: Uint8Array };
 }
 
 export type ReplicaMessage = {
@@ -320,6 +322,16 @@ const CODECS: { readonly [Kind in keyof Fields]: Codec<Fields[Kind]> } = {
       isAhead: reader.bool(),
       shards: decodeList(reader, 1, () => decodeShard(reader)),
     }),
+  },
+  part: {
+    type: 15,
+    items: 3,
+    encode(writer, { offset, more, bytes }) {
+      writer.uint(offset);
+      writer.bool(more);
+      writer.bytes(bytes);
+    },
+    decode: (reader) => ({ offset: reader.uint(), more: reader.bool(), bytes: reader.bytes() }),
   },
 };
 

@@ -1,4 +1,6 @@
 /** Hosts of the leaderless mode on one virtual clock, whose messages pass through a network that can lose, delay and cut. */
+
+import { featuresAt, THIS_PROGRAM } from "../../../protocol/features.ts";
 import {
   type KeyspaceId,
   keyspaceId,
@@ -9,6 +11,7 @@ import {
   type ShardId,
   shardId,
 } from "../../../protocol/ids.ts";
+import { PEER_FRAME_BYTES_MAX } from "../../../protocol/limits.ts";
 import type {
   ClientResponse,
   QuorumSettings,
@@ -16,6 +19,7 @@ import type {
   WriteRequest,
 } from "../../../protocol/messages.ts";
 import type { Log } from "../../../src/env/env.ts";
+import { assert } from "../../../src/lib/assert.ts";
 import type { Random } from "../../../src/lib/prng.ts";
 import { ReplicaSets } from "../../../src/quorum/core/replica-sets.ts";
 import { type Actor, actor } from "../../../src/quorum/core/version.ts";
@@ -50,6 +54,8 @@ export class QuorumCluster {
   /** The configuration that has added a node, if it is not the first. */
   readonly memberSince = new Map<NodeId, LogIndex>();
   lossPercent = 0;
+  /** Each frame takes from 1 to this many milliseconds. With 1, frames keep their order. */
+  latencyMsMax = 5;
   /** How many frames the nodes have sent each other. */
   frames = 0;
   /** Nodes that hold no replica of the shard, whatever the others believe. */
@@ -87,6 +93,7 @@ export class QuorumCluster {
       actor: this.#actorOf(engine),
       clock,
       isTimeSettled: () => true,
+      features: featuresAt(() => THIS_PROGRAM.featureLevel),
       log: SILENT,
       engine,
       setsOf: (shard) =>
@@ -181,9 +188,10 @@ export class QuorumCluster {
   }
 
   #deliver(from: NodeId, to: NodeId, body: Uint8Array): void {
+    assert(body.length < PEER_FRAME_BYTES_MAX, `${from} sends a frame of ${body.length} bytes`);
     this.frames++;
     if (this.#random.below(100) < this.lossPercent || this.paused.has(to)) return;
-    this.clock.timer(1 + this.#random.below(5), () => {
+    this.clock.timer(1 + this.#random.below(this.latencyMsMax), () => {
       if (this.#isConnected(from, to)) this.members.get(to)!.host.received(from, body);
     });
   }

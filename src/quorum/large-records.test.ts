@@ -1,0 +1,55 @@
+/** Keys and siblings at the size limits. */
+import { expect, test } from "bun:test";
+import { nodeId } from "../../protocol/ids.ts";
+import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from "../../protocol/limits.ts";
+import { KEYSPACE, LWW, QuorumCluster, SHARD } from "../../test/support/quorum/quorum-cluster.ts";
+import { GET, put, remove } from "../../test/support/quorum/requests.ts";
+import { testSeed } from "../../test/support/seed.ts";
+import { fromUtf8, utf8 } from "../lib/bytes.ts";
+import { seededRandom } from "../lib/prng.ts";
+
+const n1 = nodeId("n1");
+const SEED = testSeed("large records");
+const ONE = { level: "one", context: undefined } as const;
+
+function newCluster(): QuorumCluster {
+  return new QuorumCluster(seededRandom(SEED), 3, { ...LWW, conflicts: "siblings" });
+}
+
+test("a scan continues after a page that ends with a key of the greatest length", async () => {
+  const cluster = newCluster();
+  for (const letter of "ab")
+    await cluster.answer(n1, { ...remove(), key: utf8(letter.repeat(KEY_BYTES_MAX)) });
+  await cluster.answer(n1, put("v"));
+  const range = { start: utf8(""), end: undefined, limit: 1, keysOnly: true } as const;
+  const scan = { ...range, kind: "scan", consistency: "all", shard: SHARD, keyspace: KEYSPACE } as const;
+  expect(await cluster.answer(n1, scan)).toMatchObject({ entries: [{ key: utf8("k") }] });
+});
+
+test("a put is refused if the siblings would not fit into a response", async () => {
+  const cluster = newCluster();
+  cluster.isolate(n1);
+  await cluster.answer(n1, put("a".repeat(VALUE_BYTES_MAX), ONE));
+  expect(await cluster.answer(n1, put("b".repeat(VALUE_BYTES_MAX), ONE))).toMatchObject({
+    error: "TOO_LARGE",
+  });
+});
+
+test("siblings that exceed a frame after a partition are replicated, and can be replaced one by one", async () => {
+  const cluster = newCluster();
+  for (const node of cluster.nodes) {
+    cluster.isolate(node);
+    await cluster.answer(node, put(node.repeat(VALUE_BYTES_MAX / 2), ONE));
+    await cluster.pass(10);
+  }
+  cluster.latencyMsMax = 1;
+  cluster.heal();
+  for (const expected of [["n3"], ["n2", "ok"], ["n1", "ok"], ["ok"]]) {
+    const response = await cluster.answer(n1, { ...GET, consistency: "all" });
+    if (response.kind !== "siblings") throw new Error(`found ${response.kind}`);
+    expect(response.values.map((value) => fromUtf8(value.subarray(0, 2)))).toEqual(expected);
+    expect(await cluster.answer(n1, put("ok", { level: "all", context: response.context }))).toMatchObject({
+      value: true,
+    });
+  }
+});
