@@ -16,6 +16,7 @@ import { QuorumService } from "../quorum/quorum-service.ts";
 import type { RepairSettings } from "../quorum/repair.ts";
 import { isMember, isVoter } from "../raft/configuration.ts";
 import { QuorumMode } from "../routing/quorum-mode.ts";
+import { failureResponse } from "../server/request-failure.ts";
 import type { ShardHost } from "../shard/shard-host.ts";
 import { keyspaceFactsSchema } from "../shard/state/keyspaces.ts";
 import { openLsm } from "../storage/lsm.ts";
@@ -59,6 +60,7 @@ export function createQuorumService(deps: LeaderlessDependencies): QuorumService
         isTimeSettled: () => clock.isSettled,
         features: deps.features,
         log: env.log,
+        failureResponse: (error) => failureResponse(error, env.log),
         engine,
         setsOf,
         memberSince: (shard) => host.shard(shard)!.memberSince,

@@ -1,11 +1,14 @@
 import { describe, expect, test } from "bun:test";
 import { nodeId } from "../../protocol/ids.ts";
 import type { QuorumSettings, QuorumWrite } from "../../protocol/messages.ts";
-import { LWW, QuorumCluster } from "../../test/support/quorum/quorum-cluster.ts";
+import { KEYSPACE, LWW, QuorumCluster, SHARD } from "../../test/support/quorum/quorum-cluster.ts";
 import { GET, increment, put, putExpiring, remove } from "../../test/support/quorum/requests.ts";
 import { testSeed } from "../../test/support/seed.ts";
 import { utf8 } from "../lib/bytes.ts";
 import { seededRandom } from "../lib/prng.ts";
+import { encodeVector } from "./core/record-format.ts";
+import { actor, stampAt } from "./core/version.ts";
+import { recordKey } from "./keys.ts";
 
 const [n1, n2] = [nodeId("n1"), nodeId("n2")];
 const SEED = testSeed("leaderless changes");
@@ -38,6 +41,17 @@ describe("siblings", () => {
     await cluster.answer(n1, put("a", NO_CONTEXT));
     expect(await cluster.answer(n2, remove({ level: undefined, context: new Uint8Array(0) }))).toEqual(FALSE);
     expect(await cluster.answer(n1, GET)).toMatchObject({ values: [utf8("a")] });
+  });
+
+  test("a context with more versions than a record can hold is refused", async () => {
+    const cluster = clusterOf("siblings");
+    const context = encodeVector(
+      Array.from({ length: 2 ** 16 }, (_, at) => ({ actor: actor(at + 1), stamp: stampAt(1) })),
+    );
+    expect(await cluster.answer(n1, put("a", { level: undefined, context }))).toMatchObject({
+      error: "BAD_REQUEST",
+    });
+    expect(await cluster.answer(n1, GET)).toMatchObject({ values: [] });
   });
 
   test("a value that is written again becomes the newest", async () => {
@@ -98,4 +112,18 @@ describe("the range of a counter", () => {
       expect(await cluster.answer(n2, increment(-INT64_MAX))).toEqual({ kind: "integer", value: 0n });
     }
   });
+});
+
+test("an exception after the replicas have responded fails only its request", async () => {
+  const cluster = clusterOf("siblings");
+  const truncated = Uint8Array.of(2, 0, 0, 0, 0, 0, 0, 1);
+  for (const { engine } of cluster.members.values()) {
+    const batch = engine.newBatch();
+    batch.put(recordKey({ shard: SHARD, keyspace: KEYSPACE, key: GET.key }), truncated);
+    await engine.write(batch);
+  }
+  for (const request of [GET, put("a"), { ...GET, kind: "explain" } as const]) {
+    expect(await cluster.answer(n1, request)).toMatchObject({ error: "INTERNAL" });
+  }
+  expect(await cluster.answer(n1, { ...put("a"), key: utf8("other") })).toEqual(TRUE);
 });

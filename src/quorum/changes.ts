@@ -14,7 +14,7 @@ import {
 } from "./core/record.ts";
 import { decodeVector, EXPIRY_MAX } from "./core/record-format.ts";
 import { deleteSiblings, NO_SIBLINGS, putSibling } from "./core/siblings.ts";
-import { type Actor, nextActor, type Stamp, type VersionVector } from "./core/version.ts";
+import { type Actor, join, nextActor, type Stamp, type VersionVector } from "./core/version.ts";
 import { liveValueOf, SIBLINGS_BYTES_MAX } from "./read-results.ts";
 
 /** A write of one key; a batch is one put for each of its keys. */
@@ -39,6 +39,8 @@ const INT64_MIN = -(1n << 63n);
 const INT64_MAX = (1n << 63n) - 1n;
 /** A key with more concurrent values is written without context, again and again. */
 const SIBLINGS_MAX = 100;
+/** The most actors that contexts may add to a key's version vector. The vector must fit into a response. */
+const ACTORS_MAX = 4096;
 /** How many 64-bit sums a node may have in one counter, and how far apart their actors are. */
 const SUMS_MAX = 64;
 const SUM_ACTOR_STEP = 2 ** 32;
@@ -183,7 +185,12 @@ function contextOf({ kind, quorum }: KeyWrite, before: SiblingsRecord): VersionV
   if (quorum === undefined) return before.seen;
   if (quorum.context === undefined) return kind === "delete" ? before.seen : [];
   try {
-    return decodeVector(quorum.context);
+    const context = decodeVector(quorum.context);
+    if (join(before.seen, context).length <= Math.max(ACTORS_MAX, before.seen.length)) return context;
+    return errorResponse(
+      "BAD_REQUEST",
+      "the context has too many versions; pass the context of a read of this key",
+    );
   } catch (error) {
     if (!(error instanceof ProtocolError)) throw error;
     return errorResponse("BAD_REQUEST", error.message);

@@ -9,7 +9,7 @@ import type {
   QuorumLevel,
   QuorumSettings,
 } from "../../protocol/messages.ts";
-import { type ChangeAt, changeOf, type KeyWrite } from "./changes.ts";
+import { type Change, type ChangeAt, changeOf, type KeyWrite } from "./changes.ts";
 import { decodeRecord, encodeRecord, latestStampOf } from "./core/record-format.ts";
 import type { ReplicaSets } from "./core/replica-sets.ts";
 import { type Actor, NO_STAMP, nextActor, type Stamp } from "./core/version.ts";
@@ -114,20 +114,9 @@ export class KeyWriter {
     sets: ReplicaSets,
     { conflicts, sloppy }: QuorumSettings,
   ): void {
-    const { clock, nextStamp, store } = this.#context;
+    const { store } = this.#context;
     const before = store.newest(place);
-    const latest = before === undefined ? NO_STAMP : latestStampOf(before);
-    const stamp = nextStamp(latest, limitOf(request) as Stamp | undefined);
-    if (typeof stamp === "string") {
-      reply(STAMP_ERRORS[stamp]);
-      return;
-    }
-    // An actor's sum in a counter includes all its increments, so a node that has deleted its data continues as another actor.
-    const actor = nextActor(this.#actor, store.deletionsOf(place.shard));
-    const at: ChangeAt = { actor, stamp, nowMs: clock.wallMs() };
-    const isBlind = conflicts === "lww" && request.kind === "put";
-    const known = before === undefined || isBlind ? undefined : decodeRecord(before);
-    const change = changeOf(request, conflicts, known, at);
+    const change = this.#changeOf(request, place.shard, conflicts, before);
     if (change.kind !== "change") {
       reply(change);
       return;
@@ -142,6 +131,28 @@ export class KeyWriter {
       { level, syncsFirst: conflicts !== "lww", countsHints: sloppy === true },
       { written: (failure) => reply(failure === undefined ? response : failureOf(failure, sets, level)) },
     );
+  }
+
+  #changeOf(
+    request: KeyWrite,
+    shard: ShardId,
+    conflicts: QuorumSettings["conflicts"],
+    before: Uint8Array | undefined,
+  ): Change | ClientResponse {
+    const { clock, failureResponse, nextStamp, store } = this.#context;
+    try {
+      const latest = before === undefined ? NO_STAMP : latestStampOf(before);
+      const stamp = nextStamp(latest, limitOf(request) as Stamp | undefined);
+      if (typeof stamp === "string") return STAMP_ERRORS[stamp];
+      // An actor's sum in a counter includes all its increments, so a node that has deleted its data continues as another actor.
+      const actor = nextActor(this.#actor, store.deletionsOf(shard));
+      const at: ChangeAt = { actor, stamp, nowMs: clock.wallMs() };
+      const isBlind = conflicts === "lww" && request.kind === "put";
+      const known = before === undefined || isBlind ? undefined : decodeRecord(before);
+      return changeOf(request, conflicts, known, at);
+    } catch (error) {
+      return failureResponse(error);
+    }
   }
 
   /** Why a write can't succeed now. Found before anything is written, so a retry is safe. */

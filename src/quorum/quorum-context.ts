@@ -1,6 +1,6 @@
 /** What the parts of the leaderless mode share on a node. `quorum-host.ts` builds it. */
 import type { KeyspaceId, NodeId, ShardId } from "../../protocol/ids.ts";
-import type { QuorumSettings } from "../../protocol/messages.ts";
+import type { ErrorResponse, QuorumSettings } from "../../protocol/messages.ts";
 import type { Clock, Log } from "../env/env.ts";
 import type { ReplicaSets } from "./core/replica-sets.ts";
 import type { Stamp } from "./core/version.ts";
@@ -11,6 +11,8 @@ export interface QuorumContext {
   readonly self: NodeId;
   readonly clock: Clock;
   readonly log: Log;
+  /** Logs an unexpected exception and returns the response to its request. Throws if the node must stop. */
+  readonly failureResponse: (error: unknown) => ErrorResponse;
   readonly store: RecordStore;
   /** The replicas of a shard by this node's newest knowledge; `undefined`: it holds none of it. */
   readonly setsOf: (shard: ShardId) => ReplicaSets | undefined;

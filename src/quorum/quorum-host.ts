@@ -78,6 +78,7 @@ export interface QuorumDependencies {
   readonly send: (node: NodeId, body: Uint8Array) => void;
   readonly requestTimeoutMs: number;
   readonly repair: RepairSettings;
+  readonly failureResponse: QuorumContext["failureResponse"];
   readonly onFatal: (error: Error) => void;
 }
 
@@ -148,6 +149,7 @@ export class QuorumHost {
       self,
       clock,
       log,
+      failureResponse: deps.failureResponse,
       store: this.#store,
       setsOf: (shard) => staleReplicas.setsOf(shard),
       settingsOf,
@@ -228,7 +230,9 @@ export class QuorumHost {
           this.#questions,
           this.#placeOf(shard, request.keyspace!, request.key),
           sets,
-        ).then(reply);
+        )
+          .catch(this.#deps.failureResponse)
+          .then(reply);
         return;
       case "scan":
         this.#scan(request, sets, levelOfRead(request.consistency, settings), reply);
@@ -357,8 +361,18 @@ export class QuorumHost {
     const place = this.#placeOf(shard, request.keyspace!, request.key);
     const observer: ReadObserver = {
       read: (bytes) => {
-        const record = bytes === undefined ? undefined : decodeRecord(bytes);
-        reply(responseToRead(request, settings.conflicts, record, this.#deps.clock.wallMs()));
+        let response: ClientResponse;
+        try {
+          response = responseToRead(
+            request,
+            settings.conflicts,
+            bytes && decodeRecord(bytes),
+            this.#deps.clock.wallMs(),
+          );
+        } catch (error) {
+          response = this.#deps.failureResponse(error);
+        }
+        reply(response);
       },
       failed: () => reply(unreachable(sets, level, "try again")),
     };

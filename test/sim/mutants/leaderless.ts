@@ -125,7 +125,7 @@ const BUGS: readonly Mutant[] = [
   mutant(
     "sum-of-a-counter-begins-anew-with-the-same-actor",
     WRITER,
-    "nextActor(this.#actor, store.deletionsOf(place.shard))",
+    "nextActor(this.#actor, store.deletionsOf(shard))",
     "this.#actor",
   ),
   mutant(

@@ -26,6 +26,7 @@ import { type Actor, actor } from "../../../src/quorum/core/version.ts";
 import { recordsOfShard } from "../../../src/quorum/keys.ts";
 import { QuorumHost } from "../../../src/quorum/quorum-host.ts";
 import { DEFAULT_REPAIR, type RepairSettings } from "../../../src/quorum/repair.ts";
+import { failureResponse } from "../../../src/server/request-failure.ts";
 import { MemoryEngine } from "../storage/memory-engine.ts";
 import { VirtualClock } from "../virtual-clock.ts";
 
@@ -95,6 +96,7 @@ export class QuorumCluster {
       isTimeSettled: () => true,
       features: featuresAt(() => THIS_PROGRAM.featureLevel),
       log: SILENT,
+      failureResponse: (error) => failureResponse(error, SILENT),
       engine,
       setsOf: (shard) =>
         this.shards.has(shard) && !this.withoutReplica.has(node) ? this.#setsAt(node) : undefined,
