@@ -1,0 +1,181 @@
+/** Rules, passwords and the audit log on a real node. `test/generated/permissions.test.ts` covers the individual commands. */
+import { afterAll, beforeAll, expect, test } from "bun:test";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { keyspaceId } from "../../protocol/ids.ts";
+import { CLI, cli } from "../support/cli.ts";
+import { RawConnection } from "../support/raw-connection.ts";
+import { RespClient, type Word } from "../support/server/resp-client.ts";
+import { sharedCluster } from "../support/shared-cluster.ts";
+
+const cluster = sharedCluster({ nodes: 1, shards: 2 });
+const connect = (): Promise<RespClient> => RespClient.connect(cluster().node("n1").port);
+let admin: RespClient;
+beforeAll(async () => {
+  admin = await connect();
+});
+afterAll(() => admin.raw.close());
+
+const setUser = (...args: Word[]): Promise<string> => admin.call("ACL", "SETUSER", ...args);
+const auditLog = (): string => readFileSync(join(cluster().node("n1").dataDirectory, "audit.log"), "utf8");
+
+async function connectWith(rules: string): Promise<RespClient> {
+  expect(await setUser("app", "reset", "on", "nopass", ...rules.split(" "))).toBe("+OK");
+  const client = await connect();
+  expect(await client.call("AUTH", "app", "any")).toBe("+OK");
+  return client;
+}
+
+async function logsIn(user: string, password: Word): Promise<boolean> {
+  using client = await connect();
+  return (await client.call("AUTH", user, password)) === "+OK";
+}
+
+test("passwords are compared as bytes", async () => {
+  expect(await setUser("latin", "on", Buffer.from(">p\xe4ss", "latin1"))).toBe("+OK");
+  expect(await logsIn("latin", Buffer.from("p\xe4ss", "latin1"))).toBe(true);
+  expect(await logsIn("latin", "p\ufffdss")).toBe(false);
+  expect(await setUser("latin", Buffer.from("<p\xe4ss", "latin1"))).toBe("+OK");
+});
+
+test.each([
+  ["+@all -set -del", "PUT a 1", false],
+  ["+@all -set -del", "DELETE a", false],
+  ["+set", "PUT a 1", true],
+  ["+put", "PUT a 1", true],
+  ["+put", "SET a 1", false],
+  ["+select|1", "SELECT 1", true],
+  ["+select|1", "SELECT 2", false],
+  ["+select|1 +select|2", "SELECT 1", true],
+  ["+@all -select +select|1", "SELECT 2", false],
+  ["+select|1 -@connection", "SELECT 1", false],
+  ["+config|help", "CONFIG HELP", true],
+  ["+config|help", "CONFIG GET port", false],
+  ["skip-sanitize-payload  +get", "GET a", true],
+])("with %s, %s is allowed: %p", async (rules, command, isAllowed) => {
+  using client = await connectWith(`allkeys ${rules}`);
+  expect(await client.call(...command.split(" "))).toMatch(isAllowed ? /^[^-]/ : /^-NOPERM/);
+});
+
+test("a user can be limited to one script", async () => {
+  const sha = (await admin.call("SCRIPT", "LOAD", "return 1")).slice(-40);
+  using client = await connectWith(`+evalsha|${sha}`);
+  expect(await client.call("EVALSHA", sha, "0")).toBe(":1");
+  expect(await client.call("EVAL", "return 2", "0")).toStartWith("-NOPERM");
+});
+
+test("the permission for SELECT lets the client library create a database, and no other keyspace", async () => {
+  await setUser("selects", "on", "nopass", "+select");
+  const client = await cluster().connect({ user: "selects", password: "any" });
+  await client.createKeyspace("7", { colocated: true });
+  await expect(client.createKeyspace("8")).rejects.toThrow("manage|keyspaces");
+  await expect(client.createKeyspace("orders", { colocated: true })).rejects.toThrow("manage|keyspaces");
+});
+
+test("pipelined changes of a user take effect in order", async () => {
+  const changes = ["SETUSER piped on >pw", "SETUSER piped <pw", "DELUSER piped", "GETUSER piped"];
+  const replies = await admin.pipeline(changes.map((change) => ["ACL", ...change.split(" ")]));
+  expect(replies).toEqual(["+OK", "+OK", ":1", "$-1"]);
+});
+
+test("a limited user is told to retry the drop of a keyspace that the node does not know yet", async () => {
+  await setUser("drops", "on", "nopass", "+@all", "keyspace=orders");
+  const connection = await RawConnection.open(cluster().node("n1").port);
+  await connection.handshake();
+  await connection.request({ kind: "authenticate", user: "drops", password: Buffer.from("any") });
+  const response = await connection.request({ kind: "dropKeyspace", id: keyspaceId(999), forwarded: false });
+  connection.close();
+  expect(response).toMatchObject({ error: "UNAVAILABLE" });
+});
+
+test("keyspace notifications reach only users of the keyspace", async () => {
+  using client = await connectWith("+@all allchannels keyspace=default");
+  await client.call("PSUBSCRIBE", "__key*");
+  await admin.pipeline([
+    ["SELECT", "3"],
+    ["SET", "salary", "1"],
+    ["SELECT", "0"],
+    ["SET", "order", "1"],
+  ]);
+  expect(await client.next()).toContain("__keyspace@0__:order");
+});
+
+test.each(["keyspace=1", "-monitor"])("a running MONITOR shows nothing after the rule %s", async (rule) => {
+  using client = await connectWith("+@all");
+  await client.call("MONITOR");
+  await setUser("app", rule);
+  await admin.call("ECHO", "hidden");
+  await setUser("app", "allkeyspaces", "+monitor");
+  await admin.call("ECHO", "shown");
+  expect(await client.next()).toContain("shown");
+});
+
+test.each([
+  "CONFIG,SET,requirepass,hunter2",
+  "CONFIG,SET,masterauth,hunter2",
+  "CONFIG,SET,requirepass hunter2,x",
+  "ACL,SETUSER,u,on >hunter2",
+  "ACL,SETUSER,u,~* >hunter2",
+  "ACL,SETUSER,u,+@all;>hunter2",
+  "ACL,SETUSER,u,on,hunter2",
+  "ACL,SETUSER,u on >hunter2",
+])("%s is refused, and recorded without the password", async (command) => {
+  const before = auditLog().length;
+  expect(await admin.call(...command.split(","))).toStartWith("-ERR");
+  const line = auditLog().slice(before);
+  expect(line).toContain("(redacted)");
+  expect(line).not.toContain("hunter2");
+});
+
+test("long names are shortened in the logs", async () => {
+  using client = await connectWith("+publish");
+  const before = auditLog().length;
+  expect(await client.call("PUBLISH", "\x01".repeat(100_000), "x")).toStartWith("-NOPERM");
+  await admin.call("CONFIG", "SET", "save", "x".repeat(100_000));
+  expect(auditLog().length - before).toBeWithin(100, 5_000);
+  expect((await admin.call("ACL", "LOG", "1")).length).toBeLessThan(5_000);
+});
+
+test("the command line reports a new user, keeps its password after a reset, and escapes control characters", async () => {
+  const addresses = cluster().addresses();
+  const set = ["user", "set", "new", "--new-password", "reset", "~a\x1b[2J"];
+  const child = Bun.spawn([process.execPath, CLI, "--addr", addresses[0]!, ...set], {
+    stdin: Buffer.from("pw\n"),
+  });
+  expect(await child.stdout.text()).toBe("created new\n");
+  expect(await logsIn("new", "pw")).toBe(true);
+  expect((await cli(addresses, "user", "list")).output).toContain("~a\\u001b[2J");
+});
+
+test("COPY to another database needs no other command, and keeps the expiry", async () => {
+  using client = await connectWith("allkeys +copy +get");
+  await admin.call("SET", "a", "1", "PXAT", "9000000000000");
+  expect(await client.call("COPY", "a", "b", "DB", "2")).toBe(":1");
+  expect(
+    (
+      await admin.pipeline([
+        ["SELECT", "2"],
+        ["PEXPIRETIME", "b"],
+        ["SELECT", "0"],
+      ])
+    )[1],
+  ).toBe(":9000000000000");
+  await setUser("app", "keyspace=default");
+  expect(await client.call("COPY", "a", "c", "DB", "2")).toStartWith("-NOPERM");
+});
+
+test.each<[string, Word[]]>([
+  ["'~a\\u000a...': Syntax error", ["bad", "~a\nuser fake on"]],
+  ["'&a ...': Syntax error", ["bad", "&a b"]],
+  ["'\\u001b[2J': Syntax error", ["bad", "\x1b[2J"]],
+  ["'on ...': Syntax error", ["bad", "on >hunter2"]],
+  ["without control characters", ["bad\x1b[2J"]],
+  ["Patterns must be UTF-8", ["bad", Buffer.from("~\xff*", "latin1")]],
+  ["'-select|1': Unknown command", ["bad", "-select|1"]],
+  ["'+config|none': Unknown command", ["bad", "+config|none"]],
+  ["at most 4096 rules", ["bad", ...Array<string>(4097).fill("on")]],
+  ["must not be empty", ["bad", "on", ">"]],
+])("an invalid user is not created: %s", async (error, args) => {
+  expect(await setUser(...args)).toContain(error);
+  expect(await admin.call("ACL", "USERS")).not.toContain("bad");
+});
