@@ -5,6 +5,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { THIS_PROGRAM } from "../../protocol/features.ts";
 import type { ClusterStatus } from "../../protocol/messages.ts";
 import { parsePreamble } from "../../protocol/preamble.ts";
 import { type Client, type ClientOptions, type ClientTls, connect } from "../../src/client/client.ts";
@@ -50,6 +51,11 @@ export async function withCluster(
   const cluster = await startCluster(spec);
   try {
     await cluster.untilServing();
+    await eventually("all nodes use the newest feature level", SERVING_MS_MAX, async () =>
+      (await cluster.status()).nodes.every(
+        ({ status }) => status?.featureLevel === THIS_PROGRAM.featureLevel,
+      ),
+    );
     await body(cluster);
   } catch (error) {
     cluster.printOutput();
