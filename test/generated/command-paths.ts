@@ -1,10 +1,13 @@
 import type { Word } from "../support/server/resp-client.ts";
 
-type Words = readonly Word[];
+/** Returns the commands to send in order to run `command`. The reply to the last one has its result. */
+type Path = (command: readonly Word[]) => (readonly Word[])[];
 
-/** The ways to send a Redis command. Each returns the commands to send; the last one has the result. */
-export const COMMAND_PATHS: Readonly<Record<string, (command: Words) => Words[]>> = {
-  alone: (command) => [command],
-  "in MULTI": (command) => [["MULTI"], command, ["EXEC"]],
-  "in a script": (command) => [["EVAL", "return redis.call(unpack(ARGV))", "0", ...command]],
-};
+/** The ways to send a Redis command. `scriptKey` only selects the shard, so the leader has to check the keys of the command. */
+export function commandPaths(scriptKey: Word): Record<"alone" | "multi" | "script", Path> {
+  return {
+    alone: (command) => [command],
+    multi: (command) => [["MULTI"], command, ["EXEC"]],
+    script: (command) => [["EVAL", "return redis.call(unpack(ARGV))", "1", scriptKey, ...command]],
+  };
+}

@@ -12,6 +12,7 @@ import { fromUtf8, utf8 } from "../../src/lib/bytes.ts";
 import { askNode, RawConnection } from "../support/raw-connection.ts";
 import { RespClient, type Word } from "../support/server/resp-client.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
+import { commandPaths } from "./command-paths.ts";
 import { COMMAND_SAMPLES, type CommandSample, SAMPLE_SCRIPT, type SampleNames } from "./command-samples.ts";
 import {
   ALLOWED_USES,
@@ -74,12 +75,7 @@ async function limitByCommand(command: string): Promise<void> {
 
 describe("Redis commands", () => {
   const OWN: SampleNames = { keys: [keyOf("own", 0), keyOf("own", 1)], prefix: "own:", channel: "own" };
-  const PATHS = {
-    alone: (args) => [args],
-    multi: (args) => [["MULTI"], args, ["EXEC"]],
-    // The declared key only selects the shard, so the leader has to check the keys of the command.
-    script: (args) => [["EVAL", "return redis.call(unpack(ARGV))", "1", OWN.keys[0], ...args]],
-  } satisfies Record<string, (args: readonly Word[]) => (readonly Word[])[]>;
+  const PATHS = commandPaths(OWN.keys[0]);
   let shared: RespClient;
   beforeAll(async () => {
     shared = await RespClient.connect(cluster().node("n1").port);

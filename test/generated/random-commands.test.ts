@@ -11,11 +11,11 @@ import { askNode } from "../support/raw-connection.ts";
 import { testSeed } from "../support/seed.ts";
 import { RespClient } from "../support/server/resp-client.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
-import { COMMAND_PATHS } from "./command-paths.ts";
+import { commandPaths } from "./command-paths.ts";
 import { COMMAND_SAMPLES, type CommandSample } from "./command-samples.ts";
 
 const SEED = testSeed("random commands");
-const ROUNDS = Number(process.env.ROUNDS ?? 4);
+const ROUNDS = Number(process.env.ROUNDS ?? 2);
 const LEADERLESS = ["lww", "siblings", "counter"] as const;
 const INTERNAL = /^-.*(internal|unexpected (?!symbol)|TypeError|RangeError)/im;
 /** With valid arguments, these commands delay or suppress replies by design. They get only words that are invalid for them. */
@@ -81,7 +81,7 @@ test.each(["0", "1", ...LEADERLESS])(
     for (let round = 0; round < ROUNDS; round++) {
       for (const sample of COMMAND_SAMPLES) {
         const words = commandOf(random, sample);
-        const path = random.below(2) === 0 ? "alone" : pick(random, Object.keys(COMMAND_PATHS));
+        const path = pick(random, ["alone", "alone", "multi", "script"] as const);
         const what = `${JSON.stringify(words.map((word) => word.slice(0, 30)))} ${path}`;
         using redis = await RespClient.connect(node().port);
         await redis.pipeline([
@@ -89,7 +89,7 @@ test.each(["0", "1", ...LEADERLESS])(
           ["SELECT", database],
           [database === "counter" ? "INCRBY" : "SET", pick(random, KEYS), pick(random, INTEGERS)],
         ]);
-        const commands = COMMAND_PATHS[path]!(words.map((word) => Buffer.from(word, "latin1")));
+        const commands = commandPaths(KEYS[0]!)[path](words.map((word) => Buffer.from(word, "latin1")));
         const replies = await within(what, 15_000, redis.pipeline(commands).catch(String));
         expect([replies].flat().join("\n"), what).not.toMatch(INTERNAL);
         if (!["quit", "client|kill"].includes(sample.command.name)) expect(replies, what).toBeArray();

@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from "../../protocol/limits.ts";
 import { RespClient } from "../support/server/resp-client.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
-import { COMMAND_PATHS } from "./command-paths.ts";
+import { commandPaths } from "./command-paths.ts";
 import { COMMAND_SAMPLES, type CommandSample, SAMPLE_SCRIPT } from "./command-samples.ts";
 
 const cluster = sharedCluster({ nodes: 1, shards: 2 });
@@ -37,7 +37,7 @@ test("bounds and patterns of a scan may be longer than any key", async () => {
   expect(await redis.call("KEYS", TOO_LONG)).toBe("*0");
 });
 
-describe.each(Object.entries(COMMAND_PATHS))("%s", (_, wrap) => {
+describe.each(Object.entries(commandPaths("other")))("%s", (_, wrap) => {
   test("a boundary key behaves like an ordinary key", async () => {
     using redis = await open();
     for (const sample of SAMPLES.filter(({ command }) => command.name !== "memory|usage")) {
