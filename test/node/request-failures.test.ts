@@ -1,4 +1,5 @@
 /** A real node in this process. Each test makes one function throw, as a bug would. */
+
 import { afterAll, afterEach, beforeAll, expect, mock, spyOn, test } from "bun:test";
 import { ByteWriter } from "../../protocol/cbor.ts";
 import { nodeId } from "../../protocol/ids.ts";
@@ -15,6 +16,7 @@ import { utf8 } from "../../src/lib/bytes.ts";
 import { seededRandom } from "../../src/lib/prng.ts";
 import { createNode, type FlotillaNode } from "../../src/node/node.ts";
 import { Forwarder } from "../../src/routing/forwarder.ts";
+import { KeyCounts } from "../../src/server/redis/key-counts.ts";
 import { Outbox } from "../../src/server/redis/outbox.ts";
 import { ScatterGather } from "../../src/server/redis/scatter-gather.ts";
 import { ScriptCache } from "../../src/server/redis/scripts/script-cache.ts";
@@ -87,6 +89,7 @@ test.each<[string, string[], Parameters<typeof plantBug>]>([
   ["in the middle of a log entry", ["SET", "a", "1"], [ByteWriter, "bytes"]],
   ["while a response is written", ["INCR", "n"], [RespWriter, "integer", true]],
   ["in a callback", ["MGET", "a", "b"], [ScatterGather, "reply"]],
+  ["in the promise of INFO", ["INFO"], [KeyCounts, "latest"]],
   ["in the promise of AUTH", ["AUTH", "user", "password"], [AccessControl, "authenticate"]],
   ["in the promise of a user change", ["ACL", "SETUSER", "user", ">password"], [PasswordChecks, "hash"]],
   ["in a read on the leader", ["KEYS", "*"], [ShardReader, "read"]],

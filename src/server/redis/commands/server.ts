@@ -72,7 +72,7 @@ function time(context: CommandContext, _args: Arguments, slot: number): void {
   context.end(slot);
 }
 
-function info(context: CommandContext, args: Arguments, slot: number): void {
+async function info(context: CommandContext, args: Arguments, slot: number): Promise<void> {
   const sections = args.slice(1).map((section) => fromUtf8(section).toLowerCase());
   const { server } = context;
   if (server.isLoading) {
@@ -80,13 +80,10 @@ function info(context: CommandContext, args: Arguments, slot: number): void {
     context.end(slot);
     return;
   }
-  void server.keyCounts
-    .latest()
-    .then((databases) =>
-      replyWithStatus(context, slot, "node", (response) =>
-        response.kind === "nodeStatus" ? infoText(response.status, server, databases, sections) : undefined,
-      ),
-    );
+  const databases = await server.keyCounts.latest();
+  replyWithStatus(context, slot, "node", (response) =>
+    response.kind === "nodeStatus" ? infoText(response.status, server, databases, sections) : undefined,
+  );
 }
 
 function status(context: CommandContext, _args: Arguments, slot: number): void {
