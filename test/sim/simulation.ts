@@ -17,7 +17,6 @@ import { groupId, type KeyspaceId, nodeId, shardId } from "../../protocol/ids.ts
 import type { ClientRequest, KeyValue } from "../../protocol/messages.ts";
 import { TRUSTED_MS } from "../../src/cluster/cluster-clock.ts";
 import { type Random, seededRandom } from "../../src/lib/prng.ts";
-import { type LuaModule, loadLua } from "../../src/server/redis/scripts/lua-module.ts";
 import { memberAt } from "../../src/settings/config.ts";
 import { DEFAULT_TIMING_OPTIONS, DEFAULT_TIMINGS } from "../../src/settings/timings.ts";
 import { type Operation, show } from "../support/history.ts";
@@ -101,7 +100,7 @@ export async function simulate(
 ): Promise<RunResult> {
   return options.scenario === "lost-majority"
     ? loseMajority(options, show)
-    : new Simulation(options, await loadLua(), show).run();
+    : new Simulation(options, show).run();
 }
 
 class Simulation {
@@ -130,7 +129,7 @@ class Simulation {
   #snapshots = 0;
   #off: readonly SimulatedMachine[] = [];
 
-  constructor(options: SimulationOptions, lua: LuaModule, showLine: ((line: string) => void) | undefined) {
+  constructor(options: SimulationOptions, showLine: ((line: string) => void) | undefined) {
     this.#options = options;
     const { seed } = options;
     const profile = drawProfile(streamOf(seed, "profile"), streamOf(seed, "theme"), options);
@@ -159,7 +158,6 @@ class Simulation {
           repairsLeaderless: profile.scenario !== "hints",
           sizes: profile.sizes,
           random: streamOf(seed, member.host),
-          lua,
           trace: this.#traceEvent,
         }),
     );

@@ -17,7 +17,6 @@ import { type Env, FileError } from "../../../src/env/env.ts";
 import { fromUtf8 } from "../../../src/lib/bytes.ts";
 import { type Random, seededRandom } from "../../../src/lib/prng.ts";
 import { createNode, type FlotillaNode, type NodeOptions } from "../../../src/node/node.ts";
-import type { LuaModule } from "../../../src/server/redis/scripts/lua-module.ts";
 import type { Member, NodeConfig } from "../../../src/settings/config.ts";
 import { DEFAULT_TIMING_OPTIONS } from "../../../src/settings/timings.ts";
 import { inlineBackground } from "../../support/inline-background.ts";
@@ -52,8 +51,6 @@ export interface MachineOptions {
     "engine" | "log" | "replication" | "snapshots" | "logBytesMax" | "waiting"
   >;
   readonly random: Random;
-  /** Runs the scripts of Redis clients. */
-  readonly lua?: LuaModule;
   /** Called with each event, for the trace. */
   readonly trace: (event: string) => void;
 }
@@ -165,7 +162,7 @@ export class SimulatedMachine implements ReplySink {
     // A start may replace files.
     this.#durableLog = undefined;
     this.#mayFail = this.#disk.capacityBytes !== Number.POSITIVE_INFINITY || this.#damages.length > 0;
-    const { network, random, member, members, joins, shards, replicas, sizes, lua } = this.#options;
+    const { network, random, member, members, joins, shards, replicas, sizes } = this.#options;
     const { leaseDriftPercent = 0, lostAfterMs = DEFAULT_TIMING_OPTIONS.lostAfterMs } = this.#options;
     const process = new SimulatedProcess(network.clock, (error) => this.#failed("uncaught", error));
     process.wallOffsetMs = this.#wallOffsetMs;
@@ -215,7 +212,6 @@ export class SimulatedMachine implements ReplySink {
         ...sizes,
         repair: this.#options.repairsLeaderless === false ? RARE_REPAIR : REPAIR,
         program: this.program,
-        ...(lua === undefined ? {} : { lua }),
         onFatal: (error) => process.run(() => this.#failed("fatal", error)),
         onRemoved: () => {
           if (this.#options.stopsWhenRemoved === true) this.stop();

@@ -62,8 +62,3 @@ export const LUA_TYPE = { nil: 0, boolean: 1, pointer: 2, number: 3, string: 4, 
 export const REGISTRY = -10_000;
 export const GLOBALS = -10_002;
 export const FIRST_UPVALUE = -10_003;
-
-/** The interpreter loads itself on first use. */
-export async function loadLua(): Promise<LuaModule> {
-  return undefined as never;
-}
