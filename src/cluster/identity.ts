@@ -298,7 +298,8 @@ function check(identity: Identity, config: NodeConfig): void {
   const named = members.map(({ id }) => id);
   const current = Object.keys(nodes).filter((id) => nodes[id]!.state !== "removed");
   // A list of all current members gives their new addresses.
-  const isCurrent = named.every((id) => id in nodes) && current.every((id) => named.includes(id as NodeId));
+  const isCurrent =
+    named.every((id) => Object.hasOwn(nodes, id)) && current.every((id) => named.includes(id as NodeId));
   if (named.length > 0 && initialMembers.length > 0 && initialMembers.join() !== named.join() && !isCurrent) {
     refuse(
       `belongs to a cluster of ${initialMembers.join(", ")}, not of ${named.join(", ")}`,

@@ -269,7 +269,7 @@ function faultOfState(
   { nodes }: SystemFacts,
   { node, state, successor }: Extract<SystemCommand, { kind: "changeState" }>,
 ): string | undefined {
-  const known = nodes[node];
+  const known = Object.hasOwn(nodes, node) ? nodes[node] : undefined;
   if (known === undefined) return `there is no node ${node}`;
   if (known.state === "removed") return `${node} is already removed`;
   if (known.state === state && known.successor === successor)
@@ -302,7 +302,7 @@ function faultOfLearners(facts: SystemFacts, list: readonly NodeId[]): string | 
 
 function faultOfNames({ nodes }: SystemFacts, list: readonly NodeId[]): string | undefined {
   for (const [at, node] of list.entries()) {
-    if (nodes[node] === undefined) return `there is no node ${node}`;
+    if (!Object.hasOwn(nodes, node)) return `there is no node ${node}`;
     if (list.indexOf(node) !== at) return `${node} is listed twice`;
   }
   return undefined;
