@@ -8,7 +8,8 @@ test("a restarted node forwards leaderless requests while it cannot reach the le
     const client = await cluster.connect();
     await client.createKeyspace("carts", { mode: "quorum" });
     const n4 = cluster.node("n4");
-    const keys = Array.from({ length: 32 }, (_, i) => `key${i}`);
+    // These keys cover all eight shards, so n4 has no replica of some.
+    const keys = [..."abcdefghijklmnopqrstuvwxyz0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ"];
     const onAllKeys = async (command: string, ...args: string[]): Promise<unknown[]> => {
       const redis = new Redis({ host: "127.0.0.1", port: n4.port, enableReadyCheck: false });
       try {
