@@ -7,6 +7,7 @@ import { readSmallFile, readTextFile } from "../env/text-file.ts";
 import { addressesFrom, timeoutFrom } from "./addresses.ts";
 import { UsageError } from "./command.ts";
 import { type Passwords, passwordsInFile } from "./password-file.ts";
+import { readingCache } from "./reading-cache.ts";
 
 export interface ConnectionSettings {
   readonly addr?: string;
@@ -59,13 +60,13 @@ export async function clientOptions(
 
 async function passwordFrom(
   { passwordFile }: ConnectionSettings,
-  { FLOTILLA_PASSWORD: variable }: Variables,
+  { FLOTILLA_PASSWORD: variable, XDG_CACHE_HOME: cacheHome }: Variables,
   user: string | undefined,
   askSecret: AskSecret,
 ): Promise<Passwords> {
   if (passwordFile !== undefined) {
     const bytes = readOption("--password-file", passwordFile, readSmallFile);
-    return bytes === undefined ? {} : passwordsInFile(bytes);
+    return bytes === undefined ? {} : passwordsInFile(bytes, readingCache(cacheHome, user, passwordFile));
   }
   if (variable !== undefined && variable !== "") return { password: variable };
   if (user === undefined) return {};

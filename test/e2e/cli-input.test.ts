@@ -169,13 +169,23 @@ test("password and PEM files are read in every encoding", async () => {
   }
 });
 
+test("a user logs in with a non-ASCII name and path, and a trailing space in the file", async () => {
+  saved("new", Buffer.from("\ufeffpässword\r\n\r\n", "utf16le"));
+  saved("密码", "pässword \r\n");
+  expect(await shell("flotilla user set josé allkeys +@all --new-password < new")).toMatchObject({ code: 0 });
+  expect(await shell("flotilla --user josé --password-file 密码 put j 1", { HOME: directory })).toMatchObject(
+    { output: "OK\n" },
+  );
+});
+
 test("a password that version 0.2.0 read from a file still logs in", async () => {
   const content = Buffer.from("\ufeffsecret", "utf16le");
   await (await cluster().connect()).setUser("old", ["on", `>${content}`, "allkeys", "+@all"]);
   const open = async (file: Uint8Array) => {
     const settings = { addr: cluster().addresses()[0]!, user: "old", passwordFile: saved("password", file) };
-    (await logIn(connect, await clientOptions(settings, {}, undefined))).close();
+    (await logIn(connect, await clientOptions(settings, { XDG_CACHE_HOME: directory }, undefined))).close();
   };
-  await open(content);
+  // More logins than a node allows failures.
+  for (let login = 0; login < 25; login++) await open(content);
   await expect(open(Buffer.from("\ufeffwrong"))).rejects.toMatchObject({ code: "UNAUTHENTICATED" });
 });

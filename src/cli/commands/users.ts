@@ -2,6 +2,7 @@
 import { fromUtf8 } from "../../lib/bytes.ts";
 import { escapeControls } from "../../lib/printable-text.ts";
 import { type Action, type Command, type CommandContext, type Options, UsageError } from "../command.ts";
+import { decodePassword } from "../password-file.ts";
 import { textReply } from "../reply.ts";
 
 const ACTIONS = ["set", "list", "delete"] as const;
@@ -99,10 +100,12 @@ function isNewUser(name: string, { client }: CommandContext): Promise<boolean> {
   );
 }
 
-async function newPassword(name: string, { askSecret, readInput }: CommandContext): Promise<string> {
+async function newPassword(name: string, { askSecret, readInput, warn }: CommandContext): Promise<string> {
   if (askSecret === undefined) {
-    const input = readInput === undefined ? "" : fromUtf8(await readInput()).replace(/\r?\n$/, "");
+    const input = readInput === undefined ? "" : decodePassword(await readInput());
     if (input === "") throw new UsageError("the new password is missing: give it on standard input.");
+    if (input.includes("\ufffd"))
+      warn("warning: the password is not valid UTF-8; its invalid bytes count as U+FFFD");
     return input;
   }
   const password = await askSecret(`new password of ${name}: `);
