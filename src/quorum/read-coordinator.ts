@@ -12,7 +12,7 @@ import type { ReplicaSets } from "./core/replica-sets.ts";
 import type { QuorumContext } from "./quorum-context.ts";
 import type { Place } from "./replica-messages.ts";
 import {
-  FIRST_PATIENCE_MS,
+  firstPatienceMs,
   longerPatienceMs,
   OUTDATED_MS_MAX,
   type WriteCoordinator,
@@ -112,7 +112,7 @@ export class ReadCoordinator {
       startedMs: nowMs,
       writeWaitMs,
       sentMs: nowMs,
-      patienceMs: FIRST_PATIENCE_MS,
+      patienceMs: firstPatienceMs(own?.length ?? 0),
       answered: ownBit,
       failed: 0,
       lost: 0,

@@ -65,6 +65,8 @@ interface PendingWrite {
 /** A message that has no answer after this long is sent again, then after twice as long, and so on up to the longest time. */
 export const FIRST_PATIENCE_MS = 200;
 const PATIENCE_MS_MAX = 1_000;
+/** A busy replica receives and stores at least this much of a record in a millisecond. */
+const BYTES_PER_MS = 4 * 1024;
 
 /**
  * How long a request waits for this node to learn the shard's new replicas, usually a few milliseconds. A node that gave up its replica while it was away may
@@ -72,8 +74,13 @@ const PATIENCE_MS_MAX = 1_000;
  */
 export const OUTDATED_MS_MAX = 500;
 
+/** How long to wait before the first resend. Resending a large record early would only delay its response. */
+export function firstPatienceMs(recordBytes: number): number {
+  return FIRST_PATIENCE_MS + Math.floor(recordBytes / BYTES_PER_MS);
+}
+
 export function longerPatienceMs(patienceMs: number): number {
-  return Math.min(2 * patienceMs, PATIENCE_MS_MAX);
+  return Math.max(patienceMs, Math.min(2 * patienceMs, PATIENCE_MS_MAX));
 }
 
 export class WriteCoordinator {
@@ -119,7 +126,7 @@ export class WriteCoordinator {
       goal,
       startedMs: nowMs,
       sentMs: nowMs,
-      patienceMs: FIRST_PATIENCE_MS,
+      patienceMs: firstPatienceMs(record.length),
       record,
       answered: 0,
       failed: 0,

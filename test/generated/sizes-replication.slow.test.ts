@@ -13,7 +13,7 @@ const KINDS = {
   counter: { mode: "quorum", conflicts: "counter" },
 } as const;
 const WAIT_MS_MAX = 60_000;
-const PATIENT = { requestTimeoutMs: WAIT_MS_MAX, silenceMs: WAIT_MS_MAX };
+const PATIENT = { requestTimeoutMs: WAIT_MS_MAX, quietMs: WAIT_MS_MAX, silenceMs: WAIT_MS_MAX };
 
 const EMPTY = new Uint8Array(0);
 const ALL_BYTES = Uint8Array.from({ length: 256 }, (_, byte) => byte);

@@ -9,7 +9,8 @@
  * Numbers are big-endian. A register's stamp and actor come first, so that two of them are compared by their bytes.
  */
 import { ProtocolError } from "../../../protocol/errors.ts";
-import { xxh32Of } from "../../lib/hash.ts";
+import { equalBytes } from "../../lib/bytes.ts";
+import { xxh32, xxh32Of } from "../../lib/hash.ts";
 import { merge } from "./merge.ts";
 import {
   type CounterPart,
@@ -35,6 +36,8 @@ const EXPIRY_BYTES = 6;
 export const EXPIRY_MAX = 2 ** (8 * EXPIRY_BYTES) - 1;
 const PART_BYTES = DOT_BYTES + 8 + 7 + 8;
 const U32_RANGE = 0x1_0000_0000;
+/** From this length on, the native hash function is faster. It returns the same numbers. */
+const NATIVE_HASH_BYTES = 1024;
 const HIGH_SEED = 0x5bd1_e995;
 
 /** The bytes of a record. Owned by the caller. */
@@ -147,9 +150,12 @@ export function mergeEncoded(a: Uint8Array, b: Uint8Array): Uint8Array {
     }
     return a;
   }
+  if (equalBytes(a, b)) return a;
   const [x, y] = [decodeRecord(a), decodeRecord(b)];
   const merged = merge(x, y);
-  return merged === x ? a : merged === y ? b : encodeRecord(merged);
+  if (merged === x || merged === y) return merged === x ? a : b;
+  const bytes = encodeRecord(merged);
+  return equalBytes(bytes, a) ? a : equalBytes(bytes, b) ? b : bytes;
 }
 
 /** The stamp of a register. */
@@ -178,6 +184,7 @@ export function deadFromEncoded(record: Uint8Array): Stamp | undefined {
 /** What stands for a record's version: equal numbers mean the same changes. 53 bits. */
 export function hashOfRecord(record: Uint8Array): number {
   const end = versionEnd(record);
+  if (end >= NATIVE_HASH_BYTES) return (xxh32(record, HIGH_SEED) >>> 11) * U32_RANGE + xxh32(record);
   return (xxh32Of(record, 0, end, HIGH_SEED) >>> 11) * U32_RANGE + xxh32Of(record, 0, end, 0);
 }
 

@@ -5,7 +5,7 @@ import { type Random, seededRandom } from "../../lib/prng.ts";
 import { deleteCounter, increment, NO_COUNTER, totalOf } from "./counter.ts";
 import { merge } from "./merge.ts";
 import { type CounterRecord, deadFrom, type QuorumRecord, type SiblingsRecord } from "./record.ts";
-import { decodeRecord, encodeRecord, REGISTER_HEADER_BYTES } from "./record-format.ts";
+import { decodeRecord, encodeRecord, mergeEncoded, REGISTER_HEADER_BYTES } from "./record-format.ts";
 import { deleteSiblings, NO_SIBLINGS, putSibling } from "./siblings.ts";
 import { actor, type Stamp, stampAt, type VersionVector } from "./version.ts";
 
@@ -190,4 +190,13 @@ describe("as bytes", () => {
       }
     }
   });
+});
+
+test("merging siblings that add nothing returns the same bytes, so that a replica does not store them again", () => {
+  const sibling = { actor: ACTORS[0]!, stamp: stamp(1), value: utf8("a"), expiresAt: 0 };
+  const older = putSibling(NO_SIBLINGS, [], sibling);
+  const newer = encodeRecord(putSibling(older, [], { ...sibling, stamp: stamp(2) }));
+  expect(mergeEncoded(newer, newer.slice())).toBe(newer);
+  expect(mergeEncoded(newer, encodeRecord(older))).toBe(newer);
+  expect(mergeEncoded(encodeRecord(older), newer)).toBe(newer);
 });
