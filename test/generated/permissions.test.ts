@@ -10,7 +10,7 @@ import { REQUEST_KINDS } from "../../protocol/request-kinds.ts";
 import type { Client } from "../../src/client/client.ts";
 import { fromUtf8, utf8 } from "../../src/lib/bytes.ts";
 import { askNode, RawConnection } from "../support/raw-connection.ts";
-import { RespClient, type Word } from "../support/server/resp-client.ts";
+import { RespClient } from "../support/server/resp-client.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
 import { commandPaths } from "./command-paths.ts";
 import { COMMAND_SAMPLES, type CommandSample, SAMPLE_SCRIPT, type SampleNames } from "./command-samples.ts";
