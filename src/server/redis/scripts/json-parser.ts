@@ -133,10 +133,10 @@ class JsonParser {
     }
     NUMBER.lastIndex = at;
     const number = character === "." ? undefined : NUMBER.exec(this.#text)?.[0];
-    if (number === undefined)
-      return { kind: "+-".includes(character) ? "invalid number" : "invalid token", at };
-    if (!this.#settings.decodesInvalidNumbers && INVALID_NUMBER.test(number)) {
-      return { kind: /[-\d]/.test(character) ? "invalid number" : "invalid token", at };
+    const { decodesInvalidNumbers } = this.#settings;
+    if (number === undefined || (!decodesInvalidNumbers && INVALID_NUMBER.test(number))) {
+      const beginsNumber = /[-\d]/.test(character) || (character === "+" && decodesInvalidNumbers);
+      return { kind: beginsNumber ? "invalid number" : "invalid token", at };
     }
     this.#at += number.length;
     return { kind: "T_NUMBER", at, value: toNumber(number) };
