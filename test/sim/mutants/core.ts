@@ -125,7 +125,7 @@ export const CORE_MUTANTS: readonly Mutant[] = [
   mutant(
     "unknown-peer-is-not-looked-up",
     "src/cluster/discovery.ts",
-    "if (this.#metUnknownNode) this.#askPeers();",
+    "if (this.#metUnknownNode || this.#isGuessing) this.#askPeers();",
     "",
   ),
   mutant(
