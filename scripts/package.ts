@@ -111,8 +111,8 @@ function writeDeclarations(): void {
 }
 
 /**
- * Makes a file of declarations and those that it imports fit projects of any kind: they name the files that are there, and the library with
- * the types of `using`.
+ * Makes a file of declarations and those that it imports fit projects of any kind: they name the files that are there, and the libraries with
+ * the types that they use.
  */
 function adapt(file: string, done: Set<string>): void {
   if (done.has(file)) return;
@@ -121,5 +121,7 @@ function adapt(file: string, done: Set<string>): void {
   for (const [, , target] of text.matchAll(IMPORT)) adapt(join(dirname(file), `${target}.d.ts`), done);
   const usesDisposal = /\bSymbol\.(async)?[dD]ispose\b|\b(Async)?Disposable\b/.test(text);
   const reference = usesDisposal ? '/// <reference lib="esnext.disposable" />\n' : "";
-  writeFileSync(file, reference + text.replaceAll(IMPORT, '$1"$2.js"'));
+  // The default target of TypeScript 5 is ES5, which has no private identifiers.
+  const adapted = text.replaceAll(IMPORT, '$1"$2.js"').replaceAll("#private;", 'private "#private";');
+  writeFileSync(file, `/// <reference lib="es2022" />\n${reference}${adapted}`);
 }

@@ -190,7 +190,7 @@ test.each([
     const compilerOptions = {
       module,
       moduleResolution,
-      target: "es2022",
+      target: "es2017",
       strict: true,
       exactOptionalPropertyTypes: true,
       noUncheckedIndexedAccess: true,
