@@ -28,7 +28,8 @@ function checked(name: string, method: Method, signature: Signature): Method {
   const parsers = Object.values(signature);
   return function (...args) {
     // `keys.map(client.get, client)` also passes an index and the array.
-    if (typeof args[1] === "number" && Array.isArray(args[2])) args.length = 1;
+    if (typeof args[1] === "number" && Array.isArray(args[2]) && args[2][args[1]] === args[0])
+      args.length = 1;
     if (args.length > parsers.length && args[parsers.length] !== undefined) {
       warnOnce(`${name}: too many arguments`, () => `use ${name}(${parameters.join(", ")})`);
     }

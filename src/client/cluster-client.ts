@@ -467,6 +467,12 @@ export class Client {
     } = {},
   ): Promise<RepairOutcome> {
     const all = Array.from({ length: this.#runner.shards }, (_, shard) => shard);
+    if (options.shard !== undefined && options.shard >= all.length) {
+      return refused(
+        "BAD_REQUEST",
+        `repair: there is no shard ${options.shard}; the last one is ${all.length - 1}`,
+      );
+    }
     const shards = options.shard === undefined ? all : [options.shard];
     return repairShards(this.#runner, shards, (done) => options.onProgress?.(done, shards.length));
   }

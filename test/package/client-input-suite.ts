@@ -56,11 +56,12 @@ test("a wrong argument rejects its own call, and nothing is sent", async () => {
     ["deleteMany", ["ab"], /keys .* found string/],
     ["delete", ["a", "b"], /options .* found string/],
     ["increment", ["k", ""], /delta .* found string ""/],
+    ["increment", ["k", 5, []], /options .* found Array/],
     ["expire", ["k", new Date()], /ttlMs .* found Date/],
     ["setUser", ["app"], /rules .* found undefined/],
     ["createKeyspace", [], /name .* found undefined/],
     ["removeReplica", ["n1", 0], /options .* found number/],
-    ["drainNode", ["constructor"], /node must be a node id/],
+    ["repair", [{ shard: 1 }], /there is no shard 1/],
   ];
   for (const [method, args, message] of wrong) {
     await rejects(call(method, ...args), {
