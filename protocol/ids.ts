@@ -26,9 +26,8 @@ export function isKeyspaceName(text: string): boolean {
 
 const NODE_ID = /^[A-Za-z0-9._-]{1,64}$/;
 
-/** Cluster metadata keeps nodes in objects by id, so a name that every object inherits, such as `constructor`, is not a valid id. */
 export function isNodeId(text: string): text is NodeId {
-  return NODE_ID.test(text) && !Object.hasOwn(Object.prototype, text);
+  return NODE_ID.test(text);
 }
 /** For a name that was checked before, for example by `isNodeId`. */
 export const nodeId = (text: string): NodeId => text as NodeId;

@@ -80,7 +80,7 @@ export class Recovery {
     }
     for (const node of lost) {
       if (node === self) return errorResponse("BAD_REQUEST", `${node} is not lost: it has this request`);
-      if (nodes[node] === undefined) return errorResponse("BAD_REQUEST", `there is no node ${node}`);
+      if (!Object.hasOwn(nodes, node)) return errorResponse("BAD_REQUEST", `there is no node ${node}`);
       if (isConnected(node)) {
         return errorResponse("BAD_REQUEST", `${node} is not lost: ${self} is connected to it`);
       }
