@@ -138,3 +138,14 @@ test("changes are told from the first leaderless keyspace to the end of the last
   apply({ kind: "dropKeyspace", id: keyspaceId(1) });
   expect(changes).toEqual([[2], [2], []]);
 });
+
+test("a change that a concurrent one replaces is answered at once with a retryable error", () => {
+  const { apply, handlers } = setUp();
+  apply({ ...CREATE_A, quorum: { read: "quorum", write: "quorum", conflicts: "lww" } });
+  const change = { kind: "changeKeyspace", id: keyspaceId(1), read: "one", write: "one" } as const;
+  const proposal = handlers.changeKeyspace.decide({ ...change, forwarded: false });
+  if (proposal.kind !== "proposal") throw new Error(`found ${proposal.kind}`);
+  apply(change);
+  apply({ ...change, read: "all" });
+  expect(proposal.answer() ?? proposal.fault?.()).toMatchObject({ error: "TIMEOUT" });
+});

@@ -22,6 +22,12 @@ import type { Proposal, SystemRequestHandler } from "./system-requests.ts";
 /** As Dynamo and Cassandra have it where a client wants to read its own writes. */
 const DEFAULT_QUORUM_SETTINGS: QuorumSettings = { read: "quorum", write: "quorum", conflicts: "lww" };
 
+/** The entry was applied and replaced at once, or lost with its leader. Either way its effect will never become visible. */
+const SUPERSEDED = errorResponse(
+  "TIMEOUT",
+  "a concurrent change or a new leader superseded this change; try again",
+);
+
 export interface KeyspacesDependencies {
   readonly host: Pick<ShardHost, "systemShard" | "shards">;
   /** The state machine of this node's replica of a group. */
@@ -165,7 +171,14 @@ function change(keyspaces: Keyspaces, { id, read, write }: ChangeKeyspace): Clie
     const isDone = settings === undefined || (settings.read === read && settings.write === write);
     return isDone ? { kind: "integer", value: BigInt(id) } : undefined;
   };
-  return answer() ?? { kind: "proposal", command: { kind: "changeKeyspace", id, read, write }, answer };
+  return (
+    answer() ?? {
+      kind: "proposal",
+      command: { kind: "changeKeyspace", id, read, write },
+      answer,
+      fault: () => SUPERSEDED,
+    }
+  );
 }
 
 function drop(keyspaces: Keyspaces, { id }: DropKeyspace): ClientResponse | Proposal {
