@@ -22,10 +22,23 @@ const BYTE_ARRAYS = ["Uint8Array", "Uint8ClampedArray", "Int8Array"];
 /** Text, or any array that converts to bytes without loss. */
 export function bytes(given: unknown, name: string): Uint8Array {
   if (typeof given === "string") return utf8(given);
-  if (given instanceof Uint8Array) return given;
+  if (given instanceof Uint8Array) {
+    if (given.length > 0 || !isDetached(given)) return given;
+    throw new ArgumentError(name, "a string or a Uint8Array", "a Uint8Array whose buffer was transferred");
+  }
   const isLossless = Array.isArray(given) ? given.every(isByte) : BYTE_ARRAYS.includes(typeName(given));
   if (isLossless) return new Uint8Array(given as ArrayLike<number>);
   throw new ArgumentError(name, "a string or a Uint8Array", typeName(given));
+}
+
+/** Node 20 lacks `ArrayBuffer.detached`. */
+function isDetached(array: Uint8Array): boolean {
+  try {
+    array.subarray();
+    return false;
+  } catch {
+    return true;
+  }
 }
 
 const isByte = (item: unknown): boolean => typeof item === "number" && item === (item & 0xff);

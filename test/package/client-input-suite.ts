@@ -88,6 +88,7 @@ test("a buffer that is transferred while its write waits for a session fails onl
   structuredClone(key, { transfer: [key.buffer] });
   await rejects(failing, { code: "BAD_REQUEST" });
   equal(await valid, true);
+  await rejects(keysOf({ after: key }), { code: "BAD_REQUEST", message: /after .* transferred/ });
 });
 
 test("loose arguments that released versions handled correctly still work", async () => {
