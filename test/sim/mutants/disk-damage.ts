@@ -10,8 +10,8 @@ export const DISK_DAMAGE_MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     "identity-checksum-is-ignored",
-    "src/cluster/identity.ts",
-    "  if (checksum !== expected) {\n",
-    "  if (checksum === null) {\n",
+    "src/cluster/checked-json.ts",
+    "if (checksum !== expected)",
+    "if (checksum === null)",
   ),
 ];
