@@ -253,7 +253,8 @@ describe("a leaderless keyspace", () => {
     await cluster.answer(n1, add("n", 18n));
     const { host } = cluster.members.get(n1)!;
     await cluster.clock.until(() => host.prepareShard(SHARD));
-    await cluster.answer(n1, add("n", 4n));
+    // At `one`, the node does not read its earlier sum from the others first.
+    await cluster.answer(n1, { ...add("n", 4n), quorum: { level: "one", context: undefined } });
     expect(await read(cluster, n2, "n", "all")).toBe("22");
   });
 

@@ -302,9 +302,19 @@ export class LeaderlessClients {
     }
     const delta = BigInt(1 + random.below(3));
     const keyspace = this.#keyspaces.get("counter")!;
-    const request = { kind: "increment", stamp: NO_SESSION, key: utf8(key), delta, keyspace } as const;
+    // An increment at `one` does not read first, and later reads need not see it.
+    const quorum: QuorumWrite | undefined = delta === 1n ? { level: "one", context: undefined } : undefined;
+    const request = {
+      kind: "increment",
+      stamp: NO_SESSION,
+      key: utf8(key),
+      delta,
+      keyspace,
+      quorum,
+    } as const;
     const { endedAt, hasFailed, startedAt } = await this.#ask(request, this.#anyMachine());
-    if (!hasFailed) this.#counters.get(key)!.increments.push({ delta, startedAt, endedAt });
+    const visibleAt = quorum === undefined ? endedAt : Number.POSITIVE_INFINITY;
+    if (!hasFailed) this.#counters.get(key)!.increments.push({ delta, startedAt, endedAt: visibleAt });
   }
 
   /** Reads the values, and most of the time replaces them. */

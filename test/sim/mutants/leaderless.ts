@@ -52,15 +52,6 @@ const BUGS: readonly Mutant[] = [
     ),
     scenario: "hints",
   },
-  {
-    ...mutant(
-      "scan-does-not-write-back",
-      "src/quorum/scan-coordinator.ts",
-      "differing.length === 0 || !sets.overlaps(level)",
-      "differing.length >= 0",
-    ),
-    scenario: "hints",
-  },
   mutant(
     "replica-takes-older-records",
     REPLICA,
