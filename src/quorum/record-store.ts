@@ -226,7 +226,7 @@ export class RecordStore {
     this.#deletions.set(shard, deletions);
     for (const { gte, lt } of spansOfShard(shard)) this.#batch.deleteRange(gte, lt);
     this.#dropPending((place) => place.shard === shard);
-    this.#trees.drop(shard);
+    this.#invalidateTree(shard);
     this.#whenWritten.push(done);
   }
 
@@ -251,10 +251,16 @@ export class RecordStore {
       const end = endOfRecords(shard, keyspace);
       if (!isLive(keyspace)) {
         this.#batch.deleteRange(recordKey({ shard, keyspace, key: NOTHING }), end);
-        this.#trees.drop(shard);
+        this.#invalidateTree(shard);
       }
       records.seek(end);
     }
+  }
+
+  /** The engine shows a deleted range until the batch is written, so a tree that is built before then is wrong too. */
+  #invalidateTree(shard: ShardId): void {
+    this.#trees.drop(shard);
+    this.#whenWritten.push(() => this.#trees.drop(shard));
   }
 
   /** Deletes what is on its way to the disk. */
