@@ -1,13 +1,17 @@
 import { parseAddress } from "../client/client.ts";
+import { DEFAULT_ADDRESSES } from "../client/connect-options.ts";
 import { UsageError } from "./command.ts";
-
-/** The cluster that `npm start` runs. */
-const DEFAULT_ADDRESSES = "127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003";
 
 /** The nodes to ask: from `--addr`, else the variable FLOTILLA_ADDR, else the local cluster. Throws `UsageError`. */
 export function addressesFrom(option: string | undefined, variable: string | undefined): string[] {
   const source = option !== undefined ? "--addr" : "FLOTILLA_ADDR";
   const addresses = (option ?? (variable || DEFAULT_ADDRESSES)).split(",").map((text) => text.trim());
+  if (addresses.some((address) => /[@/]/.test(address))) {
+    // The message must not quote a password.
+    throw new UsageError(
+      `${source} must be host:port, not a URL: use --user, --tls and --keyspace for the other parts.`,
+    );
+  }
   for (const address of addresses) {
     if (parseAddress(address) === undefined) {
       throw new UsageError(

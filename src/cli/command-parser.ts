@@ -71,6 +71,9 @@ export function parseLine(words: readonly Word[], surface: Surface, name = "flot
   } catch (error) {
     if (error instanceof UsageError) return { kind: "usage", message: escapeControls(error.message) };
     if (!(error instanceof CommanderError)) throw error;
+    if (error.code === "commander.helpDisplayed" && !asksForHelp(args, surface)) {
+      return { kind: "usage", message: MISPLACED_HELP };
+    }
     if (error.exitCode === 0) return { kind: "text", text: output.replace(/^Usage: +/, "Usage: ").trimEnd() };
     if (error.code === "commander.help") {
       // No command, or help on an unknown one: parsing that as a command suggests a correction.
@@ -81,6 +84,17 @@ export function parseLine(words: readonly Word[], surface: Surface, name = "flot
   }
   assert(planned !== undefined, "commander neither ran a command nor reported an error");
   return { kind: "action", action: planned, settings: settingsOf(program.opts()) };
+}
+
+const MISPLACED_HELP =
+  "the help option takes no other arguments. Name a host with --addr, and put -- before keys and values that begin with a dash.";
+
+/** `-h` may also be meant as the host option of redis-cli, or as a value. A write must not exit with 0 then. */
+function asksForHelp(args: readonly string[], surface: Surface): boolean {
+  if (surface !== "repl" && args.includes("--help")) return true;
+  const [name = "", ...rest] = args.slice(commandPosition(args));
+  const actions = findCommand(name)?.arguments[0]?.choices ?? [];
+  return ["-h", "--help"].includes(args.at(-1)!) && rest.slice(0, -1).every((word) => actions.includes(word));
 }
 
 /** Commands and their actions are case-insensitive, as in Redis. */

@@ -23,6 +23,8 @@ test("FLOTILLA_ variables get the values that Bun gives them, and others are ign
     "$NONE",
     `\${HOST}x`,
     `\${NONE:-d}`,
+    `\${NONE:-$HOST}:1`,
+    `\${NONE:-\${HOST}}`,
     "$FLOTILLA_2",
   ];
   const lines = [

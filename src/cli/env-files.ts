@@ -7,7 +7,7 @@ import { readTextFile } from "../env/text-file.ts";
 type Variables = Readonly<Record<string, string | undefined>>;
 
 /** An escaped dollar sign, `$NAME`, or a name in braces with an optional `:-default`. */
-const REFERENCE = /\\\$|\$(\w+)|\$\{(\w+)(?::-([^}]*))?\}/g;
+const REFERENCE = /\\\$|\$(\w+)|\$\{(\w+)(?::-((?:\$\{\w+\}|[^}])*))?\}/g;
 
 /** Adds the `FLOTILLA_` variables of the files in `directory`. File names, precedence and expansion follow Bun; the environment wins. */
 export function withEnvFiles(environment: Variables, directory = "."): Variables {
@@ -15,14 +15,16 @@ export function withEnvFiles(environment: Variables, directory = "."): Variables
   const files = [".env", `.env.${mode}`, ...(mode === "test" ? [] : [".env.local"]), `.env.${mode}.local`];
   const found = new Map(files.flatMap((file) => Object.entries(readVariables(join(directory, file)))));
   const expand = (name: string, enclosing: readonly string[]): string | undefined =>
-    environment[name] ??
-    found.get(name)?.replace(REFERENCE, (_, plain?: string, braced?: string, fallback = "") => {
-      const inner = plain ?? braced;
-      if (inner === undefined) return "$";
-      return enclosing.includes(inner) ? fallback : (expand(inner, [...enclosing, inner]) ?? fallback);
+    enclosing.includes(name)
+      ? undefined
+      : (environment[name] ?? substitute(found.get(name), [...enclosing, name]));
+  const substitute = (text: string | undefined, enclosing: readonly string[]): string | undefined =>
+    text?.replace(REFERENCE, (_, plain?: string, braced?: string, fallback?: string) => {
+      const name = plain ?? braced;
+      return name === undefined ? "$" : (expand(name, enclosing) ?? substitute(fallback, enclosing) ?? "");
     });
   const names = [...found.keys()].filter((name) => name.startsWith("FLOTILLA_"));
-  return { ...environment, ...Object.fromEntries(names.map((name) => [name, expand(name, [name])])) };
+  return { ...environment, ...Object.fromEntries(names.map((name) => [name, expand(name, [])])) };
 }
 
 function readVariables(path: string): Variables {

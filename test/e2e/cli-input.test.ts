@@ -46,6 +46,18 @@ function prompt(answers: string[] = []) {
   return { repl, say: (line: string) => repl.run(line).then(() => lines.splice(0).join("\n")) };
 }
 
+test("-h among other arguments is a usage error, not a successful command", async () => {
+  for (const command of ["flotilla -h db1 put k v", "flotilla put k -h"]) {
+    expect(await shell(command)).toMatchObject({ code: 2, errors: expect.stringContaining("--addr") });
+  }
+  expect((await shell("echo 'put k --help' | flotilla repl")).code).toBe(1);
+});
+
+test("the error for a URL as an address does not show its password", async () => {
+  const { code, errors } = await shell("flotilla ping", { FLOTILLA_ADDR: "redis://u:hunter,2@127.0.0.1:1" });
+  expect([code, errors.includes("hunter"), errors.includes("not a URL")]).toEqual([2, false, true]);
+});
+
 test("the command runs no code from the working directory, but reads its FLOTILLA_ variables", async () => {
   mkdirSync(join(directory, "project"));
   saved("project/preload.ts", 'console.log("preloaded");');
