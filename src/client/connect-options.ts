@@ -138,9 +138,9 @@ function locationOf(given: unknown): Location {
     const text = String(item).trim();
     if (!text.includes("://"))
       return text.includes("@") ? [text] : text.split(",").map((part) => part.trim());
-    const url = parseClusterUrl(text);
-    urls.push(url);
-    return url.addresses;
+    const listed = text.split(/,\s*(?=\w+:\/\/)/).map(parseClusterUrl);
+    urls.push(...listed);
+    return listed.flatMap(({ addresses }) => addresses);
   });
   if (new Set(urls.map((url) => JSON.stringify({ ...url, addresses: [] }))).size > 1) {
     throw new ArgumentError("addresses", "URLs that differ only in host and port", "different settings");

@@ -5,7 +5,6 @@
 import { BATCH_KEYS_MAX } from "../../protocol/limits.ts";
 import { type Consistency, type KeyValue, NO_SESSION } from "../../protocol/messages.ts";
 import { shardOfSlot } from "../../protocol/slots.ts";
-import { nameOfBytes } from "../lib/bytes.ts";
 import { BOOLEAN, VALUE } from "./answers.ts";
 import { FlotillaError } from "./errors.ts";
 import type { KeyRunner } from "./keyspace-runner.ts";
@@ -27,7 +26,7 @@ export function getMany(
 /** Deletes `keys`, and returns how many existed. A key that occurs twice counts once. */
 export async function deleteMany(runner: KeyRunner, keys: readonly Uint8Array[]): Promise<number> {
   // In a leaderless keyspace, two concurrent deletions of one key may both find it.
-  const distinct = new Map(keys.map((key) => [nameOfBytes(key), key]));
+  const distinct = new Map(keys.map((key) => [Buffer.from(key).toString("latin1"), key]));
   const results = await Promise.allSettled(
     Array.from(distinct.values(), (key) =>
       runner.run({ kind: "delete", stamp: NO_SESSION, key }, BOOLEAN, { slot: runner.slotOf(key) }),

@@ -4,6 +4,7 @@ import {
   ArgumentError,
   callback,
   flag,
+  ignoringIndex,
   integer,
   listOf,
   nullable,
@@ -49,7 +50,7 @@ const expiry = { ttlMs: integer(1), expiresAtMs: integer(0), keepTtl: flag };
 const quorumWrite = { consistency: quorumLevel, context: bytes };
 const levels = { read: quorumLevel, write: quorumLevel };
 
-const read = { key, options: optionsOf<ReadOptions>({ consistency }, SYNONYMS) };
+const read = { key, options: ignoringIndex(optionsOf<ReadOptions>({ consistency }, SYNONYMS)) };
 const replicaChange = { node, options: optionsOf({ shard }) };
 const writeOptions = optionsOf<WriteOptions>(quorumWrite, SYNONYMS);
 const expiryOptions = optionsOf<ExpiryOptions>(expiry, SYNONYMS);
@@ -96,7 +97,7 @@ export const SIGNATURES = {
   },
   expire: { key, ttlMs: ttlOrOptions },
   persist: { key },
-  delete: { key, options: writeOptions },
+  delete: { key, options: ignoringIndex(writeOptions) },
   increment: { key, delta: optional(int64), options: writeOptions },
   compareAndSet: { key, expected: optional(value), value: optional(value) },
   batch: { entries: listOf(entry), options: optionsOf<BatchOptions>({ atomic: flag }) },
@@ -140,8 +141,11 @@ export const SIGNATURES = {
   createToken: {},
   setRequirement: {
     name: oneOf("auth", "tls"),
-    // `flag` would read `null` as false, and lift the requirement.
-    isRequired: (...[given, ...rest]: Parameters<typeof flag>) => flag(given ?? undefined, ...rest),
+    // Stricter than `flag`: an unset variable must not lift the requirement.
+    isRequired: (given, name) => {
+      if (typeof given === "boolean") return given;
+      throw new ArgumentError(name, "a boolean", typeName(given));
+    },
   },
 
   ping: { address: optional(address) },

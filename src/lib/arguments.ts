@@ -44,8 +44,8 @@ export const text: Parser<string> = (value, name) => {
 
 /** A boolean, also in the unambiguous forms that configuration files and environment variables have. */
 export const flag: Parser<boolean | undefined> = (value, name) => {
-  if (value === true || value === 1 || value === "true") return true;
-  if (value === false || value === 0 || value === "false") return false;
+  if (value === true || value === 1 || value === "true" || value === "1") return true;
+  if (value === false || value === 0 || value === "false" || value === "0" || value === "") return false;
   if (value === null) return undefined;
   throw new ArgumentError(name, "a boolean", describeValue(value));
 };
@@ -123,6 +123,12 @@ export function optionsOf<Options>(
     }
     return parsed as Options;
   };
+}
+
+/** For methods that can be callbacks, as in `keys.map(store.get, store)`: an index or a falsy value means no options. */
+export function ignoringIndex<T>(parse: Parser<T>): Parser<T | undefined> {
+  return (value, name, method) =>
+    !value || typeof value === "number" ? undefined : parse(value, name, method);
 }
 
 /** Names the option that the caller probably meant, or else all options. */

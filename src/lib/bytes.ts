@@ -1,17 +1,17 @@
 const encoder = new TextEncoder();
-const decoder = new TextDecoder();
+const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 
 /** `text` as UTF-8. The caller owns the result. */
 export function utf8(text: string): Uint8Array {
   return encoder.encode(text);
 }
 
-/** Decodes UTF-8; invalid bytes become U+FFFD. */
+/** Decodes UTF-8; invalid bytes become U+FFFD. A leading U+FEFF is data; `decodeText` is for files. */
 export function fromUtf8(bytes: Uint8Array): string {
   return decoder.decode(bytes);
 }
 
-/** Each byte as a character: a key of a `Map`. A `Buffer` over the same memory would take several times as long. */
+/** Each byte as a character: a key of a `Map`. A `Buffer` over the same memory would take several times as long. Bun only. */
 export function nameOfBytes(bytes: Uint8Array): string {
   return Buffer.prototype.toString.call(bytes, "latin1");
 }

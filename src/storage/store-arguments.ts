@@ -1,5 +1,13 @@
 /** Parsers for the options of the embedded store's methods. */
-import { flag, optionsOf, type Parser, type Synonyms, text, unchecked } from "../lib/arguments.ts";
+import {
+  flag,
+  ignoringIndex,
+  optionsOf,
+  type Parser,
+  type Synonyms,
+  text,
+  unchecked,
+} from "../lib/arguments.ts";
 import type { KeySpan, ScanRange, WriteOptions } from "./engine.ts";
 import { invalid } from "./storage-error.ts";
 import { assertBytes } from "./write-batch.ts";
@@ -37,12 +45,12 @@ const write = { sync: flag, wal: flag };
 const read = { snapshot: unchecked, now: parseTime };
 const span = { gte: bound, lt: bound };
 
-export const parseWriteOptions = optionsOf<WriteOptions>(write);
+export const parseWriteOptions = ignoringIndex(optionsOf<WriteOptions>(write));
 export const parsePutOptions = optionsOf<WriteOptions & { expiresAt?: number }>(
   { ...write, expiresAt: unchecked },
   SYNONYMS,
 );
-export const parseReadOptions = optionsOf<Pick<ScanRange, "snapshot" | "now">>(read);
+export const parseReadOptions = ignoringIndex(optionsOf<Pick<ScanRange, "snapshot" | "now">>(read));
 export const parseSpan = optionsOf<KeySpan>(span, SYNONYMS);
 export const parseRange = optionsOf<ScanRange>(
   {

@@ -31,6 +31,12 @@ async function closedAddress(): Promise<string> {
   return `127.0.0.1:${port}`;
 }
 
+test("getText keeps a leading U+FEFF, and works as a callback", async () => {
+  await store.put("suite:bom", "\ufeffa,b");
+  const texts = Array.from(["suite:bom", "suite:none"], store.getText as never, store);
+  deepEqual(await Promise.all(texts), ["\ufeffa,b", undefined]);
+});
+
 test("text, bytes, numbers and missing keys", async () => {
   await store.put("suite:text", "grüße");
   equal(await store.getText("suite:text"), "grüße");
