@@ -27,3 +27,15 @@ test.each([
   for (const node of [n2, n3])
     expect(await cluster.answer(node, GET)).toEqual({ kind: "value", value, ageMs: 0 });
 });
+
+test("a read at quorum responds only when a majority has its result", async () => {
+  const cluster = new QuorumCluster(seededRandom(testSeed("leaderless reads")));
+  await cluster.pass(200);
+  cluster.lossPercent = 100;
+  await cluster.answer(n1, put("new", ONE));
+  await cluster.pass(1);
+  cluster.lossPercent = 0;
+  expect(await cluster.answer(n1, GET)).toMatchObject({ value: utf8("new") });
+  cluster.isolate(n1);
+  expect(await cluster.answer(n2, GET)).toMatchObject({ value: utf8("new") });
+});
