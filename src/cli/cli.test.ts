@@ -126,7 +126,7 @@ describe("replies and exit codes", () => {
     expect((await run("scan", "k")).out).toBe('"k1" "a"\n"k2" "b c"\n');
     expect((await run("scan", "--from", "k2", "--keys-only")).out).toBe('"k2"\n"l"\n');
     expect((await run("scan", "k", "--from", "a", "--to", "k2")).out).toBe('"k1" "a"\n');
-    const errors = '(more keys follow: raise --limit, or continue with --from "k1\\x00")\n';
+    const errors = "(more keys follow: raise --limit, or continue with --from k2)\n";
     expect(await run("scan", "--limit", "1")).toMatchObject({ out: '"k1" "a"\n', errors });
     expect(await run("--raw", "scan", "--limit", "1")).toMatchObject({ out: "k1\ta\n", errors });
     expect(await run("--raw", "scan", "--limit", "3")).toMatchObject({ errors: "" });

@@ -64,7 +64,7 @@ test("a long value is cut, and shows its length", () => {
     { key: utf8("a"), value: utf8("x".repeat(3000)) },
     { key: utf8("k".repeat(300)), value: utf8("1") },
   ];
-  const lines = shownText(entriesReply(entries, false, false), TERMINAL).split("\n");
+  const lines = shownText(entriesReply(entries, false), TERMINAL).split("\n");
   expect(lines.every((line) => Bun.stringWidth(line) <= TERMINAL.columns)).toBe(true);
   expect(lines[1]).toEndWith("(3000 bytes)");
   expect(lines[2]).toEndWith('(300 bytes)  "1"');

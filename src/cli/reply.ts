@@ -71,13 +71,12 @@ export function integerReply(value: bigint): Reply {
   };
 }
 
-/** `more`: the scan has entries after the last one. */
-export function entriesReply(entries: readonly KeyValue[], keysOnly: boolean, more: boolean): Reply {
-  const last = more ? entries.at(-1) : undefined;
-  const next = last && quoteIfNeeded(Buffer.concat([last.key, Uint8Array.of(0)]));
+/** `nextKey`: the key that follows the last entry, if there is one. */
+export function entriesReply(entries: readonly KeyValue[], keysOnly: boolean, nextKey?: Uint8Array): Reply {
+  const more = nextKey !== undefined;
   return {
     ok: true,
-    notice: next && `(more keys follow: raise --limit, or continue with --from ${next})`,
+    notice: nextKey && continuation(nextKey),
     text: (look) => {
       const lines = look.tables
         ? [entriesTable(entries, keysOnly, look)]
@@ -96,6 +95,13 @@ export function entriesReply(entries: readonly KeyValue[], keysOnly: boolean, mo
         entries.flatMap(({ key, value }) => (keysOnly ? [key, NEWLINE] : [key, TAB, value, NEWLINE])),
       ),
   };
+}
+
+function continuation(nextKey: Uint8Array): string {
+  const word = quoteIfNeeded(nextKey);
+  // A shell would read escapes and metacharacters differently, and the scan would skip keys.
+  const where = /^([\w:./@=+-]+|"[^\\$`!]*")$/.test(word) ? "" : " at the prompt";
+  return `(more keys follow: raise --limit, or continue${where} with --from ${word})`;
 }
 
 const NEWLINE = Uint8Array.of(0x0a);

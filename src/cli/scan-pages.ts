@@ -32,10 +32,9 @@ async function page(
   }
   if (next.done === true || entries.length === limit) {
     await scan.return();
-    return entriesReply(entries, keysOnly, next.done !== true);
+    return entriesReply(entries, keysOnly, next.done ? undefined : next.value.key);
   }
-  const { text, raw } = entriesReply(entries, keysOnly, false);
-  const { json } = entriesReply(entries, keysOnly, true);
+  const { text, raw, json } = entriesReply(entries, keysOnly, next.value.key);
   const from = next;
   return {
     ok: true,
