@@ -71,7 +71,9 @@ function setUp(
   const mode: Mode = {
     nodeFor: () => leader,
     relayFor: () => options.relay,
-    refused: () => {},
+    refused: () => {
+      if (options.isLeaderless === true && leader !== SELF) leader = nodeId("n3");
+    },
     sending: () => undefined,
     answered: () => {},
     answerAtOnce: () => undefined,
@@ -154,6 +156,17 @@ test("a node that becomes a leaderless replica executes a write after those that
   expect(sent.slice(1)).toMatchObject(
     ["first", "second", "third"].map((value) => ({ node: SELF, request: { value: utf8(value) } })),
   );
+});
+
+test("a write that came too late does not fail the other writes in flight to its replica", () => {
+  const { answers, sent, put, elect, wait } = setUp({ isLeaderless: true });
+  elect("n2");
+  put(1, "a");
+  put(2, "b");
+  answer(sent[0]!, errorResponse("TOO_LATE", "after its limit"));
+  wait(20);
+  wait(100);
+  expect(answers).toEqual([]);
 });
 
 test("the caller receives the leader's answer under its own request id", () => {

@@ -197,7 +197,9 @@ export class Forwarder implements ReplySink {
       this.#answer(slot, response);
       return;
     }
-    if (lane.target !== undefined) {
+    // After TOO_LATE the node still serves the shard. Leaving it would fail the other writes in flight.
+    const isLate = response.kind === "error" && response.error === "TOO_LATE";
+    if (lane.target !== undefined && !isLate) {
       const hint = response.kind === "error" ? response.leader?.node : undefined;
       lane.mode.refused(lane.shard, lane.target, hint);
     }
