@@ -110,6 +110,8 @@ function changeRegister(
         !(ifEarlier && willBe >= was);
       // The response reveals the record, so the record is replicated even if it is unchanged, as after a read.
       if (!applies) return change(before, oldValue ?? NOTHING_DONE);
+      // A concurrent deadline could replace a past one, but cannot undo a deletion.
+      if (hasExpired(expiresAt, nowMs)) return change(register(undefined), oldValue ?? DONE);
       return change({ ...before, deadline: { actor, stamp, expiresAt } }, oldValue ?? DONE);
     }
     case "increment":

@@ -9,10 +9,6 @@ export const REPLICAS_UNKNOWN = errorResponse(
   "this node does not know the replicas of the key yet; try again",
 );
 export const STOPPED = errorResponse("SHUTTING_DOWN", "this node is stopping; try again");
-export const PARTLY_WRITTEN = errorResponse(
-  "TIMEOUT",
-  "a part of the batch was written, and the rest may still be; write it again",
-);
 export const STAMP_ERRORS = {
   noTime: errorResponse("UNAVAILABLE", "this node does not know the time of the cluster yet; try again"),
   tooLate: errorResponse("TOO_LATE", "the write reached this node after its limit; nothing was done"),
@@ -36,5 +32,13 @@ export function failureOf(failure: WriteFailure, sets: ReplicaSets, level: Quoru
   return errorResponse(
     "TIMEOUT",
     `${what}, so fewer than ${needed} replicas have acknowledged the write; it may still take effect`,
+  );
+}
+
+/** The error for a batch that may have written some keys, while another key failed with `cause`. */
+export function partlyWritten(cause: ErrorResponse): ErrorResponse {
+  return errorResponse(
+    "TIMEOUT",
+    `a part of the batch may have been written; for one of its keys: ${cause.message}`,
   );
 }

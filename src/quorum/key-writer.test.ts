@@ -6,7 +6,7 @@ import { withoutSiblings } from "../../protocol/siblings.ts";
 import { LWW, QuorumCluster } from "../../test/support/quorum/quorum-cluster.ts";
 import { expire, GET, increment, put, remove } from "../../test/support/quorum/requests.ts";
 import { testSeed } from "../../test/support/seed.ts";
-import { fromUtf8 } from "../lib/bytes.ts";
+import { fromUtf8, utf8 } from "../lib/bytes.ts";
 import { seededRandom } from "../lib/prng.ts";
 
 const [n1, n2, n3] = [nodeId("n1"), nodeId("n2"), nodeId("n3")];
@@ -124,3 +124,39 @@ describe("while the other replicas are silent", () => {
     expect(await cluster.answer(n1, remove())).toEqual(TRUE);
   });
 });
+
+test("with R + W > N, a put at one follows the writes of all replicas that it can reach", async () => {
+  const cluster = await missedByN3({ write: "one", read: "all" }, put("old"));
+  expect(await cluster.answer(n3, put("new"))).toEqual(TRUE);
+  expect(await read(cluster)).toBe("new");
+});
+
+test("a concurrent deadline does not revive a key that a past deadline has deleted", async () => {
+  const cluster = clusterOf({ write: "one", read: "one" });
+  await cluster.answer(n1, put("old", { level: "all", context: undefined }));
+  cluster.isolate(n1);
+  expect(await cluster.answer(n1, expire(0))).toEqual(TRUE);
+  await cluster.pass(10);
+  expect(await cluster.answer(n2, expire(60_000))).toEqual(TRUE);
+  cluster.heal();
+  await cluster.pass(500);
+  expect(await read(cluster)).toBeUndefined();
+});
+
+test.each(["succeeds", "times out"])(
+  "a batch has an unknown outcome if one key is refused and another %s",
+  async (other) => {
+    const cluster = clusterOf({ conflicts: "siblings" });
+    const quorum = { level: undefined, context: undefined };
+    for (let i = 0; i < 100; i++) void cluster.execute(n1, put(`v${i}`, quorum));
+    await cluster.pass(100);
+    if (other === "times out") {
+      for (const node of [n2, n3]) cluster.members.get(node)!.engine.write = () => new Promise(() => {});
+    }
+    const entries = ["k", "other"].map((key) => ({ key: utf8(key), value: utf8("v") }));
+    expect(await cluster.answer(n1, { ...remove(quorum), kind: "batch", entries })).toMatchObject({
+      error: "TIMEOUT",
+      message: expect.stringContaining("100 concurrent values"),
+    });
+  },
+);

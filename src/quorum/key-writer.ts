@@ -13,7 +13,7 @@ import { type Change, type ChangeAt, changeOf, type KeyWrite } from "./changes.t
 import { decodeRecord, encodeRecord, latestStampOf } from "./core/record-format.ts";
 import type { ReplicaSets } from "./core/replica-sets.ts";
 import { type Actor, NO_STAMP, nextActor, type Stamp } from "./core/version.ts";
-import { failureOf, PARTLY_WRITTEN, REPLICAS_UNKNOWN, STAMP_ERRORS, unreachable } from "./errors.ts";
+import { failureOf, partlyWritten, REPLICAS_UNKNOWN, STAMP_ERRORS, unreachable } from "./errors.ts";
 import type { QuorumContext } from "./quorum-context.ts";
 import type { ReadCoordinator } from "./read-coordinator.ts";
 import { type QueuedWrite, ReadRounds } from "./read-rounds.ts";
@@ -70,15 +70,15 @@ export class KeyWriter {
   writeBatch(shard: ShardId, batch: Batch, sets: ReplicaSets, settings: QuorumSettings, reply: Reply): void {
     const { entries, keyspace, quorum, stamp } = batch;
     let left = entries.length;
-    let done = 0;
+    let mayHaveWritten = false;
     let failure: ErrorResponse | undefined;
     const collect = (response: ClientResponse) => {
       if (response.kind === "error") failure ??= response;
-      else done++;
+      mayHaveWritten ||= response.kind !== "error" || ERRORS[response.error].outcome === "unknown";
       left--;
       if (left > 0) return;
-      const isPartial = failure !== undefined && done > 0 && ERRORS[failure.error].retryable;
-      reply(isPartial ? PARTLY_WRITTEN : (failure ?? { kind: "boolean", value: true }));
+      if (failure === undefined) reply({ kind: "boolean", value: true });
+      else reply(mayHaveWritten ? partlyWritten(failure) : failure);
     };
     const limit = limitOf(batch);
     for (const { key, value } of entries) {
@@ -183,5 +183,5 @@ function readLevelWithoutMajority(
   if (sets.overlaps(level)) return "quorum";
   // These writes affect only what the coordinator has, so it first fetches what the client could read.
   const needsValue = kind === "expire" || (kind === "delete" && settings.conflicts !== "lww");
-  return needsValue ? settings.read : "one";
+  return needsValue || sets.overlaps(level, settings.read) ? settings.read : "one";
 }

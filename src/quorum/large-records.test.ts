@@ -44,12 +44,30 @@ test("siblings that exceed a frame after a partition are replicated, and can be 
   }
   cluster.latencyMsMax = 1;
   cluster.heal();
-  for (const expected of [["n3"], ["n2", "ok"], ["n1", "ok"], ["ok"]]) {
+  for (const expected of [["n3"], ["n1", "ok"], ["n2", "ok"], ["ok"]]) {
     const response = await cluster.answer(n1, { ...GET, consistency: "all" });
     if (response.kind !== "siblings") throw new Error(`found ${response.kind}`);
     expect(response.values.map((value) => fromUtf8(value.subarray(0, 2)))).toEqual(expected);
     expect(await cluster.answer(n1, put("ok", { level: "all", context: response.context }))).toMatchObject({
       value: true,
     });
+  }
+});
+
+test("oversized siblings that two nodes wrote in turns can all be read and deleted with their contexts", async () => {
+  const cluster = newCluster();
+  cluster.stop(nodeId("n3"));
+  cluster.isolate(n1);
+  for (const [at, letter] of [..."abcd"].entries()) {
+    await cluster.answer(cluster.nodes[at % 2]!, put(letter.repeat(6_000_000), ONE));
+    await cluster.pass(10);
+  }
+  cluster.latencyMsMax = 1;
+  cluster.heal();
+  for (const expected of ["ad", "bd", "c", ""]) {
+    const response = await cluster.answer(n1, GET);
+    if (response.kind !== "siblings") throw new Error(`found ${response.kind}`);
+    expect(response.values.map((value) => fromUtf8(value.subarray(0, 1))).join("")).toBe(expected);
+    await cluster.answer(n1, remove({ level: undefined, context: response.context }));
   }
 });

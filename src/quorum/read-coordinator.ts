@@ -72,8 +72,8 @@ export class ReadCoordinator {
   }
 
   /**
-   * Reads without read repair, because a write follows. The observer owns its record, and gets `undefined` if the replicas have nothing new
-   * for this node. The read fails after `waitMs`, or after the request timeout.
+   * Merges the replicas' records into this node's store, without read repair, because a write follows. With a finite `waitMs`, the read waits
+   * that long for all reachable replicas, even if they are too few for `level`.
    */
   readForWrite(
     place: Place,
@@ -96,7 +96,7 @@ export class ReadCoordinator {
     const durable = store.durable(place);
     const ownBit = sets.bitOf(self);
     if (sets.isEnough(level, ownBit)) {
-      observer.read(writeWaitMs === undefined ? durable : undefined);
+      observer.read(durable);
       return;
     }
     // Borrowed from the engine, and needed until the others have answered.
@@ -196,8 +196,12 @@ export class ReadCoordinator {
     if (theirs !== undefined) this.#context.observe(latestStampOf(theirs));
     if (theirs !== undefined && theirs !== read.own) {
       const merged = read.merged === undefined ? theirs : mergeEncoded(read.merged, theirs);
+      const isNew = merged !== read.merged;
       // The bytes are a part of a frame.
       read.merged = merged === theirs ? theirs.slice() : merged;
+      const { setsOf, store } = this.#context;
+      if (isNew && read.writeWaitMs !== undefined && setsOf(read.place.shard) !== undefined)
+        store.merge(read.place, read.merged);
     }
     this.#advance(read);
   }
@@ -233,10 +237,11 @@ export class ReadCoordinator {
   #advance(read: PendingRead): void {
     const { answered, failed, level, observer, sets } = read;
     const isOver = (answered | failed) === sets.allBits;
+    const failsEarly = !Number.isFinite(read.writeWaitMs);
     if (observer !== undefined && sets.isEnough(level, answered)) {
       read.observer = undefined;
       this.#finish(read, observer);
-    } else if (observer !== undefined && (isOver || !sets.canBeEnough(level, failed))) {
+    } else if (observer !== undefined && (isOver || (failsEarly && !sets.canBeEnough(level, failed)))) {
       read.observer = undefined;
       observer.failed();
     }
@@ -249,12 +254,8 @@ export class ReadCoordinator {
   /** Answers at once if the replicas agree, or if the level makes no promise about the next read. */
   #finish(read: PendingRead, observer: ReadObserver): void {
     const { merged } = read;
-    if (read.writeWaitMs !== undefined) {
-      observer.read(merged === read.own ? undefined : merged);
-      return;
-    }
     // A later read of as many replicas meets one of those that have answered this one.
-    const promises = read.sets.overlaps(read.level);
+    const promises = read.writeWaitMs === undefined && read.sets.overlaps(read.level);
     if (!promises || !this.#disagree(read)) {
       observer.read(merged);
       return;

@@ -62,19 +62,24 @@ export function liveValueOf(record: QuorumRecord | undefined, nowMs: number): Li
   }
 }
 
-/** The newest values that fit into a response. The context excludes the others, so a write with it leaves them for the next read. */
+/**
+ * The newest value, and the oldest others that fit into a response: a context cannot cover an actor's value without its older ones. The context
+ * excludes the omitted values, so a write with it leaves them for the next read.
+ */
 function siblingsResponse(record: SiblingsRecord, nowMs: number): ClientResponse {
-  const values: Uint8Array[] = [];
+  const live = record.values.filter(({ expiresAt }) => !hasExpired(expiresAt, nowMs));
+  // A write that was retried on another node is stored twice.
+  const distinct = live.filter(
+    ({ value }, at) => live.findLastIndex((other) => equalBytes(other.value, value)) === at,
+  );
   const omitted: Sibling[] = [];
-  let bytes = 0;
-  for (const sibling of record.values.toReversed()) {
-    const { expiresAt, value } = sibling;
-    // A write that was retried on another node is stored twice.
-    if (hasExpired(expiresAt, nowMs) || values.some((other) => equalBytes(other, value))) continue;
-    bytes += value.length;
-    if (bytes <= SIBLINGS_BYTES_MAX) values.unshift(value);
-    else omitted.unshift(sibling);
+  let bytes = distinct.at(-1)?.value.length ?? 0;
+  for (const sibling of distinct.slice(0, -1)) {
+    const isAfterOmitted = omitted.some(({ actor }) => actor === sibling.actor);
+    if (isAfterOmitted || bytes + sibling.value.length > SIBLINGS_BYTES_MAX) omitted.push(sibling);
+    else bytes += sibling.value.length;
   }
+  const values = distinct.filter((sibling) => !omitted.includes(sibling)).map(({ value }) => value);
   const seen = record.seen.map((dot) => {
     const oldest = omitted.find(({ actor }) => actor === dot.actor);
     return oldest === undefined ? dot : { actor: dot.actor, stamp: (oldest.stamp - 1) as Stamp };

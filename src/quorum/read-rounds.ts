@@ -68,17 +68,13 @@ export class ReadRounds<Write extends QueuedWrite> {
   }
 
   #read(queue: Queue<Write>): void {
-    const { setsOf, store } = this.#context;
     const { writes } = queue;
     const { place, readLevel, readWaitMs } = writes[0]!;
     const served = writes.length;
     // Later writes share the failure, or else they would wait for two timeouts.
     const failed = (): void => this.#release(queue, writes.length, true);
-    const read = (record: Uint8Array | undefined): void => {
-      if (record !== undefined && setsOf(place.shard) !== undefined) store.merge(place, record);
-      this.#release(queue, served, false);
-    };
-    const sets = setsOf(place.shard);
+    const read = (): void => this.#release(queue, served, false);
+    const sets = this.#context.setsOf(place.shard);
     if (sets === undefined) failed();
     else this.#reads.readForWrite(place, sets, readLevel!, readWaitMs, { read, failed });
   }

@@ -57,9 +57,12 @@ export class ReplicaSets {
     return true;
   }
 
-  /** Whether any two requests with this level have a replica in common. */
-  overlaps(level: QuorumLevel): boolean {
-    return this.#sets.every((set) => 2 * repliesNeeded(level, countBits(set)) > countBits(set));
+  /** Whether any two requests with these levels have a replica in common. */
+  overlaps(level: QuorumLevel, other: QuorumLevel = level): boolean {
+    return this.#sets.every((set) => {
+      const replicas = countBits(set);
+      return repliesNeeded(level, replicas) + repliesNeeded(other, replicas) > replicas;
+    });
   }
 
   /** Whether the replicas that have not failed can still be enough. */

@@ -194,7 +194,8 @@ export class LeaderlessClients {
     while (!this.#isStopped) {
       const dice = random.below(20);
       const pick = (keys: readonly string[]) => keys[random.below(keys.length)]!;
-      if (dice < 10) await this.#useRegister(pick(REGISTERS));
+      if (dice === 0) await this.#overwriteDeadline();
+      else if (dice < 10) await this.#useRegister(pick(REGISTERS));
       else if (dice < 13) await this.#useCounter(pick(COUNTERS));
       else if (dice < 16) await this.#useSiblings(pick(SIBLINGS));
       else if (dice < 19) await this.#useLoosely(pick(LOOSE));
@@ -272,22 +273,49 @@ export class LeaderlessClients {
     }
   }
 
-  /** Deletes a register by a deadline in the past, with a timestamp that is ahead of the other nodes' clocks. */
+  /** Deletes a register by a deadline in the past. */
   async #expireAhead(key: string): Promise<void> {
+    const request = this.#deadlineAhead(key, 1);
+    const { endedAt, hasFailed, response, startedAt } = await this.#ask(request, this.#anyMachine());
+    if (response?.kind === "boolean" && !response.value) this.#keepRead(key, undefined, startedAt, endedAt);
+    else if (!hasFailed) this.#registers.get(key)!.writes.push({ value: undefined, startedAt, endedAt });
+  }
+
+  /** A put must remove the deadline that was acknowledged before it. No other client uses the key. */
+  async #overwriteDeadline(): Promise<void> {
+    const key = `ttl${this.#serial++}`;
+    const target = { key: utf8(key), keyspace: this.#keyspaces.get("lww")! };
+    const requests: readonly ClientRequest[] = [
+      { ...PUT, ...target, value: utf8("old") },
+      this.#deadlineAhead(key, Date.UTC(2100, 0)),
+      { ...PUT, ...target, value: utf8("new") },
+      { ...target, kind: "ttl", form: "at", consistency: "quorum" },
+    ];
+    for (const request of requests) {
+      const { response } = await this.#ask(request, this.#anyMachine());
+      if (response === undefined) return;
+      if (response.kind === "integer" && response.value !== -1n) {
+        this.#options.fail(
+          `leaderless key ${key} has the deadline ${response.value} after a put without one`,
+        );
+      }
+    }
+  }
+
+  /** Sets a deadline with a timestamp that is ahead of the other nodes' clocks. */
+  #deadlineAhead(key: string, expiryMs: number): ClientRequest {
     const request: ClientRequest = {
       kind: "expire",
       stamp: NO_SESSION,
       key: utf8(key),
       expiry: "at",
-      expiryMs: 1,
+      expiryMs,
       condition: ANY_DEADLINE,
       answersOld: false,
       keyspace: this.#keyspaces.get("lww")!,
     };
     setClock(request, stampAt(this.#options.clock.wallMs() + CLOCK_AHEAD_MS));
-    const { endedAt, hasFailed, response, startedAt } = await this.#ask(request, this.#anyMachine());
-    if (response?.kind === "boolean" && !response.value) this.#keepRead(key, undefined, startedAt, endedAt);
-    else if (!hasFailed) this.#registers.get(key)!.writes.push({ value: undefined, startedAt, endedAt });
+    return request;
   }
 
   #newValue(): string {
