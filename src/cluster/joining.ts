@@ -1,7 +1,7 @@
 import type { ErrorName } from "../../protocol/errors.ts";
 import { FIRST_LEVEL, featuresAt } from "../../protocol/features.ts";
 import type { Join, JoinedCluster, Topology } from "../../protocol/messages.ts";
-import type { Requirement } from "../../protocol/requirements.ts";
+import { REQUIREMENTS, type Requirement } from "../../protocol/requirements.ts";
 import { Client } from "../client/cluster-client.ts";
 import { FlotillaError } from "../client/errors.ts";
 import type { Env, Transport } from "../env/env.ts";
@@ -103,11 +103,18 @@ async function ask(
   const login = token === undefined ? {} : { user: JOINING_USER, password: token };
   const client = await Client.open({ addresses, requestTimeoutMs: ATTEMPT_MS, ...login }, env);
   try {
-    const { featureLevel = FIRST_LEVEL.level } = await client.status({ scope: "node" });
+    const { featureLevel = FIRST_LEVEL.level, tls } = await client.status({ scope: "node" });
     const { program, ...rest } = node;
     // Nodes of the first release refuse a join that names a program.
     if (program !== undefined && featuresAt(() => featureLevel).isActive("programs")) {
-      return await client.join({ ...rest, program });
+      const cluster = await client.join({ ...rest, program });
+      if (cluster.requires !== undefined) return cluster;
+      // Version 0.2.0 does not announce its requirements.
+      const enforced = {
+        auth: token !== undefined && (await demandsLogin(env, addresses)),
+        tls: tls?.isRequired,
+      };
+      return { ...cluster, requires: REQUIREMENTS.filter((name) => enforced[name]) };
     }
     return await client.join(rest).catch((error: FlotillaError) => {
       // The level has risen since the answer to `status`, or that node had not heard of it yet.
@@ -116,6 +123,21 @@ async function ask(
     });
   } finally {
     client.close();
+  }
+}
+
+/** A failed check counts as `true`: the token is used up by now, and the node must not start unprotected. */
+async function demandsLogin(
+  env: Pick<Env, "clock" | "random" | "transport">,
+  addresses: readonly string[],
+): Promise<boolean> {
+  try {
+    const client = await Client.open({ addresses, requestTimeoutMs: ATTEMPT_MS }, env);
+    await client.status({ scope: "node" }).finally(() => client.close());
+    return false;
+  } catch (error) {
+    if (!(error instanceof FlotillaError)) throw error;
+    return error.code !== "DENIED";
   }
 }
 

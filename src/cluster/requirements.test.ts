@@ -36,8 +36,22 @@ test.each([
   expect<unknown>(setUp(options).apply()).toEqual({ auth, tls });
 });
 
-test("a node that joins just before the requirements are recorded inherits them", () => {
-  expect(setUp().requirements.inherited).toEqual(["auth", "tls"]);
+test.each([
+  [{}, BOTH],
+  [{ n2: null }, BOTH],
+  [{ n2: null, level: 2 }, BOTH],
+  [{ hasAdministrator: false }, BOTH],
+  [{ n2: ["auth"] }, ["auth"]],
+])("with %j and nothing recorded, a joining node inherits %j", (options, inherited) => {
+  expect<unknown>(setUp(options).requirements.inherited).toEqual(inherited);
+});
+
+test("a joining node inherits a lifted requirement until a member has dropped it", () => {
+  const { apply, enforced, requirements } = setUp();
+  apply([{ kind: "changeRequirement", name: "auth", from: "off", to: "lifted" }]);
+  expect(requirements.inherited).toContain("auth");
+  enforced.n2 = [];
+  expect(requirements.inherited).toEqual([]);
 });
 
 test("a lifted requirement is not recorded again until a member has dropped it", () => {

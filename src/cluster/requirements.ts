@@ -28,9 +28,12 @@ export class Requirements {
     this.#deps = deps;
   }
 
-  /** What a joining node must enforce: the recorded requirements, and those that are about to be recorded. */
+  /** What a joining node must enforce: the recorded requirements, and those that every member with a known setting enforces. */
   get inherited(): readonly Requirement[] {
-    return REQUIREMENTS.filter((name) => this.#nextState(name) === "required");
+    const { requirements } = this.#deps.facts();
+    return REQUIREMENTS.filter(
+      (name) => requirements[name] === "required" || (this.isEnforcedByAny(name) && !this.#isOffOnAny(name)),
+    );
   }
 
   isEnforcedByAny(name: Requirement): boolean {
@@ -64,11 +67,13 @@ export class Requirements {
   }
 
   #nextState(name: Requirement): RequirementState {
-    const { enforcedBy, facts } = this.#deps;
-    const state = facts().requirements[name];
+    const state = this.#deps.facts().requirements[name];
     if (state === "off" && this.#validate(name) === undefined) return "required";
-    const hasDropped = (node: NodeId) => enforcedBy(node)?.includes(name) === false;
-    return state === "lifted" && this.#members.some(hasDropped) ? "off" : state;
+    return state === "lifted" && this.#isOffOnAny(name) ? "off" : state;
+  }
+
+  #isOffOnAny(name: Requirement): boolean {
+    return this.#members.some((node) => this.#deps.enforcedBy(node)?.includes(name) === false);
   }
 
   /** Why the requirement cannot be recorded now, or `undefined`. */
