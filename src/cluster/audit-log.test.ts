@@ -83,17 +83,21 @@ test("a full disk is logged once, and stops nothing", () => {
   expect(log.lines).toHaveLength(1);
 });
 
-test("denied changes are limited in length and rate, and do not suppress other changes", () => {
-  const fs = new MemoryFileSystem();
-  const { audit } = start(fs);
-  const rules = Array.from({ length: 20 }, () => `~${"\u009b".repeat(200)}`);
-  const sink = audit.watch({ kind: "changeUser", user: "app", rules, forwarded: false }, ADMIN, {
-    reply: () => {},
-  });
-  for (let i = 0; i < 150; i++)
-    sink.reply(i, { kind: "error", error: "DENIED", message: "no", leader: undefined });
-  expect(linesOf(fs)).toHaveLength(100);
-  expect(fs.open("data/audit.log", "read").size()).toBeLessThan(100 * 2048);
-  sink.reply(0, { kind: "boolean", value: true });
-  expect(linesOf(fs).at(-1)).toMatchObject({ details: { rules }, result: "done" });
-});
+test.each(["DENIED", "BAD_REQUEST", "UNAVAILABLE"] as const)(
+  "changes that fail with %s are limited in length and rate, and do not suppress others",
+  (error) => {
+    const fs = new MemoryFileSystem();
+    const { audit } = start(fs);
+    const rules = Array.from({ length: 20 }, () => `~${"\u009b".repeat(200)}`);
+    const sink = audit.watch({ kind: "changeUser", user: "app", rules, forwarded: false }, ADMIN, {
+      reply: () => {},
+    });
+    for (let i = 0; i < 150; i++) sink.reply(i, { kind: "error", error, message: "no", leader: undefined });
+    expect(linesOf(fs)).toHaveLength(100);
+    expect(fs.open("data/audit.log", "read").size()).toBeLessThan(100 * 2048);
+    sink.reply(0, { kind: "error", error: "TIMEOUT", message: "may be applied", leader: undefined });
+    expect(linesOf(fs)).toHaveLength(101);
+    sink.reply(0, { kind: "boolean", value: true });
+    expect(linesOf(fs).at(-1)).toMatchObject({ details: { rules }, result: "done" });
+  },
+);

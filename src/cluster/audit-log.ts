@@ -2,6 +2,7 @@
  * The audit log of a node: a line of JSON for each change that a client has asked this node for, and for refused attempts. It is a file in
  * the data directory. When it is full, it becomes `audit.log.1`, and so on.
  */
+import { ERRORS } from "../../protocol/errors.ts";
 import type { AdminRequest, ClientRequest } from "../../protocol/messages.ts";
 import type { ReplySink } from "../../protocol/request-handler.ts";
 import { type Clock, FileError, type FileHandle, type FileSystem, type Log } from "../env/env.ts";
@@ -12,7 +13,7 @@ import { auditLine, resultOf, userChangeDetails } from "./audit-text.ts";
 export const AUDIT_FILE = "audit.log";
 const FILE_BYTES_MAX = 16 * 1024 * 1024;
 const OLD_FILES = 4;
-const DENIALS_PER_MINUTE_MAX = 100;
+const FAILURES_PER_MINUTE_MAX = 100;
 
 /** Which requests of operators are changes. TypeScript asks for an answer for each new one. */
 const IS_CHANGE: Readonly<Record<AdminRequest["kind"], boolean>> = {
@@ -54,7 +55,7 @@ export class AuditLog implements Audit {
   readonly #parts: AuditLogParts;
   #file: FileHandle | undefined;
   #size = 0;
-  #denials = { minute: 0, count: 0 };
+  #failures = { minute: 0, count: 0 };
   #hasFailed = false;
   #isStarted = false;
 
@@ -71,7 +72,7 @@ export class AuditLog implements Audit {
     return {
       reply: (requestId, response) => {
         const hasFailed = response.kind === "error";
-        if (!hasFailed || response.error !== "DENIED" || this.#admitDenial()) {
+        if (!hasFailed || ERRORS[response.error].outcome === "unknown" || this.#admitFailure()) {
           const details = request.kind === "changeUser" ? userChangeDetails(request, hasFailed) : fields;
           this.record({ event: request.kind, user, client: address, details, result: resultOf(response) });
         }
@@ -107,11 +108,11 @@ export class AuditLog implements Audit {
     this.#close();
   }
 
-  /** Limits the rate of denied changes, with which any user could otherwise rotate the history away. */
-  #admitDenial(): boolean {
+  /** Limits the rate of failed changes, with which any user could otherwise rotate the history away. */
+  #admitFailure(): boolean {
     const minute = Math.floor(this.#parts.clock.wallMs() / 60_000);
-    if (minute !== this.#denials.minute) this.#denials = { minute, count: 0 };
-    return ++this.#denials.count <= DENIALS_PER_MINUTE_MAX;
+    if (minute !== this.#failures.minute) this.#failures = { minute, count: 0 };
+    return ++this.#failures.count <= FAILURES_PER_MINUTE_MAX;
   }
 
   #close(): void {

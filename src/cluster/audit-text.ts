@@ -31,7 +31,10 @@ export function userChangeDetails({ user, rules }: ChangeUser, hasFailed: boolea
     if (!hasFailed) return rule;
     return typeof withRule(newUser(user), rule) === "string" ? REDACTED : redactRule(rule, REDACTED);
   };
-  return { user: hasFailed ? redactRule(user, REDACTED) : user, rules: rules?.map(redact) ?? "deleted" };
+  return {
+    user: hasFailed ? redactRule(user, REDACTED) : redact(user),
+    rules: rules?.map(redact) ?? "deleted",
+  };
 }
 
 function toJson(value: object): string {
