@@ -119,8 +119,11 @@ function commandsOf(rules: readonly string[], known: readonly NamedCommand[]): A
     }
     const [, command, argument] = /^\+(.+)\|(.+)$/.exec(rule) ?? [];
     if (names.length > 0 || command === undefined) continue;
-    const before = allowed.get(command) ?? [];
-    if (before !== "always") allowed.set(command, [...before, argument!]);
+    for (const { name, aliasOf } of known) {
+      if (name !== command && aliasOf !== command) continue;
+      const before = allowed.get(name) ?? [];
+      if (before !== "always") allowed.set(name, [...before, argument!]);
+    }
   }
   return allowed;
 }

@@ -42,6 +42,8 @@ test.each([
   ["+@all -set -del", "PUT a 1", false],
   ["+@all -set -del", "DELETE a", false],
   ["+set", "PUT a 1", true],
+  ["+set|a", "PUT a 1", true],
+  ["+set|a", "PUT b 1", false],
   ["+put", "PUT a 1", true],
   ["+put", "SET a 1", false],
   ["+select|1", "SELECT 1", true],
@@ -178,4 +180,10 @@ test.each<[string, Word[]]>([
 ])("an invalid user is not created: %s", async (error, args) => {
   expect(await setUser(...args)).toContain(error);
   expect(await admin.call("ACL", "USERS")).not.toContain("bad");
+});
+
+test("a password in place of the user name stays out of the audit log", async () => {
+  expect(await setUser(">misplaced", "on")).toBe("+OK");
+  expect(await admin.call("ACL", "DELUSER", ">misplaced")).toBe(":1");
+  expect(auditLog()).not.toContain("misplaced");
 });
