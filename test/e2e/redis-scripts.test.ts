@@ -87,3 +87,17 @@ test("RESTORE takes IDLETIME or FREQ, but not both", async () => {
   using client = await connect("n1");
   expect(await client.call("RESTORE", "k", "0", "x", "FREQ", "1", "IDLETIME", "1")).toBe("-ERR syntax error");
 });
+
+test("BITOP with a key that is repeated thousands of times stays within the limits of a script", async () => {
+  using client = await connect("n1");
+  const script = `
+    redis.call('set', KEYS[1], ('x'):rep(1e5))
+    local sources, counts = {}, {}
+    for i = 1, 3001 do sources[i] = KEYS[1] end
+    for i, case in ipairs({{'xor', 3000}, {'xor', 3001}, {'and', 3000}, {'or', 3000}}) do
+      assert(redis.call('bitop', case[1], KEYS[2], unpack(sources, 1, case[2])) == 1e5)
+      counts[i] = redis.call('bitcount', KEYS[2], -1, -1)
+    end
+    return table.concat(counts)`;
+  expect(await client.call("EVAL", script, "2", "{bits}in", "{bits}out")).toBe("$4\r\n0444");
+});

@@ -181,17 +181,22 @@ function combine(keys: KeyAccess, args: Arguments, reply: RespWriter): void {
   if (isNot && args.length !== 4) {
     throw new CommandError("ERR BITOP NOT must be called with a single source key.");
   }
-  // A value is borrowed until the next one is read.
-  const sources = args.slice(3).map((key) => new Uint8Array(keys.get(key) ?? NOTHING));
-  const result = new Uint8Array(Math.max(...sources.map(({ length }) => length)));
-  if (isNot) for (let i = 0; i < result.length; i++) result[i] = ~sources[0]![i]!;
-  else {
-    result.set(sources[0]!);
-    for (const source of sources.slice(1)) {
-      for (let i = 0; i < result.length; i++) result[i] = operation!(result[i]!, source[i] ?? 0);
-    }
+  const [first, ...others] = withoutRepeatedPairs(args.slice(3));
+  let result = new Uint8Array(keys.get(first!) ?? NOTHING);
+  if (isNot) for (let i = 0; i < result.length; i++) result[i] = ~result[i]!;
+  for (const key of others) {
+    const source = keys.get(key) ?? NOTHING;
+    if (source.length > result.length) result = new Uint8Array(result.buffer.transfer(source.length));
+    for (let i = 0; i < source.length; i++) result[i] = operation!(result[i]!, source[i]!);
+    if (name === "AND") result.fill(0, source.length);
   }
   if (result.length > 0) keys.set(args[2]!, result);
   else keys.delete(args[2]!);
   reply.integer(result.length);
+}
+
+/** Keeps each key once or twice, by the parity of its count. The result is the same, and the stored data bounds the work. */
+function withoutRepeatedPairs(keys: readonly Uint8Array[]): readonly Uint8Array[] {
+  const groups = Map.groupBy(keys, (key) => Buffer.from(key).toString("latin1"));
+  return [...groups.values()].flatMap((group) => group.slice(0, 2 - (group.length % 2)));
 }
