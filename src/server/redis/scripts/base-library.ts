@@ -10,6 +10,8 @@ const UNSIGNED_LONG_MAX = 2n ** 64n - 1n;
 /** Lua's limit for the results of a C function. */
 const RESULTS_MAX = 8000;
 const BYTECODE_MARK = 27;
+/** The interpreter's C library reads this as 0, unlike that of Redis. */
+const BARE_HEX_PREFIX = /^\s*[+-]?0x\.?\s*$/i;
 
 export const BASE_OVERRIDES: Overrides = {
   // As in Redis, the caller gets the error of a command as a string.
@@ -30,8 +32,9 @@ export const BASE_OVERRIDES: Overrides = {
   tonumber: (stack, original) => {
     const base = stack.isAbsent(2) ? 10 : toInt(stack.number(2));
     const count = original();
-    if (base !== 10 && stack.type(-1) === LUA_TYPE.number)
-      stack.pushNumber(parseUnsignedLong(stack.latin1(1), base));
+    if (stack.type(-1) !== LUA_TYPE.number) return count;
+    if (stack.number(-1) === 0 && BARE_HEX_PREFIX.test(stack.latin1(1))) stack.pushNil();
+    else if (base !== 10) stack.pushNumber(parseUnsignedLong(stack.latin1(1), base));
     return count;
   },
   // Lua's own test of the range overflows.

@@ -10,6 +10,7 @@ describe("the time limit stops", () => {
   const run = scriptHost({ runMsMax: 30 });
   test.each([
     "while true do end",
+    "load(function() while true do end end)",
     "while true do pcall(function() while true do end end) end",
     "while true do redis.pcall('echo', 'x') end",
     "local f = function() while true do end end return xpcall(f, f)",
@@ -189,4 +190,12 @@ test("a variadic function with many parameters stays within its stack", () => {
     for i = 1, 100 do sum = sum + coroutine.wrap(function() return f() + 1 end)() end
     return sum`;
   expect(scriptHost()(script)).toBe(":100");
+});
+
+test.each([
+  ["error('broken', 0)", "broken"],
+  ["return {}", "reader function must return a string"],
+])("load returns nil and a message if its reader runs %s", (body, message) => {
+  const script = `local chunk, message = load(function() ${body} end) return chunk == nil and message`;
+  expect(scriptHost()(script)).toContain(`\r\n${message}`);
 });

@@ -53,6 +53,7 @@ const EXPRESSIONS = [
   "string.rep('ab', $C)",
   "string.char($N)",
   "tonumber('$D', $B)",
+  "tonumber('0x', $B), tonumber(' -0X '), tonumber('0x.'), tonumber('0x0')",
   "tostring($N), $N % 7, math.floor($N), math.modf($N)",
   "select($C, 'a', 'b', 'c')",
   "unpack(list, $C, $C)",

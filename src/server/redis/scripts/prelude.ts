@@ -15,9 +15,13 @@ for name in ('debug dofile loadfile print getfenv setfenv newproxy'):gmatch('%a+
 
 -- The reader must not run during compilation, when the compiler has values that the collector does not see.
 function load(reader, name)
+  if type(reader) ~= 'function' then error("bad argument #1 to 'load' (function expected, got " .. type(reader) .. ')', 2) end
   local parts = {}
-  for part in reader do
-    if part == '' then break end
+  while true do
+    local ok, part = pcall(reader)
+    if not ok then return nil, part end
+    if part == nil or part == '' then break end
+    if type(part) ~= 'string' and type(part) ~= 'number' then return nil, 'reader function must return a string' end
     parts[#parts + 1] = part
   end
   return loadstring(table.concat(parts), name or '=(load)')

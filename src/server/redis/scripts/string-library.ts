@@ -8,6 +8,7 @@ import type { LuaStack } from "./lua-values.ts";
 const POSITION_MAX = 2 ** 30;
 /** A directive as Lua accepts it. */
 const DIRECTIVE = /%([-+ #0]{0,5})(?!0)(\d{0,2})(?:\.(\d{0,2}))?(.)/gs;
+const UNSIGNED_DIRECTIVE = /%[-+ #.\d]*[ouxX]/;
 const RADIXES: Readonly<Record<string, number>> = { d: 10, i: 10, u: 10, o: 8, x: 16, X: 16 };
 
 export const STRING_OVERRIDES: Overrides = {
@@ -43,13 +44,15 @@ function withPositions(first: number, last: number): Override {
   };
 }
 
-/** Whether an argument would print differently as a 32-bit integer, signed or unsigned. */
+/** Whether an argument would print differently as a 32-bit integer. */
 function hasLongArgument(stack: LuaStack): boolean {
+  let hasNegative = false;
   for (let index = stack.top; index > 1; index--) {
     const value = stack.number(index);
-    if (!(value >= 0 && value < 2 ** 31)) return true;
+    if (!(Math.abs(value) < 2 ** 31)) return true;
+    hasNegative ||= value < 0;
   }
-  return false;
+  return hasNegative && UNSIGNED_DIRECTIVE.test(stack.latin1(1));
 }
 
 /** Replaces each integer directive by `%s`, and its argument by the formatted text. */
