@@ -71,9 +71,8 @@ function setUp(
   const mode: Mode = {
     nodeFor: () => leader,
     relayFor: () => options.relay,
-    refused: () => {
-      if (options.isLeaderless === true && leader !== SELF) leader = nodeId("n3");
-    },
+    refused: () => {},
+    hasLeader: options.isLeaderless !== true,
     sending: () => undefined,
     answered: () => {},
     answerAtOnce: () => undefined,
@@ -158,15 +157,17 @@ test("a node that becomes a leaderless replica executes a write after those that
   );
 });
 
-test("a write that came too late does not fail the other writes in flight to its replica", () => {
-  const { answers, sent, put, elect, wait } = setUp({ isLeaderless: true });
+test("a leaderless write in flight fails if its replica is silent, but not if another replica is preferred", () => {
+  const { answers, silent, put, elect, wait } = setUp({ isLeaderless: true });
   elect("n2");
-  put(1, "a");
-  put(2, "b");
-  answer(sent[0]!, errorResponse("TOO_LATE", "after its limit"));
+  put(1, "k");
+  elect("n3");
   wait(20);
   wait(100);
   expect(answers).toEqual([]);
+  silent.add(nodeId("n2"));
+  wait(20);
+  expect(answers).toMatchObject([[1, { error: "TIMEOUT" }]]);
 });
 
 test("the caller receives the leader's answer under its own request id", () => {

@@ -197,9 +197,7 @@ export class Forwarder implements ReplySink {
       this.#answer(slot, response);
       return;
     }
-    // After TOO_LATE the node still serves the shard. Leaving it would fail the other writes in flight.
-    const isLate = response.kind === "error" && response.error === "TOO_LATE";
-    if (lane.target !== undefined && !isLate) {
+    if (lane.target !== undefined) {
       const hint = response.kind === "error" ? response.leader?.node : undefined;
       lane.mode.refused(lane.shard, lane.target, hint);
     }
@@ -460,7 +458,7 @@ export class Forwarder implements ReplySink {
     if (this.#isSilent(target)) {
       lane.silent = target;
       lane.mode.refused(lane.shard, target, undefined);
-    } else if ((lane.mode.nodeFor(lane.shard) ?? lane.relay) === target) {
+    } else if (!lane.mode.hasLeader || (lane.mode.nodeFor(lane.shard) ?? lane.relay) === target) {
       lane.movedMs = undefined;
       return;
     } else {

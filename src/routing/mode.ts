@@ -31,6 +31,8 @@ export interface Mode {
   answered(limit: number | undefined, response: ClientResponse): void;
   /** Whether sessions make the shards' writes happen once. */
   readonly hasSessions: boolean;
+  /** Without a leader, a node completes its requests even after `nodeFor` has moved on to another node. */
+  readonly hasLeader: boolean;
   /** The answer to a request that waited too long for `nodeFor` to name a node. */
   unavailable(shard: ShardId): ErrorResponse;
 }

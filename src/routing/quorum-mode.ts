@@ -25,6 +25,7 @@ const OPENING = errorResponse("UNAVAILABLE", "this node is opening its leaderles
 export class QuorumMode implements Mode {
   /** A write may happen twice: then the same value wins as if it had happened once. */
   readonly hasSessions = false;
+  readonly hasLeader = false;
   readonly #deps: QuorumModeDependencies;
   /** By shard: the replica that was the last to refuse a request. It may reach no majority. */
   readonly #refusing = new Map<ShardId, NodeId>();

@@ -54,6 +54,7 @@ const NO_LEVELS =
 
 export class RaftMode implements Mode {
   readonly hasSessions = true;
+  readonly hasLeader = true;
   readonly #parts: RaftModeParts;
   readonly #turn: TurnClock;
   #noMajority = errorResponse("UNAVAILABLE", NO_MAJORITY);
