@@ -4,16 +4,18 @@ import { type NamedCommand, Permissions } from "../security/permissions.ts";
 import { DEFAULT_USER_NAME, type User } from "../security/user.ts";
 import { afterChange } from "../security/user-facts.ts";
 
-/** The enabled users that may run ACL SETUSER. A cluster that requires authentication must keep one of them. */
+/** The users that can log in and run ACL SETUSER. A cluster that requires authentication must keep one of them. */
 export class Administrators {
   readonly #users: () => readonly User[];
   readonly #commands: readonly NamedCommand[];
+  readonly #acceptsCertificates: boolean;
   /** Users whose deletion or demotion was proposed, and may still be applied. Each applied change replaces the user's object. */
   readonly #leaving = new WeakSet<User>();
 
-  constructor(users: () => readonly User[], commands: readonly NamedCommand[]) {
+  constructor(users: () => readonly User[], commands: readonly NamedCommand[], acceptsCertificates: boolean) {
     this.#users = users;
     this.#commands = commands;
+    this.#acceptsCertificates = acceptsCertificates;
   }
 
   get exist(): boolean {
@@ -40,7 +42,8 @@ export class Administrators {
   }
 
   #isAdministrator(user: User): boolean {
-    const canLogIn = user.isOn && (user.name !== DEFAULT_USER_NAME || user.needsPassword);
+    const hasCredentials = user.passwords.length > 0 || this.#acceptsCertificates;
+    const canLogIn = user.isOn && hasCredentials && (user.name !== DEFAULT_USER_NAME || user.needsPassword);
     return canLogIn && new Permissions(user, this.#commands).mayRun("acl|setuser");
   }
 }

@@ -737,7 +737,11 @@ class Node implements FlotillaNode, PeerListener {
       save: (lost) => identityFile.saveLost(lost),
       shutOut: () => reconciler.followFacts(),
     });
-    const administrators = new Administrators(() => membership.facts.users, this.#access.known);
+    const administrators = new Administrators(
+      () => membership.facts.users,
+      this.#access.known,
+      env.transport.certificate !== undefined,
+    );
     const requirements = new Requirements({
       facts: () => membership.facts,
       enforcedBy: (node) => (node === id ? this.#enforcement.names : this.#peers.helloOf(node)?.requires),
