@@ -44,6 +44,7 @@ const OWN_SETTINGS: readonly SettingKey[] = [
   "peers",
   "join",
   "joinTokenFile",
+  "supersedeStart",
   "advertise",
   "label",
   "host",

@@ -457,14 +457,18 @@ class Node implements FlotillaNode, PeerListener {
 
   #admit(hello: PeerHello): Refusal | undefined {
     if (this.#running === undefined) return STARTING;
-    const { membership, starts } = this.#running;
+    const { host, membership, starts } = this.#running;
     const refusal = starts.validate(hello) ?? membership.admit(hello);
+    if (refusal !== undefined) return refusal;
+    if (starts.missingStart(hello) !== undefined) {
+      for (const shard of host.shards) shard.forgetProgress(hello.node);
+    }
     try {
-      if (refusal === undefined) starts.record(hello);
+      starts.record(hello);
     } catch (error) {
       this.#options.onFatal(error as Error);
     }
-    return refusal;
+    return undefined;
   }
 
   #refusedBy(peer: NodeId, error: ErrorName, message: string): void {
@@ -604,7 +608,7 @@ class Node implements FlotillaNode, PeerListener {
     const engine = await openLsm(env, `${dataDirectory}/engine`, engineOptions, seals);
     const logStore = LogStore.open(env, `${dataDirectory}/raft-log`, this.#options.log);
     const buffer = new ApplyBuffer(engine);
-    const starts = new StartHistory(env, dataDirectory, this.#runId);
+    const starts = new StartHistory(env, dataDirectory, this.#runId, this.#config.supersedeStart);
 
     const bootstrap = new Bootstrap({
       self: id,

@@ -267,6 +267,11 @@ export class Leadership {
     this.#find(node)?.unreachable(this.#now);
   }
 
+  forgetProgress(node: NodeId): void {
+    this.onUnreachable(node);
+    this.#find(node)?.forget();
+  }
+
   /** The owner has sent a snapshot up to `index`, and `node` has installed it. */
   onSnapshotDone(node: NodeId, index: LogIndex): void {
     this.#find(node)?.gotSnapshot(index);

@@ -199,8 +199,8 @@ export class Progress {
   }
 
   /**
-   * The follower may have lost what it acknowledged. Only for learners: what voters acknowledge counts for
-   * ever.
+   * The follower may have lost what it acknowledged. Only for learners, and for a voter that an operator has
+   * readmitted with another data directory.
    */
   forget(): void {
     this.#match = INDEX_ZERO;

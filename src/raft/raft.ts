@@ -319,6 +319,12 @@ class Raft implements RaftCore {
     this.#election.onUnreachable(node);
   }
 
+  forgetProgress(node: NodeId): void {
+    if (this.#leadership === undefined) return;
+    this.wake();
+    this.#leadership.forgetProgress(node);
+  }
+
   snapshotReceived(snapshot: ReceivedSnapshot): void {
     const { from, term, index, lastTerm } = snapshot;
     this.#wakeSelf();

@@ -275,6 +275,8 @@ export interface RaftCore {
    * hears the leader refuses (PreVote, thesis §9.6), so a single broken link deposes no leader.
    */
   unreachable(node: NodeId): void;
+  /** `node` returns with another data directory, which may lack acknowledged entries. A leader probes its log again. */
+  forgetProgress(node: NodeId): void;
 
   /** A leader's snapshot arrived whole. If it is needed, the next Output says to install it. */
   snapshotReceived(snapshot: ReceivedSnapshot): void;

@@ -24,6 +24,8 @@ export interface NodeConfig {
   readonly seeds?: readonly string[];
   /** Proves that the node may join a cluster with users. */
   readonly joinToken?: string | undefined;
+  /** The number of a start that ran on another data directory, which this one replaces. */
+  readonly supersedeStart?: number | undefined;
   /** The settings of a new cluster, if they differ from the defaults. An existing cluster keeps its own. */
   readonly shards?: number | undefined;
   readonly replicas?: number | undefined;

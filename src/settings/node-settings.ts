@@ -61,6 +61,11 @@ export const NODE_SETTINGS = {
     help: "has the token for joining a cluster with users: see flotilla token --help",
     parse: readSecret,
   }),
+  supersedeStart: setting<number>({
+    placeholder: "number",
+    help: "readmit a data directory that the cluster refuses as an outdated copy; may lose writes, so read docs/operations.md first",
+    parse: numberFrom(1, 1_000_000_000),
+  }),
   advertise: setting<string>({
     placeholder: "address",
     help: "host:port where clients and other nodes reach this node, if it differs from the address to listen on",

@@ -390,6 +390,11 @@ export class Shard {
     this.#deps.wake(this);
   }
 
+  forgetProgress(node: NodeId): void {
+    this.#core.forgetProgress(node);
+    this.#deps.wake(this);
+  }
+
   connected(node: NodeId): void {
     if (this.isLeader) this.#core.wake();
     this.#idleTicks = 0;

@@ -1,5 +1,7 @@
 /** Backups beside the live cluster, and nodes that return at other addresses. */
 import { expect, test } from "bun:test";
+import { rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { TestCertificates } from "../support/certificates.ts";
 import { type TestCluster, withCluster } from "../support/cluster.ts";
 import { backUp, copyOf, expectRefusal } from "../support/copies.ts";
@@ -97,4 +99,46 @@ test("a secured cluster is restored on new ports with --join", async () => {
     );
     expect(await (await cluster.connect({ tls: certificates.texts("admin") })).getText("key")).toBe("value");
   }).finally(() => certificates.remove());
+}, 120_000);
+
+/** Expects the cluster to refuse a node, and restarts that node with the flag in the message. */
+async function readmit(cluster: TestCluster, id: string): Promise<void> {
+  const refused = cluster.withFlags(id);
+  await expectRefusal(refused, "outdated copy");
+  const [flag] = /--supersede-start \d+/.exec(refused.lines.join())!;
+  await cluster.withFlags(id, ...flag.split(" ")).start();
+  await cluster.untilCaughtUp(cluster.node(id));
+}
+
+test("the original directory returns to a running cluster after a copy has acknowledged writes", async () => {
+  await withCluster({ shards: 4 }, async (cluster) => {
+    const n3 = cluster.node("n3");
+    await n3.kill("SIGTERM");
+    backUp(n3);
+    const copy = copyOf(n3);
+    cluster.nodes = [...cluster.others(n3), copy];
+    await copy.start();
+    const client = await cluster.connect();
+    for (let i = 0; i < 20; i++) await client.put(`key${i}`, "value");
+    await cluster.untilCaughtUp(copy);
+    await copy.kill();
+    cluster.nodes = [...cluster.others(copy), n3];
+
+    await readmit(cluster, "n3");
+    await cluster.node("n1").kill();
+    await cluster.untilServing();
+    for (let i = 0; i < 20; i++) expect(await client.getText(`key${i}`)).toBe("value");
+  });
+}, 120_000);
+
+test("a node with a damaged history of starts returns to a running cluster", async () => {
+  await withCluster({ nodes: 2, shards: 1 }, async (cluster) => {
+    const n2 = cluster.node("n2");
+    await n2.kill();
+    const path = join(n2.dataDirectory, "starts.json");
+    writeFileSync(path, "");
+    await expect(n2.start()).rejects.toThrow("delete it");
+    rmSync(path);
+    await readmit(cluster, "n2");
+  });
 }, 120_000);

@@ -114,6 +114,7 @@ function configOf(settings: Settings, knownIn: (directory: string) => KnownNode 
     labels: settings.get("label") ?? known?.labels ?? {},
     members,
     ...(seeds === undefined ? {} : { seeds, joinToken: settings.get("joinTokenFile") }),
+    supersedeStart: settings.get("supersedeStart"),
     shards: settings.get("shards"),
     replicas: settings.get("replicas"),
     virtualNodes: settings.get("virtualNodes"),

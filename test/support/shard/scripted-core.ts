@@ -80,6 +80,7 @@ export class ScriptedCore implements RaftCore {
   transferLeadership(): void {}
   continueAlone(): void {}
   unreachable(): void {}
+  forgetProgress(): void {}
   changeMembers(): "notLeader" {
     return "notLeader";
   }
