@@ -1,6 +1,6 @@
 /**
- * Runs all tests. The last line is the number of passed and failed tests. Arguments go to `bun test`, so
- * `bun scripts/run-tests.ts src/raft` runs a part.
+ * Runs the tests; with `--all`, also those in `*.slow.test.ts`. The last line is the number of passed and failed tests. Other
+ * arguments go to `bun test`, so `bun scripts/run-tests.ts src/raft` runs a part.
  *
  * All randomness in the tests comes from one seed, which is printed. `SEED=<seed>` in the environment repeats the run.
  */
@@ -12,6 +12,9 @@ import { join } from "node:path";
 const TEST_MS_MAX = 20_000;
 /** The same for tests that run with low priority. */
 const LOW_PRIORITY_MS_MAX = 120_000;
+
+/** Tests that do not depend on real time, and can therefore run with low priority. */
+const CPU_BOUND = /^\.\/(protocol|src\/(gossip|placement|quorum|raft|routing|shard)|test\/(house|sim))\//;
 
 interface Counts {
   readonly passed: number;
@@ -34,7 +37,8 @@ console.log(`seed ${seed} (SEED=${seed} repeats it)`);
 
 const directory = mkdtempSync(join(tmpdir(), "flotilla-tests-"));
 const asked = process.argv.slice(2);
-const parts = asked.length > 0 ? [runPart(asked)] : runAll();
+const includesSlow = asked.join() === "--all";
+const parts = asked.length === 0 || includesSlow ? runSuite() : [runPart(asked)];
 const done = await Promise.all(parts);
 for (const { output } of done) process.stdout.write(output);
 rmSync(directory, { recursive: true });
@@ -45,24 +49,24 @@ if (counts.length < done.length) console.log("the tests ended without a report")
 const passed = counts.reduce((sum, each) => sum + each.passed, 0);
 const counted = counts.reduce((sum, each) => sum + each.failed, 0);
 if (counts.length === done.length && passed + counted === 0) console.log("no tests ran");
-if (exitCode !== 0) console.log(`to repeat: SEED=${seed} bun scripts/run-tests.ts`);
+if (exitCode !== 0) console.log(`to repeat: SEED=${seed} bun scripts/run-tests.ts ${asked.join(" ")}`);
 // Failures outside of a test, such as in an import, show only in the exit code.
 const isWhole = exitCode === 0 && passed > 0 && counts.length === done.length;
 const failed = Math.max(counted, isWhole ? 0 : 1);
 console.log(`${passed} passed, ${failed} failed`);
 process.exit(failed === 0 ? 0 : 1);
 
-/**
- * Runs the simulator's tests in parallel with the others. They need processor time but no real time, while the others
- * start real processes and mostly wait.
- */
-function runAll(): readonly Promise<Part>[] {
-  const files = [...new Bun.Glob("{bench,protocol,scripts,src,test}/**/*.test.ts").scanSync(ROOT)].sort();
-  const isSimulated = (file: string) => file.startsWith("test/sim/");
-  const pathOf = (file: string) => `./${file}`;
+/** Runs the CPU-bound tests in parallel with the others, which start real processes and often wait. */
+function runSuite(): readonly Promise<Part>[] {
+  const files = [...new Bun.Glob("./{bench,protocol,scripts,src,test}/**/*.test.ts").scanSync(ROOT)]
+    .filter((file) => includesSlow || !file.endsWith(".slow.test.ts"))
+    .sort();
   return [
-    runPart(files.filter((file) => !isSimulated(file)).map(pathOf)),
-    runPart(files.filter(isSimulated).map(pathOf), "low"),
+    runPart(files.filter((file) => !CPU_BOUND.test(file))),
+    runPart(
+      files.filter((file) => CPU_BOUND.test(file)),
+      "low",
+    ),
   ];
 }
 
@@ -70,7 +74,7 @@ function runAll(): readonly Promise<Part>[] {
 async function runPart(selection: readonly string[], priority: "normal" | "low" = "normal"): Promise<Part> {
   const report = join(directory, `${priority}.xml`);
   const [before, timeoutMs] =
-    priority === "normal" ? [[], TEST_MS_MAX] : [["nice", "-n", "19"], LOW_PRIORITY_MS_MAX];
+    priority === "normal" ? [[], TEST_MS_MAX] : [["nice", "-n", "10"], LOW_PRIORITY_MS_MAX];
   const kept = join(directory, "output");
   const output = priority === "normal" ? "inherit" : openSync(kept, "w");
   const child = Bun.spawn(

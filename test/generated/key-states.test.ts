@@ -56,15 +56,17 @@ const TIMEOUTS = { requestTimeoutMs: 30_000, quietMs: 30_000, silenceMs: 30_000 
 
 const cluster = sharedCluster({ nodes: 3, shards: 2 });
 recordedWarnings();
-let redis: RedisServer;
+const program = Bun.which("redis-server");
+let redis: RedisServer | undefined;
 beforeAll(async () => {
-  redis = await startRedisServer("redis-server");
+  if (program === null) return;
+  redis = await startRedisServer(program);
   for (const { port } of [redis, ...cluster().nodes]) {
     using connection = await RespClient.connect(port);
     await connection.call("SCRIPT", "LOAD", SAMPLE_SCRIPT);
   }
 });
-afterAll(() => redis.stop());
+afterAll(() => redis?.stop());
 
 describe.each(KEYSPACE_KINDS)("in the keyspace %s", (kind) => {
   let client: Client;
@@ -94,7 +96,7 @@ describe.each(KEYSPACE_KINDS)("in the keyspace %s", (kind) => {
     await Promise.all(calls);
   });
 
-  test.each(statesIn(kind))("Redis commands on keys that are %s", async (state) => {
+  test.skipIf(program === null).each(statesIn(kind))("Redis commands on keys that are %s", async (state) => {
     const differences = KEY_COMMANDS.map(async (sample, index) => {
       const tag = `{${kind} ${state} ${index}}`;
       const keys = [`${tag}a`, `${tag}b`] as const;
@@ -121,7 +123,7 @@ async function expectedOf(
   kind: KeyspaceKind,
   state: KeyState,
 ): Promise<string[]> {
-  using connection = await RespClient.connect(redis.port);
+  using connection = await RespClient.connect(redis!.port);
   const expiry = state === "expiring" ? ["PXAT", `${EXPIRES_AT_MS}`] : [];
   const liveKeys = isLive(state) ? keys.slice(0, sample.keyUses.length) : [];
   for (const key of liveKeys) await connection.call("SET", key, VALUE, ...expiry);

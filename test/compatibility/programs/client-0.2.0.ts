@@ -47,4 +47,5 @@ const reader = await connect({ ...options, user, password: "example" });
 await rejects(reader.put("k", "v"), { code: "DENIED" });
 reader.close();
 await store.deleteUser(user);
+for (const name of ["lww", "siblings", "counter", "jobs"]) await store.dropKeyspace(prefix + name);
 store.close();

@@ -1,5 +1,5 @@
 /**
- * Nodes that join, are lost, replaced and restarted, while clients write and read. `elastic.test.ts` grows and shrinks
+ * Nodes that join, are lost, replaced and restarted, while clients write and read. `elastic.slow.test.ts` grows and shrinks
  * a cluster.
  */
 import { expect, test } from "bun:test";

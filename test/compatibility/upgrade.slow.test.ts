@@ -20,6 +20,12 @@ const startServer = serverPerTest();
 /** Commands that 0.1.0 refused, and that work today. */
 const ADDED = new Set(["select 1", "config set save x"]);
 
+/** Replies in which 0.2.0 formatted numbers unlike Redis 7.2. */
+const CORRECTED = new Map([
+  ["$19\r\n3.10000000000000001\r\n", "$3\r\n3.1\r\n"],
+  ["$18\r\n3.1400000000000001\r\n", "$4\r\n3.14\r\n"],
+]);
+
 /** Of an error, only the code is a promise. */
 function withoutErrorText(reply: string): string {
   return reply.startsWith("-") ? reply.split(" ")[0]! : reply;
@@ -60,7 +66,10 @@ describe.each(await releasedSources())("$version", ({ commit, root, main, redisC
         for (let at = 0; at < expected.length; at = endOfReply(expected, at)!) {
           found += `${Buffer.from(await client.next(), "latin1")}\r\n`;
         }
-        expect([command, withoutErrorText(found)]).toEqual([command, withoutErrorText(reply)]);
+        expect([command, withoutErrorText(found)]).toEqual([
+          command,
+          withoutErrorText(CORRECTED.get(reply) ?? reply),
+        ]);
       }
     },
   );

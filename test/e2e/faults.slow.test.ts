@@ -16,7 +16,7 @@ const CLIENTS = 8;
 const SHARDS = 8;
 /** A shard that lost its leader must accept writes again within this time. */
 const FAILOVER_MS_MAX = 2000;
-/** `KILLS=20 bun test test/e2e/faults.test.ts -t "killed repeatedly"` shows a distribution. */
+/** `KILLS=20 bun test test/e2e/faults.slow.test.ts -t "killed repeatedly"` shows a distribution. */
 const KILLS = Number(process.env.KILLS ?? 5);
 /** Longest time for the acknowledged writes that a test waits for. */
 const PROGRESS_MS_MAX = 15_000;

@@ -1,0 +1,136 @@
+/**
+ * Tests of the simulator, 200 random runs of it, and the runs of `regressions.txt`. `RUNS` and `SEED` in the
+ * environment select other runs. `bun run sim --runs N` uses all cores.
+ */
+import { expect, test } from "bun:test";
+import { testSeed } from "../support/seed.ts";
+import { FAULT_KINDS } from "./faults/fault-kinds.ts";
+import { readRegressions } from "./regressions.ts";
+import { parseSimArguments } from "./runs/arguments.ts";
+import { runApart, runMany } from "./runs/many-runs.ts";
+import { DEFAULT_OPTIONS, flagsOf, type SimulationOptions } from "./runs/options.ts";
+import { type RunResult, simulate } from "./simulation.ts";
+
+const RUNS = Number(process.env.RUNS ?? 200);
+
+/** Runs the simulator, and throws an error with the problem and the command that shows it. */
+async function run(options: SimulationOptions): Promise<RunResult> {
+  const result = await simulate(options);
+  if (result.ok) return result;
+  throw new Error(reportOf(options, result));
+}
+
+function reportOf(options: SimulationOptions, { problem, lastEvents }: RunResult): string {
+  return `bun run sim ${flagsOf(options)} --trace\n${problem}\n${lastEvents.join("\n")}`;
+}
+
+test(
+  `a cluster keeps its promises under random faults, with ${RUNS} seeds`,
+  async () => {
+    const seed = testSeed("sim");
+    let snapshots = 0;
+    const faults = new Set<string>();
+    const failed: string[] = [];
+    await runMany({
+      options: { ...DEFAULT_OPTIONS, seed },
+      runs: RUNS,
+      workers: navigator.hardwareConcurrency,
+      done: (result) => {
+        if (!result.ok) failed.push(reportOf({ ...DEFAULT_OPTIONS, seed: result.seed }, result));
+        snapshots += result.snapshots;
+        for (const kind of Object.keys(result.faults)) faults.add(kind);
+        return failed.length === 0;
+      },
+    });
+    expect(failed).toEqual([]);
+    console.log(`sim: ${faults.size} kinds of faults, ${snapshots} snapshots installed`);
+    expect(faults.size).toBeGreaterThan(Math.min(RUNS, 12));
+    expect(snapshots).toBeGreaterThan(0);
+  },
+  Math.max(180_000, RUNS * 20_000),
+);
+
+test("the runs that once found bugs pass", async () => {
+  for (const { flags } of readRegressions()) await run(parseSimArguments(flags).options);
+}, 600_000);
+
+const SHORT: SimulationOptions = { ...DEFAULT_OPTIONS, minutes: 0.03, faults: FAULT_KINDS };
+
+test("a seed always gives the same run, to the byte, and another seed another one", async () => {
+  const shown: string[][] = [[], []];
+  const first = await simulate({ ...SHORT, seed: 7 }, (line) => shown[0]!.push(line));
+  const again = await simulate({ ...SHORT, seed: 7 }, (line) => shown[1]!.push(line));
+  expect(shown[1]).toEqual(shown[0]!);
+  expect(again.trace).toBe(first.trace);
+  expect(again.events).toBe(first.events);
+  expect((await simulate({ ...SHORT, seed: 8 })).trace).not.toBe(first.trace);
+}, 180_000);
+
+test("a seed gives the same run in any process, after any other runs", async () => {
+  const hashes = async (seed: number, runs: number, workers: number): Promise<Map<number, string>> => {
+    const found = new Map<number, string>();
+    const done = (result: RunResult): boolean => {
+      found.set(result.seed, result.trace);
+      return true;
+    };
+    await runMany({ options: { ...SHORT, seed }, runs, workers, done });
+    return found;
+  };
+  const together = await hashes(20, 4, 2);
+  const apart = await hashes(22, 2, 1);
+  expect([...together.keys()].sort()).toEqual([20, 21, 22, 23]);
+  for (const [seed, hash] of apart) expect(together.get(seed)).toBe(hash);
+}, 180_000);
+
+test("a run that takes too long is stopped and reported", async () => {
+  const result = await runApart({ ...DEFAULT_OPTIONS, minutes: 60 }, 50);
+  expect(result.ok).toBe(false);
+  expect(result.problem).toBe("it took longer than 0.05 s and was stopped");
+}, 180_000);
+
+test("without faults nothing fails and clients get answers", async () => {
+  const result = await run({ ...SHORT, seed: 3, faults: [] });
+  expect(result.faults).toEqual({});
+  expect(result.operations).toBeGreaterThan(50);
+}, 180_000);
+
+test("an idle cluster is quiescent, so that hours of it can be simulated", async () => {
+  const result = await run({ ...DEFAULT_OPTIONS, seed: 7, faults: [], minutes: 2, operationsMax: 0 });
+  expect(result.events / result.simulatedS).toBeLessThan(600);
+}, 180_000);
+
+test("the cluster survives a founder that loses its disk before all founders have met", async () => {
+  const result = await run({ ...DEFAULT_OPTIONS, seed: 5, scenario: "bootstrap" });
+  expect(result.faults.diskloss).toBe(1);
+  expect(result.operations).toBeGreaterThan(50);
+}, 180_000);
+
+test("a cluster that lost its majority is recovered, with every write that a surviving replica has", async () => {
+  const seed = testSeed("lost-majority");
+  for (let at = 0; at < 10; at++)
+    await run({ ...DEFAULT_OPTIONS, seed: seed + at, scenario: "lost-majority" });
+}, 180_000);
+
+test("leaders of a shard are cut off as soon as they are elected", async () => {
+  const events: string[] = [];
+  const result = await simulate({ ...DEFAULT_OPTIONS, seed: 5, scenario: "figure-8", faults: [] }, (line) =>
+    events.push(line),
+  );
+  expect(result.problem).toBeUndefined();
+  const count = (what: string) => events.filter((line) => line.includes(what)).length;
+  expect(count("leads shard 0 in term")).toBeGreaterThan(4);
+  expect(count("to all others, both ways: stalled")).toBeGreaterThan(3);
+}, 180_000);
+
+test("snapshot streams are interrupted, resumed and replaced by new ones", async () => {
+  const events: string[] = [];
+  for (const seed of [5, 6, 7, 8, 9, 10]) {
+    const options = { ...DEFAULT_OPTIONS, seed, scenario: "snapshots", faults: [] } as const;
+    const result = await simulate(options, (line) => events.push(line));
+    expect(result.problem).toBeUndefined();
+  }
+  const count = (pattern: RegExp): number => events.filter((event) => pattern.test(event)).length;
+  expect(count(/ streams to n\d: /)).toBeGreaterThan(2);
+  expect(count(/ resumes its snapshot to n\d at part [1-9]/)).toBeGreaterThan(0);
+  expect(count(/ sends a snapshot$/)).toBeGreaterThan(count(/ installed a snapshot$/));
+}, 180_000);
