@@ -330,11 +330,11 @@ export class Leadership {
 
   /**
    * The joint configuration is committed, so both sets of voters know the new one: drops the old set (thesis
-   * §4.3).
+   * §4.3). Like every membership change, this waits for the first commit of the term.
    */
   #leaveJoint(): void {
     const { index, configuration } = this.#log.membership;
-    if (!isJoint(configuration) || index > this.#log.commit) return;
+    if (!isJoint(configuration) || this.#log.commit < Math.max(index, this.#termStart)) return;
     if (this.#config.mayLeaveJoint?.() === false) return;
     this.#reconfigure(withoutOutgoing(configuration));
     // The new voters alone may have committed more than both sets together.

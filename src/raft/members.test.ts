@@ -78,6 +78,16 @@ describe("a membership change", () => {
     expect(solo.core.membership.configuration.outgoing).toEqual([]);
   });
 
+  test("leaves an inherited joint configuration only after it has committed an entry of its term", () => {
+    const membership = { index: at(1), configuration: CHANGE };
+    const solo = new Solo({ membership }, [1], { term: t(1), votedFor: undefined, commit: at(1) });
+    solo.lead();
+    solo.tick(3);
+    expect(solo.core.membership).toEqual(membership);
+    solo.ack(n2, 2);
+    expect(solo.core.membership.configuration.outgoing).toEqual([]);
+  });
+
   test("promotes a learner that is up to date, even after its connection broke in an idle group", () => {
     const solo = leadWithLearner();
     solo.core.unreachable(n4);
