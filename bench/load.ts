@@ -14,7 +14,7 @@ import type { Clock } from "../src/env/env.ts";
 import { systemClock } from "../src/env/system-clock.ts";
 import { seededRandom } from "../src/lib/prng.ts";
 import { BinaryDriver } from "./load/binary-driver.ts";
-import type { Driver } from "./load/driver.ts";
+import { type Driver, REQUEST_TIMEOUT_MS } from "./load/driver.ts";
 import { EtcdDriver } from "./load/etcd-driver.ts";
 import { makeValues } from "./load/keys.ts";
 import { type LoadOptions, parseOptions } from "./load/options.ts";
@@ -84,8 +84,12 @@ async function loadKeys(
   const recorder = new Recorder();
   const source = new LoadSource(keys);
   recorder.begin(clock.nowMs());
+  let progressAtMs = clock.nowMs();
   const timer = setInterval(() => {
-    recorder.look(clock.nowMs());
+    const now = clock.nowMs();
+    if (recorder.look(now).opsPerSecond > 0) progressAtMs = now;
+    // A retried request fails only after its timeout, so the source would take minutes to give up.
+    else if (now - progressAtMs > REQUEST_TIMEOUT_MS) runner.stop();
     progress.show(
       `loading keys: ${source.stored.toLocaleString("en-US")} of ${keys.toLocaleString("en-US")}`,
     );

@@ -167,7 +167,7 @@ test.each(["UNAVAILABLE", "OVERLOADED", "TIMEOUT"] as const)(
     refusals = 1;
     driver.submit(0, "put", 7, 0, clock.nowMs() - 60_000);
     await log.until(2);
-    expect(log.failures[0]!.message).toEndWith(`${error} later`);
+    expect(log.failures).toEqual([{ client: 0, error, message: "later" }]);
   },
 );
 

@@ -77,8 +77,8 @@ export class BinaryDriver implements Driver, BinaryConnectionOwner {
   readonly #sends: Uint16Array;
   readonly #redirectsInARow: Uint8Array;
   readonly #waitsOn: (BinaryConnection | undefined)[];
-  /** Why the latest attempt failed, for the message of a timeout. */
-  readonly #lastError: (string | undefined)[] = [];
+  /** Why the latest attempt failed. A request that runs out of time reports this error. */
+  readonly #lastError: ({ error: string; message: string } | undefined)[] = [];
   #parked: number[] = [];
 
   // One request of each kind, reused for each send.
@@ -228,7 +228,7 @@ export class BinaryDriver implements Driver, BinaryConnectionOwner {
 
   #retry(client: number, error: string, message: string): void {
     this.retries++;
-    this.#lastError[client] = `${error} ${message}`;
+    this.#lastError[client] = { error, message };
     this.#leaders[this.#shardOf(client)] = -1;
     this.#park(client);
   }
@@ -308,12 +308,11 @@ export class BinaryDriver implements Driver, BinaryConnectionOwner {
     const now = this.#clock.nowMs();
     for (const client of parked) {
       if (now - this.#begunMs[client]! > this.#timeoutMs) {
-        this.#listener.failed(
-          client,
-          "TIMEOUT",
-          `no success within ${this.#timeoutMs} ms: ${this.#lastError[client] ?? "no leader accepted the request"}`,
-          now,
-        );
+        const { error, message } = this.#lastError[client] ?? {
+          error: "TIMEOUT",
+          message: `no leader accepted the request within ${this.#timeoutMs} ms`,
+        };
+        this.#listener.failed(client, error, message, now);
       } else {
         this.#redirectsInARow[client] = 0;
         this.#send(client);
