@@ -14,7 +14,8 @@ const TEST_MS_MAX = 20_000;
 const LOW_PRIORITY_MS_MAX = 120_000;
 
 /** Tests that do not depend on real time, and can therefore run with low priority. */
-const CPU_BOUND = /^\.\/(protocol|src\/(gossip|placement|quorum|raft|routing|shard)|test\/(house|sim))\//;
+const CPU_BOUND =
+  /^\.\/(protocol|src\/(cli|client|cluster|gossip|lib|node|placement|quorum|raft|routing|shard)|test\/(house|sim))\//;
 
 interface Counts {
   readonly passed: number;

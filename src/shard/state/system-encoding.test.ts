@@ -140,6 +140,6 @@ test("a node that is too old for a command stops, and names the version that it 
   // A command of a later version, whose name means nothing here.
   const unknown = encodeObject({ kind: "later", requires: next });
   expect(() => decodeSystemCommand(unknown)).toThrow(
-    'the command "later" in the log of the system group needs feature level 3',
+    'the command "later" in the log of the system group needs feature level 99',
   );
 });
