@@ -4,6 +4,7 @@
  * tests compare it with.
  */
 
+import type { Attributes } from "./attributes.ts";
 import type { KeyTrace } from "./key-trace.ts";
 
 /**
@@ -11,7 +12,7 @@ import type { KeyTrace } from "./key-trace.ts";
  * A call with an invalid argument throws (`TypeError`, or `INVALID` for what is too long) and leaves the batch
  * unchanged.
  */
-export interface WriteBatch {
+export interface PlainBatch {
   /**
    * Copies both. `expiresAt` is the time from which the value is gone, in milliseconds since the Unix epoch; 0, the
    * default, means never. The reader passes the current time, or `Engine.advanceTime` sets it.
@@ -25,6 +26,26 @@ export interface WriteBatch {
   readonly count: number;
   /** Encoded length in bytes, as in the log. */
   readonly byteLength: number;
+}
+
+/** A batch whose values may have all `Attributes`. The embedded store offers only `PlainBatch`. */
+export interface WriteBatch extends PlainBatch {
+  /**
+   * `revision` is a non-negative safe integer; 0, the default, means none. A batch with a revision or a collection is for
+   * writers that have their own log: `Engine.write` rejects it with `INVALID` unless `wal` is false.
+   */
+  put(
+    key: Uint8Array,
+    value: Uint8Array,
+    expiresAt?: number,
+    revision?: number,
+    isCollection?: boolean,
+  ): void;
+}
+
+/** A value with its attributes. */
+export interface StoredEntry extends Readonly<Attributes> {
+  readonly value: Uint8Array;
 }
 
 /** Bounds of a scan, in byte order. At most one of gte/gt and one of lt/lte; `prefix` excludes all four. */
@@ -58,7 +79,7 @@ export interface Snapshot extends Disposable {
  * A position in an ordered scan. It pins what it reads: use `using` or call `close`. `key` and `value` are borrowed:
  * valid until the next `next()`, `seek()` or `close()`.
  */
-export interface EngineIterator extends Disposable {
+export interface PlainIterator extends Disposable {
   /**
    * Moves to the next entry; the first call moves to the first one. Returns false at the end. The end also closes the
    * iterator, unless `seek` was called.
@@ -92,6 +113,9 @@ export interface EngineIterator extends Disposable {
   readonly isInterrupted: boolean;
   close(): void;
 }
+
+/** An iterator with all attributes of the current value, also in a `keysOnly` scan. */
+export interface EngineIterator extends PlainIterator, Readonly<Attributes> {}
 
 export interface WriteOptions {
   /**
@@ -178,6 +202,8 @@ export interface EngineStats {
 
 /** An engine that keeps its data in files. */
 export interface DurableEngine extends Engine {
+  /** A batch for the embedded store: `put` ignores further arguments, such as those that `forEach` passes. */
+  newPlainBatch(): PlainBatch;
   /**
    * Makes `directory` an independent store with everything written so far, durably. Both stores share the table files
    * by hard links, so `directory` must be on the store's file system; it must not exist. Leftovers of an interrupted
@@ -205,9 +231,10 @@ export interface Engine {
    * synchronous step, since memtables come and go in between. Copy it to keep it.
    */
   getSync(key: Uint8Array, snapshot?: Snapshot, now?: number): Uint8Array | undefined;
+  /** Like `getSync`, with the value's attributes. The object is reused, and borrowed for as long as the value. */
+  getEntry(key: Uint8Array, snapshot?: Snapshot, now?: number): StoredEntry | undefined;
   /**
-   * The places that `getSync(key)` searches now, and what it finds there. The fastest way to learn when a key expires.
-   * Throws as `getSync` does.
+   * The places that `getSync(key)` searches now, and what it finds there. Throws as `getSync` does.
    */
   trace(key: Uint8Array, now?: number): KeyTrace;
   /**

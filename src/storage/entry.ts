@@ -2,6 +2,7 @@
  * Entries and their order in the engine: by key, and versions of a key from the newest (highest sequence number) to
  * the oldest. So the first version that a reader may see is the one that counts.
  */
+import type { Attributes } from "./attributes.ts";
 
 /** Above all sequence numbers: a read at it sees everything. */
 export const SEQUENCE_MAX = Number.MAX_SAFE_INTEGER;
@@ -12,15 +13,16 @@ export const NO_BYTES = new Uint8Array(0);
  * One version of a key. Its bytes are places in arrays, so that moving a cursor allocates nothing. `keyBytes` may be
  * overwritten by the cursor's next move, `valueBytes` by the move after that.
  */
-export class Entry {
+export class Entry implements Attributes {
   keyBytes: Uint8Array = NO_BYTES;
   keyStart = 0;
   keyEnd = 0;
   sequence = 0;
   /** The key was deleted: there is no value. */
   tombstone = false;
-  /** The time from which the value is gone, in milliseconds since the Unix epoch; 0: never. */
   expiresAt = 0;
+  revision = 0;
+  isCollection = false;
   valueBytes: Uint8Array = NO_BYTES;
   valueStart = 0;
   valueEnd = 0;

@@ -5,11 +5,13 @@
  * Tables are reference-counted: the engine holds every table that the manifest names, an iterator those that it
  * reads. The file of a dropped table is removed when its last holder releases it.
  */
+
 import { FileError } from "../env/env.ts";
 import { assert } from "../lib/assert.ts";
 import { compareBytes } from "../lib/bytes.ts";
+import { type Attributes, copyAttributes } from "./attributes.ts";
 import { LEVELS } from "./compaction/compaction-plan.ts";
-import { type Entry, isGone, SEQUENCE_MAX } from "./entry.ts";
+import { Entry, isGone, SEQUENCE_MAX } from "./entry.ts";
 import type { Cursor } from "./iterator/cursor.ts";
 import { LevelCursor } from "./iterator/level-cursor.ts";
 import { endsBefore, type KeyRange, overlap } from "./key-range.ts";
@@ -102,18 +104,25 @@ export class Levels {
   /**
    * The value of `key` in the tables at `sequence` and the time `now`; `undefined` if there is none. Borrowed until
    * the next block is read. The first table with an entry or a range tombstone for the key decides, because deeper
-   * tables are older for every key. `hash`: the key's `bloomHash`.
+   * tables are older for every key. `hash`: the key's `bloomHash`. `attributes` receives those of the value.
    */
-  get(key: Uint8Array, sequence: number, now: number, hash = bloomHash(key)): Uint8Array | undefined {
+  get(
+    key: Uint8Array,
+    sequence: number,
+    now: number,
+    hash = bloomHash(key),
+    attributes: Attributes = new Entry(),
+  ): Uint8Array | undefined {
     const isLatest = sequence === SEQUENCE_MAX;
     if (isLatest) {
-      const value = this.#values.get(key, hash, now);
+      const value = this.#values.get(key, hash, now, attributes);
       if (value !== undefined) return value;
     }
     const entry = this.#find(key, sequence, now, hash);
     if (entry === undefined) return undefined;
     const { valueBytes, valueStart, valueEnd } = entry;
-    if (isLatest) this.#values.found(key, hash, valueBytes, valueStart, valueEnd, entry.expiresAt);
+    if (isLatest) this.#values.found(key, hash, entry);
+    copyAttributes(entry, attributes);
     // The first view of a block makes JavaScriptCore allocate a buffer object for it, which costs more than copying a
     // few kilobytes.
     return valueEnd - valueStart <= VIEW_BYTES_MIN

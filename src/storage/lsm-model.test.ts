@@ -17,6 +17,7 @@ import type {
   KeySpan,
   ScanRange,
   Snapshot,
+  StoredEntry,
   WriteBatch,
 } from "./engine.ts";
 import { parseFileName } from "./files/file-names.ts";
@@ -26,7 +27,7 @@ import { TableReader } from "./table/table-reader.ts";
 import { verifyStore } from "./tools/verify.ts";
 
 type Operation =
-  | { kind: "put"; key: Uint8Array; value: Uint8Array; expiresAt: number }
+  | ({ kind: "put"; key: Uint8Array } & StoredEntry)
   | { kind: "delete"; key: Uint8Array }
   | { kind: "deleteRange"; gte: Uint8Array; lt: Uint8Array };
 
@@ -61,6 +62,8 @@ const value = fc.oneof(
   fc.integer({ min: 0, max: 400 }).map((n) => new Uint8Array(n)),
 );
 const time = fc.integer({ min: 1, max: 30 });
+// Revisions of every length, and none.
+const revision = fc.tuple(fc.maxSafeNat(), fc.nat({ max: 7 })).map(([n, bytes]) => n % 256 ** bytes);
 const operation: fc.Arbitrary<Operation> = fc.oneof(
   {
     weight: 6,
@@ -69,6 +72,8 @@ const operation: fc.Arbitrary<Operation> = fc.oneof(
       key,
       value,
       expiresAt: fc.oneof({ weight: 3, arbitrary: fc.constant(0) }, time),
+      revision,
+      isCollection: fc.boolean(),
     }),
   },
   { weight: 2, arbitrary: fc.record({ kind: fc.constant("delete" as const), key }) },
@@ -278,6 +283,9 @@ class Comparison {
         const actual = this.#engine.getSync(one.key, snapshot?.actual, one.now);
         const expected = this.#oracle.getSync(one.key, snapshot?.expected, one.now);
         expect(actual && hex(actual)).toBe(expected && hex(expected));
+        expect(entryText(this.#engine.getEntry(one.key, snapshot?.actual, one.now))).toBe(
+          entryText(this.#oracle.getEntry(one.key, snapshot?.expected, one.now)),
+        );
         return;
       }
       case "scan":
@@ -341,9 +349,9 @@ class Comparison {
   /** Starts all writes in one turn. They must take effect in order. */
   async #write(writes: readonly Write[]): Promise<void> {
     const done = writes.map(({ operations: of, sync, wal }) => {
-      this.#oracle.writeUnlogged(fill(this.#oracle.newBatch(), of));
+      this.#oracle.writeUnlogged(fill(this.#oracle.newBatch(), of, wal));
       if (!wal) this.#unlogged = true;
-      return this.#engine.write(fill(this.#engine.newBatch(), of), { sync, wal });
+      return this.#engine.write(fill(this.#engine.newBatch(), of, wal), { sync, wal });
     });
     await Promise.all(done);
   }
@@ -417,9 +425,10 @@ class Comparison {
   }
 }
 
-function fill(batch: WriteBatch, all: readonly Operation[]): WriteBatch {
+function fill(batch: WriteBatch, all: readonly Operation[], isLogged = false): WriteBatch {
   for (const one of all) {
-    if (one.kind === "put") batch.put(one.key, one.value, one.expiresAt);
+    if (one.kind === "put" && isLogged) batch.put(one.key, one.value, one.expiresAt);
+    else if (one.kind === "put") batch.put(one.key, one.value, one.expiresAt, one.revision, one.isCollection);
     else if (one.kind === "delete") batch.delete(one.key);
     else batch.deleteRange(one.gte, one.lt);
   }
@@ -438,7 +447,11 @@ function text(iterator: EngineIterator): string {
   const { keyBytes, keyStart, keyEnd, valueBytes, valueStart, valueEnd } = iterator;
   const places = `${hex(keyBytes.subarray(keyStart, keyEnd))}=${hex(valueBytes.subarray(valueStart, valueEnd))}`;
   expect(`${hex(iterator.key)}=${hex(iterator.value)}`).toBe(places);
-  return `${places} until ${iterator.expiresAt}`;
+  return `${hex(iterator.key)}=${entryText(iterator)}`;
+}
+
+function entryText(entry: StoredEntry | undefined): string | undefined {
+  return entry && `${hex(entry.value)} until ${entry.expiresAt} at ${entry.revision} ${entry.isCollection}`;
 }
 
 function hex(bytes: Uint8Array): string {

@@ -38,14 +38,16 @@ import type {
   EngineIterator,
   EngineStats,
   KeySpan,
+  PlainBatch,
   ScanRange,
   SealListener,
   Snapshot,
+  StoredEntry,
   WriteBatch,
   WriteOptions,
   WritePressure,
 } from "./engine.ts";
-import { SEQUENCE_MAX } from "./entry.ts";
+import { NO_BYTES, SEQUENCE_MAX } from "./entry.ts";
 import { closingFiles } from "./files/closing-files.ts";
 import { FileRemovals } from "./files/file-removals.ts";
 import { orderedSyncs } from "./files/ordered-syncs.ts";
@@ -187,6 +189,8 @@ class LsmEngine implements DurableEngine {
   /** The sequence numbers that snapshots and open iterators read at. */
   readonly #pins = new Pins();
   readonly #emptySpans: EmptySpans;
+  /** The result of `getEntry`. Every `getSync` that finds a value sets the attributes. */
+  readonly #found = { value: NO_BYTES as Uint8Array, expiresAt: 0, revision: 0, isCollection: false };
 
   /** Checkpoints that are linking tables. */
   readonly #checkpoints = new Set<Promise<void>>();
@@ -279,11 +283,19 @@ class LsmEngine implements DurableEngine {
     return new EncodedBatch(this.#options);
   }
 
+  newPlainBatch(): PlainBatch {
+    return new EncodedBatch(this.#options, true);
+  }
+
   write(batch: WriteBatch, options?: WriteOptions): Promise<void> {
     if (this.#health.refusal !== undefined) return Promise.reject(this.#health.refusal);
     const readOnly = this.readOnlyReason;
     if (readOnly !== undefined) return Promise.reject(new StorageError("READ_ONLY", readOnly));
-    return this.#wal.write(encoded(batch), options?.sync !== false, options?.wal !== false);
+    const operations = encoded(batch);
+    const isLogged = options?.wal !== false;
+    if (isLogged && !operations.isLoggable)
+      return Promise.reject(invalid("a batch with a revision or a collection can't be written to the WAL"));
+    return this.#wal.write(operations, options?.sync !== false, isLogged);
   }
 
   advanceTime(now: number, afterFlush = now): void {
@@ -317,13 +329,20 @@ class LsmEngine implements DurableEngine {
     const time = Math.max(now, this.#time);
     // Memtables and bloom filters use the same hash.
     const hash = bloomHash(key);
-    const value = this.#memtable.get(key, sequence, time, hash);
+    const value = this.#memtable.get(key, sequence, time, hash, this.#found);
     if (value !== undefined) return value ?? undefined;
     for (let i = this.#flusher.sealed.length - 1; i >= 0; i--) {
-      const found = this.#flusher.sealed[i]!.memtable.get(key, sequence, time, hash);
+      const found = this.#flusher.sealed[i]!.memtable.get(key, sequence, time, hash, this.#found);
       if (found !== undefined) return found ?? undefined;
     }
-    return this.#levels.get(key, sequence, time, hash);
+    return this.#levels.get(key, sequence, time, hash, this.#found);
+  }
+
+  getEntry(key: Uint8Array, snapshot?: Snapshot, now = 0): StoredEntry | undefined {
+    const value = this.getSync(key, snapshot, now);
+    if (value === undefined) return undefined;
+    this.#found.value = value;
+    return this.#found;
   }
 
   trace(key: Uint8Array, now = 0): KeyTrace {

@@ -8,12 +8,12 @@ import { record } from "../lib/arguments.ts";
 import { compareBytes } from "../lib/bytes.ts";
 import type {
   DurableEngine,
-  EngineIterator,
+  PlainIterator as EngineIterator,
   EngineStats,
   KeySpan,
   ScanRange,
   Snapshot,
-  WriteBatch,
+  PlainBatch as WriteBatch,
   WriteOptions,
 } from "./engine.ts";
 import { boundsOf } from "./iterator/range-iterator.ts";
@@ -141,7 +141,7 @@ export class Store implements AsyncDisposable {
   constructor(engine: DurableEngine, closed: () => Promise<void>) {
     this.#engine = engine;
     this.#closed = closed;
-    this.#single = engine.newBatch();
+    this.#single = engine.newPlainBatch();
   }
 
   put(key: Uint8Array, value: Uint8Array, options?: PutOptions): Promise<void> {
@@ -175,7 +175,7 @@ export class Store implements AsyncDisposable {
       throw new TypeError(
         "batch takes no operations: add them to the batch that it returns, and pass that to write",
       );
-    return this.#engine.newBatch();
+    return this.#engine.newPlainBatch();
   }
 
   /** Writes a batch atomically. The batch can be changed again as soon as this returns. */
@@ -291,7 +291,7 @@ export class Store implements AsyncDisposable {
 
   #writeSingle(options: WriteOptions | undefined): Promise<void> {
     const written = this.#engine.write(this.#single, options);
-    if (this.#single.byteLength > KEPT_BATCH_BYTES_MAX) this.#single = this.#engine.newBatch();
+    if (this.#single.byteLength > KEPT_BATCH_BYTES_MAX) this.#single = this.#engine.newPlainBatch();
     return written;
   }
 }

@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { testSeed } from "../../test/support/seed.ts";
 import { seededRandom } from "../lib/prng.ts";
+import { Entry } from "./entry.ts";
 import { bloomHash } from "./table/bloom.ts";
 import { ValueCache } from "./value-cache.ts";
 
@@ -13,12 +14,16 @@ function key(number: number, length = 16): Uint8Array {
 /** Reads a key as the tables' owner does: from the cache, or else from `value`. Returns whether it was in the cache. */
 function read(cache: ValueCache, bytes: Uint8Array, value: Uint8Array, now = 0, expiresAt = 0): boolean {
   const hash = bloomHash(bytes);
-  const cached = cache.get(bytes, hash, now);
+  const cached = cache.get(bytes, hash, now, new Entry());
   if (cached !== undefined) {
     expect(Buffer.compare(cached, value)).toBe(0);
     return true;
   }
-  cache.found(bytes, hash, value, 0, value.length, expiresAt);
+  cache.found(
+    bytes,
+    hash,
+    Object.assign(new Entry(), { valueBytes: value, valueEnd: value.length, expiresAt }),
+  );
   return false;
 }
 

@@ -3,7 +3,7 @@
  * a block of each table that may have the key: a dozen places, and each is a miss of the processor's cache. Here it reads two. A
  * GET of a Redis client takes half the processor time.
  *
- *     entry = u32 length of the key, u32 length of the value, f64 time of expiry (0: never), key, value
+ *     entry = u32 length of the key, u8 kind, u24 length of the value, key, attributes (`attributes.ts`), value
  *
  * Entries are written around a ring, so a new one overwrites the oldest. An entry's place counts the units of eight bytes
  * that were written before it; every place below `#floor` is overwritten or forgotten.
@@ -18,9 +18,18 @@
  * has moved into tables.
  */
 
+import {
+  type Attributes,
+  attributeBytes,
+  isExpiring,
+  readAttributes,
+  valueKind,
+  writeAttributes,
+} from "./attributes.ts";
+import type { Entry } from "./entry.ts";
+
 const UNIT_BYTES = 8;
-const HEADER_UNITS = 2;
-const HEADER_BYTES = HEADER_UNITS * UNIT_BYTES;
+const HEADER_BYTES = 8;
 /** Larger ones would push out many small ones, and copying them takes most of the time in any case. */
 const ENTRY_BYTES_MAX = 4096;
 const RING_BYTES_MIN = 256 * 1024;
@@ -55,7 +64,8 @@ export class ValueCache {
   readonly #memory: SharedMemory;
   #bytes = new Uint8Array(0);
   #ints = NO_INTS;
-  #times = new Float64Array(0);
+  /** Length of the ring in units. */
+  #units = 0;
   #slots = NO_INTS;
   /** A hash shifted right by this is the number of its bucket. */
   #bucketShift = 0;
@@ -76,34 +86,38 @@ export class ValueCache {
     this.#ringBytesMax = ringBytes < RING_BYTES_MIN ? 0 : 2 ** Math.floor(Math.log2(ringBytes));
   }
 
-  /** A copy of the value of `key`, if it is cached and not gone at `now`. `hash`: the key's `bloomHash`. */
-  get(key: Uint8Array, hash: number, now: number): Uint8Array | undefined {
+  /**
+   * A copy of the value of `key`, if it is cached and not gone at `now`. `hash`: the key's `bloomHash`. `attributes` receives
+   * those of the value.
+   */
+  get(key: Uint8Array, hash: number, now: number, attributes: Attributes): Uint8Array | undefined {
     const slots = this.#slots;
     if (slots.length === 0) return undefined;
     const first = (hash >>> this.#bucketShift) * BUCKET_INTS;
     const signed = hash | 0;
     for (let slot = first; slot < first + BUCKET_INTS; slot += SLOT_INTS) {
       if (slots[slot] !== signed || slots[slot + 1]! < this.#floor) continue;
-      const unit = slots[slot + 1]! & (this.#times.length - 1);
+      const unit = slots[slot + 1]! & (this.#units - 1);
       if (!this.#hasKey(unit, key)) continue;
-      const expiresAt = this.#times[unit + 1]!;
-      if (expiresAt !== 0 && expiresAt <= now) return undefined;
-      const start = unit * UNIT_BYTES + HEADER_BYTES + key.length;
-      return this.#bytes.slice(start, start + this.#ints[unit * 2 + 1]!);
+      const lengthAndKind = this.#ints[unit * 2 + 1]!;
+      const kind = lengthAndKind & 0xff;
+      const start = readAttributes(
+        this.#bytes,
+        unit * UNIT_BYTES + HEADER_BYTES + key.length,
+        kind,
+        attributes,
+      );
+      if (isExpiring(kind) && attributes.expiresAt <= now) return undefined;
+      return this.#bytes.slice(start, start + (lengthAndKind >> 8));
     }
     return undefined;
   }
 
-  /** Called with every value that was found in the tables: `bytes[start, end)`, gone from `expiresAt` on (0: never). */
-  found(
-    key: Uint8Array,
-    hash: number,
-    bytes: Uint8Array,
-    start: number,
-    end: number,
-    expiresAt: number,
-  ): void {
-    const length = HEADER_BYTES + key.length + end - start;
+  /** Called with every value that was found in the tables. */
+  found(key: Uint8Array, hash: number, entry: Entry): void {
+    const { valueBytes: bytes, valueStart: start, valueEnd: end, expiresAt, revision } = entry;
+    const kind = valueKind(expiresAt, revision, entry.isCollection);
+    const length = HEADER_BYTES + key.length + attributeBytes(kind) + end - start;
     if (this.#ringBytesMax === 0 || length > ENTRY_BYTES_MAX) return;
     if (this.#marks.length === 0)
       this.#marks = new Uint8Array((2 * this.#ringBytesMax) / RING_BYTES_PER_MARK);
@@ -115,12 +129,12 @@ export class ValueCache {
     }
     this.#repeated++;
     const place = this.#reserve(Math.ceil(length / UNIT_BYTES));
-    const unit = place & (this.#times.length - 1);
+    const unit = place & (this.#units - 1);
     this.#ints[unit * 2] = key.length;
-    this.#ints[unit * 2 + 1] = end - start;
-    this.#times[unit + 1] = expiresAt;
+    this.#ints[unit * 2 + 1] = ((end - start) << 8) | kind;
     let at = unit * UNIT_BYTES + HEADER_BYTES;
     for (let i = 0; i < key.length; i++) this.#bytes[at++] = key[i]!;
+    at = writeAttributes(this.#bytes, at, kind, expiresAt, revision);
     for (let i = start; i < end; i++) this.#bytes[at++] = bytes[i]!;
     const slot = this.#slotFor(hash);
     this.#slots[slot] = hash | 0;
@@ -155,7 +169,7 @@ export class ValueCache {
   /** The place for an entry of `units`, which overwrites the oldest ones. */
   #reserve(units: number): number {
     if (this.#next >= this.#fullAt) this.#full();
-    const ring = this.#times.length;
+    const ring = this.#units;
     const unit = this.#next & (ring - 1);
     // An entry does not go around the end.
     const place = unit + units <= ring ? this.#next : this.#next + ring - unit;
@@ -175,12 +189,12 @@ export class ValueCache {
     else if (ringBytes > this.#ringBytesMax && this.#memory.unused() < ringBytes / 8)
       this.#resize(ringBytes / 2);
     // What follows until the ring is full again, and an entry that does not fit before its end.
-    if (this.#next + 2 * this.#times.length > PLACE_MAX) {
+    if (this.#next + 2 * this.#units > PLACE_MAX) {
       this.#slots.fill(0);
       this.#next = 1;
       this.#floor = 1;
     }
-    this.#fullAt = this.#next + this.#times.length;
+    this.#fullAt = this.#next + this.#units;
   }
 
   #mayGrow(): boolean {
@@ -195,7 +209,7 @@ export class ValueCache {
     const ring = new ArrayBuffer(ringBytes);
     this.#bytes = new Uint8Array(ring);
     this.#ints = new Int32Array(ring);
-    this.#times = new Float64Array(ring);
+    this.#units = ringBytes / UNIT_BYTES;
     const buckets = ringBytes / RING_BYTES_PER_BUCKET;
     this.#slots = new Int32Array(buckets * BUCKET_INTS);
     this.#bucketShift = 32 - Math.log2(buckets);

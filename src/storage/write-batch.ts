@@ -1,20 +1,20 @@
 import { assert } from "../lib/assert.ts";
 import { compareBytes } from "../lib/bytes.ts";
+import { attributeBytes, isExtended, KIND_DELETE, valueKind, writeAttributes } from "./attributes.ts";
 import { copyBytes, GrowingBytes, readU32, writeU32, writeU64 } from "./encoding.ts";
 import type { WriteBatch } from "./engine.ts";
 import { invalid } from "./storage-error.ts";
 
 /** Length of the batch header: u64 record number, u32 count. The log fills in the record number. */
 export const BATCH_HEADER_BYTES = 12;
-/** Length of an operation's header: u8 kind, u32 key length, u32 value length. */
+/**
+ * Length of an operation's header: u8 kind, u32 key length, u32 value length. A put has a kind of `attributes.ts`; its
+ * attributes precede the value and count in the value length.
+ */
 export const OPERATION_HEADER_BYTES = 9;
-export const OPERATION_DELETE = 0;
-export const OPERATION_PUT = 1;
-/** A put with an expiry: the u64 time is stored in front of the value and counts in the value length. */
-export const OPERATION_PUT_EXPIRING = 2;
+export const OPERATION_DELETE = KIND_DELETE;
 /** Deletes the keys from the operation's key up to, but not including, its value. */
 export const OPERATION_DELETE_RANGE = 3;
-export const EXPIRY_BYTES = 8;
 
 /** Limits for keys, values and batches, in bytes. */
 export interface BatchLimits {
@@ -45,30 +45,34 @@ export function assertBytes(bytes: Uint8Array, what: string): void {
 export class EncodedBatch implements WriteBatch {
   readonly #bytes = new GrowingBytes(512);
   readonly #limits: BatchLimits;
+  readonly #isPlain: boolean;
   #count = 0;
+  /** The bitwise OR of the kinds of all puts. */
+  #kinds = 0;
 
-  constructor(limits = NO_LIMITS) {
+  /** `isPlain`: `put` ignores the arguments that `PlainBatch` does not have. */
+  constructor(limits = NO_LIMITS, isPlain = false) {
     this.#limits = limits;
+    this.#isPlain = isPlain;
     this.#bytes.length = BATCH_HEADER_BYTES;
   }
 
-  put(key: Uint8Array, value: Uint8Array, expiresAt = 0): void {
+  put(key: Uint8Array, value: Uint8Array, expiresAt = 0, revision = 0, isCollection = false): void {
     assertBytes(value, "a value");
     if (value.length > this.#limits.valueBytesMax) {
       throw invalid(`a value has ${value.length} bytes, at most ${this.#limits.valueBytesMax} are allowed`);
     }
-    let out: GrowingBytes;
-    if (expiresAt === 0) {
-      out = this.#operation(OPERATION_PUT, key, value.length);
-    } else {
-      if (!(expiresAt > 0 && Number.isSafeInteger(expiresAt)))
-        throw invalid(`expiresAt must be a whole number of milliseconds above 0, found ${expiresAt}`);
-      out = this.#operation(OPERATION_PUT_EXPIRING, key, EXPIRY_BYTES + value.length);
-      writeU64(out.bytes, out.length, expiresAt);
-      out.length += EXPIRY_BYTES;
-    }
-    copyBytes(out.bytes, out.length, value, 0, value.length);
-    out.length += value.length;
+    if (expiresAt !== 0 && !(expiresAt > 0 && Number.isSafeInteger(expiresAt)))
+      throw invalid(`expiresAt must be a whole number of milliseconds above 0, found ${expiresAt}`);
+    const stored = this.#isPlain ? 0 : revision;
+    if (!(stored >= 0 && Number.isSafeInteger(stored)))
+      throw invalid(`a revision must be a non-negative safe integer, found ${stored}`);
+    const kind = valueKind(expiresAt, stored, isCollection && !this.#isPlain);
+    const out = this.#operation(kind, key, attributeBytes(kind) + value.length);
+    const at = writeAttributes(out.bytes, out.length, kind, expiresAt, stored);
+    copyBytes(out.bytes, at, value, 0, value.length);
+    out.length = at + value.length;
+    this.#kinds |= kind;
   }
 
   delete(key: Uint8Array): void {
@@ -87,6 +91,12 @@ export class EncodedBatch implements WriteBatch {
   clear(): void {
     this.#bytes.length = BATCH_HEADER_BYTES;
     this.#count = 0;
+    this.#kinds = 0;
+  }
+
+  /** False if a put has a revision or the collection flag: the WAL's format has neither. */
+  get isLoggable(): boolean {
+    return !isExtended(this.#kinds);
   }
 
   get count(): number {
@@ -147,10 +157,7 @@ export function assertBatch(bytes: Uint8Array, start: number, end: number): void
     assert(at + OPERATION_HEADER_BYTES <= end, `operation ${i} of ${count} begins behind the batch's end`);
     assert(bytes[at]! <= OPERATION_DELETE_RANGE, `operation ${i} has the unknown kind ${bytes[at]}`);
     const valueLength = readU32(bytes, at + 5);
-    assert(
-      bytes[at] !== OPERATION_PUT_EXPIRING || valueLength >= EXPIRY_BYTES,
-      `operation ${i} has no room for its time`,
-    );
+    assert(valueLength >= attributeBytes(bytes[at]!), `operation ${i} has no room for its time`);
     at += OPERATION_HEADER_BYTES + readU32(bytes, at + 1) + valueLength;
   }
   assert(at === end, `batch of ${count} operations ends at ${at}, expected ${end}`);

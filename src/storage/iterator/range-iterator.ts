@@ -1,4 +1,5 @@
 import { compareBytes, prefixEnd } from "../../lib/bytes.ts";
+import { copyAttributes } from "../attributes.ts";
 import type { EngineIterator, ScanRange } from "../engine.ts";
 import { compareEntryKey, compareRanges, isGone, NO_BYTES, SEQUENCE_MAX } from "../entry.ts";
 import type { TombstoneAggregator } from "../range-tombstones/tombstone-aggregator.ts";
@@ -98,6 +99,8 @@ export class RangeIterator implements EngineIterator {
   valueStart = 0;
   valueEnd = 0;
   expiresAt = 0;
+  revision = 0;
+  isCollection = false;
   isInterrupted = false;
 
   constructor(cursor: Cursor, range: ScanRange, bounds: Bounds, view: ReadView, release: () => void) {
@@ -371,7 +374,7 @@ export class RangeIterator implements EngineIterator {
   }
 
   #takeValue(): void {
-    this.expiresAt = this.#cursor.entry.expiresAt;
+    copyAttributes(this.#cursor.entry, this);
     if (this.#keysOnly) return;
     const { valueBytes, valueStart, valueEnd } = this.#cursor.entry;
     this.valueBytes = valueBytes;

@@ -1,6 +1,7 @@
+import { isExpiring, readAttributes } from "../attributes.ts";
 import { readU64 } from "../encoding.ts";
 import type { Entry } from "../entry.ts";
-import { EXPIRY_BYTES, OPERATION_HEADER_BYTES, OPERATION_PUT_EXPIRING } from "../write-batch.ts";
+import { OPERATION_HEADER_BYTES } from "../write-batch.ts";
 
 /** Integers per node: half a cache line. A node is identified by its first index; 0 means none. */
 export const NODE_INTS = 8;
@@ -85,7 +86,7 @@ export class MemtableNodes {
   expiresAt(node: number): number {
     const { nodes, arena } = this;
     const keyStart = nodes[node + KEY_OFFSET]!;
-    if (arena[keyStart - OPERATION_HEADER_BYTES] !== OPERATION_PUT_EXPIRING) return 0;
+    if (!isExpiring(arena[keyStart - OPERATION_HEADER_BYTES]!)) return 0;
     return readU64(arena, keyStart + nodes[node + KEY_LENGTH]!);
   }
 
@@ -100,9 +101,8 @@ export class MemtableNodes {
     entry.keyEnd = keyEnd;
     entry.sequence = this.sequence(node);
     entry.tombstone = valueLength < 0;
-    entry.expiresAt = this.expiresAt(node);
     entry.valueBytes = arena;
     entry.valueEnd = keyEnd + Math.max(valueLength, 0);
-    entry.valueStart = entry.expiresAt === 0 ? keyEnd : keyEnd + EXPIRY_BYTES;
+    entry.valueStart = readAttributes(arena, keyEnd, arena[keyStart - OPERATION_HEADER_BYTES]!, entry);
   }
 }

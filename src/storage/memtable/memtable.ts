@@ -18,19 +18,15 @@
  * **Not here.** The memtable is not durable: the log is. It does not limit its own size (`sealIfFull` of the engine
  * does), and only one thread writes to it.
  */
+
 import { assert } from "../../lib/assert.ts";
 import { xxh32Of } from "../../lib/hash.ts";
+import { type Attributes, isExpiring, readAttributes } from "../attributes.ts";
 import { copyBytes, readU32, readU64 } from "../encoding.ts";
 import { Entry, SEQUENCE_MAX } from "../entry.ts";
 import type { Cursor } from "../iterator/cursor.ts";
 import { FragmentedTombstones, mergeTombstones } from "../range-tombstones/fragmented-tombstones.ts";
-import {
-  EXPIRY_BYTES,
-  OPERATION_DELETE,
-  OPERATION_DELETE_RANGE,
-  OPERATION_HEADER_BYTES,
-  OPERATION_PUT_EXPIRING,
-} from "../write-batch.ts";
+import { OPERATION_DELETE, OPERATION_DELETE_RANGE, OPERATION_HEADER_BYTES } from "../write-batch.ts";
 import { HashIndex } from "./hash-index.ts";
 import {
   KEY_LENGTH,
@@ -176,7 +172,7 @@ export class Memtable {
     for (let i = 0; i < count; i++) {
       const keyLength = readU32(arena, at + 1);
       const valueLength = readU32(arena, at + 5);
-      const kind = arena[at];
+      const kind = arena[at]!;
       at += OPERATION_HEADER_BYTES;
       const keyEnd = at + keyLength;
       const valueEnd = keyEnd + valueLength;
@@ -194,7 +190,7 @@ export class Memtable {
         newest.set(slot, hash, node, at, keyLength);
         this.#set(node, at, keyLength, kind === OPERATION_DELETE ? -1 : valueLength, sequence + i);
         if (kind === OPERATION_DELETE) this.#deletions++;
-        else if (kind === OPERATION_PUT_EXPIRING) {
+        else if (isExpiring(kind)) {
           this.#latestExpiry = Math.max(this.#latestExpiry, readU64(arena, keyEnd));
         }
       }
@@ -206,13 +202,14 @@ export class Memtable {
   /**
    * The value of `key` at `sequence` and the time `now`; `null` if it is deleted or expired, `undefined` if the
    * memtable has nothing for the key. A view of the arena, valid until another memtable reuses the memory. `hash`: the
-   * XXH32 of the key, which a reader of several memtables computes once.
+   * XXH32 of the key, which a reader of several memtables computes once. `attributes` receives those of the value.
    */
   get(
     key: Uint8Array,
     sequence: number,
     now: number,
     hash = xxh32Of(key, 0, key.length),
+    attributes: Attributes = new Entry(),
   ): Uint8Array | null | undefined {
     const coveringSequence = this.#rangeTombstones.length === 0 ? 0 : this.newestCovering(key, sequence);
     // The index of an empty memtable may be large, and no part of it in the processor's cache.
@@ -230,15 +227,12 @@ export class Memtable {
     }
     if (node === 0) return coveringSequence === 0 ? undefined : null;
     const operation = keyStart - OPERATION_HEADER_BYTES;
-    const kind = arena[operation];
+    const kind = arena[operation]!;
     if (kind === OPERATION_DELETE) return null;
-    let start = keyStart + key.length;
-    const end = start + readU32(arena, operation + 5);
-    if (kind === OPERATION_PUT_EXPIRING) {
-      if (readU64(arena, start) <= now) return null;
-      start += EXPIRY_BYTES;
-    }
-    return arena.subarray(start, end);
+    const keyEnd = keyStart + key.length;
+    const start = readAttributes(arena, keyEnd, kind, attributes);
+    if (isExpiring(kind) && attributes.expiresAt <= now) return null;
+    return arena.subarray(start, keyEnd + readU32(arena, operation + 5));
   }
 
   /**

@@ -1,16 +1,12 @@
-import { copyBytes, GrowingBytes, writeU32, writeU64, writeVarint } from "../encoding.ts";
+import { attributeBytes, isExtended, KIND_DELETE, valueKind, writeAttributes } from "../attributes.ts";
+import { copyBytes, GrowingBytes, writeU32, writeVarint } from "../encoding.ts";
 import { compareRanges, type Entry } from "../entry.ts";
-
-/** The kind of an entry: a tombstone, a value, or a value that expires. */
-export const KIND_DELETE = 0;
-export const KIND_PUT = 1;
-export const KIND_PUT_EXPIRING = 2;
 
 /**
  * Builds a block: sorted entries, each encoded as the difference from the one before, with restart points.
  *
  *     entry   = varint shared key bytes, varint other key bytes, varint value length, u56 sequence, u8 kind,
- *               for kind 2 the u64 time from which it is gone, the other key bytes, the value
+ *               attributes (`attributes.ts`), the other key bytes, the value
  *     block   = entries, u32 offset of each restart point, u32 number of restart points
  *
  * Every `restartInterval` entries, a key is written completely, so that a search can start there. Index blocks have
@@ -24,6 +20,8 @@ export class BlockBuilder {
   #count = 0;
   #last = new Uint8Array(256);
   #lastLength = 0;
+  /** The bitwise OR of the kinds of all entries. */
+  #kinds = 0;
 
   constructor(restartInterval: number) {
     this.#restartInterval = restartInterval;
@@ -31,6 +29,11 @@ export class BlockBuilder {
 
   get count(): number {
     return this.#count;
+  }
+
+  /** Whether an entry of this or a finished block has a revision or the collection flag. */
+  get hasExtendedEntries(): boolean {
+    return isExtended(this.#kinds);
   }
 
   /** Length of the finished block in bytes. */
@@ -50,11 +53,12 @@ export class BlockBuilder {
 
   /** Adds the next entry. All bytes are copied. */
   add(entry: Entry): void {
-    const { keyBytes: key, keyStart, keyEnd, sequence, expiresAt } = entry;
+    const { keyBytes: key, keyStart, keyEnd, sequence, expiresAt, revision } = entry;
+    const kind = entry.tombstone ? KIND_DELETE : valueKind(expiresAt, revision, entry.isCollection);
     const out = this.#out;
     const keyLength = keyEnd - keyStart;
     const valueLength = entry.tombstone ? 0 : entry.valueEnd - entry.valueStart;
-    out.reserve(15 + 16 + keyLength + valueLength);
+    out.reserve(15 + 8 + attributeBytes(kind) + keyLength + valueLength);
     let shared = 0;
     if (this.#count === 0 || this.#sinceRestart === this.#restartInterval) {
       this.#restarts.push(out.length);
@@ -69,12 +73,9 @@ export class BlockBuilder {
     at = writeVarint(bytes, at, valueLength);
     writeU32(bytes, at, sequence >>> 0);
     writeU32(bytes, at + 4, Math.floor(sequence / 0x1_0000_0000));
-    bytes[at + 7] = entry.tombstone ? KIND_DELETE : expiresAt === 0 ? KIND_PUT : KIND_PUT_EXPIRING;
-    at += 8;
-    if (expiresAt !== 0 && !entry.tombstone) {
-      writeU64(bytes, at, expiresAt);
-      at += 8;
-    }
+    bytes[at + 7] = kind;
+    this.#kinds |= kind;
+    at = writeAttributes(bytes, at + 8, kind, expiresAt, revision);
     copyBytes(bytes, at, key, keyStart + shared, keyEnd);
     at += keyLength - shared;
     if (valueLength > 0) {

@@ -1,9 +1,9 @@
 import { assert } from "../../lib/assert.ts";
-import { copyBytes, readU32, readU64 } from "../encoding.ts";
+import { attributeBytes, KIND_DELETE, readAttributes } from "../attributes.ts";
+import { copyBytes, readU32 } from "../encoding.ts";
 import { Entry, SEQUENCE_MAX } from "../entry.ts";
 import type { Cursor } from "../iterator/cursor.ts";
 import { keyHead, writeHead } from "../key-heads.ts";
-import { KIND_DELETE, KIND_PUT_EXPIRING } from "./block-builder.ts";
 import {
   type KeySamples,
   KeySamplesBuilder,
@@ -56,7 +56,7 @@ export class Block {
       while (bytes[at++]! >= 0x80);
     }
     while (bytes[at++]! >= 0x80);
-    const keyAt = at + (bytes[at + 7] === KIND_PUT_EXPIRING ? 16 : 8);
+    const keyAt = at + 8 + attributeBytes(bytes[at + 7]!);
     assert(keyAt + keyLength <= this.entriesEnd, "block: a key ends behind the entries");
     const end = Math.min(keyLength, key.length);
     let same = common;
@@ -79,7 +79,7 @@ export class Block {
     let at = this.restart(index) + 1;
     at += varintBytes(bytes, at);
     at += varintBytes(bytes, at);
-    return at + (bytes[at + 7] === KIND_PUT_EXPIRING ? 16 : 8);
+    return at + 8 + attributeBytes(bytes[at + 7]!);
   }
 }
 
@@ -355,10 +355,7 @@ export class BlockCursor implements Cursor {
     entry.sequence = readSequence(bytes, at);
     const kind = bytes[at + 7]!;
     entry.tombstone = kind === KIND_DELETE;
-    entry.expiresAt = 0;
-    if (kind !== KIND_PUT_EXPIRING) return at + 8;
-    entry.expiresAt = readU64(bytes, at + 8);
-    return at + 16;
+    return readAttributes(bytes, at + 8, kind, entry);
   }
 }
 

@@ -17,7 +17,9 @@ import { zstdCompress, zstdDecompress } from "../../lib/zstd.ts";
 import { GrowingBytes, readBigU64, readU32, readU64, writeBigU64, writeU32, writeU64 } from "../encoding.ts";
 import { corrupt, newerFormat } from "../storage-error.ts";
 
-export const TABLE_FORMAT_VERSION = 2;
+export const TABLE_FORMAT_VERSION = 3;
+/** The version of a table without revisions and collections, which every release can read. */
+const PLAIN_FORMAT_VERSION = 2;
 export const BLOCK_TRAILER_BYTES = 9;
 export const FOOTER_BYTES = 64;
 /** Length of an index entry's value: u64 offset, u32 length of a stored block without its trailer. */
@@ -162,7 +164,7 @@ export function blockChecksum(bytes: Uint8Array, fileNumber: number, offset: num
  * The footer: the last 64 bytes of a table. Owned by the caller. In every version, the footer's length and the
  * positions of version, checksum and magic must stay, so that an older program can report a newer format.
  */
-export function encodeFooter(footer: Footer): Uint8Array {
+export function encodeFooter(footer: Footer, hasExtendedEntries: boolean): Uint8Array {
   const bytes = new Uint8Array(FOOTER_BYTES);
   let at = 0;
   for (const { offset, length } of [footer.topIndex, footer.rangeTombstones, footer.properties]) {
@@ -170,7 +172,7 @@ export function encodeFooter(footer: Footer): Uint8Array {
     writeU32(bytes, at + 8, length);
     at += 12;
   }
-  writeU32(bytes, 44, TABLE_FORMAT_VERSION);
+  writeU32(bytes, 44, hasExtendedEntries ? TABLE_FORMAT_VERSION : PLAIN_FORMAT_VERSION);
   writeBigU64(bytes, 48, xxh64(bytes.subarray(0, 48)));
   bytes.set(MAGIC, 56);
   return bytes;
@@ -188,11 +190,11 @@ export function decodeFooter(bytes: Uint8Array, path: string, fileBytes: number)
     throw corrupt(path, at, "the footer's checksum is wrong");
   const version = readU32(bytes, 44);
   if (version > TABLE_FORMAT_VERSION) throw newerFormat(path, version, TABLE_FORMAT_VERSION);
-  if (version !== TABLE_FORMAT_VERSION) {
+  if (version < PLAIN_FORMAT_VERSION) {
     throw corrupt(
       path,
       at,
-      `the table has format version ${version}, this program reads ${TABLE_FORMAT_VERSION}`,
+      `the table has format version ${version}, this program reads ${PLAIN_FORMAT_VERSION} to ${TABLE_FORMAT_VERSION}`,
     );
   }
   const pointer = (position: number): BlockPointer => {

@@ -165,9 +165,8 @@ export class TableWriter {
       ...this.#bounds(),
     };
     const propertiesAt = this.#block(encodeProperties(properties));
-    this.#out.append(
-      encodeFooter({ topIndex: topIndexAt, rangeTombstones: rangeTombstonesAt, properties: propertiesAt }),
-    );
+    const footer = { topIndex: topIndexAt, rangeTombstones: rangeTombstonesAt, properties: propertiesAt };
+    this.#out.append(encodeFooter(footer, this.#data.hasExtendedEntries));
     this.#writeOut();
     this.#handle.syncNow();
     this.#handle.close();

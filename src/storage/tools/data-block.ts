@@ -1,17 +1,16 @@
 import { assert } from "../../lib/assert.ts";
 import { compareBytes } from "../../lib/bytes.ts";
+import type { Attributes } from "../attributes.ts";
 import { readU32, readU64 } from "../encoding.ts";
 import type { Entry } from "../entry.ts";
 import { type Block, BlockCursor } from "../table/block.ts";
 import { BLOCK_POINTER_BYTES, type BlockPointer } from "../table/table-format.ts";
 
 /** An entry of a data block, with its own copy of the key. */
-export interface DataEntry {
+export interface DataEntry extends Readonly<Attributes> {
   readonly key: Uint8Array;
   readonly sequence: number;
   readonly tombstone: boolean;
-  /** 0: never. */
-  readonly expiresAt: number;
   /** Borrowed from the block. */
   readonly value: Uint8Array;
 }
@@ -24,12 +23,14 @@ export function* entriesOf(block: Block): Generator<DataEntry, void, void> {
 }
 
 function dataEntry(entry: Entry): DataEntry {
-  const { keyBytes, keyStart, keyEnd, sequence, tombstone, expiresAt } = entry;
+  const { keyBytes, keyStart, keyEnd, sequence, tombstone, expiresAt, revision, isCollection } = entry;
   return {
     key: keyBytes.slice(keyStart, keyEnd),
     sequence,
     tombstone,
     expiresAt,
+    revision,
+    isCollection,
     value: entry.valueBytes.subarray(entry.valueStart, entry.valueEnd),
   };
 }

@@ -2,9 +2,11 @@
  * Shows the readable content of a store's file, and where it is damaged. One line per part; with `json`, each line is
  * an object, and its `kind` says what it is.
  */
+
 import type { FileSystem } from "../../env/env.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
 import { counted } from "../../lib/counted.ts";
+import { attributeBytes, isExpiring } from "../attributes.ts";
 import { readU32, readU64 } from "../encoding.ts";
 import { CURRENT, parseFileName } from "../files/file-names.ts";
 import { WAL_MAGIC } from "../log/wal-files.ts";
@@ -14,11 +16,9 @@ import type { TableProperties } from "../table/table-format.ts";
 import {
   assertBatch,
   BATCH_HEADER_BYTES,
-  EXPIRY_BYTES,
   OPERATION_DELETE,
   OPERATION_DELETE_RANGE,
   OPERATION_HEADER_BYTES,
-  OPERATION_PUT_EXPIRING,
 } from "../write-batch.ts";
 import { type DataEntry, entriesOf } from "./data-block.ts";
 import { type LogPart, surveyLog } from "./log-survey.ts";
@@ -162,18 +162,21 @@ function* tableLines(fs: FileSystem, path: string, number: number, options: Dump
 }
 
 function entryLine(
-  { key, sequence, tombstone, expiresAt, value }: DataEntry,
+  { key, sequence, tombstone, expiresAt, revision, isCollection, value }: DataEntry,
   { keysOnly }: DumpOptions,
 ): Line {
   const shown = tombstone ? "delete" : keysOnly ? "put" : `put ${showShortened(value, VALUE_BYTES_MAX)}`;
   const expiry = expiresAt === 0 ? "" : ` until ${expiresAt}`;
+  const version = revision === 0 ? "" : ` revision ${revision}`;
   return {
-    text: `  ${showBytes(key)} @${sequence} ${shown}${expiry}`,
+    text: `  ${showBytes(key)} @${sequence} ${shown}${expiry}${version}${isCollection ? " collection" : ""}`,
     json: {
       kind: "entry",
       operation: tombstone ? "delete" : "put",
       sequence,
       ...(expiresAt === 0 ? {} : { expiresAt }),
+      ...(revision === 0 ? {} : { revision }),
+      ...(isCollection ? { isCollection } : {}),
       ...keyFields("key", key),
       ...(tombstone || keysOnly ? {} : { valueHex: hexOf(value) }),
     },
@@ -280,12 +283,11 @@ export function* operationsOf(batch: Uint8Array): Generator<Operation> {
     const kind = batch[at]!;
     const keyEnd = at + OPERATION_HEADER_BYTES + readU32(batch, at + 1);
     const end = keyEnd + readU32(batch, at + 5);
-    const expiring = kind === OPERATION_PUT_EXPIRING;
     yield {
       kind,
       key: batch.subarray(at + OPERATION_HEADER_BYTES, keyEnd),
-      value: batch.subarray(keyEnd + (expiring ? EXPIRY_BYTES : 0), end),
-      expiresAt: expiring ? readU64(batch, keyEnd) : 0,
+      value: batch.subarray(keyEnd + attributeBytes(kind), end),
+      expiresAt: isExpiring(kind) ? readU64(batch, keyEnd) : 0,
     };
     at = end;
   }
@@ -303,7 +305,10 @@ function operationLine({ kind, key, value, expiresAt }: Operation, options: Dump
       },
     };
   const tombstone = kind === OPERATION_DELETE;
-  const line = entryLine({ key, sequence: 0, tombstone, expiresAt, value }, options);
+  const line = entryLine(
+    { key, sequence: 0, tombstone, expiresAt, revision: 0, isCollection: false, value },
+    options,
+  );
   const { sequence: _none, ...json } = line.json;
   return { text: line.text.replace(" @0 ", " "), json: { ...json, kind: "operation" } };
 }

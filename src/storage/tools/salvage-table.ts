@@ -1,4 +1,5 @@
 import type { FileSystem } from "../../env/env.ts";
+import { copyAttributes } from "../attributes.ts";
 import { Entry } from "../entry.ts";
 import { filePath } from "../files/file-names.ts";
 import { type TableOptions, TableWriter, type WrittenTable } from "../table/table-writer.ts";
@@ -51,12 +52,13 @@ export function salvageTable(
   }
 }
 
-function asEntry({ key, sequence, tombstone, expiresAt, value }: DataEntry, entry: Entry): Entry {
+function asEntry(found: DataEntry, entry: Entry): Entry {
+  const { key, sequence, tombstone, value } = found;
   entry.keyBytes = key;
   entry.keyEnd = key.length;
   entry.sequence = sequence;
   entry.tombstone = tombstone;
-  entry.expiresAt = expiresAt;
+  copyAttributes(found, entry);
   entry.valueBytes = value;
   entry.valueEnd = value.length;
   return entry;

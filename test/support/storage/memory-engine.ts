@@ -10,17 +10,17 @@ import type {
   ScanRange,
   SealListener,
   Snapshot,
+  StoredEntry,
   WriteBatch,
+  WriteOptions,
   WritePressure,
 } from "../../../src/storage/engine.ts";
 import { boundsOf } from "../../../src/storage/iterator/range-iterator.ts";
 import type { KeyTrace } from "../../../src/storage/key-trace.ts";
 import { invalid } from "../../../src/storage/storage-error.ts";
 
-interface Entry {
+interface Entry extends StoredEntry {
   readonly key: Uint8Array;
-  readonly value: Uint8Array;
-  readonly expiresAt: number;
 }
 
 type Operation =
@@ -32,8 +32,15 @@ class OperationList implements WriteBatch {
   readonly operations: Operation[] = [];
   #bytes = 0;
 
-  put(key: Uint8Array, value: Uint8Array, expiresAt = 0): void {
-    this.operations.push({ kind: "put", key: key.slice(), value: value.slice(), expiresAt });
+  put(key: Uint8Array, value: Uint8Array, expiresAt = 0, revision = 0, isCollection = false): void {
+    this.operations.push({
+      kind: "put",
+      key: key.slice(),
+      value: value.slice(),
+      expiresAt,
+      revision,
+      isCollection,
+    });
     this.#bytes += key.length + value.length;
   }
   delete(key: Uint8Array): void {
@@ -62,6 +69,8 @@ export class MemoryEngine implements Engine {
   readonly readOnlyReason = undefined;
   readonly #listener: SealListener | undefined;
   readonly #snapshots = new Map<Snapshot, readonly Entry[]>();
+  /** Reused as in the real engine, so that a caller that keeps a result fails here too. */
+  readonly #found = {};
   #entries: readonly Entry[] = [];
   #sequence = 0;
   #seals = 0;
@@ -75,7 +84,11 @@ export class MemoryEngine implements Engine {
     return new OperationList();
   }
 
-  async write(batch: WriteBatch): Promise<void> {
+  async write(batch: WriteBatch, options?: WriteOptions): Promise<void> {
+    const isExtended = (one: Operation): boolean =>
+      one.kind === "put" && (one.revision !== 0 || one.isCollection);
+    if (options?.wal !== false && (batch as OperationList).operations.some(isExtended))
+      throw invalid("a batch with a revision or a collection can't be written to the WAL");
     this.writeUnlogged(batch);
   }
 
@@ -108,11 +121,16 @@ export class MemoryEngine implements Engine {
   }
 
   getSync(key: Uint8Array, snapshot?: Snapshot, now?: number): Uint8Array | undefined {
+    return this.getEntry(key, snapshot, now)?.value;
+  }
+
+  getEntry(key: Uint8Array, snapshot?: Snapshot, now?: number): StoredEntry | undefined {
     const entries = this.#at(snapshot);
     const entry = entries[lowerBound(entries, key)];
     if (entry === undefined || compareBytes(entry.key, key) !== 0 || this.#hasExpired(entry, now))
       return undefined;
-    return entry.value;
+    const { value, expiresAt, revision, isCollection } = entry;
+    return Object.assign(this.#found, { value, expiresAt, revision, isCollection });
   }
 
   trace(key: Uint8Array, now?: number): KeyTrace {
@@ -258,6 +276,12 @@ class ArrayIterator implements EngineIterator {
   }
   get expiresAt(): number {
     return this.#entries[this.#index]!.expiresAt;
+  }
+  get revision(): number {
+    return this.#entries[this.#index]!.revision;
+  }
+  get isCollection(): boolean {
+    return this.#entries[this.#index]!.isCollection;
   }
   get keyBytes(): Uint8Array {
     return this.key;

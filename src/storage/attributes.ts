@@ -1,0 +1,106 @@
+/**
+ * The attributes that are stored with a value, in the encoding that batches, memtables, tables and the value cache share.
+ *
+ *     kind byte  = bits 0-1: 0 tombstone, 1 value, 2 value that expires; bit 2: collection; bits 3-5: bytes of the revision
+ *     attributes = u64 time of expiry if the value expires, then the revision, little-endian
+ *
+ * The kind byte alone gives the length of the attributes, so a search skips them without decoding them.
+ */
+import { readU32, readU64, writeU32, writeU64 } from "./encoding.ts";
+
+export interface Attributes {
+  /** The time from which the value is gone, in milliseconds since the Unix epoch; 0: never. */
+  expiresAt: number;
+  /** The writer's version number of the value; 0: none. The engine does not interpret it. */
+  revision: number;
+  /** Whether the value is the metadata of a collection rather than a string. The engine does not interpret it. */
+  isCollection: boolean;
+}
+
+export const KIND_DELETE = 0;
+const KIND_PUT = 1;
+const KIND_PUT_EXPIRING = 2;
+const KIND_MASK = 0b11;
+const COLLECTION_FLAG = 0b100;
+const REVISION_BYTES_SHIFT = 3;
+
+const EXPIRY_BYTES = 8;
+const TWO_32 = 0x1_0000_0000;
+
+/** The kind byte of a value with these attributes. */
+export function valueKind(expiresAt: number, revision: number, isCollection: boolean): number {
+  const revisionBits = revision < TWO_32 ? 32 - Math.clz32(revision) : 64 - Math.clz32(revision / TWO_32);
+  return (
+    (expiresAt === 0 ? KIND_PUT : KIND_PUT_EXPIRING) |
+    (isCollection ? COLLECTION_FLAG : 0) |
+    (((revisionBits + 7) >> 3) << REVISION_BYTES_SHIFT)
+  );
+}
+
+/** Whether the kind has a revision or the collection flag, which need table format 3. */
+export function isExtended(kind: number): boolean {
+  return kind > KIND_MASK;
+}
+
+/** Whether the attributes begin with a time of expiry. */
+export function isExpiring(kind: number): boolean {
+  return (kind & KIND_MASK) === KIND_PUT_EXPIRING;
+}
+
+/** Length of the encoded attributes. */
+export function attributeBytes(kind: number): number {
+  return (isExpiring(kind) ? EXPIRY_BYTES : 0) + (kind >> REVISION_BYTES_SHIFT);
+}
+
+/** Writes the attributes that `kind` announces, and returns the offset after them. */
+export function writeAttributes(
+  bytes: Uint8Array,
+  start: number,
+  kind: number,
+  expiresAt: number,
+  revision: number,
+): number {
+  let at = start;
+  if (isExpiring(kind)) {
+    writeU64(bytes, at, expiresAt);
+    at += EXPIRY_BYTES;
+  }
+  const end = at + (kind >> REVISION_BYTES_SHIFT);
+  let rest = revision | 0;
+  if (end - at > 4) {
+    writeU32(bytes, at, rest);
+    at += 4;
+    rest = (revision / TWO_32) | 0;
+  }
+  for (; at < end; rest >>= 8) bytes[at++] = rest;
+  return end;
+}
+
+/** Reads the attributes that `kind` announces into `out`, and returns the offset after them. */
+export function readAttributes(bytes: Uint8Array, start: number, kind: number, out: Attributes): number {
+  let at = start;
+  out.expiresAt = 0;
+  if (isExpiring(kind)) {
+    out.expiresAt = readU64(bytes, at);
+    at += EXPIRY_BYTES;
+  }
+  const length = kind >> REVISION_BYTES_SHIFT;
+  out.revision =
+    length < 4
+      ? readShort(bytes, at, length)
+      : readShort(bytes, at + 4, length - 4) * TWO_32 + readU32(bytes, at);
+  out.isCollection = (kind & COLLECTION_FLAG) !== 0;
+  return at + length;
+}
+
+export function copyAttributes(from: Readonly<Attributes>, to: Attributes): void {
+  to.expiresAt = from.expiresAt;
+  to.revision = from.revision;
+  to.isCollection = from.isCollection;
+}
+
+/** Reads a number of up to three bytes. */
+function readShort(bytes: Uint8Array, at: number, length: number): number {
+  if (length === 0) return 0;
+  return bytes[at]! | (length > 1 ? bytes[at + 1]! << 8 : 0) | (length > 2 ? bytes[at + 2]! << 16 : 0);
+}
