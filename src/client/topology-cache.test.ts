@@ -98,3 +98,10 @@ test("nextAddress skips unusable nodes, unless all are unusable", () => {
   expect(round((address) => address !== "b:1")).toEqual(["a:1", "c:1", "a:1"]);
   expect(new Set(round(() => false)).size).toBe(3);
 });
+
+test("a leader that is not among the nodes of the topology is ignored", () => {
+  const cache = new TopologyCache(["seed:1"], 0);
+  cache.replace(topology(["n1", null]));
+  cache.replace(topology(["n9", "n9"], "c1", 2));
+  expect([cache.leaderOf(0), cache.leaderOf(1)]).toEqual(["10.0.0.1:1", undefined]);
+});

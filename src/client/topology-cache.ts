@@ -86,7 +86,7 @@ export class TopologyCache {
       if (leader === null || term < (this.#terms[shard] ?? 0)) return known;
       const address = byId.get(leader);
       const forgotten = this.#forgotten[shard];
-      if (address === forgotten?.address && term <= forgotten!.term) return known;
+      if (forgotten !== undefined && address === forgotten.address && term <= forgotten.term) return known;
       this.#terms[shard] = term;
       return address ?? known;
     });
