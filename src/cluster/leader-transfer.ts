@@ -41,6 +41,7 @@ export class LeaderTransfer {
       return;
     }
     const replica = shard === undefined ? undefined : host.shard(shard);
+    if (replica !== undefined && to === self) host.hold(replica);
     if (shard !== undefined && (replica === undefined || (!replica.isLeader && replica.leader !== to))) {
       this.#forward(request, this.#deps.leaders.leaderOf(shard), sink, requestId);
       return;
@@ -50,10 +51,12 @@ export class LeaderTransfer {
       return;
     }
     const replicas = replica === undefined ? host.shards.slice(1) : [replica];
-    if (to === self) for (const each of replicas) if (each.isLeader) host.hold(each);
+    // The balancer must neither redirect the transfer here nor undo it on the new leader.
+    for (const each of replicas) if (each.isLeader && each.members.voters.includes(to)) host.hold(each);
     const transferred = replicas.filter(
       ({ isLeader, members }) => isLeader && to !== self && members.voters.includes(to),
     );
+    this.#requestHold(to, transferred);
     for (const each of transferred) each.transferLeadership(to);
     const answer = () =>
       transferred.every(({ leader }) => leader === to)
@@ -62,17 +65,20 @@ export class LeaderTransfer {
     pending.add(answer, this.#thenHold(to, transferred, sink), requestId);
   }
 
-  /** Tells the new leader that an operator chose it. Otherwise it would hand the shards back to the leaders that placement prefers. */
+  /** Tells `to` that an operator chose it. Otherwise it would hand the shards back to the leaders that placement prefers. */
+  #requestHold(to: NodeId, transferred: readonly Shard[]): void {
+    for (const { group } of transferred) {
+      const shard = shardOfGroup(group);
+      this.#deps.network.forward(to, { kind: "transferLeader", to, shard, forwarded: true }, IGNORE, 0);
+    }
+  }
+
+  /** Requests the hold again after the transfer: nodes up to version 0.2.0 accept it only as leaders. */
   #thenHold(to: NodeId, transferred: readonly Shard[], sink: ReplySink): ReplySink {
-    const { network } = this.#deps;
     return {
       reply: (requestId, response) => {
         sink.reply(requestId, response);
-        if (response.kind !== "boolean") return;
-        for (const { group } of transferred) {
-          const shard = shardOfGroup(group);
-          network.forward(to, { kind: "transferLeader", to, shard, forwarded: true }, IGNORE, 0);
-        }
+        if (response.kind === "boolean") this.#requestHold(to, transferred);
       },
     };
   }
