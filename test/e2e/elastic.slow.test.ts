@@ -49,6 +49,11 @@ test("1 → 3 → 5 → 3 nodes with a node killed during each step's moves: eve
     }
     const ballast = Array.from({ length: BALLAST_KEYS }, (_, i) => keyOfEachShard(SHARDS, `ballast${i}-`));
     await Promise.all(ballast.flat().map((key) => operator.put(key, BALLAST)));
+    // Placement paces moves by the sizes that gossip reports.
+    await eventually("gossip reports the size of the data", CHANGE_MS_MAX, async () => {
+      const { load } = (await cluster.status()).nodes[0]!;
+      return load !== null && load.dataBytes >= SHARDS * BALLAST_KEYS * BALLAST.length;
+    });
     const untilAllWork = async (when: string): Promise<void> => {
       const goals = counters.map(({ rounds }) => rounds + ROUNDS);
       const acknowledged = workload.acknowledged + ROUNDS * SHARDS;
@@ -63,7 +68,9 @@ test("1 → 3 → 5 → 3 nodes with a node killed during each step's moves: eve
     };
 
     // 1 → 3. Kills a node that receives replicas. Shards with two nodes wait until it is back.
-    await Promise.all([n2.start(), n3.start()]);
+    // The victim starts last, or its moves could end while the test waits for the other node.
+    await n3.start();
+    await n2.start();
     await inTheMiddle(cluster, operator, ["n2"], () => "n2");
     await n2.start();
     await untilOn(cluster, ["n1", "n2", "n3"]);
