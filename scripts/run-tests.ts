@@ -1,6 +1,6 @@
 /**
- * Runs the tests; with `--all`, also those in `*.slow.test.ts`. The last line is the number of passed and failed tests. Other
- * arguments go to `bun test`, so `bun scripts/run-tests.ts src/raft` runs a part.
+ * Runs the quick tests; with `--slow`, those in `*.slow.test.ts`; with `--all`, both. The last line is the number of passed and failed
+ * tests. Other arguments go to `bun test`, so `bun scripts/run-tests.ts src/raft` runs a part.
  *
  * All randomness in the tests comes from one seed, which is printed. `SEED=<seed>` in the environment repeats the run.
  */
@@ -13,9 +13,20 @@ const TEST_MS_MAX = 20_000;
 /** The same for tests that run with low priority. */
 const LOW_PRIORITY_MS_MAX = 120_000;
 
-/** Tests that do not depend on real time, and can therefore run with low priority. */
-const CPU_BOUND =
-  /^\.\/(protocol|src\/(cli|client|cluster|gossip|lib|node|placement|quorum|raft|routing|shard)|test\/(house|sim))\//;
+/** Tests that tolerate delays. Each group runs in its own process with low priority, while the other tests wait for real clusters. */
+const BACKGROUND_GROUPS = [
+  /^\.\/(protocol|src\/(cli|client|cluster|data|gossip|lib|node|placement|quorum|raft|routing|shard)|test\/(house|sim))\//,
+  /^\.\/(bench\/engine\/|src\/storage\/|test\/(node\/power-loss|soak|generated\/(?!.*\.slow\.)))/,
+];
+
+const isSlow = (file: string): boolean => file.endsWith(".slow.test.ts");
+
+/** By argument: the files to run. */
+const SUITES = new Map<string, (file: string) => boolean>([
+  ["", (file) => !isSlow(file)],
+  ["--slow", isSlow],
+  ["--all", () => true],
+]);
 
 interface Counts {
   readonly passed: number;
@@ -38,8 +49,8 @@ console.log(`seed ${seed} (SEED=${seed} repeats it)`);
 
 const directory = mkdtempSync(join(tmpdir(), "flotilla-tests-"));
 const asked = process.argv.slice(2);
-const includesSlow = asked.join() === "--all";
-const parts = asked.length === 0 || includesSlow ? runSuite() : [runPart(asked)];
+const suite = SUITES.get(asked.join());
+const parts = suite === undefined ? [runPart(asked)] : runSuite(suite);
 const done = await Promise.all(parts);
 for (const { output } of done) process.stdout.write(output);
 rmSync(directory, { recursive: true });
@@ -57,26 +68,21 @@ const failed = Math.max(counted, isWhole ? 0 : 1);
 console.log(`${passed} passed, ${failed} failed`);
 process.exit(failed === 0 ? 0 : 1);
 
-/** Runs the CPU-bound tests in parallel with the others, which start real processes and often wait. */
-function runSuite(): readonly Promise<Part>[] {
+function runSuite(isSelected: (file: string) => boolean): readonly Promise<Part>[] {
   const files = [...new Bun.Glob("./{bench,protocol,scripts,src,test}/**/*.test.ts").scanSync(ROOT)]
-    .filter((file) => includesSlow || !file.endsWith(".slow.test.ts"))
+    .filter(isSelected)
     .sort();
-  return [
-    runPart(files.filter((file) => !CPU_BOUND.test(file))),
-    runPart(
-      files.filter((file) => CPU_BOUND.test(file)),
-      "low",
-    ),
-  ];
+  const groups = Map.groupBy(files, (file) => BACKGROUND_GROUPS.find((group) => group.test(file)));
+  return [...groups].map(([group, selection]) => runPart(selection, group === undefined ? "normal" : "low"));
 }
 
 /** Low priority tests print their output after the others. */
 async function runPart(selection: readonly string[], priority: "normal" | "low" = "normal"): Promise<Part> {
-  const report = join(directory, `${priority}.xml`);
+  const partDirectory = mkdtempSync(join(directory, "part-"));
+  const report = join(partDirectory, "report.xml");
   const [before, timeoutMs] =
     priority === "normal" ? [[], TEST_MS_MAX] : [["nice", "-n", "10"], LOW_PRIORITY_MS_MAX];
-  const kept = join(directory, "output");
+  const kept = join(partDirectory, "output");
   const output = priority === "normal" ? "inherit" : openSync(kept, "w");
   const child = Bun.spawn(
     [

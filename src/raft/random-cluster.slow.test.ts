@@ -6,7 +6,7 @@
  *
  * Two ticks of a node are at least one tick of time apart, possibly much more. Leases rely on that.
  *
- * `RAFT_SEED=n bun test src/raft/random-cluster.test.ts` runs one seed, `RAFT_SEEDS=n` the first n.
+ * `RAFT_SEED=n bun test src/raft/random-cluster.slow.test.ts` runs one seed, `RAFT_SEEDS=n` the first n.
  */
 import { describe, expect, test } from "bun:test";
 import { Cluster, type Node } from "../../test/support/raft/cluster.ts";
@@ -242,7 +242,7 @@ function run(seed: number): Result {
     for (let count = 0; count < STEPS; count++) step(cluster, random, weather, count);
     recover(cluster);
   } catch (error) {
-    const command = `RAFT_SEED=${seed} bun test src/raft/random-cluster.test.ts`;
+    const command = `RAFT_SEED=${seed} bun test src/raft/random-cluster.slow.test.ts`;
     throw new Error(`seed ${seed}: ${(error as Error).message} (${command})`, { cause: error });
   }
   return {
