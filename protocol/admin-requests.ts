@@ -21,7 +21,7 @@ import {
   encodeShardOrNil,
   expectItems,
 } from "./request-fields.ts";
-import type { RequestKind } from "./request-kinds.ts";
+import type { RequestKind } from "./request-kind.ts";
 import { REQUIREMENTS } from "./requirements.ts";
 
 const CONFLICTS = ["lww", "siblings", "counter"] as const satisfies readonly QuorumSettings["conflicts"][];

@@ -1,4 +1,4 @@
-import type { ErrorResponse, LeaderHint } from "./messages.ts";
+import type { NodeId } from "./ids.ts";
 
 /**
  * All errors that a node sends. A number is never given a second meaning.
@@ -70,4 +70,18 @@ export class ProtocolError extends Error {
     super(message);
     this.error = error;
   }
+}
+
+export interface ErrorResponse {
+  readonly kind: "error";
+  readonly error: ErrorName;
+  readonly message: string;
+  /** With NOT_LEADER: the leader, if this node knows it. */
+  readonly leader: LeaderHint | undefined;
+}
+
+export interface LeaderHint {
+  readonly node: NodeId;
+  /** `host:port`. */
+  readonly address: string;
 }

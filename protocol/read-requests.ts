@@ -18,7 +18,7 @@ import {
   endKeyBody,
   expectKeyBody,
 } from "./request-fields.ts";
-import type { RequestKind } from "./request-kinds.ts";
+import type { RequestKind } from "./request-kind.ts";
 
 const TTL_FORMS = ["left", "at"] as const satisfies readonly Ttl["form"][];
 

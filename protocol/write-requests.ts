@@ -29,7 +29,7 @@ import {
   expectItems,
   expectKeyBody,
 } from "./request-fields.ts";
-import type { RequestKind } from "./request-kinds.ts";
+import type { RequestKind } from "./request-kind.ts";
 
 const INT64_MIN = -(1n << 63n);
 const INT64_MAX = (1n << 63n) - 1n;

@@ -5,7 +5,7 @@
  * checks the engine's promises: levels are sorted and disjoint, plans take existing tables that no other plan has, and
  * every key reads as it was last written.
  */
-import { type CompactionPlan, conflict, LEVELS } from "../../src/storage/compaction/compaction-plan.ts";
+import { type CompactionPlan, conflict } from "../../src/storage/compaction/compaction-plan.ts";
 import {
   BELOW_TABLES,
   type CompactionLimits,
@@ -15,7 +15,7 @@ import { OutputCuts } from "../../src/storage/compaction/output-cuts.ts";
 import { compactSpan, nextSpanStep } from "../../src/storage/compaction/span-compaction.ts";
 import { SEQUENCE_MAX } from "../../src/storage/entry.ts";
 import type { KeyRange } from "../../src/storage/key-range.ts";
-import { bytesOf, type TableMeta } from "../../src/storage/manifest/manifest.ts";
+import { bytesOf, LEVELS, type TableMeta } from "../../src/storage/manifest/manifest.ts";
 
 /** The state of a key. A higher number is the time at which the value expires. */
 export const PUT = 0;

@@ -5,7 +5,7 @@ import { FakeWorld } from "../../test/support/client/fake-world.ts";
 import { Client } from "../client/cluster-client.ts";
 import { fromUtf8 } from "../lib/bytes.ts";
 import { runOnce } from "./cli.ts";
-import type { Look } from "./reply.ts";
+import type { Look } from "./look.ts";
 
 /** How often `--watch` prints before the test ends the process. */
 const WATCHED = 4;

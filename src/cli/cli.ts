@@ -7,8 +7,9 @@ import { type AskSecret, clientOptions } from "./connection-options.ts";
 import { checkEncoding, checkNpmFlags } from "./damaged-arguments.ts";
 import { failureJson, failureText } from "./failure.ts";
 import { wrapped } from "./layout.ts";
+import type { Look } from "./look.ts";
 import { logIn, type Passwords } from "./password-file.ts";
-import { type Look, type Reply, shownText } from "./reply.ts";
+import { type Reply, shownText } from "./reply.ts";
 import { watch } from "./watch.ts";
 
 const EXIT_OK = 0;

@@ -9,10 +9,11 @@ import { type Action, UsageError } from "./command.ts";
 import { parseLine } from "./command-parser.ts";
 import { failureJson, failureText } from "./failure.ts";
 import { wrapped } from "./layout.ts";
+import type { Look } from "./look.ts";
 import { findCommand, PROMPT_COMMANDS, promptHelp, usageOf } from "./prompt-commands.ts";
 import { completeLine } from "./prompt-completion.ts";
 import { splitLine, type Word } from "./quoting.ts";
-import { type Look, type Reply, shownText } from "./reply.ts";
+import { type Reply, shownText } from "./reply.ts";
 
 export interface ReplParts {
   /** Shown in the prompt. */

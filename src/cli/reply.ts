@@ -1,17 +1,10 @@
 /** What a command answers: as text for people, as JSON for programs, or as plain bytes. */
+
 import type { KeyValue } from "../../protocol/messages.ts";
 import { quoteWithin, wrapped } from "./layout.ts";
+import type { Look } from "./look.ts";
 import { quote, quoteIfNeeded } from "./quoting.ts";
 import { GAP, plainTable } from "./table.ts";
-
-/** How text is shown. `tables`: it goes to a terminal. */
-export interface Look {
-  readonly tables: boolean;
-  readonly colors: boolean;
-  /** The size of the terminal now; text fits its width. */
-  readonly columns?: number | undefined;
-  readonly rows?: number | undefined;
-}
 
 export interface Reply {
   /** `false`: the answer is no (no such key, a condition that did not hold); the exit code is 1. */

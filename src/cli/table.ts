@@ -1,4 +1,4 @@
-import type { Look } from "./reply.ts";
+import type { Look } from "./look.ts";
 
 export interface TextTable {
   push(cells: readonly string[]): void;

@@ -1,5 +1,5 @@
 import pc from "picocolors";
-import type { Look } from "./reply.ts";
+import type { Look } from "./look.ts";
 
 /** Tables and colors for a terminal, plain lines for a file or pipe. */
 export function lookOf(output: NodeJS.WriteStream): Look {

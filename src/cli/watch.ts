@@ -1,7 +1,8 @@
 /** `--watch`: repeats a request until the process ends. */
 import { failureText } from "./failure.ts";
 import { wrapped } from "./layout.ts";
-import { type Look, type Reply, shownText } from "./reply.ts";
+import type { Look } from "./look.ts";
+import { type Reply, shownText } from "./reply.ts";
 
 const CLEAR_SCREEN = "\x1b[2J";
 const HOME = "\x1b[H";

@@ -2,10 +2,7 @@ import type { ErrorName } from "../../protocol/errors.ts";
 import type { ClientRequest, ClientResponse } from "../../protocol/messages.ts";
 import { REQUEST_KINDS } from "../../protocol/request-kinds.ts";
 import type { Timer } from "../env/env.ts";
-import type { NodeConnection } from "./connection.ts";
 import type { Deadlined } from "./deadlines.ts";
-import type { ShardSession } from "./session.ts";
-import type { WriteWindow } from "./write-window.ts";
 
 /** The expected kind of response, and what the caller receives from it. */
 export interface Answer<T> {
@@ -25,7 +22,24 @@ export type Route =
   | { readonly address: string }
   | "any";
 
-/** A request under way, with its promise and the state of its attempts. All parts of the client share this object. */
+/** A `NodeConnection`, as seen from a call that it carries. */
+interface CallConnection {
+  readonly address: string;
+  has(call: Call): boolean;
+  forget(call: Call): void;
+}
+
+/** A `WriteWindow`, as seen from a call that it has admitted. */
+interface CallWindow {
+  finished(call: Call): void;
+}
+
+/** A `ShardSession`, as seen from a call that it has admitted. */
+export interface CallSession extends CallWindow {
+  expired(session: number): void;
+}
+
+/** A request in flight, with its promise and the state of its attempts. All parts of the client share this object. */
 export class Call implements Deadlined {
   readonly request: Outgoing;
   readonly answer: Answer<unknown>;
@@ -47,12 +61,12 @@ export class Call implements Deadlined {
   later: Deadlined | undefined = undefined;
 
   /** The connection that has the call; `undefined` between attempts. */
-  connection: NodeConnection | undefined = undefined;
+  connection: CallConnection | undefined = undefined;
   requestId = 0;
   /** The session that stamps it; `undefined` for reads and without sessions. */
-  session: ShardSession | undefined = undefined;
+  session: CallSession | undefined = undefined;
   /** What bounds the writes to its shard, if that is leaderless. */
-  window: WriteWindow | undefined = undefined;
+  window: CallWindow | undefined = undefined;
   settled = false;
   attempts = 0;
   redirects = 0;

@@ -9,6 +9,7 @@
  *
  * Every call is in the list of deadlines until it ends, so each promise settles, whatever the network does.
  */
+
 import { clockOf, limitOf, setClock, setLimit, timeOf } from "../../protocol/causal-clock.ts";
 import { ERRORS, type ErrorName, type ProtocolError } from "../../protocol/errors.ts";
 import { shardId } from "../../protocol/ids.ts";
@@ -20,7 +21,7 @@ import { shardOfSlot, slotOf } from "../../protocol/slots.ts";
 import type { Timer } from "../env/env.ts";
 import type { Random } from "../lib/prng.ts";
 import { SESSION, SHARDED_TOPOLOGY } from "./answers.ts";
-import { type Answer, Call, type Outgoing, type Route } from "./call.ts";
+import { type Answer, Call, type CallSession, type Outgoing, type Route } from "./call.ts";
 import { atCaller, callSite } from "./call-site.ts";
 import { ClusterTime } from "./cluster-time.ts";
 import {
@@ -81,7 +82,7 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
   readonly #deadlines: Deadlines<Call>;
   #sessions: (ShardSession | undefined)[] = [];
   /** The unanswered requests for sessions. Writes that wait for a session report the problems of its request. */
-  readonly #openings = new Map<ShardSession, Call>();
+  readonly #openings = new Map<CallSession, Call>();
   #refreshing: Promise<void> | undefined;
   /** The node that sends the topology whenever it changes. One is enough, since redirects correct the rest. */
   #subscribedAt: string | undefined;

@@ -1,7 +1,7 @@
 import type { NodeId } from "../../protocol/ids.ts";
 import type { Log } from "../env/env.ts";
 import { parseAddress } from "../lib/address.ts";
-import type { PeerAddress } from "../peers/peers.ts";
+import type { PeerAddress } from "../peers/peers-dependencies.ts";
 import type { Membership } from "./membership.ts";
 
 /** The nodes that this node connects to, and their addresses. */

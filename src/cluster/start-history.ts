@@ -10,7 +10,7 @@
 import type { NodeId } from "../../protocol/ids.ts";
 import type { PeerHello, Starts } from "../../protocol/peer-messages.ts";
 import type { Env } from "../env/env.ts";
-import type { Refusal } from "../peers/peers.ts";
+import type { Refusal } from "../peers/peers-dependencies.ts";
 import { StartError } from "../settings/start-error.ts";
 import { isShortage } from "../storage/storage-error.ts";
 import { readJson, writeJson } from "./checked-json.ts";

@@ -26,7 +26,7 @@ import { failureResponse } from "../server/request-failure.ts";
 import type { ServerConnection } from "../server/server-connection.ts";
 import { checkHello, expectHello, HELLO_BYTES_MAX } from "./peer-hello.ts";
 import { isProof, newChallenge, proofOf } from "./peer-proof.ts";
-import type { PeersDependencies } from "./peers.ts";
+import type { PeersDependencies } from "./peers-dependencies.ts";
 import { Silence } from "./silence.ts";
 
 export interface IncomingPeerEvents {

@@ -6,7 +6,7 @@ import { decodeGossip, encodeGossip } from "../../protocol/gossip-codec.ts";
 import type { GossipMessage } from "../../protocol/gossip-messages.ts";
 import type { GroupId, NodeId } from "../../protocol/ids.ts";
 import { PEER_FRAME_BYTES_MAX } from "../../protocol/limits.ts";
-import type { ClientRequest } from "../../protocol/messages.ts";
+import type { ClientRequest, PeerStatus } from "../../protocol/messages.ts";
 import {
   appendMessage,
   beginBundle,
@@ -40,7 +40,7 @@ import { LONG_BYTES, LongMessages, type MessageStream } from "./long-messages.ts
 import { MessageDates } from "./message-dates.ts";
 import { checkHello, expectHello } from "./peer-hello.ts";
 import { isProof, newChallenge, proofOf } from "./peer-proof.ts";
-import type { OutgoingStatus, PeerAddress, PeersDependencies } from "./peers.ts";
+import type { PeerAddress, PeersDependencies } from "./peers-dependencies.ts";
 import { Silence } from "./silence.ts";
 
 /** A node is watched while `silentMs` is read at least this often. */
@@ -652,3 +652,6 @@ function dataBytesOf({ entries }: AppendRequest): number {
 function refuse(sink: ReplySink, requestId: number, error: ErrorName, message: string): void {
   sink.reply(requestId, { kind: "error", error, message, leader: undefined });
 }
+
+/** The state of the outgoing connection to a peer. */
+export type OutgoingStatus = Omit<PeerStatus, "state">;

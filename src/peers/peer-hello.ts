@@ -4,7 +4,7 @@ import type { NodeId } from "../../protocol/ids.ts";
 import { decodeHello, PEER_TYPES } from "../../protocol/peer-codec.ts";
 import type { PeerHello } from "../../protocol/peer-messages.ts";
 import type { Encryption } from "../env/env.ts";
-import type { PeersDependencies, Refusal } from "./peers.ts";
+import type { PeersDependencies, Refusal } from "./peers-dependencies.ts";
 
 /** Most bytes of a hello: enough for the ids of a few hundred members. A connection may send no more before it is admitted. */
 export const HELLO_BYTES_MAX = 64 * 1024;

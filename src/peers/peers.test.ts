@@ -36,7 +36,8 @@ import { seededRandom } from "../lib/prng.ts";
 import { DEFAULT_SERVER_LIMITS, type ServerLimits } from "../server/limits.ts";
 import { createServer, type Server } from "../server/server.ts";
 import { isProof, proofOf } from "./peer-proof.ts";
-import { createPeers, type PeerAddress, type Peers } from "./peers.ts";
+import { createPeers, type Peers } from "./peers.ts";
+import type { PeerAddress } from "./peers-dependencies.ts";
 
 const A = nodeId("a");
 const B = nodeId("b");

@@ -26,6 +26,7 @@
  * **Not here.** One process has the store open. There are no transactions beyond the atomic batch, no merge
  * operators, no column families, and no clock: readers say what time it is.
  */
+
 import type { Env, FileLock } from "../env/env.ts";
 import { FLUSH_JOB } from "./background-jobs.ts";
 import { writeCheckpoint } from "./checkpoint.ts";
@@ -60,10 +61,9 @@ import { type KeyTrace, type KeyTraceStep, settles, traceOf, verdictOf } from ".
 import type { Levels } from "./levels.ts";
 import { Wal } from "./log/wal.ts";
 import type { WalOptions } from "./log/wal-files.ts";
-import type { RecoveredWal } from "./log/wal-recovery.ts";
 import { type LsmOptions, lsmOptions, tableOptions } from "./lsm-options.ts";
 import { Catalog } from "./manifest/catalog.ts";
-import { type ManifestState, type ManifestWriter, metaOf } from "./manifest/manifest.ts";
+import { metaOf } from "./manifest/manifest.ts";
 import type { Memtable } from "./memtable/memtable.ts";
 import { MemtablePool } from "./memtable/memtable-pool.ts";
 import {
@@ -71,7 +71,7 @@ import {
   TombstoneAggregator,
   type TombstoneSource,
 } from "./range-tombstones/tombstone-aggregator.ts";
-import { recoverStore } from "./recovery.ts";
+import { type OpenStore, recoverStore } from "./recovery.ts";
 import { invalid, isShortage, StorageError } from "./storage-error.ts";
 import { StoreHealth } from "./store-health.ts";
 import { tableStats, writeStats } from "./store-stats.ts";
@@ -143,18 +143,6 @@ export async function openLsm(
     recoveredEntries: store.memtable.count,
   });
   return new LsmEngine(env, directory, all, { ...store, cache, tables, removals, memtables }, sealListener);
-}
-
-/** What `recoverStore` found in a directory, ready for the engine. */
-export interface OpenStore {
-  readonly lock: FileLock;
-  readonly state: ManifestState;
-  readonly manifest: ManifestWriter;
-  readonly levels: Levels;
-  readonly wal: RecoveredWal;
-  /** The log's batches that are not in tables. */
-  readonly memtable: Memtable;
-  readonly lastSequence: number;
 }
 
 /** Parts that recovery used first and the engine uses from then on. */

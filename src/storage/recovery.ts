@@ -6,12 +6,12 @@
  * start needs their space; a failed start may itself have left them. The old manifest and old log files are removed
  * once the new manifest is the current one.
  */
-import type { FileSystem } from "../env/env.ts";
+import type { FileLock, FileSystem } from "../env/env.ts";
 import { makeDurableDirectory } from "./files/durable-directory.ts";
 import { CURRENT, filePath, LOCK, parseFileName, TEMPORARY_SUFFIX } from "./files/file-names.ts";
 import { Levels } from "./levels.ts";
+import type { RecoveredWal } from "./log/wal-recovery.ts";
 import { replayWal, surveyWal } from "./log/wal-recovery.ts";
-import type { OpenStore } from "./lsm.ts";
 import {
   type ManifestState,
   ManifestWriter,
@@ -40,6 +40,18 @@ export interface Replay {
 export interface Caches {
   readonly tables: TableCache;
   readonly values: ValueCache;
+}
+
+/** What `recoverStore` found in a directory, ready for the engine. */
+export interface OpenStore {
+  readonly lock: FileLock;
+  readonly state: ManifestState;
+  readonly manifest: ManifestWriter;
+  readonly levels: Levels;
+  readonly wal: RecoveredWal;
+  /** The log's batches that are not in tables. */
+  readonly memtable: Memtable;
+  readonly lastSequence: number;
 }
 
 /** Locks and recovers a directory. */

@@ -53,7 +53,7 @@ const ONLY: Readonly<Record<string, readonly string[]>> = {
 const NOT_SHIPPED = ["test/", "bench/", "scripts/"];
 
 /** Folders that still have import cycles. */
-const MAY_HAVE_CYCLES = /^(protocol|src\/(cli|client|peers|shard|storage))\//;
+const MAY_HAVE_CYCLES = /^src\/shard\//;
 
 /** The real outside world, and the files that may choose it instead of a simulated one. */
 const REAL_ENV = /^src\/env\/(bun-|net-|system-|console-log)/;

@@ -1,9 +1,9 @@
 import { fromUtf8, utf8 } from "../../src/lib/bytes.ts";
 import type { CompactionPlan, CompactionView } from "../../src/storage/compaction/compaction-plan.ts";
-import { LEVELS } from "../../src/storage/compaction/compaction-plan.ts";
 import type { CompactionLimits } from "../../src/storage/compaction/compaction-policy.ts";
 import { SEQUENCE_MAX } from "../../src/storage/entry.ts";
 import type { TableMeta } from "../../src/storage/manifest/manifest.ts";
+import { LEVELS } from "../../src/storage/manifest/manifest.ts";
 
 let lastNumber = 0;
 

@@ -1,7 +1,7 @@
 /** How `status` and `info` sum up the shards of a cluster that has too many for a table in a terminal. */
 import pc from "picocolors";
 import type { ClusterStatus, NodeStatus, ShardStatus } from "../../../protocol/messages.ts";
-import type { Look } from "../reply.ts";
+import type { Look } from "../look.ts";
 import { roleName } from "./figures.ts";
 
 /** With more shards, there is a summary instead of a table. */

@@ -2,7 +2,8 @@
 import pc from "picocolors";
 import type { NodeStatus, ShardStatus } from "../../../protocol/messages.ts";
 import { counted } from "../../lib/counted.ts";
-import type { Look, Reply } from "../reply.ts";
+import type { Look } from "../look.ts";
+import type { Reply } from "../reply.ts";
 import { plainTable } from "../table.ts";
 import { dayOf } from "./certificates.ts";
 import {

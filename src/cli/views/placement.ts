@@ -1,6 +1,7 @@
 /** The reply to `rebalance`: the replicas that are moving, and those that will. */
 import type { PlacementStatus } from "../../../protocol/messages.ts";
-import type { Look, Reply } from "../reply.ts";
+import type { Look } from "../look.ts";
+import type { Reply } from "../reply.ts";
 import { plainTable } from "../table.ts";
 import { bytes, duration, percent } from "./figures.ts";
 

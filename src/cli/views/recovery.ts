@@ -1,5 +1,6 @@
+import type { Look } from "../look.ts";
 import type { RecoveryPlan } from "../recovery-plan.ts";
-import type { Look, Reply } from "../reply.ts";
+import type { Reply } from "../reply.ts";
 import { plainTable } from "../table.ts";
 import { ranges } from "./many-shards.ts";
 

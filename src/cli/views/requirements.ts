@@ -1,7 +1,7 @@
 import pc from "picocolors";
 import type { ClusterStatus } from "../../../protocol/messages.ts";
 import { REQUIREMENTS } from "../../../protocol/requirements.ts";
-import type { Look } from "../reply.ts";
+import type { Look } from "../look.ts";
 
 const LABELS = { auth: "authentication", tls: "TLS" } as const;
 

@@ -1,7 +1,7 @@
 import pc from "picocolors";
 import type { MemberState } from "../../../protocol/gossip-messages.ts";
 import type { NodeStanding } from "../../../protocol/messages.ts";
-import type { Look } from "../reply.ts";
+import type { Look } from "../look.ts";
 
 /** A node's state, in green, yellow or red. */
 export function stateWord(state: MemberState, look: Look): string {

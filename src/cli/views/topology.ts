@@ -1,7 +1,8 @@
 /** The reply to `topology`. */
 import type { Topology } from "../../../protocol/messages.ts";
 import { counted } from "../../lib/counted.ts";
-import type { Look, Reply } from "../reply.ts";
+import type { Look } from "../look.ts";
+import type { Reply } from "../reply.ts";
 import { plainTable } from "../table.ts";
 import { clusterName } from "./figures.ts";
 import { ranges } from "./many-shards.ts";

@@ -6,8 +6,6 @@
 import { disjoint, firstNotBefore, type KeyRange, overlap, overlapping, rangeOf } from "../key-range.ts";
 import type { TableMeta } from "../manifest/manifest.ts";
 
-export const LEVELS = 7;
-
 /** Why tables are compacted. */
 export type CompactionCause = "level 0" | "reads" | "size" | "tombstones" | "expiry" | "versions" | "manual";
 

@@ -21,12 +21,11 @@
  */
 
 import { endsBefore, overlap, overlapping, rangeOf } from "../key-range.ts";
-import { bytesOf, type TableMeta } from "../manifest/manifest.ts";
+import { bytesOf, LEVELS, type TableMeta } from "../manifest/manifest.ts";
 import {
   type CompactionPlan,
   type CompactionView,
   conflict,
-  LEVELS,
   level0Component,
   mergePlan,
   oldestFirst,

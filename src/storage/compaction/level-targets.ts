@@ -8,8 +8,7 @@
  * the store could be overwritten data (`docs/decisions/level-sizes.md`).
  */
 
-import { bytesOf, type TableMeta } from "../manifest/manifest.ts";
-import { LEVELS } from "./compaction-plan.ts";
+import { bytesOf, LEVELS, type TableMeta } from "../manifest/manifest.ts";
 
 /**
  * The base level may grow to this many times `level1Bytes` before a level is added above it. Another level means one

@@ -8,13 +8,8 @@ import { compareBytes } from "../../lib/bytes.ts";
 import type { KeySpan } from "../engine.ts";
 import { endsBefore, firstNotBefore, type KeyRange, rangeOf } from "../key-range.ts";
 import type { TableMeta } from "../manifest/manifest.ts";
-import {
-  type CompactionPlan,
-  type CompactionView,
-  LEVELS,
-  level0Component,
-  oldestFirst,
-} from "./compaction-plan.ts";
+import { LEVELS } from "../manifest/manifest.ts";
+import { type CompactionPlan, type CompactionView, level0Component, oldestFirst } from "./compaction-plan.ts";
 import { type CompactionLimits, conflicts, garbagePlan, level0Plan, pushPlan } from "./compaction-policy.ts";
 import { levelTargets } from "./level-targets.ts";
 

@@ -15,7 +15,6 @@
 import type { FileSystem } from "../../env/env.ts";
 import { assert } from "../../lib/assert.ts";
 import { xxh64 } from "../../lib/hash.ts";
-import { LEVELS } from "../compaction/compaction-plan.ts";
 import { type GrowingBytes, readU32, readU64 } from "../encoding.ts";
 import { CURRENT, fileName, filePath, parseFileName, TEMPORARY_SUFFIX } from "../files/file-names.ts";
 import { newRecord, RecordLogWriter, removeQuietly, syncOrFail } from "../log/record-log.ts";
@@ -24,6 +23,8 @@ import { corrupt } from "../storage-error.ts";
 import type { WrittenTable } from "../table/table-writer.ts";
 
 export const MANIFEST_MAGIC = "FLOTMANI";
+/** Number of levels that a table can be in. */
+export const LEVELS = 7;
 const EDIT = 1;
 /** Longer than any valid `CURRENT`. */
 const CURRENT_BYTES_MAX = 256;

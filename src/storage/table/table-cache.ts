@@ -1,8 +1,15 @@
 import type { FileSystem } from "../../env/env.ts";
 import { filePath } from "../files/file-names.ts";
 import type { BlockCache } from "./block-cache.ts";
-import type { Table } from "./table.ts";
 import { TableReader } from "./table-reader.ts";
+
+/** What the cache needs from a `Table`. */
+interface CachedTable {
+  used: boolean;
+  position: number;
+  readonly pinned: boolean;
+  closeReader(): void;
+}
 
 /** After this many tables were opened without a shortage of file descriptors, the limit grows by one again. */
 const OPENED_PER_GROWTH = 16;
@@ -22,7 +29,7 @@ export class TableCache {
   /** The current limit. */
   #openTables: number;
   #openedSinceGrowth = 0;
-  readonly #open: Table[] = [];
+  readonly #open: CachedTable[] = [];
   #hand = 0;
 
   /** `openTables`: maximum number of open tables. */
@@ -86,7 +93,7 @@ export class TableCache {
   }
 
   /** Called when a table was opened. */
-  remember(table: Table): void {
+  remember(table: CachedTable): void {
     table.position = this.#open.length;
     this.#open.push(table);
     if (this.#openTables === this.#openTablesMax || ++this.#openedSinceGrowth < OPENED_PER_GROWTH) return;
@@ -95,7 +102,7 @@ export class TableCache {
   }
 
   /** Called when a table is closed. */
-  forget(table: Table): void {
+  forget(table: CachedTable): void {
     const last = this.#open.pop()!;
     if (last !== table) {
       last.position = table.position;

@@ -1,0 +1,61 @@
+/** What the connections to other nodes need from the node. */
+
+import type { ErrorName } from "../../protocol/errors.ts";
+import type { GossipMessage } from "../../protocol/gossip-messages.ts";
+import type { NodeId } from "../../protocol/ids.ts";
+import type { PeerHello } from "../../protocol/peer-messages.ts";
+import type { PeerListener } from "../../protocol/peer-network.ts";
+import type { RequestHandler } from "../../protocol/request-handler.ts";
+import type { Env } from "../env/env.ts";
+import type { ServerLimits } from "../server/limits.ts";
+
+export interface PeersDependencies {
+  readonly env: Pick<Env, "clock" | "random" | "transport" | "log">;
+  readonly self: NodeId;
+  /** The other nodes and their addresses, the most likely one first. Call `membersChanged` after a change. */
+  readonly addresses: ReadonlyMap<NodeId, readonly PeerAddress[]>;
+  /** The hello of this node, for each handshake. */
+  readonly hello: () => PeerHello;
+  /** Checks the hello of a node in `addresses`; `undefined` admits it. */
+  readonly admit: (hello: PeerHello) => Refusal | undefined;
+  /** Why a node that is not in `addresses` can't connect, or can't yet. */
+  readonly refusalOfUnknown: (hello: PeerHello) => Refusal;
+  /** `node` has admitted this node, which may still refuse it. */
+  readonly wasAdmittedBy: (node: NodeId) => void;
+  /** `node` has refused this node. Attempts to connect go on until `stop`. */
+  readonly refused: (node: NodeId, error: ErrorName, message: string) => void;
+  readonly listener: PeerListener;
+
+  readonly heardGossip: (message: GossipMessage) => void;
+  /** Messages of leaderless keyspaces have come. The body is borrowed. Throws `ProtocolError` if they are malformed. */
+  readonly heardReplica: (from: NodeId, body: Uint8Array) => void;
+  /**
+   * `node` has answered a ping of the time `askedMs` with its wall clock; `undefined`: it is of a version that does not send it.
+   */
+  readonly heardClock?: (node: NodeId, wallMs: number | undefined, askedMs: number) => void;
+  /** Whether this node declines to lead, which all its messages say; and what the messages of others say. */
+  readonly leading?: {
+    readonly declines: () => boolean;
+    readonly heard: (node: NodeId, declines: boolean) => void;
+  };
+  /** Connect only with TLS. Without it, nodes connect with TLS if both take it. */
+  readonly requiresTls?: () => boolean;
+  /** Whether nodes must prove their identity to each other: otherwise anyone could bypass the users as a node. */
+  readonly requiresProof?: () => boolean;
+  /** The secrets of the cluster, the one in use first: with them, nodes without certificates prove their identity. */
+  readonly secrets?: (() => readonly string[]) | undefined;
+  /** Executes the requests that peers forward. */
+  readonly handler: RequestHandler;
+  readonly limits: ServerLimits;
+}
+
+export interface PeerAddress {
+  readonly host: string;
+  readonly port: number;
+}
+
+/** Why a peer is not admitted. */
+export interface Refusal {
+  readonly error: ErrorName;
+  readonly message: string;
+}
