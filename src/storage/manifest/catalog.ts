@@ -29,6 +29,11 @@ export class Catalog {
   #flushed: Flushed;
   /** The latest change; the next one waits for it. */
   #turn: Promise<void> = Promise.resolve();
+  /**
+   * A fault is final, and the next change starts before the engine learns of it. After a failed switch `CURRENT` may name
+   * either manifest, so an edit of the old one could remove tables that the new one needs.
+   */
+  #failure: { readonly error: unknown } | undefined;
 
   /** `manifestBytes`: length at which the manifest is replaced by a new one. */
   constructor(
@@ -64,12 +69,13 @@ export class Catalog {
 
   /**
    * Makes a change of the tables durable, then visible; `flushed` says how far the tables reach now. While the disk
-   * is full it waits. Rejects with `FAILED` after a failed sync.
+   * is full it waits. Rejects with `FAILED` after a failed sync, as do all later changes.
    */
   change(added: readonly TableMeta[], removed: readonly number[], flushed?: Flushed): Promise<void> {
     const change = this.#turn.then(() => this.#change(added, removed, flushed));
-    // The caller of a failed change gets the error; the next change still runs.
-    this.#turn = change.catch(() => {});
+    this.#turn = change.catch((error: unknown) => {
+      if (!isShortage(error)) this.#failure ??= { error };
+    });
     return change;
   }
 
@@ -91,6 +97,7 @@ export class Catalog {
     removed: readonly number[],
     flushed: Flushed = this.#flushed,
   ): Promise<void> {
+    if (this.#failure !== undefined) throw this.#failure.error;
     for (;;) {
       this.#host.checkAlive();
       try {
