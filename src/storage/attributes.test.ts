@@ -8,6 +8,11 @@ import { attributeBytes, valueKind } from "./attributes.ts";
 import type { Engine, StoredEntry } from "./engine.ts";
 import { type LsmEnv, openLsm } from "./lsm.ts";
 import { Store } from "./open.ts";
+import { dump, recognize } from "./tools/dump.ts";
+import { NO_PROGRESS } from "./tools/progress.ts";
+import { repairStore } from "./tools/repair.ts";
+import { planRepair } from "./tools/repair-plan.ts";
+import { verifyStore } from "./tools/verify.ts";
 
 /** The lowest and the highest revision of each length. */
 const REVISIONS = [0, 8, 16, 24, 31, 32, 40, 48].flatMap((bits) => [2 ** bits - 1, 2 ** bits]);
@@ -18,8 +23,7 @@ const ENTRIES: StoredEntry[] = [...REVISIONS, Number.MAX_SAFE_INTEGER]
   .map((entry, i) => ({ ...entry, value: utf8(`key ${100 + i}`) }));
 const KEY = utf8("key");
 
-function newEnv(): LsmEnv {
-  const fs = new MemoryFileSystem();
+function newEnv(fs = new MemoryFileSystem()): LsmEnv {
   return { fs, background: inlineBackground(fs), clock: systemClock(), log: consoleLog("error") };
 }
 
@@ -89,4 +93,26 @@ test("a batch of the embedded store ignores further arguments", async () => {
   Reflect.apply(batch.put, batch, [KEY, KEY, 0, 7, true]);
   await store.write(batch);
   expect(engine.getEntry(KEY)).toEqual({ value: KEY, expiresAt: 0, revision: 0, isCollection: false });
+});
+
+test("a repair keeps the attributes of a table without a footer, and dump shows them", async () => {
+  const fs = new MemoryFileSystem();
+  const table = (): string => `/d/${fs.list("/d").find((name) => name.endsWith(".table"))}`;
+  const engine = await openLsm(newEnv(fs), "/d");
+  write(engine);
+  await engine.flush();
+  await engine.close();
+  fs.flip(table(), fs.readFile(table()).length - 1, 1);
+  await repairStore(fs, planRepair(fs, "/d", { afterDamage: false }, NO_PROGRESS));
+  expect(verifyStore(fs, "/d", NO_PROGRESS).problems).toEqual([]);
+  const repaired = await openLsm(newEnv(fs), "/d");
+  expectEntries(repaired);
+  await repaired.close();
+
+  const lines: string[] = [];
+  const file = recognize(fs, table(), undefined)!;
+  for (const json of [false, true])
+    dump(fs, table(), file, { keysOnly: true, json, limit: 100 }, (line) => lines.push(line));
+  expect(lines.join("\n")).toContain("put until 2000000000000 revision 256 collection\n");
+  expect(lines.join("\n")).toContain('"revision":256,"isCollection":true');
 });

@@ -29,11 +29,10 @@ const TWO_32 = 0x1_0000_0000;
 
 /** The kind byte of a value with these attributes. */
 export function valueKind(expiresAt: number, revision: number, isCollection: boolean): number {
-  const revisionBits = revision < TWO_32 ? 32 - Math.clz32(revision) : 64 - Math.clz32(revision / TWO_32);
   return (
     (expiresAt === 0 ? KIND_PUT : KIND_PUT_EXPIRING) |
     (isCollection ? COLLECTION_FLAG : 0) |
-    (((revisionBits + 7) >> 3) << REVISION_BYTES_SHIFT)
+    (revisionBytes(revision) << REVISION_BYTES_SHIFT)
   );
 }
 
@@ -97,6 +96,13 @@ export function copyAttributes(from: Readonly<Attributes>, to: Attributes): void
   to.expiresAt = from.expiresAt;
   to.revision = from.revision;
   to.isCollection = from.isCollection;
+}
+
+/** Comparisons are faster here than `Math.clz32`. */
+function revisionBytes(revision: number): number {
+  if (revision < 0x1_0000) return revision === 0 ? 0 : revision < 0x100 ? 1 : 2;
+  if (revision < 0x100_0000) return 3;
+  return revision < 2 ** 32 ? 4 : revision < 2 ** 40 ? 5 : revision < 2 ** 48 ? 6 : 7;
 }
 
 /** Reads a number of up to three bytes. */

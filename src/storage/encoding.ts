@@ -2,7 +2,7 @@
  * Encoding of numbers and bytes in all file formats, little-endian. The caller guarantees that offsets are in range:
  * on these paths, a bounds check or a checksum comes first.
  */
-import { assert } from "../lib/assert.ts";
+import { broken } from "../lib/assert.ts";
 
 export function readU32(bytes: Uint8Array, at: number): number {
   return (bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24)) >>> 0;
@@ -18,7 +18,7 @@ export function writeU32(bytes: Uint8Array, at: number, value: number): void {
 /** Reads a u64 as a number. Asserts that it is a safe integer. */
 export function readU64(bytes: Uint8Array, at: number): number {
   const value = readU32(bytes, at + 4) * 0x1_0000_0000 + readU32(bytes, at);
-  assert(Number.isSafeInteger(value), `u64 at ${at} is above 2^53`);
+  if (!Number.isSafeInteger(value)) broken(`u64 at ${at} is above 2^53`);
   return value;
 }
 

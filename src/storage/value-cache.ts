@@ -26,6 +26,7 @@ import {
   valueKind,
   writeAttributes,
 } from "./attributes.ts";
+import { copyBytes } from "./encoding.ts";
 import type { Entry } from "./entry.ts";
 
 const UNIT_BYTES = 8;
@@ -135,7 +136,7 @@ export class ValueCache {
     let at = unit * UNIT_BYTES + HEADER_BYTES;
     for (let i = 0; i < key.length; i++) this.#bytes[at++] = key[i]!;
     at = writeAttributes(this.#bytes, at, kind, expiresAt, revision);
-    for (let i = start; i < end; i++) this.#bytes[at++] = bytes[i]!;
+    copyBytes(this.#bytes, at, bytes, start, end);
     const slot = this.#slotFor(hash);
     this.#slots[slot] = hash | 0;
     this.#slots[slot + 1] = place;

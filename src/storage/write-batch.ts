@@ -70,7 +70,7 @@ export class EncodedBatch implements WriteBatch {
     const kind = valueKind(expiresAt, stored, isCollection && !this.#isPlain);
     const out = this.#operation(kind, key, attributeBytes(kind) + value.length);
     const at = writeAttributes(out.bytes, out.length, kind, expiresAt, stored);
-    copyBytes(out.bytes, at, value, 0, value.length);
+    out.bytes.set(value, at);
     out.length = at + value.length;
     this.#kinds |= kind;
   }

@@ -19,7 +19,7 @@
  * does), and only one thread writes to it.
  */
 
-import { assert } from "../../lib/assert.ts";
+import { assert, broken } from "../../lib/assert.ts";
 import { xxh32Of } from "../../lib/hash.ts";
 import { type Attributes, isExpiring, readAttributes } from "../attributes.ts";
 import { copyBytes, readU32, readU64 } from "../encoding.ts";
@@ -196,7 +196,7 @@ export class Memtable {
       }
       at = valueEnd;
     }
-    assert(at === this.#arenaUsed, `memtable: a batch of ${count} operations ended at ${at}`);
+    if (at !== this.#arenaUsed) broken(`memtable: a batch of ${count} operations ended at ${at}`);
   }
 
   /**

@@ -83,8 +83,11 @@ export class BlockBuilder {
       at += valueLength;
     }
     out.length = at;
-    if (keyLength > this.#last.length) this.#last = new Uint8Array(keyLength * 2);
-    copyBytes(this.#last, 0, key, keyStart, keyEnd);
+    if (keyLength > this.#last.length) {
+      this.#last = new Uint8Array(keyLength * 2);
+      shared = 0;
+    }
+    copyBytes(this.#last, shared, key, keyStart + shared, keyEnd);
     this.#lastLength = keyLength;
     this.#sinceRestart++;
     this.#count++;

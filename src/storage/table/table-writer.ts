@@ -1,5 +1,5 @@
 import type { FileHandle, FileSystem } from "../../env/env.ts";
-import { assert } from "../../lib/assert.ts";
+import { assert, broken } from "../../lib/assert.ts";
 import { compareBytes } from "../../lib/bytes.ts";
 import { GrowingBytes } from "../encoding.ts";
 import { type Entry, NO_BYTES } from "../entry.ts";
@@ -117,10 +117,8 @@ export class TableWriter {
   add(entry: Entry): void {
     const { keyBytes, keyStart, keyEnd, sequence } = entry;
     const order = this.#entries === 0 ? -1 : this.#data.compareLastKey(keyBytes, keyStart, keyEnd);
-    assert(
-      order < 0 || (order === 0 && sequence < this.#lastSequence),
-      `table ${this.#number}: an entry is not behind the one before`,
-    );
+    if (order > 0 || (order === 0 && sequence >= this.#lastSequence))
+      broken(`table ${this.#number}: an entry does not sort after the previous one`);
     if (this.#ended !== undefined) this.#indexEnded(keyBytes.subarray(keyStart, keyEnd));
     // A key's versions may continue in the next partition, whose filter then needs the key as well.
     if (order !== 0 || this.#partition.keys === 0)

@@ -1,0 +1,54 @@
+/** Released engines read today's stores, unless a table has a revision or a collection. */
+import { expect, test } from "bun:test";
+import { consoleLog } from "../../src/env/console-log.ts";
+import { systemClock } from "../../src/env/system-clock.ts";
+import { utf8 } from "../../src/lib/bytes.ts";
+import { type LsmEnv, openLsm } from "../../src/storage/lsm.ts";
+import { NO_PROGRESS } from "../../src/storage/tools/progress.ts";
+import { inlineBackground } from "../support/inline-background.ts";
+import { MemoryFileSystem } from "../support/memory-fs.ts";
+import { releasedSources } from "./earlier-release.ts";
+
+const IN_TABLE = utf8("in a table");
+const IN_WAL = utf8("in the WAL");
+
+async function writeStore(fs: MemoryFileSystem, revision: number, isCollection: boolean): Promise<LsmEnv> {
+  const env = { fs, background: inlineBackground(fs), clock: systemClock(), log: consoleLog("error") };
+  const engine = await openLsm(env, "/d", { blockBytes: 1 });
+  const batch = engine.newBatch();
+  batch.put(IN_TABLE, IN_TABLE, 2e12, revision, isCollection);
+  batch.put(utf8("last block"), utf8("plain"));
+  engine.writeUnlogged(batch);
+  await engine.compact();
+  batch.clear();
+  batch.put(IN_WAL, IN_WAL, 2e12);
+  await engine.write(batch);
+  await engine.close();
+  return env;
+}
+
+for (const { version, root } of await releasedSources()) {
+  const released: { openLsm: typeof openLsm } = await import(`${root}/src/storage/lsm.ts`);
+  const { planRepair } = await import(`${root}/src/storage/tools/repair-plan.ts`);
+
+  test(`${version} reads a store that has no revisions or collections left`, async () => {
+    const fs = new MemoryFileSystem();
+    await writeStore(fs, 7, true);
+    const engine = await released.openLsm(await writeStore(fs, 0, false), "/d");
+    for (const key of [IN_TABLE, IN_WAL]) expect(engine.getSync(key)).toEqual(key);
+    await engine.close();
+  });
+
+  test.each([
+    ["a revision", 7, false],
+    ["a collection", 0, true],
+  ])(`${version} refuses to open or repair a table with %s`, async (_what, revision, isCollection) => {
+    const fs = new MemoryFileSystem();
+    const env = await writeStore(fs, revision, isCollection);
+    const files = (): unknown => fs.paths().map((path) => [path, fs.readFile(path)]);
+    const before = files();
+    await expect(released.openLsm(env, "/d")).rejects.toMatchObject({ code: "NEWER" });
+    expect(() => planRepair(fs, "/d", { afterDamage: false }, NO_PROGRESS)).toThrow("format version 3");
+    expect(files()).toEqual(before);
+  });
+}
