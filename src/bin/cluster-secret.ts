@@ -1,7 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { SECRET_FILE } from "../cluster/identity.ts";
+import { SECRET_FILE } from "../cluster/membership/identity.ts";
 
 /**
  * Gives nodes that are started together a common secret, in their data directories. With it they prove their identity to each other, so the

@@ -7,8 +7,8 @@
  */
 import { mkdirSync } from "node:fs";
 import type { Subprocess } from "bun";
-import { knownNodeIn } from "../cluster/identity.ts";
 import { localClusterIn } from "../cluster/local-cluster.ts";
+import { knownNodeIn } from "../cluster/membership/identity.ts";
 import { bunFileSystem } from "../env/bun-fs.ts";
 import { FileError } from "../env/env.ts";
 import { attempt } from "../env/file-errors.ts";

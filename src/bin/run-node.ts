@@ -7,8 +7,8 @@
  */
 import { existsSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
-import { type KnownNode, knownNodeIn, SECRET_FILE } from "../cluster/identity.ts";
 import { type LocalNode, localClusterIn } from "../cluster/local-cluster.ts";
+import { type KnownNode, knownNodeIn, SECRET_FILE } from "../cluster/membership/identity.ts";
 import { bunFileSystem } from "../env/bun-fs.ts";
 import { consoleLog } from "../env/console-log.ts";
 import { FileError, type Log } from "../env/env.ts";

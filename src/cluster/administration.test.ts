@@ -4,17 +4,12 @@ import { REPLICAS_MAX } from "../../protocol/limits.ts";
 import type { ChangeMember, ChangeReplica, ClientResponse, Get, Join } from "../../protocol/messages.ts";
 import type { ReplySink } from "../../protocol/request-handler.ts";
 import { VirtualClock } from "../../test/support/virtual-clock.ts";
-import { decodeSystemCommand } from "../shard/state/system-encoding.ts";
-import {
-  NO_FACTS,
-  type ReplicaSet,
-  type SystemCommand,
-  type SystemFacts,
-} from "../shard/state/system-facts.ts";
-import { applied } from "../shard/state/system-machine.ts";
 import { Administration, type AdministrationDependencies } from "./administration.ts";
-import type { PlacementInput } from "./placement-driver.ts";
-import { SYSTEM_READER } from "./system-requests.ts";
+import type { PlacementInput } from "./placement/placement-driver.ts";
+import { decodeSystemCommand } from "./system/system-encoding.ts";
+import { NO_FACTS, type ReplicaSet, type SystemCommand, type SystemFacts } from "./system/system-facts.ts";
+import { applied } from "./system/system-machine.ts";
+import { SYSTEM_READER } from "./system/system-requests.ts";
 
 const [n1, n2, n3, n4, n5] = ["n1", "n2", "n3", "n4", "n5"].map(nodeId) as [
   NodeId,

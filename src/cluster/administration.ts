@@ -31,24 +31,24 @@ import {
 import type { QuorumService } from "../quorum/quorum-service.ts";
 import { failureResponse } from "../server/request-failure.ts";
 import type { ShardHost } from "../shard/shard-host.ts";
-import { faultOf, type ReplicaChange, type SystemCommand } from "../shard/state/system-facts.ts";
-import { tokenOf } from "./access-control.ts";
-import type { Administrators } from "./administrators.ts";
+import { tokenOf } from "./access/access-control.ts";
+import type { Administrators } from "./access/administrators.ts";
+import type { Requirements } from "./access/requirements.ts";
+import type { Users } from "./access/users.ts";
 import { type Keyspaces, keyspaceHandlers } from "./keyspaces.ts";
 import type { LeaderHints } from "./leader-hints.ts";
 import { LeaderTransfer } from "./leader-transfer.ts";
-import type { Membership } from "./membership.ts";
+import type { Membership } from "./membership/membership.ts";
+import type { Recovery } from "./membership/recovery.ts";
 import { PendingAnswers } from "./pending-answers.ts";
-import type { Placement } from "./placement.ts";
-import type { Recovery } from "./recovery.ts";
-import type { Requirements } from "./requirements.ts";
+import type { Placement } from "./placement/placement.ts";
+import { faultOf, type ReplicaChange, type SystemCommand } from "./system/system-facts.ts";
 import {
   type Proposal,
   type SystemRequest,
   type SystemRequestHandler,
   SystemRequests,
-} from "./system-requests.ts";
-import type { Users } from "./users.ts";
+} from "./system/system-requests.ts";
 
 /** Most log entries that one answer describes. */
 const LOG_ENTRIES_MAX = 1000;

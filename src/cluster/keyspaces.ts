@@ -17,7 +17,7 @@ import { slotOfKeyspace } from "../../protocol/slots.ts";
 import type { ShardHost } from "../shard/shard-host.ts";
 import type { KeyValueMachine } from "../shard/state/key-value-machine.ts";
 import { faultOfKeyspace, type KeyspaceFacts, NO_KEYSPACES } from "../shard/state/keyspaces.ts";
-import type { Proposal, SystemRequestHandler } from "./system-requests.ts";
+import type { Proposal, SystemRequestHandler } from "./system/system-requests.ts";
 
 /** As Dynamo and Cassandra have it where a client wants to read its own writes. */
 const DEFAULT_QUORUM_SETTINGS: QuorumSettings = { read: "quorum", write: "quorum", conflicts: "lww" };

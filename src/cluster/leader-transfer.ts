@@ -6,7 +6,7 @@ import type { ReplySink } from "../../protocol/request-handler.ts";
 import type { Shard } from "../shard/shard.ts";
 import type { ShardHost } from "../shard/shard-host.ts";
 import type { LeaderHints } from "./leader-hints.ts";
-import type { Membership } from "./membership.ts";
+import type { Membership } from "./membership/membership.ts";
 import type { PendingAnswers } from "./pending-answers.ts";
 
 export interface LeaderTransferDependencies {

@@ -4,8 +4,8 @@ import { MemoryFileSystem } from "../../test/support/memory-fs.ts";
 import { utf8 } from "../lib/bytes.ts";
 import { seededRandom } from "../lib/prng.ts";
 import { memberAt } from "../settings/config.ts";
-import { type Identity, readIdentity, writeIdentity } from "./identity.ts";
 import { localClusterIn } from "./local-cluster.ts";
+import { type Identity, readIdentity, writeIdentity } from "./membership/identity.ts";
 
 const fs = () => new MemoryFileSystem();
 

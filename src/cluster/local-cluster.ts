@@ -1,7 +1,7 @@
 import type { NodeId } from "../../protocol/ids.ts";
 import type { FileSystem } from "../env/env.ts";
 import { StartError } from "../settings/start-error.ts";
-import { type Identity, identityIn } from "./identity.ts";
+import { type Identity, identityIn } from "./membership/identity.ts";
 
 export interface LocalNode {
   readonly id: NodeId;

@@ -6,15 +6,15 @@ import { inlineBackground } from "../../test/support/inline-background.ts";
 import { MemoryFileSystem } from "../../test/support/memory-fs.ts";
 import { MemoryEngine } from "../../test/support/storage/memory-engine.ts";
 import { seededRandom } from "../lib/prng.ts";
-import { initialConfiguration } from "../raft/configuration.ts";
+import { type CommittedMembers, initialConfiguration } from "../raft/configuration.ts";
 import { DEFAULT_TIMING_OPTIONS, timingsOf } from "../settings/timings.ts";
 import { LogStore } from "../shard/log/log-store.ts";
 import { RequestStats } from "../shard/request-stats.ts";
 import type { Shard } from "../shard/shard.ts";
 import { DEFAULT_SNAPSHOT_SIZES } from "../shard/snapshot/snapshot-format.ts";
 import { ApplyBuffer } from "../shard/state/apply-buffer.ts";
-import type { CommittedMembers, ReplicaSet } from "../shard/state/system-facts.ts";
 import { Replicas, type ReplicasDependencies } from "./replicas.ts";
+import type { ReplicaSet } from "./system/system-facts.ts";
 
 const [N1, N2, N3] = ["n1", "n2", "n3"].map(nodeId) as [NodeId, NodeId, NodeId];
 const G1 = groupId(1);

@@ -3,7 +3,7 @@ import { type NodeId, nodeId } from "../../protocol/ids.ts";
 import type { ShardPlace, Topology } from "../../protocol/messages.ts";
 import { topologyNode } from "../../test/support/topology-node.ts";
 import type { LeaderHints } from "./leader-hints.ts";
-import type { Membership } from "./membership.ts";
+import type { Membership } from "./membership/membership.ts";
 import { TopologySource, topologyOf } from "./topology.ts";
 
 const [n1, n2] = [nodeId("n1"), nodeId("n2")];

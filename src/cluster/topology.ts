@@ -10,9 +10,9 @@ import type { ClientResponse, ShardPlace, Topology, TopologyRequest } from "../.
 import { utf8 } from "../lib/bytes.ts";
 import { xxh64 } from "../lib/hash.ts";
 import type { ShardHost } from "../shard/shard-host.ts";
-import { learnersOf } from "../shard/state/system-facts.ts";
 import type { LeaderHints } from "./leader-hints.ts";
-import type { Membership } from "./membership.ts";
+import type { Membership } from "./membership/membership.ts";
+import { learnersOf } from "./system/system-facts.ts";
 
 export interface TopologySources {
   /** 0: the cluster is not bootstrapped yet. */

@@ -11,16 +11,19 @@ import type { ConfigurationReport, GroupMessage, PeerHello } from "../../protoco
 import type { PeerListener } from "../../protocol/peer-network.ts";
 import type { ReplySink, RequestHandler, Routing } from "../../protocol/request-handler.ts";
 import { requiredIn } from "../../protocol/requirements.ts";
-import { AccessControl } from "../cluster/access-control.ts";
+import { AccessControl } from "../cluster/access/access-control.ts";
+import { Administrators } from "../cluster/access/administrators.ts";
+import { AuditLog } from "../cluster/access/audit-log.ts";
+import { Requirements } from "../cluster/access/requirements.ts";
+import { Users } from "../cluster/access/users.ts";
 import { Administration } from "../cluster/administration.ts";
-import { Administrators } from "../cluster/administrators.ts";
-import { AuditLog } from "../cluster/audit-log.ts";
-import { Bootstrap } from "../cluster/bootstrap.ts";
 import { ClusterClock } from "../cluster/cluster-clock.ts";
 import { ClusterGossip, gossipOptions } from "../cluster/cluster-gossip.ts";
-import { listedMembers, StatusCollector } from "../cluster/cluster-status.ts";
-import { Discovery } from "../cluster/discovery.ts";
-import { upgradeOf } from "../cluster/feature-levels.ts";
+import { Keyspaces } from "../cluster/keyspaces.ts";
+import { LeaderHints } from "../cluster/leader-hints.ts";
+import { Bootstrap } from "../cluster/membership/bootstrap.ts";
+import { Discovery } from "../cluster/membership/discovery.ts";
+import { upgradeOf } from "../cluster/membership/feature-levels.ts";
 import {
   type Identity,
   type LastStart,
@@ -29,22 +32,20 @@ import {
   randomId,
   readIdentity,
   writeIdentity,
-} from "../cluster/identity.ts";
-import { IdentityFile } from "../cluster/identity-file.ts";
-import { factsOfJoined, findCluster, joinCluster } from "../cluster/joining.ts";
-import { Keyspaces } from "../cluster/keyspaces.ts";
-import { LeaderHints } from "../cluster/leader-hints.ts";
-import { Membership } from "../cluster/membership.ts";
-import { nodeLoad, nodeStatus } from "../cluster/node-status.ts";
-import { PeerDirectory } from "../cluster/peer-directory.ts";
-import { createPlacement, initialReplicaSets, type Placement } from "../cluster/placement.ts";
-import { Reconciler } from "../cluster/reconciler.ts";
-import { Recovery } from "../cluster/recovery.ts";
+} from "../cluster/membership/identity.ts";
+import { IdentityFile } from "../cluster/membership/identity-file.ts";
+import { factsOfJoined, findCluster, joinCluster } from "../cluster/membership/joining.ts";
+import { Membership } from "../cluster/membership/membership.ts";
+import { PeerDirectory } from "../cluster/membership/peer-directory.ts";
+import { Recovery } from "../cluster/membership/recovery.ts";
+import { StartHistory } from "../cluster/membership/start-history.ts";
+import { createPlacement, initialReplicaSets, type Placement } from "../cluster/placement/placement.ts";
+import { Reconciler } from "../cluster/placement/reconciler.ts";
 import { Replicas, type ReplicasDependencies } from "../cluster/replicas.ts";
-import { Requirements } from "../cluster/requirements.ts";
-import { StartHistory } from "../cluster/start-history.ts";
+import { listedMembers, StatusCollector } from "../cluster/status/cluster-status.ts";
+import { nodeLoad, nodeStatus } from "../cluster/status/node-status.ts";
+import { SystemMachine } from "../cluster/system/system-machine.ts";
 import { topologyOf } from "../cluster/topology.ts";
-import { Users } from "../cluster/users.ts";
 import { waitingText } from "../cluster/waiting.ts";
 import { type Env, FileError, type FileLock, type Listener } from "../env/env.ts";
 import { isLoopback, parseAddress } from "../lib/address.ts";
@@ -58,7 +59,7 @@ import { Router } from "../routing/router.ts";
 import { DEFAULT_SERVER_LIMITS, type ServerLimits } from "../server/limits.ts";
 import { RedisCallRunner } from "../server/redis/call-runner.ts";
 import { NAMED_COMMANDS } from "../server/redis/command-table.ts";
-import { Subscriptions } from "../server/redis/subscriptions.ts";
+import { Subscriptions } from "../server/redis/pubsub/subscriptions.ts";
 import { createServer, type Server } from "../server/server.ts";
 import {
   addressOf,
@@ -72,14 +73,13 @@ import { StartError } from "../settings/start-error.ts";
 import { DEFAULT_TIMING_OPTIONS, faultOfTimings, type NodeTimings, timingsOf } from "../settings/timings.ts";
 import { LogDamageError, LogSyncError } from "../shard/log/log-errors.ts";
 import { LogStore, type LogStoreOptions } from "../shard/log/log-store.ts";
-import { PauseDetector } from "../shard/pause-detector.ts";
+import { PauseDetector } from "../shard/read/pause-detector.ts";
 import { RequestStats } from "../shard/request-stats.ts";
 import { SealTracker } from "../shard/seal-tracker.ts";
 import { ShardHost } from "../shard/shard-host.ts";
 import { DEFAULT_SNAPSHOT_SIZES, type SnapshotSizes } from "../shard/snapshot/snapshot-format.ts";
 import { ApplyBuffer } from "../shard/state/apply-buffer.ts";
 import { ENGINE_LIMITS } from "../shard/state/engine-keys.ts";
-import { SystemMachine } from "../shard/state/system-machine.ts";
 import type { Engine } from "../storage/engine.ts";
 import { makeDurableDirectory } from "../storage/files/durable-directory.ts";
 import { openLsm } from "../storage/lsm.ts";

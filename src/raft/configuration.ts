@@ -195,3 +195,10 @@ export class ConfigurationHistory {
     this.#joined.clear();
   }
 }
+
+/** The members of a group according to a committed entry, as a leader of `term` reported them. */
+export interface CommittedMembers extends Configuration {
+  readonly term: number;
+  /** The index of the entry; 0: the initial members. */
+  readonly index: number;
+}

@@ -11,11 +11,11 @@ import {
 import type { PeerNetwork } from "../../protocol/peer-network.ts";
 import type { ReplySink, Routing } from "../../protocol/request-handler.ts";
 import { isWrite } from "../../protocol/request-kinds.ts";
+import { bytesOfRequest, unpinned } from "../../protocol/request-memory.ts";
 import type { Clock } from "../env/env.ts";
 import { equalBytes } from "../lib/bytes.ts";
 import { TurnClock } from "../lib/turn-clock.ts";
 import type { Mode, ShardRequest } from "./mode.ts";
-import { bytesOfRequest, unpinned } from "./request-memory.ts";
 import { WriteSession } from "./write-session.ts";
 
 const TOO_MUCH = errorResponse(

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { errorResponse } from "../../protocol/errors.ts";
 import type { ClientResponse, Scan } from "../../protocol/messages.ts";
 import { fromUtf8, utf8 } from "../lib/bytes.ts";
-import { PAGE_ENTRIES_MAX } from "../shard/scan-page.ts";
+import { PAGE_ENTRIES_MAX } from "../shard/read/scan-page.ts";
 import { GatherScan, mergeParts, partLimit } from "./gather-scan.ts";
 
 const part = (keys: string, more = false) => ({

@@ -2,7 +2,7 @@ import type { ClientResponse, ErrorResponse, KeyValue, Scan } from "../../protoc
 import type { ReplySink } from "../../protocol/request-handler.ts";
 import { compareBytes } from "../lib/bytes.ts";
 import { Heap } from "../lib/heap.ts";
-import { PAGE_BYTES_MAX, PAGE_ENTRIES_MAX } from "../shard/scan-page.ts";
+import { PAGE_BYTES_MAX, PAGE_ENTRIES_MAX } from "../shard/read/scan-page.ts";
 
 /**
  * Gathers a scan of all shards. Each shard answers with its part, under its number as the request id; the caller gets all parts

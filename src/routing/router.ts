@@ -16,12 +16,12 @@ import type {
 import type { ReplySink, RequestHandler, Routing } from "../../protocol/request-handler.ts";
 import { featureOf, REQUEST_KINDS, type RequestTo } from "../../protocol/request-kinds.ts";
 import { shardOfSlot, slotOf } from "../../protocol/slots.ts";
-import type { AccessControl } from "../cluster/access-control.ts";
+import type { AccessControl } from "../cluster/access/access-control.ts";
 import type { Administration } from "../cluster/administration.ts";
 import type { Keyspaces } from "../cluster/keyspaces.ts";
 import type { Clock } from "../env/env.ts";
 import { unreachable } from "../lib/assert.ts";
-import type { ScanSnapshots } from "../shard/scan-snapshots.ts";
+import type { ScanSnapshots } from "../shard/read/scan-snapshots.ts";
 import type { Forwarder } from "./forwarder.ts";
 import { GatherScan, partLimit } from "./gather-scan.ts";
 import { NewKeyspaces } from "./new-keyspaces.ts";

@@ -15,11 +15,11 @@ import { FlushQueue } from "./flush-queue.ts";
 import { Handshake, type ProtocolAcceptor } from "./handshake.ts";
 import { assertServerLimits, type ServerLimits } from "./limits.ts";
 import type { NodeInfo } from "./node-info.ts";
-import type { RedirectMode } from "./redis/cluster-map.ts";
-import type { KeyNotifications } from "./redis/key-notifications.ts";
-import { answerOtherNode, concernsSubscriptions } from "./redis/other-nodes.ts";
+import type { RedirectMode } from "./redis/cluster/cluster-map.ts";
+import { answerOtherNode, concernsSubscriptions } from "./redis/cluster/other-nodes.ts";
+import type { KeyNotifications } from "./redis/pubsub/key-notifications.ts";
+import type { Subscriptions } from "./redis/pubsub/subscriptions.ts";
 import { RedisServer } from "./redis/redis.ts";
-import type { Subscriptions } from "./redis/subscriptions.ts";
 import type { ServerConnection } from "./server-connection.ts";
 import { TopologyFeed } from "./topology-feed.ts";
 

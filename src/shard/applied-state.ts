@@ -3,10 +3,10 @@ import type { LogIndex, Term } from "../../protocol/ids.ts";
 import type { Entry } from "../../protocol/peer-messages.ts";
 import { broken } from "../lib/assert.ts";
 import type { Membership } from "../raft/configuration.ts";
-import type { Proposal } from "./proposals.ts";
 import type { ShardDependencies } from "./shard-dependencies.ts";
 import { encodeMeta, type ShardMeta } from "./shard-meta.ts";
 import type { SnapshotHead } from "./snapshot/snapshot-format.ts";
+import type { Proposal } from "./write/proposals.ts";
 
 type Dependencies = Pick<ShardDependencies, "group" | "buffers" | "machine" | "space">;
 

@@ -24,13 +24,13 @@ import { isRead } from "../../protocol/request-kinds.ts";
 import type { Log } from "../env/env.ts";
 import { compareBytes } from "../lib/bytes.ts";
 import { failureResponse } from "../server/request-failure.ts";
-import { deadlineOnWall, inLogTime } from "./entry-clock.ts";
+import type { ShardReader } from "./read/shard-reader.ts";
 import { refusalOf, type ShardPlaces } from "./shard-places.ts";
-import type { ShardReader } from "./shard-reader.ts";
 import { applyCommand } from "./state/commands/commands.ts";
 import type { DraftData } from "./state/draft-data.ts";
 import { type KeyObserver, ObservedData } from "./state/key-events.ts";
 import type { KeyValueMachine } from "./state/key-value-machine.ts";
+import { deadlineOnWall, inLogTime } from "./write/entry-clock.ts";
 
 export interface CallEvaluatorParts {
   readonly machine: Pick<KeyValueMachine, "draft" | "refusalOf" | "marks">;

@@ -5,9 +5,8 @@ import type { ReplySink } from "../../protocol/request-handler.ts";
 import { GROUPS, Hosts, type Member, TIMINGS } from "../../test/support/shard/hosts.ts";
 import { FileError } from "../env/env.ts";
 import { utf8 } from "../lib/bytes.ts";
-import { NO_MEMBERS } from "../raft/configuration.ts";
+import { type CommittedMembers, NO_MEMBERS } from "../raft/configuration.ts";
 import { metaKey, spanOfShard } from "./state/engine-keys.ts";
-import type { CommittedMembers } from "./state/system-facts.ts";
 
 /** Why an answer is an error, or its kind. */
 const outcome = ({ answer }: { answer?: ClientResponse }) =>

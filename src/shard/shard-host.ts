@@ -29,7 +29,7 @@ import { ActiveReplicas } from "./active-replicas.ts";
 import { LeaderBalancer, type LeaderPreference } from "./leader-balancer.ts";
 import { LogFlusher, type LogFlusherOptions } from "./log/log-flusher.ts";
 import type { LogStore } from "./log/log-store.ts";
-import type { ReadTurn } from "./read-path.ts";
+import type { ReadTurn } from "./read/read-path.ts";
 import { ReplicaRemovals } from "./replica-removals.ts";
 import type { RequestStats } from "./request-stats.ts";
 import type { SealTracker } from "./seal-tracker.ts";

@@ -45,6 +45,7 @@ import {
 import type { ReplySink } from "../../protocol/request-handler.ts";
 import { assert } from "../lib/assert.ts";
 import {
+  type CommittedMembers,
   isJoint,
   isMember,
   isOnlyMember,
@@ -57,15 +58,14 @@ import type { HardState, LogReader, Output, RaftCore, RaftStatus } from "../raft
 import { AppliedState } from "./applied-state.ts";
 import type { GroupLog } from "./log/group-log.ts";
 import { LogWrites } from "./log/log-writes.ts";
-import { type KeyRead, ReadPath, type ReadTurn } from "./read-path.ts";
+import { type KeyRead, ReadPath, type ReadTurn } from "./read/read-path.ts";
 import type { ShardDependencies } from "./shard-dependencies.ts";
 import { decodeMeta, type ShardMeta } from "./shard-meta.ts";
 import { recoverLog } from "./shard-recovery.ts";
 import { caughtUp, logStatus, shardStatus } from "./shard-status.ts";
 import { SnapshotExchange } from "./snapshot/snapshot-exchange.ts";
 import { SnapshotInstaller } from "./snapshot/snapshot-installer.ts";
-import type { CommittedMembers } from "./state/system-facts.ts";
-import { WriteQueue } from "./write-queue.ts";
+import { WriteQueue } from "./write/write-queue.ts";
 
 export type { ShardDependencies, ShardLimits } from "./shard-dependencies.ts";
 

@@ -2,7 +2,7 @@
 
 import { beforeAll, describe, expect, test } from "bun:test";
 import { utf8 } from "../../src/lib/bytes.ts";
-import { scriptOf } from "../../src/server/redis/scripts/script.ts";
+import { scriptOf } from "../../src/redis/lua/script.ts";
 import { eventually } from "../support/eventually.ts";
 import { RespClient } from "../support/server/resp-client.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";

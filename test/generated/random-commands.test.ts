@@ -4,7 +4,7 @@ import fc from "fast-check";
 import { NO_SESSION } from "../../protocol/messages.ts";
 import { REQUEST_KINDS } from "../../protocol/request-kinds.ts";
 import { type Random, seededRandom } from "../../src/lib/prng.ts";
-import { type Argument, parseSyntax } from "../../src/server/redis/syntax.ts";
+import { type Argument, parseSyntax } from "../../src/redis/syntax.ts";
 import { within } from "../support/eventually.ts";
 import { anyRequest } from "../support/protocol/arbitraries.ts";
 import { askNode } from "../support/raw-connection.ts";

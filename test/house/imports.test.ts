@@ -21,9 +21,11 @@ const LAYERS = [
   "src/cli/",
   "src/client/",
   "src/server/",
+  "src/redis/",
   "src/settings/",
   "src/quorum/",
   "src/quorum/core/",
+  "src/data/",
   "src/raft/",
   "src/gossip/",
   "src/placement/",
@@ -38,10 +40,12 @@ const LAYERS = [
 const ONLY: Readonly<Record<string, readonly string[]>> = {
   "src/cli/": ["src/client/", PROTOCOL, LIB, ENV, "src/env/text-file.ts", "src/env/home-path.ts"],
   "src/client/": [PROTOCOL, LIB, ENV],
-  "src/server/": ["src/security/", PROTOCOL, LIB, ENV],
+  "src/server/": ["src/redis/", "src/data/", "src/security/", PROTOCOL, LIB, ENV],
+  "src/redis/": ["src/server/", "src/data/", "src/security/", PROTOCOL, LIB, ENV],
+  "src/data/": [PROTOCOL, LIB],
   "src/security/": [PROTOCOL, LIB],
-  "src/quorum/core/": [PROTOCOL, LIB],
-  "src/quorum/": ["src/storage/", PROTOCOL, LIB, ENV],
+  "src/quorum/core/": ["src/data/deadlines.ts", PROTOCOL, LIB],
+  "src/quorum/": ["src/data/", "src/storage/", PROTOCOL, LIB, ENV],
   "src/raft/": [PROTOCOL, LIB],
   "src/gossip/": [PROTOCOL, LIB],
   "src/placement/": ["protocol/ids.ts", "protocol/slots.ts", LIB],
@@ -63,7 +67,7 @@ const MAY_EXIT = /^src\/bin\/|^src\/cli\/terminal\.ts$|^(bench|scripts)\//;
 
 /** Code that depends on its inputs alone. */
 const PURE =
-  /^src\/(raft|quorum\/core|gossip|placement|security)\/|^protocol\/|^src\/storage\/compaction\/compaction-policy\.ts$/;
+  /^src\/(data|raft|quorum\/core|gossip|placement|security)\/|^protocol\/|^src\/storage\/compaction\/compaction-policy\.ts$/;
 const IMPURE_WORDS =
   /\b(Date|performance|setTimeout|setInterval|setImmediate|queueMicrotask|async|await|Promise|fetch)\b|\bMath\.random\b|\bBun\.(?!hash\b)/;
 /** All other code gets time and randomness through `env`. */

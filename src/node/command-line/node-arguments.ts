@@ -1,6 +1,6 @@
 /** The arguments of `flotilla node`. */
 import type { Command } from "commander";
-import type { KnownNode, LastStart } from "../../cluster/identity.ts";
+import type { KnownNode, LastStart } from "../../cluster/membership/identity.ts";
 import { formatAddress, parseAddress } from "../../lib/address.ts";
 import { DEFAULT_HOST, DEFAULT_PORT, type NodeConfig, reachableHost } from "../../settings/config.ts";
 import type { SettingTexts } from "../../settings/node-settings.ts";

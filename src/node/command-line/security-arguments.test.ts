@@ -2,7 +2,7 @@ import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, relative } from "node:path";
-import { lastStartOf } from "../../cluster/identity.ts";
+import { lastStartOf } from "../../cluster/membership/identity.ts";
 import type { NodeConfig } from "../../settings/config.ts";
 import { parseNodeConfig } from "./node-arguments.ts";
 

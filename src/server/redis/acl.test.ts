@@ -3,10 +3,10 @@ import { RawClient } from "../../../test/support/server/raw-client.ts";
 import { startSecured } from "../../../test/support/server/secured-server.ts";
 import { serverPerTest } from "../../../test/support/server/test-server.ts";
 import { utf8 } from "../../lib/bytes.ts";
+import { CATEGORIES, type Command } from "../../redis/command.ts";
 import { Permissions } from "../../security/permissions.ts";
 import { newUser } from "../../security/user.ts";
 import { afterChange } from "../../security/user-facts.ts";
-import { CATEGORIES, type Command } from "./command.ts";
 import { findCommand, NAMED_COMMANDS } from "./command-table.ts";
 import { missingFor } from "./denial.ts";
 

@@ -3,16 +3,16 @@ import { errorResponse } from "../../../protocol/errors.ts";
 import type { ClientRequest, ClientResponse, Keyspace } from "../../../protocol/messages.ts";
 import type { ReplySink } from "../../../protocol/request-handler.ts";
 import type { RespWriter } from "../../../protocol/resp.ts";
+import type { Arguments } from "../../redis/arguments.ts";
+import { type Command, commandIn } from "../../redis/command.ts";
+import { type Shape, writeResponse } from "../../redis/reply-shapes.ts";
 import { authorizeKeys } from "../../security/request-rules.ts";
-import type { Arguments } from "./arguments.ts";
 import { changeNamesOf } from "./change-names.ts";
-import { type Command, commandIn } from "./command.ts";
+import { ListReply } from "./connection/list-reply.ts";
+import type { QueuedCommands, WatchedKey } from "./connection/queued-commands.ts";
 import type { CommandContext, ListItems, ServerContext } from "./context.ts";
 import { errorOf, type Missing, missingOnLeader } from "./denial.ts";
 import { type CallHost, CommandError, KeyAccess, type LeaderCommand } from "./key-access.ts";
-import { ListReply } from "./list-reply.ts";
-import type { QueuedCommands, WatchedKey } from "./queued-commands.ts";
-import { type Shape, writeResponse } from "./reply-shapes.ts";
 
 /**
  * Stands for the connection while the commands of a call run on the leader of their shard. Requests are answered at once, so a command

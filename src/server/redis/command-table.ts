@@ -1,29 +1,29 @@
 /** All Redis commands, and how one is found by the name that a client sent. */
 
 import { assert } from "../../lib/assert.ts";
+import { type Arguments, shownText } from "../../redis/arguments.ts";
+import { type Command, defineCommand } from "../../redis/command.ts";
+import { BITFIELD_COMMANDS } from "../../redis/commands/bitfield.ts";
+import { BIT_COMMANDS } from "../../redis/commands/bits.ts";
+import { COPY_COMMANDS } from "../../redis/commands/copies.ts";
+import { EXPIRY_COMMANDS } from "../../redis/commands/expiry.ts";
+import { KEY_COMMANDS } from "../../redis/commands/keys.ts";
+import { STRING_COMMANDS } from "../../redis/commands/strings.ts";
+import { SUBSTRING_COMMANDS } from "../../redis/commands/substrings.ts";
 import type { NamedCommand } from "../../security/permissions.ts";
-import { type Arguments, shownText } from "./arguments.ts";
-import { type Command, defineCommand } from "./command.ts";
+import { CLUSTER_COMMANDS } from "./cluster/cluster-commands.ts";
 import { aclCommand } from "./commands/acl.ts";
-import { BITFIELD_COMMANDS } from "./commands/bitfield.ts";
-import { BIT_COMMANDS } from "./commands/bits.ts";
-import { CLIENT_COMMAND } from "./commands/client.ts";
-import { CLUSTER_COMMANDS } from "./commands/cluster.ts";
 import { commandCommand } from "./commands/command.ts";
-import { CONFIG_COMMAND } from "./commands/config.ts";
-import { CONNECTION_COMMANDS } from "./commands/connection.ts";
-import { COPY_COMMANDS } from "./commands/copies.ts";
-import { DATABASE_COMMANDS } from "./commands/databases.ts";
-import { DIAGNOSTIC_COMMANDS } from "./commands/diagnostics.ts";
-import { EXPIRY_COMMANDS } from "./commands/expiry.ts";
-import { KEY_COMMANDS } from "./commands/keys.ts";
-import { PUBSUB_COMMANDS } from "./commands/pubsub.ts";
 import { REFUSED_COMMANDS } from "./commands/refused.ts";
 import { SCRIPT_COMMANDS } from "./commands/scripts.ts";
-import { SERVER_COMMANDS } from "./commands/server.ts";
-import { STRING_COMMANDS } from "./commands/strings.ts";
-import { SUBSTRING_COMMANDS } from "./commands/substrings.ts";
-import { TRANSACTION_COMMANDS } from "./commands/transactions.ts";
+import { CLIENT_COMMAND } from "./connection/client-commands.ts";
+import { CONNECTION_COMMANDS } from "./connection/connection-commands.ts";
+import { TRANSACTION_COMMANDS } from "./connection/transaction-commands.ts";
+import { DATABASE_COMMANDS } from "./databases/database-commands.ts";
+import { CONFIG_COMMAND } from "./diagnostics/config-commands.ts";
+import { DIAGNOSTIC_COMMANDS } from "./diagnostics/diagnostics-commands.ts";
+import { SERVER_COMMANDS } from "./diagnostics/server-commands.ts";
+import { PUBSUB_COMMANDS } from "./pubsub/pubsub-commands.ts";
 
 export const COMMANDS: readonly Command[] = [
   ...STRING_COMMANDS,

@@ -4,24 +4,24 @@ import type { ClientRequest, Keyspace } from "../../../protocol/messages.ts";
 import type { ReplySink, RequestHandler } from "../../../protocol/request-handler.ts";
 import type { RespWriter } from "../../../protocol/resp.ts";
 import type { Clock, Random } from "../../env/env.ts";
+import type { Arguments } from "../../redis/arguments.ts";
+import type { ScriptCache } from "../../redis/lua/script-cache.ts";
+import type { Shape } from "../../redis/reply-shapes.ts";
+import type { ScanCursors } from "../../redis/scan-cursors.ts";
 import type { Access } from "../access.ts";
 import type { ClientIdentity } from "../client-identity.ts";
 import type { ServerLimits } from "../limits.ts";
 import type { NodeInfo } from "../node-info.ts";
-import type { Arguments } from "./arguments.ts";
-import type { ClientPause } from "./client-pause.ts";
-import type { ClusterMap, RedirectMode } from "./cluster-map.ts";
-import type { CommandTimes } from "./command-times.ts";
+import type { ClusterMap, RedirectMode } from "./cluster/cluster-map.ts";
+import type { ClientPause } from "./connection/client-pause.ts";
+import type { QueuedCommands, WatchedKey } from "./connection/queued-commands.ts";
+import type { CommandTimes } from "./diagnostics/command-times.ts";
+import type { KeyCounts } from "./diagnostics/key-counts.ts";
+import type { Monitors } from "./diagnostics/monitors.ts";
+import type { Settings } from "./diagnostics/settings.ts";
 import type { LeaderCommand } from "./key-access.ts";
-import type { KeyCounts } from "./key-counts.ts";
-import type { KeyNotifications } from "./key-notifications.ts";
-import type { Monitors } from "./monitors.ts";
-import type { QueuedCommands, WatchedKey } from "./queued-commands.ts";
-import type { Shape } from "./reply-shapes.ts";
-import type { ScanCursors } from "./scan-cursors.ts";
-import type { ScriptCache } from "./scripts/script-cache.ts";
-import type { Settings } from "./settings.ts";
-import type { Subscriber, Subscriptions } from "./subscriptions.ts";
+import type { KeyNotifications } from "./pubsub/key-notifications.ts";
+import type { Subscriber, Subscriptions } from "./pubsub/subscriptions.ts";
 
 /** The byte strings of a list, such as an array. They belong to the reply, which asks for each of them once and in order. */
 export interface ListItems {

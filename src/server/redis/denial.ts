@@ -1,10 +1,10 @@
 /** Which commands a user may run. It is asked for each command: of a connection, of a transaction and of a script. */
 import { fromUtf8, utf8 } from "../../lib/bytes.ts";
+import type { Arguments } from "../../redis/arguments.ts";
+import { type Command, keysIn, type UsedKeys, useOf } from "../../redis/command.ts";
+import { scriptOf } from "../../redis/lua/script.ts";
 import type { KeyUse, Permissions } from "../../security/permissions.ts";
 import type { Denial } from "../access.ts";
-import type { Arguments } from "./arguments.ts";
-import { type Command, keysIn, type UsedKeys, useOf } from "./command.ts";
-import { scriptOf } from "./scripts/script.ts";
 
 /** What a user lacks for a command; `undefined`: nothing. */
 export type Missing = Pick<Denial, "reason" | "object">;

@@ -2,8 +2,8 @@ import type { CallStore } from "../../../protocol/call-runner.ts";
 import { VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
 import { type ClientRequest, type ClientResponse, NO_SESSION } from "../../../protocol/messages.ts";
 import type { RespWriter } from "../../../protocol/resp.ts";
-import type { Arguments } from "./arguments.ts";
-import { errorText } from "./errors.ts";
+import type { Arguments } from "../../redis/arguments.ts";
+import { errorText } from "../../redis/errors.ts";
 import type { Channels } from "./outbox.ts";
 
 /** Ends a command that runs beside its keys. The message is the error that the client gets. */

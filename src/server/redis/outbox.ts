@@ -7,8 +7,8 @@
 import { ByteWriter, CborReader } from "../../../protocol/cbor.ts";
 import { appendCommand, nextCommand } from "../../../protocol/command-list.ts";
 import { CALL_BYTES_MAX } from "../../../protocol/limits.ts";
-import { ScriptStopped } from "./scripts/script.ts";
-import type { Subscriptions } from "./subscriptions.ts";
+import { ScriptStopped } from "../../redis/lua/script.ts";
+import type { Subscriptions } from "./pubsub/subscriptions.ts";
 
 export type Channels = "channels" | "shardChannels";
 

@@ -5,12 +5,12 @@ import { ProtocolError } from "../../../protocol/errors.ts";
 import { logIndex, nodeId, shardId, term } from "../../../protocol/ids.ts";
 import { testSeed } from "../../../test/support/seed.ts";
 import { MemoryEngine } from "../../../test/support/storage/memory-engine.ts";
+import { SystemMachine } from "../../cluster/system/system-machine.ts";
 import { seededRandom } from "../../lib/prng.ts";
 import { decodeMeta, encodeMeta } from "../shard-meta.ts";
 import { ApplyBuffer } from "../state/apply-buffer.ts";
 import { EngineKeys } from "../state/engine-keys.ts";
 import { KeyValueMachine } from "../state/key-value-machine.ts";
-import { SystemMachine } from "../state/system-machine.ts";
 import { decodeHead, encodeHead, type SnapshotHead } from "./snapshot-head.ts";
 
 const [n1, n2, n3] = [nodeId("n1"), nodeId("n2"), nodeId("n3")];

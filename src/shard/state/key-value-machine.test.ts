@@ -11,7 +11,7 @@ import { NO_SNAPSHOTS } from "../../../test/support/shard/no-snapshots.ts";
 import { MemoryEngine } from "../../../test/support/storage/memory-engine.ts";
 import { fromUtf8, utf8 } from "../../lib/bytes.ts";
 import { EntryBuffers } from "../log/entry-buffers.ts";
-import { ShardReader } from "../shard-reader.ts";
+import { ShardReader } from "../read/shard-reader.ts";
 import { ApplyBuffer } from "./apply-buffer.ts";
 import { CommandBatch, CommandBatchReader } from "./command-batch.ts";
 import { EngineKeys } from "./engine-keys.ts";

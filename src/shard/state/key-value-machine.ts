@@ -29,7 +29,6 @@ import type { CommandReply } from "./commands/replies.ts";
 import { DraftData } from "./draft-data.ts";
 import type { EngineKeys } from "./engine-keys.ts";
 import { type KeyObserver, ObservedData } from "./key-events.ts";
-import { KeyMarks } from "./key-marks.ts";
 import { KeyspaceGate } from "./keyspace-gate.ts";
 import { type KeyspaceFacts, keepCommand } from "./keyspaces.ts";
 import {
@@ -40,6 +39,7 @@ import {
 } from "./sessions.ts";
 import { ShardData } from "./shard-data.ts";
 import type { AnswerReceiver, StateMachine } from "./state-machine.ts";
+import { KeyMarks } from "./watched-keys.ts";
 
 const NO_KEYSPACE: RememberedResponse = {
   kind: "error",

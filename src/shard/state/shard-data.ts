@@ -2,7 +2,7 @@ import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
 import type { ApplyBuffer } from "./apply-buffer.ts";
 import type { EngineKeys } from "./engine-keys.ts";
 import type { KeyData } from "./key-data.ts";
-import type { KeyMarks } from "./key-marks.ts";
+import type { KeyMarks } from "./watched-keys.ts";
 
 /** A shard's keys in the engine, as the commands of its log change them. */
 export class ShardData implements KeyData {

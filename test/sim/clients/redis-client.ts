@@ -16,7 +16,7 @@ const LINE_END = "\r\n";
 
 /**
  * By the first word of a Redis error: the error it stands for. Only a timeout leaves the outcome unknown
- * (`src/server/redis/errors.ts`).
+ * (`src/redis/errors.ts`).
  */
 const WORDS: Readonly<Record<string, ErrorName>> = {
   CLUSTERDOWN: "UNAVAILABLE",

@@ -29,7 +29,7 @@ export const AVAILABILITY_MUTANTS: readonly Mutant[] = [
     "led && this.#deposedTicks < 0",
   ]),
   unavailable("forwarded-requests-wait-for-a-lost-leader", FORWARDER, ["this.#leaveLostNode(lane);", ""]),
-  unavailable("follower-trusts-a-leader-without-a-majority", "src/shard/read-path.ts", [
+  unavailable("follower-trusts-a-leader-without-a-majority", "src/shard/read/read-path.ts", [
     "Math.ceil(nowMs - this.#followedAtMs(nowMs, message.to));",
     "Math.ceil(nowMs - Math.max(nowMs, this.#followedAtMs(nowMs, message.to)));",
   ]),

@@ -1,7 +1,7 @@
 /** Bugs of founding a cluster while founders lose their disks. */
 import { type Mutant, mutant } from "./mutant.ts";
 
-const BOOTSTRAP = "src/cluster/bootstrap.ts";
+const BOOTSTRAP = "src/cluster/membership/bootstrap.ts";
 
 export const BOOTSTRAP_MUTANTS: readonly Mutant[] = [
   mutant(
@@ -12,7 +12,7 @@ export const BOOTSTRAP_MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     "founders-notes-are-ignored",
-    "src/cluster/membership.ts",
+    "src/cluster/membership/membership.ts",
     "      bootstrap.incarnations[hello.node] ??\n      this.#seen.get(hello.node)?.incarnation;\n",
     "      undefined;\n",
   ),

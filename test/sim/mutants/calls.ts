@@ -12,7 +12,7 @@ export const CALL_MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     "calls-run-before-the-log-is-applied",
-    "src/shard/write-queue.ts",
+    "src/shard/write/write-queue.ts",
     "      this.#held.length > 0 && this.#gathering === undefined && this.#core.lastIndex === this.#state.index\n",
     "      this.#held.length > 0 && this.#gathering === undefined\n",
   ),

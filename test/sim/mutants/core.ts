@@ -110,7 +110,7 @@ export const CORE_MUTANTS: readonly Mutant[] = [
   },
   mutant(
     "lease-survives-a-pause",
-    "src/shard/read-path.ts",
+    "src/shard/read/read-path.ts",
     "    this.#pausesSeen = pauses;\n    this.#core.endLease();\n",
     "    this.#pausesSeen = pauses;\n",
   ),
@@ -124,7 +124,7 @@ export const CORE_MUTANTS: readonly Mutant[] = [
   // Bugs that Flotilla once had.
   mutant(
     "unknown-peer-is-not-looked-up",
-    "src/cluster/discovery.ts",
+    "src/cluster/membership/discovery.ts",
     "if (this.#metUnknownNode || this.#isGuessing) this.#askPeers();",
     "",
   ),
@@ -136,7 +136,7 @@ export const CORE_MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     "removed-node-is-disconnected-at-once",
-    "src/cluster/membership.ts",
+    "src/cluster/membership/membership.ts",
     'state !== "removed" || this.#isHeld(id)',
     'state !== "removed"',
   ),

@@ -10,7 +10,7 @@ export const DISK_DAMAGE_MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     "identity-checksum-is-ignored",
-    "src/cluster/checked-json.ts",
+    "src/cluster/membership/checked-json.ts",
     "if (checksum !== expected)",
     "if (checksum === null)",
   ),

@@ -10,7 +10,7 @@ export const EXPIRY_MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     "reads-expire-by-the-leaders-clock",
-    "src/shard/read-path.ts",
+    "src/shard/read/read-path.ts",
     "time.heedsClock = heedsClock && time.clockMs > time.logMs;",
     "time.heedsClock = false;\n      time.logMs = Math.max(time.logMs, time.clockMs);",
   ),

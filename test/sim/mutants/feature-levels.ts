@@ -1,7 +1,7 @@
 /** Bugs of clusters with several versions. */
 import { type Mutant, mutant } from "./mutant.ts";
 
-const FEATURE_LEVELS = "src/cluster/feature-levels.ts";
+const FEATURE_LEVELS = "src/cluster/membership/feature-levels.ts";
 
 export const FEATURE_LEVEL_MUTANTS: readonly Mutant[] = [
   mutant(

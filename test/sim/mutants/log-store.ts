@@ -54,7 +54,7 @@ export const LOG_STORE_MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     "wiped-node-keeps-its-identity",
-    "src/cluster/membership.ts",
+    "src/cluster/membership/membership.ts",
     "if (known !== undefined && known !== hello.incarnation) {",
     "if (known === null) {",
   ),

@@ -4,7 +4,7 @@ import { type Mutant, mutant } from "./mutant.ts";
 export const PLACEMENT_MUTANTS: readonly Mutant[] = [
   mutant(
     "any-promotion-ends-a-learner-request",
-    "src/shard/state/system-machine.ts",
+    "src/cluster/system/system-machine.ts",
     "const promoted = set.promoted.filter(\n    (node) => desiredVoters.includes(node) && desiredLearners.includes(node),\n  );",
     "const promoted = desiredLearners.filter((node) => desiredVoters.includes(node));",
   ),
@@ -16,7 +16,7 @@ export const PLACEMENT_MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     "votes-wait-for-a-dead-node",
-    "src/cluster/placement-driver.ts",
+    "src/cluster/placement/placement-driver.ts",
     "if (!isSettled && canDecide && newcomers.every(canCome)) return true;",
     "if (!isSettled) return true;",
   ),
@@ -28,13 +28,13 @@ export const PLACEMENT_MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     "draining-node-keeps-its-replicas",
-    "src/cluster/placement.ts",
+    "src/cluster/placement/placement.ts",
     'isLeaving: nodes[id]!.state !== "member",',
     'isLeaving: nodes[id]!.state === "removed",',
   ),
   mutant(
     "removed-node-is-never-up",
-    "src/cluster/reconciler.ts",
+    "src/cluster/placement/reconciler.ts",
     "gossip.membersChanged(membership.connected.map(({ id }) => id));",
     "gossip.membersChanged(membership.nodes.map(({ id }) => id));",
   ),

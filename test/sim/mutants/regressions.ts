@@ -57,7 +57,7 @@ export const FOUND_MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     "leader-serves-expired-keys-during-transfer",
-    "src/shard/read-path.ts",
+    "src/shard/read/read-path.ts",
     "    for (const { sink, requestId } of reads) sink.reply(requestId, notLeader());\n",
     "    this.#serve(reads, false, this.#deps.clock.nowMs(), { bytesLeft: 1 << 20 });\n",
   ),

@@ -35,13 +35,13 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     "requested-learner-gets-a-vote",
-    "src/cluster/membership.ts",
+    "src/cluster/membership/membership.ts",
     "        voters: set.desiredVoters.filter(isThere).sort(),\n        learners: learnersOf(set).filter(isThere).sort(),\n",
     "        voters: [...set.desiredVoters, ...learnersOf(set)].filter(isThere).sort(),\n        learners: [],\n",
   ),
   mutant(
     "requested-learner-is-removed",
-    "src/cluster/membership.ts",
+    "src/cluster/membership/membership.ts",
     "        learners: learnersOf(set).filter(isThere).sort(),\n",
     "        learners: [],\n",
   ),

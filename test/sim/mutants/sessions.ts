@@ -38,13 +38,13 @@ export const SESSION_MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     "answers-for-another-leaders-entry",
-    "src/shard/proposals.ts",
+    "src/shard/write/proposals.ts",
     "      if (first.term === entryTerm) {\n        if (first.index !== index) return undefined;\n",
     "      if (first.index === index) {\n",
   ),
   mutant(
     "reads-before-they-are-applied",
-    "src/shard/read-queue.ts",
+    "src/shard/read/read-queue.ts",
     "if (index === undefined || index > applied) continue;",
     "if (index === undefined || index > applied + 1) continue;",
   ),

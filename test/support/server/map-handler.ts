@@ -17,7 +17,7 @@ import { systemClock } from "../../../src/env/system-clock.ts";
 import { compareBytes, fromUtf8, utf8 } from "../../../src/lib/bytes.ts";
 import { DEFAULT_SERVER_LIMITS } from "../../../src/server/limits.ts";
 import { RedisCallRunner } from "../../../src/server/redis/call-runner.ts";
-import { Subscriptions } from "../../../src/server/redis/subscriptions.ts";
+import { Subscriptions } from "../../../src/server/redis/pubsub/subscriptions.ts";
 import type { Server } from "../../../src/server/server.ts";
 import { topologyNode } from "../topology-node.ts";
 import { OPEN_ACCESS } from "./open-access.ts";

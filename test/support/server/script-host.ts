@@ -2,9 +2,9 @@ import { ByteWriter } from "../../../protocol/cbor.ts";
 import { RespWriter } from "../../../protocol/resp.ts";
 import { utf8 } from "../../../src/lib/bytes.ts";
 import { seededRandom } from "../../../src/lib/prng.ts";
-import { LuaHost } from "../../../src/server/redis/scripts/lua-host.ts";
-import { scriptOf } from "../../../src/server/redis/scripts/script.ts";
-import { SCRIPT_LIMITS, type ScriptLimits } from "../../../src/server/redis/scripts/script-limits.ts";
+import { LuaHost } from "../../../src/redis/lua/lua-host.ts";
+import { scriptOf } from "../../../src/redis/lua/script.ts";
+import { SCRIPT_LIMITS, type ScriptLimits } from "../../../src/redis/lua/script-limits.ts";
 
 /**
  * Returns a function that runs a script whose only command is ECHO, and returns the reply as `RespClient` does. The clock moves by a

@@ -1,13 +1,13 @@
-import { AccessControl } from "../../../src/cluster/access-control.ts";
-import { PasswordChecks, type PasswordHashing } from "../../../src/cluster/password-checks.ts";
-import { Users } from "../../../src/cluster/users.ts";
+import { AccessControl } from "../../../src/cluster/access/access-control.ts";
+import { PasswordChecks, type PasswordHashing } from "../../../src/cluster/access/password-checks.ts";
+import { Users } from "../../../src/cluster/access/users.ts";
+import { NO_FACTS } from "../../../src/cluster/system/system-facts.ts";
 import { systemClock } from "../../../src/env/system-clock.ts";
 import { fromUtf8 } from "../../../src/lib/bytes.ts";
 import type { User } from "../../../src/security/user.ts";
 import { afterChange } from "../../../src/security/user-facts.ts";
 import type { ServerLimits } from "../../../src/server/limits.ts";
 import { NAMED_COMMANDS } from "../../../src/server/redis/command-table.ts";
-import { NO_FACTS } from "../../../src/shard/state/system-facts.ts";
 import { MemoryLog } from "./memory-log.ts";
 import { NO_AUDIT } from "./open-access.ts";
 import type { startServer, TestServer } from "./test-server.ts";

@@ -5,7 +5,7 @@ import type { Clock, Transport } from "../../../src/env/env.ts";
 import { systemClock } from "../../../src/env/system-clock.ts";
 import type { Access } from "../../../src/server/access.ts";
 import { DEFAULT_SERVER_LIMITS, type ServerLimits } from "../../../src/server/limits.ts";
-import type { RedirectMode } from "../../../src/server/redis/cluster-map.ts";
+import type { RedirectMode } from "../../../src/server/redis/cluster/cluster-map.ts";
 import { createServer, type PeerAcceptor, type Server } from "../../../src/server/server.ts";
 import { MapHandler } from "./map-handler.ts";
 import { MemoryLog } from "./memory-log.ts";

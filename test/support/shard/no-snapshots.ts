@@ -1,4 +1,4 @@
-import type { ScanSnapshots } from "../../../src/shard/scan-snapshots.ts";
+import type { ScanSnapshots } from "../../../src/shard/read/scan-snapshots.ts";
 
 /** For tests that take no snapshots for scans. */
 export const NO_SNAPSHOTS: Pick<ScanSnapshots, "open"> = {

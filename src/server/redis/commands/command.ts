@@ -2,11 +2,11 @@
 import type { RespWriter } from "../../../../protocol/resp.ts";
 import { fromUtf8, utf8 } from "../../../lib/bytes.ts";
 import { globMatches } from "../../../lib/glob.ts";
-import { type Arguments, hasArity, optionName } from "../arguments.ts";
-import { type Command, type CommandRow, keysIn } from "../command.ts";
+import { type Arguments, hasArity, optionName } from "../../../redis/arguments.ts";
+import { type Command, type CommandRow, keysIn } from "../../../redis/command.ts";
+import { SYNTAX_ERROR } from "../../../redis/errors.ts";
+import { type Argument, parseSyntax } from "../../../redis/syntax.ts";
 import type { CommandContext } from "../context.ts";
-import { SYNTAX_ERROR } from "../errors.ts";
-import { type Argument, parseSyntax } from "../syntax.ts";
 
 /** `table`: all commands, this one included. */
 export function commandCommand(table: () => readonly Command[]): CommandRow {

@@ -6,12 +6,12 @@ import { ByteWriter } from "../../../../protocol/cbor.ts";
 import { appendCommand } from "../../../../protocol/command-list.ts";
 import { NO_SESSION } from "../../../../protocol/messages.ts";
 import { fromUtf8, utf8 } from "../../../lib/bytes.ts";
-import { type Arguments, optionName } from "../arguments.ts";
-import { type CommandRow, countedKeys } from "../command.ts";
+import { type Arguments, optionName } from "../../../redis/arguments.ts";
+import { type CommandRow, countedKeys } from "../../../redis/command.ts";
+import { SHAPE } from "../../../redis/reply-shapes.ts";
+import { refusalOfKeys } from "../connection/transaction-commands.ts";
 import type { CommandContext } from "../context.ts";
 import { CommandError } from "../key-access.ts";
-import { SHAPE } from "../reply-shapes.ts";
-import { refusalOfKeys } from "./transactions.ts";
 
 export const SCRIPT_COMMANDS: readonly CommandRow[] = [
   evalCommand("eval", "script", "Runs a Lua script. All its keys must lie in one shard."),

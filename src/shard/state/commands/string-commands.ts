@@ -7,9 +7,9 @@ import type {
   PutCondition,
   PutWith,
 } from "../../../../protocol/messages.ts";
+import { parseInt64 } from "../../../data/integer.ts";
 import { equalBytes, utf8 } from "../../../lib/bytes.ts";
 import { deadlineOf } from "../expiry.ts";
-import { parseInteger } from "../integer-value.ts";
 import type { KeyData } from "../key-data.ts";
 import { type CommandReply, FALSE, INTEGER_OVERFLOW, NOT_AN_INTEGER, TRUE } from "./replies.ts";
 
@@ -44,7 +44,7 @@ function increment(command: Increment, data: KeyData): CommandReply {
   const place = data.locate(command.keyspace, command.key);
   const deadline = data.deadline(place);
   const current = data.get(place);
-  const before = current === undefined ? 0n : parseInteger(current);
+  const before = current === undefined ? 0n : parseInt64(current);
   if (before === undefined) return NOT_AN_INTEGER;
   const value = before + command.delta;
   if (BigInt.asIntN(64, value) !== value) return INTEGER_OVERFLOW;

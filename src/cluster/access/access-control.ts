@@ -1,0 +1,319 @@
+/**
+ * Decides what clients may do. Each request with a caller is checked here on the node that received it and on the node that carries it
+ * out, so a forwarded one is checked with the rules that hold there. Redis commands are checked as commands first (`denial.ts`).
+ */
+import { callerOf } from "../../../protocol/caller.ts";
+import { errorResponse } from "../../../protocol/errors.ts";
+import type { KeyspaceId } from "../../../protocol/ids.ts";
+import type { ClientRequest, ErrorResponse } from "../../../protocol/messages.ts";
+import type { RequestHandler } from "../../../protocol/request-handler.ts";
+import type { Clock, Connection, Encryption, Log } from "../../env/env.ts";
+import { isLoopback, parseAddress } from "../../lib/address.ts";
+import { shorten } from "../../lib/printable-text.ts";
+import { sha256 } from "../../lib/sha256.ts";
+import { type NamedCommand, Permissions } from "../../security/permissions.ts";
+import { OPERATIONS, refusalOf } from "../../security/request-rules.ts";
+import { DEFAULT_USER_NAME, newUser, type User, withRule } from "../../security/user.ts";
+import { type JoinToken, userNamed } from "../../security/user-facts.ts";
+import {
+  type Access,
+  type Audit,
+  type Denial,
+  type LoggedDenial,
+  type Login,
+  SERVER,
+  UNKNOWN_USERS,
+} from "../../server/access.ts";
+import { FailedLogins } from "./failed-logins.ts";
+import { PasswordChecks } from "./password-checks.ts";
+
+export interface AccessControlParts {
+  readonly clock: Clock;
+  readonly log: Pick<Log, "warn">;
+  /** The commands of the Redis clients. */
+  readonly commands: readonly NamedCommand[];
+  /** Refuse everything before a client has authenticated. */
+  readonly requiresAuth: boolean;
+  /** The node joins with a token, so its cluster has users. */
+  readonly expectsUsers?: boolean;
+  /** The addresses of this node: a client of the same machine comes from one of them, or from a loopback address. */
+  readonly ownHosts: readonly string[];
+  readonly nameOf: (keyspace: KeyspaceId) => string;
+  readonly tokens: () => readonly JoinToken[];
+  readonly audit: Audit;
+  readonly passwords?: PasswordChecks;
+}
+
+/** A node that joins authenticates as this user, with its token as the password. No user can have a name with blanks. */
+export const JOINING_USER = "joining node";
+/** What every user may do with its own connection. */
+const OWN_CONNECTION = ["+@connection", "-client|kill", "-client|list"];
+/** With a token, a node may join and ask which version the cluster runs. */
+const JOINING_PREFIX = `${JOINING_USER} `;
+const JOINING = userWith(JOINING_USER, ["+info", "+manage|join"]);
+/** While there are no users, a client on the same machine can create the first one. */
+const FOUNDING = userWith(DEFAULT_USER_NAME, [...OWN_CONNECTION, "+acl", "+info"]);
+const SERVER_USER = userWith(SERVER.user, ["allkeys", "+@read"]);
+const POWERLESS = userWith("powerless", []);
+/** The requests that the server sends for itself, or for a command that was checked. They touch no keys, and change nothing. */
+const HARMLESS: ReadonlySet<ClientRequest["kind"]> = new Set<ClientRequest["kind"]>([
+  "topology",
+  "status",
+  "listKeyspaces",
+  "redisClients",
+]);
+const USER_URI = "flotilla:user:";
+const DENIALS_MAX = 128;
+/** A denial that is repeated within this time is counted, as in Redis. */
+const SAME_DENIAL_MS = 60_000;
+/** Most denials that are logged in this time. */
+const REPORTS_MAX = 100;
+
+export class AccessControl implements Access {
+  isOpen: boolean;
+  areUsersKnown = false;
+  readonly audit: Audit;
+  readonly #parts: AccessControlParts;
+  readonly #known: readonly NamedCommand[];
+  readonly passwords: PasswordChecks;
+  readonly #failedLogins: FailedLogins;
+  /** By user; made when they are first needed. */
+  readonly #permissions = new Map<string, Permissions>();
+  #users: readonly User[] = [];
+  #requiresAuth: boolean;
+  #denials: LoggedDenial[] = [];
+  #lastDenial = 0;
+  /** What was logged of them in this minute. */
+  #reports = { sinceMs: Number.NEGATIVE_INFINITY, count: 0 };
+
+  constructor(parts: AccessControlParts) {
+    this.#parts = parts;
+    this.audit = parts.audit;
+    this.#known = [...parts.commands, ...OPERATIONS];
+    this.passwords = parts.passwords ?? new PasswordChecks();
+    this.#failedLogins = new FailedLogins(parts.clock);
+    this.#requiresAuth = parts.requiresAuth;
+    this.isOpen = !parts.requiresAuth && parts.expectsUsers !== true;
+  }
+
+  /** Requires authentication from now on. */
+  requireAuth(): void {
+    this.#requiresAuth = true;
+    this.#permissions.clear();
+    this.isOpen = false;
+  }
+
+  /** The cluster has users, or may have, but this node does not know them yet. */
+  get #awaitsUsers(): boolean {
+    return !this.areUsersKnown && (this.#requiresAuth || this.#parts.expectsUsers === true);
+  }
+
+  /**
+   * Takes over the users of the system group. `areKnown`: `false` on a node that has joined, and has heard of none yet. Returns whether a
+   * user has changed.
+   */
+  learn(users: readonly User[], areKnown: boolean): boolean {
+    this.areUsersKnown = areKnown;
+    this.isOpen = users.length === 0 && !this.#requiresAuth && !this.#awaitsUsers;
+    if (users === this.#users) return false;
+    this.#users = users;
+    this.#permissions.clear();
+    return true;
+  }
+
+  get users(): readonly User[] {
+    const byDefault = userNamed(this.#users, DEFAULT_USER_NAME)!;
+    const isListed = this.#users.includes(byDefault);
+    return isListed || this.#requiresAuth ? this.#users : [byDefault, ...this.#users];
+  }
+
+  /** Whether a client may do everything without having authenticated. The user `default` allows it until it is changed. */
+  get isOpenToAll(): boolean {
+    const user = this.userOf({ remote: "", encryption: undefined });
+    return user !== undefined && this.permissionsOf(user).isUnlimited;
+  }
+
+  /** All commands and operations that rules can name. */
+  get known(): readonly NamedCommand[] {
+    return this.#known;
+  }
+
+  userOf({ remote, encryption }: Pick<Connection, "remote" | "encryption">): string | undefined {
+    if (this.#awaitsUsers) return undefined;
+    const certified = encryption === undefined ? undefined : this.#certifiedUser(remote, encryption);
+    if (certified !== undefined) return certified;
+    if (this.#requiresAuth) {
+      return this.#users.length === 0 && this.#isLocal(remote) ? DEFAULT_USER_NAME : undefined;
+    }
+    const byDefault = userNamed(this.#users, DEFAULT_USER_NAME)!;
+    return byDefault.isOn && !byDefault.needsPassword ? DEFAULT_USER_NAME : undefined;
+  }
+
+  /** The user that a client certificate authenticates. Logs why a certificate is rejected. */
+  #certifiedUser(client: string, { names, fault }: Encryption): string | undefined {
+    const named = names.flatMap((name) => (name.startsWith(USER_URI) ? name.slice(USER_URI.length) : []));
+    const user = named.find((name) => userNamed(this.#users, name)?.isOn === true);
+    if (user !== undefined || this.isOpen || !this.areUsersKnown) return user;
+    const error = named.length > 0 ? `user ${named[0]} does not exist or is disabled` : fault;
+    if (error !== undefined) {
+      this.note({ reason: "auth", object: `client certificate: ${error}`, user: named[0] ?? "", client });
+    }
+    return undefined;
+  }
+
+  #isLocal(remote: string): boolean {
+    const host = hostOf(remote);
+    return isLoopback(host) || this.#parts.ownHosts.includes(host.replace("::ffff:", ""));
+  }
+
+  async authenticate(remote: string, name: string, borrowed: Uint8Array): Promise<Login> {
+    if (this.isOpen) return name === DEFAULT_USER_NAME ? { kind: "done", user: name } : { kind: "wrong" };
+    if (!this.areUsersKnown) return { kind: "busy" };
+    const password = new Uint8Array(borrowed);
+    const isJoining = name === JOINING_USER;
+    const isRight = await this.#failedLogins.attempt(hostOf(remote), name, async () =>
+      isJoining ? this.#isToken(password) : await this.#isPassword(name, password),
+    );
+    if (isRight === undefined) return { kind: "busy" };
+    // The token stays with the request to join, which uses it up.
+    if (isRight) return { kind: "done", user: isJoining ? JOINING_PREFIX + sha256(password) : name };
+    return { kind: "wrong" };
+  }
+
+  isKnown(name: string): boolean {
+    return name.startsWith(JOINING_PREFIX) || userNamed(this.#users, name) !== undefined;
+  }
+
+  permissionsOf(name: string): Permissions {
+    const known = this.#permissions.get(name);
+    if (known !== undefined) return known;
+    const made = new Permissions(this.#effective(name), this.#known);
+    this.#permissions.set(name, made);
+    return made;
+  }
+
+  /** Why a request is not carried out; `undefined`: the caller may do it, or it comes from a node. */
+  refusalOf(request: ClientRequest): ErrorResponse | undefined {
+    if (this.isOpen) return undefined;
+    const caller = callerOf(request);
+    if (caller === undefined) return undefined;
+    const permissions = this.permissionsOf(caller.user);
+    const refusal = refusalOf(permissions, request, caller.isCommand, this.#parts.nameOf);
+    if (refusal === undefined) return undefined;
+    const { reason, object, message } = refusal;
+    this.note({ reason, object, user: caller.user, client: caller.client ?? "" });
+    return errorResponse("DENIED", message);
+  }
+
+  /** The handler for clients: without a caller they get nothing that matters, whatever way a request takes through the server. */
+  forClients(handler: RequestHandler): RequestHandler {
+    return {
+      execute: (request, sink, requestId, routing) => {
+        if (!this.areUsersKnown && !HARMLESS.has(request.kind)) sink.reply(requestId, UNKNOWN_USERS);
+        else if (this.isOpen || HARMLESS.has(request.kind) || callerOf(request) !== undefined) {
+          handler.execute(request, sink, requestId, routing);
+        } else sink.reply(requestId, errorResponse("UNAUTHENTICATED", "authenticate first"));
+      },
+      answerAtOnce: (request) =>
+        this.areUsersKnown && this.isOpen ? handler.answerAtOnce?.(request) : undefined,
+    };
+  }
+
+  note(full: Denial): void {
+    const info = full.info === undefined ? {} : { info: shorten(full.info, 1024) };
+    const denial = { ...full, object: shorten(full.object), user: shorten(full.user), ...info };
+    const nowMs = this.#parts.clock.wallMs();
+    const { reason, object, user } = denial;
+    const at = this.#denials.findIndex(
+      (known) =>
+        known.reason === reason &&
+        known.object === object &&
+        known.user === user &&
+        known.context === denial.context &&
+        nowMs - known.lastMs < SAME_DENIAL_MS,
+    );
+    const known = at < 0 ? undefined : this.#denials.splice(at, 1)[0];
+    const id = known?.id ?? this.#lastDenial++;
+    const entry = {
+      ...denial,
+      id,
+      count: (known?.count ?? 0) + 1,
+      firstMs: known?.firstMs ?? nowMs,
+      lastMs: nowMs,
+    };
+    this.#denials = [entry, ...this.#denials].slice(0, DENIALS_MAX);
+    if (this.#isNews(entry.count, nowMs)) this.#report(denial, entry.count);
+  }
+
+  /** A client that goes on trying must not fill the logs, and so replace what they have of others. */
+  #isNews(count: number, nowMs: number): boolean {
+    if (!/^10*$/.test(String(count))) return false;
+    if (nowMs - this.#reports.sinceMs > SAME_DENIAL_MS) this.#reports = { sinceMs: nowMs, count: 0 };
+    this.#reports.count++;
+    return this.#reports.count <= REPORTS_MAX;
+  }
+
+  #report({ reason, object, user, client }: Denial, count: number): void {
+    // Some people type their password in place of the name.
+    const isUser = reason !== "auth" || userNamed(this.#users, user) !== undefined;
+    const name = isUser ? user : undefined;
+    this.#parts.log.warn("refused a client", { reason, object, user: name, client, count });
+    this.audit.record({ event: "refused", user: name, client, details: { reason, object, count } });
+  }
+
+  get denials(): readonly LoggedDenial[] {
+    return this.#denials;
+  }
+
+  forgetDenials(): void {
+    this.#denials = [];
+  }
+
+  #effective(name: string): User {
+    if (name.startsWith(JOINING_PREFIX)) return JOINING;
+    if (name === SERVER.user) return SERVER_USER;
+    if (name === DEFAULT_USER_NAME && this.#requiresAuth) {
+      if (this.#users.length === 0) return FOUNDING;
+      const listed = this.#users.find((user) => user.name === name);
+      return listed?.needsPassword === true ? listed : POWERLESS;
+    }
+    // A user that was deleted may do nothing on the connections that it still has.
+    return userNamed(this.#users, name) ?? POWERLESS;
+  }
+
+  async #isPassword(name: string, password: Uint8Array): Promise<boolean | undefined> {
+    const user = userNamed(this.#users, name);
+    const mayLogIn = user?.isOn === true;
+    if (mayLogIn && !user.needsPassword && !this.#requiresAuth) return true;
+    const isRight = await this.passwords.check(mayLogIn ? user.passwords : [], password);
+    if (isRight !== true) return isRight;
+    // The user may have changed meanwhile. After a start the same users come once more, as new objects.
+    const now = userNamed(this.#users, name);
+    return now?.isOn === true && now.passwords.join() === user?.passwords.join();
+  }
+
+  #isToken(password: Uint8Array): boolean {
+    const hash = sha256(password);
+    const nowMs = this.#parts.clock.wallMs();
+    return this.#parts.tokens().some((token) => token.hash === hash && token.expiresAtMs > nowMs);
+  }
+}
+
+/** The hash of the token with which a joining node has authenticated. */
+export function tokenOf(request: ClientRequest): string | undefined {
+  const user = callerOf(request)?.user;
+  return user?.startsWith(JOINING_PREFIX) === true ? user.slice(JOINING_PREFIX.length) : undefined;
+}
+
+function hostOf(remote: string): string {
+  return parseAddress(remote)?.host ?? remote;
+}
+
+function userWith(name: string, rules: readonly string[]): User {
+  let user = newUser(name);
+  for (const rule of rules) {
+    const changed = withRule(user, rule);
+    if (typeof changed !== "string") user = changed;
+  }
+  return user;
+}

@@ -1,0 +1,187 @@
+import type { ErrorName } from "../../../protocol/errors.ts";
+import { FIRST_LEVEL, featuresAt } from "../../../protocol/features.ts";
+import type { Join, JoinedCluster, Topology } from "../../../protocol/messages.ts";
+import { REQUIREMENTS, type Requirement } from "../../../protocol/requirements.ts";
+import { Client } from "../../client/cluster-client.ts";
+import { FlotillaError } from "../../client/errors.ts";
+import type { Env, Transport } from "../../env/env.ts";
+import { formatAddress, parseAddress } from "../../lib/address.ts";
+import { ONLY_TLS } from "../../server/handshake.ts";
+import { StartError } from "../../settings/start-error.ts";
+import { JOINING_USER } from "../access/access-control.ts";
+import type { NodeFact } from "../system/system-facts.ts";
+import type { SavedFacts } from "./membership.ts";
+
+const ATTEMPT_MS = 3_000;
+const PAUSE_MS = 250;
+
+/** Another attempt would get the same error. */
+const FINAL: ReadonlySet<ErrorName> = new Set<ErrorName>([
+  "BAD_REQUEST",
+  "WRONG_INCARNATION",
+  "REMOVED",
+  "UNSUPPORTED_VERSION",
+  "UNAUTHENTICATED",
+  "DENIED",
+]);
+
+/**
+ * Joins the cluster of the nodes at `seeds`, with a token if it has users. Tries again until the cluster admits this node. Resolves with `undefined` once `isOver`
+ * returns true, and rejects with `StartError` if the cluster refuses the node for good.
+ */
+export async function joinCluster(
+  env: Pick<Env, "clock" | "random" | "transport" | "log">,
+  seeds: readonly string[],
+  node: Omit<Join, "kind" | "forwarded">,
+  isOver: () => boolean,
+  token?: string,
+): Promise<JoinedCluster | undefined> {
+  const hasCertificate = env.transport.certificate !== undefined;
+  let logged = "";
+  // The token should not be seen on its way. Nodes without a certificate take no TLS, so the next attempt is as the transport was told.
+  let isEncrypted = hasCertificate;
+  while (!isOver()) {
+    try {
+      const { clock, random, transport } = env;
+      const used = isEncrypted ? encrypting(transport) : transport;
+      return await ask({ clock, random, transport: used }, seeds, node, token);
+    } catch (error) {
+      if (!(error instanceof FlotillaError)) throw error;
+      const isTlsMissing = hasCertificate && !isEncrypted && error.code === "UNAUTHENTICATED";
+      isEncrypted = hasCertificate && !isEncrypted;
+      if (FINAL.has(error.code) && !isTlsMissing) {
+        const isRemoved = error.code === "REMOVED";
+        throw new StartError(`${node.node} can't join the cluster: ${error.message}${adviceOn(error)}`, {
+          cause: error,
+          isRemoved,
+        });
+      }
+      // Each reason is logged once, not at each attempt.
+      if (error.message !== logged) {
+        env.log.warn("cannot join the cluster yet; trying again", { reason: error.message });
+      }
+      logged = error.message;
+    }
+    await new Promise<void>((resolve) => env.clock.timer(PAUSE_MS, resolve));
+  }
+  return undefined;
+}
+
+function adviceOn({ code, message }: FlotillaError): string {
+  if (message.includes(ONLY_TLS)) {
+    return "; the cluster requires TLS, so start the new node with --tls-cert, --tls-key and --tls-ca";
+  }
+  if (code !== "UNAUTHENTICATED" && code !== "DENIED") return "";
+  return "; make a token with the command token create, and start this node with --join-token-file";
+}
+
+function encrypting(transport: Transport): Transport {
+  return { ...transport, connect: (host, port, handler) => transport.connect(host, port, handler, true) };
+}
+
+/** Asks the nodes at `addresses` once for the topology. Resolves with `undefined` if none answers. */
+export async function findCluster(
+  env: Pick<Env, "clock" | "random" | "transport">,
+  addresses: readonly string[],
+): Promise<Pick<Topology, "clusterId" | "nodes"> | undefined> {
+  try {
+    const client = await Client.open({ addresses, requestTimeoutMs: ATTEMPT_MS }, env);
+    return await client.topology().finally(() => client.close());
+  } catch (error) {
+    if (!(error instanceof FlotillaError)) throw error;
+    return undefined;
+  }
+}
+
+async function ask(
+  env: Pick<Env, "clock" | "random" | "transport">,
+  seeds: readonly string[],
+  node: Omit<Join, "kind" | "forwarded">,
+  token: string | undefined,
+): Promise<JoinedCluster> {
+  const addresses = await resolveSeeds(env.transport, seeds);
+  const login = token === undefined ? {} : { user: JOINING_USER, password: token };
+  const client = await Client.open({ addresses, requestTimeoutMs: ATTEMPT_MS, ...login }, env);
+  try {
+    const { featureLevel = FIRST_LEVEL.level, tls } = await client.status({ scope: "node" });
+    const { program, ...rest } = node;
+    // Nodes of the first release refuse a join that names a program.
+    if (program !== undefined && featuresAt(() => featureLevel).isActive("programs")) {
+      const cluster = await client.join({ ...rest, program });
+      if (cluster.requires !== undefined) return cluster;
+      // Version 0.2.0 does not announce its requirements.
+      const enforced = {
+        auth: token !== undefined && (await demandsLogin(env, addresses)),
+        tls: tls?.isRequired,
+      };
+      return { ...cluster, requires: REQUIREMENTS.filter((name) => enforced[name]) };
+    }
+    return await client.join(rest).catch((error: FlotillaError) => {
+      // The level has risen since the answer to `status`, or that node had not heard of it yet.
+      const isOver = error.code === "UNSUPPORTED_VERSION" && program !== undefined;
+      throw isOver ? new FlotillaError("UNAVAILABLE", error.message, error.outcome) : error;
+    });
+  } finally {
+    client.close();
+  }
+}
+
+/** A failed check counts as `true`: the token is used up by now, and the node must not start unprotected. */
+async function demandsLogin(
+  env: Pick<Env, "clock" | "random" | "transport">,
+  addresses: readonly string[],
+): Promise<boolean> {
+  try {
+    const client = await Client.open({ addresses, requestTimeoutMs: ATTEMPT_MS }, env);
+    await client.status({ scope: "node" }).finally(() => client.close());
+    return false;
+  } catch (error) {
+    if (!(error instanceof FlotillaError)) throw error;
+    return error.code !== "DENIED";
+  }
+}
+
+/**
+ * Resolves the host names of the seeds to all their addresses. One name may stand for all nodes, this one included. By name alone this
+ * node might connect to itself each time.
+ */
+export async function resolveSeeds(
+  transport: Pick<Transport, "resolve">,
+  seeds: readonly string[],
+): Promise<readonly string[]> {
+  const addresses = new Set<string>();
+  for (const seed of seeds) {
+    const address = parseAddress(seed);
+    const found = address === undefined ? [] : await transport.resolve(address.host);
+    if (found.length === 0) addresses.add(seed);
+    for (const host of found) addresses.add(formatAddress({ ...address!, host }));
+  }
+  return [...addresses];
+}
+
+/** The facts of a node that has just joined, until it receives those of the system group. */
+export function factsOfJoined({
+  clusterId,
+  nodes,
+  shards,
+  replicas,
+  virtualNodes,
+  requires = [],
+}: JoinedCluster): SavedFacts {
+  const stateOf = (name: Requirement) => (requires.includes(name) ? "required" : "off");
+  const known = nodes.map(({ id, address }): [string, NodeFact] => [
+    id,
+    { address, labels: {}, state: "member", successor: "" },
+  ]);
+  return {
+    version: 0,
+    clusterId,
+    settings: { shards, replicas, virtualNodes },
+    incarnations: {},
+    nodes: Object.fromEntries(known),
+    featureLevel: FIRST_LEVEL,
+    users: [],
+    requirements: { auth: stateOf("auth"), tls: stateOf("tls") },
+    initialVoters: [],
+  };
+}

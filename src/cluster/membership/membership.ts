@@ -1,0 +1,659 @@
+import type { ErrorName } from "../../../protocol/errors.ts";
+import { type FeatureLevel, FIRST_RELEASE, nameOf, type Program } from "../../../protocol/features.ts";
+import {
+  type GroupId,
+  type NodeId,
+  nodeId,
+  type ShardId,
+  SYSTEM_GROUP,
+  shardOfGroup,
+} from "../../../protocol/ids.ts";
+import type { ChangeMember, Join, JoinedCluster } from "../../../protocol/messages.ts";
+import type { PeerHello } from "../../../protocol/peer-messages.ts";
+import type { Members } from "../../raft/configuration.ts";
+import type { ClusterSettings } from "../../settings/cluster-settings.ts";
+import {
+  faultOf,
+  learnersOf,
+  NO_FACTS,
+  type NodeFact,
+  type NodeState,
+  type ReplicaSet,
+  replicaNodesOf,
+  SYSTEM_VOTERS_MAX,
+  type SystemCommand,
+  type SystemFacts,
+} from "../system/system-facts.ts";
+import type { Bootstrap } from "./bootstrap.ts";
+import { type KnownPrograms, levelCommand } from "./feature-levels.ts";
+
+export interface KnownNode {
+  readonly id: NodeId;
+  readonly address: string;
+  readonly state: NodeState;
+}
+
+/** The facts in the identity file. A node needs them before it can read its logs. */
+export interface SavedFacts
+  extends Pick<
+    SystemFacts,
+    | "version"
+    | "clusterId"
+    | "settings"
+    | "incarnations"
+    | "nodes"
+    | "featureLevel"
+    | "users"
+    | "requirements"
+  > {
+  /** By shard: the first voters of its group. */
+  readonly initialVoters: readonly (readonly NodeId[])[];
+}
+
+export interface MembershipDependencies {
+  readonly self: NodeId;
+  readonly incarnation: string;
+  /** `host:port` where other nodes reach this one. */
+  readonly address: string;
+  readonly labels: Readonly<Record<string, string>>;
+  /** This node included. Empty if it joined the cluster. */
+  readonly initialMembers: readonly { readonly id: NodeId; readonly address: string }[];
+  readonly bootstrap: Bootstrap;
+  /** Addresses from the command line. Each is used until the node announces another one, or the facts change its address. */
+  readonly listed: readonly { readonly id: NodeId; readonly address: string }[];
+  /** The settings for a new cluster. */
+  readonly settings: ClusterSettings;
+  readonly facts: SavedFacts;
+  /** The nodes that a recovery without a majority has shut out. */
+  readonly lost: readonly NodeId[];
+  /** From `NodeTimings`. All nodes must have the same, or a leader could rely on a promise that its voters do not keep. */
+  readonly lease: { readonly leaseMs: number; readonly promiseMs: number };
+  /** Chooses the first replicas of each shard. */
+  readonly place: (nodes: readonly PlacedNode[], settings: ClusterSettings) => readonly (readonly NodeId[])[];
+  /** Whether `node` is a member of a group that this node belongs to. */
+  readonly isInGroup: (node: NodeId) => boolean;
+  /** What runs on this node. */
+  readonly program: Program;
+}
+
+export interface PlacedNode extends Pick<NodeFact, "address" | "labels"> {
+  readonly id: NodeId;
+}
+
+/** Most alternative addresses of a node. */
+const ALTERNATIVES_MAX = 4;
+
+/** From the hello of a node. */
+type Seen = Pick<PeerHello, "incarnation" | "address" | "labels"> & { readonly program: Program };
+
+/**
+ * The nodes of the cluster, and which connections may speak for them. The command line lists the initial members; later the facts of the
+ * system group do. They bind each name to a data directory. So a node that has lost its disk, and with it its votes and acknowledged
+ * entries, can't return under its old name.
+ */
+export class Membership {
+  readonly #deps: MembershipDependencies;
+  readonly #firstSets: readonly ReplicaSet[];
+  /** From the hellos of admitted nodes, and of this node. */
+  readonly #seen = new Map<NodeId, Seen>();
+  /** By member that refuses this node: the reason. */
+  readonly #refusals = new Map<NodeId, string>();
+  /** Addresses that nodes announced, or that changed in the facts. */
+  readonly #movedTo = new Map<NodeId, string>();
+  /** Former addresses, and addresses that other nodes sent, the latest first. Also of nodes that the facts do not have yet. */
+  readonly #alternatives = new Map<NodeId, readonly string[]>();
+  /** Sorted by id; `undefined` after a change. */
+  #knownNodes: readonly KnownNode[] | undefined;
+  #saved: SavedFacts;
+  /** The facts of the state machine. They are old while it replays its log. */
+  #appliedFacts: SystemFacts | undefined;
+  #facts: SystemFacts;
+  /** Removed nodes that still hold shards. `undefined`: not known since the start. */
+  #leaving: ReadonlySet<string> | undefined;
+  /** Shut out for good, whatever the facts say yet. */
+  #lost: ReadonlySet<NodeId>;
+  /** The feature level that this node has proposed, and that may be committed at any moment. */
+  #proposedLevel: FeatureLevel | undefined;
+
+  constructor(deps: MembershipDependencies) {
+    this.#deps = deps;
+    this.#saved = deps.facts;
+    this.#lost = new Set(deps.lost);
+    this.#facts = { ...NO_FACTS, ...deps.facts };
+    this.#firstSets = deps.facts.initialVoters.map(firstSet);
+    const { incarnation, address, labels, program } = deps;
+    this.#seen.set(deps.self, { incarnation, address, labels, program });
+  }
+
+  /** The newest known facts. After a restart the nodes come from the identity file, and may be newer than the shards. */
+  get facts(): SystemFacts {
+    return this.#facts;
+  }
+
+  /**
+   * The replicas of each shard. After a restart the node needs a majority to learn the committed ones. Until then it goes by the first
+   * voters in the identity file, so that it can show its shards and serve stale reads. Empty if the cluster is new to this node.
+   */
+  get replicaSets(): readonly ReplicaSet[] {
+    return this.#facts.shards.length > 0 ? this.#facts.shards : this.#firstSets;
+  }
+
+  /** The nodes to ask for a shard: its voters, or all members while a restarted node does not know the voters. Any member can redirect. */
+  contactsFor(shard: ShardId): readonly NodeId[] {
+    return this.#facts.shards[shard]?.current.voters ?? this.nodes.map(({ id }) => id);
+  }
+
+  /** The facts to save in the identity file: a new object after each change. */
+  get savedFacts(): SavedFacts {
+    return this.#saved;
+  }
+
+  /** The members, sorted by id. */
+  get nodes(): readonly KnownNode[] {
+    return this.#known.filter(({ state }) => state !== "removed");
+  }
+
+  /**
+   * The nodes to connect to, this one included: the members; removed nodes that still belong to a group, which may need their votes to
+   * remove them; and nodes that only others know yet.
+   */
+  get connected(): readonly KnownNode[] {
+    const known = this.#known.filter(
+      ({ id, state }) => !this.#lost.has(id) && (state !== "removed" || this.#isHeld(id)),
+    );
+    const { nodes } = this.#facts;
+    for (const [id, addresses] of this.#alternatives) {
+      if (nodes[id] === undefined && !this.#lost.has(id) && !known.some((node) => node.id === id)) {
+        known.push({ id, address: addresses[0]!, state: "member" });
+      }
+    }
+    return known;
+  }
+
+  /** Whether this node may vote and acknowledge entries (see `Bootstrap`). */
+  get mayTakePart(): boolean {
+    return this.#facts.clusterId !== "" || this.#deps.bootstrap.mayTakePart;
+  }
+
+  /** The most likely `host:port` of a node. */
+  addressOf(node: NodeId): string | undefined {
+    if (node === this.#deps.self) return this.#deps.address;
+    const moved = this.#movedTo.get(node);
+    if (moved !== undefined) return moved;
+    const own = this.#deps.listed.find(({ id }) => id === node)?.address;
+    return own ?? this.#facts.nodes[node]?.address ?? this.#alternatives.get(node)?.[0];
+  }
+
+  /** All addresses of a node, the most likely one first. */
+  addressesOf(node: NodeId): readonly string[] {
+    const address = this.addressOf(node);
+    const alternatives = this.#alternatives.get(node) ?? [];
+    return address === undefined
+      ? alternatives
+      : [address, ...alternatives.filter((other) => other !== address)];
+  }
+
+  /**
+   * Takes over a new address. An announced one counts before the facts have it: the group may need a connection to this very node for a
+   * majority that can change the facts.
+   */
+  #moved(node: NodeId, address: string): void {
+    const before = this.addressOf(node);
+    this.#movedTo.set(node, address);
+    if (before === address) return;
+    if (before !== undefined) this.#noteAlternative(node, before);
+    this.#knownNodes = undefined;
+  }
+
+  /** A node that announces the address in the facts is reached at the one from the command line, which may be a private route. */
+  #noteAnnounced(node: NodeId, address: string): void {
+    const fact = this.#facts.nodes[node];
+    const isAsAgreed = fact?.address === address && !this.#movedTo.has(node);
+    if (fact !== undefined && !isAsAgreed) this.#moved(node, address);
+  }
+
+  #noteAlternative(node: NodeId, address: string): void {
+    const others = (this.#alternatives.get(node) ?? []).filter((other) => other !== address);
+    this.#alternatives.set(node, [address, ...others].slice(0, ALTERNATIVES_MAX));
+  }
+
+  /** The nodes that a recovery has shut out: their disks are lost, or must count as lost. */
+  get lost(): ReadonlySet<NodeId> {
+    return this.#lost;
+  }
+
+  /** Shuts out nodes for good. They must be saved already. */
+  shutOut(nodes: readonly NodeId[]): void {
+    this.#lost = new Set([...this.#lost, ...nodes]);
+  }
+
+  get isRemoved(): boolean {
+    return this.#facts.nodes[this.#deps.self]?.state === "removed";
+  }
+
+  /**
+   * Takes over the nodes that another member knows. The leader of the system group may have joined while this node was down. Without its
+   * address this node would never receive the new facts.
+   */
+  hearOf(clusterId: string, nodes: readonly { readonly id: NodeId; readonly address: string }[]): void {
+    if (this.#facts.clusterId !== "" && clusterId !== this.#facts.clusterId) return;
+    for (const { id, address } of nodes) {
+      if (id !== this.#deps.self) this.#noteAlternative(id, address);
+    }
+  }
+
+  get #known(): readonly KnownNode[] {
+    this.#knownNodes ??= this.#listKnown();
+    return this.#knownNodes;
+  }
+
+  #listKnown(): readonly KnownNode[] {
+    const { nodes } = this.#facts;
+    const rows: KnownNode[] = Object.keys(nodes).map((id) => {
+      return { id: nodeId(id), address: this.addressOf(nodeId(id))!, state: nodes[id]!.state };
+    });
+    if (rows.length === 0) {
+      for (const { id, address } of this.#deps.initialMembers) {
+        rows.push({ id, address: this.addressOf(id) ?? address, state: "member" });
+      }
+    }
+    return rows.sort((a, b) => (a.id < b.id ? -1 : 1));
+  }
+
+  #isListed(node: string): boolean {
+    return this.#deps.listed.some(({ id }) => id === node);
+  }
+
+  #isHeld(node: NodeId): boolean {
+    return this.#leaving === undefined || this.#leaving.has(node) || this.#deps.isInGroup(node);
+  }
+
+  /**
+   * The desired members of a group; `undefined` if the facts do not say. In the system group all nodes that are no voters are learners.
+   * Removed nodes stay learners until they hold no shard: this is how they learn of their removal.
+   */
+  desiredMembers(group: GroupId): Members | undefined {
+    const { shards, systemVoters } = this.#facts;
+    if (group !== SYSTEM_GROUP) {
+      const set = shards[shardOfGroup(group)];
+      if (set === undefined) return undefined;
+      const isThere = (id: NodeId) => !this.#lost.has(id);
+      return {
+        voters: set.desiredVoters.filter(isThere).sort(),
+        learners: learnersOf(set).filter(isThere).sort(),
+      };
+    }
+    if (systemVoters.length === 0) return undefined;
+    // Removed nodes stay voters until placement has replaced them. Without them there might be no majority.
+    const voters = systemVoters.filter((id) => !this.#lost.has(id)).sort();
+    const known = this.#known;
+    const isLearner = ({ id, state }: KnownNode) =>
+      !voters.includes(id) &&
+      !this.#lost.has(id) &&
+      (state !== "removed" || this.#leaving?.has(id) !== false);
+    return { voters, learners: known.filter(isLearner).map(({ id }) => id) };
+  }
+
+  /** The voters that may lead a group, the preferred one first. */
+  leaderPreference(group: GroupId): readonly NodeId[] {
+    const { shards, systemVoters, nodes } = this.#facts;
+    const desiredVoters =
+      group === SYSTEM_GROUP ? systemVoters : (shards[shardOfGroup(group)]?.desiredVoters ?? []);
+    return desiredVoters.filter((id) => nodes[id]?.state === "member");
+  }
+
+  /** Takes over the facts of the state machine, which are old while it replays its log. Returns whether there are any. */
+  learn(facts: SystemFacts): boolean {
+    if (facts.clusterId === "") return false;
+    this.#appliedFacts = facts;
+    const before = this.#facts.nodes;
+    if (facts.version >= this.#saved.version) this.#keep(facts);
+    const { initialVoters: _, ...saved } = this.#saved;
+    const { version, nodes } = saved;
+    this.#facts = facts.version >= version ? facts : { ...facts, ...saved };
+    for (const [id, { address: was }] of Object.entries(before)) {
+      const address = nodes[id]?.address;
+      if (address === was || id === this.#deps.self) continue;
+      // With --peers, a restored backup must not fall back to the addresses of its originals.
+      if (address !== undefined && address === this.addressOf(nodeId(id)) && this.#isListed(id)) continue;
+      // A node that has joined replays old facts. Those may not have a node yet, and then its former address.
+      this.#noteAlternative(nodeId(id), was);
+      if (address !== undefined) this.#moved(nodeId(id), address);
+    }
+    const holders = new Set(facts.shards.flatMap(replicaNodesOf));
+    // Old facts do not tell which nodes hold shards now.
+    const isCurrent = facts.version >= version;
+    this.#leaving = isCurrent
+      ? new Set([...holders].filter((id) => nodes[id]?.state === "removed"))
+      : undefined;
+    this.#knownNodes = undefined;
+    return true;
+  }
+
+  /** `false` on a node that has joined, until it has replayed the system log up to its own admission: earlier users are outdated. */
+  get knowsUsers(): boolean {
+    const { clusterId, nodes, version } = this.#facts;
+    return clusterId === "" || (version > 0 && nodes[this.#deps.self] !== undefined);
+  }
+
+  /** The facts of the state machine; `undefined` before there are any. */
+  get appliedFacts(): SystemFacts | undefined {
+    return this.#appliedFacts;
+  }
+
+  #keep(facts: SystemFacts): void {
+    const { version, clusterId, settings, incarnations, nodes, featureLevel, users, shards } = facts;
+    const known = this.#saved;
+    // The response to a join is newer than the log entries before the admission.
+    const { requirements } = nodes[this.#deps.self] === undefined ? known : facts;
+    const isSame =
+      clusterId === known.clusterId &&
+      incarnations === known.incarnations &&
+      nodes === known.nodes &&
+      users === known.users &&
+      requirements === known.requirements &&
+      featureLevel.level === known.featureLevel.level &&
+      known.initialVoters.length === shards.length;
+    if (isSame) return;
+    const initialVoters = shards.map((set) => set.initialVoters);
+    this.#saved = {
+      version,
+      clusterId,
+      settings,
+      incarnations,
+      nodes,
+      featureLevel,
+      users,
+      requirements,
+      initialVoters,
+    };
+  }
+
+  hello(): PeerHello {
+    const { self, incarnation, initialMembers, address, labels, lease, program } = this.#deps;
+    const { clusterId } = this.#facts;
+    return {
+      node: self,
+      clusterId,
+      incarnation,
+      members: initialMembers.map(({ id }) => id),
+      settings: this.#settings,
+      address,
+      labels,
+      ...lease,
+      program,
+    };
+  }
+
+  /** What runs on the nodes that receive the log of the system group: members, and removed nodes that still hold shards. */
+  get programs(): KnownPrograms {
+    const { nodes, programs } = this.#facts;
+    return new Map(
+      this.connected
+        .filter(({ id }) => nodes[id] !== undefined)
+        .map(({ id }) => [id, this.#seen.get(id)?.program ?? programs[id]]),
+    );
+  }
+
+  /**
+   * The command that raises the cluster's feature level or notes the programs of its nodes, if one is needed. The leader of the system
+   * group calls this when it has applied its whole log, and proposes the command.
+   */
+  levelCommand(): SystemCommand | undefined {
+    const command = levelCommand(this.#facts, this.programs);
+    this.#proposedLevel = command?.kind === "raiseLevel" ? command.to : undefined;
+    return command;
+  }
+
+  /** This node does not lead the system group, so it proposes no feature level. */
+  forgetProposedLevel(): void {
+    this.#proposedLevel = undefined;
+  }
+
+  /** Why the cluster can't work with a node that runs `program`, or `undefined`. */
+  #faultOfProgram(node: NodeId, program = FIRST_RELEASE): string | undefined {
+    const { level, since } = this.#proposedLevel ?? this.#facts.featureLevel;
+    if (program.featureLevel >= level) return undefined;
+    return (
+      `${node} runs ${nameOf(program)}, but the cluster uses feature level ${level}: ` +
+      `start ${node} with Flotilla ${since} or later`
+    );
+  }
+
+  /** The settings of the cluster, or those for a new one. */
+  get #settings(): ClusterSettings {
+    return this.#facts.clusterId === "" ? this.#deps.settings : this.#facts.settings;
+  }
+
+  /** Why a peer with this hello is refused, or `undefined` to admit it. */
+  admit(hello: PeerHello): { readonly error: ErrorName; readonly message: string } | undefined {
+    const { clusterId, incarnations, nodes } = this.#facts;
+    const { self, lease } = this.#deps;
+    const wrongCluster = (message: string) => ({ error: "WRONG_CLUSTER", message }) as const;
+    if (this.#isRemoved(hello) && (this.#lost.has(hello.node) || !this.#isHeld(hello.node))) {
+      return removed(hello.node);
+    }
+    const tooOld = this.#faultOfProgram(hello.node, hello.program);
+    // The first release stops with this message if the error is WRONG_CLUSTER. After other errors it would try again for ever.
+    if (tooOld !== undefined) return wrongCluster(tooOld);
+    const own = this.hello().members;
+    const isBootstrapping = hello.members.length > 0 && own.length > 0 && nodes[hello.node] === undefined;
+    if (isBootstrapping && hello.members.join() !== own.join()) {
+      return wrongCluster(
+        `${hello.node} was started with --peers ${hello.members.join(", ")}, ${self} with ${own.join(", ")}`,
+      );
+    }
+    const fault = differenceOf(this.#settings, hello.settings);
+    if (fault !== undefined) {
+      return wrongCluster(`${hello.node} was started with ${fault.other}, ${self} with ${fault.own}`);
+    }
+    if (hello.leaseMs !== lease.leaseMs || hello.promiseMs !== lease.promiseMs) {
+      const leasesOf = (of: typeof lease) =>
+        of.leaseMs === 0 ? "without leases" : `with leases of ${of.leaseMs} ms`;
+      return wrongCluster(
+        `${hello.node} was started ${leasesOf(hello)}, ${self} ${leasesOf(lease)}: all nodes of a cluster with leases need the same --lease-drift-percent, --election-timeout-ms and --tick-ms`,
+      );
+    }
+    if (clusterId !== "" && hello.clusterId !== "" && hello.clusterId !== clusterId) {
+      return wrongCluster(
+        `the data directory of ${hello.node} belongs to cluster ${hello.clusterId}, that of ${self} to cluster ${clusterId}`,
+      );
+    }
+    // Before the facts bind the node to a data directory, the first admitted hello does.
+    const { bootstrap } = this.#deps;
+    const known =
+      incarnations[hello.node] ??
+      bootstrap.incarnations[hello.node] ??
+      this.#seen.get(hello.node)?.incarnation;
+    if (known !== undefined && known !== hello.incarnation) {
+      return {
+        error: "WRONG_INCARNATION",
+        message: wipedMessage(hello.node, hello.incarnation, known),
+      };
+    }
+    const { incarnation, address, labels, program = FIRST_RELEASE } = hello;
+    // The incarnation must be durable before the node takes part in anything.
+    if (clusterId === "" && !bootstrap.record(hello.node, incarnation)) {
+      return {
+        error: "UNAVAILABLE",
+        message: `the disk of ${self} is full, so it can't record the data directory of ${hello.node}; try again when it has free space`,
+      };
+    }
+    this.#seen.set(hello.node, { incarnation, address, labels, program });
+    this.#refusals.delete(hello.node);
+    this.#noteAnnounced(hello.node, address);
+    return undefined;
+  }
+
+  /** Why a node that is not in the facts can't connect. If it may belong to the cluster, it can try again. */
+  refusalOf(hello: PeerHello): { readonly error: ErrorName; readonly message: string } {
+    const { node, clusterId } = hello;
+    const { self } = this.#deps;
+    const { clusterId: own } = this.#facts;
+    if (this.#isRemoved(hello)) return removed(node);
+    const isForeign = own !== "" && clusterId !== own;
+    return isForeign
+      ? { error: "WRONG_CLUSTER", message: `${node} is not a member of the cluster of ${self}` }
+      : { error: "UNAVAILABLE", message: `${self} does not know ${node} yet; try again` };
+  }
+
+  /** Whether the node was removed. A node of another cluster may have the same name. */
+  #isRemoved({ node, clusterId }: PeerHello): boolean {
+    const { nodes, clusterId: own } = this.#facts;
+    return (
+      (nodes[node]?.state === "removed" || this.#lost.has(node)) && (clusterId === "" || clusterId === own)
+    );
+  }
+
+  /**
+   * `by` refuses this node. Returns the reason as a sentence if this is final: the node was removed, runs on a copy of a member's
+   * directory, or so many members refuse it for its data or its cluster that the others are no majority.
+   */
+  refused(by: NodeId, error: ErrorName, message: string): string | undefined {
+    if (error === "REMOVED") return `this node was removed from the cluster, as ${by} reports`;
+    if (error !== "WRONG_CLUSTER" && error !== "WRONG_INCARNATION") return undefined;
+    // A copy must not wait for a chance to take the place of its original.
+    if (error === "WRONG_INCARNATION" && this.#facts.clusterId !== "")
+      return `${by} refuses this node: ${message}`;
+    this.#refusals.set(by, message);
+    const { length } = this.nodes;
+    return length - this.#refusals.size > length / 2 ? undefined : `${by} refuses this node: ${message}`;
+  }
+
+  /** The commands that complete the facts with what this node knows from hellos. The leader of the system group proposes them. */
+  missingFacts(newClusterId: () => string): readonly SystemCommand[] {
+    const { clusterId, nodes, incarnations } = this.#facts;
+    if (clusterId === "") return [this.#bootstrapCommand(newClusterId())];
+    const missing: SystemCommand[] = [];
+    for (const node of this.#lost) {
+      const command: SystemCommand = { kind: "changeState", node, state: "removed", successor: "" };
+      if (faultOf(this.#facts, command) === undefined) missing.push(command);
+    }
+    for (const [node, { incarnation, address, labels }] of this.#seen) {
+      const fact = nodes[node];
+      if (fact === undefined || fact.state === "removed" || this.#lost.has(node)) continue;
+      const isKnown = fact.address === address && JSON.stringify(fact.labels) === JSON.stringify(labels);
+      if (isKnown && incarnations[node] !== undefined) continue;
+      const command: SystemCommand = { kind: "admit", node, incarnation, address, labels };
+      if (faultOf(this.#facts, command) === undefined) missing.push(command);
+    }
+    return missing;
+  }
+
+  #bootstrapCommand(clusterId: string): SystemCommand {
+    const { self, incarnation, initialMembers, bootstrap, settings, place } = this.#deps;
+    const placed = initialMembers.map(({ id, address }) => {
+      const seen = this.#seen.get(id);
+      return { id, address: seen?.address ?? address, labels: seen?.labels ?? {} };
+    });
+    const nodes = placed.map(({ id, address, labels }): [string, NodeFact] => [
+      id,
+      { address, labels, state: "member", successor: "" },
+    ]);
+    // This node may vote, so it has recorded all initial members.
+    const incarnations = { ...bootstrap.incarnations, [self]: incarnation };
+    return {
+      kind: "bootstrap",
+      clusterId,
+      settings,
+      nodes: Object.fromEntries(nodes),
+      incarnations,
+      sets: place(placed, settings),
+      systemVoters: firstVoters(initialMembers.map(({ id }) => id)),
+    };
+  }
+
+  /** The command that admits a node, or why the cluster refuses it. */
+  admission({
+    node,
+    incarnation,
+    address,
+    labels,
+    program,
+  }: Join):
+    | Extract<SystemCommand, { kind: "admit" }>
+    | { readonly error: ErrorName; readonly message: string } {
+    if (this.#lost.has(node)) return removed(node);
+    const tooOld = this.#faultOfProgram(node, program);
+    if (tooOld !== undefined) return { error: "UNSUPPORTED_VERSION", message: tooOld };
+    const command = { kind: "admit", node, incarnation, address, labels } as const;
+    const message = faultOf(this.#facts, command);
+    if (message === undefined) return command;
+    if (this.#facts.nodes[node]?.state === "removed") return { error: "REMOVED", message };
+    const bound = this.#facts.incarnations[node];
+    return bound === undefined || bound === incarnation
+      ? { error: "BAD_REQUEST", message }
+      : { error: "WRONG_INCARNATION", message: wipedMessage(node, incarnation, bound) };
+  }
+
+  /** The answer to a node that has joined; `undefined` until the facts have it. */
+  joined({ node, incarnation, address }: Join): JoinedCluster | undefined {
+    const { clusterId, settings, nodes, incarnations } = this.#facts;
+    const fact = nodes[node];
+    if (incarnations[node] !== incarnation || fact?.address !== address || fact.state === "removed") {
+      return undefined;
+    }
+    return { clusterId, ...settings, nodes: this.nodes.map(({ id, address: at }) => ({ id, address: at })) };
+  }
+
+  /** The command for a member change, or why it is impossible, as a sentence. */
+  change(request: ChangeMember): SystemCommand | string {
+    const { node, successor } = request;
+    const command: SystemCommand = { kind: "changeState", node, state: stateAfter(request), successor };
+    if (request.action === "replace" && successor === "")
+      return "replace needs the name of the node that takes over";
+    return faultOf(this.#facts, command) ?? command;
+  }
+
+  /** Whether the facts have the requested change. */
+  isDone(request: ChangeMember): boolean {
+    const fact = this.#facts.nodes[request.node];
+    return fact?.state === stateAfter(request) && fact.successor === request.successor;
+  }
+}
+
+function firstSet(initialVoters: readonly NodeId[]): ReplicaSet {
+  return {
+    initialVoters,
+    desiredVoters: initialVoters,
+    desiredLearners: [],
+    promoted: [],
+    version: 0,
+    current: { term: 0, index: 0, voters: initialVoters, outgoing: [], learners: [] },
+  };
+}
+
+/** The first voters of the system group: an odd number of the initial members, or both of two. */
+export function firstVoters(initialMembers: readonly NodeId[]): readonly NodeId[] {
+  const count = Math.min(initialMembers.length, SYSTEM_VOTERS_MAX);
+  return initialMembers.slice(0, count % 2 === 0 ? Math.max(count - 1, Math.min(count, 2)) : count);
+}
+
+function stateAfter({ action }: ChangeMember): NodeState {
+  if (action === "drain") return "draining";
+  return action === "undrain" ? "member" : "removed";
+}
+
+function removed(node: NodeId): { readonly error: ErrorName; readonly message: string } {
+  return { error: "REMOVED", message: `${node} was removed from the cluster` };
+}
+
+function differenceOf(
+  own: ClusterSettings,
+  other: ClusterSettings,
+): { readonly own: string; readonly other: string } | undefined {
+  const flags = { shards: "--shards", replicas: "--replicas", virtualNodes: "--virtual-nodes" } as const;
+  for (const key of ["shards", "replicas", "virtualNodes"] as const) {
+    if (own[key] === other[key]) continue;
+    return { own: `${flags[key]} ${own[key]}`, other: `${flags[key]} ${other[key]}` };
+  }
+  return undefined;
+}
+
+function wipedMessage(node: NodeId, incarnation: string, known: string): string {
+  return (
+    `${node} is already a member with another data directory (incarnation ${known}, found ${incarnation}). Start it with ` +
+    `its own data directory. If that is lost, start a node with a new name and --join, then run: ` +
+    `flotilla replace ${node} <new name>`
+  );
+}

@@ -1,0 +1,140 @@
+import { expect, test } from "bun:test";
+import { groupId, type LogIndex, type NodeId, nodeId, SYSTEM_GROUP } from "../../../protocol/ids.ts";
+import type { Configuration } from "../../../protocol/peer-messages.ts";
+import type { Shard } from "../../shard/shard.ts";
+import { decodeSystemCommand } from "../system/system-encoding.ts";
+import { NO_FACTS, type ReplicaSet, type SystemFacts } from "../system/system-facts.ts";
+import { Recovery } from "./recovery.ts";
+
+const [n1, n2, n3] = ["n1", "n2", "n3"].map(nodeId) as [NodeId, NodeId, NodeId];
+const GROUP = groupId(1);
+const DONE = { kind: "boolean", value: true };
+
+/** n1, with a replica of the system group and of shard 0, whose members n1, n2 and n3 are known from entry 40. */
+function setUp() {
+  const events: string[] = [];
+  const lost = new Set<NodeId>();
+  const connected = new Set<NodeId>();
+  let isDiskFull = false;
+  const fact = { address: "", labels: {}, state: "member", successor: "" } as const;
+  const set = { current: { term: 1, index: 40, voters: [n1, n2, n3], outgoing: [], learners: [] } };
+  const facts: SystemFacts = {
+    ...NO_FACTS,
+    clusterId: "c",
+    nodes: { n1: fact, n2: fact, n3: fact },
+    shards: [set as unknown as ReplicaSet],
+  };
+  const replicaOf = (name: string) => {
+    const replica = {
+      members: { voters: [n1, n2, n3], outgoing: [], learners: [] } as Configuration,
+      isLeader: false,
+      committedMembers: undefined as object | undefined,
+      continueAlone: (index: LogIndex) => {
+        events.push(`${name} after ${index}`);
+        replica.members = { voters: [n1], outgoing: [], learners: [] };
+        replica.isLeader = true;
+        return true;
+      },
+    };
+    return replica;
+  };
+  const replicas = new Map([SYSTEM_GROUP, GROUP].map((group) => [group, replicaOf(`group ${group}`)]));
+  const membership = {
+    facts,
+    lost,
+    shutOut: (nodes: readonly NodeId[]) => {
+      for (const node of nodes) lost.add(node);
+    },
+  };
+  const recovery = new Recovery({
+    self: n1,
+    host: {
+      group: (group) => replicas.get(group) as unknown as Shard,
+      systemShard: {
+        proposeRaw: (bytes: Uint8Array) => events.push(JSON.stringify(decodeSystemCommand(bytes.slice()))),
+      } as unknown as Shard,
+    },
+    membership,
+    log: { warn: () => {} },
+    isConnected: (node) => connected.has(node),
+    save: (nodes) => {
+      events.push(`saved ${nodes}`);
+      return !isDiskFull;
+    },
+    shutOut: () => events.push("disconnected"),
+  });
+  return {
+    events,
+    connected,
+    replicas,
+    membership,
+    begin: (nodes: NodeId[], ...groups: (typeof GROUP)[]) =>
+      recovery.begin({ kind: "recover", lost: nodes, groups }),
+    fillDisk: () => {
+      isDiskFull = true;
+    },
+  };
+}
+
+test("lost nodes are shut out durably before a group goes on, and a repeated request does nothing twice", () => {
+  const { begin, events, replicas } = setUp();
+  const answer = begin([n2, n3], GROUP);
+  expect(events).toEqual(["saved n2,n3", "disconnected", "group 1 after 40"]);
+  expect(answer()).toBeUndefined();
+  replicas.get(GROUP)!.committedMembers = {};
+  expect(answer()).toEqual(DONE as never);
+  expect(begin([n2, n3], GROUP)()).toEqual(DONE as never);
+  expect(events).toHaveLength(3);
+});
+
+test("the system group is recovered once its facts say that the lost nodes are removed", () => {
+  const { begin, membership, replicas } = setUp();
+  const answer = begin([n2, n3], SYSTEM_GROUP);
+  replicas.get(SYSTEM_GROUP)!.committedMembers = {};
+  expect(answer()).toBeUndefined();
+  const removed = { ...membership.facts.nodes.n2!, state: "removed" as const };
+  membership.facts = { ...membership.facts, nodes: { ...membership.facts.nodes, n2: removed, n3: removed } };
+  expect(answer()).toEqual(DONE as never);
+});
+
+test("a node that answers is not lost, and a group with a majority is refused", () => {
+  const { begin, connected, events, fillDisk } = setUp();
+  const refusal = (nodes: NodeId[], ...groups: (typeof GROUP)[]) => {
+    const response = begin(nodes, ...groups)();
+    return response?.kind === "error" ? response.message : undefined;
+  };
+  connected.add(n2);
+  expect(refusal([n2, n3], GROUP)).toBe("n2 is not lost: n1 is connected to it");
+  expect(refusal([n1], GROUP)).toContain("n1 is not lost");
+  expect(refusal([nodeId("n9")], GROUP)).toBe("there is no node n9");
+  expect(events).toEqual([]);
+  expect(refusal([n3], GROUP)).toBe("a majority of shard 0 is not lost");
+  expect(events).toEqual(["saved n3", "disconnected"]);
+  connected.clear();
+  fillDisk();
+  expect(refusal([n2], GROUP)).toContain("the disk of n1 is full");
+  expect(events.at(-1)).toBe("saved n3,n2");
+});
+
+test("a shard of which nothing is left starts again on this node, unless another node may have it", () => {
+  const { begin, events, membership, replicas } = setUp();
+  const replica = replicas.get(GROUP)!;
+  replicas.delete(GROUP);
+  expect(begin([n2, n3], GROUP)()).toMatchObject({ error: "BAD_REQUEST" });
+  const current = { term: 1, index: 40, voters: [n2, n3], outgoing: [], learners: [] };
+  membership.facts = {
+    ...membership.facts,
+    shards: [{ ...membership.facts.shards[0]!, version: 7, current }],
+  };
+  const answer = begin([n2, n3], GROUP);
+  const change = { shard: 0, version: 7, desiredVoters: ["n1"] };
+  expect(JSON.parse(events.at(-1)!)).toEqual({ kind: "changeReplicas", changes: [change] });
+  expect(answer()).toBeUndefined();
+  // The node has created the replica that the facts assign to it.
+  replica.members = { voters: [], outgoing: [], learners: [] };
+  replicas.set(GROUP, replica);
+  expect(answer()).toBeUndefined();
+  expect(events.at(-1)).toBe("group 1 after 40");
+  replica.committedMembers = {};
+  expect(answer()).toEqual(DONE as never);
+});

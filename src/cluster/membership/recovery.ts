@@ -1,0 +1,159 @@
+/**
+ * Brings back groups whose majority is lost for good. An operator decides that, with `cli recover`: the nodes themselves can't tell a lost
+ * disk from a broken network.
+ *
+ * 1. Every surviving node records the lost nodes on its disk, and refuses them from then on. A lost node may come back with its old disk,
+ *    and could otherwise vote for, or lead, a group that has gone on without it.
+ * 2. The survivor with the newest log of a group continues it alone (`RaftCore.continueAlone`).
+ * 3. A shard of which no replica is left starts again, without its data, on the leader of the system group.
+ * 4. The leader of the system group removes the lost nodes from the cluster (`Membership.missingFacts`), and placement gives the groups new
+ *    members, as after any removal.
+ *
+ * Every step can be repeated, and a crash between two of them loses nothing.
+ */
+import { errorResponse } from "../../../protocol/errors.ts";
+import {
+  type GroupId,
+  logIndex,
+  type NodeId,
+  nodeId,
+  type ShardId,
+  SYSTEM_GROUP,
+  shardOfGroup,
+} from "../../../protocol/ids.ts";
+import type { ClientResponse, Recover } from "../../../protocol/messages.ts";
+import type { Log } from "../../env/env.ts";
+import { hasLostMajority, membersOf } from "../../raft/configuration.ts";
+import type { ShardHost } from "../../shard/shard-host.ts";
+import { encodeSystemCommand } from "../system/system-encoding.ts";
+import type { Membership } from "./membership.ts";
+
+export interface RecoveryDependencies {
+  readonly self: NodeId;
+  readonly host: Pick<ShardHost, "group" | "systemShard">;
+  readonly membership: Pick<Membership, "facts" | "lost" | "shutOut">;
+  readonly log: Pick<Log, "warn">;
+  readonly isConnected: (node: NodeId) => boolean;
+  /** Saves all lost nodes durably. Returns `false` if the disk is full. */
+  readonly save: (lost: readonly NodeId[]) => boolean;
+  /** The membership has shut out nodes: closes their connections. */
+  readonly shutOut: () => void;
+}
+
+const DONE = { kind: "boolean", value: true } as const;
+
+export class Recovery {
+  readonly #deps: RecoveryDependencies;
+
+  constructor(deps: RecoveryDependencies) {
+    this.#deps = deps;
+  }
+
+  /** Begins a recovery. Returns what to call for its answer: that returns `undefined` until all groups have a committed configuration. */
+  begin({ lost, groups }: Recover): () => ClientResponse | undefined {
+    let refusal = this.#refusalOf(lost) ?? this.#shutOut(lost);
+    for (const group of groups) refusal ??= this.#continueAlone(group);
+    if (refusal !== undefined) return () => refusal;
+    const { host, membership } = this.#deps;
+    const isRemoved = (node: NodeId) => membership.facts.nodes[node]?.state === "removed";
+    const isDone = (group: GroupId) => {
+      const replica = host.group(group);
+      // The facts may have created it just now, for a shard that starts again.
+      if (replica?.members.voters.length === 0) this.#continueAlone(group);
+      return replica?.committedMembers !== undefined;
+    };
+    return () => {
+      const areDone = groups.filter(isDone).length === groups.length;
+      const isKnown = !groups.includes(SYSTEM_GROUP) || lost.every(isRemoved);
+      return areDone && isKnown ? DONE : undefined;
+    };
+  }
+
+  #refusalOf(lost: readonly NodeId[]): ClientResponse | undefined {
+    const { self, membership, isConnected } = this.#deps;
+    const { clusterId, nodes } = membership.facts;
+    if (clusterId === "") {
+      return errorResponse(
+        "BAD_REQUEST",
+        "the cluster is not bootstrapped yet, so there is nothing to recover",
+      );
+    }
+    for (const node of lost) {
+      if (node === self) return errorResponse("BAD_REQUEST", `${node} is not lost: it has this request`);
+      if (!Object.hasOwn(nodes, node)) return errorResponse("BAD_REQUEST", `there is no node ${node}`);
+      if (isConnected(node)) {
+        return errorResponse("BAD_REQUEST", `${node} is not lost: ${self} is connected to it`);
+      }
+    }
+    return undefined;
+  }
+
+  #shutOut(lost: readonly NodeId[]): ClientResponse | undefined {
+    const { self, membership, log, save, shutOut } = this.#deps;
+    const added = lost.filter((node) => !membership.lost.has(node));
+    if (added.length === 0) return undefined;
+    if (!save([...membership.lost, ...added])) {
+      return errorResponse("READ_ONLY", `the disk of ${self} is full, so it can't record the lost nodes`);
+    }
+    log.warn("shuts out nodes that are lost for good", { nodes: added });
+    membership.shutOut(added);
+    shutOut();
+    return undefined;
+  }
+
+  #continueAlone(group: GroupId): ClientResponse | undefined {
+    const { self, host, membership, log } = this.#deps;
+    const name = group === SYSTEM_GROUP ? "the system group" : `shard ${shardOfGroup(group)}`;
+    const replica = host.group(group);
+    if (replica === undefined || replica.members.voters.length === 0) {
+      const holder = this.#holderOf(group);
+      if (holder !== undefined) {
+        return errorResponse(
+          "BAD_REQUEST",
+          `${holder} may still have ${name}, and ${self} has no replica with data`,
+        );
+      }
+      if (replica === undefined) return this.#createEmpty(shardOfGroup(group));
+    } else if (replica.isLeader && replica.members.voters.join() === self) {
+      // An earlier attempt has succeeded without an answer.
+      return undefined;
+    } else if (!hasLostMajority(replica.members, membership.lost)) {
+      return errorResponse("BAD_REQUEST", `a majority of ${name} is not lost`);
+    }
+    // The facts may know a later change of members than this replica. The leader's reports only count if they are newer.
+    const known =
+      group === SYSTEM_GROUP ? 0 : (membership.facts.shards[shardOfGroup(group)]?.current.index ?? 0);
+    if (!replica.continueAlone(logIndex(known))) {
+      return errorResponse("UNAVAILABLE", `the replica of ${name} on ${self} is incomplete`);
+    }
+    log.warn("continues a group from this replica alone: its majority is lost", {
+      group,
+      index: replica.appliedIndex,
+    });
+    return undefined;
+  }
+
+  /** A node that is not lost and has the group, as far as the facts tell. */
+  #holderOf(group: GroupId): NodeId | undefined {
+    const { membership } = this.#deps;
+    const { nodes, shards } = membership.facts;
+    const current = group === SYSTEM_GROUP ? undefined : shards[shardOfGroup(group)]?.current;
+    const members = current === undefined ? Object.keys(nodes).map(nodeId) : membersOf(current);
+    return members.find((node) => !membership.lost.has(node));
+  }
+
+  /** Assigns a shard without any replica to this node, which then creates an empty one. */
+  #createEmpty(shard: ShardId): ClientResponse | undefined {
+    const { self, host, membership, log } = this.#deps;
+    const { version } = membership.facts.shards[shard]!;
+    const command = { kind: "changeReplicas", changes: [{ shard, version, desiredVoters: [self] }] } as const;
+    if (host.systemShard.proposeRaw(encodeSystemCommand(command)) === undefined) {
+      return errorResponse(
+        "UNAVAILABLE",
+        `${self} does not lead the system group, which has to place shard ${shard}; try again`,
+      );
+    }
+    log.warn("starts a shard again without its data: all its replicas are lost", { shard });
+    return undefined;
+  }
+}

@@ -1,0 +1,212 @@
+/**
+ * Moves replicas to the nodes where they belong. It runs on the leader of the system group. When the facts change, and once a second, it
+ * compares the desired replicas with the plan (`placement/plan.ts`), and proposes changes. The leaders of the shards carry them out.
+ *
+ * All state that matters is in the facts, so another node can continue at any moment. The state here only avoids work: repeated proposals
+ * before the first one is applied, more bytes per second than the limit, and planning again while the nodes stay the same.
+ */
+import type { NodeId } from "../../../protocol/ids.ts";
+import { ledBy, preferredLeaders } from "../../placement/leaders.ts";
+import { isEligible } from "../../placement/placement-node.ts";
+import {
+  afterMove,
+  isAlive,
+  isMoving,
+  isOpen,
+  type Move,
+  type MoveLimits,
+  neededMoves,
+  nextMoves,
+  type PlacementView,
+  type PlanShard,
+} from "../../placement/plan.ts";
+import { systemVoters } from "../../placement/system-voters.ts";
+
+export interface PlacementInputShard extends PlanShard {
+  /** The version of the replica set. A proposal for another version has no effect. */
+  readonly version: number;
+}
+
+/** The input of placement. */
+export interface PlacementInput extends PlacementView {
+  /** Grows with every change of the facts. The health of nodes is not part of them. */
+  readonly version: number;
+  readonly shards: readonly PlacementInputShard[];
+  /** The desired voters of the system group, and its current members. */
+  readonly systemVoters: readonly NodeId[];
+  readonly systemMembers: Pick<PlanShard["current"], "voters" | "outgoing">;
+}
+
+export interface PlacementDriverDependencies {
+  readonly limits: MoveLimits;
+  readonly nowMs: () => number;
+  /** `undefined` unless this node leads the system group. */
+  readonly facts: () => PlacementInput | undefined;
+  /** Proposes changes. Each of them may fail. */
+  readonly proposeReplicas: (changes: readonly VoterChange[]) => void;
+  readonly proposeSystemVoters: (voters: readonly NodeId[]) => void;
+  /** Called when a move that can't be completed is withdrawn. An operator may have requested it. */
+  readonly onWithdrawn: (move: Pick<Move, "shard" | "add" | "remove">) => void;
+}
+
+/** New desired voters of a shard, the preferred leader first. */
+export interface VoterChange {
+  readonly shard: number;
+  readonly version: number;
+  readonly desiredVoters: readonly NodeId[];
+}
+
+interface Proposal extends VoterChange {
+  readonly atMs: number;
+}
+
+/** A proposal that is not applied after this long is repeated. */
+const PROPOSAL_MS = 5000;
+/** Most leaders to change in one turn, so that clients get few redirects at a time. */
+const LEADERS_MAX = 16;
+
+export class PlacementDriver {
+  readonly #deps: PlacementDriverDependencies;
+  /** By shard: the proposal that is not applied yet. */
+  readonly #proposed = new Map<number, Proposal>();
+  #needed: { readonly nodes: string; readonly moves: readonly Move[] } | undefined;
+  /** The input of the last turn, if that turn found nothing to do. */
+  #restingState: string | undefined;
+  #budgetBytes = 0;
+  #turnMs: number | undefined;
+
+  constructor(deps: PlacementDriverDependencies) {
+    this.#deps = deps;
+  }
+
+  /** Proposes the next changes. Call it when the facts have changed, and about once a second. */
+  turn(): void {
+    const nowMs = this.#deps.nowMs();
+    const facts = this.#deps.facts();
+    if (facts === undefined) {
+      this.#forget();
+      return;
+    }
+    const { limits } = this.#deps;
+    // The budget of a long pause is not made up for.
+    const seconds = this.#turnMs === undefined ? 0 : Math.min(1, (nowMs - this.#turnMs) / 1000);
+    this.#budgetBytes = Math.min(limits.bytesPerSecond, this.#budgetBytes + seconds * limits.bytesPerSecond);
+    this.#turnMs = nowMs;
+    // Usually nothing has changed.
+    const state = JSON.stringify([facts.version, facts.nodes, facts.systemMembers]);
+    if (state === this.#restingState) return;
+    const view = this.#foreseen(facts, nowMs);
+    const moved = this.#moveReplicas(view);
+    const changes = [...moved, ...this.#moveLeaders(view, new Set(moved.map(({ shard }) => shard)))];
+    for (const change of changes) this.#proposed.set(change.shard, { ...change, atMs: nowMs });
+    if (changes.length > 0) this.#deps.proposeReplicas(changes);
+    const isAtRest = changes.length === 0 && this.#proposed.size === 0 && this.#isAtRest(view);
+    this.#restingState = !this.#moveVotes(facts) && isAtRest ? state : undefined;
+  }
+
+  /** Whether every replica is where it belongs. */
+  #isAtRest({ shards }: PlacementInput): boolean {
+    return this.#needed?.moves.length === 0 && !shards.some(isMoving);
+  }
+
+  /** Makes the next turn plan again, even if nothing has changed. */
+  reconsider(): void {
+    this.#needed = undefined;
+    this.#restingState = undefined;
+  }
+
+  #moveReplicas(view: PlacementInput): readonly VoterChange[] {
+    const moves = nextMoves(view, this.#deps.limits, this.#budgetBytes, this.#neededMoves(view));
+    return moves.map((move) => {
+      const { shard } = move;
+      const { version, desiredVoters } = view.shards[shard]!;
+      this.#budgetBytes -= move.bytes;
+      if (move.reason === "stop") this.#deps.onWithdrawn(move);
+      return { shard, version, desiredVoters: afterMove(desiredVoters, move) };
+    });
+  }
+
+  /**
+   * The first desired voter is the preferred leader. Leaders are balanced once all replicas are where they belong. Only a node that is
+   * leaving or lost gives up its leaderships before that.
+   */
+  #moveLeaders(view: PlacementInput, moved: ReadonlySet<number>): readonly VoterChange[] {
+    const { nodes, shards } = view;
+    const leaders = preferredLeaders(
+      shards.map(({ desiredVoters }) => ({ voters: desiredVoters, preferred: desiredVoters[0] })),
+      nodes.map((node) => ({ ...node, mayLead: isEligible(node) })),
+    );
+    const isAtRest = this.#isAtRest(view);
+    const able = new Set(nodes.filter(isEligible).map(({ id }) => id));
+    const changes: VoterChange[] = [];
+    for (const [shard, row] of shards.entries()) {
+      const desiredVoters = ledBy(row.desiredVoters, leaders[shard]);
+      if (
+        desiredVoters === row.desiredVoters ||
+        isMoving(row) ||
+        moved.has(shard) ||
+        this.#proposed.has(shard)
+      )
+        continue;
+      if (!isAtRest && able.has(row.desiredVoters[0]!)) continue;
+      changes.push({ shard, version: row.version, desiredVoters });
+      if (changes.length === LEADERS_MAX) break;
+    }
+    return changes;
+  }
+
+  /**
+   * Changes the voters of the system group, one change at a time. A change is withdrawn if it needs a node that is down: a new voter, or
+   * the majority of the new set. Returns whether a change is under way.
+   */
+  #moveVotes({ systemVoters: desiredVoters, systemMembers, nodes }: PlacementInput): boolean {
+    const { voters, outgoing } = systemMembers;
+    if (outgoing.length > 0) return true;
+    const newcomers = desiredVoters.filter((id) => !voters.includes(id));
+    const isSettled = newcomers.length === 0 && voters.length === desiredVoters.length;
+    const canCome = (id: NodeId) =>
+      nodes.some((node) => node.id === id && isEligible(node) && node.health === "up");
+    const canDecide = isAlive(desiredVoters, new Map(nodes.map((node) => [node.id, node])));
+    if (!isSettled && canDecide && newcomers.every(canCome)) return true;
+    const next = systemVoters(voters, nodes);
+    if (next.length === desiredVoters.length && next.every((id) => desiredVoters.includes(id)))
+      return !isSettled;
+    this.#deps.proposeSystemVoters(next);
+    return true;
+  }
+
+  /** The needed moves: the last plan, if it is still valid. */
+  #neededMoves(view: PlacementView): readonly Move[] {
+    const desiredLearners = view.shards.flatMap((row, shard) =>
+      row.desiredLearners.length === 0 ? [] : [[shard, row.desiredLearners]],
+    );
+    const nodes = JSON.stringify([view.nodes, desiredLearners]);
+    const known = this.#needed;
+    if (known?.nodes === nodes && known.moves.some((move) => isOpen(view, move))) return known.moves;
+    const moves = neededMoves(view);
+    this.#needed = { nodes, moves };
+    return moves;
+  }
+
+  /** The facts as they will be once the proposals are applied. */
+  #foreseen(facts: PlacementInput, nowMs: number): PlacementInput {
+    const shards = facts.shards.map((row, shard) => {
+      const proposed = this.#proposed.get(shard);
+      if (proposed === undefined) return row;
+      if (proposed.version === row.version && nowMs < proposed.atMs + PROPOSAL_MS) {
+        return { ...row, desiredVoters: proposed.desiredVoters };
+      }
+      this.#proposed.delete(shard);
+      return row;
+    });
+    return { ...facts, shards };
+  }
+
+  #forget(): void {
+    this.#proposed.clear();
+    this.#needed = undefined;
+    this.#restingState = undefined;
+    this.#turnMs = undefined;
+    this.#budgetBytes = 0;
+  }
+}

@@ -1,0 +1,182 @@
+/** Combines the facts of the system group with what gossip knows of the nodes: the input of placement. */
+
+import type { NodeLoad } from "../../../protocol/gossip-messages.ts";
+import type { GossipView } from "../../../protocol/gossip-view.ts";
+import { type NodeId, nodeId } from "../../../protocol/ids.ts";
+import type { MoveOutlook, PlacementStatus } from "../../../protocol/messages.ts";
+import type { Configuration } from "../../../protocol/peer-messages.ts";
+import type { Clock, Log } from "../../env/env.ts";
+import { parseAddress } from "../../lib/address.ts";
+import type { RingNode } from "../../placement/failure-domains.ts";
+import { placeShards, ringOwnership } from "../../placement/place-shards.ts";
+import { type ActiveMove, type MoveLimits, type PlanNode, reportOf } from "../../placement/plan.ts";
+import { NO_MEMBERS } from "../../raft/configuration.ts";
+import { type ClusterSettings, weightOf } from "../../settings/cluster-settings.ts";
+import type { ShardHost } from "../../shard/shard-host.ts";
+import type { Membership, PlacedNode } from "../membership/membership.ts";
+import { encodeSystemCommand } from "../system/system-encoding.ts";
+import { isReplicaNode, type SystemCommand, type SystemFacts } from "../system/system-facts.ts";
+import { PlacementDriver, type PlacementInput } from "./placement-driver.ts";
+
+export interface FactSources {
+  /** What gossip knows of the nodes. Its times are on the clock of `nowMs`. */
+  readonly heard: Pick<GossipView, "stateOf" | "deadSinceMs"> & {
+    loadOf(node: NodeId): Pick<NodeLoad, "shards" | "dataBytes"> | undefined;
+  };
+  readonly nowMs: number;
+  /** A node's shards are re-replicated after it has been down this long. */
+  readonly lostAfterMs: number;
+  /** The nodes that a recovery has shut out. */
+  readonly lost?: ReadonlySet<NodeId>;
+}
+
+/** The placement of replicas, as one node sees it. */
+export interface Placement {
+  /** Moves replicas while this node leads the system group. */
+  readonly driver: PlacementDriver;
+  /** The input of placement, without the members of the system group. */
+  view(): PlacementInput;
+  /** The current and the planned moves. */
+  status(): PlacementStatus;
+  /** The totals of all moves. Where `loadOf` knows the load of a node, it is more precise than gossip. */
+  outlook(loadOf: FactSources["heard"]["loadOf"]): MoveOutlook;
+}
+
+export function createPlacement(
+  deps: {
+    readonly host: Pick<ShardHost, "systemShard">;
+    readonly membership: Pick<Membership, "facts" | "lost">;
+    readonly clock: Pick<Clock, "nowMs">;
+    readonly log: Pick<Log, "info">;
+    readonly limits: MoveLimits;
+  } & Pick<FactSources, "heard" | "lostAfterMs">,
+): Placement {
+  const { host, membership, clock, log, limits } = deps;
+  const propose = (command: SystemCommand) => host.systemShard.proposeRaw(encodeSystemCommand(command));
+  const sources = () => ({ ...deps, nowMs: clock.nowMs(), lost: membership.lost });
+  const driver = new PlacementDriver({
+    limits,
+    nowMs: () => clock.nowMs(),
+    facts: () => {
+      const { systemShard } = host;
+      if (!systemShard.isLeader || membership.facts.clusterId === "") return undefined;
+      return placementInput(membership.facts, systemShard.members, sources());
+    },
+    proposeReplicas: (changes) => propose({ kind: "changeReplicas", changes }),
+    proposeSystemVoters: (voters) => propose({ kind: "systemVoters", voters }),
+    onWithdrawn: ({ shard, add: voter, remove: newcomer }) => {
+      log.info("withdraws a change of voters that can't be completed", { shard, voter, newcomer });
+    },
+  });
+  return {
+    driver,
+    view: () => placementInput(membership.facts, NO_MEMBERS, sources()),
+    status: () => placementStatus(membership.facts, sources(), limits),
+    outlook: (loadOf) => {
+      const { heard } = deps;
+      const known = {
+        stateOf: (node: NodeId) => heard.stateOf(node),
+        deadSinceMs: (node: NodeId) => heard.deadSinceMs(node),
+        loadOf: (node: NodeId) => loadOf(node) ?? heard.loadOf(node),
+      };
+      return moveOutlook(membership.facts, { ...sources(), heard: known }, limits);
+    },
+  };
+}
+
+/** The current and the planned moves. They follow from the facts, so any node can list them. */
+export function placementStatus(
+  facts: SystemFacts,
+  sources: FactSources,
+  limits: MoveLimits,
+): PlacementStatus {
+  const driven = placementInput(facts, NO_MEMBERS, sources);
+  const { underWay, toCome, estimate } = reportOf(driven, limits);
+  const members = driven.nodes.filter(({ isLeaving }) => !isLeaving);
+  const owned = ringOwnership(members, facts.settings.virtualNodes);
+  const told = ({ shard, add, remove, bytes }: ActiveMove, reason: string | null) => {
+    return { shard, add: add ?? null, remove: remove ?? null, bytes, reason };
+  };
+  return {
+    nodes: driven.nodes.map(({ id }) => ({ id, state: facts.nodes[id]!.state, ring: owned.get(id) ?? 0 })),
+    underWay: underWay.map((move) => told(move, null)),
+    toCome: toCome.map((move) => told(move, move.reason)),
+    bytes: estimate.bytes,
+    seconds: estimate.seconds,
+  };
+}
+
+/** The totals of all moves. */
+export function moveOutlook(facts: SystemFacts, sources: FactSources, limits: MoveLimits): MoveOutlook {
+  const { underWay, toCome, estimate } = reportOf(placementInput(facts, NO_MEMBERS, sources), limits);
+  return {
+    underWay: underWay.length,
+    toCome: toCome.length,
+    bytes: estimate.bytes,
+    seconds: estimate.seconds,
+  };
+}
+
+/** A node on the hash ring. Without a label `host`, its address says on which host it runs. */
+export function ringNode({ id, address, labels }: PlacedNode): RingNode {
+  const host = labels.host ?? parseAddress(address)?.host ?? id;
+  return { id, host, zone: labels.zone ?? "", weight: weightOf(labels) ?? 1 };
+}
+
+/** The first replica sets of a new cluster of `nodes`. */
+export function initialReplicaSets(
+  nodes: readonly PlacedNode[],
+  settings: ClusterSettings,
+): readonly (readonly NodeId[])[] {
+  return placeShards(settings.shards, nodes.map(ringNode), settings);
+}
+
+/** The input of placement. `system` are the members of the system group. */
+export function placementInput(
+  { version, nodes, shards, settings, systemVoters }: SystemFacts,
+  system: Configuration,
+  sources: FactSources,
+): PlacementInput {
+  const ids = Object.keys(nodes).map(nodeId);
+  // Removed nodes without replicas do not matter any more.
+  const isRemoved = (id: NodeId) => nodes[id]!.state === "removed";
+  const isHeld = (id: NodeId) => systemVoters.includes(id) || shards.some((set) => isReplicaNode(set, id));
+  const concerned = ids.filter((id) => !isRemoved(id) || isHeld(id));
+  const bytes = new Map(concerned.map((id) => [id, bytesOfReplica(id, sources)]));
+  return {
+    version,
+    nodes: concerned.map((id) => ({
+      ...ringNode({ id, ...nodes[id]! }),
+      isLeaving: nodes[id]!.state !== "member",
+      replacement: nodes[id]!.successor === "" ? undefined : nodes[id]!.successor,
+      health: healthOf(id, sources),
+    })),
+    shards: shards.map(({ desiredVoters, desiredLearners, current, version }) => {
+      return {
+        desiredVoters,
+        desiredLearners,
+        current,
+        version,
+        bytes: Math.max(0, ...current.voters.map((id) => bytes.get(id) ?? 0)),
+      };
+    }),
+    ring: settings,
+    systemVoters,
+    systemMembers: system,
+  };
+}
+
+/** A suspected node counts as up: it often refutes the suspicion. */
+function healthOf(id: NodeId, { heard, nowMs, lostAfterMs, lost }: FactSources): PlanNode["health"] {
+  if (lost?.has(id) === true) return "lost";
+  const state = heard.stateOf(id);
+  if (state === "alive" || state === "suspect") return "up";
+  const sinceMs = heard.deadSinceMs(id);
+  return sinceMs !== undefined && nowMs - sinceMs >= lostAfterMs ? "lost" : "down";
+}
+
+/** The average size of the node's replicas: gossip carries only their total. */
+function bytesOfReplica(id: NodeId, { heard }: FactSources): number {
+  const load = heard.loadOf(id);
+  return load === undefined || load.shards === 0 ? 0 : Math.round(load.dataBytes / load.shards);
+}

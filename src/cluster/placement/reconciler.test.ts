@@ -1,0 +1,165 @@
+import { expect, test } from "bun:test";
+import { featureLevel } from "../../../protocol/features.ts";
+import { type NodeId, nodeId } from "../../../protocol/ids.ts";
+import type { ConfigurationReport } from "../../../protocol/peer-messages.ts";
+import { VirtualClock } from "../../../test/support/virtual-clock.ts";
+import { seededRandom } from "../../lib/prng.ts";
+import { decodeSystemCommand } from "../system/system-encoding.ts";
+import { NO_FACTS, type SystemCommand, type SystemFacts } from "../system/system-facts.ts";
+import { Reconciler, type ReconcilerDependencies } from "./reconciler.ts";
+
+const [n1, n2] = [nodeId("n1"), nodeId("n2")];
+const REPORT = { shard: 0, term: 1, index: 2, voters: [n1], outgoing: [], learners: [] };
+const BOOTSTRAP: SystemCommand = {
+  kind: "bootstrap",
+  clusterId: "c",
+  settings: { shards: 1, replicas: 1, virtualNodes: 1 },
+  nodes: {},
+  incarnations: {},
+  sets: [[n1]],
+  systemVoters: [n1],
+};
+
+/** Node n1. `done` lists what the reconciler had its parts do. */
+function setUp(clusterId: string) {
+  const done: string[] = [];
+  const note = (what: string) => () => void done.push(what);
+  const proposed: SystemCommand[] = [];
+  const sent: [NodeId, readonly ConfigurationReport[]][] = [];
+  const systemShard = {
+    isLeader: false,
+    leader: n2 as NodeId | undefined,
+    status: () => ({ appliedIndex: 4, lastIndex: 4 }),
+    proposeRaw: (bytes: Uint8Array) => proposed.push(decodeSystemCommand(bytes.slice())),
+  };
+  const membership = {
+    appliedFacts: undefined as SystemFacts | undefined,
+    facts: { ...NO_FACTS, clusterId },
+    connected: [],
+    mayTakePart: true,
+    missingFacts: () => (clusterId === "" ? [BOOTSTRAP] : []),
+    levelCommand: () => undefined as SystemCommand | undefined,
+    forgetProposedLevel: () => {},
+  };
+  let reports: readonly ConfigurationReport[] = [];
+  const reconciler = new Reconciler({
+    self: n1,
+    env: { clock: new VirtualClock(), random: seededRandom(1) },
+    host: { systemShard, followMembers: note("members") },
+    membership,
+    bootstrap: { logMissing: note("missing") },
+    identityFile: { saveFacts: note("save") },
+    replicas: { follow: note("replicas"), takeReports: () => reports },
+    keyspaces: { propagateDrops: note("drops") },
+    placement: { driver: { turn: note("placement") } },
+    requirements: { commands: () => [] },
+    discovery: { turn: note("discovery") },
+    directory: { update: note("addresses") },
+    peers: {
+      membersChanged: note("connections"),
+      report: (to: NodeId, news: readonly ConfigurationReport[]) => void sent.push([to, news]),
+    },
+    gossip: { membersChanged: note("gossip") },
+    onFactsChanged: note("pending requests"),
+  } as unknown as ReconcilerDependencies);
+  return {
+    done,
+    membership,
+    proposed,
+    reconciler,
+    sent,
+    systemShard,
+    lead: () => Object.assign(systemShard, { isLeader: true, leader: n1 }),
+    report: () => {
+      reports = [REPORT as unknown as ConfigurationReport];
+    },
+  };
+}
+
+test("a tick follows new facts once, connections before replicas", () => {
+  const { done, membership, reconciler } = setUp("c");
+  membership.appliedFacts = membership.facts;
+  reconciler.tick();
+  reconciler.tick();
+  expect(done).toEqual([
+    "addresses",
+    "connections",
+    "gossip",
+    "replicas",
+    "members",
+    "pending requests",
+    "placement",
+  ]);
+});
+
+test("changed members are reported to the leader of the system group", () => {
+  const { lead, proposed, reconciler, report, sent, systemShard } = setUp("c");
+  report();
+  reconciler.tick();
+  expect(sent).toEqual([[n2, [REPORT]]] as never);
+  systemShard.leader = undefined;
+  reconciler.tick();
+  expect([sent.length, proposed.length]).toEqual([1, 0]);
+  lead();
+  reconciler.tick();
+  expect(proposed).toEqual([{ kind: "reportMembers", reports: [REPORT] }] as never);
+});
+
+test("only the leader of the system group records reports", () => {
+  const { proposed, reconciler } = setUp("c");
+  reconciler.recordReports([REPORT as unknown as ConfigurationReport]);
+  expect(proposed).toEqual([]);
+});
+
+test("a new leader bootstraps the cluster at once, and again with each maintenance until it is done", () => {
+  const { lead, proposed, reconciler } = setUp("");
+  reconciler.tick();
+  expect(proposed).toEqual([]);
+  lead();
+  reconciler.tick();
+  reconciler.tick();
+  expect(proposed).toEqual([BOOTSTRAP]);
+  reconciler.maintain();
+  expect(proposed).toEqual([BOOTSTRAP, BOOTSTRAP]);
+});
+
+test("maintenance repeats what can fail without a change of the facts", () => {
+  const { done, membership, reconciler } = setUp("c");
+  membership.mayTakePart = false;
+  reconciler.maintain();
+  expect(done).toEqual([
+    "missing",
+    "addresses",
+    "connections",
+    "gossip",
+    "replicas",
+    "save",
+    "discovery",
+    "drops",
+    "placement",
+  ]);
+});
+
+test("the leader raises the feature level only when it has applied its whole log", () => {
+  const { lead, membership, proposed, reconciler, systemShard } = setUp("c");
+  const command: SystemCommand = { kind: "raiseLevel", to: featureLevel(2), programs: {} };
+  membership.levelCommand = () => command;
+  reconciler.maintain();
+  lead();
+  systemShard.status = () => ({ appliedIndex: 4, lastIndex: 5 });
+  reconciler.maintain();
+  expect(proposed).toEqual([]);
+  systemShard.status = () => ({ appliedIndex: 5, lastIndex: 5 });
+  reconciler.maintain();
+  expect(proposed).toEqual([command]);
+});
+
+test("a new cluster's feature level is raised at once", () => {
+  const { lead, membership, proposed, reconciler } = setUp("c");
+  const command: SystemCommand = { kind: "raiseLevel", to: featureLevel(2), programs: {} };
+  membership.levelCommand = () => command;
+  lead();
+  membership.appliedFacts = membership.facts;
+  reconciler.tick();
+  expect(proposed).toEqual([command]);
+});

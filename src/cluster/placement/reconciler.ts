@@ -1,0 +1,135 @@
+import type { NodeId } from "../../../protocol/ids.ts";
+import type { ConfigurationReport } from "../../../protocol/peer-messages.ts";
+import type { Env } from "../../env/env.ts";
+import type { Peers } from "../../peers/peers.ts";
+import type { ShardHost } from "../../shard/shard-host.ts";
+import type { Requirements } from "../access/requirements.ts";
+import type { ClusterGossip } from "../cluster-gossip.ts";
+import type { Keyspaces } from "../keyspaces.ts";
+import type { Bootstrap } from "../membership/bootstrap.ts";
+import type { Discovery } from "../membership/discovery.ts";
+import { randomId } from "../membership/identity.ts";
+import type { IdentityFile } from "../membership/identity-file.ts";
+import type { Membership } from "../membership/membership.ts";
+import type { PeerDirectory } from "../membership/peer-directory.ts";
+import type { Replicas } from "../replicas.ts";
+import { encodeSystemCommand } from "../system/system-encoding.ts";
+import type { SystemCommand, SystemFacts } from "../system/system-facts.ts";
+import type { Placement } from "./placement.ts";
+
+export interface ReconcilerDependencies {
+  readonly self: NodeId;
+  readonly env: Pick<Env, "clock" | "random">;
+  readonly host: Pick<ShardHost, "systemShard" | "followMembers">;
+  readonly membership: Membership;
+  readonly bootstrap: Pick<Bootstrap, "logMissing">;
+  readonly identityFile: Pick<IdentityFile, "saveFacts">;
+  readonly replicas: Pick<Replicas, "follow" | "takeReports">;
+  readonly keyspaces: Pick<Keyspaces, "propagateDrops">;
+  readonly placement: Pick<Placement, "driver">;
+  readonly discovery: Pick<Discovery, "turn">;
+  readonly requirements: Pick<Requirements, "commands">;
+  readonly directory: PeerDirectory;
+  readonly peers: Pick<Peers, "membersChanged" | "report">;
+  readonly gossip: Pick<ClusterGossip, "membersChanged">;
+  /** The cluster's facts have changed, and this node follows them now. */
+  readonly onFactsChanged: () => void;
+}
+
+/**
+ * The reconcile loop of one node. It compares the cluster's desired state, the facts of the system group, with the current state of this
+ * node, and closes the gap: connections, replicas, members of the groups that it leads. Then it reports the current state to the leader
+ * of the system group.
+ */
+export class Reconciler {
+  readonly #deps: ReconcilerDependencies;
+  /** The facts that this node follows already. */
+  #followed: SystemFacts | undefined;
+  #ledSystemGroup = false;
+
+  constructor(deps: ReconcilerDependencies) {
+    this.#deps = deps;
+  }
+
+  /** Runs with every tick: follows new facts, and reports changed members. */
+  tick(): void {
+    const { env, host, membership, onFactsChanged, peers, placement, replicas, self } = this.#deps;
+    if (membership.appliedFacts !== this.#followed) {
+      this.followFacts();
+      host.followMembers();
+      onFactsChanged();
+      placement.driver.turn();
+      // A new cluster has its features from the start.
+      this.#proposeLevel();
+      this.#proposeRequirements();
+    }
+    if (membership.facts.clusterId === "") {
+      // A new leader bootstraps the cluster at once. `maintain` repeats the proposal, which fails without a majority.
+      if (host.systemShard.isLeader && !this.#ledSystemGroup) this.#proposeMissingFacts();
+      this.#ledSystemGroup = host.systemShard.isLeader;
+      return;
+    }
+    const reports = replicas.takeReports(env.clock.nowMs());
+    if (reports.length === 0) return;
+    const { leader } = host.systemShard;
+    if (leader === self) this.recordReports(reports);
+    else if (leader !== undefined) peers.report(leader, reports);
+  }
+
+  /** Runs about once a second: repeats what may have failed, and follows changes that are not in the facts. */
+  maintain(): void {
+    const { bootstrap, discovery, host, identityFile, keyspaces, membership, placement } = this.#deps;
+    if (!membership.mayTakePart) bootstrap.logMissing();
+    this.followFacts();
+    identityFile.saveFacts(membership.savedFacts);
+    discovery.turn();
+    keyspaces.propagateDrops();
+    this.#proposeLevel();
+    this.#proposeRequirements();
+    if (host.systemShard.isLeader) this.#proposeMissingFacts();
+    placement.driver.turn();
+  }
+
+  /** Connects to the nodes of the cluster, and creates and destroys replicas. */
+  followFacts(): void {
+    const { directory, gossip, membership, peers, replicas } = this.#deps;
+    this.#followed = membership.appliedFacts;
+    directory.update(membership);
+    peers.membersChanged();
+    // Gossip also watches removed nodes that still hold data: placement must know whether they can pass it on.
+    gossip.membersChanged(membership.connected.map(({ id }) => id));
+    replicas.follow();
+  }
+
+  /** Records the members of shards as their leaders report them. Only the leader of the system group does. */
+  recordReports(reports: readonly ConfigurationReport[]): void {
+    if (this.#deps.host.systemShard.isLeader) this.#propose({ kind: "reportMembers", reports });
+  }
+
+  /**
+   * Older nodes can't read the command that raises the feature level. So the leader first applies its whole log, which may admit one.
+   */
+  #proposeLevel(): void {
+    const { host, membership } = this.#deps;
+    const { isLeader } = host.systemShard;
+    if (!isLeader) membership.forgetProposedLevel();
+    if (!isLeader || membership.facts.clusterId === "") return;
+    const { appliedIndex, lastIndex } = host.systemShard.status();
+    const command = appliedIndex === lastIndex ? membership.levelCommand() : undefined;
+    if (command !== undefined) this.#propose(command);
+  }
+
+  #proposeRequirements(): void {
+    const { host, requirements } = this.#deps;
+    if (host.systemShard.isLeader) for (const command of requirements.commands()) this.#propose(command);
+  }
+
+  #proposeMissingFacts(): void {
+    const { env, membership } = this.#deps;
+    for (const command of membership.missingFacts(() => randomId(env.random))) this.#propose(command);
+  }
+
+  #propose(command: SystemCommand): void {
+    this.#deps.host.systemShard.proposeRaw(encodeSystemCommand(command));
+  }
+}

@@ -1,0 +1,248 @@
+import type { MemberState, NodeLoad } from "../../../protocol/gossip-messages.ts";
+import type { NodeId } from "../../../protocol/ids.ts";
+import type {
+  ClientResponse,
+  ClusterStatus,
+  MoveOutlook,
+  NodeStatus,
+  ShardStatus,
+} from "../../../protocol/messages.ts";
+import type { PeerNetwork } from "../../../protocol/peer-network.ts";
+import type { ReplySink } from "../../../protocol/request-handler.ts";
+import type { ClusterRequirements } from "../../../protocol/requirements.ts";
+import type { Clock, Timer } from "../../env/env.ts";
+import type { ShardReplicas } from "../../placement/plan.ts";
+import type { KnownNode, Membership } from "../membership/membership.ts";
+import { type Held, heldBy, movesOf } from "../placement/shard-moves.ts";
+import { isReplicaNode, learnersOf } from "../system/system-facts.ts";
+import { type GroupView, redundancyOf } from "./redundancy.ts";
+
+/** The number of the system group in the status of a node. */
+const SYSTEM_SHARD = -1;
+
+/** A member, with what this node knows without asking it. */
+export interface ClusterMember {
+  readonly id: NodeId;
+  readonly address: string;
+  readonly state: MemberState;
+  readonly standing: ClusterStatus["nodes"][number]["standing"];
+  readonly load: NodeLoad | undefined;
+}
+
+/** The members of the cluster, and removed nodes that still hold replicas. */
+export function listedMembers({
+  nodes,
+  connected,
+  facts,
+}: Pick<Membership, "nodes" | "connected" | "facts">): readonly KnownNode[] {
+  const isLeaving = (id: NodeId): boolean =>
+    facts.nodes[id]?.state === "removed" && facts.shards.some((set) => isReplicaNode(set, id));
+  return connected.filter(({ id }) => nodes.some((node) => node.id === id) || isLeaving(id));
+}
+
+/**
+ * Asks the other live members for their status, and replies when all have answered or the deadline has passed. The id of each request
+ * is the member's index in the list.
+ */
+export class StatusCollector implements ReplySink {
+  readonly #members: readonly ClusterMember[];
+  readonly #sets: readonly ShardReplicas[];
+  readonly #replicas: number;
+  readonly #levels: Required<Pick<ClusterStatus, "featureLevel" | "upgrade">>;
+  readonly #requirements: ClusterRequirements;
+  readonly #outlook: (heldOf: (node: NodeId) => Held | undefined) => MoveOutlook;
+  readonly #statuses: (NodeStatus | undefined)[];
+  readonly #errors: (string | undefined)[];
+  readonly #sink: ReplySink;
+  readonly #requestId: number;
+  readonly #timer: Timer;
+  #missing: number;
+  #answered = false;
+
+  constructor(deps: {
+    readonly clock: Clock;
+    readonly network: Pick<PeerNetwork, "forward">;
+    readonly members: readonly ClusterMember[];
+    /** By shard. */
+    readonly sets: readonly ShardReplicas[];
+    /** The number of voters that each shard should have. */
+    readonly replicas: number;
+    /** `heldOf` returns the load of the nodes that have answered. */
+    readonly outlook: (heldOf: (node: NodeId) => Held | undefined) => MoveOutlook;
+    readonly own: NodeStatus;
+    readonly levels: Required<Pick<ClusterStatus, "featureLevel" | "upgrade">>;
+    readonly requirements: ClusterRequirements;
+    readonly deadlineMs: number;
+    readonly sink: ReplySink;
+    readonly requestId: number;
+  }) {
+    const { members, own, network } = deps;
+    this.#members = members;
+    this.#sets = deps.sets;
+    this.#replicas = deps.replicas;
+    this.#levels = deps.levels;
+    this.#requirements = deps.requirements;
+    this.#outlook = deps.outlook;
+    this.#statuses = members.map((member) => (member.id === own.id ? own : undefined));
+    this.#errors = members.map(({ state }) => (isGone(state) ? GONE[state] : undefined));
+    this.#sink = deps.sink;
+    this.#requestId = deps.requestId;
+    this.#missing = members.length;
+    this.#timer = deps.clock.timer(deps.deadlineMs, () => this.#answer());
+    for (const [index, member] of members.entries()) {
+      if (member.id === own.id || isGone(member.state)) this.#arrived();
+      else network.forward(member.id, { kind: "status", scope: "node" }, this, index);
+    }
+  }
+
+  reply(index: number, response: ClientResponse): void {
+    if (response.kind === "nodeStatus") this.#statuses[index] = response.status;
+    else if (response.kind === "error") this.#errors[index] = response.message;
+    this.#arrived();
+  }
+
+  #arrived(): void {
+    this.#missing--;
+    if (this.#missing === 0) this.#answer();
+  }
+
+  #answer(): void {
+    if (this.#answered) return;
+    this.#answered = true;
+    this.#timer.cancel();
+    const outlook = this.#outlook((node) => {
+      const status = this.#statuses.find((one) => one?.id === node);
+      return status === undefined ? undefined : heldBy(status);
+    });
+    const status = clusterStatus(
+      this.#members,
+      this.#statuses,
+      this.#errors,
+      this.#sets,
+      this.#replicas,
+      outlook,
+    );
+    this.#sink.reply(this.#requestId, {
+      kind: "clusterStatus",
+      status: { ...status, ...this.#levels, requirements: this.#requirements },
+    });
+  }
+}
+
+const GONE = { dead: "the node is down", left: "the node was stopped" } as const;
+
+function isGone(state: MemberState): state is keyof typeof GONE {
+  return state in GONE;
+}
+
+/** Combines the answers of the members. A member without an answer counts as unknown. */
+export function clusterStatus(
+  members: readonly ClusterMember[],
+  statuses: readonly (NodeStatus | undefined)[],
+  errors: readonly (string | undefined)[],
+  sets: readonly ShardReplicas[],
+  replicas: number,
+  outlook: MoveOutlook,
+): ClusterStatus {
+  const answered = statuses.filter((status) => status !== undefined);
+  const groups = sets.map((_, shard) => groupView(shard, answered));
+  const shards = sets.map((set, shard) => ({
+    ...shardSummary(shard, members, groups[shard]!),
+    copies: learnersOf(set),
+  }));
+  const served = shards.filter((shard) => shard.leader !== null).length;
+  return {
+    clusterId: answered.find((status) => status.clusterId !== "")?.clusterId ?? "",
+    nodes: members.map((member, index) => ({
+      id: member.id,
+      address: member.address,
+      state: member.state,
+      standing: member.standing,
+      lastSeenMs: statuses[index] !== undefined ? 0 : lastSeenMs(member.id, answered),
+      load: member.load ?? null,
+      status: statuses[index] ?? null,
+      error: statuses[index] !== undefined ? null : (errors[index] ?? "no answer in time"),
+    })),
+    shards,
+    moves: movesOf(sets, shards, answered),
+    outlook,
+    redundancy: redundancyOf(
+      replicas,
+      groups,
+      groupView(SYSTEM_SHARD, answered),
+      answered.filter(({ readOnly }) => readOnly).map(({ id }) => id),
+    ),
+    available: shards.length === 0 ? 0 : served / shards.length,
+  };
+}
+
+/** The leader of a group is the node that claims the highest term, if it reaches a majority. */
+function groupView(shard: number, answered: readonly NodeStatus[]): GroupView {
+  const views = new Map<NodeId, ShardStatus>();
+  for (const status of answered) {
+    const view = status.shards.find((row) => row.shard === shard);
+    if (view !== undefined) views.set(status.id, view);
+  }
+  let claimant: { readonly id: NodeId; readonly view: ShardStatus } | undefined;
+  for (const [id, view] of views) {
+    if (view.role === "leader" && (claimant === undefined || view.term > claimant.view.term))
+      claimant = { id, view };
+  }
+  const isServed = claimant !== undefined && reachesQuorum(claimant.id, claimant.view);
+  return {
+    view: claimant?.view ?? [...views.values()].sort((a, b) => b.commitIndex - a.commitIndex)[0],
+    claimant: claimant?.id,
+    leader: isServed ? claimant!.id : undefined,
+    holders: new Map([...views].map(([id, { lastIndex }]) => [id, lastIndex])),
+  };
+}
+
+function shardSummary(
+  shard: number,
+  members: readonly ClusterMember[],
+  { view, claimant, leader, holders: answered }: GroupView,
+): Omit<ClusterStatus["shards"][number], "copies"> {
+  // No replica has answered.
+  if (view === undefined) return { shard, leader: null, term: 0, commitIndex: 0, appliedIndex: 0, lag: [] };
+  const holders = members.filter(({ id }) => holds(view, id));
+  return {
+    shard,
+    leader: leader ?? null,
+    term: view.term,
+    commitIndex: view.commitIndex,
+    appliedIndex: view.appliedIndex,
+    lag: holders.map(({ id }) => {
+      const replica = view.replicas.find(({ node }) => node === id);
+      // A leader does not know the log of a member that has been silent since the election.
+      const isHeardOf = replica !== undefined && (replica.active || replica.matchIndex > 0);
+      const matched = isHeardOf ? replica.matchIndex : undefined;
+      const reachedIndex = claimant === undefined || id === claimant ? answered.get(id) : matched;
+      return {
+        node: id,
+        entries: reachedIndex === undefined ? null : Math.max(0, view.lastIndex - reachedIndex),
+      };
+    }),
+  };
+}
+
+function holds({ voters, outgoing, learners }: ShardStatus, node: NodeId): boolean {
+  return voters.includes(node) || outgoing.includes(node) || learners.includes(node);
+}
+
+/** Whether a leader hears a majority of the voters; in a joint configuration, of both sets. */
+function reachesQuorum(id: NodeId, { voters, outgoing, replicas }: ShardStatus): boolean {
+  return [voters, outgoing].every((set) => {
+    const heard = set.filter(
+      (node) => node === id || replicas.some((one) => one.node === node && one.active),
+    );
+    return set.length === 0 || heard.length > set.length / 2;
+  });
+}
+
+function lastSeenMs(id: NodeId, answered: readonly NodeStatus[]): number | null {
+  const seen = answered.flatMap((status) =>
+    status.peers.filter((peer) => peer.id === id).map((peer) => peer.lastHeardMs),
+  );
+  const known = seen.filter((ms) => ms !== null);
+  return known.length === 0 ? null : Math.min(...known);
+}

@@ -1,0 +1,113 @@
+import type { NodeLoad } from "../../../protocol/gossip-messages.ts";
+import { SYSTEM_GROUP } from "../../../protocol/ids.ts";
+import type {
+  AccessStatus,
+  LeaderlessStatus,
+  NodeStatus,
+  PeerStatus,
+  QueueStatus,
+} from "../../../protocol/messages.ts";
+import type { Env, OwnCertificate } from "../../env/env.ts";
+import type { LogStore } from "../../shard/log/log-store.ts";
+import type { RequestStats } from "../../shard/request-stats.ts";
+import type { ShardHost } from "../../shard/shard-host.ts";
+import type { Engine } from "../../storage/engine.ts";
+import type { ClusterClock } from "../cluster-clock.ts";
+
+export interface StatusSources {
+  readonly self: { readonly id: NodeStatus["id"]; readonly address: string };
+  readonly version: string;
+  readonly featureLevel: () => number;
+  readonly clusterId: () => string;
+  readonly uptimeMs: () => number;
+  readonly peers: () => readonly PeerStatus[];
+  readonly connections: () => number;
+  readonly queues: () => readonly QueueStatus[];
+  readonly host: ShardHost;
+  readonly stats: RequestStats;
+  readonly engine: Engine;
+  readonly logStore: LogStore;
+  readonly clock: Pick<ClusterClock, "status">;
+  readonly certificate: () => OwnCertificate | undefined;
+  readonly requiresTls: boolean;
+  readonly access: () => AccessStatus;
+  readonly memoryUse: Env["memoryUse"];
+  readonly leaderless: () => LeaderlessStatus | undefined;
+}
+
+/** What this node knows of itself, measured now. */
+export function nodeStatus(sources: StatusSources): NodeStatus {
+  const { host, stats, logStore } = sources;
+  const engine = sources.engine.stats();
+  const cacheReads = engine.blockCacheHits + engine.blockCacheMisses;
+  const certificate = sources.certificate();
+  const leaderless = sources.leaderless();
+  return {
+    id: sources.self.id,
+    address: sources.self.address,
+    version: sources.version,
+    featureLevel: sources.featureLevel(),
+    clusterId: sources.clusterId(),
+    uptimeMs: sources.uptimeMs(),
+    readOnly: host.readOnlyReason !== undefined,
+    peers: sources.peers(),
+    shards: host.shards.map((shard) => shard.status()),
+    requests: {
+      reads: stats.reads,
+      writes: stats.writes,
+      errors: stats.errors,
+      connections: sources.connections(),
+      redirected: stats.redirected,
+      perSecond: stats.perSecond,
+      readMs: stats.readMs,
+      writeMs: stats.writeMs,
+    },
+    storage: {
+      memtableBytes: engine.memtableBytes,
+      tables: engine.tables,
+      tableBytes: engine.tableBytes,
+      cacheHitRate: cacheReads === 0 ? null : engine.blockCacheHits / cacheReads,
+      logBytes: logStore.byteLength,
+      compactions: engine.compactions,
+      syncMs: host.diskHealth.syncMs,
+      slowDisk: host.diskHealth.isSlow,
+      slowDiskSpells: host.diskHealth.spells,
+    },
+    access: sources.access(),
+    ...(certificate === undefined ? {} : { tls: tlsStatus(certificate, sources.requiresTls) }),
+    ...(leaderless === undefined ? {} : { leaderless }),
+    memory: sources.memoryUse(),
+    clock: sources.clock.status,
+    queues: sources.queues(),
+  };
+}
+
+function tlsStatus(
+  { expiresAtMs, authorityExpiresAtMs }: OwnCertificate,
+  isRequired: boolean,
+): NonNullable<NodeStatus["tls"]> {
+  return { isRequired, expiresAtMs, authorityExpiresAtMs: authorityExpiresAtMs ?? null };
+}
+
+/** What this node tells the others by gossip. */
+export function nodeLoad({
+  engine,
+  host,
+  startedAtMs,
+  stats,
+  version,
+}: Pick<StatusSources, "engine" | "host" | "stats" | "version"> & {
+  readonly startedAtMs: number;
+}): NodeLoad {
+  const shards = host.shards.filter(({ group }) => group !== SYSTEM_GROUP);
+  const { memtableBytes, tableBytes } = engine.stats();
+  return {
+    shards: shards.length,
+    leaders: shards.filter((shard) => shard.isLeader).length,
+    dataBytes: memtableBytes + tableBytes,
+    requestsPerSecond: stats.perSecond,
+    disk: host.readOnlyReason === undefined ? "ok" : "full",
+    startedAtMs,
+    version,
+  };
+}

@@ -1,0 +1,67 @@
+import type { NodeId } from "../../../protocol/ids.ts";
+import type { Redundancy, ShardStatus } from "../../../protocol/messages.ts";
+import { majority } from "../../raft/quorum.ts";
+
+/** What the nodes that have answered know of a group. */
+export interface GroupView {
+  /** The view of the replica that claims to lead, or else of the one with the highest commit index. */
+  readonly view: ShardStatus | undefined;
+  readonly claimant: NodeId | undefined;
+  /** The claimant, if it reaches a majority; `undefined`: the group is not served. */
+  readonly leader: NodeId | undefined;
+  /** The nodes that have answered for their replica, and where its log ends. */
+  readonly holders: ReadonlyMap<NodeId, number>;
+}
+
+/** A replica that the leader hears and that is less behind than this catches up within moments. */
+const LAG_ENTRIES_MAX = 1000;
+
+/**
+ * `shards`: the groups of all shards. `system`: the system group, which has a number of voters of its own. `full`: the nodes whose disks
+ * are full, so that their replicas take no writes.
+ */
+export function redundancyOf(
+  replicas: number,
+  shards: readonly GroupView[],
+  system: GroupView,
+  full: readonly NodeId[],
+): Redundancy {
+  const working = (group: GroupView) => workingVoters(group).filter((node) => !full.includes(node));
+  const groups = [...shards, system];
+  return {
+    replicas,
+    missing: shards.reduce((sum, group) => sum + Math.max(0, replicas - working(group).length), 0),
+    toleratedFailures: Math.min(...groups.map((group) => toleratedFailures(group, working(group)))),
+    toleratedLosses: Math.min(...groups.map(toleratedLosses)),
+  };
+}
+
+function workingVoters(group: GroupView): readonly NodeId[] {
+  const { view, leader, holders } = group;
+  if (view === undefined) return [];
+  if (leader === undefined) return view.voters.filter((node) => holders.has(node));
+  return [...new Set([...view.voters, ...view.outgoing])].filter((node) => works(group, node));
+}
+
+function works({ view, leader }: GroupView, node: NodeId): boolean {
+  const replica = view!.replicas.find((one) => one.node === node);
+  const isClose = replica !== undefined && view!.commitIndex - replica.matchIndex < LAG_ENTRIES_MAX;
+  return node === leader || (isClose && replica.active);
+}
+
+function toleratedFailures({ view, leader }: GroupView, working: readonly NodeId[]): number {
+  if (view === undefined || leader === undefined) return 0;
+  const spares = [view.voters, view.outgoing]
+    .filter((voters) => voters.length > 0)
+    .map((voters) => voters.filter((node) => working.includes(node)).length - majority(voters.length));
+  return Math.max(0, Math.min(...spares));
+}
+
+/** An acknowledged write is on a majority of the voters, and within moments on the learners that work. */
+function toleratedLosses(group: GroupView): number {
+  const { view, leader, holders } = group;
+  if (view === undefined) return 0;
+  const copies = leader === undefined ? holders.size : workingVoters(group).length;
+  const learners = leader === undefined ? [] : view.learners.filter((node) => works(group, node));
+  return Math.max(0, Math.min(copies, majority(view.voters.length)) + learners.length - 1);
+}

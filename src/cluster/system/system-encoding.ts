@@ -1,0 +1,260 @@
+/**
+ * The system group's commands and facts as its log, its snapshots and the engine hold them: CBOR maps, with the property names
+ * of the first release. These names are a format. A name in the code may change, and the mapping here changes with it.
+ */
+
+import { decodeObject, encodeObject } from "../../../protocol/cbor-object.ts";
+import {
+  expectSupport,
+  type FeatureLevel,
+  type FeatureName,
+  FIRST_LEVEL,
+  levelOf,
+  THIS_PROGRAM,
+} from "../../../protocol/features.ts";
+import type { NodeId } from "../../../protocol/ids.ts";
+import { featureLevelSchema, programSchema } from "../../../protocol/message-schemas.ts";
+import { NO_REQUIREMENTS, requirementsSchema, storedRequirements } from "../../../protocol/requirements.ts";
+import {
+  dictionary,
+  list,
+  node,
+  oneOf,
+  optional,
+  record,
+  type Schema,
+  text,
+  whole,
+} from "../../../protocol/schema.ts";
+import type { CommittedMembers } from "../../raft/configuration.ts";
+import { tokensSchema, type UserCommand, usersSchema } from "../../security/user-facts.ts";
+import type { ClusterSettings } from "../../settings/cluster-settings.ts";
+import { type KeyspaceCommand, keyspaceFactsSchema } from "../../shard/state/keyspaces.ts";
+import type { NodeFact, ReplicaChange, ReplicaSet, SystemCommand, SystemFacts } from "./system-facts.ts";
+
+type Command<Kind extends SystemCommand["kind"]> = Extract<SystemCommand, { kind: Kind }>;
+
+type StoredCommand =
+  | (Omit<Command<"bootstrap">, "kind"> & { readonly kind: "found" })
+  | (Omit<Command<"changeState">, "kind"> & { readonly kind: "state" })
+  | { readonly kind: "wanted"; readonly changes: readonly StoredChange[] }
+  | { readonly kind: "actual"; readonly reports: Command<"reportMembers">["reports"] }
+  | Command<"admit">
+  | Command<"systemVoters">
+  | Command<"raiseLevel">
+  | Command<"notePrograms">
+  | Command<"changeRequirement">
+  | UserCommand
+  | KeyspaceCommand;
+
+/** The commands that came after the first release, with the feature that each belongs to. */
+const NEW_COMMANDS: Partial<Record<SystemCommand["kind"], FeatureName>> = {
+  notePrograms: "programs",
+  changeKeyspace: "leaderless",
+  changeUser: "users",
+  addToken: "users",
+  changeRequirement: "requirements",
+};
+
+interface StoredChange {
+  readonly shard: number;
+  readonly version: number;
+  readonly wanted: readonly NodeId[];
+  readonly copies?: readonly NodeId[];
+  readonly promoted?: readonly NodeId[];
+}
+
+interface StoredSet {
+  readonly first: readonly NodeId[];
+  readonly wanted: readonly NodeId[];
+  readonly copies: readonly NodeId[];
+  readonly promoted: readonly NodeId[];
+  readonly version: number;
+  readonly actual: CommittedMembers;
+}
+
+export interface StoredFacts
+  extends Omit<SystemFacts, "shards" | "featureLevel" | "programs" | "users" | "tokens" | "requirements"> {
+  readonly shards: readonly StoredSet[];
+  /** Above level 1. */
+  readonly featureLevel?: FeatureLevel;
+  readonly programs?: SystemFacts["programs"];
+  readonly users?: SystemFacts["users"];
+  readonly tokens?: SystemFacts["tokens"];
+  readonly requirements?: SystemFacts["requirements"];
+}
+
+/** What `SystemMachine` applies. Borrowed until the next call of `encodeObject`. */
+export function encodeSystemCommand(command: SystemCommand): Uint8Array {
+  const stored = toStored(command);
+  const requires = requirementOf(command);
+  return encodeObject(requires === undefined ? stored : { ...stored, requires });
+}
+
+/**
+ * Reads a command from the group's own log, which is trusted. Throws `NewerVersionError` if `program`, which runs on this node, does
+ * not support it.
+ */
+export function decodeSystemCommand(bytes: Uint8Array, program = THIS_PROGRAM): SystemCommand {
+  const { requires, ...stored } = decodeObject(bytes) as StoredCommand & { readonly requires?: FeatureLevel };
+  if (requires !== undefined) {
+    expectSupport(program, `the command "${stored.kind}" in the log of the system group`, requires);
+  }
+  return fromStored(stored as StoredCommand);
+}
+
+/** The level that a command needs; `undefined`: the first one. */
+function requirementOf(command: SystemCommand): FeatureLevel | undefined {
+  if (command.kind === "raiseLevel") return command.to;
+  const usesToken = command.kind === "admit" && command.token !== undefined;
+  const feature = usesToken ? "users" : NEW_COMMANDS[command.kind];
+  return feature === undefined ? undefined : levelOf(feature);
+}
+
+function toStored(command: SystemCommand): StoredCommand {
+  switch (command.kind) {
+    case "bootstrap":
+      return { ...command, kind: "found" };
+    case "changeState":
+      return { ...command, kind: "state" };
+    case "changeReplicas":
+      return { kind: "wanted", changes: command.changes.map(toStoredChange) };
+    case "reportMembers":
+      return { kind: "actual", reports: command.reports };
+    default:
+      return command;
+  }
+}
+
+function fromStored(command: StoredCommand): SystemCommand {
+  switch (command.kind) {
+    case "found":
+      return { ...command, kind: "bootstrap" };
+    case "state":
+      return { ...command, kind: "changeState" };
+    case "wanted":
+      return { kind: "changeReplicas", changes: command.changes.map(fromStoredChange) };
+    case "actual":
+      return { kind: "reportMembers", reports: command.reports };
+    default:
+      return command;
+  }
+}
+
+function toStoredChange(change: ReplicaChange): StoredChange {
+  const { shard, version, desiredVoters, desiredLearners, promoted } = change;
+  return {
+    shard,
+    version,
+    wanted: desiredVoters,
+    ...(desiredLearners === undefined ? {} : { copies: desiredLearners }),
+    ...(promoted === undefined ? {} : { promoted }),
+  };
+}
+
+function fromStoredChange({ shard, version, wanted, copies, promoted }: StoredChange): ReplicaChange {
+  return {
+    shard,
+    version,
+    desiredVoters: wanted,
+    ...(copies === undefined ? {} : { desiredLearners: copies }),
+    ...(promoted === undefined ? {} : { promoted }),
+  };
+}
+
+/** The facts as plain data for a snapshot. */
+export function dumpFacts({
+  featureLevel,
+  programs,
+  users,
+  tokens,
+  requirements,
+  ...facts
+}: SystemFacts): StoredFacts {
+  const dump = { ...facts, shards: facts.shards.map(toStoredSet), ...storedRequirements(requirements) };
+  return featureLevel.level === FIRST_LEVEL.level ? dump : { ...dump, featureLevel, programs, users, tokens };
+}
+
+export function restoreFacts(dump: StoredFacts): SystemFacts {
+  const {
+    featureLevel = FIRST_LEVEL,
+    programs = {},
+    users = [],
+    tokens = [],
+    requirements = NO_REQUIREMENTS,
+  } = dump;
+  return {
+    ...dump,
+    shards: dump.shards.map(fromStoredSet),
+    featureLevel,
+    programs,
+    users,
+    tokens,
+    requirements,
+  };
+}
+
+function toStoredSet(set: ReplicaSet): StoredSet {
+  return {
+    first: set.initialVoters,
+    wanted: set.desiredVoters,
+    copies: set.desiredLearners,
+    promoted: set.promoted,
+    version: set.version,
+    actual: set.current,
+  };
+}
+
+function fromStoredSet(set: StoredSet): ReplicaSet {
+  return {
+    initialVoters: set.first,
+    desiredVoters: set.wanted,
+    desiredLearners: set.copies,
+    promoted: set.promoted,
+    version: set.version,
+    current: set.actual,
+  };
+}
+
+const nodes = list(node);
+const count = whole(0, Number.MAX_SAFE_INTEGER);
+
+/** Checks a dump that another node sent. */
+export const storedFactsSchema: Schema<StoredFacts> = record<StoredFacts>({
+  version: count,
+  clusterId: text,
+  settings: record<ClusterSettings>({ shards: count, replicas: count, virtualNodes: count }),
+  incarnations: dictionary(node, text),
+  nodes: dictionary(
+    node,
+    record<NodeFact>({
+      address: text,
+      labels: dictionary(text, text),
+      state: oneOf("member", "draining", "removed"),
+      successor: (value, path) => (value === "" ? "" : node(value, path)),
+    }),
+  ),
+  shards: list(
+    record<StoredSet>({
+      first: nodes,
+      wanted: nodes,
+      copies: nodes,
+      promoted: nodes,
+      version: count,
+      actual: record<CommittedMembers>({
+        term: count,
+        index: count,
+        voters: nodes,
+        outgoing: nodes,
+        learners: nodes,
+      }),
+    }),
+  ),
+  systemVoters: nodes,
+  keyspaces: keyspaceFactsSchema,
+  featureLevel: optional(featureLevelSchema),
+  programs: optional(dictionary(node, programSchema)),
+  users: optional(usersSchema),
+  tokens: optional(tokensSchema),
+  requirements: optional(requirementsSchema),
+});

@@ -1,0 +1,325 @@
+/**
+ * The facts that the system group agrees on: the cluster's id and settings, its nodes, and the replicas of each shard. Every node has
+ * them. They hold the desired replicas. The leaders of the shards create these, and report the current ones back.
+ *
+ * `version` grows by one with every change. All limits are checked here and depend on the facts alone, so every node accepts and refuses
+ * the same commands.
+ */
+
+import { CONFIGURATION_NODES_MAX } from "../../../protocol/configuration-codec.ts";
+import { type FeatureLevel, FIRST_LEVEL, type Program } from "../../../protocol/features.ts";
+import type { NodeId } from "../../../protocol/ids.ts";
+import { REPLICAS_MAX } from "../../../protocol/limits.ts";
+import {
+  type ClusterRequirements,
+  NO_REQUIREMENTS,
+  type Requirement,
+  type RequirementState,
+} from "../../../protocol/requirements.ts";
+import type { CommittedMembers } from "../../raft/configuration.ts";
+import type { User } from "../../security/user.ts";
+import { faultOfUser, type JoinToken, type UserCommand } from "../../security/user-facts.ts";
+import { type ClusterSettings, faultOfLabels, faultOfSettings } from "../../settings/cluster-settings.ts";
+import {
+  faultOfKeyspace,
+  type KeyspaceCommand,
+  type KeyspaceFacts,
+  NO_KEYSPACES,
+} from "../../shard/state/keyspaces.ts";
+
+/**
+ * `draining`: the node gets no new replicas, and its replicas move to other nodes. `removed`: the same, and once it has no replicas the
+ * others disconnect. Its name is never used again.
+ */
+export type NodeState = "member" | "draining" | "removed";
+
+export interface NodeFact {
+  /** `host:port` where clients and other nodes reach it. */
+  readonly address: string;
+  /** Its failure domains (`host`, `zone`), and its capacity relative to the others (`weight`). */
+  readonly labels: Readonly<Record<string, string>>;
+  readonly state: NodeState;
+  /** The node that gets its replicas when it leaves; "": placement chooses. */
+  readonly successor: NodeId | "";
+}
+
+export interface ReplicaSet {
+  /** The first voters of the group. They never change. */
+  readonly initialVoters: readonly NodeId[];
+  /** The voters that the group should have. The first one should lead it. */
+  readonly desiredVoters: readonly NodeId[];
+  /**
+   * The learners that operators asked for. One that is also among the desired voters had to take over a vote, because no other node
+   * could. It becomes a learner again when another node can vote.
+   */
+  readonly desiredLearners: readonly NodeId[];
+  /** The nodes in both lists that an operator promoted. Once such a node is a voter, it leaves `desiredLearners`. */
+  readonly promoted: readonly NodeId[];
+  /** The version of the facts at the last change of the desired replicas. */
+  readonly version: number;
+  readonly current: CommittedMembers;
+}
+
+export interface SystemFacts {
+  /** 0: the cluster is not bootstrapped yet. */
+  readonly version: number;
+  /** Hexadecimal; empty until the cluster is bootstrapped. */
+  readonly clusterId: string;
+  readonly settings: ClusterSettings;
+  /** By node: the id of its data directory. */
+  readonly incarnations: Readonly<Record<string, string>>;
+  readonly nodes: Readonly<Record<string, NodeFact>>;
+  /** By shard. */
+  readonly shards: readonly ReplicaSet[];
+  /** The voters that the system group should have. All other nodes are learners. */
+  readonly systemVoters: readonly NodeId[];
+  readonly keyspaces: KeyspaceFacts;
+  /** What the cluster may use (`protocol/features.ts`). Every node that receives this group's log supports it. It never falls. */
+  readonly featureLevel: FeatureLevel;
+  /** By node: what last ran there, as far as it was noted. Empty at level 1. */
+  readonly programs: Programs;
+  /** Sorted by name. Empty: the cluster knows no users, and checks nothing. */
+  readonly users: readonly User[];
+  readonly tokens: readonly JoinToken[];
+  readonly requirements: ClusterRequirements;
+}
+
+export type Programs = Readonly<Record<string, Program>>;
+
+export const NO_FACTS: SystemFacts = {
+  version: 0,
+  clusterId: "",
+  settings: { shards: 0, replicas: 0, virtualNodes: 0 },
+  incarnations: {},
+  nodes: {},
+  shards: [],
+  systemVoters: [],
+  keyspaces: NO_KEYSPACES,
+  featureLevel: FIRST_LEVEL,
+  programs: {},
+  users: [],
+  tokens: [],
+  requirements: NO_REQUIREMENTS,
+};
+
+export type SystemCommand =
+  /** Creates the cluster. Only the first of these commands has an effect. */
+  | {
+      readonly kind: "bootstrap";
+      readonly clusterId: string;
+      readonly settings: ClusterSettings;
+      readonly nodes: Readonly<Record<string, NodeFact>>;
+      readonly incarnations: Readonly<Record<string, string>>;
+      /** By shard. */
+      readonly sets: readonly (readonly NodeId[])[];
+      readonly systemVoters: readonly NodeId[];
+    }
+  /** Admits a node and binds its name to its data directory, or updates its address and labels. */
+  | {
+      readonly kind: "admit";
+      readonly node: NodeId;
+      readonly incarnation: string;
+      readonly address: string;
+      readonly labels: Readonly<Record<string, string>>;
+      /** The hash of the token with which the node joins. It is used up. */
+      readonly token?: string;
+    }
+  | {
+      readonly kind: "changeState";
+      readonly node: NodeId;
+      readonly state: NodeState;
+      readonly successor: NodeId | "";
+    }
+  /** Changes the desired replicas of shards. A change that is based on an old version is ignored. */
+  | { readonly kind: "changeReplicas"; readonly changes: readonly ReplicaChange[] }
+  | { readonly kind: "systemVoters"; readonly voters: readonly NodeId[] }
+  /** Records the current members of shards. Old reports are ignored. */
+  | { readonly kind: "reportMembers"; readonly reports: readonly Report[] }
+  /** Raises the feature level. `programs` has every node that receives the log; all of them support the level. */
+  | { readonly kind: "raiseLevel"; readonly to: FeatureLevel; readonly programs: Programs }
+  | { readonly kind: "notePrograms"; readonly programs: Programs }
+  /** Has an effect only in the state `from`, so that a repeated proposal cannot undo an administrator's change. */
+  | {
+      readonly kind: "changeRequirement";
+      readonly name: Requirement;
+      readonly from: RequirementState;
+      readonly to: RequirementState;
+    }
+  | KeyspaceCommand
+  | UserCommand;
+
+export interface ReplicaChange {
+  readonly shard: number;
+  /** The version of the replica set that the change is based on. */
+  readonly version: number;
+  readonly desiredVoters: readonly NodeId[];
+  /** Default: unchanged. */
+  readonly desiredLearners?: readonly NodeId[];
+  /** The desired learners that an operator promoted to voters. */
+  readonly promoted?: readonly NodeId[];
+}
+
+export interface Report extends CommittedMembers {
+  readonly shard: number;
+}
+
+/** Most node names that a cluster ever uses, including those of removed nodes. */
+export const NAMES_MAX = 8192;
+/** Most voters of the system group. */
+export const SYSTEM_VOTERS_MAX = 5;
+const ADDRESS_CHARACTERS_MAX = 262;
+
+/** Why a command is invalid, or `undefined`. Outdated parts of a command are ignored, and no fault. */
+export function faultOf(facts: SystemFacts, command: SystemCommand): string | undefined {
+  if (command.kind === "bootstrap") return faultOfBootstrap(facts, command);
+  if (facts.clusterId === "") return "the cluster is not bootstrapped yet";
+  switch (command.kind) {
+    case "admit":
+      return faultOfAdmission(facts, command);
+    case "changeState":
+      return faultOfState(facts, command);
+    case "changeReplicas":
+      for (const { shard, desiredVoters, desiredLearners = [] } of command.changes) {
+        if (facts.shards[shard] === undefined) return `there is no shard ${shard}`;
+        const fault =
+          faultOfNodes(facts, desiredVoters, REPLICAS_MAX) ?? faultOfLearners(facts, desiredLearners);
+        if (fault !== undefined) return `shard ${shard}: ${fault}`;
+      }
+      return undefined;
+    case "systemVoters":
+      return faultOfNodes(facts, command.voters, SYSTEM_VOTERS_MAX);
+    case "reportMembers": {
+      const unknown = command.reports.find(({ shard }) => facts.shards[shard] === undefined);
+      return unknown === undefined ? undefined : `there is no shard ${unknown.shard}`;
+    }
+    case "createKeyspace":
+      return faultOfKeyspace(facts.keyspaces, command.name);
+    case "raiseLevel":
+      return faultOfLevel(facts, command);
+    case "changeUser":
+      return faultOfUser(facts.users, command.user, command.rules);
+    case "changeKeyspace":
+    case "dropKeyspace":
+    case "notePrograms":
+    case "addToken":
+    case "changeRequirement":
+      return undefined;
+  }
+}
+
+function faultOfBootstrap(
+  facts: SystemFacts,
+  { settings, nodes, sets, systemVoters }: Extract<SystemCommand, { kind: "bootstrap" }>,
+): string | undefined {
+  if (facts.clusterId !== "") return "the cluster is bootstrapped already";
+  const bootstrapped = { ...facts, nodes };
+  const fault = faultOfSettings(settings) ?? faultOfNodes(bootstrapped, systemVoters, SYSTEM_VOTERS_MAX);
+  if (fault !== undefined) return fault;
+  if (sets.length !== settings.shards)
+    return `${settings.shards} shards need as many replica sets, found ${sets.length}`;
+  for (const set of sets) {
+    const wrong = faultOfNodes(bootstrapped, set, REPLICAS_MAX);
+    if (wrong !== undefined) return wrong;
+  }
+  return undefined;
+}
+
+function faultOfAdmission(
+  { nodes, incarnations, tokens }: SystemFacts,
+  { node, incarnation, address, labels, token }: Extract<SystemCommand, { kind: "admit" }>,
+): string | undefined {
+  const isUsed = incarnations[node] !== incarnation && !tokens.some(({ hash }) => hash === token);
+  if (token !== undefined && isUsed) return "the token was used already; create another one";
+  const known = nodes[node];
+  if (known?.state === "removed") {
+    return `${node} was removed from the cluster, and its name can't be used again; choose another name`;
+  }
+  const bound = incarnations[node];
+  if (bound !== undefined && bound !== incarnation) {
+    return `${node} is already a member, at ${known?.address}, with another data directory (incarnation ${bound}, not ${incarnation})`;
+  }
+  if (address === "" || address.length > ADDRESS_CHARACTERS_MAX)
+    return `the address of ${node} must have 1 to ${ADDRESS_CHARACTERS_MAX} characters, found "${address}"`;
+  if (known === undefined) {
+    const members = Object.values(nodes).filter(({ state }) => state !== "removed").length;
+    if (members >= CONFIGURATION_NODES_MAX) {
+      return `a cluster can have ${CONFIGURATION_NODES_MAX} nodes, and all are in use`;
+    }
+    if (Object.keys(nodes).length >= NAMES_MAX) {
+      return `a cluster can use ${NAMES_MAX} node names, including those of removed nodes, and all are used`;
+    }
+  }
+  return faultOfLabels(labels);
+}
+
+function faultOfLevel(
+  { nodes, featureLevel }: SystemFacts,
+  { to: { level }, programs }: Extract<SystemCommand, { kind: "raiseLevel" }>,
+): string | undefined {
+  if (level <= featureLevel.level) return `the feature level is already ${featureLevel.level}`;
+  const lacking = Object.keys(nodes).find(
+    (node) => nodes[node]!.state !== "removed" && (programs[node]?.featureLevel ?? 0) < level,
+  );
+  return lacking === undefined ? undefined : `${lacking} is not known to support feature level ${level}`;
+}
+
+function faultOfState(
+  { nodes }: SystemFacts,
+  { node, state, successor }: Extract<SystemCommand, { kind: "changeState" }>,
+): string | undefined {
+  const known = Object.hasOwn(nodes, node) ? nodes[node] : undefined;
+  if (known === undefined) return `there is no node ${node}`;
+  if (known.state === "removed") return `${node} is already removed`;
+  if (known.state === state && known.successor === successor)
+    return `${node} is already ${state === "member" ? "a member" : state}`;
+  if (successor !== "" && nodes[successor] === undefined) {
+    return `there is no node ${successor} to replace ${node}: start it with --join first`;
+  }
+  if (successor !== "" && (successor === node || nodes[successor]?.state !== "member")) {
+    return `${successor} can't replace ${node}: the replacement must be another node that neither drains nor is removed`;
+  }
+  if (state === "member") return undefined;
+  const hasOther = Object.keys(nodes).some((other) => other !== node && nodes[other]!.state === "member");
+  return hasOther ? undefined : `${node} is the last member: no other node could take its data`;
+}
+
+/** Why `list` can't be a set of voters, or `undefined`. */
+function faultOfNodes(facts: SystemFacts, list: readonly NodeId[], max: number): string | undefined {
+  if (list.length === 0 || list.length > max)
+    return `the number of voters must be from 1 to ${max}, found ${list.length}`;
+  return faultOfNames(facts, list);
+}
+
+/** Why `list` can't be the learners of a shard, or `undefined`. */
+function faultOfLearners(facts: SystemFacts, list: readonly NodeId[]): string | undefined {
+  if (list.length > REPLICAS_MAX) {
+    return `a shard can have ${REPLICAS_MAX} learners, found ${list.length}`;
+  }
+  return faultOfNames(facts, list);
+}
+
+function faultOfNames({ nodes }: SystemFacts, list: readonly NodeId[]): string | undefined {
+  for (const [at, node] of list.entries()) {
+    if (!Object.hasOwn(nodes, node)) return `there is no node ${node}`;
+    if (list.indexOf(node) !== at) return `${node} is listed twice`;
+  }
+  return undefined;
+}
+
+/** The desired learners that do not have to vote for now. */
+export function learnersOf({
+  desiredVoters,
+  desiredLearners,
+}: Pick<ReplicaSet, "desiredVoters" | "desiredLearners">): NodeId[] {
+  return desiredLearners.filter((node) => !desiredVoters.includes(node));
+}
+
+/** Whether `node` holds the shard, or should. */
+export function isReplicaNode(set: ReplicaSet, node: NodeId): boolean {
+  return replicaNodesOf(set).includes(node);
+}
+
+/** The nodes that hold the shard or should; some of them twice. */
+export function replicaNodesOf({ desiredVoters, desiredLearners, current }: ReplicaSet): readonly NodeId[] {
+  return [...desiredVoters, ...desiredLearners, ...current.voters, ...current.outgoing, ...current.learners];
+}

@@ -1,0 +1,34 @@
+const MINUS = 0x2d;
+const ZERO = 0x30;
+const DIGITS_MAX = 19;
+/** A `number` holds every integer of this many digits exactly. */
+const SAFE_DIGITS = 15;
+
+/** Parses a decimal 64-bit integer as strictly as Redis: no spaces, plus sign, leading zeros or `-0`. `undefined`: it is invalid. */
+export function parseInt64(bytes: Uint8Array): bigint | undefined {
+  const start = bytes[0] === MINUS ? 1 : 0;
+  const digits = bytes.length - start;
+  if (digits < 1 || digits > DIGITS_MAX) return undefined;
+  if (bytes[start] === ZERO && bytes.length > 1) return undefined;
+  let magnitude = 0;
+  for (let i = start; i < bytes.length; i++) {
+    const digit = bytes[i]! - ZERO;
+    if (digit < 0 || digit > 9) return undefined;
+    magnitude = magnitude * 10 + digit;
+  }
+  if (digits <= SAFE_DIGITS) return BigInt(start === 0 ? magnitude : -magnitude);
+  const value = BigInt(String.fromCharCode(...bytes));
+  return isInt64(value) ? value : undefined;
+}
+
+/** The decimal digits of an integer. The caller owns them. */
+export function formatInt64(value: bigint): Uint8Array {
+  const text = String(value);
+  const bytes = new Uint8Array(text.length);
+  for (let i = 0; i < text.length; i++) bytes[i] = text.charCodeAt(i);
+  return bytes;
+}
+
+export function isInt64(value: bigint): boolean {
+  return BigInt.asIntN(64, value) === value;
+}

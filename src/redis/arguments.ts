@@ -1,0 +1,41 @@
+/** The arguments of a Redis command: how many and which are keys, and how options and numbers are read from them. */
+
+import { parseInt64 } from "../data/integer.ts";
+import { fromUtf8 } from "../lib/bytes.ts";
+
+/** The command's name first. Views of received bytes: nothing may write to them. */
+export type Arguments = readonly Uint8Array[];
+
+/** Where a command's keys stand among its arguments, as in Redis' COMMAND: last -1 is the last argument; all 0: no keys. */
+export interface KeyPositions {
+  readonly firstKey: number;
+  readonly lastKey: number;
+  readonly keyStep: number;
+}
+
+/** Whether `args` has as many arguments as `arity` asks for: `n` is exactly n with the name, `-n` is at least n. */
+export function hasArity(args: Arguments, arity: number): boolean {
+  return arity >= 0 ? args.length === arity : args.length >= -arity;
+}
+
+/** The index of the last key in `args`. */
+export function lastKeyIn(args: Arguments, { lastKey }: KeyPositions): number {
+  return lastKey < 0 ? args.length + lastKey : lastKey;
+}
+
+/** An option's name in upper case. Only the first 64 bytes count: no option is that long. */
+export function optionName(bytes: Uint8Array): string {
+  return fromUtf8(bytes.length > 64 ? bytes.subarray(0, 64) : bytes).toUpperCase();
+}
+
+/** An argument as Redis shows it in an error: the first `length` bytes up to a zero, which ends a string in C. */
+export function shownText(bytes: Uint8Array, length = 128): string {
+  const zero = bytes.indexOf(0);
+  return fromUtf8(bytes.subarray(0, Math.min(length, zero < 0 ? bytes.length : zero)));
+}
+
+/** Like `parseInt64`, as a number: exact up to ±2^53. */
+export function parseCount(bytes: Uint8Array): number | undefined {
+  const value = parseInt64(bytes);
+  return value === undefined ? undefined : Number(value);
+}

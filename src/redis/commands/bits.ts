@@ -1,0 +1,203 @@
+/** Commands on the bits of values. Bit 0 is the highest one of the first byte. They run on the leader of their keys. */
+import type { RespWriter } from "../../../protocol/resp.ts";
+import { parseInt64 } from "../../data/integer.ts";
+import { CommandError, checkLength, type KeyAccess } from "../../server/redis/key-access.ts";
+import { type Arguments, optionName } from "../arguments.ts";
+import { type CommandRow, keyAt, keysFrom } from "../command.ts";
+import { SYNTAX_ERROR } from "../errors.ts";
+import { integer } from "./substrings.ts";
+
+export const BIT_COMMANDS: readonly CommandRow[] = [
+  {
+    name: "setbit",
+    arity: 4,
+    flags: ["write", "denyoom"],
+    keys: [keyAt(1, "RW", "access", "update")],
+    group: "bitmap",
+    categories: ["bitmap"],
+    summary: "Sets or clears a bit, and returns the old one.",
+    syntax: "key offset:integer value:integer",
+    evaluate: (keys, args, reply) => {
+      const offset = bitOffset(args[2]!);
+      const bit = parseInt64(args[3]!);
+      if (bit !== 0n && bit !== 1n) throw new CommandError("ERR bit is not an integer or out of range");
+      const at = Math.floor(offset / 8);
+      checkLength(at + 1);
+      const mask = 0x80 >> (offset % 8);
+      const old = keys.get(args[1]!) ?? NOTHING;
+      const wasSet = ((old[at] ?? 0) & mask) !== 0;
+      if (at >= old.length || wasSet !== (bit === 1n)) {
+        const value = new Uint8Array(Math.max(old.length, at + 1));
+        value.set(old);
+        value[at] = bit === 1n ? value[at]! | mask : value[at]! & ~mask;
+        keys.update(args[1]!, value);
+      }
+      reply.integer(wasSet ? 1 : 0);
+    },
+  },
+  {
+    name: "getbit",
+    arity: 3,
+    flags: ["readonly", "fast"],
+    keys: [keyAt(1, "RO", "access")],
+    group: "bitmap",
+    categories: ["bitmap"],
+    summary: "Returns a bit.",
+    syntax: "key offset:integer",
+    evaluate: (keys, args, reply) => {
+      const offset = bitOffset(args[2]!);
+      const byte = keys.get(args[1]!)?.[Math.floor(offset / 8)] ?? 0;
+      reply.integer((byte >> (7 - (offset % 8))) & 1);
+    },
+  },
+  {
+    name: "bitcount",
+    arity: -2,
+    flags: ["readonly"],
+    keys: [keyAt(1, "RO", "access")],
+    group: "bitmap",
+    categories: ["bitmap"],
+    summary: "Counts the set bits of a value or a part of it.",
+    syntax: "key [start:integer end:integer [BYTE | BIT]]",
+    evaluate: (keys, args, reply) => {
+      const value = keys.get(args[1]!);
+      reply.integer(value === undefined ? 0 : countBits(value, args));
+    },
+  },
+  {
+    name: "bitpos",
+    arity: -3,
+    flags: ["readonly"],
+    keys: [keyAt(1, "RO", "access")],
+    group: "bitmap",
+    categories: ["bitmap"],
+    summary: "Returns the position of the first bit that is set, or clear.",
+    syntax: "key bit:integer [start:integer [end:integer [BYTE | BIT]]]",
+    evaluate: (keys, args, reply) => {
+      const bit = integer(args[2]!);
+      if (bit !== 0 && bit !== 1) throw new CommandError("ERR The bit argument must be 1 or 0.");
+      const value = keys.get(args[1]!);
+      // A missing value is an endless row of clear bits.
+      reply.integer(value === undefined ? -bit : firstBit(value, bit, args));
+    },
+  },
+  {
+    name: "bitop",
+    arity: -4,
+    flags: ["write", "denyoom"],
+    keys: [keyAt(2, "OW", "update"), keysFrom(3, 1, "RO", "access")],
+    group: "bitmap",
+    categories: ["bitmap"],
+    summary: "Stores AND, OR, XOR or NOT of values in a key, and returns the length of the result.",
+    syntax: "operation destkey:key key ...",
+    evaluate: combine,
+  },
+];
+
+const NOTHING = new Uint8Array(0);
+/** Redis' limit of a value, in bits. */
+const OFFSET_MAX = 512 * 1024 * 1024 * 8;
+
+export const BAD_OFFSET = "ERR bit offset is not an integer or out of range";
+
+export function bitOffset(argument: Uint8Array): number {
+  const offset = parseInt64(argument);
+  if (offset === undefined || offset < 0n || offset >= OFFSET_MAX) throw new CommandError(BAD_OFFSET);
+  return Number(offset);
+}
+
+/** Whether a range is given in bits. */
+function isInBits(unit: Uint8Array | undefined): boolean {
+  const name = unit === undefined ? "BYTE" : optionName(unit);
+  if (name !== "BIT" && name !== "BYTE") throw new CommandError(SYNTAX_ERROR);
+  return name === "BIT";
+}
+
+/** A range of bits, its end included. `first` and `last` may count from the end. */
+function bitRange(
+  value: Uint8Array,
+  first: number,
+  last: number,
+  inBits: boolean,
+): readonly [number, number] {
+  const length = inBits ? value.length * 8 : value.length;
+  const start = Math.max(0, first < 0 ? length + first : first);
+  const end = Math.min(length - 1, Math.max(0, last < 0 ? length + last : last));
+  return inBits ? [start, end] : [start * 8, end * 8 + 7];
+}
+
+function countBits(value: Uint8Array, args: Arguments): number {
+  if (args.length === 2) return countIn(value, 0, value.length * 8 - 1);
+  if (args.length !== 4 && args.length !== 5) throw new CommandError(SYNTAX_ERROR);
+  const first = integer(args[2]!);
+  const last = integer(args[3]!);
+  if (first < 0 && last < 0 && first > last) return 0;
+  return countIn(value, ...bitRange(value, first, last, isInBits(args[4])));
+}
+
+function countIn(value: Uint8Array, start: number, end: number): number {
+  if (start > end) return 0;
+  const firstByte = start >> 3;
+  const lastByte = end >> 3;
+  let count = 0;
+  for (let at = firstByte; at <= lastByte; at++) {
+    let byte = value[at]!;
+    if (at === firstByte) byte &= 0xff >> (start & 7);
+    if (at === lastByte) byte &= 0xff << (7 - (end & 7));
+    for (; byte !== 0; byte &= byte - 1) count++;
+  }
+  return count;
+}
+
+function firstBit(value: Uint8Array, bit: number, args: Arguments): number {
+  if (args.length > 6) throw new CommandError(SYNTAX_ERROR);
+  const first = args.length > 3 ? integer(args[3]!) : 0;
+  const inBits = isInBits(args[5]);
+  const last = args.length > 4 ? integer(args[4]!) : -1;
+  const [start, end] = bitRange(value, first, last, inBits);
+  if (start > end || value.length === 0) return -1;
+  // Bytes without the bit are skipped as a whole.
+  const skipped = bit === 1 ? 0x00 : 0xff;
+  for (let at = start; at <= end; ) {
+    const byte = value[at >> 3]!;
+    if ((at & 7) === 0 && byte === skipped) at += 8;
+    else if (((byte >> (7 - (at & 7))) & 1) === bit) return at;
+    else at++;
+  }
+  // Clear bits follow the end of a value, unless the range has an end.
+  return bit === 0 && args.length <= 4 ? value.length * 8 : -1;
+}
+
+const OPERATIONS: Readonly<Record<string, (a: number, b: number) => number>> = {
+  AND: (a, b) => a & b,
+  OR: (a, b) => a | b,
+  XOR: (a, b) => a ^ b,
+};
+
+function combine(keys: KeyAccess, args: Arguments, reply: RespWriter): void {
+  const name = optionName(args[1]!);
+  const isNot = name === "NOT";
+  const operation = OPERATIONS[name];
+  if (operation === undefined && !isNot) throw new CommandError(SYNTAX_ERROR);
+  if (isNot && args.length !== 4) {
+    throw new CommandError("ERR BITOP NOT must be called with a single source key.");
+  }
+  const [first, ...others] = withoutRepeatedPairs(args.slice(3));
+  let result = new Uint8Array(keys.get(first!) ?? NOTHING);
+  if (isNot) for (let i = 0; i < result.length; i++) result[i] = ~result[i]!;
+  for (const key of others) {
+    const source = keys.get(key) ?? NOTHING;
+    if (source.length > result.length) result = new Uint8Array(result.buffer.transfer(source.length));
+    for (let i = 0; i < source.length; i++) result[i] = operation!(result[i]!, source[i]!);
+    if (name === "AND") result.fill(0, source.length);
+  }
+  if (result.length > 0) keys.set(args[2]!, result);
+  else keys.delete(args[2]!);
+  reply.integer(result.length);
+}
+
+/** Keeps each key once or twice, by the parity of its count. The result is the same, and the stored data bounds the work. */
+function withoutRepeatedPairs(keys: readonly Uint8Array[]): readonly Uint8Array[] {
+  const groups = Map.groupBy(keys, (key) => Buffer.from(key).toString("latin1"));
+  return [...groups.values()].flatMap((group) => group.slice(0, 2 - (group.length % 2)));
+}

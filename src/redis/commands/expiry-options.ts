@@ -1,0 +1,54 @@
+/** Expiry times in Redis commands: in seconds or milliseconds, from now or since the Unix epoch. */
+import type { Expiry } from "../../../protocol/messages.ts";
+import { parseInt64 } from "../../data/integer.ts";
+import { NOT_AN_INTEGER } from "../errors.ts";
+
+/** What a write does to the expiry of its key. */
+export interface ExpiryChange<Kind extends Expiry = Expiry> {
+  readonly expiry: Kind;
+  readonly expiryMs: number;
+}
+export type ExpiryTime = ExpiryChange<"after" | "at">;
+
+export const CLEAR: ExpiryChange<"clear"> = { expiry: "clear", expiryMs: 0 };
+export const KEEP: ExpiryChange<"keep"> = { expiry: "keep", expiryMs: 0 };
+/** A time in the past, which deletes the key at once. */
+export const EXPIRED: ExpiryTime = { expiry: "at", expiryMs: 0 };
+
+const UNITS = {
+  EX: { expiry: "after", ms: 1000n },
+  PX: { expiry: "after", ms: 1n },
+  EXAT: { expiry: "at", ms: 1000n },
+  PXAT: { expiry: "at", ms: 1n },
+} as const;
+export type Unit = keyof typeof UNITS;
+
+export const isUnit = (option: string): option is Unit => Object.hasOwn(UNITS, option);
+
+const INT64_MIN = -(1n << 63n);
+const INT64_MAX = (1n << 63n) - 1n;
+const MS_MAX = BigInt(Number.MAX_SAFE_INTEGER);
+
+/**
+ * Reads `time`, an argument of `command`. `allowed`: SET and GETEX take a `positive` time only. EXPIRE takes `any`, and one in the
+ * past gives `EXPIRED`. `nowMs`: since the Unix epoch.
+ */
+export function parseTime(
+  unit: Unit,
+  time: Uint8Array,
+  allowed: "positive" | "any",
+  command: string,
+  nowMs: number,
+): ExpiryTime | { readonly error: string } {
+  const value = parseInt64(time);
+  if (value === undefined) return { error: NOT_AN_INTEGER };
+  const invalid = { error: `ERR invalid expire time in '${command}' command` };
+  if (allowed === "positive" && value <= 0n) return invalid;
+  const { expiry, ms } = UNITS[unit];
+  const timeMs = value * ms;
+  const baseMs = expiry === "after" ? BigInt(Math.floor(nowMs)) : 0n;
+  if (timeMs < INT64_MIN || timeMs > INT64_MAX - baseMs) return invalid;
+  if (timeMs <= 0n) return EXPIRED;
+  // Redis accepts 64-bit times. Ours end in the year 287396, and later ones are lowered to that.
+  return { expiry, expiryMs: Number(timeMs < MS_MAX ? timeMs : MS_MAX) };
+}

@@ -1,0 +1,266 @@
+/** Commands on the expiry of keys. */
+import { ANY_DEADLINE, type DeadlineCondition, NO_SESSION } from "../../../protocol/messages.ts";
+import { ScatterGather } from "../../server/redis/connection/scatter-gather.ts";
+import type { CommandContext } from "../../server/redis/context.ts";
+import { type Arguments, optionName, shownText } from "../arguments.ts";
+import { type CommandRow, keyAt } from "../command.ts";
+import { SYNTAX_ERROR } from "../errors.ts";
+import { SHAPE, type Shape } from "../reply-shapes.ts";
+import { CLEAR, EXPIRED, type ExpiryChange, isUnit, parseTime, type Unit } from "./expiry-options.ts";
+
+export const EXPIRY_COMMANDS: readonly CommandRow[] = [
+  expireCommand("expire", "EX", "seconds:integer", "Makes a key expire after a number of seconds."),
+  expireCommand(
+    "pexpire",
+    "PX",
+    "milliseconds:integer",
+    "Makes a key expire after a number of milliseconds.",
+  ),
+  expireCommand(
+    "expireat",
+    "EXAT",
+    "unix-time-seconds:unix-time",
+    "Makes a key expire at a time in seconds since the Unix epoch.",
+  ),
+  expireCommand(
+    "pexpireat",
+    "PXAT",
+    "unix-time-milliseconds:unix-time",
+    "Makes a key expire at a time in milliseconds since the Unix epoch.",
+  ),
+  ttlCommand(
+    "ttl",
+    "left",
+    SHAPE.seconds,
+    "Returns the seconds until a key expires; -1 if it never does, -2 if it does not exist.",
+  ),
+  ttlCommand(
+    "pttl",
+    "left",
+    SHAPE.integer,
+    "Returns the milliseconds until a key expires; -1 if it never does, -2 if it does not exist.",
+  ),
+  ttlCommand(
+    "expiretime",
+    "at",
+    SHAPE.seconds,
+    "Returns when a key expires, in seconds since the Unix epoch; -1 if it never does, -2 if it does not exist.",
+  ),
+  ttlCommand(
+    "pexpiretime",
+    "at",
+    SHAPE.integer,
+    "Returns when a key expires, in milliseconds since the Unix epoch; -1 if it never does, -2 if it does not exist.",
+  ),
+  {
+    name: "persist",
+    arity: 2,
+    flags: ["write", "fast"],
+    keys: [keyAt(1, "RW", "update")],
+    group: "generic",
+    categories: ["keyspace"],
+    summary: "Removes the expiry of a key.",
+    syntax: "key",
+    run: (context, args, slot) => changeExpiry(context, args, slot, CLEAR, ANY_EXPIRY, SHAPE.flag),
+  },
+  {
+    name: "setex",
+    arity: 4,
+    flags: ["write", "denyoom"],
+    keys: [keyAt(1, "OW", "update")],
+    group: "string",
+    categories: ["string"],
+    summary: "Sets the value of a key that expires after a number of seconds.",
+    syntax: "key seconds:integer value",
+    run: (context, args, slot) => setWithExpiry(context, args, slot, "setex", "EX"),
+  },
+  {
+    name: "psetex",
+    arity: 4,
+    flags: ["write", "denyoom"],
+    keys: [keyAt(1, "OW", "update")],
+    group: "string",
+    categories: ["string"],
+    summary: "Sets the value of a key that expires after a number of milliseconds.",
+    syntax: "key milliseconds:integer value",
+    run: (context, args, slot) => setWithExpiry(context, args, slot, "psetex", "PX"),
+  },
+  {
+    name: "getex",
+    arity: -2,
+    flags: ["write", "fast"],
+    keys: [keyAt(1, "RW", "access", "update")],
+    alsoReads: true,
+    group: "string",
+    categories: ["string"],
+    summary: "Returns the value of a key, and changes its expiry.",
+    syntax:
+      "key [EX seconds:integer | PX milliseconds:integer | EXAT unix-time-seconds:unix-time | " +
+      "PXAT unix-time-milliseconds:unix-time | PERSIST]",
+    run: getAndExpire,
+  },
+  {
+    name: "getdel",
+    arity: 2,
+    flags: ["write", "fast"],
+    keys: [keyAt(1, "RW", "access", "delete")],
+    group: "string",
+    categories: ["string"],
+    summary: "Returns the value of a key, and deletes the key.",
+    syntax: "key",
+    run: (context, args, slot) => changeExpiry(context, args, slot, EXPIRED, ANY_DEADLINE, SHAPE.oldValue),
+  },
+];
+
+function expireCommand(name: string, unit: Unit, timeSyntax: string, summary: string): CommandRow {
+  return {
+    name,
+    arity: -3,
+    flags: ["write", "fast"],
+    keys: [keyAt(1, "RW", "update")],
+    group: "generic",
+    categories: ["keyspace"],
+    summary,
+    syntax: `key ${timeSyntax} [NX | XX | GT | LT]`,
+    run: (context, args, slot) => expire(context, args, slot, name, unit),
+  };
+}
+
+function ttlCommand(name: string, form: "left" | "at", shape: Shape, summary: string): CommandRow {
+  return {
+    name,
+    arity: 2,
+    flags: ["readonly", "fast"],
+    keys: [keyAt(1, "RO", "access")],
+    group: "generic",
+    categories: ["keyspace"],
+    tips: form === "left" ? ["nondeterministic_output"] : [],
+    summary,
+    syntax: "key",
+    run: (context, args, slot) =>
+      context.request({ kind: "ttl", key: args[1]!, form, consistency: "linearizable" }, slot, shape),
+  };
+}
+
+function expire(context: CommandContext, args: Arguments, slot: number, name: string, unit: Unit): void {
+  const condition = parseCondition(args);
+  if (typeof condition === "string") {
+    context.error(slot, condition);
+    return;
+  }
+  const time = parseTime(unit, args[2]!, "any", name, context.server.clock.wallMs());
+  if ("error" in time) context.error(slot, time.error);
+  else changeExpiry(context, args, slot, time, condition, SHAPE.flag);
+}
+
+/** Changes the expiry of the key `args[1]`. Shape `oldValue` returns its value, any other whether the expiry changed. */
+/** Only a key that expires. Any other is not changed, which WATCH would notice. */
+const ANY_EXPIRY: DeadlineCondition = { ...ANY_DEADLINE, ifSome: true };
+
+function changeExpiry(
+  context: CommandContext,
+  args: Arguments,
+  slot: number,
+  { expiry, expiryMs }: ExpiryChange<"clear" | "after" | "at">,
+  condition: DeadlineCondition,
+  shape: Shape,
+): void {
+  const answersOld = shape === SHAPE.oldValue;
+  context.request(
+    { kind: "expire", stamp: NO_SESSION, key: args[1]!, expiry, expiryMs, condition, answersOld },
+    slot,
+    shape,
+  );
+}
+
+/** Reads the options of `EXPIRE key time`, or returns the error. */
+function parseCondition(args: Arguments): DeadlineCondition | string {
+  let ifNone = false;
+  let ifSome = false;
+  let ifLater = false;
+  let ifEarlier = false;
+  for (let i = 3; i < args.length; i++) {
+    const option = optionName(args[i]!);
+    if (option === "NX") ifNone = true;
+    else if (option === "XX") ifSome = true;
+    else if (option === "GT") ifLater = true;
+    else if (option === "LT") ifEarlier = true;
+    else return `ERR Unsupported option ${shownText(args[i]!)}`;
+  }
+  if (ifNone && (ifSome || ifLater || ifEarlier)) {
+    return "ERR NX and XX, GT or LT options at the same time are not compatible";
+  }
+  if (ifLater && ifEarlier) return "ERR GT and LT options at the same time are not compatible";
+  return { ifNone, ifSome, ifLater, ifEarlier };
+}
+
+function setWithExpiry(
+  context: CommandContext,
+  args: Arguments,
+  slot: number,
+  name: string,
+  unit: Unit,
+): void {
+  const time = parseTime(unit, args[2]!, "positive", name, context.server.clock.wallMs());
+  if ("error" in time) {
+    context.error(slot, time.error);
+    return;
+  }
+  context.request(
+    {
+      kind: "putWith",
+      stamp: NO_SESSION,
+      key: args[1]!,
+      value: args[3]!,
+      condition: "always",
+      expiry: time.expiry,
+      expiryMs: time.expiryMs,
+      answersOld: false,
+    },
+    slot,
+    SHAPE.okOrNull,
+  );
+}
+
+function getAndExpire(context: CommandContext, args: Arguments, slot: number): void {
+  let unit: Unit | "PERSIST" | undefined;
+  let time: Uint8Array | undefined;
+  for (let i = 2; i < args.length; i++) {
+    const option = optionName(args[i]!);
+    const isSecond = unit !== undefined && unit !== option;
+    if (isSecond || !(option === "PERSIST" || (isUnit(option) && i + 1 < args.length))) {
+      context.error(slot, SYNTAX_ERROR);
+      return;
+    }
+    unit = option;
+    if (option !== "PERSIST") time = args[++i]!;
+  }
+  if (unit === undefined) {
+    context.request({ kind: "get", key: args[1]!, consistency: "linearizable" }, slot, SHAPE.value);
+    return;
+  }
+  const change =
+    unit === "PERSIST" ? CLEAR : parseTime(unit, time!, "positive", "getex", context.server.clock.wallMs());
+  if ("error" in change) failIfPresent(context, args, slot, change.error);
+  else {
+    const condition = unit === "PERSIST" ? ANY_EXPIRY : ANY_DEADLINE;
+    changeExpiry(context, args, slot, change, condition, SHAPE.oldValue);
+  }
+}
+
+/** Redis checks the time of GETEX only if the key exists. */
+function failIfPresent(context: CommandContext, args: Arguments, slot: number, error: string): void {
+  let isPresent = false;
+  new ScatterGather(context, slot, 1, {
+    request: () => ({ kind: "exists", key: args[1]!, consistency: "linearizable" }),
+    collect: (_index, response) => {
+      if (response.kind !== "boolean") return undefined;
+      isPresent = response.value;
+      return 0;
+    },
+    reply: (writer) => {
+      if (isPresent) writer.error(error);
+      else writer.nullBulk();
+    },
+  });
+}

@@ -1,0 +1,44 @@
+import type { PutCondition } from "../../../protocol/messages.ts";
+import { type Arguments, optionName } from "../arguments.ts";
+import { SYNTAX_ERROR } from "../errors.ts";
+import { CLEAR, type ExpiryChange, isUnit, KEEP, parseTime, type Unit } from "./expiry-options.ts";
+
+/** The options of `SET key value`. */
+export interface SetOptions extends ExpiryChange {
+  readonly condition: PutCondition;
+  readonly returnsOld: boolean;
+}
+
+/** Reads the options of `SET key value`. Like Redis, it checks the syntax before the time. `nowMs`: since the Unix epoch. */
+export function parseSetOptions(args: Arguments, nowMs: number): SetOptions | { readonly error: string } {
+  let condition: PutCondition = "always";
+  let returnsOld = false;
+  let expiry: Unit | "KEEPTTL" | undefined;
+  let time: Uint8Array | undefined;
+  for (let i = 3; i < args.length; i++) {
+    const option = optionName(args[i]!);
+    if (option === "NX" || option === "XX") {
+      const wanted = option === "NX" ? "ifAbsent" : "ifPresent";
+      if (condition !== "always" && condition !== wanted) return { error: SYNTAX_ERROR };
+      condition = wanted;
+    } else if (option === "GET") {
+      returnsOld = true;
+    } else if (option === "KEEPTTL") {
+      if (time !== undefined) return { error: SYNTAX_ERROR };
+      expiry = option;
+    } else {
+      // Redis accepts the same unit twice, and takes the later time.
+      const isValid = isUnit(option) && (expiry === undefined || expiry === option) && i + 1 < args.length;
+      if (!isValid) return { error: SYNTAX_ERROR };
+      expiry = option;
+      time = args[++i]!;
+    }
+  }
+  const change =
+    expiry === undefined
+      ? CLEAR
+      : expiry === "KEEPTTL"
+        ? KEEP
+        : parseTime(expiry, time!, "positive", "set", nowMs);
+  return "error" in change ? change : { condition, returnsOld, ...change };
+}

@@ -1,0 +1,210 @@
+/** Commands on parts of values. They run on the leader of their key, next to the value. */
+import type { RespWriter } from "../../../protocol/resp.ts";
+import { parseInt64 } from "../../data/integer.ts";
+import { fromUtf8, utf8 } from "../../lib/bytes.ts";
+import { CommandError, checkLength, type KeyAccess } from "../../server/redis/key-access.ts";
+import { type Arguments, optionName, parseCount } from "../arguments.ts";
+import { type CommandRow, keyAt, keysFrom } from "../command.ts";
+import { NOT_AN_INTEGER, SYNTAX_ERROR, wrongArity } from "../errors.ts";
+import { addLongDoubles, formatLongDouble, parseLongDouble } from "../long-double.ts";
+import { longestCommonSubsequence } from "./lcs.ts";
+
+export const SUBSTRING_COMMANDS: readonly CommandRow[] = [
+  {
+    name: "append",
+    arity: 3,
+    flags: ["write", "denyoom", "fast"],
+    keys: [keyAt(1, "RW", "insert")],
+    group: "string",
+    categories: ["string"],
+    summary: "Appends to the value of a key, and returns the new length.",
+    syntax: "key value",
+    evaluate: (keys, args, reply) => {
+      const old = keys.get(args[1]!) ?? NOTHING;
+      checkLength(old.length + args[2]!.length);
+      const value = new Uint8Array(old.length + args[2]!.length);
+      value.set(old);
+      value.set(args[2]!, old.length);
+      keys.update(args[1]!, value);
+      reply.integer(value.length);
+    },
+  },
+  rangeCommand("getrange", "Returns a part of a value, from one byte to another; -1 is the last byte."),
+  rangeCommand("substr", "The same as GETRANGE."),
+  {
+    name: "setrange",
+    arity: 4,
+    flags: ["write", "denyoom"],
+    keys: [keyAt(1, "RW", "update")],
+    group: "string",
+    categories: ["string"],
+    summary: "Overwrites a part of a value from an offset on, and returns the new length.",
+    syntax: "key offset:integer value",
+    evaluate: setRange,
+  },
+  {
+    name: "incrbyfloat",
+    arity: 3,
+    flags: ["write", "denyoom", "fast"],
+    keys: [keyAt(1, "RW", "access", "update")],
+    group: "string",
+    categories: ["string"],
+    summary: "Adds a floating point number to the one in a key.",
+    syntax: "key increment:double",
+    evaluate: (keys, args, reply) => {
+      const before = parseLongDouble(fromUtf8(keys.get(args[1]!) ?? ZERO));
+      const change = parseLongDouble(fromUtf8(args[2]!));
+      if (before === undefined || change === undefined)
+        throw new CommandError("ERR value is not a valid float");
+      const sum = addLongDoubles(before, change);
+      if (sum === undefined) throw new CommandError("ERR increment would produce NaN or Infinity");
+      const value = utf8(formatLongDouble(sum));
+      keys.update(args[1]!, value);
+      reply.bulk(value);
+    },
+  },
+  {
+    name: "msetnx",
+    arity: -3,
+    flags: ["write", "denyoom"],
+    keys: [keysFrom(1, 2, "OW", "insert")],
+    group: "string",
+    categories: ["string"],
+    tips: ["request_policy:multi_shard", "response_policy:agg_min"],
+    summary: "Sets the values of keys if none of them exists. All must lie in one shard.",
+    syntax: "(key value) ...",
+    evaluate: (keys, args, reply) => {
+      if (args.length % 2 === 0) throw new CommandError(wrongArity("msetnx"));
+      for (let i = 1; i < args.length; i += 2) {
+        if (!keys.exists(args[i]!)) continue;
+        reply.integer(0);
+        return;
+      }
+      for (let i = 1; i < args.length; i += 2) keys.set(args[i]!, args[i + 1]!);
+      reply.integer(1);
+    },
+  },
+  {
+    name: "lcs",
+    arity: -3,
+    flags: ["readonly"],
+    keys: [{ first: 1, last: 1, step: 1, flags: ["RO", "access"] }],
+    group: "string",
+    categories: ["string"],
+    summary: "Returns the longest common subsequence of two values.",
+    syntax: "key1:key key2:key [LEN] [IDX] [MINMATCHLEN len:integer] [WITHMATCHLEN]",
+    evaluate: commonSubsequence,
+  },
+];
+
+const NOTHING = new Uint8Array(0);
+const ZERO = utf8("0");
+
+function rangeCommand(name: string, summary: string): CommandRow {
+  return {
+    name,
+    arity: 4,
+    flags: ["readonly"],
+    keys: [keyAt(1, "RO", "access")],
+    group: "string",
+    categories: ["string"],
+    summary,
+    syntax: "key start:integer end:integer",
+    evaluate: (keys, args, reply) => {
+      const first = integer(args[2]!);
+      const last = integer(args[3]!);
+      const value = keys.get(args[1]!) ?? NOTHING;
+      const [start, end] = rangeOf(first, last, value.length);
+      reply.bulk(value.subarray(start, end + 1));
+    },
+  };
+}
+
+/** The range from `first` to `last` in something of `length`, where -1 is the end. It is empty if its start is behind its end. */
+export function rangeOf(first: number, last: number, length: number): readonly [start: number, end: number] {
+  if (first < 0 && last < 0 && first > last) return [0, -1];
+  const start = Math.max(0, first < 0 ? length + first : first);
+  const end = Math.min(length - 1, Math.max(0, last < 0 ? length + last : last));
+  return start > end ? [0, -1] : [start, end];
+}
+
+/** Throws `CommandError` if an argument is no integer. */
+export function integer(argument: Uint8Array): number {
+  const value = parseCount(argument);
+  if (value === undefined) throw new CommandError(NOT_AN_INTEGER);
+  return value;
+}
+
+function setRange(keys: KeyAccess, args: Arguments, reply: RespWriter): void {
+  const [, key, , part] = args as [Uint8Array, Uint8Array, Uint8Array, Uint8Array];
+  const offset = integer(args[2]!);
+  if (offset < 0) throw new CommandError("ERR offset is out of range");
+  const old = keys.get(key) ?? NOTHING;
+  if (part.length === 0) {
+    reply.integer(old.length);
+    return;
+  }
+  checkLength(offset + part.length);
+  const value = new Uint8Array(Math.max(old.length, offset + part.length));
+  value.set(old);
+  value.set(part, offset);
+  keys.update(key, value);
+  reply.integer(value.length);
+}
+
+interface LcsOptions {
+  readonly wantsLength: boolean;
+  readonly wantsMatches: boolean;
+  readonly withLengths: boolean;
+  readonly lengthMin: number;
+}
+
+function lcsOptionsOf(args: Arguments): LcsOptions {
+  let [wantsLength, wantsMatches, withLengths, lengthMin] = [false, false, false, 0];
+  for (let i = 3; i < args.length; i++) {
+    const option = optionName(args[i]!);
+    if (option === "LEN") wantsLength = true;
+    else if (option === "IDX") wantsMatches = true;
+    else if (option === "WITHMATCHLEN") withLengths = true;
+    else if (option === "MINMATCHLEN" && i + 1 < args.length) {
+      const value = parseInt64(args[++i]!);
+      if (value === undefined) throw new CommandError(NOT_AN_INTEGER);
+      lengthMin = Math.max(0, Number(value));
+    } else throw new CommandError(SYNTAX_ERROR);
+  }
+  if (wantsLength && wantsMatches) {
+    throw new CommandError("ERR If you want both the length and indexes, please just use IDX.");
+  }
+  return { wantsLength, wantsMatches, withLengths, lengthMin };
+}
+
+function commonSubsequence(keys: KeyAccess, args: Arguments, reply: RespWriter): void {
+  // The first value is borrowed.
+  const a = new Uint8Array(keys.get(args[1]!) ?? NOTHING);
+  const b = keys.get(args[2]!) ?? NOTHING;
+  const { wantsLength, wantsMatches, withLengths, lengthMin } = lcsOptionsOf(args);
+  const found = longestCommonSubsequence(a, b, !wantsLength);
+  if (wantsLength) {
+    reply.integer(found.length);
+    return;
+  }
+  if (!wantsMatches) {
+    reply.bulk(found.bytes);
+    return;
+  }
+  const matches = found.matches.filter(({ length }) => length >= lengthMin);
+  reply.mapHeader(2);
+  reply.text("matches");
+  reply.arrayHeader(matches.length);
+  for (const { inA, inB, length } of matches) {
+    reply.arrayHeader(withLengths ? 3 : 2);
+    for (const start of [inA, inB]) {
+      reply.arrayHeader(2);
+      reply.integer(start);
+      reply.integer(start + length - 1);
+    }
+    if (withLengths) reply.integer(length);
+  }
+  reply.text("len");
+  reply.integer(found.length);
+}

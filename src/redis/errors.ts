@@ -1,0 +1,70 @@
+/**
+ * Errors as Redis clients read them. Clients look at the first word, the code:
+ *
+ * | error of the node | code | reason |
+ * |---|---|---|
+ * | NOT_LEADER, UNAVAILABLE, SHUTTING_DOWN | CLUSTERDOWN | Redis Cluster's code when no node serves a slot: nothing was done |
+ * | TIMEOUT | TIMEOUT | Redis has no such code: the write may have happened, or may still happen |
+ * | OVERLOADED | TRYAGAIN | Redis Cluster's code for a temporary refusal: nothing was done, and clients retry |
+ * | READ_ONLY | MISCONF | Redis' code for writes while its disk is full |
+ * | UNAUTHENTICATED, DENIED | NOAUTH, NOPERM | the same meanings |
+ * | CROSS_SHARD | CROSSSLOT | the same meaning |
+ * | NOT_AN_INTEGER | ERR | with Redis' own texts |
+ * | all others | ERR | |
+ */
+import { ERRORS, type ErrorName } from "../../protocol/errors.ts";
+import type { ClientResponse } from "../../protocol/messages.ts";
+
+const CODES: Partial<Record<ErrorName, string>> = {
+  NOT_LEADER: "CLUSTERDOWN",
+  UNAVAILABLE: "CLUSTERDOWN",
+  SHUTTING_DOWN: "CLUSTERDOWN",
+  TIMEOUT: "TIMEOUT",
+  OVERLOADED: "TRYAGAIN",
+  READ_ONLY: "MISCONF",
+  UNAUTHENTICATED: "NOAUTH",
+  DENIED: "NOPERM",
+};
+
+export const NOT_AN_INTEGER = "ERR value is not an integer or out of range";
+export const NO_DATABASE = "ERR DB index is out of range";
+export const SAME_OBJECTS = "ERR source and destination objects are the same";
+export const SYNTAX_ERROR = "ERR syntax error";
+export const CROSS_SLOT = "CROSSSLOT Keys in request don't hash to the same slot";
+/** While the node does not know the shards yet, because it has just started or joined. Clients wait and try again. */
+export const LOADING = "LOADING Redis is loading the dataset in memory";
+export const OTHER_SHARD = `${CROSS_SLOT}; give them a common {hash tag}, or use a database from 1 to 15 (redis://host:port/1)`;
+const OVERFLOW = "ERR increment or decrement would overflow";
+
+/** The error line, without its `-`, for a response that is an error, or of a kind that the command did not expect. */
+export function errorText(response: ClientResponse): string {
+  if (response.kind !== "error") return `ERR the node answered with an unexpected ${response.kind}`;
+  const { error, message } = response;
+  if (error === "NOT_AN_INTEGER") return message.includes("overflow") ? OVERFLOW : NOT_AN_INTEGER;
+  if (error === "CROSS_SHARD") return OTHER_SHARD;
+  return `${CODES[error] ?? "ERR"} ${message}`;
+}
+
+/**
+ * The error line for one failed write of a command whose other writes may have been applied. The codes of retryable errors promise that
+ * nothing was done, so TIMEOUT replaces them.
+ */
+export function partialWriteText(response: ClientResponse): string {
+  if (response.kind !== "error" || !ERRORS[response.error].retryable) return errorText(response);
+  return `TIMEOUT the command may have been applied in part: ${response.message}`;
+}
+
+/** `name`: the command, a subcommand with its container (`client|id`). */
+export function wrongArity(name: string): string {
+  return `ERR wrong number of arguments for '${name}' command`;
+}
+
+/** For a subcommand whose arguments are not as many as it takes, where the arity allows any number. */
+export function wrongSubcommand(container: string, subcommand: string): string {
+  return `ERR unknown subcommand or wrong number of arguments for '${subcommand}'. Try ${container} HELP.`;
+}
+
+/** For an option or feature of Redis that Flotilla does not have. It is refused, never ignored. */
+export function notSupported(what: string): string {
+  return `ERR ${what} is not supported`;
+}

@@ -1,0 +1,218 @@
+/** A Lua 5.1 state that runs scripts as Redis does. `docs/decisions/lua-sandbox.md` describes the design. */
+import type { RespWriter } from "../../../protocol/resp.ts";
+import { fromUtf8, utf8 } from "../../lib/bytes.ts";
+import type { Random } from "../../lib/prng.ts";
+import { BASE_OVERRIDES, CollectorSettings, READ_ONLY_TABLE } from "./base-library.ts";
+import { BIT_LIBRARY } from "./bits.ts";
+import { commandLibrary, type RunningScript, type ScriptCaller } from "./command-library.ts";
+import { JsonLibrary } from "./json.ts";
+import { overrideFunctions, setFunctions } from "./library.ts";
+import { LuaHeap } from "./lua-heap.ts";
+import { LuaInstance } from "./lua-instance.ts";
+import { GLOBALS, LUA_TYPE, REGISTRY } from "./lua-module.ts";
+import { LuaStack } from "./lua-values.ts";
+import { MSGPACK_LIBRARY } from "./msgpack.ts";
+import { PRELUDE } from "./prelude.ts";
+import { REDIS_LIBRARY } from "./redis-library.ts";
+import { beforeZero, writeError, writeList, writeResult } from "./results.ts";
+import { type Script, ScriptStopped } from "./script.ts";
+import { type ScriptLimits, ScriptTimer } from "./script-limits.ts";
+import { ScriptRandom } from "./script-random.ts";
+import { parseShebang } from "./shebang.ts";
+import { STRING_OVERRIDES } from "./string-library.ts";
+import { STRUCT_LIBRARY } from "./struct.ts";
+
+export interface ScriptRun extends ScriptCaller {
+  readonly script: Script;
+  readonly keys: readonly Uint8Array[];
+  readonly argv: readonly Uint8Array[];
+  /** The command is EVAL_RO or EVALSHA_RO. */
+  readonly isRead: boolean;
+}
+
+interface CompiledScript {
+  /** The function's index in Lua's registry. */
+  readonly reference: number;
+  readonly mayWrite: boolean | undefined;
+}
+
+/** WebAssembly memory never shrinks, so an instance that has grown beyond this is replaced. */
+const INSTANCE_BYTES_MAX = 96 * 1024 * 1024;
+const WRITE_FLAG = "ERR Can not execute a script with write flag using *_ro command.";
+
+export class LuaInterpreter {
+  readonly #limits: ScriptLimits;
+  readonly #heap: LuaHeap;
+  readonly #stack: LuaStack;
+  readonly #random: ScriptRandom;
+  readonly #json: JsonLibrary;
+  readonly #collector = new CollectorSettings();
+  readonly #scripts = new Map<string, CompiledScript>();
+  /** References to the functions `run` and `compile` of the prelude. */
+  readonly #run: number;
+  readonly #compile: number;
+  #running: RunningScript | undefined;
+  /** The interpreter must not be used again: a script was stopped in the middle, or it holds too much memory. */
+  needsReset = false;
+
+  constructor(nowMs: () => number, random: Random, limits: ScriptLimits) {
+    const timer = new ScriptTimer(nowMs, limits.runMsMax);
+    const instance = new LuaInstance(timer, () => this.#stack.raise(READ_ONLY_TABLE, 0));
+    this.#limits = limits;
+    this.#heap = new LuaHeap(instance, limits.bytesMax);
+    this.#stack = new LuaStack(instance, timer, limits.bytesMax);
+    this.#random = new ScriptRandom(random);
+    this.#json = new JsonLibrary(this.#stack);
+    this.#openLibraries();
+    this.#runPrelude();
+    this.#compile = instance.module.luaL_ref(this.#stack.state, REGISTRY);
+    this.#run = instance.module.luaL_ref(this.#stack.state, REGISTRY);
+  }
+
+  /** Runs a script and writes its result or its error. Throws `ScriptStopped` if it exceeds a limit. */
+  run(run: ScriptRun, writer: RespWriter): void {
+    this.#withLimits(() => {
+      const script = this.#compiled(run.script);
+      if (script instanceof Uint8Array) writeError(writer, script);
+      else if (run.isRead && script.mayWrite === true) writer.error(WRITE_FLAG);
+      else this.#execute(script, run, writer);
+    });
+  }
+
+  /** The error reply for a script that does not compile; `undefined`: it compiles. */
+  check(script: Script): string | undefined {
+    const compiled = this.#withLimits(() => this.#compiled(script));
+    return compiled instanceof Uint8Array ? fromUtf8(compiled) : undefined;
+  }
+
+  #withLimits<Result>(work: () => Result): Result {
+    const { module, state, timer, instance } = this.#stack;
+    this.needsReset = true;
+    timer.start();
+    try {
+      const result = work();
+      timer.stop();
+      module.lua_settop(state, 0);
+      this.needsReset =
+        this.#scripts.size > this.#limits.scriptsMax ||
+        instance.heap.length > INSTANCE_BYTES_MAX ||
+        this.#heap.exceeds(this.#limits.bytesMax / 4);
+      return result;
+    } catch (error) {
+      // Lua 5.1 does not limit the recursion of its pattern matcher.
+      const isStackOverflow = error instanceof RangeError && error.message.includes("call stack");
+      throw isStackOverflow
+        ? new ScriptStopped("the script overflowed the stack; nothing was changed")
+        : error;
+    } finally {
+      this.#running = undefined;
+    }
+  }
+
+  #execute({ reference, mayWrite }: CompiledScript, run: ScriptRun, writer: RespWriter): void {
+    const stack = this.#stack;
+    const { module, state } = stack;
+    const running: RunningScript = {
+      caller: run,
+      isReadOnly: run.isRead || mayWrite === false,
+      protocolVersion: 2,
+    };
+    this.#running = running;
+    this.#random.reset();
+    this.#json.reset();
+    this.#collector.reset();
+    this.#setArguments(run);
+    module.lua_rawgeti(state, REGISTRY, this.#run);
+    module.lua_rawgeti(state, REGISTRY, reference);
+    this.#callPrelude(3);
+    if (!stack.boolean(-3)) writeError(writer, this.#errorText(run.script));
+    else if (stack.boolean(-2)) writeList(stack, writer, running.protocolVersion);
+    else writeResult(stack, writer, running.protocolVersion);
+  }
+
+  #setArguments({ keys, argv }: ScriptRun): void {
+    const stack = this.#stack;
+    stack.pushCopy(GLOBALS);
+    stack.setReadOnly(-1, false);
+    stack.setField("KEYS", () => stack.pushList(keys));
+    stack.setField("ARGV", () => stack.pushList(argv));
+    stack.setReadOnly(-1, true);
+  }
+
+  /** The error on top of the stack, with the line where it happened. */
+  #errorText({ sha }: Script): Uint8Array {
+    const stack = this.#stack;
+    // Lua reports a string if it could not call the prelude's error handler.
+    if (stack.type(-1) !== LUA_TYPE.table) return Buffer.concat([utf8("ERR "), stack.bytes(-1)]);
+    const text = stack.stringField(-1, "err") ?? utf8("ERR unknown error");
+    const position = stack.stringField(-1, "position");
+    if (position === undefined) return text;
+    return Buffer.concat([beforeZero(text), utf8(` script: ${sha}, on `), position, utf8(".")]);
+  }
+
+  /** The compiled script, or the text of the error. */
+  #compiled({ sha, text }: Script): CompiledScript | Uint8Array {
+    const known = this.#scripts.get(sha);
+    if (known !== undefined) return known;
+    const source = parseShebang(text);
+    if (typeof source === "string") return utf8(source);
+    const stack = this.#stack;
+    stack.module.lua_rawgeti(stack.state, REGISTRY, this.#compile);
+    stack.pushBytes(source.code);
+    this.#callPrelude(2);
+    if (stack.type(-2) === LUA_TYPE.nil) {
+      return Buffer.concat([utf8("ERR Error compiling script (new function): "), stack.bytes(-1)]);
+    }
+    stack.pop(1);
+    const script = { reference: stack.module.luaL_ref(stack.state, REGISTRY), mayWrite: source.mayWrite };
+    this.#scripts.set(sha, script);
+    return script;
+  }
+
+  /** Calls a function of the prelude with one argument. These functions return the errors of scripts as values. */
+  #callPrelude(results: number): void {
+    const stack = this.#stack;
+    if (stack.module.lua_pcall(stack.state, 1, results, 0) !== 0) throw new Error(stack.latin1(-1));
+  }
+
+  #openLibraries(): void {
+    const stack = this.#stack;
+    const { module, state } = stack;
+    // Each of these leaves its table on the stack.
+    module.luaopen_base(state);
+    module.luaopen_table(state);
+    module.luaopen_debug(state);
+    module.luaopen_string(state);
+    overrideFunctions(stack, STRING_OVERRIDES);
+    module.luaopen_math(state);
+    setFunctions(stack, this.#random.library);
+    stack.pushCopy(GLOBALS);
+    overrideFunctions(stack, { ...BASE_OVERRIDES, ...this.#collector.overrides });
+    const redis = { ...REDIS_LIBRARY, ...commandLibrary(() => this.#running!) };
+    const libraries = { redis, bit: BIT_LIBRARY, cmsgpack: MSGPACK_LIBRARY, struct: STRUCT_LIBRARY };
+    for (const [name, library] of Object.entries(libraries)) {
+      stack.setField(name, () => {
+        stack.pushTable();
+        setFunctions(stack, library);
+      });
+    }
+    stack.setField("cjson", () => this.#json.pushInstance());
+    module.lua_settop(state, 0);
+  }
+
+  #runPrelude(): void {
+    const stack = this.#stack;
+    const name = "=redis\0";
+    const at = stack.place(utf8(name + PRELUDE));
+    const status = stack.module.luaL_loadbuffer(stack.state, at + name.length, PRELUDE.length, at);
+    if (status !== 0) throw new Error(stack.latin1(-1));
+    stack.pushTable();
+    setFunctions(stack, {
+      setReadOnly: () => {
+        stack.setReadOnly(1, true);
+        return 0;
+      },
+    });
+    this.#callPrelude(2);
+  }
+}

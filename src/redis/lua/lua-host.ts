@@ -1,0 +1,40 @@
+import type { RespWriter } from "../../../protocol/resp.ts";
+import type { Random } from "../../lib/prng.ts";
+import { LuaInterpreter, type ScriptRun } from "./interpreter.ts";
+import { type Script, ScriptStopped } from "./script.ts";
+import { SCRIPT_LIMITS, type ScriptLimits } from "./script-limits.ts";
+
+/** Creates a Lua interpreter for the first script, and replaces it when it needs a reset. */
+export class LuaHost {
+  readonly #create: () => LuaInterpreter;
+  #interpreter: LuaInterpreter | undefined;
+
+  /** `random` seeds `math.random` for each script. */
+  constructor(nowMs: () => number, random: Random, limits: ScriptLimits = SCRIPT_LIMITS) {
+    this.#create = () => new LuaInterpreter(nowMs, random, limits);
+  }
+
+  /** See `LuaInterpreter.run`. */
+  run(run: ScriptRun, writer: RespWriter): void {
+    this.#use((interpreter) => interpreter.run(run, writer));
+  }
+
+  /** The error reply for a script that does not compile within the limits; `undefined`: it does. */
+  check(script: Script): string | undefined {
+    try {
+      return this.#use((interpreter) => interpreter.check(script));
+    } catch (error) {
+      if (error instanceof ScriptStopped) return `ERR ${error.message}`;
+      throw error;
+    }
+  }
+
+  #use<Result>(work: (interpreter: LuaInterpreter) => Result): Result {
+    this.#interpreter ??= this.#create();
+    try {
+      return work(this.#interpreter);
+    } finally {
+      if (this.#interpreter.needsReset) this.#interpreter = undefined;
+    }
+  }
+}

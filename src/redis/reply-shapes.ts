@@ -1,0 +1,71 @@
+/** How the response to one request becomes the reply of its command. */
+import type { ClientResponse } from "../../protocol/messages.ts";
+import type { RespWriter } from "../../protocol/resp.ts";
+import { unreachable } from "../lib/assert.ts";
+import { errorText } from "./errors.ts";
+
+/** The shape of a reply. A connection keeps one per request in flight, so they are numbers. */
+export const SHAPE = {
+  /** boolean → OK, or null. */
+  okOrNull: 0,
+  /** value → bulk string, or null. */
+  value: 1,
+  /** boolean → 1 or 0. */
+  flag: 2,
+  integer: 3,
+  /** value → its length. */
+  length: 4,
+  /** boolean → string or none. */
+  type: 5,
+  /** As `value`, but from a write, which must not be sent a second time. */
+  oldValue: 6,
+  /** integer in milliseconds → seconds, rounded; negative numbers as they are. */
+  seconds: 7,
+  /** value → the reply itself, as the leader of a shard has written it. */
+  reply: 8,
+} as const;
+export type Shape = (typeof SHAPE)[keyof typeof SHAPE];
+
+/** Writes `response` in `shape`. An error, or a response of another kind than `shape` takes, is written as an error. */
+export function writeResponse(writer: RespWriter, shape: Shape, response: ClientResponse): void {
+  switch (shape) {
+    case SHAPE.okOrNull:
+      if (response.kind !== "boolean") break;
+      if (response.value) writer.simple("OK");
+      else writer.nullBulk();
+      return;
+    case SHAPE.value:
+    case SHAPE.oldValue:
+      if (response.kind !== "value") break;
+      if (response.value === undefined) writer.nullBulk();
+      else writer.bulk(response.value);
+      return;
+    case SHAPE.flag:
+      if (response.kind !== "boolean") break;
+      writer.integer(response.value ? 1 : 0);
+      return;
+    case SHAPE.integer:
+      if (response.kind !== "integer") break;
+      writer.integer(response.value);
+      return;
+    case SHAPE.seconds:
+      if (response.kind !== "integer") break;
+      writer.integer(response.value < 0n ? response.value : (response.value + 500n) / 1000n);
+      return;
+    case SHAPE.length:
+      if (response.kind !== "value") break;
+      writer.integer(response.value?.length ?? 0);
+      return;
+    case SHAPE.reply:
+      if (response.kind !== "value" || response.value === undefined) break;
+      writer.raw(response.value);
+      return;
+    case SHAPE.type:
+      if (response.kind !== "boolean") break;
+      writer.simple(response.value ? "string" : "none");
+      return;
+    default:
+      unreachable(shape, "cannot write a response");
+  }
+  writer.error(errorText(response));
+}

@@ -1,0 +1,420 @@
+/** CLUSTER, for clients that route commands by themselves, and the commands about how a connection behaves in a cluster. */
+
+import type { NodeId } from "../../../../protocol/ids.ts";
+import { SLOTS } from "../../../../protocol/limits.ts";
+import type { NodeStatus, Topology } from "../../../../protocol/messages.ts";
+import type { ReplySink } from "../../../../protocol/request-handler.ts";
+import type { RespWriter } from "../../../../protocol/resp.ts";
+import { shardOfSlot, slotOf } from "../../../../protocol/slots.ts";
+import { fromUtf8 } from "../../../lib/bytes.ts";
+import { type Arguments, parseCount } from "../../../redis/arguments.ts";
+import type { CommandRow, RunCommand } from "../../../redis/command.ts";
+import { errorText, LOADING, NOT_AN_INTEGER, notSupported } from "../../../redis/errors.ts";
+import type { CommandContext, ListItems } from "../context.ts";
+import { RangeScan } from "../scan/range-scan.ts";
+import {
+  type ClusterView,
+  clientView,
+  clusterInfoText,
+  healthOf,
+  nodeLine,
+  rangesByHolders,
+  slotRanges,
+} from "./cluster-views.ts";
+
+/** Subcommands by which people assign slots in Redis Cluster. Flotilla places its shards by itself. */
+const MANUAL_SUBCOMMANDS = [
+  "addslots",
+  "addslotsrange",
+  "bumpepoch",
+  "count-failure-reports",
+  "delslots",
+  "delslotsrange",
+  "failover",
+  "flushslots",
+  "forget",
+  "links",
+  "meet",
+  "myshardid",
+  "replicate",
+  "reset",
+  "saveconfig",
+  "set-config-epoch",
+  "setslot",
+];
+
+export const CLUSTER_COMMANDS: readonly CommandRow[] = [
+  {
+    name: "cluster",
+    arity: -2,
+    flags: [],
+    group: "cluster",
+    summary: "Describes the nodes, and which of them serve which slots and keys.",
+    subcommands: [
+      {
+        name: "slots",
+        arity: 2,
+        flags: ["stale"],
+        group: "cluster",
+        summary: "Returns ranges of slots, each with its leader and other replicas.",
+        run: withTopology(writeSlots),
+      },
+      {
+        name: "shards",
+        arity: 2,
+        flags: ["stale"],
+        group: "cluster",
+        summary: "Returns the slots, grouped by the nodes that hold them.",
+        run: withStatus(writeShards),
+      },
+      {
+        name: "nodes",
+        arity: 2,
+        flags: ["stale"],
+        group: "cluster",
+        summary: "Returns a line for each node.",
+        run: withStatus(writeNodes),
+      },
+      {
+        name: "info",
+        arity: 2,
+        flags: ["stale"],
+        group: "cluster",
+        summary: "Returns the state of the cluster.",
+        run: withTopology((writer, context, topology) =>
+          writer.verbatim(clusterInfoText(context.server.cluster.self, topology)),
+        ),
+      },
+      {
+        name: "myid",
+        arity: 2,
+        flags: ["stale"],
+        group: "cluster",
+        summary: "Returns the id of this node.",
+        run: withTopology((writer, { server: { cluster } }) => writer.text(cluster.hexId(cluster.self))),
+      },
+      {
+        name: "replicas",
+        arity: 3,
+        flags: ["stale"],
+        group: "cluster",
+        summary: "Returns a line for each node that follows a shard of the given leader.",
+        syntax: "node-id",
+        run: withStatus(writeReplicas),
+      },
+      {
+        name: "slaves",
+        arity: 3,
+        flags: ["stale"],
+        group: "cluster",
+        summary: "The same as CLUSTER REPLICAS.",
+        syntax: "node-id",
+        run: withStatus(writeReplicas),
+      },
+      {
+        name: "keyslot",
+        arity: 3,
+        flags: ["stale"],
+        group: "cluster",
+        summary: "Returns the slot of a key.",
+        syntax: "key:string",
+        run: (context, args, slot) => {
+          context.begin(slot).integer(slotOf(args[2]!));
+          context.end(slot);
+        },
+      },
+      {
+        name: "countkeysinslot",
+        arity: 3,
+        flags: ["stale"],
+        isBarrier: true,
+        group: "cluster",
+        summary: "Counts the keys of a slot. It reads all keys of the slot's shard.",
+        syntax: "slot:integer",
+        run: countKeysInSlot,
+      },
+      {
+        name: "getkeysinslot",
+        arity: 4,
+        flags: ["stale"],
+        isBarrier: true,
+        group: "cluster",
+        summary: "Returns keys of a slot. It reads the keys of the slot's shard.",
+        syntax: "slot:integer count:integer",
+        run: getKeysInSlot,
+      },
+      ...MANUAL_SUBCOMMANDS.map(refusedSubcommand),
+    ],
+  },
+  {
+    name: "readonly",
+    arity: 1,
+    flags: ["loading", "stale", "fast"],
+    isBarrier: true,
+    group: "cluster",
+    categories: ["connection"],
+    summary: "This node's replica serves the reads of this connection from now on. It may lag behind.",
+    run: (context, _args, slot) => setReadsStale(context, slot, true),
+  },
+  {
+    name: "readwrite",
+    arity: 1,
+    flags: ["loading", "stale", "fast"],
+    isBarrier: true,
+    group: "cluster",
+    categories: ["connection"],
+    summary: "Ends READONLY.",
+    run: (context, _args, slot) => setReadsStale(context, slot, false),
+  },
+  {
+    name: "asking",
+    arity: 1,
+    flags: ["fast"],
+    group: "cluster",
+    categories: ["connection"],
+    summary: "Has no effect: a shard never has two owners, so no node answers ASK.",
+    run: (context, _args, slot) => context.simple(slot, "OK"),
+  },
+];
+
+function refusedSubcommand(name: string): CommandRow {
+  return {
+    name,
+    arity: -2,
+    flags: ["stale"],
+    group: "cluster",
+    summary: "Returns an error: the cluster places its shards by itself.",
+    run: (context, _args, slot) => context.error(slot, notSupported(`CLUSTER ${name.toUpperCase()}`)),
+  };
+}
+
+function setReadsStale(context: CommandContext, slot: number, readsStale: boolean): void {
+  context.readsStale = readsStale;
+  context.simple(slot, "OK");
+}
+
+/** A command whose reply `write` makes of the topology. */
+function withTopology(
+  write: (writer: RespWriter, context: CommandContext, topology: Topology, args: Arguments) => void,
+): RunCommand {
+  return (context, args, slot) => {
+    const topology = context.server.cluster.topology();
+    const writer = context.begin(slot);
+    if (topology === undefined) writer.error(LOADING);
+    else write(writer, context, topology, args);
+    context.end(slot);
+  };
+}
+
+/** The same, for a reply that also needs this node's status: its replicas, and its connections to other nodes. */
+function withStatus(
+  write: (
+    writer: RespWriter,
+    context: CommandContext,
+    topology: Topology,
+    status: NodeStatus,
+    args: Arguments,
+  ) => void,
+): RunCommand {
+  return (context, args, slot) => {
+    const sink: ReplySink = {
+      reply: (_requestId, response) => {
+        if (response.kind !== "nodeStatus") {
+          context.error(slot, errorText(response));
+          return;
+        }
+        const { status } = response;
+        withTopology((writer, _context, topology) => write(writer, context, topology, status, args))(
+          context,
+          args,
+          slot,
+        );
+      },
+    };
+    context.server.handler.execute({ kind: "status", scope: "node" }, sink, 0, "forward");
+  };
+}
+
+/** Writes `[first, last, leader, replica, ...]` for each range. Slots of a new cluster without a known replica are left out. */
+function writeSlots(writer: RespWriter, context: CommandContext, topology: Topology): void {
+  const ranges = slotRanges(viewFor(context, topology)).filter(({ leader }) => leader !== null);
+  writer.arrayHeader(ranges.length);
+  for (const { first, last, leader, followers } of ranges) {
+    writer.arrayHeader(3 + followers.length);
+    writer.integer(first);
+    writer.integer(last);
+    for (const node of [leader!, ...followers]) writeEndpoint(writer, context, node);
+  }
+}
+
+function writeEndpoint(writer: RespWriter, { server: { cluster } }: CommandContext, node: NodeId): void {
+  const endpoint = cluster.endpointOf(node);
+  writer.arrayHeader(4);
+  writer.text(endpoint?.host ?? "");
+  writer.integer(endpoint?.port ?? 0);
+  writer.text(cluster.hexId(node));
+  writer.mapHeader(0);
+}
+
+function writeShards(
+  writer: RespWriter,
+  context: CommandContext,
+  topology: Topology,
+  status: NodeStatus,
+): void {
+  const { cluster } = context.server;
+  const view = viewFor(context, topology);
+  const groups = rangesByHolders(view);
+  const known = { cluster, peers: status.peers };
+  writer.arrayHeader(groups.length);
+  for (const ranges of groups) {
+    const { first, leader, followers } = ranges[0]!;
+    const shard = shardOfSlot(first, view.shards.length);
+    const replica = status.shards.find((one) => one.shard === shard);
+    const { copies } = view.shards[shard]!;
+    writer.mapHeader(2);
+    writer.text("slots");
+    writer.arrayHeader(2 * ranges.length);
+    for (const range of ranges) {
+      writer.integer(range.first);
+      writer.integer(range.last);
+    }
+    const nodes = leader === null ? followers : [leader, ...followers];
+    writer.text("nodes");
+    writer.arrayHeader(nodes.length);
+    for (const node of nodes) {
+      const endpoint = cluster.endpointOf(node);
+      writer.mapHeader(7);
+      writeText(writer, "id", cluster.hexId(node));
+      writer.text("port");
+      writer.integer(endpoint?.port ?? 0);
+      writeText(writer, "ip", endpoint?.host ?? "");
+      writeText(writer, "endpoint", endpoint?.host ?? "");
+      writeText(writer, "role", node === leader ? "master" : "replica");
+      writer.text("replication-offset");
+      writer.integer(replica?.commitIndex ?? 0);
+      writeText(writer, "health", healthOf(known, node, replica, copies));
+    }
+  }
+}
+
+function writeText(writer: RespWriter, name: string, value: string): void {
+  writer.text(name);
+  writer.text(value);
+}
+
+function writeNodes(
+  writer: RespWriter,
+  context: CommandContext,
+  topology: Topology,
+  status: NodeStatus,
+): void {
+  const view = viewOf(context, topology, status);
+  writer.verbatim(topology.nodes.map(({ id }) => `${nodeLine(view, id)}\n`).join(""));
+}
+
+function writeReplicas(
+  writer: RespWriter,
+  context: CommandContext,
+  topology: Topology,
+  status: NodeStatus,
+  args: Arguments,
+): void {
+  const wanted = fromUtf8(args[2]!);
+  const leader = topology.nodes.find(({ id }) => context.server.cluster.hexId(id) === wanted)?.id;
+  if (leader === undefined) {
+    writer.error(`ERR Unknown node ${wanted}`);
+    return;
+  }
+  const view = viewOf(context, topology, status);
+  const led = slotRanges(view.topology).filter((range) => range.leader === leader);
+  const followers = [...new Set(led.flatMap((range) => range.followers))];
+  writer.arrayHeader(followers.length);
+  for (const node of followers) writer.text(nodeLine(view, node));
+}
+
+function viewFor({ server }: CommandContext, topology: Topology): Topology {
+  return clientView(topology, server.redirect, server.cluster.self);
+}
+
+function viewOf(context: CommandContext, topology: Topology, status: NodeStatus): ClusterView {
+  const { server } = context;
+  return {
+    cluster: server.cluster,
+    topology: viewFor(context, topology),
+    peers: status.peers,
+    wallMs: server.clock.wallMs(),
+  };
+}
+
+function countKeysInSlot(context: CommandContext, args: Arguments, slot: number): void {
+  const wanted = parseCount(args[2]!);
+  if (wanted === undefined) {
+    context.error(slot, NOT_AN_INTEGER);
+    return;
+  }
+  if (wanted < 0 || wanted >= SLOTS) {
+    context.error(slot, "ERR Invalid slot");
+    return;
+  }
+  let count = 0;
+  visitSlot(context, slot, wanted, {
+    visit: () => {
+      count++;
+      return 0;
+    },
+    isDone: () => false,
+    reply: (writer) => writer.integer(count),
+  });
+}
+
+function getKeysInSlot(context: CommandContext, args: Arguments, slot: number): void {
+  const wanted = parseCount(args[2]!);
+  const keysMax = parseCount(args[3]!);
+  if (wanted === undefined || keysMax === undefined) {
+    context.error(slot, NOT_AN_INTEGER);
+    return;
+  }
+  if (wanted < 0 || wanted >= SLOTS || keysMax < 0) {
+    context.error(slot, "ERR Invalid slot or number of keys");
+    return;
+  }
+  const found: Uint8Array[] = [];
+  visitSlot(context, slot, wanted, {
+    visit: (key) => {
+      if (found.length >= keysMax) return 0;
+      found.push(new Uint8Array(key));
+      return key.length;
+    },
+    isDone: () => found.length >= keysMax,
+    reply: found,
+  });
+}
+
+/** Visits the keys of the slot `wanted`. Keys are stored in the order of their bytes, so all keys of its shard are read. */
+function visitSlot(
+  context: CommandContext,
+  slot: number,
+  wanted: number,
+  steps: {
+    visit(key: Uint8Array): number;
+    isDone(): boolean;
+    readonly reply: ListItems | ((writer: RespWriter) => void);
+  },
+): void {
+  const topology = context.server.cluster.topology();
+  if (topology === undefined) {
+    context.error(slot, LOADING);
+    return;
+  }
+  new RangeScan(context, slot, {
+    start: new Uint8Array(0),
+    end: undefined,
+    limit: Number.POSITIVE_INFINITY,
+    keysOnly: true,
+    shard: shardOfSlot(wanted, topology.shards.length),
+    visit: ({ key }) => (slotOf(key) === wanted ? steps.visit(key) : 0),
+    isDone: steps.isDone,
+    reply: steps.reply,
+  });
+}

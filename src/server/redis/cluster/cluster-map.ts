@@ -1,0 +1,103 @@
+/**
+ * Where the keys of Redis commands belong. In mode `forward` any node serves any command and forwards what another node
+ * leads. In mode `moved` (`--redirect moved`) clients route by themselves, as with Redis Cluster: a command that another node
+ * leads is answered `MOVED`, one whose keys lie in several slots `CROSSSLOT`. Correctness does not depend on these answers:
+ * leaders change, and a command that was sent here by mistake is forwarded.
+ *
+ * `ASK` does not exist here. Redis needs it while a slot moves and has two owners. Here a shard moves by changing the members
+ * of its Raft group, which has at most one leader throughout.
+ */
+import { createHash } from "node:crypto";
+import type { NodeId } from "../../../../protocol/ids.ts";
+import type { ClientResponse, ShardPlace, Topology } from "../../../../protocol/messages.ts";
+import type { ReplySink, RequestHandler } from "../../../../protocol/request-handler.ts";
+import { shardOfSlot, slotOf } from "../../../../protocol/slots.ts";
+import type { Clock } from "../../../env/env.ts";
+import { parseAddress } from "../../../lib/address.ts";
+import { type Arguments, type KeyPositions, lastKeyIn } from "../../../redis/arguments.ts";
+import { CROSS_SLOT } from "../../../redis/errors.ts";
+
+export type RedirectMode = "forward" | "moved";
+
+/** How old the cached topology may be. Asking for it costs more than routing a command, even with many shards. */
+const AGE_MS_MAX = 10;
+
+/** The topology that this node knows, cached so that a command can look at it without waiting. */
+export class ClusterMap implements ReplySink {
+  readonly self: NodeId;
+  readonly #handler: RequestHandler;
+  readonly #clock: Pick<Clock, "nowMs">;
+  #topology: Topology | undefined;
+  #askedMs = Number.NEGATIVE_INFINITY;
+  readonly #hexIds = new Map<NodeId, string>();
+
+  constructor(self: NodeId, handler: RequestHandler, clock: Pick<Clock, "nowMs">) {
+    this.self = self;
+    this.#handler = handler;
+    this.#clock = clock;
+  }
+
+  /**
+   * `undefined` while the node starts, or has joined and does not know the shards yet. An empty list of slots would make
+   * cluster clients forget every node that they know.
+   */
+  topology(): Topology | undefined {
+    const nowMs = this.#clock.nowMs();
+    if (nowMs - this.#askedMs >= AGE_MS_MAX) {
+      this.#askedMs = nowMs;
+      const known = this.#topology?.view;
+      this.#handler.execute({ kind: "topology", known, subscribe: false }, this, 0, "redirect");
+    }
+    return this.#topology?.shards.length === 0 ? undefined : this.#topology;
+  }
+
+  reply(_requestId: number, response: ClientResponse): void {
+    if (response.kind !== "topology") return;
+    if (response.topology.clusterId !== this.#topology?.clusterId) this.#hexIds.clear();
+    this.#topology = response.topology;
+  }
+
+  /** The address of `node` for clients. */
+  endpointOf(node: NodeId): { readonly host: string; readonly port: number } | undefined {
+    const address = this.#topology?.nodes.find(({ id }) => id === node)?.address;
+    return address === undefined ? undefined : parseAddress(address);
+  }
+
+  /** The id of `node` in Redis Cluster's form, 40 hexadecimal digits. Every node computes the same, and it never changes. */
+  hexId(node: NodeId): string {
+    let id = this.#hexIds.get(node);
+    if (id === undefined) {
+      id = createHash("sha1").update(`${this.#topology?.clusterId}/${node}`).digest("hex");
+      this.#hexIds.set(node, id);
+    }
+    return id;
+  }
+
+  /**
+   * The error `MOVED` or `CROSSSLOT` for a command that this node should not serve; `undefined` if it should. `readsStale`: the
+   * connection said READONLY, so this node may serve reads of a shard that it only follows.
+   */
+  redirectOf(
+    command: KeyPositions & { readonly isRead: boolean },
+    args: Arguments,
+    readsStale: boolean,
+  ): string | undefined {
+    if (command.firstKey === 0) return undefined;
+    const slot = slotOf(args[command.firstKey]!);
+    const last = lastKeyIn(args, command);
+    for (let i = command.firstKey + command.keyStep; i <= last; i += command.keyStep) {
+      if (slotOf(args[i]!) !== slot) return CROSS_SLOT;
+    }
+    const place = this.#placeOf(slot);
+    // Without a leader there is no node to redirect to: the command waits for one, as a forwarded command does.
+    if (place === undefined || place.leader === null || place.leader === this.self) return undefined;
+    if (readsStale && command.isRead && place.replicas.includes(this.self)) return undefined;
+    const endpoint = this.endpointOf(place.leader);
+    return endpoint === undefined ? undefined : `MOVED ${slot} ${endpoint.host}:${endpoint.port}`;
+  }
+
+  #placeOf(slot: number): ShardPlace | undefined {
+    const topology = this.topology();
+    return topology?.shards[shardOfSlot(slot, topology.shards.length)];
+  }
+}

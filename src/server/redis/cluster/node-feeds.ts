@@ -1,0 +1,193 @@
+/**
+ * Passes what happens on all nodes to one that wants to know. It asks each other node, which gathers bytes and answers as soon as it has
+ * some, so that the next question follows.
+ */
+import { ByteWriter, CborReader } from "../../../../protocol/cbor.ts";
+import { appendCommand, nextCommand } from "../../../../protocol/command-list.ts";
+import type { NodeId } from "../../../../protocol/ids.ts";
+import type { RedisClients } from "../../../../protocol/messages.ts";
+import type { ReplySink, RequestHandler } from "../../../../protocol/request-handler.ts";
+import type { Clock } from "../../../env/env.ts";
+import { concatBytes, fromUtf8, utf8 } from "../../../lib/bytes.ts";
+import type { Arguments } from "../../../redis/arguments.ts";
+import type { ClusterMap, RedirectMode } from "./cluster-map.ts";
+
+export type FeedSubject = "commands" | "keyEvents";
+
+export interface FeedServer {
+  readonly clock: Clock;
+  readonly handler: RequestHandler;
+  readonly cluster: Pick<ClusterMap, "self" | "topology">;
+  readonly redirect: RedirectMode;
+}
+
+/** A node that has nothing to say answers after this time, so that the asking node notices when it is lost. */
+const WAIT_MS = 1_000;
+/** Without a question for this long, a node forgets the feed of another one. */
+const FORGET_MS = 5_000;
+/** Most bytes that wait for the next question of another node. What comes then is left out. */
+const WAITING_BYTES_MAX = 4 * 1024 * 1024;
+
+/** Asks all other nodes. */
+export class FeedReader {
+  readonly #server: FeedServer;
+  readonly #subject: FeedSubject;
+  readonly #id: Uint8Array;
+  readonly #options: Uint8Array;
+  readonly #take: (bytes: Uint8Array) => void;
+  readonly #asked = new Set<NodeId>();
+  #isStopped = false;
+
+  /** `id` is unique among the feeds of all nodes. `take` gets what nodes answer. */
+  constructor(
+    server: FeedServer,
+    subject: FeedSubject,
+    id: string,
+    options: Arguments,
+    take: (bytes: Uint8Array) => void,
+  ) {
+    this.#server = server;
+    this.#subject = subject;
+    this.#id = utf8(id);
+    this.#take = take;
+    const writer = new ByteWriter(256);
+    appendCommand(writer, options);
+    this.#options = writer.copy();
+  }
+
+  /** `ready` is called once all nodes that are up take part. */
+  start(ready: () => void): void {
+    // Cluster clients ask each node themselves.
+    if (this.#server.redirect === "moved") ready();
+    else this.#askNewNodes(ready);
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  /** Asks the nodes that it does not ask yet, now and every second. */
+  #askNewNodes(ready: () => void): void {
+    if (this.#isStopped) return;
+    const { clock, cluster } = this.#server;
+    let missing = 1;
+    const arrived = (): void => {
+      missing--;
+      if (missing === 0) ready();
+    };
+    for (const { id, isUp } of cluster.topology()?.nodes ?? []) {
+      if (id === cluster.self || !isUp || this.#asked.has(id)) continue;
+      missing++;
+      this.#asked.add(id);
+      this.#ask(id, arrived);
+    }
+    arrived();
+    clock.timer(WAIT_MS, () => this.#askNewNodes(() => {}));
+  }
+
+  #ask(node: NodeId, answered: () => void): void {
+    const { clock, handler } = this.#server;
+    const sink: ReplySink = {
+      reply: (_requestId, response) => {
+        if (response.kind === "value" && !this.#isStopped) {
+          if (response.value !== undefined && response.value.length > 0) this.#take(response.value.slice());
+          // The handler must not be called from within its own response.
+          clock.endOfTurn(() => this.#ask(node, () => {}));
+        } else {
+          this.#asked.delete(node);
+        }
+        answered();
+      },
+    };
+    const request = { kind: "redisClients", node, subject: this.#subject } as const;
+    handler.execute({ ...request, name: this.#id, content: this.#options }, sink, 0, "forward");
+  }
+}
+
+/** The feeds that other nodes read from this one. `Filter`: what one of them wants to know. */
+export class OtherFeeds<Filter> {
+  readonly #clock: Clock;
+  readonly #filterOf: (options: Arguments) => Filter;
+  /** By the id that the other node gave it. */
+  readonly #feeds = new Map<string, Feed<Filter>>();
+
+  constructor(clock: Clock, filterOf: (options: Arguments) => Filter) {
+    this.#clock = clock;
+    this.#filterOf = filterOf;
+  }
+
+  get areNone(): boolean {
+    return this.#feeds.size === 0;
+  }
+
+  /** Calls `visit` for each feed, and forgets those that are not read any more. */
+  forEach(visit: (feed: Feed<Filter>) => void): void {
+    for (const [id, feed] of this.#feeds) {
+      if (this.#clock.nowMs() - feed.askedMs > FORGET_MS) this.#feeds.delete(id);
+      else visit(feed);
+    }
+  }
+
+  /** Another node asks for what it has not got yet. */
+  answer({ name, content }: RedisClients, sink: ReplySink, requestId: number): void {
+    const id = fromUtf8(name);
+    const feed = this.#feeds.get(id);
+    if (feed !== undefined) {
+      feed.ask(sink, requestId);
+      return;
+    }
+    const options = nextCommand(new CborReader(new Uint8Array(content))) ?? [];
+    this.#feeds.set(id, new Feed(this.#clock, this.#filterOf(options)));
+    // The first answer tells that this node takes part.
+    sink.reply(requestId, { kind: "value", value: NOTHING, ageMs: 0 });
+  }
+}
+
+const NOTHING = new Uint8Array(0);
+
+/** Keeps what to tell another node until that one asks. */
+export class Feed<Filter> {
+  readonly filter: Filter;
+  /** When the other node asked last, on the monotonic clock. */
+  askedMs: number;
+  readonly #clock: Clock;
+  readonly #parts: Uint8Array[] = [];
+  #bytes = 0;
+  #question: { readonly sink: ReplySink; readonly requestId: number } | undefined;
+
+  constructor(clock: Clock, filter: Filter) {
+    this.#clock = clock;
+    this.filter = filter;
+    this.askedMs = clock.nowMs();
+  }
+
+  ask(sink: ReplySink, requestId: number): void {
+    this.askedMs = this.#clock.nowMs();
+    const question = { sink, requestId };
+    this.#question = question;
+    if (this.#parts.length > 0) this.#answer();
+    else {
+      this.#clock.timer(WAIT_MS, () => {
+        if (this.#question === question) this.#answer();
+      });
+    }
+  }
+
+  add(bytes: Uint8Array): void {
+    if (this.#bytes + bytes.length > WAITING_BYTES_MAX) return;
+    this.#parts.push(bytes);
+    this.#bytes += bytes.length;
+    // One answer has everything of a turn.
+    if (this.#parts.length === 1 && this.#question !== undefined) this.#clock.endOfTurn(() => this.#answer());
+  }
+
+  #answer(): void {
+    const question = this.#question;
+    if (question === undefined) return;
+    this.#question = undefined;
+    const value = concatBytes(this.#parts);
+    this.#parts.length = 0;
+    this.#bytes = 0;
+    question.sink.reply(question.requestId, { kind: "value", value, ageMs: 0 });
+  }
+}

@@ -1,0 +1,84 @@
+import type { ClientResponse } from "../../../../protocol/messages.ts";
+import type { ReplySink, RequestHandler } from "../../../../protocol/request-handler.ts";
+import type { Clock, Env } from "../../../env/env.ts";
+import type { Arguments } from "../../../redis/arguments.ts";
+import { failureResponse } from "../../request-failure.ts";
+
+/** A command in flight on a connection. */
+export interface Execution {
+  readonly client: ReplySink & { fail(execution: Execution, error: unknown): void };
+  readonly slot: number;
+  readonly args: Arguments;
+  /** The callbacks that the command still expects. */
+  pendingCallbacks: number;
+}
+
+/**
+ * Reports an exception to the command that caused it. Commands continue in callbacks, which shards and the event loop call. So commands get a
+ * handler and a clock that remember which command a callback belongs to.
+ */
+export class CommandGuard {
+  readonly handler: RequestHandler;
+  readonly clock: Clock;
+  #current: Execution | undefined;
+
+  constructor(handler: RequestHandler, { clock, log }: Pick<Env, "clock" | "log">) {
+    this.handler = {
+      answerAtOnce: (request) => handler.answerAtOnce?.(request),
+      execute: (request, sink, requestId, routing) => {
+        const execution = this.#current;
+        // A connection catches the exceptions of its own `reply`.
+        if (execution === undefined || sink === execution.client) {
+          handler.execute(request, sink, requestId, routing);
+          return;
+        }
+        const callback = this.#bind((id: number, response: ClientResponse) => sink.reply(id, response));
+        let isPending = true;
+        const reply = (id: number, response: ClientResponse): void => {
+          if (!isPending) return;
+          isPending = false;
+          callback(id, response);
+        };
+        try {
+          handler.execute(request, { reply }, requestId, routing);
+        } catch (error) {
+          if (!isPending) throw error;
+          reply(requestId, failureResponse(error, log));
+        }
+      },
+    };
+    this.clock = {
+      nowMs: () => clock.nowMs(),
+      wallMs: () => clock.wallMs(),
+      timer: (delayMs, callback) => clock.timer(delayMs, callback),
+      endOfTurn: (callback) => clock.endOfTurn(this.#bind(callback)),
+    };
+  }
+
+  /** Runs a step of a command. */
+  run(execution: Execution, step: () => void | Promise<void>): void {
+    const outer = this.#current;
+    this.#current = execution;
+    try {
+      const result = step();
+      if (result instanceof Promise)
+        result.catch((error: unknown) => execution.client.fail(execution, error));
+    } catch (error) {
+      // An outer step of the same command must not continue either.
+      if (outer === execution) throw error;
+      execution.client.fail(execution, error);
+    } finally {
+      this.#current = outer;
+    }
+  }
+
+  #bind<Args extends unknown[]>(callback: (...args: Args) => void): (...args: Args) => void {
+    const execution = this.#current;
+    if (execution === undefined) return callback;
+    execution.pendingCallbacks++;
+    return (...args) => {
+      execution.pendingCallbacks--;
+      this.run(execution, () => callback(...args));
+    };
+  }
+}

@@ -1,0 +1,260 @@
+/** Commands that set up, test or end the connection. */
+
+import type { RespWriter } from "../../../../protocol/resp.ts";
+import { parseInt64 } from "../../../data/integer.ts";
+import { fromUtf8 } from "../../../lib/bytes.ts";
+import { type Arguments, optionName, shownText } from "../../../redis/arguments.ts";
+import type { CommandRow } from "../../../redis/command.ts";
+import { NOT_AN_INTEGER, SYNTAX_ERROR, wrongArity } from "../../../redis/errors.ts";
+import { DEFAULT_USER_NAME } from "../../../security/user.ts";
+import type { CommandContext } from "../context.ts";
+import { REDIS_VERSION } from "../diagnostics/info-text.ts";
+import { clientNameError } from "./client-commands.ts";
+
+export const CONNECTION_COMMANDS: readonly CommandRow[] = [
+  {
+    name: "ping",
+    arity: -1,
+    flags: ["fast"],
+    isCallable: true,
+    group: "connection",
+    categories: ["connection"],
+    tips: ["request_policy:all_shards", "response_policy:all_succeeded"],
+    summary: "Returns PONG, or its argument.",
+    syntax: "[message]",
+    run: ping,
+  },
+  {
+    name: "echo",
+    arity: 2,
+    flags: ["loading", "stale", "fast"],
+    isCallable: true,
+    group: "connection",
+    categories: ["connection"],
+    summary: "Returns its argument.",
+    syntax: "message",
+    run: (context, args, slot) => writeBulk(context, slot, args[1]!),
+  },
+  {
+    name: "quit",
+    arity: -1,
+    flags: ["noscript", "loading", "stale", "fast", "no_auth", "allow_busy"],
+    isBarrier: true,
+    runsInTransaction: true,
+    group: "connection",
+    categories: ["connection"],
+    summary: "Closes the connection.",
+    run: quit,
+  },
+  {
+    name: "reset",
+    arity: 1,
+    flags: ["noscript", "loading", "stale", "fast", "no_auth", "allow_busy"],
+    isBarrier: true,
+    runsInTransaction: true,
+    group: "connection",
+    categories: ["connection"],
+    summary: "Gives the connection the settings of a new one.",
+    run: reset,
+  },
+  {
+    name: "hello",
+    arity: -1,
+    flags: ["noscript", "loading", "stale", "fast", "no_auth", "allow_busy"],
+    isBarrier: true,
+    group: "connection",
+    categories: ["connection"],
+    summary: "Chooses the version of the protocol, 2 or 3, and describes the server.",
+    syntax: "[protover:integer [AUTH username password] [SETNAME clientname]]",
+    run: hello,
+  },
+  {
+    name: "auth",
+    arity: -2,
+    flags: ["noscript", "loading", "stale", "fast", "no_auth", "allow_busy"],
+    isBarrier: true,
+    group: "connection",
+    categories: ["connection"],
+    summary: "Makes the connection act for a user.",
+    syntax: "[username] password",
+    run: auth,
+  },
+  {
+    name: "wait",
+    arity: 3,
+    flags: ["noscript"],
+    isBarrier: true,
+    group: "generic",
+    categories: ["connection"],
+    tips: ["request_policy:all_shards", "response_policy:agg_min"],
+    summary:
+      "Returns how many other nodes have the writes of this connection at least. It never has to wait.",
+    syntax: "numreplicas:integer timeout:integer",
+    run: wait,
+  },
+];
+
+const NOTHING = new Uint8Array(0);
+const WRONG_PASS = "WRONGPASS invalid username-password pair or user is disabled.";
+const HELLO_WITHOUT_AUTH =
+  "NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH <user> <pass> " +
+  "option can be used to authenticate the client and select the RESP protocol version at the same time";
+const NO_PASSWORD_SET =
+  "ERR AUTH <password> called without any password configured for the default user. " +
+  "Are you sure your configuration is correct?";
+
+function writeBulk(context: CommandContext, slot: number, bytes: Uint8Array): void {
+  context.begin(slot).bulk(bytes);
+  context.end(slot);
+}
+
+/** A write is answered when a majority of its shard's replicas has it. */
+function wait(context: CommandContext, args: Arguments, slot: number): void {
+  const timeout = parseInt64(args[2]!);
+  if (parseInt64(args[1]!) === undefined) context.error(slot, NOT_AN_INTEGER);
+  else if (timeout === undefined) context.error(slot, "ERR timeout is not an integer or out of range");
+  else if (timeout < 0n) context.error(slot, "ERR timeout is negative");
+  else {
+    const shards = context.server.cluster.topology()?.shards ?? [];
+    const others = shards.map(({ replicas, copies }) => Math.floor((replicas.length - copies.length) / 2));
+    context.begin(slot).integer(Math.max(0, Math.min(...others)));
+    context.end(slot);
+  }
+}
+
+function ping(context: CommandContext, args: Arguments, slot: number): void {
+  if (args.length > 2) context.error(slot, wrongArity("ping"));
+  else if (context.isSubscribed && context.protocolVersion === 2) {
+    const writer = context.begin(slot);
+    writer.arrayHeader(2);
+    writer.text("pong");
+    writer.bulk(args[1] ?? NOTHING);
+    context.end(slot);
+  } else if (args.length === 1) context.simple(slot, "PONG");
+  else writeBulk(context, slot, args[1]!);
+}
+
+function quit(context: CommandContext, _args: Arguments, slot: number): void {
+  context.simple(slot, "OK");
+  context.quit();
+}
+
+function reset(context: CommandContext, _args: Arguments, slot: number): void {
+  context.identity.reset();
+  context.name = "";
+  context.database = undefined;
+  context.readsStale = false;
+  context.transaction = undefined;
+  context.watched = [];
+  context.server.subscriptions.removeAll(context);
+  context.server.monitors.remove(context);
+  context.isSubscribed = false;
+  context.protocolVersion = 2;
+  context.setReplies("on", slot);
+  context.simple(slot, "RESET");
+}
+
+async function auth(context: CommandContext, args: Arguments, slot: number): Promise<void> {
+  const isForDefault = args.length === 2;
+  const user = isForDefault ? DEFAULT_USER_NAME : fromUtf8(args[1]!);
+  const { users } = context.server.access;
+  const needsNone = users.some(({ name, needsPassword }) => name === DEFAULT_USER_NAME && !needsPassword);
+  if (args.length > 3) context.error(slot, SYNTAX_ERROR);
+  else if (isForDefault && needsNone) context.error(slot, NO_PASSWORD_SET);
+  else {
+    const error = await logIn(context, user, args.at(-1)!, "AUTH");
+    if (error === undefined) context.simple(slot, "OK");
+    else context.error(slot, error);
+  }
+}
+
+/** The error if the connection does not act for `user` now. */
+async function logIn(
+  context: CommandContext,
+  user: string,
+  password: Uint8Array,
+  command: string,
+): Promise<string | undefined> {
+  const result = await context.identity.logIn(user, password);
+  if (result === "done") return undefined;
+  context.server.access.note({
+    reason: "auth",
+    object: command,
+    user,
+    client: context.identity.client,
+    info: context.describe(),
+  });
+  if (context.identity.hasFailed) context.quit();
+  return result === "busy" ? "TRYAGAIN too many attempts to authenticate; try again later" : WRONG_PASS;
+}
+
+/** The options of HELLO. */
+interface Greeting {
+  readonly version: 2 | 3;
+  readonly name: string | undefined;
+  readonly login: { readonly user: string; readonly password: Uint8Array } | undefined;
+}
+
+async function hello(context: CommandContext, args: Arguments, slot: number): Promise<void> {
+  const greeting = greetingOf(context, args);
+  const login = typeof greeting === "string" ? undefined : greeting.login;
+  const error = login === undefined ? undefined : await logIn(context, login.user, login.password, "HELLO");
+  if (typeof greeting === "string" || error !== undefined) {
+    context.error(slot, error ?? (greeting as string));
+    return;
+  }
+  if (!context.server.access.isOpen && context.identity.user === undefined) {
+    context.error(slot, HELLO_WITHOUT_AUTH);
+    return;
+  }
+  const { version, name } = greeting;
+  context.protocolVersion = version;
+  if (name !== undefined) context.name = name;
+  writeHello(context.begin(slot), context);
+  context.end(slot);
+}
+
+/** What HELLO asks for, or its error. */
+function greetingOf({ protocolVersion }: CommandContext, args: Arguments): Greeting | string {
+  let version = protocolVersion;
+  let name: string | undefined;
+  let login: Greeting["login"];
+  if (args.length > 1) {
+    const wanted = parseInt64(args[1]!);
+    if (wanted === undefined) return "ERR Protocol version is not an integer or out of range";
+    if (wanted !== 2n && wanted !== 3n) return "NOPROTO unsupported protocol version";
+    version = wanted === 3n ? 3 : 2;
+  }
+  for (let i = 2; i < args.length; i++) {
+    const option = optionName(args[i]!);
+    if (option === "AUTH" && i + 2 < args.length) {
+      login = { user: fromUtf8(args[i + 1]!), password: args[i + 2]! };
+      i += 2;
+    } else if (option === "SETNAME" && i + 1 < args.length) {
+      name = fromUtf8(args[++i]!);
+      const error = clientNameError(name);
+      if (error !== undefined) return error;
+    } else {
+      return `ERR Syntax error in HELLO option '${shownText(args[i]!)}'`;
+    }
+  }
+  return { version, name, login };
+}
+
+function writeHello(writer: RespWriter, { id, protocolVersion, server }: CommandContext): void {
+  writer.mapHeader(7);
+  writer.text("server");
+  writer.text("redis");
+  writer.text("version");
+  writer.text(REDIS_VERSION);
+  writer.text("proto");
+  writer.integer(protocolVersion);
+  writer.text("id");
+  writer.integer(id);
+  writer.text("mode");
+  writer.text(server.redirect === "moved" ? "cluster" : "standalone");
+  writer.text("role");
+  writer.text("master");
+  writer.text("modules");
+  writer.arrayHeader(0);
+}

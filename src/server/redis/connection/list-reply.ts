@@ -1,0 +1,44 @@
+import type { RespWriter } from "../../../../protocol/resp.ts";
+import type { ListItems } from "../context.ts";
+
+/** Limits of what is written in one step. */
+const STEP_ITEMS = 1000;
+const STEP_BYTES = 256 * 1024;
+
+/** The reply to a command on many keys. A long one is written in steps, between which other clients are served. */
+export class ListReply {
+  readonly #items: ListItems;
+  readonly reservedBytes: number;
+  /** The next item; -1: the header. */
+  #next = -1;
+
+  constructor(items: ListItems, reservedBytes: number) {
+    this.#items = items;
+    this.reservedBytes = reservedBytes;
+  }
+
+  /** Whether a single step writes the whole list. */
+  get isShort(): boolean {
+    return this.#items.length <= STEP_ITEMS && this.reservedBytes <= STEP_BYTES;
+  }
+
+  /** Writes the next items. Returns whether the list is complete. */
+  write(writer: RespWriter): boolean {
+    const items = this.#items;
+    if (this.#next < 0) {
+      writer.arrayHeader(items.length);
+      this.#next = 0;
+    }
+    const end = Math.min(items.length, this.#next + STEP_ITEMS);
+    for (let bytes = 0; this.#next < end && bytes < STEP_BYTES; this.#next++) {
+      const item = items.at(this.#next);
+      if (item === undefined) {
+        writer.nullBulk();
+      } else {
+        writer.bulk(item);
+        bytes += item.length;
+      }
+    }
+    return this.#next === items.length;
+  }
+}

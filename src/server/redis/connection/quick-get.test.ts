@@ -1,0 +1,124 @@
+import { expect, test } from "bun:test";
+import { keyspaceId } from "../../../../protocol/ids.ts";
+import { pushableClock } from "../../../../test/support/server/pushable-clock.ts";
+import { RawClient } from "../../../../test/support/server/raw-client.ts";
+import { serverPerTest } from "../../../../test/support/server/test-server.ts";
+import { waitFor } from "../../../../test/support/server/wait-for.ts";
+import { utf8 } from "../../../lib/bytes.ts";
+
+const start = serverPerTest();
+
+/** As client libraries write it: only such a GET is answered in the short way. */
+const written = (command: string): string => {
+  const words = command.split(" ");
+  return `*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join("")}`;
+};
+
+test.each([
+  ["a pipeline", ["GET a", "GET b", "SET b 2", "GET b", "GET c"]],
+  ["a transaction", ["MULTI", "GET a", "SET a 2", "GET a", "EXEC", "GET a"]],
+  ["another database", ["SELECT other", "GET a", "SELECT 0", "GET a"]],
+  ["RESP3", ["GET b", "HELLO 3 SETNAME x", "GET b", "GET a"]],
+  ["subscriptions", ["SUBSCRIBE news", "GET a", "UNSUBSCRIBE news", "GET a"]],
+  [
+    "suppressed replies",
+    ["CLIENT REPLY OFF", "GET a", "CLIENT REPLY ON", "CLIENT REPLY SKIP", "GET a", "GET a"],
+  ],
+  ["a reader of replicas", ["READONLY", "GET a", "READWRITE", "GET a"]],
+])("%s: a GET has the reply of an inline one", async (_what, commands) => {
+  const server = await start();
+  const replies: string[] = [];
+  for (const write of [written, (command: string) => `${command}\r\n`]) {
+    server.handler.values.clear();
+    server.handler.values.set("a", utf8("1"));
+    server.handler.keyspaces = [{ id: keyspaceId(1), name: "other", mode: "raft", colocated: false }];
+    const client = await RawClient.connect(server.port);
+    client.write(`${commands.map(write).join("")}${write("ECHO end")}`);
+    await client.until(() => client.received.toString().endsWith("$3\r\nend\r\n"));
+    replies.push(client.received.toString().replace(/(id\r\n:)\d+/, "$1"));
+    client.close();
+  }
+  expect(replies[0]).toBe(replies[1]!);
+  expect(replies[0]).toContain("$1\r\n1\r\n");
+});
+
+test("a GET is counted, shown to monitors and held back by a pause", async () => {
+  const server = await start();
+  server.handler.values.set("a", utf8("1"));
+  const client = await RawClient.connect(server.port);
+  const other = await RawClient.connect(server.port);
+  client.write(written("GET a") + written("GET b"));
+  await client.expect("$1\r\n1\r\n$-1\r\n");
+  other.write("INFO everything\r\n");
+  await other.until(() => other.received.includes("cmdstat_get"));
+  expect(other.received.toString()).toMatch(/keyspace_hits:1\r\nkeyspace_misses:1/);
+  expect(other.received.toString()).toMatch(/cmdstat_get:calls=2,/);
+
+  other.write("CONFIG SET slowlog-log-slower-than 0\r\n");
+  await other.until(() => other.received.toString().endsWith("+OK\r\n"));
+  client.write(written("GET a"));
+  await client.expect("$1\r\n1\r\n");
+  other.write("SLOWLOG GET 1\r\n");
+  await other.until(() => other.received.includes("*2\r\n$3\r\nGET\r\n$1\r\na\r\n"));
+
+  other.write("MONITOR\r\n");
+  await other.until(() => other.received.toString().endsWith("+OK\r\n"));
+  client.write(written("GET a"));
+  await other.until(() => other.received.toString().endsWith('"GET" "a"\r\n'));
+  await client.expect("$1\r\n1\r\n");
+
+  other.write("RESET\r\n");
+  await other.until(() => other.received.toString().endsWith("+RESET\r\n"));
+  const admin = await RawClient.connect(server.port);
+  const manage = async (command: string): Promise<void> => {
+    admin.write(`CLIENT ${command}\r\n`);
+    expect(await admin.expect("+OK\r\n")).toBe("+OK\r\n");
+  };
+  for (const [kind, commands, replies] of [
+    ["ALL", written("GET a"), "$1\r\n1\r\n"],
+    ["WRITE", written("SET a 2") + written("GET a"), "+OK\r\n$1\r\n2\r\n"],
+  ] as const) {
+    await manage(`PAUSE 100000 ${kind}`);
+    const { executed } = server.handler;
+    client.write(commands);
+    // After the second reply the server has certainly received what was written before the first.
+    await manage("SETNAME one");
+    await manage("SETNAME two");
+    expect(server.handler.executed).toBe(executed);
+    await manage("UNPAUSE");
+    expect(await client.expect(replies)).toBe(replies);
+  }
+});
+
+test("a GET is a complete first request", async () => {
+  const clock = pushableClock();
+  const { port, server, handler } = await start({ handshakeMsMax: 1_000 }, { clock });
+  handler.values.set("a", utf8("1"));
+  const client = await RawClient.connect(port);
+  client.write(written("GET a"));
+  await client.expect("$1\r\n1\r\n");
+  const silent = await RawClient.connect(port);
+  await waitFor(() => server.connections === 2);
+  clock.push(2_000);
+  await silent.end();
+  expect(server.connections).toBe(1);
+  client.write(written("GET a"));
+  expect(await client.expect("$1\r\n1\r\n")).toBe("$1\r\n1\r\n");
+});
+
+test("what a client does not read takes little memory", async () => {
+  const { port, server, handler } = await start({ replyBytesPause: 64 * 1024 });
+  handler.values.set("a", new Uint8Array(60_000));
+  const client = await RawClient.connect(port);
+  client.pause();
+  client.write(written("GET a").repeat(10_000));
+  let before = -1;
+  // The buffers of the operating system fill up first.
+  await waitFor(() => {
+    const isStill = handler.executed === before;
+    before = handler.executed;
+    return isStill && before > 0;
+  });
+  const { used } = server.queues.find(({ name }) => name === "unreadAnswers")!;
+  expect(used).toBeLessThan(256 * 1024);
+});

@@ -1,0 +1,395 @@
+import { expect, test } from "bun:test";
+import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from "../../../../protocol/limits.ts";
+import type { Executed } from "../../../../test/support/server/map-handler.ts";
+import { pushableClock } from "../../../../test/support/server/pushable-clock.ts";
+import { RawClient } from "../../../../test/support/server/raw-client.ts";
+import { serverPerTest, type TestServer } from "../../../../test/support/server/test-server.ts";
+import { waitFor } from "../../../../test/support/server/wait-for.ts";
+import { systemClock } from "../../../env/system-clock.ts";
+import { utf8 } from "../../../lib/bytes.ts";
+import { seededRandom } from "../../../lib/prng.ts";
+
+const start = serverPerTest();
+const hold = (server: TestServer): Executed[] => {
+  const held: Executed[] = [];
+  server.handler.held = held;
+  return held;
+};
+
+test("replies have the order of the commands, whatever the order of the responses", async () => {
+  const seed = Number(process.env.SEED ?? Date.now() % 1_000_000);
+  console.log(`answers in random order: SEED=${seed}`);
+  const random = seededRandom(seed);
+  const server = await start();
+  const held = hold(server);
+  for (let i = 0; i < 100; i++) server.handler.values.set(`k${i}`, utf8(`v${i}`));
+  const client = await RawClient.connect(server.port);
+  let sent = "";
+  let expected = "";
+  let asked = 0;
+  for (let i = 0; i < 100; i++) {
+    const kind = random.below(5);
+    if (kind === 0) {
+      sent += `ECHO e${i}\r\n`;
+      expected += `$${`e${i}`.length}\r\ne${i}\r\n`;
+    } else if (kind === 1) {
+      sent += `nonsense ${i}\r\n`;
+      expected += `-ERR unknown command 'nonsense', with args beginning with: '${i}' \r\n`;
+    } else if (kind === 2) {
+      sent += `EXISTS k${i} nothing k${i}\r\n`;
+      expected += ":2\r\n";
+      asked += 3;
+    } else {
+      sent += `GET k${i}\r\n`;
+      expected += `$${`v${i}`.length}\r\nv${i}\r\n`;
+      asked += 1;
+    }
+  }
+  client.write(sent);
+  await waitFor(() => held.length === asked);
+  expect(held.every(({ routing }) => routing === "forward")).toBe(true);
+  while (held.length > 0) server.handler.release(held.splice(random.below(held.length), 1)[0]!);
+  expect(await client.expect(expected)).toBe(expected);
+});
+
+test("a reply waits for those of earlier commands", async () => {
+  const server = await start();
+  const held = hold(server);
+  const client = await RawClient.connect(server.port);
+  client.write("GET a\r\nPING\r\n");
+  await waitFor(() => held.length === 1);
+  const witness = await RawClient.connect(server.port);
+  witness.write("PING\r\n");
+  await witness.expect("+PONG\r\n");
+  expect(client.received.length).toBe(0);
+  server.handler.release(held[0]!);
+  expect(await client.expect("$-1\r\n+PONG\r\n")).toBe("$-1\r\n+PONG\r\n");
+});
+
+test("a read waits for earlier writes of its key, a write for earlier reads of its key, and other commands do not wait", async () => {
+  const server = await start();
+  const held = hold(server);
+  const client = await RawClient.connect(server.port);
+  client.write("SET a 1\r\nSET a 2\r\nGET b\r\nGET a\r\nGET c\r\n");
+  await waitFor(() => held.length === 3);
+  expect(held.map(({ request }) => request.kind)).toEqual(["put", "put", "get"]);
+  server.handler.release(held[2]!);
+  server.handler.release(held[0]!);
+  server.handler.release(held[1]!);
+  await waitFor(() => held.length === 5);
+  server.handler.release(held[3]!);
+  server.handler.release(held[4]!);
+  expect(await client.expect("+OK\r\n+OK\r\n$-1\r\n$1\r\n2\r\n$-1\r\n")).toBe(
+    "+OK\r\n+OK\r\n$-1\r\n$1\r\n2\r\n$-1\r\n",
+  );
+
+  held.length = 0;
+  client.write("GET a\r\nSET a 3\r\nMGET a b\r\nDEL a b\r\n");
+  const kinds: string[] = [];
+  for (const count of [1, 1, 2, 2]) {
+    await waitFor(() => held.length === count);
+    kinds.push(held.map(({ request }) => request.kind).join("+"));
+    for (const executed of held.splice(0)) server.handler.release(executed);
+  }
+  expect(kinds).toEqual(["get", "put", "get+get", "delete+delete"]);
+  const expected = "$1\r\n2\r\n+OK\r\n*2\r\n$1\r\n3\r\n$-1\r\n:1\r\n";
+  expect(await client.expect(expected)).toBe(expected);
+});
+
+test("HELLO changes the protocol after the replies of earlier commands", async () => {
+  const server = await start();
+  const held = hold(server);
+  const client = await RawClient.connect(server.port);
+  client.write("GET a\r\nHELLO 3\r\nGET a\r\n");
+  await waitFor(() => held.length === 1);
+  server.handler.release(held[0]!);
+  await waitFor(() => held.length === 2);
+  server.handler.release(held[1]!);
+  await client.until(() => client.received.toString().endsWith("_\r\n"));
+  expect(client.received.toString()).toStartWith("$-1\r\n%7\r\n");
+});
+
+test("commands may arrive one byte at a time", async () => {
+  const { port } = await start();
+  const client = await RawClient.connect(port);
+  for (const byte of utf8("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$5\r\nva\r\nl\r\nGET k\r\n")) {
+    client.write(Uint8Array.of(byte));
+    await waitFor(() => client.unsentBytes === 0);
+  }
+  expect(await client.expect("+OK\r\n$5\r\nva\r\nl\r\n")).toBe("+OK\r\n$5\r\nva\r\nl\r\n");
+});
+
+test.each([
+  ["a number as argument", "*1\r\n:1\r\n", "-ERR Protocol error: expected '$', got ':'\r\n"],
+  ["too many arguments", "*99999999999\r\n", "-ERR Protocol error: invalid multibulk length\r\n"],
+  ["no number", "*x\r\n", "-ERR Protocol error: invalid multibulk length\r\n"],
+  [
+    "too long an argument",
+    `*1\r\n$${VALUE_BYTES_MAX + 1}\r\n`,
+    "-ERR Protocol error: invalid bulk length\r\n",
+  ],
+  ["a missing argument", "*1\r\n$-1\r\n", "-ERR Protocol error: invalid bulk length\r\n"],
+  ["an open quote", "set a 'b\r\n", "-ERR Protocol error: unbalanced quotes in request\r\n"],
+  ["a line without end", "x".repeat(70_000), "-ERR Protocol error: too big inline request\r\n"],
+])(
+  "a protocol error (%s) closes the connection after the earlier replies",
+  async (_what, bytes, expected) => {
+    const { port, log } = await start();
+    const client = await RawClient.connect(port);
+    client.write(`PING\r\n${bytes}`);
+    expect(await client.end()).toBe(`+PONG\r\n${expected}`);
+    expect(log.lines.join("\n")).toContain("Protocol error");
+  },
+);
+
+test.each(["POST / HTTP/1.1\r\n", "Host: here\r\n", "GET / HTTP/1.1\r\nHost: here\r\n\r\n"])(
+  "HTTP requests (%j) are not served",
+  async (bytes) => {
+    const { port, handler } = await start();
+    const client = await RawClient.connect(port);
+    client.write(`${bytes}SET k v\r\n`);
+    expect(await client.end()).not.toContain("OK");
+    expect(handler.values.size).toBe(0);
+  },
+);
+
+test("QUIT closes the connection after the replies of earlier commands", async () => {
+  const server = await start();
+  const held = hold(server);
+  const client = await RawClient.connect(server.port);
+  client.write("GET a\r\nQUIT\r\nPING\r\n");
+  await waitFor(() => held.length === 1);
+  server.handler.release(held[0]!);
+  expect(await client.end()).toBe("$-1\r\n+OK\r\n");
+});
+
+test("a client that sent FIN still gets all replies", async () => {
+  const server = await start({ requestsInFlightMax: 3 });
+  const held = hold(server);
+  const client = await RawClient.connect(server.port);
+  client.write("GET a\r\n".repeat(10));
+  client.shutdown();
+  for (let i = 0; i < 10; i++) {
+    await waitFor(() => held.length > i);
+    server.handler.release(held[i]!);
+  }
+  expect(await client.end()).toBe("$-1\r\n".repeat(10));
+});
+
+test("CLIENT REPLY OFF, ON and SKIP suppress the right replies", async () => {
+  const server = await start();
+  const held = hold(server);
+  const client = await RawClient.connect(server.port);
+  client.write("CLIENT REPLY SKIP\r\nGET a\r\nGET b\r\nCLIENT REPLY OFF\r\nPING\r\nnonsense\r\nGET c\r\n");
+  client.write("CLIENT REPLY ON\r\nECHO on\r\n");
+  await waitFor(() => held.length === 3);
+  for (const executed of held.reverse()) server.handler.release(executed);
+  expect(await client.expect("$-1\r\n+OK\r\n$2\r\non\r\n")).toBe("$-1\r\n+OK\r\n$2\r\non\r\n");
+  client.write("CLIENT REPLY OFF\r\nRESET\r\nPING\r\n");
+  expect(await client.expect("+RESET\r\n+PONG\r\n")).toBe("+RESET\r\n+PONG\r\n");
+});
+
+test("commands beyond the limit of requests in flight wait", async () => {
+  const server = await start({ requestsInFlightMax: 5 });
+  const held = hold(server);
+  const client = await RawClient.connect(server.port);
+  client.write(Array.from({ length: 50 }, (_, i) => `GET k${i}\r\n`).join(""));
+  await waitFor(() => held.length >= 5);
+  expect(held.length).toBeLessThanOrEqual(7);
+  for (let i = 0; i < 50; i++) {
+    await waitFor(() => held.length > i);
+    server.handler.release(held[i]!);
+  }
+  expect(await client.expect("$-1\r\n".repeat(50))).toBe("$-1\r\n".repeat(50));
+});
+
+test("a client that reads no replies is not served, and is disconnected at its deadline", async () => {
+  const clock = pushableClock();
+  const { port, handler, server, log } = await start({ unreadReplyMsMax: 10_000 }, { clock });
+  handler.values.set("big", new Uint8Array(64 * 1024));
+  const lazy = await RawClient.connect(port);
+  lazy.pause();
+  lazy.write("GET big\r\n".repeat(2_000));
+  let seen = -1;
+  await waitFor(() => {
+    const stands = handler.executed === seen && seen > 0;
+    seen = handler.executed;
+    return stands;
+  });
+  expect(handler.executed).toBeLessThan(2_000);
+  const witness = await RawClient.connect(port);
+  witness.write("PING\r\n");
+  expect(await witness.expect("+PONG\r\n")).toBe("+PONG\r\n");
+  await waitFor(() => {
+    clock.push(1_000);
+    return server.connections === 1;
+  });
+  expect(log.lines.join("\n")).toContain("were not read for");
+  lazy.close();
+});
+
+test("a client that reads late gets all replies, in order", async () => {
+  const { port, handler } = await start({ replyBytesPause: 64 * 1024 });
+  for (let i = 0; i < 300; i++) handler.values.set(`k${i}`, new Uint8Array(20_000).fill(i & 0xff));
+  const client = await RawClient.connect(port);
+  client.pause();
+  client.write(Array.from({ length: 300 }, (_, i) => `GET k${i}\r\n`).join(""));
+  await waitFor(() => handler.executed > 5);
+  client.resume();
+  for (let i = 0; i < 300; i++) {
+    expect(await client.expect("$20000\r\n")).toBe("$20000\r\n");
+    const value = await client.take(20_002);
+    expect([value[0], value[19_999]]).toEqual([i & 0xff, i & 0xff]);
+  }
+});
+
+test("large values whose responses come at once and in any order are sent completely and in order", async () => {
+  const seed = Number(process.env.SEED ?? Date.now() % 1_000_000);
+  console.log(`values in random order: SEED=${seed}`);
+  const random = seededRandom(seed);
+  const server = await start({ replyBytesPause: 64 * 1024, replyBytesMax: 65 * 1024 * 1024 });
+  const { handler } = server;
+  const bytes = 512 * 1024;
+  for (let i = 0; i < 200; i++) handler.values.set(`k${i}`, new Uint8Array(bytes).fill(i));
+  const held = hold(server);
+  const client = await RawClient.connect(server.port);
+  client.pause();
+  client.write(Array.from({ length: 200 }, (_, i) => `GET k${i}\r\nEXISTS k${i}\r\n`).join(""));
+  await waitFor(() => held.length === 400);
+  handler.held = undefined;
+  while (held.length > 0) handler.release(held.splice(random.below(held.length), 1)[0]!);
+  client.write("PING\r\n");
+  client.resume();
+  for (let i = 0; i < 200; i++) {
+    expect(await client.expect(`$${bytes}\r\n`)).toBe(`$${bytes}\r\n`);
+    const value = await client.take(bytes + 2);
+    expect([value[0], value[bytes - 1]]).toEqual([i, i]);
+    expect(await client.expect(":1\r\n")).toBe(":1\r\n");
+  }
+  expect(await client.expect("+PONG\r\n")).toBe("+PONG\r\n");
+});
+
+test("a write waits for an earlier read of its key that has to be repeated", async () => {
+  const server = await start({ replyBytesPause: 64 * 1024 });
+  const { handler } = server;
+  const first = new Uint8Array(8 * 1024 * 1024).fill(1);
+  handler.values.set("a", first);
+  handler.values.set("b", utf8("old"));
+  const held = hold(server);
+  const client = await RawClient.connect(server.port);
+  client.pause();
+  client.write("GET a\r\nGET b\r\nSET b new\r\nGET b\r\n");
+  await waitFor(() => held.length === 2);
+  handler.held = undefined;
+  for (const executed of held) handler.release(executed);
+  client.resume();
+  await client.take(`$${first.length}\r\n`.length + first.length + 2);
+  const expected = "$3\r\nold\r\n+OK\r\n$3\r\nnew\r\n";
+  expect(await client.expect(expected)).toBe(expected);
+});
+
+test("a command whose reply would be too large is answered with an error", async () => {
+  const { port, handler } = await start({ replyBytesPause: 50_000, gatherBytesMax: 100_000 });
+  handler.values.set("a", new Uint8Array(60_000));
+  handler.values.set("b", new Uint8Array(60_000));
+  const client = await RawClient.connect(port);
+  const refusal = "-ERR the replies of this connection would be larger than 100000 bytes";
+  for (let i = 0; i < 2; i++) {
+    client.write("MGET a b\r\nSCANPREFIX ''\r\n");
+    const expected = `${refusal}\r\n${refusal}; ask for less with SCAN or LIMIT\r\n`;
+    expect(await client.expect(expected)).toBe(expected);
+  }
+  // The bytes of the failed commands are released.
+  client.write("MGET a\r\n");
+  expect(await client.expect("*1\r\n$60000\r\n")).toBe("*1\r\n$60000\r\n");
+});
+
+test("the limit of gathered bytes applies to all commands of a connection together", async () => {
+  const server = await start({ replyBytesPause: 50_000, gatherBytesMax: 100_000 });
+  server.handler.values.set("a", new Uint8Array(60_000));
+  const held = hold(server);
+  const client = await RawClient.connect(server.port);
+  client.write("MGET a none\r\n".repeat(3));
+  await waitFor(() => held.length === 6);
+  for (const executed of held) {
+    if (executed.request.kind === "get" && executed.request.key.length === 1)
+      server.handler.release(executed);
+  }
+  for (const executed of held) {
+    if (executed.request.kind === "get" && executed.request.key.length > 1) server.handler.release(executed);
+  }
+  await client.take("*2\r\n$60000\r\n".length + 60_002 + "$-1\r\n".length);
+  const refusal = "-ERR the replies of this connection would be larger than 100000 bytes\r\n";
+  expect(await client.expect(refusal.repeat(2))).toBe(refusal.repeat(2));
+});
+
+test("keys of the greatest length work, also as a scan's cursor, and longer ones are refused", async () => {
+  const server = await start();
+  const client = await RawClient.connect(server.port);
+  const longest = "k".repeat(KEY_BYTES_MAX);
+  const set = (key: string): string => `*3\r\n$3\r\nSET\r\n$${key.length}\r\n${key}\r\n$1\r\nv\r\n`;
+  client.write(set(longest) + set(`${longest}k`) + set("l"));
+  const refused = `-ERR a key has ${KEY_BYTES_MAX + 1} bytes, at most ${KEY_BYTES_MAX} are allowed\r\n`;
+  expect(await client.expect(`+OK\r\n${refused}+OK\r\n`)).toBe(`+OK\r\n${refused}+OK\r\n`);
+  client.write("SCAN 0 COUNT 1\r\n");
+  const first = await client.until(
+    () => /^\*2\r\n\$\d+\r\n(\d+)\r\n\*1\r\n.*k\r\n$/s.exec(client.received.toString()) ?? undefined,
+  );
+  client.received = Buffer.alloc(0);
+  client.write(`SCAN ${first[1]} COUNT 1\r\n`);
+  expect(await client.expect("*2\r\n$1\r\n0\r\n*1\r\n$1\r\nl\r\n")).toBe(
+    "*2\r\n$1\r\n0\r\n*1\r\n$1\r\nl\r\n",
+  );
+});
+
+test.each([
+  ["a long pipeline", Array.from({ length: 3000 }, (_, i) => `GET k${i}\r\n`).join("")],
+  ["a command on many keys", `MGET ${Array.from({ length: 3000 }, (_, i) => `k${i}`).join(" ")}\r\n`],
+])("%s is executed in short steps, between which other clients are served", async (_what, text) => {
+  const clock = systemClock();
+  const { port, handler } = await start({}, { clock });
+  /** How many requests were executed between two callbacks of the clock. */
+  const steps: number[] = [];
+  let executed = 0;
+  const execute = handler.execute.bind(handler);
+  handler.execute = (request, ...rest) => {
+    if (request.kind === "get" && executed++ === 0) {
+      clock.endOfTurn(() => {
+        steps.push(executed);
+        executed = 0;
+      });
+    }
+    execute(request, ...rest);
+  };
+  const client = await RawClient.connect(port);
+  client.write(text);
+  await waitFor(() => steps.reduce((sum, count) => sum + count, 0) === 3000);
+  expect(Math.max(...steps)).toBeLessThanOrEqual(256);
+});
+
+test("a long list is written as the client reads it, before the replies of later commands", async () => {
+  const { port, server, handler } = await start();
+  const bytes = 1024 * 1024;
+  for (let i = 0; i < 40; i++) handler.values.set(`k${i}`, new Uint8Array(bytes).fill(i));
+  const client = await RawClient.connect(port);
+  client.pause();
+  const keys = Array.from({ length: 40 }, (_, i) => `k${i}`);
+  client.write(`PING first\r\nMGET ${keys.join(" ")} none\r\nPING\r\nKEYS *\r\n`);
+  const unread = () => server.queues.find(({ name }) => name === "unreadAnswers")!.used;
+  await waitFor(() => unread() > bytes);
+  const witness = await RawClient.connect(port);
+  for (let i = 0; i < 20; i++) {
+    witness.write("PING\r\n");
+    await witness.expect("+PONG\r\n");
+    expect(unread()).toBeLessThan(3 * bytes);
+  }
+  client.resume();
+  expect(await client.expect("$5\r\nfirst\r\n*41\r\n")).toBe("$5\r\nfirst\r\n*41\r\n");
+  for (let i = 0; i < 40; i++) {
+    await client.expect(`$${bytes}\r\n`);
+    const value = await client.take(bytes + 2);
+    expect([value[0], value[bytes - 1]]).toEqual([i, i]);
+  }
+  const rest = `$-1\r\n+PONG\r\n*40\r\n`;
+  expect(await client.expect(rest)).toBe(rest);
+});

@@ -1,0 +1,99 @@
+import { withCaller } from "../../../../protocol/caller.ts";
+import { ByteWriter } from "../../../../protocol/cbor.ts";
+import { appendCommand } from "../../../../protocol/command-list.ts";
+import {
+  type ClientRequest,
+  type ClientResponse,
+  type Keyspace,
+  NO_SESSION,
+} from "../../../../protocol/messages.ts";
+import { equalBytes, fromUtf8, utf8 } from "../../../lib/bytes.ts";
+import { CLEAR, type ExpiryChange } from "../../../redis/commands/expiry-options.ts";
+import { errorText, SAME_OBJECTS } from "../../../redis/errors.ts";
+import { SHAPE } from "../../../redis/reply-shapes.ts";
+import { SERVER } from "../../access.ts";
+import type { CommandContext } from "../context.ts";
+import { findDatabase } from "./database-search.ts";
+import { authorizeDatabases } from "./keyspace-access.ts";
+
+export interface DatabaseCopy {
+  readonly from: Uint8Array;
+  readonly to: Uint8Array;
+  /** The number of a database. */
+  readonly database: Uint8Array;
+  readonly replaces: boolean;
+}
+
+const LF = 0x0a;
+const GET = utf8("get");
+const EXPIRY = utf8("pexpiretime");
+
+/**
+ * Copies a key to another database. The two lie in different shards, so it reads the value first and then writes it: a change of the old
+ * key in between is not copied.
+ */
+export function copyToDatabase(context: CommandContext, slot: number, copy: DatabaseCopy): void {
+  const { from, to, database, replaces } = copy;
+  const { access, clock, handler } = context.server;
+  const denial = authorizeDatabases(access, context.identity, [context.database]);
+  if (denial !== undefined) {
+    context.error(slot, denial);
+    return;
+  }
+  // The user may read the key with COPY, but may lack the commands of the query.
+  const query = withCaller(queryFor(from, context.database), access.isOpen ? undefined : SERVER);
+
+  const write = (target: Keyspace | undefined, response: ClientResponse): void => {
+    if (response.kind !== "value" || response.value === undefined) {
+      context.error(slot, errorText(response));
+      return;
+    }
+    const source = sourceIn(response.value);
+    if (source === undefined) {
+      context.begin(slot).integer(0);
+      context.end(slot);
+      return;
+    }
+    const condition = replaces ? "always" : "ifAbsent";
+    const put = { kind: "putWith", stamp: NO_SESSION, keyspace: target?.id, key: to, condition } as const;
+    clock.endOfTurn(() => context.request({ ...put, ...source, answersOld: false }, slot, SHAPE.flag));
+  };
+
+  findDatabase(context, database, (found) => {
+    if ("error" in found) context.error(slot, found.error);
+    else if (found.database?.id === context.database?.id && equalBytes(from, to)) {
+      context.error(slot, SAME_OBJECTS);
+    } else {
+      const reply = (_id: number, response: ClientResponse): void => write(found.database, response);
+      // The handler must not be called from within its own response.
+      clock.endOfTurn(() => handler.execute(query, { reply }, 0, "forward"));
+    }
+  });
+}
+
+/** Reads value and expiry in one step. */
+function queryFor(key: Uint8Array, database: Keyspace | undefined): ClientRequest {
+  const commands = new ByteWriter();
+  appendCommand(commands, [GET, key]);
+  appendCommand(commands, [EXPIRY, key]);
+  return {
+    kind: "query",
+    keyspace: database?.id,
+    key,
+    commands: commands.copy(),
+    isTransaction: true,
+    protocolVersion: 2,
+    consistency: "linearizable",
+  };
+}
+
+/** What to write after a reply like `*2 $3 abc :-1`; `undefined`: there is no such key. */
+function sourceIn(reply: Uint8Array): (ExpiryChange & { readonly value: Uint8Array }) | undefined {
+  const start = reply.indexOf(LF, reply.indexOf(LF) + 1) + 1;
+  const length = Number(fromUtf8(reply.subarray(reply.indexOf(LF) + 2, start - 2)));
+  if (!(length >= 0)) return undefined;
+  const end = start + length;
+  const expiryMs = Number(fromUtf8(reply.subarray(end + 3, -2)));
+  const expiry = expiryMs < 0 ? CLEAR : ({ expiry: "at", expiryMs } as const);
+  return { value: reply.slice(start, end), ...expiry };
+}

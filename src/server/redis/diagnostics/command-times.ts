@@ -1,0 +1,207 @@
+import type { Clock } from "../../../env/env.ts";
+import { concatBytes, utf8 } from "../../../lib/bytes.ts";
+import { TurnClock } from "../../../lib/turn-clock.ts";
+import type { Arguments } from "../../../redis/arguments.ts";
+import type { Settings } from "./settings.ts";
+import { withoutSecrets } from "./without-secrets.ts";
+
+/** What is counted of a command. */
+export interface CommandCount {
+  calls: number;
+  /** Replies that are errors. */
+  failed: number;
+  /** Calls that were not executed, for example because of a wrong number of arguments. */
+  rejected: number;
+  microseconds: number;
+  /** By the exponent of two: calls that took at most that many microseconds, and more than the exponent before allows. */
+  readonly histogram: Uint32Array;
+}
+
+/** At most how many microseconds the fastest `percent` of the calls took: a power of two. */
+export function percentile({ calls, histogram }: CommandCount, percent: number): number {
+  let left = Math.ceil((calls * percent) / 100);
+  const exponent = histogram.findIndex((count) => {
+    left -= count;
+    return left <= 0;
+  });
+  return 2 ** Math.max(0, exponent);
+}
+
+/** A slow command, as SLOWLOG returns it. */
+export interface SlowCommand {
+  readonly id: number;
+  readonly startedSeconds: number;
+  readonly microseconds: number;
+  readonly args: readonly Uint8Array[];
+  readonly client: string;
+  readonly clientName: string;
+}
+
+export interface LatencyEvent {
+  readonly seconds: number;
+  readonly ms: number;
+}
+
+/** Redis' limits for what SLOWLOG shows. */
+const SHOWN_ARGUMENTS = 32;
+const SHOWN_BYTES = 128;
+/** Most samples of an event, at most one a second. */
+const SAMPLES_MAX = 160;
+const EXPONENT_MAX = 31;
+
+/**
+ * How often commands were called, and how long they took: from the start of a command to its reply. That includes the way to other
+ * nodes and the wait for a majority, but not the wait for earlier commands of the connection.
+ */
+export class CommandTimes {
+  /** All commands that were answered. */
+  total = 0;
+  /** Keys that were read with GET, MGET and STRLEN, and did exist or not. */
+  hits = 0;
+  misses = 0;
+  readonly #clock: Pick<Clock, "nowMs" | "wallMs" | "endOfTurn">;
+  readonly #settings: Settings;
+  /** By name; a subcommand's has its container's before it. */
+  readonly #counts = new Map<string, CommandCount>();
+  /** The newest first. */
+  readonly #slow: SlowCommand[] = [];
+  #lastSlowId = -1;
+  readonly #turn: TurnClock;
+  readonly #events = new Map<string, { readonly samples: LatencyEvent[]; maxMs: number }>();
+
+  constructor(clock: Pick<Clock, "nowMs" | "wallMs" | "endOfTurn">, settings: Settings) {
+    this.#clock = clock;
+    this.#turn = new TurnClock(clock);
+    this.#settings = settings;
+  }
+
+  /** The counts of the command `name`, for a caller that counts many calls. */
+  countOf(name: string): CommandCount {
+    let count = this.#counts.get(name);
+    if (count === undefined) {
+      count = {
+        calls: 0,
+        failed: 0,
+        rejected: 0,
+        microseconds: 0,
+        histogram: new Uint32Array(EXPONENT_MAX + 1),
+      };
+      this.#counts.set(name, count);
+    }
+    return count;
+  }
+
+  /** When a command starts that is run now: at the end of the one before, if that was in this turn of the event loop. */
+  startMs(): number {
+    return this.#turn.nowMs();
+  }
+
+  /** A command was answered that started at `startedMs`. */
+  answered(
+    command: TimedCommand,
+    args: Arguments,
+    client: TimedClient,
+    startedMs: number,
+    hasFailed: boolean,
+  ): void {
+    // Many commands of earlier turns may be answered together.
+    const endedMs = startedMs < this.#turn.firstMs ? this.#turn.nowMs() : this.#turn.look();
+    const ms = endedMs - startedMs;
+    const microseconds = Math.max(0, Math.round(ms * 1000));
+    const count = this.countOf(command.name);
+    this.total++;
+    count.calls++;
+    count.microseconds += microseconds;
+    count.histogram[microseconds <= 1 ? 0 : Math.min(EXPONENT_MAX, 32 - Math.clz32(microseconds - 1))]!++;
+    if (hasFailed) count.failed++;
+    const { slowerThanUs, latencyThresholdMs } = this.#settings;
+    if (slowerThanUs >= 0 && microseconds >= slowerThanUs)
+      this.#keep(withoutSecrets(command.name, args), client, microseconds);
+    if (latencyThresholdMs > 0 && ms >= latencyThresholdMs) {
+      this.#sample(command.row.flags.includes("fast") ? "fast-command" : "command", Math.round(ms));
+    }
+  }
+
+  /** A key was read. */
+  lookedUp(exists: boolean): void {
+    if (exists) this.hits++;
+    else this.misses++;
+  }
+
+  /** Sorted by name. */
+  get counts(): readonly (readonly [name: string, count: CommandCount])[] {
+    return [...this.#counts].sort(([a], [b]) => (a < b ? -1 : 1));
+  }
+
+  get slow(): readonly SlowCommand[] {
+    return this.#slow;
+  }
+
+  /** The samples of each event, the oldest first, and its longest duration since the last reset. */
+  get events(): ReadonlyMap<string, { readonly samples: readonly LatencyEvent[]; readonly maxMs: number }> {
+    return this.#events;
+  }
+
+  resetCounts(): void {
+    this.total = 0;
+    this.hits = 0;
+    this.misses = 0;
+    this.#counts.clear();
+  }
+
+  resetSlow(): void {
+    this.#slow.length = 0;
+  }
+
+  /** Returns whether the event had samples. */
+  resetEvent(name: string): boolean {
+    return this.#events.delete(name);
+  }
+
+  #keep(args: Arguments, { remote, name }: TimedClient, microseconds: number): void {
+    this.#slow.unshift({
+      id: ++this.#lastSlowId,
+      startedSeconds: Math.floor((this.#clock.wallMs() - microseconds / 1000) / 1000),
+      microseconds,
+      args: shorten(args),
+      client: remote,
+      clientName: name,
+    });
+    if (this.#slow.length > this.#settings.slowCommandsMax)
+      this.#slow.length = this.#settings.slowCommandsMax;
+  }
+
+  #sample(name: string, ms: number): void {
+    const seconds = Math.floor(this.#clock.wallMs() / 1000);
+    const event = this.#events.get(name) ?? { samples: [], maxMs: 0 };
+    this.#events.set(name, event);
+    event.maxMs = Math.max(event.maxMs, ms);
+    const last = event.samples.at(-1);
+    if (last?.seconds !== seconds) event.samples.push({ seconds, ms });
+    else if (ms > last.ms) event.samples[event.samples.length - 1] = { seconds, ms };
+    if (event.samples.length > SAMPLES_MAX) event.samples.shift();
+  }
+}
+
+interface TimedCommand {
+  readonly name: string;
+  readonly row: { readonly flags: readonly string[] };
+}
+
+interface TimedClient {
+  readonly remote: string;
+  readonly name: string;
+}
+
+function shorten(args: Arguments): readonly Uint8Array[] {
+  const shown = args
+    .slice(0, args.length > SHOWN_ARGUMENTS ? SHOWN_ARGUMENTS - 1 : SHOWN_ARGUMENTS)
+    .map((arg) => {
+      const rest = arg.length - SHOWN_BYTES;
+      if (rest <= 0) return new Uint8Array(arg);
+      return concatBytes([arg.subarray(0, SHOWN_BYTES), utf8(`... (${rest} more bytes)`)]);
+    });
+  if (args.length > SHOWN_ARGUMENTS)
+    shown.push(utf8(`... (${args.length - SHOWN_ARGUMENTS + 1} more arguments)`));
+  return shown;
+}

@@ -1,0 +1,97 @@
+/** CONFIG: the settings of the node. */
+import { fromUtf8, utf8 } from "../../../lib/bytes.ts";
+import { globMatches } from "../../../lib/glob.ts";
+import type { Arguments } from "../../../redis/arguments.ts";
+import type { CommandRow } from "../../../redis/command.ts";
+import { SYNTAX_ERROR } from "../../../redis/errors.ts";
+import type { CommandContext } from "../context.ts";
+
+export const CONFIG_COMMAND: CommandRow = {
+  name: "config",
+  arity: -2,
+  flags: [],
+  group: "server",
+  summary: "Commands about settings.",
+  subcommands: [
+    {
+      name: "get",
+      arity: -3,
+      flags: ["admin", "noscript", "loading", "stale"],
+      group: "server",
+      summary: "Returns the settings whose names match a pattern.",
+      syntax: "pattern:pattern ...",
+      run: get,
+    },
+    {
+      name: "set",
+      arity: -4,
+      flags: ["admin", "noscript", "loading", "stale"],
+      group: "server",
+      tips: ["request_policy:all_nodes", "response_policy:all_succeeded"],
+      summary:
+        "Changes settings of this node until it stops. Most have no effect, and are accepted for Redis' tools.",
+      syntax: "(parameter value) ...",
+      run: set,
+    },
+    {
+      name: "resetstat",
+      arity: 2,
+      flags: ["admin", "noscript", "loading", "stale"],
+      group: "server",
+      tips: ["request_policy:all_nodes", "response_policy:all_succeeded"],
+      summary: "Sets the counts of commands to 0.",
+      run: (context, _args, slot) => {
+        context.server.times.resetCounts();
+        context.simple(slot, "OK");
+      },
+    },
+    {
+      name: "rewrite",
+      arity: 2,
+      flags: ["admin", "noscript", "loading", "stale"],
+      group: "server",
+      tips: ["request_policy:all_nodes", "response_policy:all_succeeded"],
+      summary: "Returns an error: changed settings are not stored.",
+      run: (context, _args, slot) => context.error(slot, "ERR The server is running without a config file"),
+    },
+  ],
+};
+
+function get(context: CommandContext, args: Arguments, slot: number): void {
+  const patterns = args.slice(2).map((pattern) => utf8(fromUtf8(pattern).toLowerCase()));
+  const found = context.server.settings
+    .all()
+    .filter(([name]) => patterns.some((pattern) => globMatches(pattern, utf8(name))));
+  const writer = context.begin(slot);
+  writer.mapHeader(found.length);
+  for (const [name, value] of found) {
+    writer.text(name);
+    writer.text(value);
+  }
+  context.end(slot);
+}
+
+function set(context: CommandContext, args: Arguments, slot: number): void {
+  if (args.length % 2 !== 0) {
+    context.error(slot, SYNTAX_ERROR);
+    return;
+  }
+  const words = args.slice(2).map(fromUtf8);
+  const changes = words.flatMap((word, i) =>
+    i % 2 === 0 ? [[word.toLowerCase(), words[i + 1]!] as const] : [],
+  );
+  const { access, settings } = context.server;
+  const refusal = settings.change(changes);
+  // Any refused value or unknown name may be a password, as in `CONFIG SET requirepass two words`.
+  const names = new Set(settings.all().map(([name]) => name));
+  const redacted = changes.map(([name]) => [names.has(name) ? name : "(unknown)", "(redacted)"] as const);
+  access.audit.record({
+    event: "configSet",
+    user: context.identity.user,
+    client: context.identity.client,
+    details: Object.fromEntries(refusal === undefined ? changes : redacted),
+    result: refusal?.replace(/ - '.*/s, "") ?? "done",
+  });
+  if (refusal === undefined) context.simple(slot, "OK");
+  else context.error(slot, refusal);
+}

@@ -1,0 +1,265 @@
+/** Commands that show what clients do, and how long it takes. All but MONITOR are about this node alone. */
+
+import { withoutSiblings } from "../../../../protocol/siblings.ts";
+import { fromUtf8 } from "../../../lib/bytes.ts";
+import { type Arguments, optionName, parseCount } from "../../../redis/arguments.ts";
+import { type CommandRow, keyAt } from "../../../redis/command.ts";
+import { errorText, NOT_AN_INTEGER, SYNTAX_ERROR } from "../../../redis/errors.ts";
+import type { CommandContext } from "../context.ts";
+import { REDIS_VERSION } from "./info-text.ts";
+import { filterOf } from "./monitors.ts";
+
+const ALL_NODES = "request_policy:all_nodes";
+const ALL_SUCCEEDED = "response_policy:all_succeeded";
+const SPECIAL = "response_policy:special";
+const CHANGING = "nondeterministic_output";
+
+export const DIAGNOSTIC_COMMANDS: readonly CommandRow[] = [
+  {
+    name: "monitor",
+    arity: -1,
+    flags: ["admin", "noscript", "loading", "stale"],
+    isBarrier: true,
+    group: "server",
+    summary:
+      "Shows the commands of all clients on all nodes. The patterns choose by command, key, and client address.",
+    syntax: "[COMMAND pattern:pattern] [MATCH pattern:pattern] [CLIENT pattern:pattern]",
+    revealsAllKeyspaces: true,
+    run: monitor,
+  },
+  {
+    name: "slowlog",
+    arity: -2,
+    flags: [],
+    group: "server",
+    summary: "Commands about slow commands.",
+    subcommands: [
+      {
+        name: "get",
+        arity: -2,
+        flags: ["admin", "loading", "stale"],
+        group: "server",
+        tips: [ALL_NODES, CHANGING],
+        summary: "Returns the latest slow commands.",
+        syntax: "[count:integer]",
+        revealsAllKeyspaces: true,
+        run: getSlow,
+      },
+      {
+        name: "len",
+        arity: 2,
+        flags: ["admin", "loading", "stale"],
+        group: "server",
+        tips: [ALL_NODES, "response_policy:agg_sum", CHANGING],
+        summary: "Returns the number of slow commands.",
+        run: (context, _args, slot) => replyInteger(context, slot, context.server.times.slow.length),
+      },
+      {
+        name: "reset",
+        arity: 2,
+        flags: ["admin", "loading", "stale"],
+        group: "server",
+        tips: [ALL_NODES, ALL_SUCCEEDED],
+        summary: "Forgets all slow commands.",
+        run: (context, _args, slot) => {
+          context.server.times.resetSlow();
+          context.simple(slot, "OK");
+        },
+      },
+    ],
+  },
+  {
+    name: "latency",
+    arity: -2,
+    flags: [],
+    group: "server",
+    summary: "Commands about how long commands take.",
+    subcommands: [
+      {
+        name: "latest",
+        arity: 2,
+        flags: ["admin", "noscript", "loading", "stale"],
+        group: "server",
+        tips: [CHANGING, ALL_NODES, SPECIAL],
+        summary: "Returns the latest and the longest delay of each event.",
+        run: latest,
+      },
+      {
+        name: "history",
+        arity: 3,
+        flags: ["admin", "noscript", "loading", "stale"],
+        group: "server",
+        tips: [CHANGING, ALL_NODES, SPECIAL],
+        summary: "Returns the delays of an event, command or fast-command, with their times.",
+        syntax: "event",
+        run: history,
+      },
+      {
+        name: "reset",
+        arity: -2,
+        flags: ["admin", "noscript", "loading", "stale"],
+        group: "server",
+        tips: [ALL_NODES, ALL_SUCCEEDED],
+        summary: "Forgets the delays of events, or of all.",
+        syntax: "[event ...]",
+        run: resetEvents,
+      },
+      {
+        name: "histogram",
+        arity: -2,
+        flags: ["admin", "noscript", "loading", "stale"],
+        group: "server",
+        tips: [CHANGING, ALL_NODES, SPECIAL],
+        summary: "Returns for each command how many calls took at most 1, 2, 4, ... microseconds.",
+        syntax: "[command ...]",
+        run: histogram,
+      },
+    ],
+  },
+  {
+    name: "memory",
+    arity: -2,
+    flags: [],
+    group: "server",
+    summary: "Commands about memory.",
+    subcommands: [
+      {
+        name: "usage",
+        arity: -3,
+        flags: ["readonly"],
+        keys: [keyAt(2, "RO")],
+        group: "server",
+        summary: "Returns how many bytes a key and its value have.",
+        syntax: "key [SAMPLES count:integer]",
+        run: usage,
+      },
+    ],
+  },
+  {
+    name: "lolwut",
+    arity: -1,
+    flags: ["readonly", "fast"],
+    group: "server",
+    summary: "Returns the version of Redis that the node follows.",
+    syntax: "[VERSION version:integer]",
+    run: (context, _args, slot) => {
+      context.begin(slot).verbatim(`Redis ver. ${REDIS_VERSION}\n`);
+      context.end(slot);
+    },
+  },
+];
+
+function replyInteger(context: CommandContext, slot: number, value: number): void {
+  context.begin(slot).integer(value);
+  context.end(slot);
+}
+
+function monitor(context: CommandContext, args: Arguments, slot: number): void {
+  const options = args.slice(1);
+  const filter = filterOf(options);
+  if (filter === undefined) context.error(slot, SYNTAX_ERROR);
+  else context.server.monitors.add(context, options, filter, () => context.simple(slot, "OK"));
+}
+
+function getSlow(context: CommandContext, args: Arguments, slot: number): void {
+  const count = args.length === 2 ? 10 : args.length === 3 ? parseCount(args[2]!) : undefined;
+  if (count === undefined || count < -1) {
+    context.error(slot, "ERR count should be greater than or equal to -1");
+    return;
+  }
+  const { slow } = context.server.times;
+  const shown = count < 0 ? slow : slow.slice(0, count);
+  const writer = context.begin(slot);
+  writer.arrayHeader(shown.length);
+  for (const command of shown) {
+    writer.arrayHeader(6);
+    writer.integer(command.id);
+    writer.integer(command.startedSeconds);
+    writer.integer(command.microseconds);
+    writer.arrayHeader(command.args.length);
+    for (const arg of command.args) writer.bulk(arg);
+    writer.text(command.client);
+    writer.text(command.clientName);
+  }
+  context.end(slot);
+}
+
+function latest(context: CommandContext, _args: Arguments, slot: number): void {
+  const { events } = context.server.times;
+  const writer = context.begin(slot);
+  writer.arrayHeader(events.size);
+  for (const [name, { samples, maxMs }] of events) {
+    const last = samples.at(-1)!;
+    writer.arrayHeader(4);
+    writer.text(name);
+    writer.integer(last.seconds);
+    writer.integer(last.ms);
+    writer.integer(maxMs);
+  }
+  context.end(slot);
+}
+
+function history(context: CommandContext, args: Arguments, slot: number): void {
+  const samples = context.server.times.events.get(fromUtf8(args[2]!))?.samples ?? [];
+  const writer = context.begin(slot);
+  writer.arrayHeader(samples.length);
+  for (const { seconds, ms } of samples) {
+    writer.arrayHeader(2);
+    writer.integer(seconds);
+    writer.integer(ms);
+  }
+  context.end(slot);
+}
+
+function resetEvents(context: CommandContext, args: Arguments, slot: number): void {
+  const { times } = context.server;
+  const names = args.length > 2 ? args.slice(2).map(fromUtf8) : [...times.events.keys()];
+  replyInteger(context, slot, names.filter((name) => times.resetEvent(name)).length);
+}
+
+/** As Redis, returns for a command with subcommands the histograms of those. */
+function histogram(context: CommandContext, args: Arguments, slot: number): void {
+  const names = args.slice(2).map((name) => fromUtf8(name).toLowerCase());
+  const found = context.server.times.counts.filter(
+    ([name, { calls }]) =>
+      calls > 0 && (names.length === 0 || names.some((one) => name === one || name.startsWith(`${one}|`))),
+  );
+  const writer = context.begin(slot);
+  writer.mapHeader(found.length);
+  for (const [name, { calls, histogram: counts }] of found) {
+    const used = [...counts.keys()].filter((exponent) => counts[exponent]! > 0);
+    writer.text(name);
+    writer.mapHeader(2);
+    writer.text("calls");
+    writer.integer(calls);
+    writer.text("histogram_usec");
+    writer.mapHeader(used.length);
+    let sum = 0;
+    for (const exponent of used) {
+      sum += counts[exponent]!;
+      writer.integer(2 ** exponent);
+      writer.integer(sum);
+    }
+  }
+  context.end(slot);
+}
+
+function usage(context: CommandContext, args: Arguments, slot: number): void {
+  const key = args[2]!;
+  if (args.length > 3) {
+    const samples = args.length === 5 && optionName(args[3]!) === "SAMPLES" ? parseCount(args[4]!) : -1;
+    if (samples === undefined || samples < 0) {
+      context.error(slot, samples === undefined ? NOT_AN_INTEGER : SYNTAX_ERROR);
+      return;
+    }
+  }
+  const reply = (_requestId: number, found: Parameters<typeof errorText>[0]): void => {
+    const response = withoutSiblings(found);
+    const writer = context.begin(slot);
+    if (response.kind !== "value") writer.error(errorText(response));
+    else if (response.value === undefined) writer.nullBulk();
+    else writer.integer(key.length + response.value.length);
+    context.end(slot);
+  };
+  context.execute({ kind: "get", key, consistency: "linearizable" }, { reply }, 0);
+}

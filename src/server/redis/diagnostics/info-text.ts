@@ -1,0 +1,258 @@
+import { machine, release, totalmem, type } from "node:os";
+import type { NodeStatus } from "../../../../protocol/messages.ts";
+import type { ServerContext } from "../context.ts";
+import { percentile } from "./command-times.ts";
+import type { DatabaseCount } from "./key-counts.ts";
+
+/** The Redis version whose behaviour Flotilla follows. Clients choose their commands by it. */
+export const REDIS_VERSION = "7.2.0";
+
+/** Sections that INFO shows only if they are asked for. */
+const ON_REQUEST = ["Commandstats", "Latencystats"];
+
+type Field = readonly [name: string, value: string | number];
+
+/**
+ * The reply of INFO. A field with Redis' name has Redis' meaning; what has no counterpart here is left out. `sections`: the names
+ * of the wanted ones in lower case; none for all. `status`: `undefined` while the node loads.
+ */
+export function infoText(
+  status: NodeStatus | undefined,
+  server: ServerContext,
+  databases: readonly DatabaseCount[],
+  sections: readonly string[],
+): string {
+  const all = status === undefined ? sectionsWhileLoading(server) : allSections(status, server, databases);
+  const wantsAll = sections.some((name) => name === "all" || name === "everything");
+  const wantsDefault = sections.length === 0 || sections.includes("default");
+  return all
+    .filter(
+      ([name]) =>
+        wantsAll || (wantsDefault && !ON_REQUEST.includes(name)) || sections.includes(name.toLowerCase()),
+    )
+    .map(
+      ([name, fields]) => `# ${name}\r\n${fields.map(([field, value]) => `${field}:${value}\r\n`).join("")}`,
+    )
+    .join("\r\n");
+}
+
+type Section = readonly [name: string, fields: readonly Field[]];
+
+/** Clients read `loading`, and ask again after the stated seconds. */
+function sectionsWhileLoading(server: ServerContext): readonly Section[] {
+  return [
+    ["Server", versionFields(server)],
+    [
+      "Persistence",
+      [
+        ["loading", 1],
+        ["loading_eta_seconds", 1],
+      ],
+    ],
+    ["Replication", [["role", "master"]]],
+    ["Cluster", [["cluster_enabled", 1]]],
+  ];
+}
+
+function versionFields(server: ServerContext): readonly Field[] {
+  return [
+    ["redis_version", REDIS_VERSION],
+    ["redis_mode", server.redirect === "moved" ? "cluster" : "standalone"],
+    ["arch_bits", 64],
+    ["process_id", server.info.processId],
+    ["tcp_port", server.port],
+    ["flotilla_version", server.info.version],
+  ];
+}
+
+function allSections(
+  status: NodeStatus,
+  server: ServerContext,
+  databases: readonly DatabaseCount[],
+): readonly Section[] {
+  const { requests, memory, storage, shards, peers } = status;
+  const { subscriptions, times, traffic, trafficPerSecond: rates } = server;
+  const peak = process.resourceUsage().maxRSS * 1024;
+  const processor = process.cpuUsage();
+  const led = shards.filter(({ role, shard }) => role === "leader" && shard >= 0);
+  return [
+    [
+      "Server",
+      [
+        ...versionFields(server),
+        ["os", `${type()} ${release()} ${machine()}`],
+        ["run_id", server.runId],
+        ["server_time_usec", Math.floor(server.clock.wallMs() * 1000)],
+        ["uptime_in_seconds", Math.floor(status.uptimeMs / 1000)],
+        ["uptime_in_days", Math.floor(status.uptimeMs / 86_400_000)],
+        ["flotilla_feature_level", status.featureLevel ?? 1],
+        ["flotilla_node", status.id],
+        ["flotilla_cluster", status.clusterId],
+        ...tlsFields(status),
+        ...accessFields(status),
+        ["flotilla_clock_ahead_ms", status.clock?.aheadMs ?? 0],
+        ["flotilla_clock_wrong", status.clock?.isWrong === true ? 1 : 0],
+        ["flotilla_clock_jumps", status.clock?.jumps ?? 0],
+      ],
+    ],
+    [
+      "Clients",
+      [
+        ["connected_clients", requests.connections],
+        ["maxclients", server.limits.connectionsMax],
+        ["blocked_clients", 0],
+        ["pubsub_clients", [...server.connections()].filter(({ isSubscribed }) => isSubscribed).length],
+      ],
+    ],
+    [
+      "Memory",
+      [
+        ["used_memory", memory.heapBytes],
+        ["used_memory_human", human(memory.heapBytes)],
+        // The most that the process ever had in memory.
+        ["used_memory_peak", peak],
+        ["used_memory_peak_human", human(peak)],
+        ["used_memory_rss", memory.residentBytes],
+        ["used_memory_rss_human", human(memory.residentBytes)],
+        ["mem_fragmentation_ratio", (memory.residentBytes / Math.max(1, memory.heapBytes)).toFixed(2)],
+        ["total_system_memory", totalmem()],
+        ["total_system_memory_human", human(totalmem())],
+        ["number_of_cached_scripts", server.scripts.size],
+        ["maxmemory", 0],
+        ["maxmemory_human", "0B"],
+        ["maxmemory_policy", "noeviction"],
+      ],
+    ],
+    [
+      "Persistence",
+      [
+        ["loading", 0],
+        ["async_loading", 0],
+        // A write is on disk before it is acknowledged.
+        ["rdb_changes_since_last_save", 0],
+        ["rdb_bgsave_in_progress", 0],
+        ["rdb_last_bgsave_status", "ok"],
+        ["aof_enabled", 1],
+        ["aof_rewrite_in_progress", 0],
+        ["aof_last_bgrewrite_status", "ok"],
+        ["aof_last_write_status", status.readOnly ? "err" : "ok"],
+        ["flotilla_read_only", status.readOnly ? 1 : 0],
+        ["flotilla_log_bytes", storage.logBytes],
+        ["flotilla_slow_disk", storage.slowDisk ? 1 : 0],
+        ["flotilla_slow_disk_spells", storage.slowDiskSpells],
+        ["flotilla_memtable_bytes", storage.memtableBytes],
+        ["flotilla_tables", storage.tables],
+        ["flotilla_table_bytes", storage.tableBytes],
+        ["flotilla_compactions", storage.compactions],
+      ],
+    ],
+    [
+      "Stats",
+      [
+        ["total_connections_received", server.accepted],
+        ["total_commands_processed", times.total],
+        ["instantaneous_ops_per_sec", Math.round(requests.perSecond)],
+        ["total_net_input_bytes", traffic.receivedBytes],
+        ["total_net_output_bytes", traffic.sentBytes],
+        ["instantaneous_input_kbps", (rates.receivedBytes / 1024).toFixed(2)],
+        ["instantaneous_output_kbps", (rates.sentBytes / 1024).toFixed(2)],
+        ["evicted_keys", 0],
+        ["keyspace_hits", times.hits],
+        ["keyspace_misses", times.misses],
+        ["pubsub_channels", subscriptions.size("channels")],
+        ["pubsub_patterns", subscriptions.size("patterns")],
+        ["pubsubshard_channels", subscriptions.size("shardChannels")],
+        [
+          "total_error_replies",
+          times.counts.reduce((sum, [, { failed, rejected }]) => sum + failed + rejected, 0),
+        ],
+        ["flotilla_reads", requests.reads],
+        ["flotilla_writes", requests.writes],
+        ["flotilla_redirected", requests.redirected],
+        ["flotilla_moved", server.moved],
+      ],
+    ],
+    [
+      // Clients look for a master to write to, and any node accepts writes.
+      "Replication",
+      [
+        ["role", "master"],
+        ["connected_slaves", 0],
+        ["flotilla_shards_led", led.length],
+        ["flotilla_shards_held", shards.filter(({ shard }) => shard >= 0).length],
+        ["flotilla_peers", peers.length],
+        ["flotilla_peers_connected", peers.filter(({ connected }) => connected).length],
+      ],
+    ],
+    [
+      // How full the node's queues are, and their limits. Of several of a kind, the fullest one.
+      "Queues",
+      status.queues.flatMap(({ name, used, max }): Field[] => {
+        const field = `flotilla_queue_${name.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`)}`;
+        return [
+          [field, used],
+          [`${field}_max`, max],
+        ];
+      }),
+    ],
+    [
+      "CPU",
+      [
+        ["used_cpu_sys", (processor.system / 1e6).toFixed(6)],
+        ["used_cpu_user", (processor.user / 1e6).toFixed(6)],
+      ],
+    ],
+    [
+      "Commandstats",
+      times.counts.map(([name, { calls, microseconds, rejected, failed }]) => [
+        `cmdstat_${name}`,
+        `calls=${calls},usec=${microseconds},usec_per_call=${(microseconds / Math.max(1, calls)).toFixed(2)},` +
+          `rejected_calls=${rejected},failed_calls=${failed}`,
+      ]),
+    ],
+    [
+      "Latencystats",
+      times.counts.map(([name, count]) => [
+        `latency_percentiles_usec_${name}`,
+        [50, 99, 99.9].map((percent) => `p${percent}=${percentile(count, percent).toFixed(3)}`).join(),
+      ]),
+    ],
+    // Without it redis-py and redis-cli refuse to treat the node as one of a cluster.
+    ["Cluster", [["cluster_enabled", 1]]],
+    [
+      "Keyspace",
+      databases.map(({ database, keys, expiring, averageTtlMs }) => [
+        `db${database}`,
+        `keys=${keys},expires=${expiring},avg_ttl=${averageTtlMs}`,
+      ]),
+    ],
+  ];
+}
+
+function accessFields({ access }: NodeStatus): readonly Field[] {
+  if (access === undefined) return [];
+  const { isExposed, isOpen, users } = access;
+  return [
+    ["flotilla_users", users],
+    ["flotilla_open_to", isOpen ? (isExposed ? "network" : "machine") : "users"],
+  ];
+}
+
+function tlsFields({ tls }: NodeStatus): readonly Field[] {
+  if (tls === undefined) return [["flotilla_tls", "off"]];
+  return [
+    ["flotilla_tls", tls.isRequired ? "required" : "offered"],
+    ["flotilla_tls_expires_at", Math.floor(tls.expiresAtMs / 1000)],
+  ];
+}
+
+function human(bytes: number): string {
+  const units = ["B", "K", "M", "G", "T"];
+  let value = bytes;
+  let unit = 0;
+  while (value >= 1024 && unit < units.length - 1) {
+    value /= 1024;
+    unit++;
+  }
+  return unit === 0 ? `${bytes}B` : `${value.toFixed(2)}${units[unit]}`;
+}

@@ -1,0 +1,158 @@
+import { withCaller } from "../../../../protocol/caller.ts";
+import { shardId } from "../../../../protocol/ids.ts";
+import { keyAfter } from "../../../../protocol/key-after.ts";
+import { SCAN_ENTRIES_MAX } from "../../../../protocol/limits.ts";
+import type { ClientRequest, ClientResponse, Keyspace, Scan } from "../../../../protocol/messages.ts";
+import type { RequestHandler } from "../../../../protocol/request-handler.ts";
+import type { Clock, Log } from "../../../env/env.ts";
+import { type Access, SERVER } from "../../access.ts";
+import type { ClusterMap, RedirectMode } from "../cluster/cluster-map.ts";
+import { isDatabase, shardOfDatabase } from "../databases/databases.ts";
+
+/** A database with keys. */
+export interface DatabaseCount {
+  /** 0 to 15. */
+  readonly database: string;
+  readonly keys: number;
+  /** Keys that expire, and the average time that is left to them. Both come from a sample, if there are many keys. */
+  readonly expiring: number;
+  readonly averageTtlMs: number;
+}
+
+interface CountedServer {
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly handler: RequestHandler;
+  readonly access: Pick<Access, "isOpen">;
+  readonly cluster: Pick<ClusterMap, "self" | "topology">;
+  readonly redirect: RedirectMode;
+}
+
+/** INFO waits this long for new counts, and then returns the last ones. */
+const WAIT_MS = 20;
+/** Counting reads all keys, so it pauses for this many times as long as it takes. */
+const PAUSES = 20;
+const SAMPLES_MAX = 64;
+
+/** How many keys each database has, for INFO. As for DBSIZE, cluster clients get the keys of the shards that this node leads. */
+export class KeyCounts {
+  readonly #server: CountedServer;
+  #counts: readonly DatabaseCount[] = [];
+  #counting: Promise<void> | undefined;
+  #nextMs = Number.NEGATIVE_INFINITY;
+
+  constructor(server: CountedServer) {
+    this.#server = server;
+  }
+
+  /** The latest counts. In a large store they are older than in a small one. */
+  async latest(): Promise<readonly DatabaseCount[]> {
+    const { clock } = this.#server;
+    if (clock.nowMs() >= this.#nextMs) this.#counting ??= this.#countAll();
+    if (this.#counting !== undefined) {
+      const late = Promise.withResolvers<void>();
+      const timer = clock.timer(WAIT_MS, late.resolve);
+      await Promise.race([this.#counting, late.promise]);
+      timer.cancel();
+    }
+    return this.#counts;
+  }
+
+  async #countAll(): Promise<void> {
+    const { clock } = this.#server;
+    const startedMs = clock.nowMs();
+    try {
+      this.#counts = await this.#databases();
+    } catch (error) {
+      this.#server.log.debug("cannot count the keys now", { error });
+    }
+    const endedMs = clock.nowMs();
+    this.#nextMs = endedMs + PAUSES * (endedMs - startedMs);
+    this.#counting = undefined;
+  }
+
+  async #databases(): Promise<readonly DatabaseCount[]> {
+    const counts = [await this.#count("0", undefined)];
+    const databases = await this.#ask(
+      { kind: "listKeyspaces", consistency: "stale", forwarded: false },
+      (response) =>
+        response.kind === "keyspaces" ? response.keyspaces.filter(({ name }) => isDatabase(name)) : [],
+    );
+    for (const database of databases) counts.push(await this.#count(database.name, database));
+    return counts.filter(({ keys }) => keys > 0);
+  }
+
+  async #count(database: string, keyspace: Keyspace | undefined): Promise<DatabaseCount> {
+    const { cluster, redirect } = this.#server;
+    const shards = cluster.topology()?.shards ?? [];
+    const only = shardOfDatabase(keyspace, shards.length);
+    const sample = new Sample();
+    for (const [shard, { leader }] of shards.entries()) {
+      if ((only !== undefined && shard !== only) || (redirect === "moved" && leader !== cluster.self))
+        continue;
+      let start: Uint8Array | undefined = new Uint8Array(0);
+      while (start !== undefined) {
+        const scan: Scan = {
+          kind: "scan",
+          start,
+          end: undefined,
+          limit: SCAN_ENTRIES_MAX,
+          keysOnly: true,
+          consistency: "stale",
+          shard: shardId(shard),
+          keyspace: keyspace?.id,
+        };
+        start = await this.#ask(scan, (response) => {
+          if (response.kind !== "entries") return undefined;
+          for (const { key } of response.entries) sample.add(key);
+          const last = response.more ? response.entries.at(-1) : undefined;
+          return last === undefined ? undefined : keyAfter(last.key);
+        });
+      }
+    }
+    let expiring = 0;
+    let leftMs = 0;
+    for (const key of sample.keys) {
+      const ttl = await this.#ask(
+        { kind: "ttl", key, form: "left", consistency: "stale", keyspace: keyspace?.id },
+        (response) => (response.kind === "integer" ? Number(response.value) : -1),
+      );
+      if (ttl < 0) continue;
+      expiring++;
+      leftMs += ttl;
+    }
+    return {
+      database,
+      keys: sample.count,
+      expiring: Math.round((sample.count * expiring) / Math.max(1, sample.keys.length)),
+      averageTtlMs: expiring === 0 ? 0 : Math.round(leftMs / expiring),
+    };
+  }
+
+  /** Sends a request, and resolves with what `use` makes of the response, which it borrows. Rejects if that is an error. */
+  #ask<T>(request: ClientRequest, use: (response: ClientResponse) => T): Promise<T> {
+    const { promise, resolve, reject } = Promise.withResolvers<T>();
+    const reply = (_requestId: number, response: ClientResponse): void => {
+      if (response.kind === "error") reject(new Error(response.message));
+      else resolve(use(response));
+    };
+    const { access, handler } = this.#server;
+    handler.execute(access.isOpen ? request : withCaller(request, SERVER), { reply }, 0, "forward");
+    return promise;
+  }
+}
+
+/** Counts keys, and keeps some of them, evenly spread. */
+class Sample {
+  count = 0;
+  keys: Uint8Array[] = [];
+  #every = 1;
+
+  add(key: Uint8Array): void {
+    if (this.count % this.#every === 0) this.keys.push(new Uint8Array(key));
+    this.count++;
+    if (this.keys.length <= SAMPLES_MAX) return;
+    this.keys = this.keys.filter((_, i) => i % 2 === 0);
+    this.#every *= 2;
+  }
+}

@@ -1,0 +1,153 @@
+/** MONITOR: shows the commands of clients while they are executed, on all nodes. */
+import type { RedisClients } from "../../../../protocol/messages.ts";
+import type { ReplySink } from "../../../../protocol/request-handler.ts";
+import { fromUtf8, utf8 } from "../../../lib/bytes.ts";
+import { escapeByte } from "../../../lib/escape-byte.ts";
+import { globMatches } from "../../../lib/glob.ts";
+import { type Arguments, type KeyPositions, lastKeyIn, optionName } from "../../../redis/arguments.ts";
+import type { Access } from "../../access.ts";
+import { FeedReader, type FeedServer, OtherFeeds } from "../cluster/node-feeds.ts";
+import type { Subscriber } from "../pubsub/subscriptions.ts";
+import { withoutSecrets } from "./without-secrets.ts";
+
+/** A command that is shown to monitors. */
+export interface MonitoredCommand extends KeyPositions {
+  readonly name: string;
+}
+
+export interface MonitoredClient {
+  readonly remote: string;
+  readonly database: { readonly name: string } | undefined;
+}
+
+/** What a monitor shows: globs. Without one, everything. */
+interface Filter {
+  /** The name of the command. */
+  readonly COMMAND?: Uint8Array;
+  /** One of its keys. */
+  readonly MATCH?: Uint8Array;
+  /** The address of the client. */
+  readonly CLIENT?: Uint8Array;
+}
+
+/** The filter that the arguments behind MONITOR stand for; `undefined`: they are not valid. */
+export function filterOf(options: Arguments): Filter | undefined {
+  const filter: Record<string, Uint8Array> = {};
+  for (let i = 0; i < options.length; i += 2) {
+    const name = optionName(options[i]!);
+    const pattern = options[i + 1];
+    if (pattern === undefined || !["COMMAND", "MATCH", "CLIENT"].includes(name)) return undefined;
+    filter[name] = name === "COMMAND" ? utf8(fromUtf8(pattern).toLowerCase()) : pattern;
+  }
+  return filter;
+}
+
+/** A monitor of this node. */
+interface Monitor {
+  readonly filter: Filter;
+  readonly others: FeedReader;
+}
+
+interface MonitoredServer extends FeedServer {
+  readonly access: Access;
+}
+
+export class Monitors {
+  readonly #server: MonitoredServer;
+  readonly #own = new Map<Subscriber, Monitor>();
+  readonly #ofOthers: OtherFeeds<Filter>;
+  #lastId = 0;
+
+  constructor(server: MonitoredServer) {
+    this.#server = server;
+    this.#ofOthers = new OtherFeeds(server.clock, (options) => filterOf(options) ?? {});
+  }
+
+  get areWatching(): boolean {
+    return this.#own.size > 0 || !this.#ofOthers.areNone;
+  }
+
+  has(subscriber: Subscriber): boolean {
+    return this.#own.has(subscriber);
+  }
+
+  /** Shows commands to `subscriber`. `ready` is called once all nodes that are up take part. */
+  add(subscriber: Subscriber, options: Arguments, filter: Filter, ready: () => void): void {
+    this.remove(subscriber);
+    const id = `${this.#server.cluster.self}/${++this.#lastId}`;
+    const others = new FeedReader(this.#server, "commands", id, options, (lines) =>
+      this.#push(subscriber, lines),
+    );
+    this.#own.set(subscriber, { filter, others });
+    others.start(ready);
+  }
+
+  remove(subscriber: Subscriber): void {
+    this.#own.get(subscriber)?.others.stop();
+    this.#own.delete(subscriber);
+  }
+
+  /** A client has sent a command. Only to be called if `areWatching`. */
+  show(command: MonitoredCommand, args: Arguments, client: MonitoredClient): void {
+    let line: Uint8Array | undefined;
+    const lineFor = (filter: Filter): Uint8Array | undefined => {
+      if (!isShown(filter, command, args, client)) return undefined;
+      line ??= lineOf(this.#server.clock.wallMs(), command, args, client);
+      return line;
+    };
+    for (const [subscriber, { filter }] of this.#own) {
+      const shown = lineFor(filter);
+      if (shown !== undefined) this.#push(subscriber, shown);
+    }
+    this.#ofOthers.forEach((feed) => {
+      const shown = lineFor(feed.filter);
+      if (shown !== undefined) feed.add(shown);
+    });
+  }
+
+  /** The user of a monitor may have lost its permission since it sent MONITOR. */
+  #push(subscriber: Subscriber, lines: Uint8Array): void {
+    const { access } = this.#server;
+    const { user } = subscriber.identity;
+    const permissions = user === undefined ? undefined : access.permissionsOf(user);
+    if (access.isOpen || (permissions?.hasAllKeyspaces && permissions.mayRun("monitor")))
+      subscriber.push(lines);
+  }
+
+  /** Another node asks for the commands that its monitor has not got yet. */
+  answer(request: RedisClients, sink: ReplySink, requestId: number): void {
+    this.#ofOthers.answer(request, sink, requestId);
+  }
+}
+
+function isShown(
+  filter: Filter,
+  command: MonitoredCommand,
+  args: Arguments,
+  client: MonitoredClient,
+): boolean {
+  if (filter.COMMAND !== undefined && !globMatches(filter.COMMAND, utf8(command.name))) return false;
+  if (filter.CLIENT !== undefined && !globMatches(filter.CLIENT, utf8(client.remote))) return false;
+  if (filter.MATCH === undefined) return true;
+  if (command.firstKey === 0) return false;
+  const last = lastKeyIn(args, command);
+  for (let i = command.firstKey; i <= last; i += command.keyStep) {
+    if (globMatches(filter.MATCH, args[i]!)) return true;
+  }
+  return false;
+}
+
+/** `+1700000000.123456 [0 127.0.0.1:50000] "set" "a" "1"`, as Redis writes it. */
+function lineOf(
+  wallMs: number,
+  command: MonitoredCommand,
+  args: Arguments,
+  client: MonitoredClient,
+): Uint8Array {
+  const micros = String(Math.floor((wallMs % 1000) * 1000)).padStart(6, "0");
+  const words = withoutSecrets(command.name, args)
+    .map((word) => `"${Array.from(word, escapeByte).join("")}"`)
+    .join(" ");
+  const source = `[${client.database?.name ?? 0} ${client.remote}]`;
+  return utf8(`+${Math.floor(wallMs / 1000)}.${micros} ${source} ${words}\r\n`);
+}

@@ -1,0 +1,278 @@
+/** Publish and subscribe. A message reaches the subscribers on all nodes, whichever node it was published on. */
+import type { RespWriter } from "../../../../protocol/resp.ts";
+import { bytesOfName, nameOfBytes, utf8 } from "../../../lib/bytes.ts";
+import { escapeGlob } from "../../../lib/glob.ts";
+import { type Arguments, shownText } from "../../../redis/arguments.ts";
+import { type CommandRow, keyAt, keysFrom } from "../../../redis/command.ts";
+import { errorText, wrongSubcommand } from "../../../redis/errors.ts";
+import { askOtherNodes, publishToAll, readCounts } from "../cluster/other-nodes.ts";
+import type { CommandContext } from "../context.ts";
+import type { Channels } from "../outbox.ts";
+import { isAboutKeys } from "./key-notifications.ts";
+import type { Topic } from "./subscriptions.ts";
+
+export const PUBSUB_COMMANDS: readonly CommandRow[] = [
+  subscribeCommand("subscribe", "channels", "channel", "Receives the messages to channels."),
+  subscribeCommand(
+    "psubscribe",
+    "patterns",
+    "pattern:pattern",
+    "Receives the messages to all channels that match.",
+  ),
+  {
+    ...subscribeCommand(
+      "ssubscribe",
+      "shardChannels",
+      "shardchannel",
+      "Receives the messages to shard channels.",
+    ),
+    keys: [keysFrom(1, 1, "not_key")],
+  },
+  unsubscribeCommand(
+    "unsubscribe",
+    "channels",
+    "channel",
+    "Ends subscriptions to channels; without arguments, to all.",
+  ),
+  unsubscribeCommand(
+    "punsubscribe",
+    "patterns",
+    "pattern:pattern",
+    "Ends subscriptions to patterns; without arguments, to all.",
+  ),
+  {
+    ...unsubscribeCommand(
+      "sunsubscribe",
+      "shardChannels",
+      "shardchannel",
+      "Ends subscriptions to shard channels; without arguments, to all.",
+    ),
+    keys: [keysFrom(1, 1, "not_key")],
+  },
+  publishCommand(
+    "publish",
+    "channels",
+    "channel",
+    "Sends a message to the subscribers of a channel on all nodes, and returns their number.",
+  ),
+  {
+    ...publishCommand(
+      "spublish",
+      "shardChannels",
+      "shardchannel",
+      "The same as PUBLISH, for a shard channel.",
+    ),
+    keys: [keyAt(1, "not_key")],
+  },
+  {
+    name: "pubsub",
+    arity: -2,
+    flags: [],
+    group: "pubsub",
+    summary: "Commands about subscriptions.",
+    subcommands: [
+      listCommand("channels", "channels", "Returns the channels that have subscribers."),
+      countCommand("numsub", "channels", "channel", "Returns the number of subscribers of each channel."),
+      {
+        name: "numpat",
+        arity: 2,
+        flags: ["pubsub", "loading", "stale"],
+        group: "pubsub",
+        summary: "Returns the number of patterns that have subscribers.",
+        run: (context, _args, slot) =>
+          countSubscribers(context, "patterns", ALL, (counts) => {
+            context.begin(slot).integer(counts.size);
+            context.end(slot);
+          }),
+      },
+      listCommand("shardchannels", "shardChannels", "Returns the shard channels that have subscribers."),
+      countCommand(
+        "shardnumsub",
+        "shardChannels",
+        "shardchannel",
+        "Returns the number of subscribers of each shard channel.",
+      ),
+    ],
+  },
+];
+
+const ALL = utf8("*");
+const NOTHING = new Uint8Array(0);
+
+function subscribeCommand(name: string, topic: Topic, syntax: string, summary: string): CommandRow {
+  return {
+    name,
+    arity: -2,
+    flags: ["pubsub", "noscript", "loading", "stale"],
+    isBarrier: true,
+    group: "pubsub",
+    summary,
+    syntax: `${syntax} ...`,
+    run: (context, args, slot) => {
+      const { subscriptions, keyNotifications } = context.server;
+      const names = args.slice(1);
+      const counts = names.map((one) => {
+        subscriptions.add(topic, one, context);
+        return countOf(context, topic);
+      });
+      const confirm = (): void => {
+        const writer = context.begin(slot);
+        for (const [i, one] of names.entries()) writeChange(writer, name, one, counts[i]!);
+        context.isSubscribed = true;
+        context.end(slot);
+      };
+      // Once the events of keys are confirmed, the client may count on them.
+      if (topic !== "shardChannels" && names.some(isAboutKeys)) keyNotifications.follow(confirm);
+      else confirm();
+    },
+  };
+}
+
+function unsubscribeCommand(name: string, topic: Topic, syntax: string, summary: string): CommandRow {
+  return {
+    name,
+    arity: -1,
+    flags: ["pubsub", "noscript", "loading", "stale"],
+    isBarrier: true,
+    group: "pubsub",
+    summary,
+    syntax: `[${syntax} ...]`,
+    run: (context, args, slot) => {
+      const { subscriptions, keyNotifications } = context.server;
+      const names = args.length > 1 ? args.slice(1) : subscriptions.namesOf(topic, context);
+      const writer = context.begin(slot);
+      for (const one of names) {
+        subscriptions.remove(topic, one, context);
+        writeChange(writer, name, one, countOf(context, topic));
+      }
+      if (names.length === 0) writeChange(writer, name, undefined, countOf(context, topic));
+      context.isSubscribed = subscriptions.has(context);
+      context.end(slot);
+      if (names.some(isAboutKeys)) keyNotifications.follow();
+    },
+  };
+}
+
+/** Confirms a changed subscription. `count`: what the client has then. */
+function writeChange(writer: RespWriter, word: string, name: Uint8Array | undefined, count: number): void {
+  writer.pushHeader(3);
+  writer.text(word);
+  if (name === undefined) writer.nullBulk();
+  else writer.bulk(name);
+  writer.integer(count);
+}
+
+/** The client's subscriptions: channels and patterns are counted together. */
+function countOf(context: CommandContext, topic: Topic): number {
+  const { subscriptions } = context.server;
+  return topic === "shardChannels"
+    ? subscriptions.countOf("shardChannels", context)
+    : subscriptions.countOf("channels", context) + subscriptions.countOf("patterns", context);
+}
+
+function publishCommand(name: string, topic: Channels, syntax: string, summary: string): CommandRow {
+  return {
+    name,
+    arity: 3,
+    flags: ["pubsub", "loading", "stale", "fast"],
+    followsWrites: true,
+    isCallable: true,
+    group: "pubsub",
+    summary,
+    syntax: `${syntax} message`,
+    run: (context, args, slot) =>
+      publishToAll(context.server, topic, args[1]!, args[2]!, (count) => {
+        const writer = context.begin(slot);
+        if (typeof count === "number") writer.integer(count);
+        else writer.error(errorText(count));
+        context.end(slot);
+      }),
+    evaluate: (_keys, args, reply, host) => reply.integer(host.publish(topic, args[1]!, args[2]!)),
+  };
+}
+
+function listCommand(name: string, topic: Topic, summary: string): CommandRow {
+  return {
+    name,
+    arity: -2,
+    flags: ["pubsub", "loading", "stale"],
+    group: "pubsub",
+    summary,
+    syntax: "[pattern:pattern]",
+    run: (context, args, slot) => {
+      if (args.length > 3) {
+        context.error(slot, wrongSubcommand("PUBSUB", shownText(args[1]!)));
+        return;
+      }
+      countSubscribers(context, topic, args[2] ?? ALL, (counts) => {
+        context.list(slot, Array.from(counts.keys(), bytesOfName), 0);
+      });
+    },
+  };
+}
+
+function countCommand(name: string, topic: Topic, argument: string, summary: string): CommandRow {
+  return {
+    name,
+    arity: -2,
+    flags: ["pubsub", "loading", "stale"],
+    group: "pubsub",
+    summary,
+    syntax: `[${argument} ...]`,
+    run: (context, args, slot) => countEach(context, args, slot, topic),
+  };
+}
+
+function countEach(context: CommandContext, args: Arguments, slot: number, topic: Topic): void {
+  const channels = args.slice(2);
+  const counts: number[] = [];
+  // One more than the channels, until all were asked about.
+  let missing = channels.length + 1;
+  const arrived = (): void => {
+    missing--;
+    if (missing > 0) return;
+    const writer = context.begin(slot);
+    writer.arrayHeader(2 * channels.length);
+    for (const [i, channel] of channels.entries()) {
+      writer.bulk(channel);
+      writer.integer(counts[i]!);
+    }
+    context.end(slot);
+  };
+  for (const [i, channel] of channels.entries()) {
+    countSubscribers(context, topic, escapeGlob(channel), (found) => {
+      counts[i] = found.values().next().value ?? 0;
+      arrived();
+    });
+  }
+  arrived();
+}
+
+/**
+ * Counts the subscribers of everything that matches the glob `pattern`, on all nodes. Cluster clients ask each node themselves, so they
+ * get the counts of this one, as from Redis Cluster. The names have one character for each byte.
+ */
+function countSubscribers(
+  context: CommandContext,
+  topic: Topic,
+  pattern: Uint8Array,
+  done: (counts: ReadonlyMap<string, number>) => void,
+): void {
+  const { server } = context;
+  const counts = new Map<string, number>();
+  const add = (name: Uint8Array, count: number): void => {
+    const text = nameOfBytes(name);
+    counts.set(text, (counts.get(text) ?? 0) + count);
+  };
+  for (const [name, count] of server.subscriptions.list(topic, pattern)) add(name, count);
+  if (server.redirect === "moved") done(counts);
+  else
+    askOtherNodes(
+      server,
+      topic,
+      pattern,
+      NOTHING,
+      (response) => readCounts(response, add),
+      () => done(counts),
+    );
+}

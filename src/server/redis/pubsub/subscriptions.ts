@@ -1,0 +1,160 @@
+import { ByteWriter } from "../../../../protocol/cbor.ts";
+import { RespWriter } from "../../../../protocol/resp.ts";
+import { nameOfBytes } from "../../../lib/bytes.ts";
+import { globMatches } from "../../../lib/glob.ts";
+
+/** What a client can subscribe to. `patterns` are globs, which messages to `channels` are compared with. */
+export const TOPICS = ["channels", "patterns", "shardChannels"] as const;
+export type Topic = (typeof TOPICS)[number];
+
+/** A connection that may have subscriptions. */
+export interface Subscriber {
+  readonly identity: { readonly user: string | undefined };
+  readonly protocolVersion: 2 | 3;
+  /** Sends a message that is no reply. It is complete, and in the connection's version of the protocol. */
+  push(message: Uint8Array): void;
+}
+
+/** Withholds a message from the subscribers for which it returns `false`. */
+export type ReceiverFilter = (subscriber: Subscriber) => boolean;
+
+interface Subscribed {
+  readonly name: Uint8Array;
+  readonly subscribers: Set<Subscriber>;
+}
+
+/** The subscriptions of this node's Redis clients. */
+export class Subscriptions {
+  /** By name, one character for each byte. */
+  readonly #topics: Readonly<Record<Topic, Map<string, Subscribed>>> = {
+    channels: new Map(),
+    patterns: new Map(),
+    shardChannels: new Map(),
+  };
+  readonly #ofSubscriber = new Map<Subscriber, Readonly<Record<Topic, Map<string, Subscribed>>>>();
+
+  add(topic: Topic, name: Uint8Array, subscriber: Subscriber): void {
+    const text = nameOfBytes(name);
+    let subscribed = this.#topics[topic].get(text);
+    if (subscribed === undefined) {
+      subscribed = { name: new Uint8Array(name), subscribers: new Set() };
+      this.#topics[topic].set(text, subscribed);
+    }
+    subscribed.subscribers.add(subscriber);
+    let own = this.#ofSubscriber.get(subscriber);
+    if (own === undefined) {
+      own = { channels: new Map(), patterns: new Map(), shardChannels: new Map() };
+      this.#ofSubscriber.set(subscriber, own);
+    }
+    own[topic].set(text, subscribed);
+  }
+
+  remove(topic: Topic, name: Uint8Array, subscriber: Subscriber): void {
+    const text = nameOfBytes(name);
+    const own = this.#ofSubscriber.get(subscriber);
+    const subscribed = own?.[topic].get(text);
+    if (own === undefined || subscribed === undefined) return;
+    own[topic].delete(text);
+    if (own.channels.size + own.patterns.size + own.shardChannels.size === 0) {
+      this.#ofSubscriber.delete(subscriber);
+    }
+    subscribed.subscribers.delete(subscriber);
+    if (subscribed.subscribers.size === 0) this.#topics[topic].delete(text);
+  }
+
+  removeAll(subscriber: Subscriber): void {
+    for (const topic of TOPICS) {
+      for (const name of this.namesOf(topic, subscriber)) this.remove(topic, name, subscriber);
+    }
+  }
+
+  /** The number of names that have subscribers. */
+  size(topic: Topic): number {
+    return this.#topics[topic].size;
+  }
+
+  has(subscriber: Subscriber): boolean {
+    return this.#ofSubscriber.has(subscriber);
+  }
+
+  /** What `subscriber` has subscribed to. */
+  namesOf(topic: Topic, subscriber: Subscriber): readonly Uint8Array[] {
+    const own = this.#ofSubscriber.get(subscriber);
+    return own === undefined ? [] : Array.from(own[topic].values(), ({ name }) => name);
+  }
+
+  /** The number of subscriptions of `subscriber`. */
+  countOf(topic: Topic, subscriber: Subscriber): number {
+    return this.#ofSubscriber.get(subscriber)?.[topic].size ?? 0;
+  }
+
+  /** What matches the glob `pattern`, with the number of subscribers. */
+  list(topic: Topic, pattern: Uint8Array): readonly (readonly [name: Uint8Array, subscribers: number])[] {
+    return Array.from(this.#topics[topic].values())
+      .filter(({ name }) => globMatches(pattern, name))
+      .map(({ name, subscribers }) => [name, subscribers.size]);
+  }
+
+  /** How many clients would get a message; one with several subscriptions counts for each. */
+  receiversOf(topic: "channels" | "shardChannels", channel: Uint8Array): number {
+    let count = this.#topics[topic].get(nameOfBytes(channel))?.subscribers.size ?? 0;
+    if (topic === "shardChannels") return count;
+    for (const { name, subscribers } of this.#topics.patterns.values()) {
+      if (globMatches(name, channel)) count += subscribers.size;
+    }
+    return count;
+  }
+
+  /** Sends a message to the subscribers of `channel`, and returns their number. A client with several subscriptions counts for each. */
+  publish(
+    topic: "channels" | "shardChannels",
+    channel: Uint8Array,
+    content: Uint8Array,
+    mayReceive?: ReceiverFilter,
+  ): number {
+    const direct = this.#topics[topic].get(nameOfBytes(channel));
+    const word = topic === "channels" ? MESSAGE : SHARD_MESSAGE;
+    let count = direct === undefined ? 0 : send(direct.subscribers, [word, channel, content], mayReceive);
+    if (topic === "shardChannels") return count;
+    for (const { name, subscribers } of this.#topics.patterns.values()) {
+      if (globMatches(name, channel))
+        count += send(subscribers, [PATTERN_MESSAGE, name, channel, content], mayReceive);
+    }
+    return count;
+  }
+}
+
+const MESSAGE = Buffer.from("message");
+const PATTERN_MESSAGE = Buffer.from("pmessage");
+const SHARD_MESSAGE = Buffer.from("smessage");
+const STAR = 0x2a;
+
+/** The two versions of the protocol differ in the first byte. */
+function send(
+  subscribers: ReadonlySet<Subscriber>,
+  parts: readonly Uint8Array[],
+  mayReceive: ReceiverFilter | undefined,
+): number {
+  const writer = new ByteWriter(64 + parts.reduce((bytes, part) => bytes + part.length + 16, 0));
+  const resp = new RespWriter(writer);
+  resp.protocolVersion = 3;
+  resp.pushHeader(parts.length);
+  for (const part of parts) resp.bulk(part);
+  const push = writer.view();
+  let array: Uint8Array | undefined;
+  // A subscriber that is disconnected, because it reads nothing, leaves the set meanwhile.
+  const count = subscribers.size;
+  for (const subscriber of subscribers) {
+    if (mayReceive?.(subscriber) === false) continue;
+    if (subscriber.protocolVersion === 3) {
+      subscriber.push(push);
+      continue;
+    }
+    if (array === undefined) {
+      array = new Uint8Array(push);
+      array[0] = STAR;
+    }
+    subscriber.push(array);
+  }
+  return count;
+}

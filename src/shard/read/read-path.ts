@@ -1,0 +1,372 @@
+/**
+ * The reads of one replica. A linearizable read must see every write that was acknowledged before it arrived. So it
+ * waits until a majority confirms that this node still leads (ReadIndex, Raft thesis §6.4), and until everything
+ * committed by then is applied. A lease replaces the round to the majority where the read allows it. A stale read is
+ * answered at once, by any replica.
+ */
+
+import type { LogIndex, NodeId, Term } from "../../../protocol/ids.ts";
+import type { ClientResponse, ReadRequest } from "../../../protocol/messages.ts";
+import {
+  AGE_UNKNOWN_MS,
+  type AppendReply,
+  type AppendRequest,
+  type Heartbeat,
+  type HeartbeatReply,
+} from "../../../protocol/peer-messages.ts";
+import type { ReplySink } from "../../../protocol/request-handler.ts";
+import { reachedByMajority } from "../../raft/quorum.ts";
+import type { Output, RaftCore } from "../../raft/types.ts";
+import { failureResponse } from "../../server/request-failure.ts";
+import type { AppliedState } from "../applied-state.ts";
+import type { ShardDependencies } from "../shard-dependencies.ts";
+import { notLeader, type WriteQueue } from "../write/write-queue.ts";
+import { ReadQueue, type WaitingRead } from "./read-queue.ts";
+import type { ReadTime } from "./shard-reader.ts";
+import { Staleness } from "./staleness.ts";
+
+type Dependencies = Pick<ShardDependencies, "self" | "clock" | "pauses" | "reader" | "stats" | "log">;
+
+/** A read of one key that never takes long, unless the value is long. */
+export type KeyRead = Extract<ReadRequest, { readonly kind: "get" | "exists" }>;
+
+/** What reads of all shards may still answer during a turn of the event loop. */
+export interface ReadTurn {
+  bytesLeft: number;
+}
+
+/** A read that is ready and whose answer is long. */
+interface PostponedRead {
+  readonly read: WaitingRead;
+  /** See `ReadTime`. */
+  readonly heedsClock: boolean;
+  readonly isStale: boolean;
+}
+
+/** A scan that meets more deleted keys in a row goes on in the next turn. */
+const DELETED_KEYS_PER_TURN = 10_000;
+/** Shorter answers are never postponed. */
+const LONG_BYTES = 64 * 1024;
+/** An entry of a scan costs as much time as the copying of about this many bytes. */
+const ENTRY_BYTES = 512;
+
+export class ReadPath {
+  readonly #deps: Dependencies;
+  readonly #core: RaftCore;
+  readonly #state: AppliedState;
+  readonly #writes: Pick<WriteQueue, "timeMs" | "wallMs">;
+  /** The term of an entry of the log. */
+  readonly #termOf: (index: LogIndex) => Term | undefined;
+  readonly #queue = new ReadQueue();
+  /** Scans and reads of long values, in the order in which `servePostponed` answers them. */
+  readonly #postponed: PostponedRead[] = [];
+  readonly #staleness = new Staleness();
+  /** On a leader, by member: when it last followed this node in `#followedTerm`. */
+  readonly #heardAtMs = new Map<NodeId, number>();
+  #followedTerm = 0;
+  #lostRounds = 0;
+  /** Pauses of this machine after which leases were ended. */
+  #pausesSeen = 0;
+  /** Reused by all reads. */
+  readonly #time: ReadTime = { logMs: 0, clockMs: 0, wallMs: 0, heedsClock: false };
+
+  constructor(
+    deps: Dependencies,
+    core: RaftCore,
+    state: AppliedState,
+    writes: Pick<WriteQueue, "timeMs" | "wallMs">,
+    termOf: (index: LogIndex) => Term | undefined,
+  ) {
+    this.#termOf = termOf;
+    this.#deps = deps;
+    this.#core = core;
+    this.#state = state;
+    this.#writes = writes;
+  }
+
+  /** Reads that wait to be answered. */
+  get waiting(): number {
+    return this.#queue.waiting + this.#postponed.length;
+  }
+
+  /** Whether reads wait for `servePostponed`. */
+  get hasPostponed(): boolean {
+    return this.#postponed.length > 0;
+  }
+
+  /** Whether reads wait for `submit`. */
+  get hasGathered(): boolean {
+    return this.#queue.hasGathered;
+  }
+
+  /** Takes a linearizable read, or one that accepts a lease. */
+  add(request: ReadRequest, sink: ReplySink, requestId: number, nowMs: number): void {
+    this.#queue.add({ request, sink, requestId, startedMs: nowMs });
+  }
+
+  /** The answer from what this replica has applied. `undefined`: it is long, or needs an entry that moves the log's time. */
+  answerAtOnce(request: KeyRead): ClientResponse | undefined {
+    const response = this.#read(request, 0, this.#timeOfRead(true));
+    if (response === undefined || costOf(response) > LONG_BYTES) return undefined;
+    this.#deps.stats.read(0);
+    return response;
+  }
+
+  /**
+   * Answers from what this replica has applied: at once, or by `servePostponed` if the answer is long. Returns `false` if such an
+   * answer would have to wait and may not.
+   */
+  readStale(
+    request: ReadRequest,
+    sink: ReplySink,
+    requestId: number,
+    nowMs: number,
+    mayWait: boolean,
+  ): boolean {
+    const { stats } = this.#deps;
+    const response =
+      request.kind === "scan"
+        ? undefined
+        : this.#read(request, this.#statedAgeMs(nowMs), this.#timeOfRead(false));
+    if (response === undefined || costOf(response) > LONG_BYTES) {
+      if (!mayWait) return false;
+      const read = { request, sink, requestId, startedMs: nowMs };
+      this.#postponed.push({ read, heedsClock: false, isStale: true });
+      return true;
+    }
+    stats.read(0);
+    sink.reply(requestId, response);
+    return true;
+  }
+
+  /** A read changes nothing, so an exception concerns only its request. */
+  #read(
+    request: ReadRequest,
+    ageMs: number,
+    time: Readonly<ReadTime>,
+    deletedKeysMax?: number,
+  ): ClientResponse | undefined {
+    try {
+      return this.#deps.reader.read(request, ageMs, time, deletedKeysMax);
+    } catch (error) {
+      return failureResponse(error, this.#deps.log);
+    }
+  }
+
+  /** The age that an answer states. */
+  #statedAgeMs(nowMs: number): number {
+    return Math.min(Math.max(0, this.#ageMs(nowMs)), Number.MAX_SAFE_INTEGER);
+  }
+
+  /** At `atMs` or later, the leader had committed the entries up to `commit` and no others. */
+  noteCommit(commit: LogIndex, atMs: number): void {
+    if (atMs > Number.NEGATIVE_INFINITY) this.#staleness.heard(commit, this.#state.index, atMs);
+  }
+
+  /** Says in a leader's message how old its commit index is, if it may not be the newest one. */
+  withAge<Message extends AppendRequest | Heartbeat>(message: Message): Message {
+    if (message.commit < this.#core.commitIndex) return { ...message, ageMs: AGE_UNKNOWN_MS };
+    this.noticePause();
+    const nowMs = this.#deps.clock.nowMs();
+    // If the receiver takes the message, it still follows this leader.
+    const ageMs = Math.ceil(nowMs - this.#followedAtMs(nowMs, message.to));
+    return ageMs === 0 ? message : { ...message, ageMs: Math.min(ageMs, AGE_UNKNOWN_MS) };
+  }
+
+  /** At `atMs` or later, a member followed no newer leader than that of the reply's term. */
+  noteReply({ from, term }: AppendReply | HeartbeatReply, atMs: number): void {
+    if (this.#core.role !== "leader" || term !== this.#core.term) return;
+    if (term !== this.#followedTerm) {
+      this.#followedTerm = term;
+      this.#heardAtMs.clear();
+    }
+    if (atMs > (this.#heardAtMs.get(from) ?? Number.NEGATIVE_INFINITY)) this.#heardAtMs.set(from, atMs);
+  }
+
+  /**
+   * How old this replica's data may be. A leader knows of everything that was committed until a majority last followed it,
+   * since later another node may have been elected. It must have committed an entry of its own term (Raft §8), and has to
+   * apply what is committed, which waits for its own disk.
+   */
+  #ageMs(nowMs: number): number {
+    this.noticePause();
+    const { commitIndex, role, term } = this.#core;
+    const applied = this.#state.index;
+    if (role !== "leader" || this.#termOf(commitIndex) !== term) return this.#staleness.ageMs(applied, nowMs);
+    this.noteCommit(commitIndex, this.#followedAtMs(nowMs));
+    return this.#staleness.ageMs(applied, nowMs);
+  }
+
+  /** When a majority last followed this leader. `follower` does so now. */
+  #followedAtMs(nowMs: number, follower?: NodeId): number {
+    const { term, membership } = this.#core;
+    const { voters, outgoing } = membership.configuration;
+    const atMs = (node: NodeId): number => {
+      if (node === this.#deps.self || node === follower) return nowMs;
+      const heardMs = term === this.#followedTerm ? this.#heardAtMs.get(node) : undefined;
+      return heardMs ?? Number.NEGATIVE_INFINITY;
+    };
+    const sets = outgoing.length === 0 ? [voters] : [voters, outgoing];
+    return Math.min(...sets.map((set) => reachedByMajority(set.map(atMs))));
+  }
+
+  /**
+   * Asks the core to confirm leadership for the reads that were gathered. Refuses them if this node does not lead.
+   */
+  submit(): void {
+    this.noticePause();
+    // The time must be read after the reads arrived and after the check for pauses: with an earlier time a lease that
+    // has ended would seem to hold.
+    const nowMs = this.#deps.clock.nowMs();
+    this.#deps.stats.errors += this.#queue.submit(
+      (byLease) => this.#core.readIndex(nowMs, byLease),
+      notLeader,
+    );
+  }
+
+  /** Takes over which read rounds the core confirmed, and which it lost. */
+  confirm({ reads, lostReadsUpTo }: Output): void {
+    // Confirmed rounds first: they stay valid even if this node has lost leadership since.
+    for (const { round, index } of reads) this.#queue.granted(round, index);
+    if (lostReadsUpTo > this.#lostRounds) {
+      this.#lostRounds = lostReadsUpTo;
+      this.#deps.stats.errors += this.#queue.lost(lostReadsUpTo);
+    }
+  }
+
+  /**
+   * Answers the confirmed reads whose index is applied and visible in the engine. Postpones scans, and the long answers for
+   * which `turn` has nothing left: short ones must not wait behind them. `moveLogTime` proposes an empty entry, which gives
+   * the log the leader's current time; `undefined`: this node does not lead.
+   */
+  serve(nowMs: number, turn: ReadTurn, moveLogTime: () => LogIndex | undefined): void {
+    for (;;) {
+      const ready = this.#queue.takeReady(this.#state.index);
+      if (ready === undefined) return;
+      const late = this.#serve(ready.reads, !ready.hasWaited, nowMs, turn);
+      if (late !== undefined) this.#serveLater(late, moveLogTime);
+    }
+  }
+
+  /** Answers the first of the postponed reads, or goes on with it. */
+  servePostponed(nowMs: number, turn: ReadTurn, moveLogTime: () => LogIndex | undefined): void {
+    const postponed = this.#postponed.shift();
+    if (postponed === undefined) return;
+    const { read, heedsClock, isStale } = postponed;
+    const time = this.#timeOfRead(heedsClock);
+    const ageMs = isStale ? this.#statedAgeMs(nowMs) : 0;
+    const response = this.#read(read.request, ageMs, time, DELETED_KEYS_PER_TURN);
+    if (response === undefined) {
+      this.#serveLater([read], moveLogTime);
+    } else if (response.kind === "entries" && response.more && response.entries.length === 0) {
+      turn.bytesLeft = 0;
+      this.#postponed.push(postponed);
+    } else {
+      turn.bytesLeft -= costOf(response);
+      this.#answer(read, response, nowMs);
+    }
+  }
+
+  /** Answers reads that arrived before `startedBeforeMs` with an error. */
+  expire(startedBeforeMs: number): void {
+    this.#deps.stats.errors += this.#queue.expire(startedBeforeMs);
+  }
+
+  /** Refuses all reads: the replica is removed. */
+  close(): void {
+    this.#queue.submit(() => undefined, notLeader);
+    this.#queue.expire(Number.POSITIVE_INFINITY);
+    for (const { read } of this.#postponed.splice(0)) read.sink.reply(read.requestId, notLeader());
+  }
+
+  /** Makes reads wait until an entry has moved the log's time. */
+  #serveLater(reads: readonly WaitingRead[], moveLogTime: () => LogIndex | undefined): void {
+    const index = moveLogTime();
+    if (index !== undefined) {
+      this.#queue.wait(reads, index);
+      return;
+    }
+    // The next leader moves the log's time. This node must not answer with keys that expired long ago.
+    this.#deps.stats.errors += reads.length;
+    for (const { sink, requestId } of reads) sink.reply(requestId, notLeader());
+  }
+
+  /**
+   * If this machine was suspended, its monotonic clock stood still for an unknown time. Then a lease may have ended, and data that seem
+   * current may be old.
+   */
+  noticePause(): void {
+    const pauses = this.#deps.pauses?.check() ?? 0;
+    if (pauses === this.#pausesSeen) return;
+    this.#pausesSeen = pauses;
+    this.#core.endLease();
+    this.#staleness.forget();
+    this.#heardAtMs.clear();
+  }
+
+  /**
+   * Answers or postpones reads. With `heedsClock`, returns those that would find a key that has expired by the clock but not by
+   * the log: an entry has to move the log's time first (`docs/decisions/time-to-live.md`).
+   */
+  #serve(
+    reads: readonly WaitingRead[],
+    heedsClock: boolean,
+    nowMs: number,
+    turn: ReadTurn,
+  ): readonly WaitingRead[] | undefined {
+    const time = this.#timeOfRead(heedsClock);
+    let late: WaitingRead[] | undefined;
+    for (const read of reads) {
+      if (read.request.kind === "scan") {
+        this.#postponed.push({ read, heedsClock, isStale: false });
+        continue;
+      }
+      const response = this.#read(read.request, 0, time);
+      if (response === undefined) {
+        late ??= [];
+        late.push(read);
+        continue;
+      }
+      const cost = costOf(response);
+      if (cost > LONG_BYTES) {
+        if (turn.bytesLeft <= 0) {
+          this.#postponed.push({ read, heedsClock, isStale: false });
+          continue;
+        }
+        turn.bytesLeft -= cost;
+      }
+      this.#answer(read, response, nowMs);
+    }
+    return late;
+  }
+
+  #answer({ sink, requestId, startedMs }: WaitingRead, response: ClientResponse, nowMs: number): void {
+    this.#deps.stats.read(nowMs - startedMs);
+    sink.reply(requestId, response);
+  }
+
+  #timeOfRead(heedsClock: boolean): ReadTime {
+    const time = this.#time;
+    time.logMs = this.#state.logTimeMs;
+    if (this.#state.mayExpire) {
+      time.clockMs = this.#writes.timeMs;
+      time.wallMs = this.#writes.wallMs;
+      time.heedsClock = heedsClock && time.clockMs > time.logMs;
+    } else {
+      // No key can expire: the clock need not be read.
+      time.clockMs = time.logMs;
+      time.wallMs = time.logMs;
+      time.heedsClock = false;
+    }
+    return time;
+  }
+}
+
+/** How long the answer is, as a measure for the time that it takes. */
+function costOf(response: ClientResponse): number {
+  if (response.kind === "value") return response.value === undefined ? 0 : response.value.length;
+  if (response.kind !== "entries") return 0;
+  let bytes = response.entries.length * ENTRY_BYTES;
+  for (const { value } of response.entries) bytes += value.length;
+  return bytes;
+}

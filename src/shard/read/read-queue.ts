@@ -1,0 +1,152 @@
+import { errorResponse } from "../../../protocol/errors.ts";
+import type { LogIndex } from "../../../protocol/ids.ts";
+import type { ErrorResponse, ReadRequest } from "../../../protocol/messages.ts";
+import type { ReplySink } from "../../../protocol/request-handler.ts";
+
+const NOT_IN_TIME = errorResponse("UNAVAILABLE", "no majority confirmed this read in time");
+
+export interface WaitingRead {
+  readonly request: ReadRequest;
+  readonly sink: ReplySink;
+  readonly requestId: number;
+  readonly startedMs: number;
+}
+
+/**
+ * The reads that one confirmation of leadership covers (Raft thesis §6.4). They can be served once `index` is
+ * applied; `undefined`: not confirmed yet.
+ */
+interface Round {
+  readonly round: number;
+  readonly reads: WaitingRead[];
+  index: LogIndex | undefined;
+}
+
+/** Confirmed reads, which can be served once `index` is applied. */
+export interface ReadyReads {
+  readonly index: LogIndex;
+  readonly reads: readonly WaitingRead[];
+  /** Whether they have already waited for an entry that moved the log time. They need not wait again. */
+  readonly hasWaited: boolean;
+}
+
+/**
+ * The reads of a shard that wait: gathered, then in a round until a majority confirms it, then until its index is
+ * applied. Reads that accept a lease have their own rounds, which may be confirmed earlier.
+ */
+export class ReadQueue {
+  #gathered: WaitingRead[] = [];
+  #gatheredForLease: WaitingRead[] = [];
+  #rounds: Round[] = [];
+  /** Confirmed reads that wait for an entry that moves the log time, by index. */
+  #late: ReadyReads[] = [];
+
+  get hasGathered(): boolean {
+    return this.#gathered.length > 0 || this.#gatheredForLease.length > 0;
+  }
+
+  /** The number of waiting reads. */
+  get waiting(): number {
+    const gathered = this.#gathered.length + this.#gatheredForLease.length;
+    const rounds = this.#rounds.reduce((sum, round) => sum + round.reads.length, gathered);
+    return this.#late.reduce((sum, late) => sum + late.reads.length, rounds);
+  }
+
+  add(read: WaitingRead): void {
+    if (read.request.consistency === "lease") this.#gatheredForLease.push(read);
+    else this.#gathered.push(read);
+  }
+
+  /**
+   * Calls `open` for the gathered reads, to begin a round with or without a lease. If it returns `undefined`, because
+   * this node does not lead, the reads are answered with `refusal`. Returns the number of refused reads.
+   */
+  submit(open: (byLease: boolean) => number | undefined, refusal: () => ErrorResponse): number {
+    // Lease reads first: behind an open round they would not be confirmed at once.
+    const byLease = this.#gatheredForLease;
+    const byQuorum = this.#gathered;
+    let refused = 0;
+    if (byLease.length > 0) {
+      this.#gatheredForLease = [];
+      refused += this.#wait(byLease, open(true), refusal);
+    }
+    if (byQuorum.length > 0) {
+      this.#gathered = [];
+      refused += this.#wait(byQuorum, open(false), refusal);
+    }
+    return refused;
+  }
+
+  #wait(reads: WaitingRead[], round: number | undefined, refusal: () => ErrorResponse): number {
+    if (round === undefined) {
+      return answerAll(reads, refusal());
+    }
+    const last = this.#rounds.at(-1);
+    if (last?.round === round) last.reads.push(...reads);
+    else this.#rounds.push({ round, reads, index: undefined });
+    return 0;
+  }
+
+  /** Leadership was confirmed for a round. Its reads can be served once `index` is applied. */
+  granted(round: number, index: LogIndex): void {
+    for (const waiting of this.#rounds) if (waiting.round === round) waiting.index = index;
+  }
+
+  /** Fails the unconfirmed rounds up to `round`: leadership was lost. Returns the number of reads. */
+  lost(round: number): number {
+    return this.#fail(
+      (waiting) => waiting.round <= round && waiting.index === undefined,
+      errorResponse("UNAVAILABLE", "leadership was lost before a majority confirmed this read"),
+    );
+  }
+
+  /** Makes ready reads wait until `index` is applied. */
+  wait(reads: readonly WaitingRead[], index: LogIndex): void {
+    this.#late.push({ index, reads, hasWaited: true });
+  }
+
+  /** Fails the rounds whose first read arrived before `startedBeforeMs`. Returns the number of reads. */
+  expire(startedBeforeMs: number): number {
+    const late = this.#expireLate(startedBeforeMs);
+    if (this.#rounds.length === 0 || this.#rounds[0]!.reads[0]!.startedMs >= startedBeforeMs) return late;
+    return late + this.#fail((waiting) => waiting.reads[0]!.startedMs < startedBeforeMs, NOT_IN_TIME);
+  }
+
+  /** The next reads that can be served when everything up to `applied` is applied. */
+  takeReady(applied: LogIndex): ReadyReads | undefined {
+    if (this.#late.length > 0 && this.#late[0]!.index <= applied) return this.#late.shift();
+    for (let at = 0; at < this.#rounds.length; at++) {
+      const { index, reads } = this.#rounds[at]!;
+      if (index === undefined || index > applied) continue;
+      if (at === 0) this.#rounds.shift();
+      else this.#rounds.splice(at, 1);
+      return { index, reads, hasWaited: false };
+    }
+    return undefined;
+  }
+
+  #expireLate(startedBeforeMs: number): number {
+    if (this.#late.length === 0) return 0;
+    const isOver = ({ reads }: ReadyReads) => reads[0]!.startedMs < startedBeforeMs;
+    const over = this.#late.filter(isOver);
+    this.#late = this.#late.filter((late) => !isOver(late));
+    let count = 0;
+    for (const { reads } of over) count += answerAll(reads, NOT_IN_TIME);
+    return count;
+  }
+
+  #fail(which: (round: Round) => boolean, response: ErrorResponse): number {
+    const failed = this.#rounds.filter(which);
+    if (failed.length === 0) return 0;
+    this.#rounds = this.#rounds.filter((round) => !which(round));
+    let count = 0;
+    for (const { reads } of failed) count += answerAll(reads, response);
+    return count;
+  }
+}
+
+/** Returns the number of reads. */
+function answerAll(reads: readonly WaitingRead[], response: ErrorResponse): number {
+  for (const { sink, requestId } of reads) sink.reply(requestId, response);
+  return reads.length;
+}

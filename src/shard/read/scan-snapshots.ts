@@ -1,0 +1,147 @@
+import { errorResponse } from "../../../protocol/errors.ts";
+import type { KeyspaceId, NodeId, ShardId } from "../../../protocol/ids.ts";
+import type { ClientResponse, QueueStatus, Scan } from "../../../protocol/messages.ts";
+import type { ReplySink } from "../../../protocol/request-handler.ts";
+import type { Clock, Random, Timer } from "../../env/env.ts";
+import type { Engine, Snapshot } from "../../storage/engine.ts";
+import type { EngineKeys } from "../state/engine-keys.ts";
+import { readScanPage } from "./scan-page.ts";
+
+export interface ScanSnapshotDependencies {
+  readonly engine: Engine;
+  readonly keys: EngineKeys;
+  readonly clock: Clock;
+  readonly random: Random;
+  /** This node, where clients continue their scans. */
+  readonly self: { readonly node: NodeId; readonly address: string };
+  /** Most snapshots at the same time. */
+  readonly max: number;
+}
+
+interface Leased {
+  readonly shard: ShardId;
+  readonly keyspace: KeyspaceId | undefined;
+  readonly snapshot: Snapshot;
+  /** The range of the keyspace in the half that was active. */
+  readonly gte: Uint8Array;
+  readonly lt: Uint8Array;
+  /** The shard's log time when the snapshot was taken. Keys that had expired by then are not in it. */
+  readonly logMs: number;
+  readonly leaseMs: number;
+  expiresMs: number;
+}
+
+interface WaitingScan {
+  readonly request: Scan;
+  readonly sink: ReplySink;
+  readonly requestId: number;
+}
+
+/** How often expired leases are looked for. */
+const CHECK_EVERY_MS = 250;
+const IDS = 2 ** 32;
+
+const GONE = errorResponse(
+  "SNAPSHOT_GONE",
+  "there is no such snapshot here: its lease has ended, or the node has restarted",
+);
+
+/**
+ * Snapshots of shards that clients scan page by page. Each pins data in the engine. So it has a lease, which every
+ * use renews: a client that does not return costs the node little.
+ *
+ * A snapshot belongs to the node that took it. It survives a change of leaders and ends with the process.
+ */
+export class ScanSnapshots {
+  readonly #deps: ScanSnapshotDependencies;
+  readonly #leased = new Map<number, Leased>();
+  /** Makes ids differ from those of earlier processes, in all likelihood. */
+  readonly #epoch: number;
+  #last = 0;
+  #timer: Timer | undefined;
+  readonly #waiting: WaitingScan[] = [];
+
+  constructor(deps: ScanSnapshotDependencies) {
+    this.#deps = deps;
+    this.#epoch = deps.random.below(2 ** 20) * IDS;
+  }
+
+  get count(): number {
+    return this.#leased.size;
+  }
+
+  /** The number of snapshots and its limit. */
+  get queue(): QueueStatus {
+    return { name: "keptSnapshots", unit: "requests", used: this.count, max: this.#deps.max };
+  }
+
+  /** Takes a snapshot of a shard's keyspace. `logMs`: the shard's log time. */
+  open(shard: ShardId, keyspace: KeyspaceId | undefined, leaseMs: number, logMs: number): ClientResponse {
+    const { engine, keys, clock, self, max } = this.#deps;
+    if (this.#leased.size >= max) {
+      return errorResponse(
+        "OVERLOADED",
+        `this node keeps ${max} snapshots for scans already; try again later`,
+      );
+    }
+    const [gte, lt] = keys.keyspaceSpan(shard, keyspace);
+    this.#last = (this.#last + 1) % IDS;
+    const id = this.#epoch + this.#last;
+    const expiresMs = clock.nowMs() + leaseMs;
+    const snapshot = engine.snapshot();
+    this.#leased.set(id, { shard, keyspace, snapshot, gte, lt, logMs, leaseMs, expiresMs });
+    this.#timer ??= clock.timer(CHECK_EVERY_MS, () => this.#closeExpired());
+    return { kind: "snapshot", snapshot: id, ...self };
+  }
+
+  /** Answers with a page of a snapshot. Pages are read one by one, and the node does its other work in between. */
+  scan(request: Scan, sink: ReplySink, requestId: number): void {
+    this.#waiting.push({ request, sink, requestId });
+    if (this.#waiting.length === 1) this.#deps.clock.endOfTurn(this.#scanNext);
+  }
+
+  readonly #scanNext = (): void => {
+    const { request, sink, requestId } = this.#waiting[0]!;
+    const response = this.read(request);
+    this.#waiting.shift();
+    if (this.#waiting.length > 0) this.#deps.clock.endOfTurn(this.#scanNext);
+    sink.reply(requestId, response);
+  };
+
+  /** Reads a page, and renews the lease of its snapshot. */
+  read(request: Scan): ClientResponse {
+    const leased = this.#leased.get(request.snapshot!);
+    if (leased === undefined || leased.shard !== request.shard || leased.keyspace !== request.keyspace)
+      return GONE;
+    const { engine, clock } = this.#deps;
+    leased.expiresMs = clock.nowMs() + leased.leaseMs;
+    const { gte, lt, snapshot, logMs } = leased;
+    return readScanPage(engine, gte, lt, request, { snapshot, now: logMs }, NEVER_PAST)!;
+  }
+
+  /** Returns `false` if there is no such snapshot. */
+  close(id: number): boolean {
+    const leased = this.#leased.get(id);
+    if (leased === undefined) return false;
+    this.#leased.delete(id);
+    leased.snapshot.release();
+    return true;
+  }
+
+  /** Closes all snapshots: the node is stopping. */
+  closeAll(): void {
+    this.#timer?.cancel();
+    this.#timer = undefined;
+    for (const id of [...this.#leased.keys()]) this.close(id);
+  }
+
+  #closeExpired(): void {
+    this.#timer = undefined;
+    const nowMs = this.#deps.clock.nowMs();
+    for (const [id, { expiresMs }] of this.#leased) if (expiresMs <= nowMs) this.close(id);
+    if (this.#leased.size > 0)
+      this.#timer = this.#deps.clock.timer(CHECK_EVERY_MS, () => this.#closeExpired());
+  }
+}
+
+const NEVER_PAST = (): boolean => false;
