@@ -44,6 +44,8 @@ export const LEVELS = [
       "requirements",
       /** A frame between leaderless replicas that exceeds the frame limit is sent in parts. */
       "replicaFrameParts",
+      /** The leader executes every write and logs its effects. Keys have revisions, and sessions keep replies of any length. */
+      "effects",
     ],
   },
 ] as const satisfies readonly {

@@ -1,0 +1,24 @@
+import { type ErrorName, errorResponse } from "../../protocol/errors.ts";
+import type { ErrorResponse } from "../../protocol/messages.ts";
+
+/** Fails one command. The other commands of its transaction still take effect, as in Redis. */
+export class DataError extends Error {
+  override readonly name = "DataError";
+  readonly response: ErrorResponse;
+
+  constructor(code: ErrorName, message: string) {
+    super(message);
+    this.response = errorResponse(code, message);
+  }
+}
+
+/** Fails a whole transaction, whose writes are rolled back. A script cannot catch it. */
+export class TransactionAborted extends Error {
+  override readonly name = "TransactionAborted";
+  readonly response: ErrorResponse;
+
+  constructor(code: ErrorName, message: string) {
+    super(message);
+    this.response = errorResponse(code, message);
+  }
+}

@@ -1,0 +1,65 @@
+/**
+ * Executes the data requests of the binary protocol on a transaction, in the transaction's keyspace.
+ *
+ * Logs written below feature level 3 hold the write requests themselves, and replicas replay them through `executeWrite`. So the result of
+ * those requests on a string must not change.
+ */
+import type {
+  Call,
+  ClientResponse,
+  Exists,
+  Get,
+  OpenSession,
+  Scan,
+  Ttl,
+  WriteRequest,
+} from "../../protocol/messages.ts";
+import { unreachable } from "../lib/assert.ts";
+import { deleteKey, expire, timeToLive } from "./keys.ts";
+import { FALSE, TRUE, type WriteResponse } from "./responses.ts";
+import { compareAndSet, increment, put } from "./string.ts";
+import type { Transaction } from "./transaction.ts";
+
+export type DataWrite = Exclude<WriteRequest, Call | OpenSession>;
+export type DataRead = Get | Exists | Ttl | Scan;
+
+/** The caller owns the response. Throws as the methods of `Transaction` do. */
+export function executeWrite(transaction: Transaction, request: DataWrite): WriteResponse {
+  switch (request.kind) {
+    case "put":
+    case "putWith":
+      return put(transaction, request);
+    case "increment":
+      return increment(transaction, request);
+    case "compareAndSet":
+      return compareAndSet(transaction, request);
+    case "delete":
+      return deleteKey(transaction, request);
+    case "expire":
+      return expire(transaction, request);
+    case "batch":
+      for (const { key, value } of request.entries) transaction.put(key, value, 0, "set");
+      return TRUE;
+    case "clear":
+      transaction.clear();
+      return TRUE;
+    default:
+      return unreachable(request, "a write");
+  }
+}
+
+/** The response is borrowed until the transaction is used again. `ageMs`: how stale the transaction's data may be. */
+export function executeRead(transaction: Transaction, request: DataRead, ageMs = 0): ClientResponse {
+  switch (request.kind) {
+    case "get":
+      return { kind: "value", value: transaction.get(request.key)?.value, ageMs };
+    case "exists":
+      return transaction.get(request.key) === undefined ? FALSE : TRUE;
+    case "ttl":
+      return timeToLive(transaction, request);
+    case "scan":
+      return transaction.scan(request);
+    default:
+      return unreachable(request, "a read");
+  }
+}

@@ -1,0 +1,56 @@
+/** Operations on strings. The engine stores a string's bytes unchanged, without a type tag. */
+import { errorResponse } from "../../protocol/errors.ts";
+import type { CompareAndSet, Increment, Put, PutWith } from "../../protocol/messages.ts";
+import { equalBytes } from "../lib/bytes.ts";
+import { deadlineOf, hasExpired } from "./deadlines.ts";
+import { formatInt64, isInt64, parseInt64 } from "./integer.ts";
+import { copiedValue, FALSE, TRUE, type WriteResponse } from "./responses.ts";
+import type { Transaction } from "./transaction.ts";
+
+type PutOptions = Pick<PutWith, "expiry" | "expiryMs" | "answersOld">;
+
+const PLAIN_PUT: PutOptions = { expiry: "clear", expiryMs: 0, answersOld: false };
+const NOT_AN_INTEGER = errorResponse("NOT_AN_INTEGER", "value is not an integer or out of range");
+const OVERFLOW = errorResponse("NOT_AN_INTEGER", "the sum would overflow 64 bits");
+
+/** Sets a key, and reads it first only if an option needs that. A deadline in the past deletes the key. */
+export function put(transaction: Transaction, request: Put | PutWith): WriteResponse {
+  const { key, value, condition } = request;
+  const { expiry, expiryMs, answersOld } = request.kind === "put" ? PLAIN_PUT : request;
+  const isBlind = condition === "always" && expiry !== "keep" && !answersOld;
+  const entry = isBlind ? undefined : transaction.get(key);
+  const old = answersOld ? copiedValue(entry?.value) : undefined;
+  if (condition === (entry === undefined ? "ifPresent" : "ifAbsent")) return old ?? FALSE;
+  const { nowMs, wallMs } = transaction;
+  const deadline = expiry === "keep" ? (entry?.expiresAt ?? 0) : deadlineOf(expiry, expiryMs, nowMs, wallMs);
+  if (hasExpired(deadline, nowMs)) transaction.delete(key, "del");
+  else {
+    transaction.put(key, value, deadline, "set");
+    if (deadline !== 0 && expiry !== "keep") transaction.notify(key, "expire");
+  }
+  return old ?? TRUE;
+}
+
+export function increment(transaction: Transaction, { key, delta }: Increment): WriteResponse {
+  const entry = transaction.get(key);
+  const before = entry === undefined ? 0n : parseInt64(entry.value);
+  if (before === undefined) return NOT_AN_INTEGER;
+  const value = before + delta;
+  if (!isInt64(value)) return OVERFLOW;
+  transaction.put(key, formatInt64(value), entry?.expiresAt ?? 0, "incrby");
+  return { kind: "integer", value };
+}
+
+/** Sets or deletes a key if its value, or its absence, is what the client expects. */
+export function compareAndSet(
+  transaction: Transaction,
+  { key, expected, value }: CompareAndSet,
+): WriteResponse {
+  const current = transaction.get(key)?.value;
+  const matches =
+    current === undefined || expected === undefined ? current === expected : equalBytes(current, expected);
+  if (!matches) return FALSE;
+  if (value !== undefined) transaction.put(key, value, 0, "set");
+  else if (current !== undefined) transaction.delete(key, "del");
+  return TRUE;
+}

@@ -1,0 +1,80 @@
+/**
+ * The interface through which every command reads and writes keys: alone, in MULTI, in a script, or as a request of the binary protocol.
+ * The leader implements it over its pending writes (`src/shard/write`), and any replica over its applied state (`src/shard/read`).
+ */
+import type { KeyspaceId, ShardId } from "../../protocol/ids.ts";
+import type { KeyValue, Scan } from "../../protocol/messages.ts";
+
+/**
+ * The keys of one keyspace in one shard. A transaction sees its own writes, and its time does not advance.
+ *
+ * Methods throw `DataError` before they change anything: for a key of another shard, for a key or value beyond its limit, and for a write
+ * in a read-only transaction. They throw `TransactionAborted` if the transaction exceeds its size limit.
+ *
+ * Writes keep the bytes that they are given, so the caller must not modify or reuse them. `event` is the name under which Redis reports
+ * the write in keyspace notifications, or `NO_EVENT`.
+ */
+export interface Transaction {
+  readonly shard: ShardId;
+  /** `undefined`: the default keyspace. */
+  readonly keyspace: KeyspaceId | undefined;
+  /** The log time, in milliseconds since the epoch. Deadlines are in log time. */
+  readonly nowMs: number;
+  /** The wall-clock time at `nowMs`. Clients use this time; `deadlines.ts` converts. */
+  readonly wallMs: number;
+
+  /** `undefined`: the key is missing or has expired. The entry and its value are borrowed until the next call of any method. */
+  get(key: Uint8Array): KeyEntry | undefined;
+  /** Reads one page of keys in byte order. The page may be shorter than the limit. The caller owns it. */
+  scan(range: KeyRange): ScanPage;
+
+  /** Sets a key. `deadline` must be after `nowMs`, or 0 for none. */
+  put(key: Uint8Array, value: Uint8Array, deadline: number, event: string): void;
+  /**
+   * Replaces up to `length` bytes at `offset` with `bytes`, and keeps the deadline. A missing key counts as empty, and a value shorter than
+   * `offset` is padded with zeros. The log holds only the change.
+   */
+  splice(key: Uint8Array, offset: number, length: number, bytes: Uint8Array, event: string): void;
+  /** Changes the deadline of a key, if it exists. `deadline` must be after `nowMs`, or 0 for none. */
+  setDeadline(key: Uint8Array, deadline: number, event: string): void;
+  delete(key: Uint8Array, event: string): void;
+  /** Deletes all keys. */
+  clear(): void;
+  /** Reports a further event for a key that the transaction has written. */
+  notify(key: Uint8Array, event: string): void;
+
+  /** Returns a watch token for `isUnchanged`. Only in a read-only transaction. */
+  watch(key: Uint8Array): string;
+  /** Whether the key was neither written nor has expired since the token was issued. */
+  isUnchanged(key: Uint8Array, token: string): boolean;
+
+  /** Starts the next command of a pipeline. The size limit and `rollBack` apply to the writes since the last savepoint. */
+  savepoint(): void;
+  /** Undoes the writes since the last savepoint, or all writes if there is none. */
+  rollBack(): void;
+  /** Counts the bytes of a reply against the size limit, because the log stores the reply with the writes. */
+  reserve(replyBytes: number): void;
+  /** Whether the writes and replies so far are enough for one log record. A pipeline must end then. */
+  readonly isFull: boolean;
+}
+
+export interface KeyEntry {
+  readonly value: Uint8Array;
+  /** The deadline in log time; 0: none. */
+  readonly expiresAt: number;
+  /** The revision of the last write: 1 for a value from before feature level 3, and 0 while the shard is below that level. */
+  readonly revision: number;
+  /** Whether the value is the metadata of a collection instead of a string. */
+  readonly isCollection: boolean;
+}
+
+export type KeyRange = Pick<Scan, "start" | "end" | "limit" | "keysOnly">;
+
+export interface ScanPage {
+  readonly kind: "entries";
+  readonly entries: readonly KeyValue[];
+  /** Whether the scan continues after the last key. */
+  readonly more: boolean;
+}
+
+export const NO_EVENT = "";
