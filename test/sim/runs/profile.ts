@@ -1,5 +1,5 @@
 import type { Random } from "../../../src/lib/prng.ts";
-import type { NodeOptions } from "../../../src/node/node.ts";
+import type { NodeOptions } from "../../../src/node/node-options.ts";
 import { DEFAULT_TIMING_OPTIONS } from "../../../src/settings/timings.ts";
 import { DEFAULT_SNAPSHOT_SIZES, type SnapshotSizes } from "../../../src/shard/snapshot/snapshot-format.ts";
 import { FAULT_KINDS, type FaultKind } from "../faults/fault-kinds.ts";

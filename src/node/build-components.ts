@@ -1,0 +1,262 @@
+import { encodeObject } from "../../protocol/cbor-object.ts";
+import { featuresAt } from "../../protocol/features.ts";
+import { requiredIn } from "../../protocol/requirements.ts";
+import { Administrators } from "../cluster/access/administrators.ts";
+import { Requirements } from "../cluster/access/requirements.ts";
+import { Keyspaces } from "../cluster/keyspaces.ts";
+import { Bootstrap } from "../cluster/membership/bootstrap.ts";
+import { Discovery } from "../cluster/membership/discovery.ts";
+import type { Identity } from "../cluster/membership/identity.ts";
+import { IdentityFile } from "../cluster/membership/identity-file.ts";
+import { Membership } from "../cluster/membership/membership.ts";
+import { Recovery } from "../cluster/membership/recovery.ts";
+import { StartHistory } from "../cluster/membership/start-history.ts";
+import { createPlacement, initialReplicaSets } from "../cluster/placement/placement.ts";
+import { Reconciler } from "../cluster/placement/reconciler.ts";
+import { Replicas, type ReplicasDependencies } from "../cluster/replicas.ts";
+import { SystemMachine } from "../cluster/system/system-machine.ts";
+import type { FileLock } from "../env/env.ts";
+import { DEFAULT_REPAIR } from "../quorum/repair.ts";
+import { addressOf, DEFAULT_LIMITS, moveLimitsOf } from "../settings/config.ts";
+import { LogStore } from "../shard/log/log-store.ts";
+import { PauseDetector } from "../shard/read/pause-detector.ts";
+import { SealTracker } from "../shard/seal-tracker.ts";
+import { ShardHost } from "../shard/shard-host.ts";
+import { DEFAULT_SNAPSHOT_SIZES } from "../shard/snapshot/snapshot-format.ts";
+import { ApplyBuffer } from "../shard/state/apply-buffer.ts";
+import { ENGINE_LIMITS } from "../shard/state/engine-keys.ts";
+import { openLsm } from "../storage/lsm.ts";
+import { buildRouter } from "./build-router.ts";
+import type { Components } from "./components.ts";
+import { createQuorumService } from "./leaderless.ts";
+import type { Services } from "./services.ts";
+
+/** Opens the engine and the Raft log, builds the components on them, and starts the replicas. */
+export async function buildComponents(
+  services: Services,
+  lock: FileLock,
+  identity: Identity,
+): Promise<Components> {
+  const { env } = services;
+  const { id, dataDirectory, members, labels = {} } = services.config;
+  const { leaseMs, promiseMs, tickMs } = services.timings;
+  const { onFatal } = services.options;
+  const address = addressOf(services.config);
+  const initialMembers = identity.initialMembers.map((member) => member.id);
+  const moveLimits = moveLimitsOf(services.config);
+  const identityFile = new IdentityFile(env, dataDirectory, identity, onFatal);
+
+  const seals = new SealTracker();
+  const engineOptions = { ...ENGINE_LIMITS, ...services.options.engine, onFatal };
+  const engine = await openLsm(env, `${dataDirectory}/engine`, engineOptions, seals);
+  const logStore = LogStore.open(env, `${dataDirectory}/raft-log`, services.options.log);
+  const buffer = new ApplyBuffer(engine);
+  const starts = new StartHistory(env, dataDirectory, services.runId, services.config.supersedeStart);
+
+  const bootstrap = new Bootstrap({
+    self: id,
+    initialMembers,
+    state: identity.bootstrap,
+    log: env.log,
+    write: (state) => identityFile.saveBootstrap(state),
+  });
+  const membership = new Membership({
+    self: id,
+    incarnation: identity.incarnation,
+    address,
+    labels,
+    initialMembers: identity.initialMembers,
+    bootstrap,
+    listed: members,
+    settings: identity.settings,
+    facts: identity.facts,
+    lost: identity.lost,
+    place: initialReplicaSets,
+    lease: { leaseMs, promiseMs },
+    isInGroup: (node) => host.shards.some((shard) => shard.hasMember(node)),
+    program: services.program,
+  });
+  services.access.learn(membership.facts.users, membership.knowsUsers);
+  const systemMachine = new SystemMachine((facts) => {
+    keyspaces.learn(facts.keyspaces);
+    if (membership.learn(facts)) identityFile.saveFacts(membership.savedFacts);
+    if (membership.knowsUsers && services.inherit(requiredIn(membership.facts.requirements))) {
+      identityFile.saveLastStart(services.lastStart);
+    }
+    const haveUsersChanged = services.access.learn(membership.facts.users, membership.knowsUsers);
+    if (haveUsersChanged) env.clock.endOfTurn(() => services.server.sweep());
+  });
+  const host: ShardHost = new ShardHost({
+    env,
+    self: id,
+    desiredMembers: (group) => membership.desiredMembers(group),
+    leaderPreference: (group) => membership.leaderPreference(group),
+    mayTakePart: () => membership.mayTakePart,
+    isTimeSettled: () => services.clock.isSettled,
+    timings: services.timings,
+    engine,
+    buffer,
+    logStore,
+    seals,
+    stats: services.stats,
+    logBytesMax: services.options.logBytesMax ?? DEFAULT_LIMITS.logBytesMax,
+    waitingRequestsMax: services.waiting.requestsMax,
+    network: services.peers,
+    onFatal,
+    onTick: () => {
+      services.clock.check();
+      reconciler.tick();
+    },
+    onMaintenance: () => reconciler.maintain(),
+  });
+  const leaderless = createQuorumService({
+    env,
+    clock: services.clock,
+    self: id,
+    incarnation: identity.incarnation,
+    directory: `${dataDirectory}/quorum`,
+    engineOptions,
+    repair: services.options.repair ?? DEFAULT_REPAIR,
+    features: featuresAt(() => membership.facts.featureLevel.level),
+    host,
+    keyspaces: () => keyspaces,
+    network: services.peers,
+    isReachable: (node) => services.peerEvents.isReachable(node),
+    requestTimeoutMs: services.timings.requestTimeoutMs,
+    onFatal,
+  });
+  const replicas = new Replicas({
+    env,
+    clock: services.clock,
+    self: id,
+    address,
+    initialMembers,
+    timings: services.timings,
+    replication: services.options.replication ?? DEFAULT_LIMITS.replication,
+    waitingRequestsMax: services.waiting.requestsMax,
+    snapshots: services.options.snapshots ?? DEFAULT_SNAPSHOT_SIZES,
+    sendBytesPerSecond: moveLimits.bytesPerSecond,
+    pauses: new PauseDetector(env.clock, tickMs),
+    engine,
+    logStore,
+    host,
+    membership,
+    systemMachine,
+    buffer,
+    stats: services.stats,
+    calls: services.calls,
+    keyEvents: observeKeys(services),
+    slotOfKeyspace: (keyspace) => keyspaces.slotOf(keyspace),
+    leaderless,
+    areFactsSaved: () => identityFile.facts === membership.savedFacts,
+    program: services.program,
+    send: (group, message) => services.peers.send(group, message),
+    fail: onFatal,
+  });
+  const keyspaces: Keyspaces = new Keyspaces({
+    host,
+    machineOf: (group) => replicas.machineOf(group),
+    onQuorumChange: (live, next) => leaderless.keepKeyspaces(live, next, encodeObject(keyspaces.facts)),
+  });
+  const placement = createPlacement({
+    host,
+    membership,
+    clock: env.clock,
+    log: env.log,
+    heard: services.gossip.view,
+    lostAfterMs: services.timings.lostAfterMs,
+    limits: moveLimits,
+  });
+  const discovery = new Discovery({
+    env,
+    self: id,
+    peers: services.peers,
+    membership,
+    seeds: identity.seeds,
+    onFatal,
+  });
+  const recovery = new Recovery({
+    self: id,
+    host,
+    membership,
+    log: env.log,
+    isConnected: (node) => services.peers.isConnected(node),
+    save: (lost) => identityFile.saveLost(lost),
+    shutOut: () => reconciler.followFacts(),
+  });
+  const administrators = new Administrators(
+    () => membership.facts.users,
+    services.access.known,
+    env.transport.certificate !== undefined,
+  );
+  const requirements = new Requirements({
+    facts: () => membership.facts,
+    enforcedBy: (node) => (node === id ? services.enforcement.names : services.peers.helloOf(node)?.requires),
+    hasAdministrator: () => administrators.exist,
+  });
+  const { router, status } = buildRouter(services, {
+    administrators,
+    requirements,
+    engine,
+    host,
+    keyspaces,
+    leaderless,
+    logStore,
+    membership,
+    placement,
+    recovery,
+    replicas,
+  });
+  const reconciler: Reconciler = new Reconciler({
+    self: id,
+    env,
+    host,
+    membership,
+    bootstrap,
+    identityFile,
+    replicas,
+    keyspaces,
+    placement,
+    discovery,
+    requirements,
+    directory: services.directory,
+    peers: services.peers,
+    gossip: services.gossip,
+    onFactsChanged: () => router.factsChanged(),
+  });
+
+  replicas.recover();
+  host.start();
+  return {
+    lock,
+    engine,
+    logStore,
+    host,
+    bootstrap,
+    starts,
+    identityFile,
+    membership,
+    replicas,
+    discovery,
+    reconciler,
+    router,
+    status,
+    leaderless,
+    keyspaces,
+  };
+}
+
+/** Passes the key events of this node's shards to the Redis clients that have subscribed to them. */
+function observeKeys(services: Services): ReplicasDependencies["keyEvents"] {
+  const { keyNotifications } = services.server;
+  keyNotifications.onWatch = () => services.components?.replicas.watchKeys();
+  return {
+    get isWatching() {
+      return keyNotifications.isWatching;
+    },
+    happened: (keyspace, key, event) => {
+      const database = keyspace === undefined ? "0" : services.components?.keyspaces.nameOf(keyspace);
+      keyNotifications.happened(database ?? "", key, event);
+    },
+  };
+}

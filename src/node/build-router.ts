@@ -1,0 +1,141 @@
+import { featuresAt } from "../../protocol/features.ts";
+import type { Administrators } from "../cluster/access/administrators.ts";
+import type { Requirements } from "../cluster/access/requirements.ts";
+import { Users } from "../cluster/access/users.ts";
+import { Administration } from "../cluster/administration.ts";
+import { LeaderHints } from "../cluster/leader-hints.ts";
+import { randomId } from "../cluster/membership/identity.ts";
+import type { Membership } from "../cluster/membership/membership.ts";
+import type { Recovery } from "../cluster/membership/recovery.ts";
+import type { Placement } from "../cluster/placement/placement.ts";
+import { topologyOf } from "../cluster/topology.ts";
+import { Forwarder } from "../routing/forwarder.ts";
+import { RaftMode } from "../routing/raft-mode.ts";
+import { Router } from "../routing/router.ts";
+import { DEFAULT_LIMITS } from "../settings/config.ts";
+import type { Components } from "./components.ts";
+import { createQuorumMode } from "./leaderless.ts";
+import type { Services } from "./services.ts";
+import { collectClusterStatus, readNodeStatus } from "./status-sources.ts";
+
+interface RouterDependencies
+  extends Pick<
+    Components,
+    "engine" | "host" | "keyspaces" | "leaderless" | "logStore" | "membership" | "replicas"
+  > {
+  readonly placement: Placement;
+  readonly recovery: Recovery;
+  readonly administrators: Administrators;
+  readonly requirements: Requirements;
+}
+
+/** Builds the router and the handlers to which it dispatches requests. */
+export function buildRouter(
+  services: Services,
+  dependencies: RouterDependencies,
+): Pick<Components, "router" | "status"> {
+  const { administrators, requirements, placement, recovery } = dependencies;
+  const { host, keyspaces, leaderless, membership, replicas } = dependencies;
+  const { id } = services.config;
+  const { clock } = services.env;
+  const { view } = services.gossip;
+  const snapshots = replicas.readings;
+  const leaders = new LeaderHints({
+    self: id,
+    host,
+    holdersOf: (shard) => membership.contactsFor(shard),
+    isConnected: (node) => services.peers.isConnected(node),
+    heardOf: (shard) => view.leaderHintOf(shard),
+  });
+  const raftMode = new RaftMode({
+    self: id,
+    clock,
+    host,
+    leaders,
+    stats: services.stats,
+    addressOf: (node) => membership.addressOf(node),
+    waitsFor: () => services.waitsFor(),
+  });
+  const quorumMode = createQuorumMode({
+    self: id,
+    host,
+    service: leaderless,
+    replicasOf: (shard) => membership.contactsFor(shard),
+    isReachable: (node) => services.peerEvents.isReachable(node),
+    addressOf: (node) => membership.addressOf(node),
+  });
+  const forwarder = new Forwarder({
+    self: id,
+    clock,
+    limits: {
+      ...DEFAULT_LIMITS.forwarding,
+      waitMs: services.timings.forwardWaitMs,
+      silentMs: services.timings.electionTicks * services.timings.tickMs,
+      bytesMax: services.waiting.forwardedBytesMax,
+    },
+    network: services.peers,
+    modeOf: (keyspace) =>
+      keyspace !== undefined && keyspaces.quorumSettings(keyspace) !== undefined ? quorumMode : raftMode,
+  });
+  const status = () =>
+    readNodeStatus(services, dependencies, () => [
+      ...services.server.queues,
+      forwarder.queue,
+      ...router.queues,
+      ...host.queues,
+      ...services.peers.queues,
+      snapshots.queue,
+    ]);
+  const topology = topologyOf(host, membership, leaders, view);
+  const router: Router = new Router({
+    shards: () => membership.replicaSets.length,
+    clock,
+    forwarder,
+    newKeyspaceWaitMs: services.timings.forwardWaitMs,
+    scanLimits: DEFAULT_LIMITS.scans,
+    snapshots,
+    topology: (request) =>
+      topology.answer(request, services.clock.isSettled ? services.clock.wallMs() : undefined),
+    administration: new Administration({
+      log: services.env.log,
+      self: id,
+      clock,
+      host,
+      membership,
+      keyspaces,
+      leaders,
+      network: services.peers,
+      placement,
+      recovery,
+      leaderless,
+      administrators,
+      requirements,
+      users: new Users({
+        clock,
+        access: services.access,
+        facts: () => membership.facts,
+        faultOfPeers: () => validatePeers(services, membership),
+        randomText: () => `${randomId(services.env.random)}${randomId(services.env.random)}`,
+      }),
+      timeoutMs: services.timings.requestTimeoutMs,
+    }),
+    access: services.access,
+    keyspaces,
+    redisClients: (request, sink, requestId) => {
+      if (request.node === id) services.server.askRedisClients(request, sink, requestId);
+      else services.peers.forward(request.node, request, sink, requestId);
+    },
+    features: featuresAt(() => membership.facts.featureLevel.level),
+    nodeStatus: () => ({ kind: "nodeStatus", status: status() }),
+    clusterStatus: (sink, requestId) =>
+      collectClusterStatus(services, dependencies, status(), sink, requestId),
+  });
+  return { router, status };
+}
+
+/** Returns an error message that names the members that have not proven their identity to this node. */
+function validatePeers(services: Services, { nodes }: Membership): string | undefined {
+  const unproven = nodes.filter(({ id }) => id !== services.config.id && !services.peers.isProven(id));
+  if (unproven.length === 0) return undefined;
+  return `${unproven.map(({ id }) => id).join(", ")} must be connected, and be started with a certificate or with --cluster-secret-file`;
+}

@@ -1,0 +1,34 @@
+import type { NodeStatus } from "../../protocol/messages.ts";
+import type { Keyspaces } from "../cluster/keyspaces.ts";
+import type { Bootstrap } from "../cluster/membership/bootstrap.ts";
+import type { Discovery } from "../cluster/membership/discovery.ts";
+import type { IdentityFile } from "../cluster/membership/identity-file.ts";
+import type { Membership } from "../cluster/membership/membership.ts";
+import type { StartHistory } from "../cluster/membership/start-history.ts";
+import type { Reconciler } from "../cluster/placement/reconciler.ts";
+import type { Replicas } from "../cluster/replicas.ts";
+import type { FileLock } from "../env/env.ts";
+import type { QuorumService } from "../quorum/quorum-service.ts";
+import type { Router } from "../routing/router.ts";
+import type { LogStore } from "../shard/log/log-store.ts";
+import type { ShardHost } from "../shard/shard-host.ts";
+import type { Engine } from "../storage/engine.ts";
+
+/** The components of a node that exist once it has recovered its data directory. */
+export interface Components {
+  readonly lock: FileLock;
+  readonly engine: Engine;
+  readonly logStore: LogStore;
+  readonly host: ShardHost;
+  readonly bootstrap: Bootstrap;
+  readonly identityFile: IdentityFile;
+  readonly starts: StartHistory;
+  readonly membership: Membership;
+  readonly replicas: Replicas;
+  readonly discovery: Discovery;
+  readonly reconciler: Reconciler;
+  readonly leaderless: QuorumService;
+  readonly router: Router;
+  readonly keyspaces: Keyspaces;
+  readonly status: () => NodeStatus;
+}

@@ -1,0 +1,28 @@
+import type { Program } from "../../protocol/features.ts";
+import type { RepairSettings } from "../quorum/repair.ts";
+import type { ServerLimits } from "../server/limits.ts";
+import type { ReplicationLimits, WaitingLimits } from "../settings/config.ts";
+import type { LogStoreOptions } from "../shard/log/log-store.ts";
+import type { SnapshotSizes } from "../shard/snapshot/snapshot-format.ts";
+import type { LsmOptions } from "../storage/lsm-options.ts";
+
+export interface NodeOptions {
+  /** The node can no longer trust its disk or its state. The process must end at once. */
+  readonly onFatal: (error: Error) => void;
+  /** The cluster has removed the node and no longer needs it. The process should end; `reason` is a sentence for its log. */
+  readonly onRemoved?: (reason: string) => void;
+  /** Sizes that differ from the defaults. */
+  readonly engine?: Partial<LsmOptions>;
+  readonly server?: Partial<ServerLimits>;
+  readonly log?: LogStoreOptions;
+  readonly replication?: ReplicationLimits;
+  readonly snapshots?: SnapshotSizes;
+  readonly logBytesMax?: number;
+  readonly waiting?: WaitingLimits;
+  /** The secrets of the cluster, the one in use first. */
+  readonly secrets?: (() => readonly string[]) | undefined;
+  /** How often leaderless keyspaces are repaired, and how long they keep deletions. */
+  readonly repair?: RepairSettings;
+  /** The version that the node says it is, and the feature level up to which it works. Default: this one. */
+  readonly program?: Program;
+}

@@ -1,0 +1,108 @@
+import { type ErrorName, errorResponse } from "../../protocol/errors.ts";
+import type { GroupId, NodeId } from "../../protocol/ids.ts";
+import type { ConfigurationReport, GroupMessage, PeerHello } from "../../protocol/peer-messages.ts";
+import type { PeerListener } from "../../protocol/peer-network.ts";
+import type { ClusterGossip } from "../cluster/cluster-gossip.ts";
+import type { PeerDirectory } from "../cluster/membership/peer-directory.ts";
+import type { Env } from "../env/env.ts";
+import type { Refusal } from "../peers/peers-dependencies.ts";
+import { StartError } from "../settings/start-error.ts";
+import type { Components } from "./components.ts";
+import type { Enforcement } from "./enforcement.ts";
+import type { NodeOptions } from "./node-options.ts";
+
+export const STARTING = errorResponse(
+  "UNAVAILABLE",
+  "this node is starting and has not recovered its data yet; try again",
+);
+
+interface PeerEventsDependencies {
+  readonly env: Env;
+  readonly options: NodeOptions;
+  readonly runId: string;
+  readonly directory: PeerDirectory;
+  readonly gossip: ClusterGossip;
+  readonly enforcement: Enforcement;
+  readonly components: Components | undefined;
+}
+
+/** Passes the handshakes, messages and connection changes of peers to the components that they concern. */
+export class PeerEvents implements PeerListener {
+  readonly #node: PeerEventsDependencies;
+  /** The nodes that this one has an outgoing connection to. */
+  readonly #connected = new Set<NodeId>();
+  #rejection: StartError | undefined;
+
+  constructor(node: PeerEventsDependencies) {
+    this.#node = node;
+  }
+
+  /** Why the cluster has permanently rejected this node, if it has. */
+  get rejection(): StartError | undefined {
+    return this.#rejection;
+  }
+
+  received(group: GroupId, message: GroupMessage, sentMs: number): void {
+    this.#node.components?.host.received(group, message, sentMs);
+  }
+
+  reported(reports: readonly ConfigurationReport[]): void {
+    this.#node.components?.reconciler.recordReports(reports);
+  }
+
+  /** Whether the node is connected and gossip has not declared it dead. */
+  isReachable(node: NodeId): boolean {
+    return this.#connected.has(node) && this.#node.gossip.view.stateOf(node) !== "dead";
+  }
+
+  connected(node: NodeId): void {
+    this.#connected.add(node);
+    this.#node.directory.connected(node);
+    this.#node.components?.host.connected(node);
+    this.#node.gossip.connectionChanged(node);
+  }
+
+  disconnected(node: NodeId): void {
+    this.#connected.delete(node);
+    this.#node.components?.leaderless.host?.disconnected(node);
+    this.#node.components?.host.disconnected(node);
+    this.#node.gossip.connectionChanged(node);
+  }
+
+  hello(): PeerHello {
+    const { membership, starts } = this.#node.components!;
+    const hello = {
+      ...membership.hello(),
+      runId: this.#node.runId,
+      starts: starts.own,
+      requires: this.#node.enforcement.names,
+    };
+    return this.#node.env.transport.certificate === undefined ? hello : { ...hello, takesTls: true };
+  }
+
+  admit(hello: PeerHello): Refusal | undefined {
+    if (this.#node.components === undefined) return STARTING;
+    const { host, membership, starts } = this.#node.components;
+    const error = starts.validate(hello) ?? membership.admit(hello);
+    if (error !== undefined) return error;
+    if (starts.missingStart(hello) !== undefined) {
+      for (const shard of host.shards) shard.forgetProgress(hello.node);
+    }
+    try {
+      starts.record(hello);
+    } catch (error) {
+      this.#node.options.onFatal(error as Error);
+    }
+    return undefined;
+  }
+
+  refusedBy(peer: NodeId, error: ErrorName, message: string): void {
+    if (error === "REMOVED") this.#node.directory.refusedAsRemoved(peer, message);
+    const reason = this.#node.components?.membership.refused(peer, error, message);
+    if (reason === undefined) return;
+    const isRemoved = error === "REMOVED";
+    if (isRemoved) this.#node.components?.identityFile.saveRemoval();
+    this.#rejection = new StartError(reason, { isRemoved });
+    if (isRemoved) this.#node.options.onRemoved?.(reason);
+  }
+}

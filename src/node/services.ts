@@ -1,0 +1,197 @@
+import { type Program, THIS_PROGRAM } from "../../protocol/features.ts";
+import { keyspaceId, SYSTEM_GROUP, shardOfGroup } from "../../protocol/ids.ts";
+import type { AccessStatus } from "../../protocol/messages.ts";
+import type { RequestHandler } from "../../protocol/request-handler.ts";
+import { AccessControl } from "../cluster/access/access-control.ts";
+import { AuditLog } from "../cluster/access/audit-log.ts";
+import { ClusterClock } from "../cluster/cluster-clock.ts";
+import { ClusterGossip, gossipOptions } from "../cluster/cluster-gossip.ts";
+import { type LastStart, lastStartOf, randomId } from "../cluster/membership/identity.ts";
+import { PeerDirectory } from "../cluster/membership/peer-directory.ts";
+import { nodeLoad } from "../cluster/status/node-status.ts";
+import { waitingText } from "../cluster/waiting.ts";
+import type { Env } from "../env/env.ts";
+import { isLoopback, parseAddress } from "../lib/address.ts";
+import { createPeers, type Peers } from "../peers/peers.ts";
+import { DEFAULT_SERVER_LIMITS } from "../server/limits.ts";
+import { RedisCallRunner } from "../server/redis/call-runner.ts";
+import { NAMED_COMMANDS } from "../server/redis/command-table.ts";
+import { Subscriptions } from "../server/redis/pubsub/subscriptions.ts";
+import { createServer, type Server } from "../server/server.ts";
+import { addressOf, DEFAULT_LIMITS, type NodeConfig, type WaitingLimits } from "../settings/config.ts";
+import { DEFAULT_TIMING_OPTIONS, type NodeTimings, timingsOf } from "../settings/timings.ts";
+import { RequestStats } from "../shard/request-stats.ts";
+import type { Components } from "./components.ts";
+import { Enforcement } from "./enforcement.ts";
+import type { NodeOptions } from "./node-options.ts";
+import { PeerEvents, STARTING } from "./peer-events.ts";
+
+/** The services of a node that exist before it opens its data directory: the server, access control, peers and gossip. */
+export class Services {
+  readonly env: Env;
+  readonly config: NodeConfig;
+  readonly options: NodeOptions;
+  readonly timings: NodeTimings;
+  readonly program: Program;
+  readonly stats = new RequestStats();
+  readonly directory: PeerDirectory;
+  readonly peers: Peers;
+  readonly clock: ClusterClock;
+  readonly gossip: ClusterGossip;
+  readonly server: Server;
+  readonly access: AccessControl;
+  readonly enforcement: Enforcement;
+  readonly audit: AuditLog;
+  readonly calls: RedisCallRunner;
+  readonly runId: string;
+  readonly startedMs: number;
+  readonly startedAtMs: number;
+  readonly waiting: WaitingLimits;
+  readonly peerEvents: PeerEvents = new PeerEvents(this);
+  /** Set when the node has recovered its data. */
+  components: Components | undefined;
+
+  constructor(env: Env, config: NodeConfig, options: NodeOptions, handler: RequestHandler) {
+    this.env = env;
+    this.config = config;
+    this.options = options;
+    this.waiting = options.waiting ?? DEFAULT_LIMITS.waiting;
+    const serverLimits = { ...DEFAULT_SERVER_LIMITS, ...options.server };
+    this.program = options.program ?? THIS_PROGRAM;
+    const { version } = this.program;
+    this.timings = timingsOf({ ...DEFAULT_TIMING_OPTIONS, ...config.timings });
+    this.runId = randomId(env.random);
+    this.startedMs = env.clock.nowMs();
+    this.startedAtMs = Math.max(0, Math.round(env.clock.wallMs()));
+    this.enforcement = new Enforcement(config, env.log);
+    this.directory = new PeerDirectory(config.id, env.log);
+    this.clock = new ClusterClock({
+      clock: env.clock,
+      log: env.log,
+      others: this.directory.addresses,
+      ask: () => this.peers.ping(),
+    });
+    this.peers = createPeers({
+      env,
+      self: config.id,
+      addresses: this.directory.addresses,
+      hello: () => this.peerEvents.hello(),
+      requiresTls: () => this.enforcement.has("tls"),
+      secrets: options.secrets,
+      requiresProof: () =>
+        this.access.areUsersKnown
+          ? (this.components?.membership.facts.users.length ?? 0) > 0
+          : config.joinToken !== undefined,
+      admit: (hello) => this.peerEvents.admit(hello),
+      refusalOfUnknown: (hello) => {
+        this.components?.discovery.metUnknownNode();
+        return this.components?.membership.refusalOf(hello) ?? STARTING;
+      },
+      refused: (by, error, message) => this.peerEvents.refusedBy(by, error, message),
+      wasAdmittedBy: (node) => this.components?.bootstrap.wasAdmittedBy(node),
+      listener: this.peerEvents,
+      heardGossip: (message) => this.gossip.received(message),
+      heardReplica: (from, body) => this.components?.leaderless.host?.received(from, body),
+      heardClock: (node, wallMs, askedMs) => this.clock.answered(node, wallMs, askedMs),
+      leading: {
+        declines: () => this.components?.host.declinesToLead === true,
+        heard: (node, declines) => this.components?.host.heardWhetherDeclines(node, declines),
+      },
+      handler: {
+        execute: (request, sink, requestId, routing) => {
+          if (this.components === undefined) sink.reply(requestId, STARTING);
+          else this.components.router.executeForPeer(request, sink, requestId, routing);
+        },
+      },
+      limits: serverLimits,
+    });
+    this.gossip = new ClusterGossip({
+      env,
+      self: config.id,
+      network: this.peers,
+      onFatal: options.onFatal,
+      options: gossipOptions(this.timings),
+      load: () => {
+        const { engine, host } = this.components!;
+        return nodeLoad({ engine, host, stats: this.stats, startedAtMs: this.startedAtMs, version });
+      },
+      led: (note) => {
+        for (const { group, isLeader, term } of this.components!.host.shards) {
+          if (isLeader && group !== SYSTEM_GROUP) note(shardOfGroup(group), term);
+        }
+      },
+    });
+    const info = { node: config.id, version, processId: process.pid };
+    const nameOf = (keyspace: number) => this.components?.keyspaces.nameOf(keyspaceId(keyspace)) ?? "";
+    this.audit = new AuditLog({
+      fs: env.fs,
+      clock: env.clock,
+      log: env.log,
+      directory: config.dataDirectory,
+      nameOf,
+    });
+    this.access = new AccessControl({
+      audit: this.audit,
+      clock: env.clock,
+      log: env.log,
+      commands: NAMED_COMMANDS,
+      requiresAuth: config.requireAuth === true,
+      expectsUsers: config.joinToken !== undefined,
+      ownHosts: [config.host, parseAddress(addressOf(config))?.host ?? config.host],
+      nameOf,
+      tokens: () => this.components?.membership.facts.tokens ?? [],
+    });
+    const subscriptions = new Subscriptions();
+    this.calls = new RedisCallRunner({
+      clock: env.clock,
+      access: this.access,
+      info,
+      limits: serverLimits,
+      subscriptions,
+    });
+    this.server = createServer({
+      subscriptions,
+      env,
+      access: this.access,
+      handler: this.access.forClients(handler),
+      peers: this.peers,
+      info,
+      redirect: config.redirect ?? "forward",
+      requiresTls: () => this.enforcement.has("tls"),
+      limits: serverLimits,
+    });
+  }
+
+  get accessStatus(): AccessStatus {
+    const { isOpenToAll, users } = this.access;
+    return {
+      users: users.length,
+      isOpen: isOpenToAll,
+      isExposed: !isLoopback(this.config.host),
+      requires: this.enforcement.names,
+    };
+  }
+
+  /** Enforces the cluster's requirements, and returns whether one is new. Throws `StartError` if this node cannot. */
+  inherit(required: readonly string[]): boolean {
+    if (!this.enforcement.inherit(required)) return false;
+    if (this.enforcement.has("auth")) this.access.requireAuth();
+    this.env.clock.endOfTurn(() => this.server.sweep());
+    return true;
+  }
+
+  get lastStart(): LastStart {
+    return lastStartOf(this.config, this.enforcement.names);
+  }
+
+  waitsFor(): string | undefined {
+    if (this.components === undefined) return undefined;
+    const { clock } = this.env;
+    return waitingText({
+      members: this.components.membership.nodes,
+      peers: this.peers.status(),
+      uptimeMs: clock.nowMs() - this.startedMs,
+      wallMs: clock.wallMs(),
+    });
+  }
+}

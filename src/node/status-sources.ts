@@ -1,0 +1,83 @@
+import type { NodeStatus } from "../../protocol/messages.ts";
+import type { ReplySink } from "../../protocol/request-handler.ts";
+import { upgradeOf } from "../cluster/membership/feature-levels.ts";
+import type { Membership } from "../cluster/membership/membership.ts";
+import type { Placement } from "../cluster/placement/placement.ts";
+import { listedMembers, StatusCollector } from "../cluster/status/cluster-status.ts";
+import { nodeStatus } from "../cluster/status/node-status.ts";
+import { addressOf } from "../settings/config.ts";
+import type { Components } from "./components.ts";
+import type { Services } from "./services.ts";
+
+/** Reads the current status of this node from its counters. */
+export function readNodeStatus(
+  services: Services,
+  {
+    engine,
+    host,
+    leaderless,
+    logStore,
+    membership,
+  }: Pick<Components, "engine" | "host" | "leaderless" | "logStore" | "membership">,
+  queues: () => NodeStatus["queues"],
+): NodeStatus {
+  const { id } = services.config;
+  const { clock } = services.env;
+  const { view } = services.gossip;
+  return nodeStatus({
+    self: { id, address: addressOf(services.config) },
+    version: services.program.version,
+    featureLevel: () => membership.facts.featureLevel.level,
+    clusterId: () => membership.facts.clusterId,
+    uptimeMs: () => clock.nowMs() - services.startedMs,
+    peers: () =>
+      services.peers.status().map((peer) => ({ ...peer, state: view.stateOf(peer.id) ?? "alive" })),
+    connections: () => services.server.connections,
+    queues,
+    host,
+    stats: services.stats,
+    engine,
+    logStore,
+    clock: services.clock,
+    certificate: () => services.env.transport.certificate,
+    requiresTls: services.enforcement.has("tls"),
+    access: () => services.accessStatus,
+    memoryUse: services.env.memoryUse,
+    leaderless: () => leaderless.status,
+  });
+}
+
+/** Asks the other nodes for their status, and sends the status of the cluster to `sink`. */
+export function collectClusterStatus(
+  services: Services,
+  { membership, placement }: { readonly membership: Membership; readonly placement: Placement },
+  own: NodeStatus,
+  sink: ReplySink,
+  requestId: number,
+): void {
+  const { clock } = services.env;
+  const { view } = services.gossip;
+  new StatusCollector({
+    clock,
+    network: services.peers,
+    members: listedMembers(membership).map(({ id: node, address }) => ({
+      id: node,
+      address,
+      state: view.stateOf(node) ?? "alive",
+      load: view.loadOf(node),
+      standing: membership.facts.nodes[node]?.state ?? "member",
+    })),
+    sets: membership.replicaSets,
+    replicas: membership.facts.settings.replicas,
+    outlook: (heldOf) => placement.outlook(heldOf),
+    own,
+    levels: {
+      featureLevel: membership.facts.featureLevel.level,
+      upgrade: upgradeOf(membership.facts, membership.programs),
+    },
+    requirements: membership.facts.requirements,
+    deadlineMs: services.timings.statusTimeoutMs,
+    sink,
+    requestId,
+  });
+}
