@@ -75,15 +75,15 @@ async function listen(
     });
     return { host, port: listener.port, close: () => listener.stop() };
   } catch (error) {
-    const code = (error as { code?: string }).code ?? "EINVAL";
-    throw new ListenError(
-      code,
-      `cannot listen on ${formatAddress({ host, port })}: ${listenFailure(code, error)}`,
-      {
-        cause: error,
-      },
-    );
+    throw listenError(host, port, error);
   }
+}
+
+/** Explains why Bun could not open a port. */
+export function listenError(host: string, port: number, cause: unknown): ListenError {
+  const code = (cause as { code?: string }).code ?? "EINVAL";
+  const message = `cannot listen on ${formatAddress({ host, port })}: ${listenFailure(code, cause)}`;
+  return new ListenError(code, message, { cause });
 }
 
 function connect(

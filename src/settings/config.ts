@@ -16,6 +16,8 @@ export interface NodeConfig {
   readonly dataDirectory: string;
   /** `host:port` where clients and other nodes reach this node, if it differs from the address to listen on. */
   readonly address?: string | undefined;
+  /** `undefined`: the node opens no HTTP port. */
+  readonly http?: HttpConfig | undefined;
   /** The failure domains of this node (`host`, `zone`), and its `weight`. */
   readonly labels?: Readonly<Record<string, string>>;
   /** The initial members of the cluster, sorted by id, this node included. Empty: it is alone, joins a cluster, or belongs to one. */
@@ -45,6 +47,16 @@ export interface NodeConfig {
   readonly logLevel: LogLevel;
   /** Timings that differ from the defaults. */
   readonly timings?: Partial<TimingOptions>;
+}
+
+export interface HttpConfig {
+  /** The name or address to listen on. */
+  readonly host: string;
+  readonly port: number;
+  /** `host:port` where clients reach the HTTP port; `undefined`: derived from the address of the node. */
+  readonly address: string | undefined;
+  /** Additional names that the `Host` header may have. */
+  readonly hostNames: readonly string[];
 }
 
 export interface Member {

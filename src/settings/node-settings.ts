@@ -32,7 +32,7 @@ export const NODE_SETTINGS = {
   }),
   port: setting<number>({
     placeholder: "port",
-    help: "port for everything: clients, Redis clients and other nodes",
+    help: "port for clients, Redis clients and other nodes",
     default: DEFAULT_PORT,
     parse: numberFrom(1, 65_535),
   }),
@@ -71,6 +71,27 @@ export const NODE_SETTINGS = {
     help: "host:port where clients and other nodes reach this node, if it differs from the address to listen on",
     parse: parseAdvertised,
   }),
+  httpPort: setting<number>({
+    placeholder: "port",
+    help: "port for the HTTP API, metrics and probes (default: none)",
+    parse: numberFrom(1, 65_535),
+  }),
+  httpBind: setting<string>({
+    placeholder: "host",
+    help: "address on which the HTTP port listens (default: the same as --host)",
+    parse: parseHost,
+  }),
+  httpAdvertise: setting<string>({
+    placeholder: "address",
+    help: "host:port to which other nodes redirect HTTP clients (default: the advertised host and --http-port)",
+    parse: parseAdvertised,
+  }),
+  httpHosts: setting<readonly string[]>({
+    placeholder: "list",
+    help: "additional host names that HTTP clients may use, such as that of a load balancer: name,name,...",
+    isRepeatable: true,
+    parse: parseHostNames,
+  }),
   label: setting<Readonly<Record<string, string>>>({
     placeholder: "name=value",
     help: "failure domain or capacity of this node: host=a, zone=x, weight=2 (repeat the flag, or separate labels by commas)",
@@ -97,7 +118,7 @@ export const NODE_SETTINGS = {
   }),
   redirect: setting<"forward" | "moved">({
     placeholder: "mode",
-    help: "for keys of another node, a Redis client gets the answer (forward) or a MOVED error, as from Redis Cluster (moved)",
+    help: "for keys of another node, Redis and HTTP clients get the answer (forward), or MOVED and 307 (moved)",
     default: "forward",
     parse: oneOf(["forward", "moved"]),
   }),
@@ -183,6 +204,13 @@ function parseId(text: string): NodeId {
 function parseHost(text: string): string {
   if (text !== "" && !/[\s[\]]/.test(text)) return text;
   throw new SettingError(`must be a host name or an address, found "${text}"`);
+}
+
+function parseHostNames(text: string): readonly string[] {
+  const names = text.split(",").map((name) => name.trim());
+  const invalid = names.find((name) => !/^[\w.-]+$/.test(name));
+  if (invalid === undefined) return names;
+  throw new SettingError(`must list host names without scheme or port, found "${invalid}"`);
 }
 
 function parseDirectory(text: string): string {

@@ -5,6 +5,7 @@ import { formatAddress, parseAddress } from "../../lib/address.ts";
 import { DEFAULT_HOST, DEFAULT_PORT, type NodeConfig, reachableHost } from "../../settings/config.ts";
 import type { SettingTexts } from "../../settings/node-settings.ts";
 import { type EXIT_OK, type EXIT_USAGE, newCommand, parseOptions, Stop } from "./command-line.ts";
+import { httpConfigOf } from "./http-arguments.ts";
 import { securityOf } from "./security-arguments.ts";
 import { addSettingFlags, Settings } from "./setting-flags.ts";
 
@@ -111,6 +112,7 @@ function configOf(settings: Settings, knownIn: (directory: string) => KnownNode 
     port,
     dataDirectory: directory,
     address: settings.get("advertise") ?? self?.address ?? byDefault,
+    http: httpConfigOf(settings, host, port),
     labels: settings.get("label") ?? known?.labels ?? {},
     members,
     ...(seeds === undefined ? {} : { seeds, joinToken: settings.get("joinTokenFile") }),
