@@ -6,8 +6,8 @@
  *
  * First come the faults. Then all of them end, but a minority of the nodes stays down or keeps its damaged disks. Every
  * shard must serve again within ten election timeouts, through every other node. At the end all replicas must be equal,
- * every request must have one answer, the checks on the way must have found no problem (`checks/state-checks.ts`), and
- * the history of the clients must be linearizable.
+ * every request must have one answer, the checks on the way must have found no problem (`checks/state-checks.ts`),
+ * the history of single keys must be linearizable, and the history of transactions strictly serializable.
  *
  * The options decide everything: the same options give the same run, to the byte. Each part has its own random stream,
  * so a run without some fault or client starts like the run with it.
@@ -19,7 +19,7 @@ import { TRUSTED_MS } from "../../src/cluster/cluster-clock.ts";
 import { type Random, seededRandom } from "../../src/lib/prng.ts";
 import { memberAt } from "../../src/settings/config.ts";
 import { DEFAULT_TIMING_OPTIONS, DEFAULT_TIMINGS } from "../../src/settings/timings.ts";
-import { type Operation, show } from "../support/history.ts";
+import { show } from "../support/history.ts";
 import { assertLinearizable } from "../support/linearizability.ts";
 import { VirtualClock } from "../support/virtual-clock.ts";
 import { ElectionChecks } from "./checks/election-checks.ts";
@@ -31,6 +31,7 @@ import { SimulatedKeyspaces } from "./clients/keyspaces.ts";
 import { LeaderlessClients } from "./clients/leaderless-clients.ts";
 import { LibraryClient, type NetworkClientOptions } from "./clients/library-client.ts";
 import { RedisClient } from "./clients/redis-client.ts";
+import { TransactionClients } from "./clients/transaction-clients.ts";
 import { FAULT_KINDS } from "./faults/fault-kinds.ts";
 import { SimulatedFaults } from "./faults/faults.ts";
 import { MemberChanges } from "./faults/member-changes.ts";
@@ -49,6 +50,7 @@ import { loseMajority } from "./scenarios/lost-majority.ts";
 import { QuiescedLeader } from "./scenarios/quiesced-leader.ts";
 import { RollingUpgrade } from "./scenarios/rolling-upgrade.ts";
 import { InterruptedSnapshots } from "./scenarios/snapshots.ts";
+import { assertStrictlySerializable } from "./serializability/serializability.ts";
 import { SimulatedMachine } from "./world/machine.ts";
 import { visitMessages, visitReports } from "./world/message-frames.ts";
 import { MemoryNetwork, type Observer } from "./world/network.ts";
@@ -67,6 +69,7 @@ const ELECTION_TIMEOUT_MS = DEFAULT_TIMINGS.electionTicks * DEFAULT_TIMINGS.tick
 /** How often replicas of a shard are compared. */
 const CONTENT_MS = 150;
 const SCAN_LIMIT = 1000;
+const TRANSACTION_CLIENTS_MAX = 3;
 /** Most clients of leaderless keyspaces. */
 const LEADERLESS_CLIENTS_MAX = 3;
 /** The same where they are what a run is about. */
@@ -112,6 +115,7 @@ class Simulation {
   readonly #network: MemoryNetwork;
   readonly #machines: readonly SimulatedMachine[];
   readonly #clients: SimulatedClients;
+  readonly #transactions: TransactionClients;
   readonly #keyspaces: SimulatedKeyspaces;
   readonly #leaderless: LeaderlessClients | undefined;
   readonly #members: MemberChanges;
@@ -197,7 +201,16 @@ class Simulation {
       checks: this.#checks,
       expiry: this.#expiry,
       networkClient: (number) => this.#networkClient(number),
-      observe: (operation) => this.#observe(operation),
+      observe: (operation) => this.#observe(operation.key, show(operation)),
+    });
+    this.#transactions = new TransactionClients({
+      clock: this.#clock,
+      random: streamOf(seed, "transactions"),
+      networkOf: (host) => this.#networkOf(host),
+      transactionsMax: options.operationsMax,
+      isUpgrade: profile.scenario === "upgrade",
+      observe: (transaction) => this.#observe("transaction", transaction),
+      fail: (problem) => this.#problems.push(problem),
     });
     if (profile.isLeaderless) {
       this.#leaderless = new LeaderlessClients({
@@ -207,10 +220,7 @@ class Simulation {
         shards: profile.shards,
         libraryClient: (keyspace) => new LibraryClient(this.#networkOf(`q-${keyspace}`, keyspace)),
         fail: (problem) => this.#problems.push(problem),
-        observe: (operation) => {
-          this.#trace.mix(Bun.hash.xxHash32(operation));
-          this.#trace.detail(() => `leaderless: ${operation}`);
-        },
+        observe: (operation) => this.#observe("leaderless", operation),
       });
     }
     this.#members = new MemberChanges({
@@ -347,6 +357,7 @@ class Simulation {
     this.#leaderLoss?.start();
     this.#upgrade?.start();
     this.#clients.start(clients);
+    this.#transactions.start(Math.min(clients, TRANSACTION_CLIENTS_MAX));
     // Without client operations the cluster must be quiescent.
     if (this.#options.operationsMax > 0) {
       this.#keyspaces.start();
@@ -362,10 +373,14 @@ class Simulation {
       return;
     }
     this.#clients.stop();
+    this.#transactions.stop();
     this.#keyspaces.stop();
     this.#leaderless?.stop();
     const haveEnded = () =>
-      this.#clients.isDone && this.#keyspaces.isDone && this.#leaderless?.isDone !== false;
+      this.#clients.isDone &&
+      this.#transactions.isDone &&
+      this.#keyspaces.isDone &&
+      this.#leaderless?.isDone !== false;
     await this.#until(haveEnded, ANSWERS_MS, "all clients have their answers");
     this.#faults.healAll();
     this.#off = [];
@@ -391,6 +406,7 @@ class Simulation {
     );
     this.#throwProblems();
     assertLinearizable(this.#clients.history);
+    assertStrictlySerializable(this.#transactions.history);
   }
 
   #startAvailability(): void {
@@ -582,9 +598,9 @@ class Simulation {
     };
   }
 
-  #observe(operation: Operation): void {
-    this.#trace.mix(Bun.hash.xxHash32(show(operation)));
-    this.#trace.detail(() => `${operation.key}: ${show(operation)}`);
+  #observe(subject: string, operation: string): void {
+    this.#trace.mix(Bun.hash.xxHash32(operation));
+    this.#trace.detail(() => `${subject}: ${operation}`);
   }
 
   /** Passes a node's messages to the checks, and to the faults that wait for messages. */
@@ -654,7 +670,12 @@ class Simulation {
     for (const [number, key] of keys.entries()) {
       this.#readInTheEnd(members[number % members.length]!, key).then(() => done++);
     }
-    await this.#until(() => done === keys.length, EQUAL_MS, "every key was read");
+    this.#transactions.readAll(members.map(({ name }) => name));
+    await this.#until(
+      () => done === keys.length && this.#transactions.isDone,
+      EQUAL_MS,
+      "every key was read",
+    );
     let areEqual = false;
     const compare = async (): Promise<void> => {
       while (!areEqual) {

@@ -1,9 +1,27 @@
 /** What a simulated Redis client receives, in RESP2. */
+import type { ErrorName } from "../../../protocol/errors.ts";
+
+/**
+ * By the first word of a Redis error: the error it stands for. Only a timeout leaves the outcome unknown
+ * (`src/redis/errors.ts`).
+ */
+const WORDS: Readonly<Record<string, ErrorName>> = {
+  CLUSTERDOWN: "UNAVAILABLE",
+  LOADING: "UNAVAILABLE",
+  TRYAGAIN: "OVERLOADED",
+  MISCONF: "READ_ONLY",
+  TIMEOUT: "TIMEOUT",
+};
 
 export type Reply = string | undefined | ErrorReply | readonly Reply[];
 
 /** An error that a node replied. It is returned within lists, and thrown by `resultOf`. */
-export class ErrorReply extends Error {}
+export class ErrorReply extends Error {
+  /** `INTERNAL` for errors that no fault explains. */
+  get code(): ErrorName {
+    return WORDS[this.message.split(" ")[0]!] ?? "INTERNAL";
+  }
+}
 
 /** The reply, unless it is an error. */
 export function resultOf(reply: Reply): Exclude<Reply, ErrorReply> {

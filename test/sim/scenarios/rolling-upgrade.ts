@@ -1,4 +1,4 @@
-import { FIRST_RELEASE, type Program, THIS_PROGRAM } from "../../../protocol/features.ts";
+import { LEVELS, type Program, THIS_PROGRAM } from "../../../protocol/features.ts";
 import type { Random } from "../../../src/lib/prng.ts";
 import type { VirtualClock } from "../../support/virtual-clock.ts";
 import type { SimulatedMachine } from "../world/machine.ts";
@@ -16,19 +16,22 @@ const NEXT_MS_MAX = 1500;
 const RETRY_MS = 100;
 
 /**
- * The founders begin at the first feature level. One after the other is stopped or killed and comes back with the newest one, while the
- * next may still be on its way down. In some runs one of them goes back to the first level for a while, which must work until the last
+ * The founders begin at one of the earlier feature levels. One after the other is stopped or killed and comes back with the newest one, while the
+ * next may still be on its way down. In some runs one of them goes back to the old level for a while, which must work until the last
  * node is upgraded.
  *
- * A node at the first level stops with an error if it meets a log command that came later.
+ * A node at the old level stops with an error if it meets a log command that came later.
  */
 export class RollingUpgrade {
   readonly #options: RollingUpgradeOptions;
+  readonly #oldProgram: Program;
   #isDone = false;
 
   constructor(options: RollingUpgradeOptions) {
     this.#options = options;
-    for (const machine of options.founders) machine.program = FIRST_RELEASE;
+    const { since, level } = LEVELS[options.random.below(LEVELS.length - 1)]!;
+    this.#oldProgram = { version: since, featureLevel: level };
+    for (const machine of options.founders) machine.program = this.#oldProgram;
   }
 
   /** Whether all nodes were restarted with the newest version. */
@@ -38,12 +41,13 @@ export class RollingUpgrade {
 
   async start(): Promise<void> {
     const { founders, random } = this.#options;
+    this.#options.trace(`the founders run version ${this.#oldProgram.version}`);
     const first = random.below(founders.length);
     const order = [...founders.slice(first), ...founders.slice(0, first)];
     if (random.below(2) === 0) order.reverse();
     for (const [number, machine] of order.entries()) {
       if (number > 0 && number === order.length - 1 && random.below(3) === 0) {
-        await this.#restart(order[0]!, FIRST_RELEASE);
+        await this.#restart(order[0]!, this.#oldProgram);
         await this.#restart(order[0]!, THIS_PROGRAM);
       }
       await this.#restart(machine, THIS_PROGRAM);

@@ -1,0 +1,190 @@
+/** Redis clients that pipeline transactions on the keys of one shard, through any node, and record a history of them. */
+import type { Random } from "../../../src/lib/prng.ts";
+import type { VirtualClock } from "../../support/virtual-clock.ts";
+import { formatTransaction, type ListOperation, type ListTransaction } from "../serializability/history.ts";
+import type { NetworkClientOptions } from "./library-client.ts";
+import { ListCommands, readOf } from "./list-commands.ts";
+import { NO_REPLY, RedisConnection } from "./redis-connection.ts";
+import { ErrorReply, type Reply } from "./redis-replies.ts";
+import {
+  FLUSH,
+  LONG_REPLY_BYTES,
+  multi,
+  script,
+  single,
+  type TransactionRequest,
+} from "./transaction-forms.ts";
+
+export interface TransactionClientsOptions {
+  readonly clock: VirtualClock;
+  readonly random: Random;
+  readonly networkOf: (host: string) => NetworkClientOptions;
+  readonly transactionsMax: number;
+  /** Whether the cluster begins at an earlier feature level. */
+  readonly isUpgrade: boolean;
+  readonly observe: (transaction: string) => void;
+  readonly fail: (problem: string) => void;
+}
+
+const PAUSE_MS_MAX = 100;
+const PIPELINE_MAX = 5;
+const COMMANDS_MAX = 4;
+/** Longest wait between two transactions of a pipeline. */
+const GAP_MS_MAX = 10;
+
+export class TransactionClients {
+  readonly #options: TransactionClientsOptions;
+  readonly #commands: ListCommands;
+  readonly #history: ListTransaction[] = [];
+  /** Database 0 is shared with other clients, so only database 1 is flushed. */
+  readonly #database: number;
+  #running = 0;
+  #isStopped = false;
+
+  constructor(options: TransactionClientsOptions) {
+    this.#options = options;
+    this.#commands = new ListCommands(options.random);
+    this.#database = options.random.below(3) === 0 ? 1 : 0;
+  }
+
+  get history(): readonly ListTransaction[] {
+    const operations = this.#commands.keys.map((key) => ({ kind: "delete", key }) as const);
+    return this.#history.map((each) => (each.form === FLUSH.form ? { ...each, operations } : each));
+  }
+
+  get isDone(): boolean {
+    return this.#running === 0;
+  }
+
+  start(clients: number): void {
+    const { networkOf, transactionsMax, random } = this.#options;
+    const isOver = () => this.#isStopped || this.#history.length >= transactionsMax;
+    for (let number = 0; number < clients; number++) {
+      void this.#repeat(networkOf(`t${number}`), isOver, (connection) =>
+        random.below(4) === 0 ? this.#watch(connection) : this.#pipeline(connection),
+      );
+    }
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  /** Starts a client that reads all keys through one of `nodes`, which reveals lost writes. */
+  readAll(nodes: readonly string[]): void {
+    let isRead = this.#history.length === 0;
+    void this.#repeat(
+      { ...this.#options.networkOf("t-final"), nodes },
+      () => isRead,
+      async (connection) => {
+        isRead =
+          (await this.#execute(connection, multi([readOf(this.#commands.keys)]))).outcome === "committed";
+      },
+    );
+  }
+
+  async #repeat(
+    network: NetworkClientOptions,
+    isOver: () => boolean,
+    step: (connection: RedisConnection) => Promise<void>,
+  ): Promise<void> {
+    const connection = new RedisConnection(network);
+    this.#running++;
+    try {
+      while (!isOver()) {
+        if (connection.isOpen || (await this.#connect(connection))) await step(connection);
+        if (this.#options.random.below(30) === 0) connection.close();
+        await this.#pause(PAUSE_MS_MAX);
+      }
+    } catch (error) {
+      this.#options.fail(`${connection.name}: ${(error as Error).message}`);
+    }
+    connection.close();
+    this.#running--;
+  }
+
+  async #connect(connection: RedisConnection): Promise<boolean> {
+    return (await connection.open()) && (await this.#prepare(connection, ["SELECT", String(this.#database)]));
+  }
+
+  /** Sends a command that changes the state of the connection. Closes the connection if the command fails. */
+  async #prepare(connection: RedisConnection, words: readonly string[]): Promise<boolean> {
+    const [reply] = await connection.send([words]);
+    if (reply instanceof ErrorReply) this.#outcomeOf(reply);
+    if (reply !== "OK") connection.close();
+    return connection.isOpen;
+  }
+
+  async #pipeline(connection: RedisConnection): Promise<void> {
+    const { random } = this.#options;
+    const send = async (left: number): Promise<void> => {
+      if (left === 0) return;
+      if (random.below(3) === 0) await this.#pause(GAP_MS_MAX);
+      if (connection.isOpen) await Promise.all([this.#execute(connection, this.#draw()), send(left - 1)]);
+    };
+    await send(1 + random.below(PIPELINE_MAX));
+  }
+
+  /** If EXEC succeeds, the watched keys still have the values that were read, so the reads count as part of the transaction. */
+  async #watch(connection: RedisConnection): Promise<void> {
+    const read = this.#commands.read();
+    if (!(await this.#prepare(connection, ["WATCH", ...read.keys]))) return;
+    const { operations } = await this.#execute(connection, single(read));
+    if (!connection.isOpen) return;
+    const request = multi([this.#commands.readOrWrite(), this.#commands.readOrWrite()]);
+    await this.#execute(connection, { ...request, form: "WATCH and MULTI" }, operations);
+  }
+
+  #draw(): TransactionRequest {
+    const { random } = this.#options;
+    if (this.#database !== 0 && random.below(60) === 0) return FLUSH;
+    if (random.below(2) === 0) return single(this.#commands.readOrWrite());
+    const isReadOnly = random.below(5) === 0;
+    const commands = Array.from({ length: 1 + random.below(COMMANDS_MAX) }, () =>
+      isReadOnly ? this.#commands.read() : this.#commands.readOrWrite(),
+    );
+    if (random.below(2) === 0) return multi(commands);
+    return script(commands, random.below(2) === 0, random.below(12) === 0 ? LONG_REPLY_BYTES : 0);
+  }
+
+  async #execute(
+    connection: RedisConnection,
+    request: TransactionRequest,
+    watched?: readonly ListOperation[],
+  ): Promise<ListTransaction> {
+    const { clock, observe } = this.#options;
+    const sent = { connection: connection.name, form: request.form, invokedAtMs: clock.nowMs() };
+    const position =
+      this.#history.push({ ...sent, returnedAtMs: 0, outcome: "unknown", operations: request.writes }) - 1;
+    const replies = await connection.send(request.commands);
+    // The error of a queued command explains the EXECABORT that follows it.
+    const error = replies.find((each) => each instanceof ErrorReply);
+    const reply = error ?? replies.at(-1);
+    const outcome = watched !== undefined && reply === undefined ? "aborted" : this.#outcomeOf(reply);
+    const own = outcome === "committed" ? request.operationsOf(reply as Reply) : request.writes;
+    const transaction = {
+      ...sent,
+      returnedAtMs: clock.nowMs(),
+      outcome,
+      operations: [...(watched ?? []), ...own],
+    };
+    this.#history[position] = transaction;
+    observe(formatTransaction(transaction) + (error === undefined ? "" : ` (${error.message})`));
+    return transaction;
+  }
+
+  /** Throws for an error that no fault explains. */
+  #outcomeOf(reply: Reply | typeof NO_REPLY): ListTransaction["outcome"] {
+    if (reply === NO_REPLY) return "unknown";
+    if (!(reply instanceof ErrorReply)) return "committed";
+    if (reply.code !== "INTERNAL") return reply.code === "TIMEOUT" ? "unknown" : "aborted";
+    if (reply.message.includes("its reply was lost")) return "unknown";
+    if (reply.message.includes("needs feature level")) return "aborted";
+    throw reply;
+  }
+
+  #pause(longestMs: number): Promise<void> {
+    const { clock, random } = this.#options;
+    return new Promise((resolve) => clock.timer(random.float() * longestMs, resolve));
+  }
+}
