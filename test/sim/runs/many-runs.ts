@@ -61,6 +61,8 @@ async function runProcess(
   };
   const child = Bun.spawn([process.execPath, join(import.meta.dir, "worker.ts")], {
     stdio: ["ignore", "inherit", "inherit"],
+    // Each node has a Lua instance. Bun has few "fast" WebAssembly memories, and collects all garbage whenever none is free.
+    env: { ...process.env, BUN_JSC_useWasmFastMemory: "0" },
     ipc: (message: "ready" | RunResult) => {
       clearTimeout(timer);
       if (message !== "ready") report(message);
