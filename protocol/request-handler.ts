@@ -6,6 +6,8 @@ import type { ClientRequest, ClientResponse, Get } from "./messages.ts";
  */
 export interface ReplySink {
   reply(requestId: number, response: ClientResponse): void;
+  /** The sender awaits each write's response before it sends a write that must follow it. So a retry cannot reorder its writes. */
+  readonly ordersWrites?: boolean;
 }
 
 /**

@@ -47,8 +47,10 @@ export function buildRouter(
     isConnected: (node) => services.peers.isConnected(node),
     heardOf: (shard) => view.leaderHintOf(shard),
   });
+  const features = featuresAt(() => membership.facts.featureLevel.level);
   const raftMode = new RaftMode({
     self: id,
+    features,
     clock,
     host,
     leaders,
@@ -125,7 +127,7 @@ export function buildRouter(
       if (request.node === id) services.server.askRedisClients(request, sink, requestId);
       else services.peers.forward(request.node, request, sink, requestId);
     },
-    features: featuresAt(() => membership.facts.featureLevel.level),
+    features,
     nodeStatus: () => ({ kind: "nodeStatus", status: status() }),
     clusterStatus: (sink, requestId) =>
       collectClusterStatus(services, dependencies, status(), sink, requestId),

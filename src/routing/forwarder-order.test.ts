@@ -37,8 +37,8 @@ function forwardersOf(hosts: Hosts, random: Random): Map<NodeId, Forwarder> {
           later(`${at}>${id}`, () => sink.reply(requestId, owned));
         },
       };
+      const asked = structuredClone(request) as ShardRequest;
       later(`${id}>${at}`, () => {
-        const asked = request as ShardRequest;
         forwarders.get(at)!.execute(shardOf(asked), asked, back, 0, "redirect");
       });
     };
@@ -46,6 +46,7 @@ function forwardersOf(hosts: Hosts, random: Random): Map<NodeId, Forwarder> {
       self: id,
       clock,
       host,
+      features: { isActive: () => true },
       stats: { redirected: 0 },
       leaders: {
         leaderOf: (shard) => host.group(groupOfShard(shard))!.leader,
@@ -72,7 +73,7 @@ function forwardersOf(hosts: Hosts, random: Random): Map<NodeId, Forwarder> {
 }
 
 /** In this test a key begins with the number of its shard. */
-const shardOf = (request: ShardRequest) => shardId(Number(fromUtf8((request as { key: Uint8Array }).key)[0]));
+const shardOf = (request: ShardRequest) => request.kind === "openSession" ? request.shard : shardId(Number(fromUtf8((request as { key: Uint8Array }).key)[0]));
 
 /** Writes 1, 2, 3, ... to its own key, and asks for the old value each time. */
 class Writer implements ReplySink {

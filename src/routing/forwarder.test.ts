@@ -11,6 +11,7 @@ import {
 import type { ReplySink, Routing } from "../../protocol/request-handler.ts";
 import type { Clock } from "../env/env.ts";
 import { utf8 } from "../lib/bytes.ts";
+import { SESSION_WINDOW_MAX } from "../shard/state/sessions.ts";
 import { Forwarder } from "./forwarder.ts";
 import type { Mode, ShardRequest } from "./mode.ts";
 
@@ -81,7 +82,7 @@ function setUp(
         ? leader === SELF
         : "consistency" in request && request.consistency === "stale",
     execute: (_shard, request, sink, id) => forward(SELF, request, sink, id),
-    hasSessions: options.hasSessions === true,
+    needsSession: (_shard, request) => options.hasSessions === true && request.kind === "put",
     unavailable: () => errorResponse("UNAVAILABLE", "the shard has no leader"),
   };
   const forwarder = new Forwarder({
@@ -451,14 +452,68 @@ function setUpWithSession() {
   const parts = setUp({ hasSessions: true });
   parts.elect("n2");
   parts.put(0, "first");
-  const [opening, first] = parts.sent as [Sent, Sent];
-  expect([opening.request.kind, first.stamp]).toEqual(["openSession", NO_SESSION]);
-  answer(opening, { kind: "integer", value: 7n });
-  answer(first, DONE);
+  answer(parts.sent[0]!, { kind: "integer", value: 7n });
+  answer(parts.sent[1]!, DONE);
   parts.answers.length = 0;
   parts.sent.length = 0;
   return parts;
 }
+
+test.each(["n1", "n2"])("the first writes for the leader %s wait for a session", (leader) => {
+  const { sent, put, elect, wait } = setUp({ hasSessions: true });
+  elect(leader);
+  put(1, "k");
+  put(2, "k");
+  answer(sent[0]!, errorResponse("TIMEOUT", "the connection broke"));
+  wait(20);
+  expect(sent.map(({ request }) => request.kind)).toEqual(["openSession", "openSession"]);
+  answer(sent[1]!, { kind: "integer", value: 7n });
+  expect(sent.slice(2)).toMatchObject([1, 2].map((sequence) => ({ stamp: { session: 7, sequence } })));
+});
+
+test("if no session can be opened, writes get the reason and reads continue", () => {
+  const { sent, answers, put, forward, elect } = setUp({ hasSessions: true });
+  elect("n2");
+  put(1, "k");
+  forward(2);
+  answer(sent[0]!, errorResponse("READ_ONLY", "the disk is full"));
+  expect(answers).toMatchObject([[1, { error: "READ_ONLY" }]]);
+  expect(sent.map(({ request }) => request.kind)).toEqual(["openSession", "get"]);
+});
+
+test("a write beyond the session's window waits for the oldest response, also from a slow leader", () => {
+  const { sent, put, wait } = setUpWithSession();
+  for (let id = 0; id < SESSION_WINDOW_MAX; id++) {
+    put(id, "k");
+    if (id > 0) answer(sent[id]!, DONE);
+  }
+  put(SESSION_WINDOW_MAX, "k");
+  wait(1000);
+  expect(sent).toHaveLength(SESSION_WINDOW_MAX);
+  answer(sent[0]!, DONE);
+  expect(sent.at(-1)!.stamp).toMatchObject({ session: 7, sequence: SESSION_WINDOW_MAX + 2 });
+});
+
+test("a retry outlasts an overloaded leader, and returns the error that the session remembers", () => {
+  const { sent, answers, put, wait } = setUpWithSession();
+  put(1, "k");
+  for (const error of ["TIMEOUT", "OVERLOADED", "TOO_LARGE"] as const) {
+    answer(sent.at(-1)!, errorResponse(error, "why"));
+    wait(20);
+  }
+  expect(answers).toMatchObject([[1, { error: "TOO_LARGE" }]]);
+});
+
+test("the time in which this node was busy does not count as the leader's silence", () => {
+  const { answers, silent, put, elect, wait } = setUp();
+  elect("n2");
+  put(1, "k");
+  silent.add(nodeId("n2"));
+  wait(500);
+  expect(answers).toEqual([]);
+  wait(20);
+  expect(answers).toMatchObject([[1, { error: "TIMEOUT" }]]);
+});
 
 test("a write whose leader is lost is sent to the next one with the same stamp, and a late answer does not count", () => {
   const { sent, answers, put, elect, wait } = setUpWithSession();
@@ -470,13 +525,13 @@ test("a write whose leader is lost is sent to the next one with the same stamp, 
   wait(20);
   expect(sent.map(({ node }) => node)).toEqual([nodeId("n2"), nodeId("n3")]);
   expect(sent[1]!.stamp).toEqual(sent[0]!.stamp);
-  expect(sent[0]!.stamp).toEqual({ session: 7, sequence: 1, acknowledgedBelow: 1 });
+  expect(sent[0]!.stamp).toEqual({ session: 7, sequence: 2, acknowledgedBelow: 2 });
   answer(sent[0]!, errorResponse("TIMEOUT", "no answer"));
   expect(answers).toEqual([]);
   answer(sent[1]!, DONE);
   expect(answers).toEqual([[1, DONE]]);
   put(2, "k");
-  expect(sent[2]!.stamp).toEqual({ session: 7, sequence: 2, acknowledgedBelow: 2 });
+  expect(sent[2]!.stamp).toEqual({ session: 7, sequence: 3, acknowledgedBelow: 3 });
 });
 
 test("a write that can't be repeated fails with an unknown outcome soon after its leader is lost", () => {
@@ -524,7 +579,8 @@ test("a session that the shard has forgotten is replaced, and its write is sent 
   put(1, "k");
   answer(sent[0]!, errorResponse("SESSION_EXPIRED", "unknown session"));
   wait(20);
-  expect(sent.slice(1).map(({ request }) => request.kind)).toEqual(["openSession", "put"]);
+  answer(sent[1]!, { kind: "integer", value: 8n });
+  expect(sent[2]!.stamp).toEqual({ session: 8, sequence: 1, acknowledgedBelow: 1 });
   answer(sent[2]!, DONE);
   expect(answers).toEqual([[1, DONE]]);
 });

@@ -1,9 +1,16 @@
+import { errorResponse } from "../../protocol/errors.ts";
 import type { NodeId, ShardId } from "../../protocol/ids.ts";
 import type { ClientResponse, ErrorResponse, ReadRequest, WriteRequest } from "../../protocol/messages.ts";
 import type { ReplySink } from "../../protocol/request-handler.ts";
 
 /** A request for the data of one shard. */
 export type ShardRequest = WriteRequest | ReadRequest;
+
+/** The router serves scans of this node's snapshots, so a mode only gets scans of missing ones. */
+export const SNAPSHOT_GONE = errorResponse(
+  "SNAPSHOT_GONE",
+  "the snapshot has expired, or the shard's leader has changed",
+);
 
 /**
  * How a keyspace is replicated. `Forwarder` asks the mode which node should execute a request, and has the mode execute it on that
@@ -29,8 +36,8 @@ export interface Mode {
   sending(request: ShardRequest): number | undefined;
   /** Called with that node's answer, or with an error in place of an answer that will not come. */
   answered(limit: number | undefined, response: ClientResponse): void;
-  /** Whether sessions make the shards' writes happen once. */
-  readonly hasSessions: boolean;
+  /** Whether the request must be sent in a session of this node, so that a retry cannot apply it twice. */
+  needsSession(shard: ShardId, request: ShardRequest): boolean;
   /** Without a leader, a node completes its requests even after `nodeFor` has moved on to another node. */
   readonly hasLeader: boolean;
   /** The answer to a request that waited too long for `nodeFor` to name a node. */

@@ -5,7 +5,7 @@ import type { ClientResponse, ErrorResponse } from "../../protocol/messages.ts";
 import type { ReplySink } from "../../protocol/request-handler.ts";
 import { isWrite } from "../../protocol/request-kinds.ts";
 import type { QuorumHost } from "../quorum/quorum-host.ts";
-import type { Mode, ShardRequest } from "./mode.ts";
+import { type Mode, type ShardRequest, SNAPSHOT_GONE } from "./mode.ts";
 
 export interface QuorumModeDependencies {
   readonly self: NodeId;
@@ -24,7 +24,6 @@ const OPENING = errorResponse("UNAVAILABLE", "this node is opening its leaderles
 
 export class QuorumMode implements Mode {
   /** A write may happen twice: then the same value wins as if it had happened once. */
-  readonly hasSessions = false;
   readonly hasLeader = false;
   readonly #deps: QuorumModeDependencies;
   /** By shard: the replica that was the last to refuse a request. It may reach no majority. */
@@ -69,6 +68,10 @@ export class QuorumMode implements Mode {
     this.#deps.host()?.stamps.heard(limit, response);
   }
 
+  needsSession(): boolean {
+    return false;
+  }
+
   answerAtOnce(): undefined {
     return undefined;
   }
@@ -78,6 +81,10 @@ export class QuorumMode implements Mode {
   }
 
   execute(shard: ShardId, request: ShardRequest, sink: ReplySink, requestId: number): void {
+    if (request.kind === "scan" && request.snapshot !== undefined) {
+      sink.reply(requestId, SNAPSHOT_GONE);
+      return;
+    }
     const host = this.#deps.host();
     if (host !== undefined && this.#deps.isReplica(shard)) host.execute(shard, request, sink, requestId);
     else sink.reply(requestId, this.#redirect(shard));

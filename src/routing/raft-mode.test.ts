@@ -3,7 +3,7 @@ import { nodeId, shardId } from "../../protocol/ids.ts";
 import { type ClientResponse, NO_SESSION } from "../../protocol/messages.ts";
 import type { ReplySink } from "../../protocol/request-handler.ts";
 import { utf8 } from "../lib/bytes.ts";
-import { RaftMode, type RaftModeParts } from "./raft-mode.ts";
+import { RaftMode, type RaftModeDependencies } from "./raft-mode.ts";
 
 test("a leader with a full disk refuses writes for ever only if no other node can lead", () => {
   let isHandingOver = true;
@@ -14,7 +14,7 @@ test("a leader with a full disk refuses writes for ever only if no other node ca
       readOnlyReason: "the disk is full",
       isHandingOver: () => isHandingOver,
     },
-  } as unknown as RaftModeParts);
+  } as unknown as RaftModeDependencies);
   const put = {
     kind: "put",
     stamp: NO_SESSION,
@@ -44,7 +44,7 @@ test("a replica answers stale reads once it has joined, and names the leader bef
     leaders: { leaderOf: () => n2, refused: () => {} },
     stats: { redirected: 0 },
     addressOf: () => "n2:1",
-  } as unknown as RaftModeParts);
+  } as unknown as RaftModeDependencies);
   const read = { kind: "get", key: utf8("a"), consistency: "stale" } as const;
   const answers: ClientResponse[] = [];
   const sink: ReplySink = { reply: (_, response) => void answers.push(response) };

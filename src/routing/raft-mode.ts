@@ -1,5 +1,6 @@
 /** The `raft` mode: the leader of a shard's Raft group executes the shard's requests. Any replica can answer a stale read. */
 import { errorResponse } from "../../protocol/errors.ts";
+import type { Features } from "../../protocol/features.ts";
 import type { NodeId, ShardId } from "../../protocol/ids.ts";
 import type { ClientResponse, ErrorResponse, SessionStamp, WriteRequest } from "../../protocol/messages.ts";
 import type { ReplySink } from "../../protocol/request-handler.ts";
@@ -9,7 +10,7 @@ import { TurnClock } from "../lib/turn-clock.ts";
 import type { Shard } from "../shard/shard.ts";
 import type { ShardHost } from "../shard/shard-host.ts";
 import { SESSION_WINDOW_MAX } from "../shard/state/sessions.ts";
-import type { Mode, ShardRequest } from "./mode.ts";
+import { type Mode, type ShardRequest, SNAPSHOT_GONE } from "./mode.ts";
 
 /** Knows, or guesses, which node leads a shard. */
 export interface LeaderSource {
@@ -22,10 +23,11 @@ export interface LeaderSource {
   reachesMajority(shard: ShardId): boolean;
 }
 
-export interface RaftModeParts {
+export interface RaftModeDependencies {
   readonly self: NodeId;
   readonly clock: Pick<Clock, "nowMs" | "endOfTurn">;
   readonly host: ShardHost;
+  readonly features: Features;
   readonly leaders: LeaderSource;
   /** Counts the requests that were answered with NOT_LEADER. */
   readonly stats: { redirected: number };
@@ -46,44 +48,40 @@ const HANDS_OVER = errorResponse(
   "UNAVAILABLE",
   "this node's disk is full, and it is handing the shard over to another node; nothing was done",
 );
-const VALUES_NOT_REMEMBERED =
-  "a write that answers with the old value can't have a session, because sessions do not store values; send it without one";
-
 const NO_LEVELS =
   "the keyspace is not leaderless: a majority acknowledges each write; send it without a consistency and a context";
 
 export class RaftMode implements Mode {
-  readonly hasSessions = true;
   readonly hasLeader = true;
-  readonly #parts: RaftModeParts;
+  readonly #deps: RaftModeDependencies;
   readonly #turn: TurnClock;
   #noMajority = errorResponse("UNAVAILABLE", NO_MAJORITY);
   #explainedMs = Number.NEGATIVE_INFINITY;
 
-  constructor(parts: RaftModeParts) {
-    this.#parts = parts;
-    this.#turn = new TurnClock(parts.clock);
+  constructor(deps: RaftModeDependencies) {
+    this.#deps = deps;
+    this.#turn = new TurnClock(deps.clock);
   }
 
   nodeFor(shard: ShardId): NodeId | undefined {
-    return this.#parts.leaders.leaderOf(shard);
+    return this.#deps.leaders.leaderOf(shard);
   }
 
   refused(shard: ShardId, node: NodeId, leader: NodeId | undefined): void {
-    this.#parts.leaders.refused(shard, node, leader);
+    this.#deps.leaders.refused(shard, node, leader);
   }
 
   relayFor(shard: ShardId): NodeId | undefined {
-    return this.#parts.leaders.relayFor(shard);
+    return this.#deps.leaders.relayFor(shard);
   }
 
   unavailable(shard: ShardId): ErrorResponse {
-    return this.#parts.leaders.reachesMajority(shard) ? NO_LEADER : this.#withoutMajority();
+    return this.#deps.leaders.reachesMajority(shard) ? NO_LEADER : this.#withoutMajority();
   }
 
   /** Many requests may fail at once, so the missing nodes are looked up now and then only. */
   #withoutMajority(): ErrorResponse {
-    const { clock, self, waitsFor } = this.#parts;
+    const { clock, self, waitsFor } = this.#deps;
     const nowMs = clock.nowMs();
     if (nowMs < this.#explainedMs + EXPLAIN_EVERY_MS) return this.#noMajority;
     this.#explainedMs = nowMs;
@@ -95,6 +93,16 @@ export class RaftMode implements Mode {
     return this.#noMajority;
   }
 
+  needsSession(shardId: ShardId, request: ShardRequest): boolean {
+    if (!("stamp" in request) || request.stamp.session !== 0) return false;
+    const { host, features } = this.#deps;
+    const shard = host.shard(shardId);
+    // The only member of a group cannot fail over.
+    if (shard?.isLeader === true && hasOneMember(shard.members)) return false;
+    // Earlier versions reject a stamp on a write that returns the old value.
+    return !("answersOld" in request && request.answersOld) || features.isActive("effects");
+  }
+
   sending(): undefined {
     return undefined;
   }
@@ -104,17 +112,21 @@ export class RaftMode implements Mode {
   /** Gets of a single node take this way: they need neither a turn of `ShardHost` nor the forwarder's memory of them. */
   answerAtOnce(shardId: ShardId, request: ShardRequest): ClientResponse | undefined {
     if (request.kind !== "get" && request.kind !== "exists") return undefined;
-    const { host } = this.#parts;
+    const { host } = this.#deps;
     // A client may send the next request while it is told of a write that the engine does not have yet.
     return host.isApplying ? undefined : host.shard(shardId)?.answerAtOnce(request);
   }
 
   canAnswerHere(shardId: ShardId, request: ShardRequest): boolean {
-    return canReadStale(this.#parts.host.shard(shardId), request);
+    return canReadStale(this.#deps.host.shard(shardId), request);
   }
 
   execute(shardId: ShardId, request: ShardRequest, sink: ReplySink, requestId: number): void {
-    const { host, clock, leaders } = this.#parts;
+    if (request.kind === "scan" && request.snapshot !== undefined) {
+      sink.reply(requestId, SNAPSHOT_GONE);
+      return;
+    }
+    const { host, clock, leaders } = this.#deps;
     const shard = host.shard(shardId);
     const reads = isRead(request);
     if (reads && canReadStale(shard, request)) {
@@ -129,7 +141,7 @@ export class RaftMode implements Mode {
   }
 
   #write(shard: Shard, request: WriteRequest, sink: ReplySink, requestId: number): void {
-    const { host } = this.#parts;
+    const { host } = this.#deps;
     const readOnly = host.readOnlyReason;
     if (readOnly !== undefined) {
       sink.reply(requestId, host.isHandingOver(shard) ? HANDS_OVER : errorResponse("READ_ONLY", readOnly));
@@ -148,17 +160,15 @@ export class RaftMode implements Mode {
       );
     } else if (request.kind !== "openSession" && request.quorum !== undefined) {
       sink.reply(requestId, errorResponse("BAD_REQUEST", NO_LEVELS));
-    } else if ("answersOld" in request && request.answersOld && request.stamp.session !== 0) {
-      sink.reply(requestId, errorResponse("BAD_REQUEST", VALUES_NOT_REMEMBERED));
     } else {
       shard.write(request, sink, requestId, this.#turn.nowMs());
     }
   }
 
   #redirect(shard: ShardId, leader: NodeId | undefined): ErrorResponse {
-    if (leader === undefined || leader === this.#parts.self) return this.unavailable(shard);
-    this.#parts.stats.redirected++;
-    const address = this.#parts.addressOf(leader);
+    if (leader === undefined || leader === this.#deps.self) return this.unavailable(shard);
+    this.#deps.stats.redirected++;
+    const address = this.#deps.addressOf(leader);
     const hint = address === undefined ? undefined : { node: leader, address };
     return errorResponse("NOT_LEADER", `${leader} leads the shard`, hint);
   }
@@ -167,6 +177,10 @@ export class RaftMode implements Mode {
 /** A replica that still receives its first snapshot has not joined: it would answer that keys are missing. */
 function canReadStale(shard: Shard | undefined, request: ShardRequest): shard is Shard {
   return "consistency" in request && request.consistency === "stale" && shard?.hasJoined === true;
+}
+
+function hasOneMember({ voters, outgoing, learners }: Shard["members"]): boolean {
+  return voters.length + outgoing.length + learners.length === 1;
 }
 
 function isSoundStamp(stamp: SessionStamp): boolean {

@@ -50,7 +50,7 @@ export interface RouterParts {
 const PONG: ClientResponse = { kind: "pong" };
 const FOUNDING = errorResponse(
   "UNAVAILABLE",
-  "this node knows of no shards yet: it has just joined, or the cluster is being founded",
+  "this node knows of no shards yet: it has just joined, or the cluster is bootstrapping",
 );
 
 const notYet = (kind: ClientRequest["kind"], feature: FeatureName): ClientResponse =>
@@ -58,6 +58,12 @@ const notYet = (kind: ClientRequest["kind"], feature: FeatureName): ClientRespon
     "UNAVAILABLE",
     `"${kind}" needs feature level ${levelOf(feature).level}, which not all nodes of the cluster support yet; status says which to upgrade`,
   );
+
+/** Whether a session would have to store the key's old value, which replicas of earlier versions may be unable to do. */
+function remembersOldValue(request: ClientRequest): boolean {
+  const { kind } = request;
+  return (kind === "putWith" || kind === "expire") && request.answersOld && request.stamp.session !== 0;
+}
 
 export class Router implements RequestHandler {
   readonly #parts: RouterParts;
@@ -87,8 +93,7 @@ export class Router implements RequestHandler {
       this.#gather(scan, sink, requestId),
     );
     this.#shardScans = new ScanLimiter(shardScans, parts.clock, (scan, sink, requestId, routing) => {
-      // This node has the snapshot, whether it still leads the shard or not.
-      if (scan.snapshot !== undefined) parts.snapshots.scan(scan, sink, requestId);
+      if (scan.snapshot !== undefined) this.#scanSnapshot(scan, sink, requestId, routing);
       else parts.forwarder.execute(scan.shard!, scan, sink, requestId, routing);
     });
   }
@@ -99,7 +104,7 @@ export class Router implements RequestHandler {
   }
 
   execute(request: ClientRequest, sink: ReplySink, requestId: number, routing: Routing): void {
-    const feature = featureOf(request);
+    const feature = remembersOldValue(request) ? "effects" : featureOf(request);
     if (this.#isFounding(request) || feature === undefined || this.#parts.features.isActive(feature)) {
       this.#admit(request, sink, requestId, routing, routing === "forward");
     } else sink.reply(requestId, notYet(request.kind, feature));
@@ -260,6 +265,17 @@ export class Router implements RequestHandler {
     else if (!this.#refusesShard(request.shard, sink, requestId)) {
       this.#shardScans.run(request, sink, requestId, routing);
     }
+  }
+
+  /** This node may hold the snapshot without leading the shard. A forwarded `openSnapshot` leaves it on the leader. */
+  #scanSnapshot(scan: Scan, sink: ReplySink, requestId: number, routing: Routing): void {
+    const { forwarder, snapshots } = this.#parts;
+    const reply = (id: number, response: ClientResponse): void => {
+      const isMissing = response.kind === "error" && response.error === "SNAPSHOT_GONE";
+      if (isMissing && routing === "forward") forwarder.execute(scan.shard!, scan, sink, id, routing);
+      else sink.reply(id, response);
+    };
+    snapshots.scan(scan, { reply }, requestId);
   }
 
   /** Fetches each shard's part from its leader. It never redirects, since no single node leads all shards. */

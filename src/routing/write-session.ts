@@ -1,8 +1,9 @@
+import type { SessionStamp } from "../../protocol/messages.ts";
 import { SESSION_WINDOW_MAX } from "../shard/state/sessions.ts";
 
 /**
- * A session of this node at one shard (Raft thesis §6.3). It stamps the forwarded writes of clients without sessions, so
- * that a write whose answer is lost can be sent again and happens once.
+ * A session of this node at one shard (Raft thesis §6.3). It stamps the writes of clients without sessions, so
+ * that a write whose response is lost can be sent again and happens once.
  */
 export class WriteSession {
   /** 0: there is none. */
@@ -17,8 +18,9 @@ export class WriteSession {
     return this.#id;
   }
 
-  get acknowledgedBelow(): number {
-    return this.#acknowledgedBelow;
+  /** The stamp for an attempt of a write. `session` may be an earlier session, which has expired. */
+  stamp(session: number, sequence: number): SessionStamp {
+    return { session, sequence, acknowledgedBelow: session === this.#id ? this.#acknowledgedBelow : sequence };
   }
 
   opened(id: number): void {

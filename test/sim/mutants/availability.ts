@@ -11,7 +11,7 @@ function unavailable(name: string, file: string, ...edits: readonly (readonly [s
 }
 
 const HOST = "src/shard/shard-host.ts";
-const FORWARDER = "src/routing/forwarder.ts";
+const FORWARDER = "src/routing/forwarding-queue.ts";
 
 export const AVAILABILITY_MUTANTS: readonly Mutant[] = [
   unavailable("client-stays-with-a-node-that-is-cut-off", "src/client/request-runner.ts", [
@@ -28,10 +28,13 @@ export const AVAILABILITY_MUTANTS: readonly Mutant[] = [
     "led || ++this.#deposedTicks >= this.#ticksToLearn",
     "led && this.#deposedTicks < 0",
   ]),
-  unavailable("forwarded-requests-wait-for-a-lost-leader", FORWARDER, ["this.#leaveLostNode(lane);", ""]),
+  unavailable("forwarded-requests-wait-for-a-lost-leader", FORWARDER, [
+    "if (this.#isTargetLost()) this.#abandonTarget();",
+    "",
+  ]),
   unavailable("follower-trusts-a-leader-without-a-majority", "src/shard/read/read-path.ts", [
     "Math.ceil(nowMs - this.#followedAtMs(nowMs, message.to));",
     "Math.ceil(nowMs - Math.max(nowMs, this.#followedAtMs(nowMs, message.to)));",
   ]),
-  unavailable("requests-are-not-relayed", FORWARDER, ["else this.#tryRelay(lane);", ""]),
+  unavailable("requests-are-not-relayed", FORWARDER, ["else this.#tryRelay();", ""]),
 ];

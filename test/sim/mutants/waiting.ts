@@ -13,8 +13,8 @@ export const WAITING_MUTANTS: readonly Mutant[] = [
   mutant(
     "forward-queue-is-unbounded",
     FORWARDER,
-    "if (this.#heldBytes > 0 && this.#heldBytes + bytes > this.#limits.bytesMax) {",
+    "if (this.#heldBytes > 0 && this.#heldBytes + bytes > this.#deps.limits.bytesMax) {",
     "if (this.#heldBytes < 0) {",
   ),
-  mutant("forwarded-bytes-are-never-released", FORWARDER, "    this.#heldBytes -= slot.bytes;\n", ""),
+  mutant("forwarded-bytes-are-never-released", FORWARDER, "    this.#heldBytes -= pending.bytes;\n", ""),
 ];

@@ -1,0 +1,326 @@
+import { clearClock } from "../../protocol/causal-clock.ts";
+import type { ErrorName } from "../../protocol/errors.ts";
+import type { NodeId, ShardId } from "../../protocol/ids.ts";
+import { type ClientResponse, NO_SESSION, type SessionStamp } from "../../protocol/messages.ts";
+import type { PeerNetwork } from "../../protocol/peer-network.ts";
+import type { ReplySink } from "../../protocol/request-handler.ts";
+import { isWrite } from "../../protocol/request-kinds.ts";
+import { unpinned } from "../../protocol/request-memory.ts";
+import type { Clock } from "../env/env.ts";
+import type { Mode } from "./mode.ts";
+import { PendingRequest, RequestsInFlight } from "./pending-requests.ts";
+import { isOvertaken, isRejection, OVERTAKEN, UNKNOWN_OUTCOME } from "./write-outcomes.ts";
+import { WriteSession } from "./write-session.ts";
+
+export interface QueueLimits {
+  /** How long a request may wait for a node that accepts it. */
+  readonly waitMs: number;
+  /** The maximum number of waiting requests in one queue. */
+  readonly waitingMax: number;
+}
+
+export interface QueueDependencies {
+  readonly self: NodeId;
+  readonly clock: Clock;
+  readonly limits: QueueLimits;
+  readonly network: Pick<PeerNetwork, "forward">;
+  /** Whether the node counts as lost, although no other leader may be known yet. */
+  readonly isSilent: (node: NodeId) => boolean;
+  /** Requests a call of `retry` after a short delay. */
+  readonly scheduleRetry: () => void;
+  /** Passes the final response to the caller. */
+  readonly respond: (pending: PendingRequest, response: ClientResponse) => void;
+}
+
+/** After a leader change, the former leader has this long to answer the requests in flight. */
+const FORMER_LEADER_MS = 50;
+
+/**
+ * Sends the requests for one shard in arrival order, and retries them. A write first waits for a sequence number in this node's session,
+ * so it is applied once however often it is sent.
+ *
+ * After a rejection, the queue sends nothing until all requests in flight are answered, and then resends in the original order. A leader may
+ * still reject one write and accept the next, for example when it abandons a leadership transfer. If the two may be pipelined writes of one
+ * key, the first fails instead of being retried.
+ */
+export class ForwardingQueue {
+  readonly #deps: QueueDependencies;
+  readonly #mode: Mode;
+  readonly #shard: ShardId;
+  readonly #session = new WriteSession();
+  readonly #inFlight = new RequestsInFlight((pending, response) => this.#received(pending, response));
+  /** The requests to send or resend, in arrival order. */
+  #waiting: PendingRequest[] = [];
+  #nextOrder = 0;
+  /** The `openSession` request in flight. */
+  #opening: PendingRequest | undefined;
+  /** An attempt failed, so only `retry` may resume sending. */
+  #isSuspended = false;
+  #isSendScheduled = false;
+  /** The node that has the requests in flight. */
+  #target: NodeId | undefined;
+  /** When the queue noticed that `#target` is no longer the leader. */
+  #leaderChangedMs: number | undefined;
+  /** A node that gets no requests until it is heard again. */
+  #silent: NodeId | undefined;
+  /** A node that passes requests on while this node knows no leader. It gets one request at a time until one succeeds. */
+  #relay: NodeId | undefined;
+  #isRelayProven = false;
+  /** A request expired while this node was cut off. Until that changes, new requests fail at once. */
+  #failsFast = false;
+
+  constructor(deps: QueueDependencies, mode: Mode, shard: ShardId) {
+    this.#deps = deps;
+    this.#mode = mode;
+    this.#shard = shard;
+  }
+
+  get isEmpty(): boolean {
+    return this.#waiting.length + this.#inFlight.count === 0;
+  }
+
+  add(pending: PendingRequest): void {
+    pending.order = this.#nextOrder++;
+    const isFirst = this.#waiting.length === 0;
+    if (this.isEmpty) this.#isSuspended = false;
+    const target = isFirst ? this.#nextTarget() : undefined;
+    if (target !== undefined && this.#assignSequence(pending)) {
+      this.#send(target, pending);
+      return;
+    }
+    this.#wait(pending);
+    if (target !== undefined) this.#openSession(target);
+  }
+
+  /** Detects a lost node, expires old requests and resumes sending. */
+  retry(): void {
+    if (this.#inFlight.count > 0 && this.#target !== this.#deps.self) {
+      if (this.#isTargetLost()) this.#abandonTarget();
+      this.#deps.scheduleRetry();
+    }
+    if (this.#waiting.length === 0) return;
+    this.#expire();
+    if (this.#inFlight.count === 0) this.#isSuspended = false;
+    if (this.#nextTarget() !== undefined) this.#sendWaiting();
+    else this.#tryRelay();
+    if (this.#waiting.length > 0) this.#deps.scheduleRetry();
+  }
+
+  /** The node that can get the next request now, without that request overtaking one in flight. */
+  #nextTarget(): NodeId | undefined {
+    let target = this.#preferredNode();
+    if (target !== undefined) this.#leaveRelay();
+    else if (this.#isRelayProven) target = this.#relay;
+    return this.#isSuspended || (this.#inFlight.count > 0 && target !== this.#target) ? undefined : target;
+  }
+
+  /** The node that the mode names, unless it is silent. */
+  #preferredNode(): NodeId | undefined {
+    const node = this.#mode.nodeFor(this.#shard);
+    if (this.#silent === undefined) return node;
+    if (node === this.#silent && this.#deps.isSilent(node)) return undefined;
+    this.#silent = undefined;
+    return node;
+  }
+
+  get #isCutOff(): boolean {
+    return this.#preferredNode() === undefined && this.#mode.relayFor(this.#shard) === undefined;
+  }
+
+  #tryRelay(): void {
+    if (this.#inFlight.count > 0 || this.#waiting.length === 0) return;
+    this.#relay = this.#mode.relayFor(this.#shard);
+    if (this.#relay !== undefined) this.#sendFirst(this.#relay);
+  }
+
+  #leaveRelay(): void {
+    this.#relay = undefined;
+    this.#isRelayProven = false;
+  }
+
+  readonly #sendWaiting = (): void => {
+    this.#isSendScheduled = false;
+    while (this.#waiting.length > 0) {
+      // A node may reject a request during the call, which suspends the queue.
+      const target = this.#nextTarget();
+      if (target === undefined || !this.#sendFirst(target)) return;
+    }
+  };
+
+  /** Returns `false` if the first request has to wait for the session. */
+  #sendFirst(target: NodeId): boolean {
+    const isReady = this.#assignSequence(this.#waiting[0]!);
+    if (isReady) this.#send(target, this.#waiting.shift()!);
+    else this.#openSession(target);
+    return isReady;
+  }
+
+  /** Returns `false` if the request needs a sequence number, and the session is not open or its window is full. */
+  #assignSequence(pending: PendingRequest): boolean {
+    if (!this.#needsSequence(pending)) return true;
+    pending.sequence = this.#session.take();
+    pending.session = pending.sequence === 0 ? 0 : this.#session.id;
+    return pending.sequence !== 0;
+  }
+
+  #needsSequence({ request, session, mayHaveHappened }: PendingRequest): boolean {
+    // A write may move from an expired session to a new one only if it was certainly not applied.
+    if (session !== 0) return session !== this.#session.id && !mayHaveHappened;
+    return this.#mode.needsSession(this.#shard, request);
+  }
+
+  #openSession(target: NodeId): void {
+    if (this.#session.id !== 0 || this.#opening !== undefined) return;
+    const sink: ReplySink = {
+      reply: (_id, response) => {
+        this.#opening = undefined;
+        if (response.kind === "integer") this.#session.opened(Number(response.value));
+        else this.#failWaiting((pending) => this.#needsSequence(pending), response);
+      },
+    };
+    const request = { kind: "openSession", shard: this.#shard } as const;
+    this.#opening = new PendingRequest(request, sink, 0, 0, this.#deps.clock.nowMs());
+    this.#send(target, this.#opening);
+  }
+
+  #send(target: NodeId, pending: PendingRequest): void {
+    const { request, session, sequence } = pending;
+    this.#target = target;
+    if (this.#inFlight.count === 0) this.#leaderChangedMs = undefined;
+    const id = this.#inFlight.add(pending);
+    // The request carries the stamp only during this call, which saves a copy of each write.
+    const stamped = request as { stamp: SessionStamp };
+    if (session !== 0) stamped.stamp = this.#session.stamp(session, sequence);
+    if (target === this.#deps.self) this.#mode.execute(this.#shard, request, this.#inFlight, id);
+    else {
+      this.#deps.scheduleRetry();
+      pending.limit = this.#mode.sending(request);
+      this.#deps.network.forward(target, request, this.#inFlight, id, target === this.#relay);
+      if (pending.limit !== undefined) clearClock(request);
+    }
+    if (session === 0) return;
+    stamped.stamp = NO_SESSION;
+    // An immediate rejection may have replaced the request with a copy.
+    (pending.request as typeof stamped).stamp = NO_SESSION;
+  }
+
+  #received(pending: PendingRequest, response: ClientResponse): void {
+    const { self, clock, limits } = this.#deps;
+    if (this.#target !== self) this.#mode.answered(pending.limit, response);
+    if (response.kind === "error" && this.#shouldRetry(pending, response.error)) {
+      this.#mode.refused(this.#shard, this.#target!, response.leader?.node);
+      this.#leaveRelay();
+      const isExpired = pending !== this.#opening && clock.nowMs() >= pending.startedMs + limits.waitMs;
+      if (isExpired) this.#finish(pending, response);
+      else this.#requeue(pending);
+      return;
+    }
+    if (this.#target === this.#relay) this.#isRelayProven = true;
+    this.#failsFast = false;
+    if (this.#waiting.length > 0 && this.#waiting[0]!.order < pending.order && !isRejection(response)) {
+      this.#failWaiting((waiting) => isOvertaken(waiting, pending), OVERTAKEN);
+    }
+    this.#finish(pending, response);
+    if (this.#waiting.length === 0 || this.#isSuspended || this.#isSendScheduled) return;
+    // The session may have room now. A local shard responds while it applies an entry, so the next write waits for the end of the turn.
+    this.#isSendScheduled = true;
+    clock.endOfTurn(this.#sendWaiting);
+  }
+
+  /** Records what the error says about the request and the session, and returns whether to send the request again. */
+  #shouldRetry(pending: PendingRequest, error: ErrorName): boolean {
+    switch (error) {
+      case "NOT_LEADER":
+      case "UNAVAILABLE":
+      case "SHUTTING_DOWN":
+        return true;
+      case "TOO_LATE":
+        // Only a limit that this node has set is renewed by a retry.
+        return pending.limit !== undefined;
+      case "OVERLOADED":
+        // The caller could not retry this write safely.
+        return pending.mayHaveHappened;
+      case "TIMEOUT":
+        pending.mayHaveHappened = isWrite(pending.request);
+        return pending.isRepeatable;
+      case "SESSION_EXPIRED":
+        if (pending.session === 0) return false;
+        this.#session.expired(pending.session);
+        return !pending.mayHaveHappened;
+      default:
+        return false;
+    }
+  }
+
+  #finish(pending: PendingRequest, response: ClientResponse): void {
+    if (pending.session !== 0) this.#session.finished(pending.session, pending.sequence);
+    this.#deps.respond(
+      pending,
+      pending.mayHaveHappened && isRejection(response) ? UNKNOWN_OUTCOME : response,
+    );
+  }
+
+  #requeue(pending: PendingRequest): void {
+    this.#isSuspended = true;
+    // The first waiting write requests a session again.
+    if (pending === this.#opening) this.#opening = undefined;
+    else this.#wait(pending);
+  }
+
+  #wait(pending: PendingRequest): void {
+    const waiting = this.#waiting;
+    this.#failsFast &&= this.#isCutOff;
+    if (this.#failsFast || waiting.length >= this.#deps.limits.waitingMax) {
+      this.#finish(pending, this.#mode.unavailable(this.#shard));
+      return;
+    }
+    // The requests that arrived in the same buffer may be answered long before this one.
+    pending.request = unpinned(pending.request);
+    waiting.splice(waiting.findLastIndex(({ order }) => order < pending.order) + 1, 0, pending);
+    this.#deps.scheduleRetry();
+  }
+
+  #failWaiting(matches: (pending: PendingRequest) => boolean, response: ClientResponse): void {
+    const failed = new Set(this.#waiting.filter(matches));
+    this.#waiting = this.#waiting.filter((pending) => !failed.has(pending));
+    for (const pending of failed) this.#finish(pending, response);
+  }
+
+  #expire(): void {
+    // These requests wait only for a leader that is working on earlier ones. The requests in flight have their own timeout.
+    if (this.#inFlight.count > 0 && this.#nextTarget() !== undefined) return;
+    const startedBeforeMs = this.#deps.clock.nowMs() - this.#deps.limits.waitMs;
+    while (this.#waiting.length > 0 && this.#waiting[0]!.startedMs <= startedBeforeMs) {
+      this.#failsFast = this.#isCutOff;
+      this.#finish(this.#waiting.shift()!, this.#mode.unavailable(this.#shard));
+    }
+  }
+
+  /** Whether the target is silent, or has lost its leadership and has not answered in time. */
+  #isTargetLost(): boolean {
+    const target = this.#target!;
+    if (this.#deps.isSilent(target)) {
+      this.#silent = target;
+      this.#mode.refused(this.#shard, target, undefined);
+      return true;
+    }
+    if (!this.#mode.hasLeader || (this.#mode.nodeFor(this.#shard) ?? this.#relay) === target) {
+      this.#leaderChangedMs = undefined;
+      return false;
+    }
+    const nowMs = this.#deps.clock.nowMs();
+    this.#leaderChangedMs ??= nowMs;
+    return nowMs >= this.#leaderChangedMs + FORMER_LEADER_MS;
+  }
+
+  /** Queues the repeatable requests in flight for the next leader, and fails the others. */
+  #abandonTarget(): void {
+    this.#leaveRelay();
+    for (const pending of this.#inFlight.abandon()) {
+      pending.mayHaveHappened = isWrite(pending.request);
+      this.#mode.answered(pending.limit, UNKNOWN_OUTCOME);
+      if (pending.isRepeatable) this.#requeue(pending);
+      else this.#finish(pending, UNKNOWN_OUTCOME);
+    }
+  }
+}

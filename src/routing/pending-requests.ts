@@ -1,0 +1,77 @@
+import type { ClientResponse } from "../../protocol/messages.ts";
+import type { ReplySink } from "../../protocol/request-handler.ts";
+import type { ShardRequest } from "./mode.ts";
+
+/** A request that the forwarder has accepted and not answered yet. */
+export class PendingRequest {
+  request: ShardRequest;
+  readonly sink: ReplySink;
+  /** The caller's request id. */
+  readonly requestId: number;
+  /** The memory that the request takes until it is answered. */
+  readonly bytes: number;
+  readonly startedMs: number;
+  /** The arrival order within its queue. */
+  order = 0;
+  /** This node's session and the sequence number in it; 0: none. */
+  session = 0;
+  sequence = 0;
+  /** What `Mode.sending` returned for the last attempt. */
+  limit: number | undefined = undefined;
+  /** The request is a write, and an earlier attempt has an unknown outcome. */
+  mayHaveHappened = false;
+
+  constructor(request: ShardRequest, sink: ReplySink, requestId: number, bytes: number, startedMs: number) {
+    this.request = request;
+    this.sink = sink;
+    this.requestId = requestId;
+    this.bytes = bytes;
+    this.startedMs = startedMs;
+  }
+
+  /** Whether the request may be sent again after an attempt with an unknown outcome. */
+  get isRepeatable(): boolean {
+    return this.session !== 0 || !("stamp" in this.request) || this.request.stamp.session !== 0;
+  }
+}
+
+/** Matches responses to the requests in flight. */
+export class RequestsInFlight implements ReplySink {
+  readonly #byId: (PendingRequest | undefined)[] = [];
+  readonly #freeIds: number[] = [];
+  readonly #received: (pending: PendingRequest, response: ClientResponse) => void;
+  #count = 0;
+
+  constructor(received: (pending: PendingRequest, response: ClientResponse) => void) {
+    this.#received = received;
+  }
+
+  get count(): number {
+    return this.#count;
+  }
+
+  /** Returns the id to send the request under. */
+  add(pending: PendingRequest): number {
+    const id = this.#freeIds.pop() ?? this.#byId.length;
+    this.#byId[id] = pending;
+    this.#count++;
+    return id;
+  }
+
+  reply(id: number, response: ClientResponse): void {
+    const pending = this.#byId[id];
+    this.#freeIds.push(id);
+    if (pending === undefined) return;
+    this.#byId[id] = undefined;
+    this.#count--;
+    this.#received(pending, response);
+  }
+
+  /** Removes all requests and returns them in arrival order. Each id stays reserved until its late response, which is ignored. */
+  abandon(): PendingRequest[] {
+    const abandoned = this.#byId.filter((pending) => pending !== undefined);
+    this.#byId.fill(undefined);
+    this.#count = 0;
+    return abandoned.sort((a, b) => a.order - b.order);
+  }
+}
