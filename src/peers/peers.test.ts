@@ -22,8 +22,9 @@ import type { ReplySink } from "../../protocol/request-handler.ts";
 import { decodeResponse } from "../../protocol/response-codec.ts";
 import { TestCertificates } from "../../test/support/certificates.ts";
 import { written } from "../../test/support/protocol/frames.ts";
-import { MapHandler } from "../../test/support/server/map-handler.ts";
+import { Interceptor } from "../../test/support/server/interceptor.ts";
 import { MemoryLog } from "../../test/support/server/memory-log.ts";
+import { startMemoryNodes } from "../../test/support/server/memory-node.ts";
 import { OPEN_ACCESS } from "../../test/support/server/open-access.ts";
 import { pushableClock } from "../../test/support/server/pushable-clock.ts";
 import { RawClient } from "../../test/support/server/raw-client.ts";
@@ -42,10 +43,15 @@ import type { PeerAddress } from "./peers-dependencies.ts";
 const A = nodeId("a");
 const B = nodeId("b");
 
+/** Executes the forwarded requests of all tests. */
+const store = (await startMemoryNodes(1))[0]!;
+afterEach(async () => store.handler.delete(...(await store.handler.keys())));
+afterAll(() => store.node.stop());
+
 /** A node, reduced to what its peers see. */
 class Node {
   readonly id: NodeId;
-  readonly handler = new MapHandler();
+  readonly handler = new Interceptor(store.node);
   readonly log = new MemoryLog();
   readonly clock = pushableClock();
   readonly received: { group: number; message: GroupMessage }[] = [];
@@ -473,7 +479,7 @@ test("a node of the first release gets no request that it does not know", async 
 
 test("forwarded requests are executed by the peer and answered once", async () => {
   const [a, b] = await connectedPair();
-  b.handler.values.set("k", utf8("v"));
+  await b.handler.put("k", utf8("v"));
   const answers = new Answers();
   a.peers.send(groupId(1), heartbeat(A, B, 1));
   a.peers.forward(B, get("k"), answers, 70);
@@ -482,7 +488,7 @@ test("forwarded requests are executed by the peer and answered once", async () =
   await waitFor(() => answers.all.size === 2 && b.received.length === 2);
   expect(answers.all.get(70)).toMatchObject({ kind: "value", value: utf8("v") });
   expect(answers.all.get(71)).toEqual({ kind: "boolean", value: true });
-  expect(b.handler.values.has("new")).toBe(true);
+  expect(await b.handler.keys()).toContain("new");
   b.handler.held = [];
   a.peers.forward(B, get("k"), answers, 72);
   await waitFor(() => b.handler.held?.length === 1);
@@ -552,7 +558,7 @@ test("a stopping node reports the requests that it has not read as not executed"
   a.peers.flush();
   await waitFor(() => answers.all.has(1));
   expect(answers.all.get(1)).toMatchObject({ kind: "error", error: "UNAVAILABLE" });
-  expect(b.handler.values.has("k")).toBe(false);
+  expect(await b.handler.keys()).toEqual([]);
   b.peers.stop();
   await stopped;
 });
@@ -571,7 +577,7 @@ test("a stopping node answers its pending requests, still receives messages, and
   b.handler.release(b.handler.held[0]!);
   await waitFor(() => a.events.includes("disconnected b"));
   expect(answers.all.get(1)).toEqual({ kind: "boolean", value: true });
-  expect([...b.handler.values.keys()]).toEqual(["k"]);
+  expect(await b.handler.keys()).toEqual(["k"]);
   b.peers.stop();
   await stopped;
 });

@@ -6,7 +6,7 @@ import { NO_SESSION } from "../../protocol/messages.ts";
 import { encodeRequest } from "../../protocol/request-codec.ts";
 import { written } from "../../test/support/protocol/frames.ts";
 import { BinaryClient } from "../../test/support/server/binary-client.ts";
-import type { Executed } from "../../test/support/server/map-handler.ts";
+import type { HeldRequest } from "../../test/support/server/interceptor.ts";
 import { pushableClock } from "../../test/support/server/pushable-clock.ts";
 import { serverPerTest } from "../../test/support/server/test-server.ts";
 import { waitFor } from "../../test/support/server/wait-for.ts";
@@ -30,9 +30,9 @@ test("requests are answered under their ids, in the order of their responses", a
   const [first, second, third] = handler.held;
   handler.release(third!);
   handler.release(first!);
-  handler.release(second!);
   expect((await client.next()).id).toBe(12);
   expect(await client.next()).toEqual({ id: 10, response: { kind: "boolean", value: true } });
+  handler.release(second!);
   expect(await client.next()).toMatchObject({ id: 11, response: { kind: "value", value: utf8("v") } });
 });
 
@@ -174,7 +174,7 @@ test("a client that reads no replies is not served, and is disconnected at its d
     { clock },
   );
   const value = new Uint8Array(64 * 1024);
-  handler.values.set("big", value);
+  await handler.put("big", value);
   const lazy = await BinaryClient.connect(port);
   lazy.raw.pause();
   const requests = 2_000;
@@ -204,7 +204,7 @@ test("a client that reads no replies is not served, and is disconnected at its d
 
 test("a client that reads late gets all responses", async () => {
   const { port, handler } = await start({ replyBytesPause: 128 * 1024 });
-  handler.values.set("big", new Uint8Array(32 * 1024).fill(7));
+  await handler.put("big", new Uint8Array(32 * 1024).fill(7));
   const client = await BinaryClient.connect(port);
   client.raw.pause();
   for (let id = 1; id <= 400; id++) client.send(get("big"), id);
@@ -218,12 +218,12 @@ test("values that exceed the output limit are dropped and read again", async () 
     replyBytesPause: 64 * 1024,
     replyBytesMax: 67 * 1024 * 1024,
   });
-  for (let id = 1; id <= 200; id++) handler.values.set(`k${id}`, new Uint8Array(1024 * 1024).fill(id));
-  const held: Executed[] = [];
+  await handler.putAll(3, (i) => [`k${i}`, new Uint8Array(1024 * 1024).fill(i)]);
+  const held: HeldRequest[] = [];
   handler.held = held;
   const client = await BinaryClient.connect(port);
   client.raw.pause();
-  for (let id = 1; id <= 200; id++) client.send(get(`k${id}`), id);
+  for (let id = 1; id <= 200; id++) client.send(get(`k${id % 3}`), id);
   await waitFor(() => held.length === 200);
   handler.held = undefined;
   for (const executed of held) handler.release(executed);
@@ -236,7 +236,7 @@ test("values that exceed the output limit are dropped and read again", async () 
     answered.set(id, response.kind === "value" ? response.value?.at(-1) : undefined);
   }
   expect([...answered].sort(([a], [b]) => a - b)).toEqual(
-    Array.from({ length: 200 }, (_, i) => [i + 1, i + 1]),
+    Array.from({ length: 200 }, (_, i) => [i + 1, (i + 1) % 3]),
   );
   // Each dropped value is read only once more.
   expect(handler.executed).toBeLessThanOrEqual(400);

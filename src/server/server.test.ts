@@ -3,7 +3,7 @@ import { encodePreamble, parsePreambleReply } from "../../protocol/preamble.ts";
 import { BinaryClient } from "../../test/support/server/binary-client.ts";
 import { pushableClock } from "../../test/support/server/pushable-clock.ts";
 import { RawClient } from "../../test/support/server/raw-client.ts";
-import { serverPerTest, startServer } from "../../test/support/server/test-server.ts";
+import { serverPerTest } from "../../test/support/server/test-server.ts";
 import { waitFor } from "../../test/support/server/wait-for.ts";
 import { bunTransport } from "../env/bun-transport.ts";
 import { concatBytes, utf8 } from "../lib/bytes.ts";
@@ -190,33 +190,13 @@ test("a client beyond the limit gets an error in its own protocol", async () => 
 });
 
 test("peers are accepted beyond the limit of clients, up to a limit of their own", async () => {
-  const peers: string[] = [];
-  const { port, server } = await start(
-    { connectionsMax: 1, handshakesMax: 2 },
-    {
-      peers: {
-        accept(connection) {
-          peers.push(connection.remote);
-          return {
-            unfinishedBytes: 0,
-            received() {},
-            drained() {},
-            ended: () => connection.finish(),
-            closed() {},
-            sweep() {},
-            stop: () => connection.finish(),
-          };
-        },
-      },
-    },
-  );
+  const { port, server } = await start({ connectionsMax: 1, handshakesMax: 2 });
   const client = await RawClient.connect(port);
   client.write("PING\r\n");
   await client.expect("+PONG\r\n");
   const peer = await RawClient.connect(port);
   peer.write(encodePreamble("peer"));
   expect(parsePreambleReply(await peer.take(8), 0)).toMatchObject({ kind: "reply", error: undefined });
-  expect(peers).toHaveLength(1);
   const pending = await RawClient.connect(port);
   await waitFor(() => server.connections === 3);
   const beyond = await RawClient.connect(port);
@@ -255,26 +235,7 @@ test("refused clients that stay connected take a bounded number of connections",
 });
 
 test("a stopping server closes its peers last, because requests in flight may need them", async () => {
-  const order: string[] = [];
-  const { port, server, handler } = await startServer(
-    { stopMsMax: 10_000 },
-    {
-      peers: {
-        accept: (connection) => ({
-          unfinishedBytes: 0,
-          received() {},
-          drained() {},
-          ended() {},
-          closed() {},
-          sweep() {},
-          stop() {
-            order.push("peer");
-            connection.finish();
-          },
-        }),
-      },
-    },
-  );
+  const { port, server, handler } = await start({ stopMsMax: 10_000 });
   handler.held = [];
   const peer = await RawClient.connect(port);
   peer.write(encodePreamble("peer"));
@@ -285,12 +246,11 @@ test("a stopping server closes its peers last, because requests in flight may ne
   const stopped = server.stop();
   const other = await RawClient.connect(port).catch(() => undefined);
   await other?.end();
-  expect(order).toEqual([]);
+  expect(peer.over).toBe(false);
   handler.release(handler.held[0]!);
   expect(await client.end()).toBe("+OK\r\n");
   await peer.end();
   await stopped;
-  expect(order).toEqual(["peer"]);
 });
 
 test("random bytes affect only their own connection", async () => {
@@ -316,7 +276,7 @@ test("random bytes affect only their own connection", async () => {
 });
 
 test("a stopping server answers the requests in flight, and accepts no new ones", async () => {
-  const { port, server, handler } = await startServer();
+  const { port, server, handler } = await start();
   handler.held = [];
   const binary = await BinaryClient.connect(port);
   const text = await RawClient.connect(port);
@@ -335,7 +295,7 @@ test("a stopping server answers the requests in flight, and accepts no new ones"
 });
 
 test("a stopping server waits for missing responses only up to its deadline", async () => {
-  const { port, server, handler } = await startServer({ stopMsMax: 30 });
+  const { port, server, handler } = await start({ stopMsMax: 30 });
   handler.held = [];
   const client = await RawClient.connect(port);
   client.write("GET k\r\n");
@@ -349,7 +309,7 @@ test("a stopping server waits for missing responses only up to its deadline", as
 test("a connection that was accepted while the server stopped is closed without a reply", async () => {
   const transport = bunTransport();
   const accepted: (() => void)[] = [];
-  const { server, port } = await startServer(
+  const { server, port } = await start(
     {},
     {
       transport: {

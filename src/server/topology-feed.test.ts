@@ -62,15 +62,15 @@ test("a client that does not read is sent no further topologies, and later the l
   await client.next();
   client.raw.pause();
   let asked = 0;
-  const respond = handler.respond.bind(handler);
-  handler.respond = (request) => {
+  const execute = handler.execute.bind(handler);
+  handler.execute = (request, ...rest) => {
     // The topology changes with every sweep.
     if (request.kind === "topology") handler.topology = topology(++asked + 1, 1024);
-    return respond(request);
+    execute(request, ...rest);
   };
   // The connection's buffers cannot hold as many topologies as there are sweeps.
   await waitFor(() => asked >= 400);
-  handler.respond = respond;
+  handler.execute = execute;
   const last = handler.topology.view;
   client.raw.resume();
   let received = 0;

@@ -1,7 +1,8 @@
-import { expect, test } from "bun:test";
+import { afterAll, beforeAll, expect, mock, spyOn, test } from "bun:test";
 import { RawClient } from "../../../test/support/server/raw-client.ts";
-import { startSecured } from "../../../test/support/server/secured-server.ts";
 import { serverPerTest } from "../../../test/support/server/test-server.ts";
+import { AccessControl } from "../../cluster/access/access-control.ts";
+import { ARGON2 } from "../../cluster/access/password-checks.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import { CATEGORIES, type Command } from "../../redis/command.ts";
 import { Permissions } from "../../security/permissions.ts";
@@ -11,6 +12,11 @@ import { findCommand, NAMED_COMMANDS } from "./command-table.ts";
 import { missingFor } from "./denial.ts";
 
 const start = serverPerTest();
+beforeAll(() => {
+  const cheap = { algorithm: "argon2id", memoryCost: 8, timeCost: 1 } as const;
+  spyOn(ARGON2, "hash").mockImplementation((password) => Bun.password.hash(password, cheap));
+});
+afterAll(() => mock.restore());
 const OK = "+OK\r\n";
 const bulk = (text: string): string => `$${text.length}\r\n${text}\r\n`;
 
@@ -55,7 +61,7 @@ test.each(NAMED_COMMANDS)(
 );
 
 test("users are created, described and deleted as in Redis", async () => {
-  const { port } = await startSecured(start);
+  const { port } = await start();
   const client = await RawClient.connect(port);
   await converse(
     client,
@@ -92,7 +98,7 @@ test("users are created, described and deleted as in Redis", async () => {
 });
 
 test("a user may do only what its rules allow, over any number of connections", async () => {
-  const { port, handler } = await startSecured(start);
+  const { port, handler } = await start();
   const admin = await RawClient.connect(port);
   await converse(
     admin,
@@ -121,7 +127,7 @@ test("a user may do only what its rules allow, over any number of connections", 
   );
   const refused = "-NOPERM the user may scan only keys with a prefix that it has access to\r\n";
   await converse(app, ["SCANPREFIX o", refused], ["SCANRANGE a z", refused]);
-  expect(handler.values.size).toBe(2);
+  expect((await handler.keys()).length).toBe(2);
   await converse(
     app,
     ["MULTI", OK],
@@ -137,7 +143,7 @@ test("a user may do only what its rules allow, over any number of connections", 
 });
 
 test("only commands that return an old value need the permission to read it", async () => {
-  const { port } = await startSecured(start);
+  const { port } = await start();
   const client = await RawClient.connect(port);
   const no = "-NOPERM No permissions to access a key\r\n";
   await converse(
@@ -155,7 +161,7 @@ test("only commands that return an old value need the permission to read it", as
 });
 
 test("a subscription ends when its user may not have it any more", async () => {
-  const { port } = await startSecured(start);
+  const { port } = await start();
   const admin = await RawClient.connect(port);
   await converse(admin, ["ACL SETUSER app on >pw +subscribe +ping &a &b", OK]);
   const [first, second] = [await RawClient.connect(port), await RawClient.connect(port)];
@@ -168,7 +174,9 @@ test("a subscription ends when its user may not have it any more", async () => {
 });
 
 test("a node that has just joined serves nothing until it knows the users", async () => {
-  const { access, port } = await startSecured(start);
+  const learn = spyOn(AccessControl.prototype, "learn");
+  const { port } = await start();
+  const access = learn.mock.contexts[0] as AccessControl;
   access.learn([], false);
   const early = await RawClient.connect(port);
   early.write("GET a\r\n");
@@ -181,7 +189,7 @@ test("a node that has just joined serves nothing until it knows the users", asyn
 });
 
 test("without a password, nothing but authentication is possible", async () => {
-  const { port } = await startSecured(start, { limits: { failedLoginsMax: 2 } });
+  const { port } = await start({ failedLoginsMax: 2 });
   const admin = await RawClient.connect(port);
   await converse(admin, ["ACL SETUSER default >pw", OK], ["GET a", "$-1\r\n"]);
   const client = await RawClient.connect(port);
@@ -206,7 +214,7 @@ test("without a password, nothing but authentication is possible", async () => {
 });
 
 test("CLIENT LIST names the user of each connection, and CLIENT KILL closes all of a user", async () => {
-  const { port } = await startSecured(start);
+  const { port } = await start();
   const [admin, app] = [await RawClient.connect(port), await RawClient.connect(port)];
   await converse(admin, ["ACL SETUSER app on >pw +@all ~*", OK], ["CLIENT KILL USER app", ":0\r\n"]);
   await converse(app, ["AUTH app pw", OK]);

@@ -3,7 +3,6 @@ import { expect, test } from "bun:test";
 import { ByteWriter } from "../../../protocol/cbor.ts";
 import { appendCommand } from "../../../protocol/command-list.ts";
 import { NO_SESSION } from "../../../protocol/messages.ts";
-import { MapHandler } from "../../../test/support/server/map-handler.ts";
 import { sendCommands } from "../../../test/support/server/random/compare.ts";
 import { RawClient } from "../../../test/support/server/raw-client.ts";
 import { serverPerTest } from "../../../test/support/server/test-server.ts";
@@ -33,10 +32,10 @@ test("every command can be sent in a transaction and from a script, or is refuse
   client.close();
 });
 
-test("a command of a later version is refused, and the others of its transaction do nothing", () => {
+test("a command of a later version is refused, and the others of its transaction do nothing", async () => {
   const commands = new ByteWriter();
   for (const name of ["incr", "notyet"]) appendCommand(commands, [utf8(name), utf8("k")]);
-  const store = new MapHandler();
+  const { handler } = await start();
   const call = {
     kind: "call",
     key: utf8("k"),
@@ -44,7 +43,7 @@ test("a command of a later version is refused, and the others of its transaction
     isTransaction: true,
     protocolVersion: 2,
   } as const;
-  const response = store.respond({ ...call, commands: commands.copy() });
+  const response = await handler.send({ ...call, commands: commands.copy() }, "error");
   expect(response).toMatchObject({ kind: "error", error: "UNSUPPORTED_VERSION" });
-  expect(store.values.size).toBe(0);
+  expect((await handler.keys()).length).toBe(0);
 });

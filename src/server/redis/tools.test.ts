@@ -100,7 +100,7 @@ describe.skipIf(!found["redis-benchmark"])("redis-benchmark", () => {
         expect(output).toMatch(new RegExp(`${name}.*requests per second`));
       }
     }
-    expect(handler.values.size).toBeGreaterThan(0);
+    expect((await handler.keys()).length).toBeGreaterThan(0);
   }, 20_000);
 });
 

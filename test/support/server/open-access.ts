@@ -2,7 +2,7 @@ import { Permissions } from "../../../src/security/permissions.ts";
 import { DEFAULT_USER } from "../../../src/security/user.ts";
 import type { Access, Audit } from "../../../src/server/access.ts";
 
-export const NO_AUDIT: Audit = { watch: (_request, _client, sink) => sink, record: () => {} };
+const NO_AUDIT: Audit = { watch: (_request, _client, sink) => sink, record: () => {} };
 
 /** The access to a cluster without users. */
 export const OPEN_ACCESS: Access = {

@@ -1,13 +1,12 @@
 import { isWrite } from "../../../protocol/request-kinds.ts";
 import type { Random } from "../../../src/lib/prng.ts";
-import type { Executed, MapHandler } from "./map-handler.ts";
+import type { HeldRequest, Interceptor } from "./interceptor.ts";
 
 /**
- * Makes a store answer later, one request in each turn: writes in the order in which they came, and reads at any time. A read sees the writes
- * that were executed before it.
+ * Delays requests, and passes one to the node in each turn: writes in arrival order, and reads at any time.
  */
-export function answerInAnyOrder(handler: MapHandler, random: Random): void {
-  const held: Executed[] = [];
+export function answerInAnyOrder(handler: Interceptor, random: Random): void {
+  const held: HeldRequest[] = [];
   const answerOne = (): void => {
     const firstWrite = held.findIndex(({ request }) => isWrite(request));
     const ready = held.filter(({ request }, at) => !isWrite(request) || at === firstWrite);
@@ -20,7 +19,7 @@ export function answerInAnyOrder(handler: MapHandler, random: Random): void {
   handler.execute = (request, sink, requestId, routing) => {
     // A node answers this one itself, at once.
     if (request.kind === "topology") {
-      sink.reply(requestId, handler.respond(request));
+      handler.release({ request, sink, requestId, routing });
       return;
     }
     held.push({ request, sink, requestId, routing });

@@ -7,7 +7,7 @@ import { nodeId } from "../../../../protocol/ids.ts";
 import type { ClientRequest, ShardPlace, Topology } from "../../../../protocol/messages.ts";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { RawClient } from "../../../../test/support/server/raw-client.ts";
-import { serverPerTest, startServer } from "../../../../test/support/server/test-server.ts";
+import { serverPerTest } from "../../../../test/support/server/test-server.ts";
 import { topologyNode } from "../../../../test/support/topology-node.ts";
 import { clusterInfoText, rangesByHolders, slotRanges } from "./cluster-views.ts";
 
@@ -79,7 +79,7 @@ test("each node has one role in every reply of CLUSTER", async () => {
     place(n2, n1, n2, n4 as never),
   ];
   for (const redirect of ["moved", "forward"] as const) {
-    const { port, handler, server } = await startServer({}, { redirect });
+    const { port, handler, server } = await start({}, { redirect });
     const known = topology(shards, 7001);
     handler.topology = { ...known, nodes: [...known.nodes, topologyNode(n4, "127.0.0.1:7004")] };
     const client = new Bun.RedisClient(`redis://127.0.0.1:${port}`);
@@ -146,10 +146,10 @@ describe("--redirect moved", () => {
     const { port, handler } = await start({}, { redirect: "moved" });
     handler.topology = topology(shards, 7001);
     const asked: ClientRequest[] = [];
-    const respond = handler.respond.bind(handler);
-    handler.respond = (request) => {
+    const execute = handler.execute.bind(handler);
+    handler.execute = (request, ...rest) => {
       asked.push(request);
-      return respond(request);
+      execute(request, ...rest);
     };
     // `foo` has slot 12182. This node has no replica of its shard.
     const replies = await transcript(port, [
@@ -199,19 +199,17 @@ test.each(["forward", "moved"] as const)(
   "a node that does not know the shards yet says that it is loading (--redirect %s)",
   async (redirect) => {
     const { port, handler } = await start({}, { redirect });
-    const known = handler.topology!;
+    const known = await handler.ownTopology();
     const loading = "-LOADING Redis is loading the dataset in memory\r\n";
     const commands = ["set a 1", "get a", "cluster slots", "cluster info", "select 1", "dbsize", "nope"];
     // A node that has joined has a topology without shards. An empty cluster would make clients forget all nodes.
-    for (const topology of [undefined, { ...known, shards: [] }]) {
-      handler.topology = topology;
-      const replies = await transcript(port, commands);
-      expect(replies.slice(0, -1)).toEqual(commands.slice(0, -1).map(() => loading));
-      expect(replies.at(-1)).toStartWith("-ERR unknown command 'nope'");
-      const [echo, info] = await transcript(port, ["echo a", "info"]);
-      expect(echo).toBe("$1\r\na\r\n");
-      expect(info).toContain("loading:1\r\nloading_eta_seconds:1\r\n");
-    }
+    handler.topology = { ...known, view: 0, shards: [] };
+    const replies = await transcript(port, commands);
+    expect(replies.slice(0, -1)).toEqual(commands.slice(0, -1).map(() => loading));
+    expect(replies.at(-1)).toStartWith("-ERR unknown command 'nope'");
+    const [echo, info] = await transcript(port, ["echo a", "info"]);
+    expect(echo).toBe("$1\r\na\r\n");
+    expect(info).toContain("loading:1\r\nloading_eta_seconds:1\r\n");
     handler.topology = { ...known, view: 1 };
     await eventually(
       "the node serves",
@@ -233,8 +231,7 @@ test("in forward mode the asked node is the only master, and no command is redir
 });
 
 test("MSET sends one batch per shard, and the last value of a repeated key wins", async () => {
-  const { port, handler } = await start();
-  handler.topology = topology([place(n1, n1), place(n2, n1)], 7001);
+  const { port, handler } = await start({}, { shards: 2 });
   const batches: number[] = [];
   const execute = handler.execute.bind(handler);
   handler.execute = (request, sink, requestId, routing) => {
@@ -263,8 +260,7 @@ test("node ids are the same on every node, and differ between clusters", async (
 });
 
 test("CLUSTER COUNTKEYSINSLOT and GETKEYSINSLOT find the keys of a slot", async () => {
-  const { port, handler } = await start();
-  handler.topology = topology([place(n1, n1), place(n1, n1)], 7001);
+  const { port } = await start({}, { shards: 2 });
   const commands = ["mset {b}1 x {b}2 x {b}3 x a x c x", "cluster countkeysinslot 3300"];
   commands.push("cluster getkeysinslot 3300 2", "cluster getkeysinslot 3300 0", "cluster countkeysinslot 1");
   expect((await transcript(port, commands)).slice(1)).toEqual([

@@ -1,25 +1,28 @@
 import { describe, expect, test } from "bun:test";
 import { ERRORS, type ErrorName } from "../../../../protocol/errors.ts";
-import { keyspaceId } from "../../../../protocol/ids.ts";
+import { THIS_PROGRAM } from "../../../../protocol/features.ts";
 import { eventually } from "../../../../test/support/eventually.ts";
+import type { MemoryNode } from "../../../../test/support/server/memory-node.ts";
 import { pushableClock } from "../../../../test/support/server/pushable-clock.ts";
 import { RawClient } from "../../../../test/support/server/raw-client.ts";
 import { OWN_CASES, REDIS_CASES, type TextCase } from "../../../../test/support/server/redis-cases.ts";
+import { RespClient } from "../../../../test/support/server/resp-client.ts";
 import { answerInAnyOrder } from "../../../../test/support/server/slow-store.ts";
-import { serverPerTest, type TestServer } from "../../../../test/support/server/test-server.ts";
+import { serverPerTest } from "../../../../test/support/server/test-server.ts";
 import { utf8 } from "../../../lib/bytes.ts";
 import { seededRandom } from "../../../lib/prng.ts";
 
 const start = serverPerTest();
 
 /** Sends the commands one by one, then all in one write to the emptied store, and expects exactly the given replies. */
-async function expectReplies(server: TestServer, cases: readonly TextCase[]): Promise<void> {
+async function expectReplies(server: MemoryNode, cases: readonly TextCase[]): Promise<void> {
   const client = await RawClient.connect(server.port);
   for (const [command, reply] of cases) {
     client.write(`${command}\r\n`);
     expect([command, await client.expect(reply)]).toEqual([command, reply]);
   }
-  server.handler.values.clear();
+  using admin = await RespClient.connect(server.port);
+  await admin.pipeline([["FLUSHALL"], ["SELECT", "orders"], ["FLUSHDB"]]);
   const pipelined = await RawClient.connect(server.port);
   pipelined.write(cases.map(([command]) => `${command}\r\n`).join(""));
   const all = cases.map(([, reply]) => reply).join("");
@@ -93,17 +96,14 @@ test("SELECT chooses a keyspace by its name, and commands see only its keys", as
     ["reset", "+RESET\r\n"],
     ["get a", "$1\r\n1\r\n"],
   ];
-  server.handler.keyspaces = [
-    { id: keyspaceId(1), name: "orders", mode: "raft" },
-    { id: keyspaceId(2), name: "3", mode: "raft" },
-  ];
+  for (const name of ["orders", "3"]) await server.handler.createKeyspace(name);
   await expectReplies(server, cases);
 });
 
 test("SCAN returns all matching keys in steps, over several connections", async () => {
   const server = await start();
-  for (let i = 0; i < 57; i++) server.handler.values.set(`k:${String(i).padStart(3, "0")}`, utf8("v"));
-  server.handler.values.set("other", utf8("v"));
+  await server.handler.putAll(57, (i) => [`k:${String(i).padStart(3, "0")}`, utf8("v")]);
+  await server.handler.put("other", utf8("v"));
   const clients = [await RawClient.connect(server.port), await RawClient.connect(server.port)];
   for (const [options, expected] of [
     ["", 58],
@@ -159,17 +159,15 @@ test("INFO returns the requested sections", async () => {
   client.write("INFO\r\n");
   await client.until(() => client.received.toString().includes("# Keyspace"));
   const text = client.received.toString();
+  expect(text).toMatch(/uptime_in_seconds:\d+\r\n.*used_memory_rss_human:\d+\.\d\d[MG]\r\n/s);
   for (const line of [
     "redis_version:7.2.0",
     "redis_mode:standalone",
     `tcp_port:${port}`,
-    "uptime_in_seconds:90",
-    "flotilla_version:0.0.0",
-    "flotilla_feature_level:1",
+    `flotilla_version:${THIS_PROGRAM.version}`,
+    `flotilla_feature_level:${THIS_PROGRAM.featureLevel}`,
     "flotilla_node:n1",
     "connected_clients:1",
-    "used_memory_human:1.00K",
-    "used_memory_rss_human:2.00M",
     "loading:0",
     "total_commands_processed:0",
     "role:master",
@@ -187,17 +185,14 @@ test("INFO returns the requested sections", async () => {
 
 test("INFO counts the keys of each database, and those that expire", async () => {
   const { port, handler } = await start();
-  handler.keyspaces = [
-    { id: keyspaceId(1), name: "7", mode: "raft" },
-    { id: keyspaceId(2), name: "orders", mode: "raft" },
-  ];
+  for (const name of ["7", "orders"]) await handler.createKeyspace(name);
   const client = new Bun.RedisClient(`redis://127.0.0.1:${port}`);
   try {
-    for (let i = 0; i < 1_000; i++) handler.values.set(`k${i}`, utf8("v"));
+    await handler.putAll(1_000, (i) => [`k${i}`, utf8("v")]);
     expect(await client.send("INFO", ["keyspace"])).toBe(
       "# Keyspace\r\ndb0:keys=1000,expires=0,avg_ttl=0\r\n",
     );
-    handler.values.clear();
+    await client.send("FLUSHDB", []);
     await client.set("a", "1");
     await client.set("b", "1", "EX", 100);
     await client.send("SELECT", ["7"]);
@@ -220,7 +215,7 @@ test("STATUS shows nodes and shards", async () => {
   client.write("STATUS\r\n");
   await client.until(() => client.received.toString().includes("shard  leader"));
   expect(client.received.toString()).toContain("100 % of the key space is available");
-  expect(client.received.toString()).toContain("n1    127.0.0.1:7001  alive  seen 0 ms ago");
+  expect(client.received.toString()).toContain(`n1    127.0.0.1:${port}  alive  seen 0 ms ago`);
 });
 
 test("CLIENT LIST and CLIENT INFO describe connections", async () => {

@@ -1,5 +1,4 @@
 import { expect, test } from "bun:test";
-import { keyspaceId } from "../../../../protocol/ids.ts";
 import { pushableClock } from "../../../../test/support/server/pushable-clock.ts";
 import { RawClient } from "../../../../test/support/server/raw-client.ts";
 import { serverPerTest } from "../../../../test/support/server/test-server.ts";
@@ -27,11 +26,11 @@ test.each([
   ["a reader of replicas", ["READONLY", "GET a", "READWRITE", "GET a"]],
 ])("%s: a GET has the reply of an inline one", async (_what, commands) => {
   const server = await start();
+  await server.handler.createKeyspace("other");
   const replies: string[] = [];
   for (const write of [written, (command: string) => `${command}\r\n`]) {
-    server.handler.values.clear();
-    server.handler.values.set("a", utf8("1"));
-    server.handler.keyspaces = [{ id: keyspaceId(1), name: "other", mode: "raft", colocated: false }];
+    await server.handler.delete("b");
+    await server.handler.put("a", utf8("1"));
     const client = await RawClient.connect(server.port);
     client.write(`${commands.map(write).join("")}${write("ECHO end")}`);
     await client.until(() => client.received.toString().endsWith("$3\r\nend\r\n"));
@@ -44,7 +43,7 @@ test.each([
 
 test("a GET is counted, shown to monitors and held back by a pause", async () => {
   const server = await start();
-  server.handler.values.set("a", utf8("1"));
+  await server.handler.put("a", utf8("1"));
   const client = await RawClient.connect(server.port);
   const other = await RawClient.connect(server.port);
   client.write(written("GET a") + written("GET b"));
@@ -93,7 +92,7 @@ test("a GET is counted, shown to monitors and held back by a pause", async () =>
 test("a GET is a complete first request", async () => {
   const clock = pushableClock();
   const { port, server, handler } = await start({ handshakeMsMax: 1_000 }, { clock });
-  handler.values.set("a", utf8("1"));
+  await handler.put("a", utf8("1"));
   const client = await RawClient.connect(port);
   client.write(written("GET a"));
   await client.expect("$1\r\n1\r\n");
@@ -108,7 +107,7 @@ test("a GET is a complete first request", async () => {
 
 test("what a client does not read takes little memory", async () => {
   const { port, server, handler } = await start({ replyBytesPause: 64 * 1024 });
-  handler.values.set("a", new Uint8Array(60_000));
+  await handler.put("a", new Uint8Array(60_000));
   const client = await RawClient.connect(port);
   client.pause();
   client.write(written("GET a").repeat(10_000));

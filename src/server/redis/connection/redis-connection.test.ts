@@ -1,17 +1,18 @@
 import { expect, test } from "bun:test";
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from "../../../../protocol/limits.ts";
-import type { Executed } from "../../../../test/support/server/map-handler.ts";
+import type { HeldRequest } from "../../../../test/support/server/interceptor.ts";
+import type { MemoryNode } from "../../../../test/support/server/memory-node.ts";
 import { pushableClock } from "../../../../test/support/server/pushable-clock.ts";
 import { RawClient } from "../../../../test/support/server/raw-client.ts";
-import { serverPerTest, type TestServer } from "../../../../test/support/server/test-server.ts";
+import { serverPerTest } from "../../../../test/support/server/test-server.ts";
 import { waitFor } from "../../../../test/support/server/wait-for.ts";
 import { systemClock } from "../../../env/system-clock.ts";
 import { utf8 } from "../../../lib/bytes.ts";
 import { seededRandom } from "../../../lib/prng.ts";
 
 const start = serverPerTest();
-const hold = (server: TestServer): Executed[] => {
-  const held: Executed[] = [];
+const hold = (server: MemoryNode): HeldRequest[] => {
+  const held: HeldRequest[] = [];
   server.handler.held = held;
   return held;
 };
@@ -22,7 +23,7 @@ test("replies have the order of the commands, whatever the order of the response
   const random = seededRandom(seed);
   const server = await start();
   const held = hold(server);
-  for (let i = 0; i < 100; i++) server.handler.values.set(`k${i}`, utf8(`v${i}`));
+  await server.handler.putAll(100, (i) => [`k${i}`, utf8(`v${i}`)]);
   const client = await RawClient.connect(server.port);
   let sent = "";
   let expected = "";
@@ -149,7 +150,7 @@ test.each(["POST / HTTP/1.1\r\n", "Host: here\r\n", "GET / HTTP/1.1\r\nHost: her
     const client = await RawClient.connect(port);
     client.write(`${bytes}SET k v\r\n`);
     expect(await client.end()).not.toContain("OK");
-    expect(handler.values.size).toBe(0);
+    expect((await handler.keys()).length).toBe(0);
   },
 );
 
@@ -206,7 +207,7 @@ test("commands beyond the limit of requests in flight wait", async () => {
 test("a client that reads no replies is not served, and is disconnected at its deadline", async () => {
   const clock = pushableClock();
   const { port, handler, server, log } = await start({ unreadReplyMsMax: 10_000 }, { clock });
-  handler.values.set("big", new Uint8Array(64 * 1024));
+  await handler.put("big", new Uint8Array(64 * 1024));
   const lazy = await RawClient.connect(port);
   lazy.pause();
   lazy.write("GET big\r\n".repeat(2_000));
@@ -230,7 +231,7 @@ test("a client that reads no replies is not served, and is disconnected at its d
 
 test("a client that reads late gets all replies, in order", async () => {
   const { port, handler } = await start({ replyBytesPause: 64 * 1024 });
-  for (let i = 0; i < 300; i++) handler.values.set(`k${i}`, new Uint8Array(20_000).fill(i & 0xff));
+  await handler.putAll(300, (i) => [`k${i}`, new Uint8Array(20_000).fill(i & 0xff)]);
   const client = await RawClient.connect(port);
   client.pause();
   client.write(Array.from({ length: 300 }, (_, i) => `GET k${i}\r\n`).join(""));
@@ -250,11 +251,11 @@ test("large values whose responses come at once and in any order are sent comple
   const server = await start({ replyBytesPause: 64 * 1024, replyBytesMax: 65 * 1024 * 1024 });
   const { handler } = server;
   const bytes = 512 * 1024;
-  for (let i = 0; i < 200; i++) handler.values.set(`k${i}`, new Uint8Array(bytes).fill(i));
+  await handler.putAll(7, (i) => [`k${i}`, new Uint8Array(bytes).fill(i)]);
   const held = hold(server);
   const client = await RawClient.connect(server.port);
   client.pause();
-  client.write(Array.from({ length: 200 }, (_, i) => `GET k${i}\r\nEXISTS k${i}\r\n`).join(""));
+  client.write(Array.from({ length: 200 }, (_, i) => `GET k${i % 7}\r\nEXISTS k${i % 7}\r\n`).join(""));
   await waitFor(() => held.length === 400);
   handler.held = undefined;
   while (held.length > 0) handler.release(held.splice(random.below(held.length), 1)[0]!);
@@ -263,7 +264,7 @@ test("large values whose responses come at once and in any order are sent comple
   for (let i = 0; i < 200; i++) {
     expect(await client.expect(`$${bytes}\r\n`)).toBe(`$${bytes}\r\n`);
     const value = await client.take(bytes + 2);
-    expect([value[0], value[bytes - 1]]).toEqual([i, i]);
+    expect([value[0], value[bytes - 1]]).toEqual([i % 7, i % 7]);
     expect(await client.expect(":1\r\n")).toBe(":1\r\n");
   }
   expect(await client.expect("+PONG\r\n")).toBe("+PONG\r\n");
@@ -273,8 +274,8 @@ test("a write waits for an earlier read of its key that has to be repeated", asy
   const server = await start({ replyBytesPause: 64 * 1024 });
   const { handler } = server;
   const first = new Uint8Array(8 * 1024 * 1024).fill(1);
-  handler.values.set("a", first);
-  handler.values.set("b", utf8("old"));
+  await handler.put("a", first);
+  await handler.put("b", utf8("old"));
   const held = hold(server);
   const client = await RawClient.connect(server.port);
   client.pause();
@@ -290,8 +291,8 @@ test("a write waits for an earlier read of its key that has to be repeated", asy
 
 test("a command whose reply would be too large is answered with an error", async () => {
   const { port, handler } = await start({ replyBytesPause: 50_000, gatherBytesMax: 100_000 });
-  handler.values.set("a", new Uint8Array(60_000));
-  handler.values.set("b", new Uint8Array(60_000));
+  await handler.put("a", new Uint8Array(60_000));
+  await handler.put("b", new Uint8Array(60_000));
   const client = await RawClient.connect(port);
   const refusal = "-ERR the replies of this connection would be larger than 100000 bytes";
   for (let i = 0; i < 2; i++) {
@@ -306,7 +307,7 @@ test("a command whose reply would be too large is answered with an error", async
 
 test("the limit of gathered bytes applies to all commands of a connection together", async () => {
   const server = await start({ replyBytesPause: 50_000, gatherBytesMax: 100_000 });
-  server.handler.values.set("a", new Uint8Array(60_000));
+  await server.handler.put("a", new Uint8Array(60_000));
   const held = hold(server);
   const client = await RawClient.connect(server.port);
   client.write("MGET a none\r\n".repeat(3));
@@ -370,10 +371,10 @@ test.each([
 test("a long list is written as the client reads it, before the replies of later commands", async () => {
   const { port, server, handler } = await start();
   const bytes = 1024 * 1024;
-  for (let i = 0; i < 40; i++) handler.values.set(`k${i}`, new Uint8Array(bytes).fill(i));
+  await handler.putAll(7, (i) => [`k${i}`, new Uint8Array(bytes).fill(i)]);
   const client = await RawClient.connect(port);
   client.pause();
-  const keys = Array.from({ length: 40 }, (_, i) => `k${i}`);
+  const keys = Array.from({ length: 40 }, (_, i) => `k${i % 7}`);
   client.write(`PING first\r\nMGET ${keys.join(" ")} none\r\nPING\r\nKEYS *\r\n`);
   const unread = () => server.queues.find(({ name }) => name === "unreadAnswers")!.used;
   await waitFor(() => unread() > bytes);
@@ -388,8 +389,8 @@ test("a long list is written as the client reads it, before the replies of later
   for (let i = 0; i < 40; i++) {
     await client.expect(`$${bytes}\r\n`);
     const value = await client.take(bytes + 2);
-    expect([value[0], value[bytes - 1]]).toEqual([i, i]);
+    expect([value[0], value[bytes - 1]]).toEqual([i % 7, i % 7]);
   }
-  const rest = `$-1\r\n+PONG\r\n*40\r\n`;
+  const rest = `$-1\r\n+PONG\r\n*7\r\n`;
   expect(await client.expect(rest)).toBe(rest);
 });

@@ -1,10 +1,10 @@
 import { expect, test } from "bun:test";
 import { nodeId } from "../../../../protocol/ids.ts";
-import type { Executed } from "../../../../test/support/server/map-handler.ts";
+import type { HeldRequest } from "../../../../test/support/server/interceptor.ts";
 import { pushableClock } from "../../../../test/support/server/pushable-clock.ts";
 import { RawClient } from "../../../../test/support/server/raw-client.ts";
 import { startRedisServer } from "../../../../test/support/server/redis-server.ts";
-import { serverPerTest, startServer } from "../../../../test/support/server/test-server.ts";
+import { serverPerTest } from "../../../../test/support/server/test-server.ts";
 import { waitFor } from "../../../../test/support/server/wait-for.ts";
 import { topologyNode } from "../../../../test/support/topology-node.ts";
 
@@ -12,7 +12,10 @@ const start = serverPerTest();
 
 /** Sends a command, and returns its reply: the client echoes a word behind it. */
 async function ask(client: RawClient, command: string): Promise<string> {
-  client.write(`${command}\r\necho end-of-reply\r\n`);
+  client.write(`${command}\r\n`);
+  // SLOWLOG lists commands as they end, and a pipelined ECHO ends before a write.
+  await client.until(() => client.received.length > 0);
+  client.write("echo end-of-reply\r\n");
   const end = "$12\r\nend-of-reply\r\n";
   await client.until(() => client.received.toString("latin1").endsWith(end));
   const reply = client.received.toString("latin1").slice(0, -end.length);
@@ -73,32 +76,28 @@ test.skipIf(redis === null)("MONITOR and SLOWLOG show what Redis shows", async (
 
 test("MONITOR shows the commands on all nodes that its patterns match, until RESET", async () => {
   const one = await start();
-  const two = await startServer();
-  try {
-    const nodes = ["n1", "n2"].map((id, i) => topologyNode(nodeId(id), `127.0.0.1:${7001 + i}`));
-    one.handler.topology = { ...one.handler.topology!, nodes, view: 1 };
-    one.handler.askRedisClients = (...request) => two.server.askRedisClients(...request);
-    const [all, gets, here, there] = await Promise.all(
-      [one, one, one, two].map(({ port }) => RawClient.connect(port)),
-    );
-    all!.write("MONITOR\r\n");
-    gets!.write("MONITOR COMMAND *get match user:*\r\n");
-    for (const monitor of [all!, gets!]) expect(await monitor.expect("+OK\r\n")).toBe("+OK\r\n");
-    await ask(there!, "get user:1");
-    await waitFor(() => shown(gets!).length === 1);
-    await ask(here!, "mget other user:2");
-    await ask(there!, "set user:1 x");
-    await waitFor(() => shown(gets!).length === 2 && shown(all!).length === 6);
-    expect(shown(gets!)).toEqual(['[0] "get" "user:1"', '[0] "mget" "other" "user:2"']);
-    expect(shown(all!)).toContain('[0] "set" "user:1" "x"');
-    gets!.received = Buffer.alloc(0);
-    expect(await ask(gets!, "reset")).toBe("+RESET\r\n");
-    await ask(here!, "get user:3");
-    await ask(there!, "get user:3");
-    expect(await ask(gets!, "get user:3")).toBe("$-1\r\n");
-  } finally {
-    await two.server.stop();
-  }
+  const two = await start();
+  const nodes = ["n1", "n2"].map((id, i) => topologyNode(nodeId(id), `127.0.0.1:${7001 + i}`));
+  one.handler.topology = { ...(await one.handler.ownTopology()), nodes, view: 1 };
+  one.handler.askRedisClients = (...request) => two.server.askRedisClients(...request);
+  const [all, gets, here, there] = await Promise.all(
+    [one, one, one, two].map(({ port }) => RawClient.connect(port)),
+  );
+  all!.write("MONITOR\r\n");
+  gets!.write("MONITOR COMMAND *get match user:*\r\n");
+  for (const monitor of [all!, gets!]) expect(await monitor.expect("+OK\r\n")).toBe("+OK\r\n");
+  await ask(there!, "get user:1");
+  await waitFor(() => shown(gets!).length === 1);
+  await ask(here!, "mget other user:2");
+  await ask(there!, "set user:1 x");
+  await waitFor(() => shown(gets!).length === 2 && shown(all!).length === 6);
+  expect(shown(gets!)).toEqual(['[0] "get" "user:1"', '[0] "mget" "other" "user:2"']);
+  expect(shown(all!)).toContain('[0] "set" "user:1" "x"');
+  gets!.received = Buffer.alloc(0);
+  expect(await ask(gets!, "reset")).toBe("+RESET\r\n");
+  await ask(here!, "get user:3");
+  await ask(there!, "get user:3");
+  expect(await ask(gets!, "get user:3")).toBe("$-1\r\n");
 });
 
 test("LATENCY and INFO count commands, and how long they took", async () => {
@@ -107,7 +106,7 @@ test("LATENCY and INFO count commands, and how long they took", async () => {
   const client = await RawClient.connect(port);
   await ask(client, "config resetstat");
   await ask(client, "config set latency-monitor-threshold 100");
-  const held: Executed[] = [];
+  const held: HeldRequest[] = [];
   for (const ms of [300, 140, 70]) {
     handler.held = held;
     client.write("get a\r\n");
@@ -163,7 +162,7 @@ test("CLIENT PAUSE holds back writes, or all commands, until it ends", async () 
   client.write("get a\r\nset a 1\r\nget a\r\n");
   expect(await client.expect("$-1\r\n")).toBe("$-1\r\n");
   await ask(admin, "get a");
-  expect([handler.values.size, client.received.length]).toEqual([0, 0]);
+  expect([(await handler.keys()).length, client.received.length]).toEqual([0, 0]);
   expect(await ask(admin, "client unpause")).toBe("+OK\r\n");
   expect(await client.expect("+OK\r\n$1\r\n1\r\n")).toBe("+OK\r\n$1\r\n1\r\n");
   admin.write("client pause 50\r\n");

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { nodeId } from "../../../../protocol/ids.ts";
 import { RawClient } from "../../../../test/support/server/raw-client.ts";
-import { serverPerTest, startServer } from "../../../../test/support/server/test-server.ts";
+import { serverPerTest } from "../../../../test/support/server/test-server.ts";
 import { waitFor } from "../../../../test/support/server/wait-for.ts";
 import { topologyNode } from "../../../../test/support/topology-node.ts";
 import { fromUtf8, utf8 } from "../../../lib/bytes.ts";
@@ -82,7 +82,7 @@ test("each confirmation has the number of subscriptions until then, for events o
 test("a message comes before or after a long reply, not within it", async () => {
   const { port, handler } = await start();
   const value = new Uint8Array(2_000).fill(0x61);
-  for (let i = 0; i < 3_000; i++) handler.values.set(`k${i}`, value);
+  await handler.putAll(3_000, (i) => [`k${i}`, value]);
   const [reader, publisher] = await Promise.all([1, 2].map(() => RawClient.connect(port)));
   reader!.write("HELLO 3\r\nSUBSCRIBE c\r\n");
   await reader!.until(() => reader!.received.toString().endsWith(":1\r\n"));
@@ -149,42 +149,38 @@ test("a subscriber that reads nothing is disconnected, and others are not", asyn
 
 test("messages and questions reach the clients of other nodes, and a lost node is left out", async () => {
   const one = await start();
-  const two = await startServer();
-  try {
-    const nodes = ["n1", "n2", "n3"].map((id, i) => topologyNode(nodeId(id), `127.0.0.1:${7001 + i}`));
-    one.handler.topology = { ...one.handler.topology!, nodes, view: 1 };
-    one.handler.askRedisClients = (request, sink, requestId) => {
-      if (request.node === "n2") two.server.askRedisClients(request, sink, requestId);
-      else sink.reply(requestId, { kind: "error", error: "UNAVAILABLE", message: "lost", leader: undefined });
-    };
-    const [here, there] = [await RawClient.connect(one.port), await RawClient.connect(two.port)];
-    await expectReplies(
-      there,
-      "SUBSCRIBE c d\r\n",
-      `*3\r\n${bulks("subscribe", "c")}:1\r\n*3\r\n${bulks("subscribe", "d")}:2\r\n`,
-    );
-    await expectReplies(there, "PSUBSCRIBE c*\r\n", `*3\r\n${bulks("psubscribe", "c*")}:3\r\n`);
-    await expectReplies(here, "PUBLISH c hello\r\n", ":2\r\n");
-    const expected = `*3\r\n${bulks("message", "c", "hello")}*4\r\n${bulks("pmessage", "c*", "c", "hello")}`;
-    expect(await there.expect(expected)).toBe(expected);
-    await expectReplies(
-      here,
-      "PUBSUB NUMSUB c e\r\nPUBSUB NUMPAT\r\n",
-      `*4\r\n${bulks("c")}:1\r\n${bulks("e")}:0\r\n:1\r\n`,
-    );
-    await expectReplies(here, "PUBSUB CHANNELS [d]\r\n", `*1\r\n${bulks("d")}`);
-    one.handler.values.set("k", utf8("v"));
-    await expectReplies(here, "GET k\r\n", "$1\r\nv\r\n");
-  } finally {
-    await two.server.stop();
-  }
+  const two = await start();
+  const nodes = ["n1", "n2", "n3"].map((id, i) => topologyNode(nodeId(id), `127.0.0.1:${7001 + i}`));
+  one.handler.topology = { ...(await one.handler.ownTopology()), nodes, view: 1 };
+  one.handler.askRedisClients = (request, sink, requestId) => {
+    if (request.node === "n2") two.server.askRedisClients(request, sink, requestId);
+    else sink.reply(requestId, { kind: "error", error: "UNAVAILABLE", message: "lost", leader: undefined });
+  };
+  const [here, there] = [await RawClient.connect(one.port), await RawClient.connect(two.port)];
+  await expectReplies(
+    there,
+    "SUBSCRIBE c d\r\n",
+    `*3\r\n${bulks("subscribe", "c")}:1\r\n*3\r\n${bulks("subscribe", "d")}:2\r\n`,
+  );
+  await expectReplies(there, "PSUBSCRIBE c*\r\n", `*3\r\n${bulks("psubscribe", "c*")}:3\r\n`);
+  await expectReplies(here, "PUBLISH c hello\r\n", ":2\r\n");
+  const expected = `*3\r\n${bulks("message", "c", "hello")}*4\r\n${bulks("pmessage", "c*", "c", "hello")}`;
+  expect(await there.expect(expected)).toBe(expected);
+  await expectReplies(
+    here,
+    "PUBSUB NUMSUB c e\r\nPUBSUB NUMPAT\r\n",
+    `*4\r\n${bulks("c")}:1\r\n${bulks("e")}:0\r\n:1\r\n`,
+  );
+  await expectReplies(here, "PUBSUB CHANNELS [d]\r\n", `*1\r\n${bulks("d")}`);
+  await one.handler.put("k", utf8("v"));
+  await expectReplies(here, "GET k\r\n", "$1\r\nv\r\n");
 });
 
 test("messages of transactions and scripts are sent on all nodes once their changes are committed", async () => {
   const server = await start();
   const { port, handler } = server;
   handler.topology = {
-    ...handler.topology!,
+    ...(await handler.ownTopology()),
     nodes: ["n1", "n2"].map((id) => topologyNode(nodeId(id), "127.0.0.1:7001")),
     view: 1,
   };

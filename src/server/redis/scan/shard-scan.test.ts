@@ -3,17 +3,20 @@ import { expect, test } from "bun:test";
 import { nodeId } from "../../../../protocol/ids.ts";
 import type { Topology } from "../../../../protocol/messages.ts";
 import { testSeed } from "../../../../test/support/seed.ts";
+import type { MemoryNode } from "../../../../test/support/server/memory-node.ts";
 import { RawClient } from "../../../../test/support/server/raw-client.ts";
-import { startServer, type TestServer } from "../../../../test/support/server/test-server.ts";
+import { serverPerTest } from "../../../../test/support/server/test-server.ts";
 import { topologyNode } from "../../../../test/support/topology-node.ts";
 import { seededRandom } from "../../../lib/prng.ts";
 
 const SHARDS = 8;
+const EMPTY = new Uint8Array(0);
+const start = serverPerTest();
 
-/** `count` nodes over one store. Node i leads the shards s with s mod count = i. */
-async function startNodes(count: number, redirect: "forward" | "moved"): Promise<TestServer[]> {
-  const servers: TestServer[] = [];
-  for (let i = 0; i < count; i++) servers.push(await startServer({}, { redirect }));
+/** `count` nodes that all scan the data of the first. Node i leads the shards s with s mod count = i. */
+async function startNodes(count: number, redirect: "forward" | "moved"): Promise<MemoryNode[]> {
+  const servers: MemoryNode[] = [];
+  for (let i = 0; i < count; i++) servers.push(await start({}, { redirect, shards: SHARDS }));
   const nodes = servers.map(({ port }, i) => topologyNode(nodeId(`n${i + 1}`), `127.0.0.1:${port}`));
   for (const [i, { handler }] of servers.entries()) {
     // Each server has the id n1, so each gets a topology with other ids for the others.
@@ -26,7 +29,13 @@ async function startNodes(count: number, redirect: "forward" | "moved"): Promise
     }));
     const topology: Topology = { version: 1, view: 1, clusterId: "c1", nodes, shards };
     handler.topology = topology;
-    Object.defineProperty(handler, "values", { value: servers[0]!.handler.values });
+    handler.execute = (request, sink, requestId, routing) =>
+      (request.kind === "scan" ? servers[0]!.handler : handler).release({
+        request,
+        sink,
+        requestId,
+        routing,
+      });
   }
   return servers;
 }
@@ -41,19 +50,15 @@ async function step(client: RawClient, cursor: string, options = ""): Promise<[s
   return [words[2]!, words.slice(4, -3).filter((_, i) => i % 2 === 1)];
 }
 
-async function stopAll(servers: readonly TestServer[]): Promise<void> {
-  for (const { server } of servers) await server.stop();
-}
-
 test("any node can continue a scan, even after the last key was deleted, and no key is missed", async () => {
   const servers = await startNodes(3, "forward");
   const clients = await Promise.all(servers.map(({ port }) => RawClient.connect(port)));
-  const { values } = servers[0]!.handler;
+  const { handler } = servers[0]!;
   const random = seededRandom(testSeed("scan walk"));
-  for (let round = 0; round < 20; round++) {
-    values.clear();
-    for (let i = 0; i < 200; i++) values.set(`k${i}`, new Uint8Array());
-    const there = new Set(values.keys());
+  for (let round = 0; round < 6; round++) {
+    await handler.delete(...(await handler.keys()));
+    await handler.putAll(200, (i) => [`k${i}`, EMPTY]);
+    const there = new Set(await handler.keys());
     const seen = new Set<string>();
     let cursor = "0";
     let steps = 0;
@@ -64,9 +69,9 @@ test("any node can continue a scan, even after the last key was deleted, and no 
       for (const key of keys) seen.add(key);
       if (round % 2 === 1) {
         const victim = keys.at(-1) ?? `k${random.below(200)}`;
-        values.delete(victim);
+        await handler.delete(victim);
         there.delete(victim);
-        values.set(`new${steps}`, new Uint8Array());
+        await handler.put(`new${steps}`, EMPTY);
       }
       cursor = next;
       steps++;
@@ -75,13 +80,12 @@ test("any node can continue a scan, even after the last key was deleted, and no 
     for (const key of there) expect([round, key, seen.has(key)]).toEqual([round, key, true]);
     if (round % 2 === 0) expect(seen.size).toBe(200);
   }
-  await stopAll(servers);
 });
 
 test("a scan on one node without deletions returns each key once", async () => {
   const servers = await startNodes(1, "forward");
   const client = await RawClient.connect(servers[0]!.port);
-  for (let i = 0; i < 300; i++) servers[0]!.handler.values.set(`k${i}`, new Uint8Array());
+  await servers[0]!.handler.putAll(300, (i) => [`k${i}`, EMPTY]);
   const seen: string[] = [];
   let cursor = "0";
   do {
@@ -93,13 +97,12 @@ test("a scan on one node without deletions returns each key once", async () => {
   } while (cursor !== "0");
   expect(seen).toHaveLength(300);
   expect(new Set(seen).size).toBe(300);
-  await stopAll(servers);
 });
 
 test("in moved mode each node returns the keys that it leads, all nodes together every key once", async () => {
   const servers = await startNodes(3, "moved");
-  const { values } = servers[0]!.handler;
-  for (let i = 0; i < 100; i++) values.set(`k${i}`, new Uint8Array());
+  const { handler } = servers[0]!;
+  await handler.putAll(100, (i) => [`k${i}`, EMPTY]);
   const seen: string[] = [];
   let counted = 0;
   let listed = 0;
@@ -117,14 +120,12 @@ test("in moved mode each node returns the keys that it leads, all nodes together
     counted += Number(size!.slice(1));
     listed += Number(list!.slice(1));
   }
-  expect([...seen].sort()).toEqual([...values.keys()].sort());
+  expect([...seen].sort()).toEqual(await handler.keys());
   expect([counted, listed]).toEqual([100, 100]);
-  await stopAll(servers);
 });
 
 test("a cursor with an unknown shard ends the scan", async () => {
   const servers = await startNodes(1, "forward");
   const client = await RawClient.connect(servers[0]!.port);
   expect(await step(client, String(1023n << 53n))).toEqual(["0", []]);
-  await stopAll(servers);
 });

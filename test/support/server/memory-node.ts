@@ -1,0 +1,78 @@
+/** Real nodes in the test's process, on loopback sockets and a file system in memory. */
+import { nodeId } from "../../../protocol/ids.ts";
+import { bunTransport } from "../../../src/env/bun-transport.ts";
+import type { Clock, Transport } from "../../../src/env/env.ts";
+import { systemClock } from "../../../src/env/system-clock.ts";
+import { systemMemoryUse } from "../../../src/env/system-limits.ts";
+import { seededRandom } from "../../../src/lib/prng.ts";
+import { createNode, type FlotillaNode } from "../../../src/node/node.ts";
+import type { NodeOptions } from "../../../src/node/node-options.ts";
+import type { Server } from "../../../src/server/server.ts";
+import { memberAt, type NodeConfig } from "../../../src/settings/config.ts";
+import { freePorts } from "../free-port.ts";
+import { inlineBackground } from "../inline-background.ts";
+import { MemoryFileSystem } from "../memory-fs.ts";
+import { Interceptor } from "./interceptor.ts";
+import { MemoryLog } from "./memory-log.ts";
+
+export interface MemoryNode {
+  readonly node: FlotillaNode;
+  readonly server: Server;
+  /** Stands between the server and the rest of the node. */
+  readonly handler: Interceptor;
+  readonly log: MemoryLog;
+  readonly port: number;
+}
+
+export interface MemoryNodeOptions
+  extends Partial<Pick<NodeConfig, "shards" | "redirect" | "timings">>,
+    Pick<NodeOptions, "server" | "program"> {
+  readonly clock?: Clock;
+  readonly transport?: Transport;
+}
+
+/** Starts a cluster of the nodes n1, n2 and so on, with one shard by default. The caller stops them. */
+export async function startMemoryNodes(
+  count: number,
+  options: MemoryNodeOptions = {},
+): Promise<MemoryNode[]> {
+  const members = freePorts(count).map((port, i) => memberAt(nodeId(`n${i + 1}`), "127.0.0.1", port));
+  const { shards = 1, redirect = "forward", timings = { tickMs: 5 } } = options;
+  const common = { dataDirectory: "/data", logLevel: "error", members, shards, redirect, timings } as const;
+  return Promise.all(members.map((member) => startNode({ ...member, ...common }, options)));
+}
+
+async function startNode(config: NodeConfig, options: MemoryNodeOptions): Promise<MemoryNode> {
+  const { clock = systemClock(), transport = bunTransport() } = options;
+  const fs = new MemoryFileSystem();
+  const log = new MemoryLog();
+  let server: Server | undefined;
+  const listen: Transport["listen"] = (host, port, listener) => {
+    // A node does not expose its server, but the server is what listens.
+    server = listener as unknown as Server;
+    return transport.listen(host, port, listener);
+  };
+  const env = {
+    clock,
+    fs,
+    log,
+    random: seededRandom(config.port),
+    background: inlineBackground(fs),
+    transport: { ...transport, listen },
+    memoryUse: systemMemoryUse,
+  };
+  const onFatal = (error: Error): never => {
+    throw error;
+  };
+  const node = createNode(env, config, { ...options, onFatal });
+  const handler = new Interceptor({
+    execute: node.execute.bind(node),
+    answerAtOnce: node.answerAtOnce!.bind(node),
+  });
+  node.execute = (...args) => handler.execute(...args);
+  node.answerAtOnce = (request) => handler.answerAtOnce(request);
+  await node.start();
+  await node.ready();
+  log.lines.length = 0;
+  return { node, server: server!, handler, log, port: config.port };
+}
