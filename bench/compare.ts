@@ -13,12 +13,12 @@
  * The exit code is 1 if a measurement failed, and 2 for invalid arguments. Linux only.
  */
 import { Command, CommanderError, InvalidArgumentError } from "commander";
+import { createProgress } from "../src/bench/progress.ts";
 import { DEFAULT_SHARDS } from "../src/settings/config.ts";
 import { type Comparison, resultOf, textTable } from "./compare/report.ts";
 import { besideEngines, besideEtcd, besideRedis, type Effort } from "./compare/subjects.ts";
 import type { EngineName } from "./engine/benchmarks.ts";
 import { rocksdbIsThere } from "./engine/rocksdb.ts";
-import { createProgress } from "./load/progress.ts";
 
 const PEERS = ["redis", "etcd", "engines"] as const;
 type Peer = (typeof PEERS)[number];

@@ -12,12 +12,12 @@
  * `bun run bench:idle --leaderless` measures idle ones. The exit code is 2 for invalid arguments. Linux only.
  */
 import { Command, CommanderError, InvalidArgumentError } from "commander";
+import { createProgress } from "../src/bench/progress.ts";
 import { resultOf, textTable } from "./compare/report.ts";
 import { measureDeaths } from "./leaderless/deaths.ts";
 import { measureRepair } from "./leaderless/repairs.ts";
 import { compareRequests } from "./leaderless/requests.ts";
 import { versionBytes } from "./leaderless/versions.ts";
-import { createProgress } from "./load/progress.ts";
 
 const PARTS = ["versions", "requests", "deaths", "repair"] as const;
 type Part = (typeof PARTS)[number];

@@ -9,21 +9,21 @@
  */
 import { readFileSync } from "node:fs";
 import { CommanderError } from "commander";
+import { BinaryDriver } from "../src/bench/binary-driver.ts";
+import { type Driver, REQUEST_TIMEOUT_MS } from "../src/bench/driver.ts";
+import { makeValues } from "../src/bench/keys.ts";
+import { type LoadOptions, parseOptions } from "../src/bench/options.ts";
+import { createProgress, type Progress } from "../src/bench/progress.ts";
+import { Recorder } from "../src/bench/recorder.ts";
+import { jsonLine, progressLine, textReport } from "../src/bench/report.ts";
+import { RespDriver } from "../src/bench/resp-driver.ts";
+import { Runner } from "../src/bench/runner.ts";
+import { KeySpace, LoadSource, Workload } from "../src/bench/workload.ts";
 import { bunTransport } from "../src/env/bun-transport.ts";
 import type { Clock } from "../src/env/env.ts";
 import { systemClock } from "../src/env/system-clock.ts";
 import { seededRandom } from "../src/lib/prng.ts";
-import { BinaryDriver } from "./load/binary-driver.ts";
-import { type Driver, REQUEST_TIMEOUT_MS } from "./load/driver.ts";
 import { EtcdDriver } from "./load/etcd-driver.ts";
-import { makeValues } from "./load/keys.ts";
-import { type LoadOptions, parseOptions } from "./load/options.ts";
-import { createProgress, type Progress } from "./load/progress.ts";
-import { Recorder } from "./load/recorder.ts";
-import { jsonLine, progressLine, textReport } from "./load/report.ts";
-import { RespDriver } from "./load/resp-driver.ts";
-import { Runner } from "./load/runner.ts";
-import { KeySpace, LoadSource, Workload } from "./load/workload.ts";
 
 const PROGRESS_MS = 1000;
 

@@ -1,14 +1,14 @@
 import type { QuorumLevel } from "../../protocol/messages.ts";
+import { BinaryDriver } from "../../src/bench/binary-driver.ts";
+import type { Driver } from "../../src/bench/driver.ts";
+import { makeValues } from "../../src/bench/keys.ts";
+import { Recorder } from "../../src/bench/recorder.ts";
+import { Runner } from "../../src/bench/runner.ts";
+import { KeySpace, Workload, type WorkloadName } from "../../src/bench/workload.ts";
 import { bunTransport } from "../../src/env/bun-transport.ts";
 import { systemClock } from "../../src/env/system-clock.ts";
 import { seededRandom } from "../../src/lib/prng.ts";
-import { BinaryDriver } from "../load/binary-driver.ts";
-import type { Driver } from "../load/driver.ts";
 import { EtcdDriver } from "../load/etcd-driver.ts";
-import { makeValues } from "../load/keys.ts";
-import { Recorder } from "../load/recorder.ts";
-import { Runner } from "../load/runner.ts";
-import { KeySpace, Workload, type WorkloadName } from "../load/workload.ts";
 import type { Sample } from "./report.ts";
 import type { Servers } from "./servers.ts";
 

@@ -1,8 +1,8 @@
 /** What is compared with each peer. A subject measures both programs, in turns, and returns a sample of each. */
 import { join } from "node:path";
+import type { WorkloadName } from "../../src/bench/workload.ts";
 import { counted } from "../../src/lib/counted.ts";
 import type { EngineName, Figure, Op } from "../engine/benchmarks.ts";
-import type { WorkloadName } from "../load/workload.ts";
 import { loadCluster } from "./cluster-load.ts";
 import { type RedisLoad, redisBenchmark } from "./redis-benchmark.ts";
 import type { Comparison, Sample } from "./report.ts";

@@ -1,11 +1,11 @@
 /** Puts and gets of a leaderless keyspace beside those of a Raft keyspace, on the same nodes. */
 import type { QuorumLevel } from "../../protocol/messages.ts";
+import type { WorkloadName } from "../../src/bench/workload.ts";
 import { connect } from "../../src/client/client.ts";
 import { loadCluster } from "../compare/cluster-load.ts";
 import type { Comparison, Sample } from "../compare/report.ts";
 import { type Servers, startFlotilla } from "../compare/servers.ts";
 import { inTurns } from "../compare/subjects.ts";
-import type { WorkloadName } from "../load/workload.ts";
 
 const NODES = 3;
 const CLIENTS = 64;

@@ -1,12 +1,18 @@
 import { ByteWriter } from "../../protocol/cbor.ts";
-import type { Clock, Connection, ConnectionHandler, Transport } from "../../src/env/env.ts";
-import type { Address } from "../../src/lib/address.ts";
 import {
   ConnectionsDriver,
   type ConnectionsDriverParts,
   type DriverConnection,
-} from "./connections-driver.ts";
-import { type DriverListener, type DriverParts, RECONNECT_MS, type RequestKind } from "./driver.ts";
+} from "../../src/bench/connections-driver.ts";
+import {
+  type DriverListener,
+  type DriverParts,
+  RECONNECT_MS,
+  type RequestKind,
+} from "../../src/bench/driver.ts";
+import { KEY_BYTES, writeKey } from "../../src/bench/keys.ts";
+import type { Clock, Connection, ConnectionHandler, Transport } from "../../src/env/env.ts";
+import type { Address } from "../../src/lib/address.ts";
 import {
   callHeaders,
   DATA,
@@ -18,7 +24,6 @@ import {
   writeCall,
   writePreface,
 } from "./http2.ts";
-import { KEY_BYTES, writeKey } from "./keys.ts";
 
 /** Sends puts and gets to etcd over gRPC. */
 export class EtcdDriver extends ConnectionsDriver {

@@ -18,6 +18,7 @@ const LAYERS = [
   "src/cluster/",
   "src/peers/",
   "src/shard/",
+  "src/bench/",
   "src/cli/",
   "src/client/",
   "src/server/",

@@ -1,6 +1,6 @@
 import { Command, InvalidArgumentError, Option } from "commander";
 import type { QuorumLevel } from "../../protocol/messages.ts";
-import { type Address, parseAddress } from "../../src/lib/address.ts";
+import { type Address, parseAddress } from "../lib/address.ts";
 import { DISTRIBUTIONS, type Distribution } from "./distribution.ts";
 import { WORKLOADS, type WorkloadName } from "./workload.ts";
 

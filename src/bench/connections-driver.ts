@@ -1,5 +1,5 @@
-import type { Clock } from "../../src/env/env.ts";
-import type { Address } from "../../src/lib/address.ts";
+import type { Clock } from "../env/env.ts";
+import type { Address } from "../lib/address.ts";
 import {
   type Driver,
   type DriverListener,

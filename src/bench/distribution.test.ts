@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { seededRandom } from "../../src/lib/prng.ts";
+import { seededRandom } from "../lib/prng.ts";
 import { createChooser, type Distribution, Zipfian } from "./distribution.ts";
 
 const SEED = 20_240_501;

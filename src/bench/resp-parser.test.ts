@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { utf8 } from "../../src/lib/bytes.ts";
+import { utf8 } from "../lib/bytes.ts";
 import { RespParser } from "./resp-parser.ts";
 
 const STREAM =

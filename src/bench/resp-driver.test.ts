@@ -1,9 +1,9 @@
 import { afterEach, expect, test } from "bun:test";
-import { bunTransport } from "../../src/env/bun-transport.ts";
-import type { Connection } from "../../src/env/env.ts";
-import { systemClock } from "../../src/env/system-clock.ts";
-import { fromUtf8, utf8 } from "../../src/lib/bytes.ts";
-import { AnswerLog } from "./answer-log.ts";
+import { AnswerLog } from "../../test/support/bench/answer-log.ts";
+import { bunTransport } from "../env/bun-transport.ts";
+import type { Connection } from "../env/env.ts";
+import { systemClock } from "../env/system-clock.ts";
+import { fromUtf8, utf8 } from "../lib/bytes.ts";
 import { RespDriver } from "./resp-driver.ts";
 
 const clock = systemClock();

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { seededRandom } from "../../src/lib/prng.ts";
+import { seededRandom } from "../lib/prng.ts";
 import { KEY_BYTES, makeValues, writeKey } from "./keys.ts";
 import { KeySpace, type OperationKind, SCAN_LIMIT_MAX, Workload, type WorkloadName } from "./workload.ts";
 

@@ -9,7 +9,7 @@
  * called "coordinated omission". Timers fire about once a millisecond: operations that become due between two ticks
  * start together at the second tick, and count from there.
  */
-import type { Clock } from "../../src/env/env.ts";
+import type { Clock } from "../env/env.ts";
 import type { Driver, DriverListener, RequestKind } from "./driver.ts";
 import type { Recorder } from "./recorder.ts";
 import type { OperationKind, WorkSource } from "./workload.ts";

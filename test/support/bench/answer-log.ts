@@ -1,4 +1,4 @@
-import type { DriverListener } from "./driver.ts";
+import type { DriverListener } from "../../../src/bench/driver.ts";
 
 /** A driver's listener for tests. It records the answers and can wait for them. */
 export class AnswerLog implements DriverListener {

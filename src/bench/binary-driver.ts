@@ -11,8 +11,8 @@ import {
   type QuorumLevel,
 } from "../../protocol/messages.ts";
 import { shardOfSlot, slotOf } from "../../protocol/slots.ts";
-import type { Clock } from "../../src/env/env.ts";
-import { parseAddress } from "../../src/lib/address.ts";
+import type { Clock } from "../env/env.ts";
+import { parseAddress } from "../lib/address.ts";
 import { BinaryConnection, type BinaryConnectionOwner } from "./binary-connection.ts";
 import { askAny } from "./bootstrap.ts";
 import {

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import type { Clock, Timer } from "../../src/env/env.ts";
-import { seededRandom } from "../../src/lib/prng.ts";
+import type { Clock, Timer } from "../env/env.ts";
+import { seededRandom } from "../lib/prng.ts";
 import type { Driver, RequestKind } from "./driver.ts";
 import { Recorder } from "./recorder.ts";
 import { Runner } from "./runner.ts";

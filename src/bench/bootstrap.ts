@@ -1,6 +1,6 @@
 import type { ClientRequest, ClientResponse } from "../../protocol/messages.ts";
-import type { Clock, Transport } from "../../src/env/env.ts";
-import type { Address } from "../../src/lib/address.ts";
+import type { Clock, Transport } from "../env/env.ts";
+import type { Address } from "../lib/address.ts";
 import { BinaryConnection } from "./binary-connection.ts";
 
 /** Longest time for one node to connect and answer. */

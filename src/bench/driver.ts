@@ -1,7 +1,7 @@
 /** The interface between the clients of a load and a protocol. */
 
-import type { Clock, Transport } from "../../src/env/env.ts";
-import type { Address } from "../../src/lib/address.ts";
+import type { Clock, Transport } from "../env/env.ts";
+import type { Address } from "../lib/address.ts";
 
 /** The kind of a request. A scan asks for `scanLimit` entries, starting at its key. */
 export type RequestKind = "get" | "staleGet" | "put" | "scan";

@@ -5,8 +5,8 @@ import type { ClientRequest, ClientResponse } from "../../protocol/messages.ts";
 import { encodePreamble, parsePreambleReply } from "../../protocol/preamble.ts";
 import { encodeRequest } from "../../protocol/request-codec.ts";
 import { decodeResponse } from "../../protocol/response-codec.ts";
-import type { Clock, Connection, ConnectionHandler, Transport } from "../../src/env/env.ts";
-import type { Address } from "../../src/lib/address.ts";
+import type { Clock, Connection, ConnectionHandler, Transport } from "../env/env.ts";
+import type { Address } from "../lib/address.ts";
 import { RECONNECT_MS } from "./driver.ts";
 
 /** The events of a connection. */

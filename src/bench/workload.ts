@@ -2,7 +2,7 @@
  * The operations of the clients: mixes over a growing set of numbered keys. A to F are the core workloads of YCSB
  * (Cooper et al., SoCC 2010, §4.2), with the same proportions and distributions.
  */
-import type { Random } from "../../src/lib/prng.ts";
+import type { Random } from "../lib/prng.ts";
 import { createChooser, type Distribution, type KeyChooser } from "./distribution.ts";
 
 /** The kind of an operation. A `readModifyWrite` reads and then writes a key, and counts once. */

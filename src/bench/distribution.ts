@@ -3,8 +3,8 @@
  * the Yahoo! Cloud Serving Benchmark (Cooper et al., SoCC 2010, §4): uniform; zipfian, with the hot keys spread over
  * the key space so that they fall into different shards and blocks; and latest, in which the newest keys are hot.
  */
-import { assert } from "../../src/lib/assert.ts";
-import type { Random } from "../../src/lib/prng.ts";
+import { assert } from "../lib/assert.ts";
+import type { Random } from "../lib/prng.ts";
 
 export const DISTRIBUTIONS = ["uniform", "zipfian", "latest"] as const;
 export type Distribution = (typeof DISTRIBUTIONS)[number];
