@@ -153,6 +153,8 @@ export interface TopologyRequest {
   readonly known: number | undefined;
   /** Send the topology again whenever it changes, under this request's id, until the connection ends. */
   readonly subscribe: boolean;
+  /** Whether the node forwards this connection's later requests to their leaders instead of redirecting them. Absent: no change. */
+  readonly forward?: boolean;
 }
 
 /** Asks for the topology once. */

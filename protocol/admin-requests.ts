@@ -92,16 +92,19 @@ export const ADMIN_REQUESTS = {
     ...ADMIN,
     target: "node",
     needsShards: false,
-    encode(writer, { known, subscribe }) {
-      writer.arrayHeader(2);
+    encode(writer, { known, subscribe, forward }) {
+      writer.arrayHeader(forward === undefined ? 2 : 3);
       if (known === undefined) writer.nil();
       else writer.uint(known);
       writer.bool(subscribe);
+      if (forward !== undefined) writer.bool(forward);
     },
     decode(reader) {
-      expectItems(reader, 2);
+      const items = reader.arrayHeader();
+      if (items !== 2 && items !== 3) reader.refuse("an array that has neither 2 nor 3 items");
       const known = reader.takeNil() ? undefined : reader.uint();
-      return { kind: "topology", known, subscribe: reader.bool() };
+      const subscribe = reader.bool();
+      return { kind: "topology", known, subscribe, ...(items === 3 ? { forward: reader.bool() } : {}) };
     },
   },
   status: {
@@ -337,7 +340,7 @@ export const ADMIN_REQUESTS = {
       }
       const [read, write] = [decodeQuorumLevel(reader), decodeQuorumLevel(reader)];
       const conflict = reader.uint();
-      const conflicts = CONFLICTS[conflict] ?? reader.refuse(`the way ${conflict} to treat conflicts`);
+      const conflicts = CONFLICTS[conflict] ?? reader.refuse(`the conflict resolution ${conflict}`);
       const quorum = { read, write, conflicts, ...(reader.bool() ? { sloppy: true } : {}) };
       return { kind: "createKeyspace", name, mode, token, forwarded, quorum };
     },

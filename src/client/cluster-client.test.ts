@@ -543,7 +543,7 @@ describe("deadlines", () => {
       return refusals++ === 0 ? errorResponse("UNAVAILABLE") : "ignore";
     });
     expect((await failureOf(world, client.get("a"))).message).toBe(
-      'get of "a" failed after 2 attempts: 10.0.0.1:7001 did not answer in time ' +
+      'get of "a" failed after 2 attempts: 10.0.0.1:7001 did not respond in time ' +
         "(before that: 10.0.0.1:7001 says UNAVAILABLE: as the test wants it)",
     );
   });
@@ -565,7 +565,7 @@ describe("deadlines", () => {
     const error = await failureOf(world, client.put("a", "2"));
     expect(error).toMatchObject({ code: "TIMEOUT", outcome: "unknown" });
     expect(error.message).toBe(
-      'put of "a" failed after 1 attempt: 10.0.0.1:7001 did not answer in time; it may have happened',
+      'put of "a" failed after 1 attempt: 10.0.0.1:7001 did not respond in time; it may have happened',
     );
   });
 

@@ -104,6 +104,7 @@ export class NodeConnection implements ConnectionHandler {
   /** How long the node has been silent while calls wait. */
   #silentMs = 0;
   #quiet = false;
+  #wasReady = false;
   #queuedBytes = 0;
   #failedMs = Number.NEGATIVE_INFINITY;
   #roundTripMs: number | undefined;
@@ -122,6 +123,11 @@ export class NodeConnection implements ConnectionHandler {
   /** Whether the last attempt to connect failed, the connection was lost, or the node is silent. Others should be asked first. */
   get isDown(): boolean {
     return this.#quiet || (this.#state !== "ready" && this.#failedMs !== Number.NEGATIVE_INFINITY);
+  }
+
+  /** Whether the address is down and has never answered this client, which may have no route to it. */
+  get isOutOfReach(): boolean {
+    return this.isDown && !this.#wasReady;
   }
 
   /** Set if the last attempt found that nothing listens at the address, or that the TLS settings of the two sides do not match. */
@@ -306,6 +312,7 @@ export class NodeConnection implements ConnectionHandler {
 
   #ready(): void {
     this.#state = "ready";
+    this.#wasReady = true;
     this.#failedMs = Number.NEGATIVE_INFINITY;
     this.#stopTimers();
     const calls = this.#waiting;

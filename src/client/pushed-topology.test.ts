@@ -53,7 +53,7 @@ test("a client closes the connection to a node that left the cluster, once all r
   expect(client.counts.redirected).toBe(0);
 });
 
-test("a client of a cluster that is being founded waits until it has shards", async () => {
+test("a client of a cluster that is bootstrapping waits until it has shards", async () => {
   const world = new FakeWorld();
   const cluster = new FakeCluster(world, 2, 2);
   const leaders = cluster.leaders.splice(0);
@@ -89,5 +89,5 @@ test("the error says if a cluster was not founded in time", async () => {
       (error: Error) => error.message,
     ),
   );
-  expect(problem).toContain("says that the cluster is being founded and has no shards yet");
+  expect(problem).toContain("says that the cluster is bootstrapping and has no shards yet");
 });

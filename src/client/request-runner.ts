@@ -34,6 +34,7 @@ import {
 } from "./connection.ts";
 import { Deadlines } from "./deadlines.ts";
 import { FlotillaError, type Outcome, outcomeInWords } from "./errors.ts";
+import { ForwardingNodes } from "./forwarding-nodes.ts";
 import { LeaderSearch } from "./leader-search.ts";
 import { ReplicaChoice, type ReplicaState } from "./replica-choice.ts";
 import { type SessionOwner, ShardSession } from "./session.ts";
@@ -92,6 +93,7 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
   #revivedMs = Number.NEGATIVE_INFINITY;
   #closed = false;
   readonly #search: LeaderSearch;
+  readonly #forwarding = new ForwardingNodes((address, forward) => this.#setForwarding(address, forward));
   readonly #replicaChoice = new ReplicaChoice();
   /** By the answers of leaderless keyspaces. */
   readonly #time = new ClusterTime();
@@ -207,18 +209,19 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     if (call.request.kind === "topology" && call.request.subscribe) this.#subscribed(response, address);
     if (call.answer === SHARDED_TOPOLOGY && isUnfounded(response)) {
       call.problemCode = "UNAVAILABLE";
-      call.problem = `${address} says that the cluster is being founded and has no shards yet`;
+      call.problem = `${address} says that the cluster is bootstrapping and has no shards yet`;
       this.#retryLater(call);
     } else if (response.kind === call.answer.kind) {
       this.#settle(call);
-      call.resolve(call.answer.pick(response));
+      // The pages of a snapshot take the same route as the request that opened it.
+      call.resolve(call.answer.pick(response.kind === "snapshot" ? { ...response, address } : response));
     } else if (response.kind === "unchanged" && call.request.kind === "topology") {
       this.#settle(call);
       call.resolve(undefined);
     } else if (response.kind === "error") {
       this.#refused(call, response, address);
     } else {
-      call.problem = `${address} sent "${response.kind}", which does not answer this request`;
+      call.problem = `${address} sent "${response.kind}", which is not a response to this request`;
       this.#doubt(call);
       this.#fail(call, "INTERNAL");
     }
@@ -232,6 +235,7 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
   unreachable(address: string): void {
     this.#hasDownNodes = true;
     this.#topology.forgetNode(address);
+    this.#forwarding.disconnected(address);
     if (this.#subscribedAt === address) this.#subscribedAt = undefined;
     this.#refreshSoon();
   }
@@ -288,6 +292,7 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
       if (connection.waiting > 0 || addresses.includes(address)) continue;
       connection.close();
       this.#connections.delete(address);
+      this.#forwarding.disconnected(address);
       if (this.#subscribedAt === address) this.#subscribedAt = undefined;
     }
   }
@@ -390,6 +395,16 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
       this.#hasDownNodes = true;
       connection.revive();
     }
+    if (!this.#hasDownNodes) this.#forwarding.disableAll();
+  }
+
+  #setForwarding(address: string, forward: boolean): void {
+    const request = { kind: "topology", known: this.#topology.view, subscribe: false, forward } as const;
+    // If this fails, the redirected calls report their own errors.
+    this.run(request, SHARDED_TOPOLOGY, { address }).then(
+      (topology) => this.#learn(topology),
+      () => undefined,
+    );
   }
 
   #target(call: Call): string {
@@ -463,6 +478,10 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
       return;
     }
     if (call.redirects++ === 0) this.#misrouted++;
+    if (to !== undefined && this.#connections.get(to)?.isOutOfReach === true) {
+      this.#hasDownNodes = true;
+      this.#forwarding.enable(from);
+    }
     if (call.slot >= 0 && to !== undefined && to !== from) {
       this.#topology.learnLeader(this.#shardOf(call), to);
       this.#retryFound();
@@ -537,7 +556,7 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     // The error of an earlier attempt says more than the missing answer to the last one.
     const before = call.problem === "" ? "" : ` (before that: ${call.problem})`;
     if (connection?.has(call)) {
-      return { problem: `${connection.address} did not answer in time${before}`, problemCode: "TIMEOUT" };
+      return { problem: `${connection.address} did not respond in time${before}`, problemCode: "TIMEOUT" };
     }
     if (connection !== undefined) {
       const problem = `connecting to ${connection.address} took too long${before}`;

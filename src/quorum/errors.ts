@@ -26,7 +26,7 @@ export function failureOf(failure: WriteFailure, sets: ReplicaSets, level: Quoru
   const needed = repliesNeeded(level, sets.nodes.length);
   const what = {
     unreachable: "a replica was lost",
-    slow: "a replica did not answer in time",
+    slow: "a replica did not respond in time",
     readOnly: "the disk of a replica is full",
   }[failure];
   return errorResponse(

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { clockOf, limitOf, MOMENTS_PER_MS, setClock } from "../../protocol/causal-clock.ts";
+import { clockOf, limitOf, MOMENTS_PER_MS, setClock, setLimit } from "../../protocol/causal-clock.ts";
 import { errorResponse } from "../../protocol/errors.ts";
 import { type ClientResponse, NO_SESSION, type WriteRequest } from "../../protocol/messages.ts";
 import { inlineBackground } from "../../test/support/inline-background.ts";
@@ -42,6 +42,11 @@ test("a node whose clock is far behind the replicas' gives its next attempt a li
   stamps.limit(second);
   expect(limitOf(second)!).toBeGreaterThan(theirs);
   expect(clockOf(second)).toBe(theirs);
+  // A forwarded write keeps the clock and the limit of its client.
+  const forwarded = attempt();
+  setClock(forwarded, 7);
+  setLimit(forwarded, 9);
+  expect([stamps.limit(forwarded), clockOf(forwarded), limitOf(forwarded)]).toEqual([undefined, 7, 9]);
   // Its own changes keep the right time.
   expect(stamps.next(0 as never, undefined)).toBeLessThan((nowMs + 10_000) * MOMENTS_PER_MS);
   await engine.close();

@@ -2,7 +2,7 @@
  * The stamps of this node's changes: its hybrid clock, which is reserved on disk before it is used, and the limits of attempts
  * (`protocol/causal-clock.ts`).
  */
-import { clockOf, limitAt, setClock, setLimit, setTime } from "../../protocol/causal-clock.ts";
+import { clockOf, limitAt, limitOf, setClock, setLimit, setTime } from "../../protocol/causal-clock.ts";
 import { ERRORS } from "../../protocol/errors.ts";
 import type { ClientResponse, WriteRequest } from "../../protocol/messages.ts";
 import type { Clock } from "../env/env.ts";
@@ -67,10 +67,13 @@ export class Stamps {
     return copy;
   }
 
-  /** Gives a limit to a write that another node is to execute, and returns it; `undefined`: the time can't be relied on. */
+  /**
+   * Gives a limit to a write that another node is to execute, and returns it. `undefined`: the time can't be relied on, or the client
+   * has set a limit, on which its retries depend.
+   */
   limit(request: WriteRequest): number | undefined {
     const { clock, isTimeSettled } = this.#deps;
-    if (!isTimeSettled()) return undefined;
+    if (!isTimeSettled() || limitOf(request) !== undefined) return undefined;
     const latest = Math.max(this.#hybridClock.last, this.#heard);
     const limit = limitAt(clock.wallMs(), latest);
     setClock(request, latest);

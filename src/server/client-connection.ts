@@ -18,7 +18,7 @@ import type {
   ReadRequest,
 } from "../../protocol/messages.ts";
 import { decodeRequest } from "../../protocol/request-codec.ts";
-import type { ReplySink, RequestHandler } from "../../protocol/request-handler.ts";
+import type { ReplySink, RequestHandler, Routing } from "../../protocol/request-handler.ts";
 import { REQUEST_KINDS } from "../../protocol/request-kinds.ts";
 import { encodeResponse } from "../../protocol/response-codec.ts";
 import type { Connection, Env } from "../env/env.ts";
@@ -72,6 +72,7 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
   readonly isBlocked = false;
   readonly #parts: ClientConnectionParts;
   readonly #identity: ClientIdentity;
+  #routing: Routing = "redirect";
   #inFlight = 0;
   /** By slot of a request in flight: the client's id for it, and the request if it may be sent again. */
   readonly #ids: number[] = [];
@@ -154,7 +155,7 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
     try {
       const isAdmin = REQUEST_KINDS[request.kind].access === "admin";
       const sink = isAdmin ? access.audit.watch(request, this.#identity, this) : this;
-      handler.execute(request, sink, slot, "redirect");
+      handler.execute(request, sink, slot, this.#routing);
     } catch (error) {
       const response = failureResponse(error, env.log);
       if (this.#ids[slot] === ANSWERED) return;
@@ -223,6 +224,9 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
       return;
     }
     setCaller(request, this.#parts.access.isOpen ? undefined : this.#identity.caller);
+    if (request.kind === "topology" && request.forward !== undefined) {
+      this.#routing = request.forward ? "forward" : "redirect";
+    }
     if (request.kind === "topology" && request.subscribe) {
       this.#subscription = frame.requestId;
       this.#knownView = request.known;

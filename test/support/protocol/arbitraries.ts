@@ -149,11 +149,15 @@ export const anyRequest: fc.Arbitrary<ClientRequest> = fc.oneof(
     content: bytes,
   }),
   fc.record({ kind: fc.constant("ping" as const) }),
-  fc.record({
-    kind: fc.constant("topology" as const),
-    known: optional(wholeNumber),
-    subscribe: fc.boolean(),
-  }),
+  fc.record(
+    {
+      kind: fc.constant("topology" as const),
+      known: optional(wholeNumber),
+      subscribe: fc.boolean(),
+      forward: fc.boolean(),
+    },
+    { requiredKeys: ["kind", "known", "subscribe"] },
+  ),
   fc.record({
     kind: fc.constant("status" as const),
     scope: fc.constantFrom("node" as const, "cluster" as const),
