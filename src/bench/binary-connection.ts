@@ -7,7 +7,7 @@ import { encodeRequest } from "../../protocol/request-codec.ts";
 import { decodeResponse } from "../../protocol/response-codec.ts";
 import type { Clock, Connection, ConnectionHandler, Transport } from "../env/env.ts";
 import type { Address } from "../lib/address.ts";
-import { RECONNECT_MS } from "./driver.ts";
+import { type DriverParts, RECONNECT_MS } from "./driver.ts";
 
 /** The events of a connection. */
 export interface BinaryConnectionOwner {
@@ -25,21 +25,23 @@ export interface BinaryConnectionOwner {
 export class BinaryConnection implements ConnectionHandler {
   readonly #transport: Transport;
   readonly #clock: Clock;
+  readonly #login: DriverParts["login"];
   readonly #address: Address;
   readonly #owner: BinaryConnectionOwner;
   readonly #writer = new ByteWriter(64 * 1024);
   #reader = new FrameReader(CLIENT_FRAME_BYTES_MAX);
   #connection: Connection | undefined;
-  #isOpen = false;
+  #state: "connecting" | "authenticating" | "open" = "connecting";
   /** The node's reply to the preamble so far. */
   #handshake: Uint8Array = new Uint8Array(0);
   #reason: { readonly error: string; readonly message: string } | undefined;
   #stopped = false;
   #flushing = false;
 
-  constructor(transport: Transport, clock: Clock, address: Address, owner: BinaryConnectionOwner) {
+  constructor({ transport, clock, login }: DriverParts, address: Address, owner: BinaryConnectionOwner) {
     this.#transport = transport;
     this.#clock = clock;
+    this.#login = login;
     this.#address = address;
     this.#owner = owner;
     this.#connect();
@@ -47,7 +49,7 @@ export class BinaryConnection implements ConnectionHandler {
 
   /** Whether requests can be sent now. */
   get isOpen(): boolean {
-    return this.#isOpen;
+    return this.#state === "open";
   }
 
   /** `host:port`. */
@@ -68,7 +70,7 @@ export class BinaryConnection implements ConnectionHandler {
 
   close(): void {
     this.#stopped = true;
-    this.#isOpen = false;
+    this.#state = "connecting";
     this.#connection?.destroy();
   }
 
@@ -80,9 +82,10 @@ export class BinaryConnection implements ConnectionHandler {
 
   received(_connection: Connection, bytes: Uint8Array): void {
     try {
-      if (this.#isOpen) this.#reader.push(bytes);
-      else this.#greeted(bytes);
-      if (this.#isOpen) this.#readFrames();
+      if (this.#state === "connecting") this.#greeted(bytes);
+      else this.#reader.push(bytes);
+      if (this.#state === "authenticating") this.#readLogin();
+      if (this.isOpen) this.#readFrames();
     } catch (error) {
       this.#abandon("PROTOCOL", (error as Error).message);
     }
@@ -90,11 +93,11 @@ export class BinaryConnection implements ConnectionHandler {
 
   closed(_connection: Connection, error: Error | undefined): void {
     const why = this.#reason ?? {
-      error: this.#isOpen ? "CONNECTION_LOST" : "UNREACHABLE",
+      error: this.isOpen ? "CONNECTION_LOST" : "UNREACHABLE",
       message: error?.message ?? "closed by the other side",
     };
     this.#reason = undefined;
-    this.#isOpen = false;
+    this.#state = "connecting";
     this.#connection = undefined;
     this.#writer.reset();
     if (this.#stopped) return;
@@ -116,10 +119,24 @@ export class BinaryConnection implements ConnectionHandler {
     } else if (reply.error !== undefined) {
       this.#abandon(reply.error, reply.message);
     } else {
-      this.#isOpen = true;
       this.#reader.push(this.#handshake.subarray(reply.length));
-      this.#owner.opened(this);
+      this.#state = "authenticating";
+      if (this.#login === undefined) this.#ready();
+      else this.send({ kind: "authenticate", ...this.#login }, 0);
     }
+  }
+
+  #readLogin(): void {
+    const frame = this.#reader.next();
+    if (frame === undefined) return;
+    const response = decodeResponse(frame);
+    if (response.kind === "error") this.#abandon(response.error, response.message);
+    else this.#ready();
+  }
+
+  #ready(): void {
+    this.#state = "open";
+    this.#owner.opened(this);
   }
 
   #readFrames(): void {
@@ -137,7 +154,7 @@ export class BinaryConnection implements ConnectionHandler {
 
   readonly #flush = (): void => {
     this.#flushing = false;
-    if (!this.#isOpen || this.#writer.length === 0) return;
+    if (this.#state === "connecting" || this.#writer.length === 0) return;
     this.#connection!.send(this.#writer.view());
     this.#writer.reset();
   };

@@ -1,5 +1,4 @@
 import { ERRORS } from "../../protocol/errors.ts";
-import type { KeyspaceId } from "../../protocol/ids.ts";
 import {
   ASK_TOPOLOGY,
   type ClientRequest,
@@ -9,10 +8,11 @@ import {
   NO_SESSION,
   type Put,
   type QuorumLevel,
+  type Scan,
 } from "../../protocol/messages.ts";
 import { shardOfSlot, slotOf } from "../../protocol/slots.ts";
 import type { Clock } from "../env/env.ts";
-import { parseAddress } from "../lib/address.ts";
+import { type Address, formatAddress, parseAddress } from "../lib/address.ts";
 import { BinaryConnection, type BinaryConnectionOwner } from "./binary-connection.ts";
 import { askAny } from "./bootstrap.ts";
 import {
@@ -22,7 +22,7 @@ import {
   REQUEST_TIMEOUT_MS,
   type RequestKind,
 } from "./driver.ts";
-import { KEY_BYTES, writeKey } from "./keys.ts";
+import { KEY_BYTES, KEYS_END, writeKey } from "./keys.ts";
 
 /** `addresses` are nodes to ask for the topology. The driver then uses all nodes in it. */
 export interface BinaryDriverParts extends DriverParts {
@@ -65,8 +65,9 @@ export class BinaryDriver implements Driver, BinaryConnectionOwner {
   #leaders = new Int16Array(0);
   #turn = 0;
   #closed = false;
+  #needsForwarding = false;
   /** Connections that `open` still waits for. */
-  readonly #unsettled = new Set<BinaryConnection>();
+  #unsettled = new Set<BinaryConnection>();
   #allSettled: (() => void) | undefined;
 
   // By client: its request, the start time, the number of requests sent, and the connection in use.
@@ -82,20 +83,11 @@ export class BinaryDriver implements Driver, BinaryConnectionOwner {
   #parked: number[] = [];
 
   // One request of each kind, reused for each send.
-  readonly #keyBytes = new Uint8Array(KEY_BYTES);
+  readonly #keyBytes: Uint8Array;
   readonly #get: Outgoing<Get>;
   readonly #staleGet: Outgoing<Get>;
   readonly #puts: readonly Outgoing<Put>[];
-  readonly #scan = {
-    kind: "scan" as const,
-    start: this.#keyBytes,
-    end: undefined,
-    limit: 0,
-    keysOnly: false,
-    consistency: "linearizable" as const,
-    shard: undefined,
-    keyspace: undefined as KeyspaceId | undefined,
-  };
+  readonly #scan: Outgoing<Scan>;
   #nextPut = 0;
 
   constructor(parts: BinaryDriverParts) {
@@ -110,7 +102,18 @@ export class BinaryDriver implements Driver, BinaryConnectionOwner {
     this.#sends = new Uint16Array(clients);
     this.#redirectsInARow = new Uint8Array(clients);
     this.#waitsOn = new Array<BinaryConnection | undefined>(clients).fill(undefined);
-    const { level } = parts;
+    const { level, keyPrefix = new Uint8Array() } = parts;
+    this.#keyBytes = new Uint8Array(keyPrefix.length + KEY_BYTES);
+    this.#keyBytes.set(keyPrefix);
+    this.#scan = {
+      kind: "scan",
+      start: this.#keyBytes,
+      end: Buffer.concat([keyPrefix, Buffer.from(KEYS_END)]),
+      limit: 0,
+      keysOnly: false,
+      consistency: "linearizable",
+      shard: undefined,
+    };
     this.#get = { kind: "get", key: this.#keyBytes, consistency: level ?? "linearizable" };
     this.#staleGet = { kind: "get", key: this.#keyBytes, consistency: "stale" };
     this.#puts = parts.values.map((value) => ({
@@ -125,35 +128,59 @@ export class BinaryDriver implements Driver, BinaryConnectionOwner {
 
   async open(listener: DriverListener): Promise<void> {
     this.#listener = listener;
-    const { transport, clock, addresses, connectionsPerNode } = this.#parts;
     await this.#useKeyspace();
-    const { topology } = await askAny(transport, clock, addresses, ASK_TOPOLOGY, "topology");
-    const { promise, resolve } = Promise.withResolvers<void>();
-    this.#allSettled = resolve;
-    this.#nodes = topology.nodes.map(({ id, address: text }) => {
+    const { topology } = await askAny(this.#parts, ASK_TOPOLOGY, "topology");
+    const advertised = topology.nodes.map(({ id, address: text }) => {
       const address = parseAddress(text);
       if (address === undefined)
         throw new Error(`the topology has ${JSON.stringify(text)} as the address of ${id}`);
-      const connect = () => new BinaryConnection(transport, clock, address, this);
-      return { id, connections: Array.from({ length: connectionsPerNode }, connect) };
+      return { id, address };
     });
-    this.#leaders = Int16Array.from(topology.shards, ({ leader }) => this.#indexOf(leader));
-    for (const node of this.#nodes) for (const each of node.connections) this.#unsettled.add(each);
-    const timer = clock.timer(OPEN_MS_MAX, resolve);
-    await promise;
-    timer.cancel();
-    if (!this.#nodes.some((node) => node.connections.some((connection) => connection.isOpen))) {
+    let reached = await this.#connect(advertised);
+    // The driver may be behind a forwarded port or a load balancer.
+    if (reached < advertised.length) {
+      this.#needsForwarding = true;
+      for (const connection of this.#connections) if (connection.isOpen) this.opened(connection);
+    }
+    reached ||= await this.#connect(
+      this.#parts.addresses.map((address) => ({ id: formatAddress(address), address })),
+    );
+    if (reached === 0) {
       const tried = topology.nodes.map(({ address }) => address).join(", ");
       throw new Error(`cannot reach any node at the addresses in the topology: ${tried}`);
     }
+    this.#leaders = Int16Array.from(topology.shards, ({ leader }) => this.#indexOf(leader));
     this.#watch();
   }
 
+  get #connections(): readonly BinaryConnection[] {
+    return this.#nodes.flatMap(({ connections }) => connections);
+  }
+
+  /** Replaces all connections, and returns the number of nodes reached. */
+  async #connect(targets: readonly { id: string; address: Address }[]): Promise<number> {
+    for (const connection of this.#connections) connection.close();
+    this.#nodes = targets.map(({ id, address }) => ({
+      id,
+      connections: Array.from(
+        { length: this.#parts.connectionsPerNode },
+        () => new BinaryConnection(this.#parts, address, this),
+      ),
+    }));
+    const { promise, resolve } = Promise.withResolvers<void>();
+    this.#allSettled = resolve;
+    this.#unsettled = new Set(this.#connections);
+    const timer = this.#clock.timer(OPEN_MS_MAX, resolve);
+    await promise;
+    timer.cancel();
+    return this.#nodes.filter(({ connections }) => connections.some(({ isOpen }) => isOpen)).length;
+  }
+
   async #useKeyspace(): Promise<void> {
-    const { addresses, clock, keyspace, transport } = this.#parts;
+    const { keyspace } = this.#parts;
     if (keyspace === undefined) return;
     const request = { kind: "listKeyspaces", consistency: "linearizable", forwarded: false } as const;
-    const { keyspaces } = await askAny(transport, clock, addresses, request, "keyspaces");
+    const { keyspaces } = await askAny(this.#parts, request, "keyspaces");
     const found = keyspaces.find(({ name }) => name === keyspace);
     if (found === undefined) throw new Error(`there is no keyspace ${keyspace}`);
     for (const each of [this.#get, this.#staleGet, this.#scan, ...this.#puts]) each.keyspace = found.id;
@@ -171,10 +198,11 @@ export class BinaryDriver implements Driver, BinaryConnectionOwner {
 
   close(): void {
     this.#closed = true;
-    for (const node of this.#nodes) for (const connection of node.connections) connection.close();
+    for (const connection of this.#connections) connection.close();
   }
 
   opened(connection: BinaryConnection): void {
+    if (this.#needsForwarding) connection.send({ ...ASK_TOPOLOGY, forward: true }, 0);
     this.#settled(connection);
   }
 
@@ -239,10 +267,11 @@ export class BinaryDriver implements Driver, BinaryConnectionOwner {
       this.#park(client);
       return;
     }
-    const sends = (this.#sends[client]! + 1) & 0xffff;
+    // Never 0: request id 0 belongs to the requests that set up a connection.
+    const sends = (this.#sends[client]! % 0xffff) + 1;
     this.#sends[client] = sends;
     this.#waitsOn[client] = connection;
-    writeKey(this.#keyBytes, 0, this.#key[client]!);
+    writeKey(this.#keyBytes, this.#keyBytes.length - KEY_BYTES, this.#key[client]!);
     connection.send(this.#request(client), ((sends << 16) | client) >>> 0);
   }
 
@@ -287,7 +316,7 @@ export class BinaryDriver implements Driver, BinaryConnectionOwner {
   }
 
   #shardOf(client: number): number {
-    writeKey(this.#keyBytes, 0, this.#key[client]!);
+    writeKey(this.#keyBytes, this.#keyBytes.length - KEY_BYTES, this.#key[client]!);
     return shardOfSlot(slotOf(this.#keyBytes), this.#leaders.length);
   }
 

@@ -1,10 +1,7 @@
 import type { ClientRequest, ClientResponse } from "../../protocol/messages.ts";
-import type { Clock, Transport } from "../env/env.ts";
 import type { Address } from "../lib/address.ts";
 import { BinaryConnection } from "./binary-connection.ts";
-
-/** Longest time for one node to connect and answer. */
-const ANSWER_MS_MAX = 2000;
+import { type DriverParts, REQUEST_TIMEOUT_MS } from "./driver.ts";
 
 type Response<Kind extends ClientResponse["kind"]> = Extract<ClientResponse, { readonly kind: Kind }>;
 
@@ -13,18 +10,17 @@ type Response<Kind extends ClientResponse["kind"]> = Extract<ClientResponse, { r
  * has the answer of each.
  */
 export async function askAny<Kind extends ClientResponse["kind"]>(
-  transport: Transport,
-  clock: Clock,
-  addresses: readonly Address[],
+  parts: DriverParts,
   request: ClientRequest,
   kind: Kind,
 ): Promise<Response<Kind>> {
   const failures: string[] = [];
-  for (const address of addresses) {
+  for (const address of parts.addresses) {
     try {
-      const response = await askOne(transport, clock, address, request);
+      const response = await askOne(parts, address, request);
       if (response.kind === kind) return response as Response<Kind>;
-      failures.push(`${address.host}:${address.port} answered with ${response.kind}`);
+      const found = response.kind === "error" ? `${response.error}: ${response.message}` : response.kind;
+      failures.push(`${address.host}:${address.port} answered with ${found}`);
     } catch (error) {
       failures.push((error as Error).message);
     }
@@ -32,20 +28,15 @@ export async function askAny<Kind extends ClientResponse["kind"]>(
   throw new Error(`no node returned the ${kind}: ${failures.join("; ")}`);
 }
 
-async function askOne(
-  transport: Transport,
-  clock: Clock,
-  address: Address,
-  request: ClientRequest,
-): Promise<ClientResponse> {
+async function askOne(parts: DriverParts, address: Address, request: ClientRequest): Promise<ClientResponse> {
   const { promise, resolve, reject } = Promise.withResolvers<ClientResponse>();
-  const connection = new BinaryConnection(transport, clock, address, {
+  const connection = new BinaryConnection(parts, address, {
     opened: (opened) => opened.send(request, 0),
     answered: (_requestId, response) => resolve(response),
     lost: (_connection, error, message) => reject(new Error(`${error}: ${message}`)),
   });
-  const timer = clock.timer(ANSWER_MS_MAX, () =>
-    reject(new Error(`${connection.remote} did not answer in ${ANSWER_MS_MAX} ms`)),
+  const timer = parts.clock.timer(REQUEST_TIMEOUT_MS, () =>
+    reject(new Error(`${connection.remote} did not answer in ${REQUEST_TIMEOUT_MS} ms`)),
   );
   try {
     return await promise;

@@ -39,7 +39,8 @@ export class ConnectionsDriver implements Driver {
   }
 
   async open(listener: DriverListener): Promise<void> {
-    await Promise.all(this.#connections.map((connection) => connection.open(listener)));
+    // One at a time: a node limits concurrent logins, and a wrong password should count as one failed attempt.
+    for (const connection of this.#connections) await this.#inTime(connection.open(listener));
     this.#watch();
   }
 
@@ -50,6 +51,14 @@ export class ConnectionsDriver implements Driver {
   close(): void {
     this.#closed = true;
     for (const connection of this.#connections) connection.close();
+  }
+
+  #inTime(opening: Promise<void>): Promise<void> {
+    const { promise, reject } = Promise.withResolvers<void>();
+    const timer = this.#clock.timer(REQUEST_TIMEOUT_MS, () =>
+      reject(new Error(`cannot connect within ${REQUEST_TIMEOUT_MS} ms`)),
+    );
+    return Promise.race([opening, promise]).finally(() => timer.cancel());
   }
 
   #watch(): void {

@@ -38,7 +38,10 @@ export interface DriverParts {
   readonly clients: number;
   /** The values to write, in turn. Must not be empty. */
   readonly values: readonly Uint8Array[];
-  readonly requestTimeoutMs?: number;
+  /** Precedes every key. */
+  readonly keyPrefix?: Uint8Array;
+  readonly login?: { readonly user: string; readonly password: Uint8Array } | undefined;
+  readonly requestTimeoutMs?: number | undefined;
 }
 
 /** Receives the answers. `nowMs` is the driver's time, read once for all answers that arrived together. */

@@ -1,8 +1,11 @@
 /**
- * The length of every key in bytes: three letters and thirteen digits, so that the byte order is the order of the
+ * The length of a key in bytes, without its prefix: three letters and thirteen digits, so that the byte order is the order of the
  * numbers.
  */
 export const KEY_BYTES = 16;
+
+/** Sorts after every key. */
+export const KEYS_END = "key:";
 
 const DIGIT_ZERO = 48;
 

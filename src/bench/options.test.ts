@@ -19,11 +19,7 @@ function refusal(...args: string[]): { exitCode: number; printed: string } {
 }
 
 test("the defaults", () => {
-  expect(parseOptions(["--addr", "127.0.0.1:7001,[::1]:7002"])).toEqual({
-    addresses: [
-      { host: "127.0.0.1", port: 7001 },
-      { host: "::1", port: 7002 },
-    ],
+  expect(parseOptions([])).toMatchObject({
     protocol: "binary",
     workload: "put",
     clients: 64,
@@ -39,7 +35,7 @@ test("the defaults", () => {
     json: false,
     keyspace: undefined,
     level: undefined,
-    tlsCa: undefined,
+    keyPrefix: "flotilla-bench:",
   });
 });
 
@@ -58,9 +54,9 @@ test("keys are loaded for workloads that read, and on request", () => {
 });
 
 test("invalid arguments are explained", () => {
-  expect(refusal().printed).toContain("--addr");
-  expect(refusal("--addr", "nowhere").printed).toContain('"nowhere" is not host:port.');
-  expect(refusal("--addr", "h:70000").printed).toContain('"h:70000" is not host:port.');
+  expect(refusal("--key-prefix", "").printed).toContain("--addr is required");
+  expect(refusal("--key-prefix", "x".repeat(1025)).printed).toContain("at most 1024 bytes");
+  expect(refusal("--protocol", "resp", "--keyspace", "k").printed).toContain("need --protocol binary");
   expect(refusal("--addr", "h:1", "--client", "3").printed).toContain("Did you mean --clients?");
   expect(refusal("--addr", "h:1", "--clients", "0").printed).toContain("Expected a number from 1 to 65536.");
   expect(refusal("--addr", "h:1", "--clients", "1.5").printed).toContain("Expected a whole number.");

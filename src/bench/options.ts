@@ -1,13 +1,14 @@
 import { Command, InvalidArgumentError, Option } from "commander";
 import type { QuorumLevel } from "../../protocol/messages.ts";
-import { type Address, parseAddress } from "../lib/address.ts";
+import { addConnectionOptions, type ConnectionSettings } from "../cli/connection-options.ts";
 import { DISTRIBUTIONS, type Distribution } from "./distribution.ts";
+import { BENCH, type DriverOptions, type LoadProgram } from "./program.ts";
 import { WORKLOADS, type WorkloadName } from "./workload.ts";
 
 /** The checked arguments. */
-export interface LoadOptions {
-  readonly addresses: readonly Address[];
-  readonly protocol: "binary" | "resp" | "etcd";
+export interface LoadOptions extends DriverOptions {
+  readonly connection: ConnectionSettings;
+  readonly protocol: string;
   readonly workload: WorkloadName;
   readonly clients: number;
   readonly seconds: number;
@@ -18,29 +19,24 @@ export interface LoadOptions {
   readonly distribution: Distribution | undefined;
   /** Operations per second, or `undefined` for a closed loop. */
   readonly rate: number | undefined;
-  /** Connections per node for the binary protocol, in total for the others. */
-  readonly connections: number;
   readonly seed: number;
   /** Whether all keys are written before the measurement. */
   readonly loadKeys: boolean;
   readonly json: boolean;
-  /** The name of a keyspace; `undefined`: the default one. */
-  readonly keyspace: string | undefined;
-  readonly level: QuorumLevel | undefined;
-  /** The file with the authority of the nodes' certificates; `undefined`: no TLS. */
-  readonly tlsCa: string | undefined;
+  readonly keyPrefix: string;
 }
 
 /** A request id has 16 bits for the client's number. */
 export const CLIENTS_MAX = 65_536;
+const KEY_PREFIX_BYTES_MAX = 1024;
 const KEYS_MAX = 50_000_000;
 const VALUE_BYTES_MAX = 8 * 1024 * 1024;
 
 /**
  * Parses the arguments. Throws `CommanderError` after it has printed the problem or the help. The help has exit code 0.
  */
-export function parseOptions(args: readonly string[]): LoadOptions {
-  const command = createCommand();
+export function parseOptions(args: readonly string[], program: LoadProgram = BENCH): LoadOptions {
+  const command = benchCommand(program);
   command.parse([...args], { from: "user" });
   const raw = command.opts<RawOptions>();
   if (raw.protocol === "resp" && raw.workload === "stale-get") {
@@ -52,8 +48,19 @@ export function parseOptions(args: readonly string[]): LoadOptions {
   if (raw.protocol === "etcd" && raw.workload === "e") {
     command.error("error: --protocol etcd has no scans, so it can't run workload e");
   }
+  if (raw.protocol === "etcd" && (raw.keyPrefix !== "" || raw.user !== undefined)) {
+    command.error("error: --protocol etcd supports neither --key-prefix nor --user");
+  }
+  if (raw.protocol !== "binary" && (raw.keyspace ?? raw.consistency) !== undefined) {
+    command.error("error: --keyspace and --consistency need --protocol binary");
+  }
+  if (raw.keyPrefix === "" && raw.addr === undefined) {
+    command.error(
+      "error: without a --key-prefix the load may overwrite existing keys, so --addr is required",
+    );
+  }
   return {
-    addresses: raw.addr,
+    connection: raw,
     protocol: raw.protocol,
     workload: raw.workload,
     clients: raw.clients,
@@ -69,7 +76,7 @@ export function parseOptions(args: readonly string[]): LoadOptions {
     json: raw.json ?? false,
     keyspace: raw.keyspace,
     level: raw.consistency,
-    tlsCa: raw.tlsCa,
+    keyPrefix: raw.keyPrefix,
   };
 }
 
@@ -81,9 +88,8 @@ function defaultConnections({ protocol, clients }: RawOptions): number {
   return protocol === "etcd" ? Math.min(clients, ETCD_CONNECTIONS) : 1;
 }
 
-interface RawOptions {
-  readonly addr: Address[];
-  readonly protocol: "binary" | "resp" | "etcd";
+interface RawOptions extends ConnectionSettings {
+  readonly protocol: string;
   readonly workload: WorkloadName;
   readonly clients: number;
   readonly seconds: number;
@@ -97,19 +103,21 @@ interface RawOptions {
   readonly loadKeys?: boolean;
   readonly preload: boolean;
   readonly json?: boolean;
-  readonly keyspace?: string;
   readonly consistency?: QuorumLevel;
-  readonly tlsCa?: string;
+  readonly keyPrefix: string;
 }
 
-function createCommand(): Command {
-  return new Command("load")
-    .description("Put a load on Flotilla, on any server with the Redis protocol, or on etcd, and measure it.")
+export function benchCommand({ name, drivers, keyPrefix }: LoadProgram = BENCH): Command {
+  return addConnectionOptions(new Command(name))
+    .description(
+      "Measures the throughput and latency of a running cluster. Writes only keys that begin with --key-prefix, and leaves them there.",
+    )
+    .helpOption("-h, --help", "print this help")
+    .addHelpText("after", examples(name))
     .exitOverride()
     .allowExcessArguments(false)
-    .requiredOption("--addr <host:port,...>", "addresses of some nodes", addresses)
     .addOption(
-      new Option("--protocol <name>", "wire protocol").choices(["binary", "resp", "etcd"]).default("binary"),
+      new Option("--protocol <name>", "wire protocol").choices(Object.keys(drivers)).default("binary"),
     )
     .addOption(
       new Option("--workload <name>", "operations of the clients; a to f are those of YCSB")
@@ -120,6 +128,7 @@ function createCommand(): Command {
     .option("--seconds <s>", "measured time", number(0.1, 86_400), 10)
     .option("--warmup <s>", "time before the measurement starts", number(0, 3600), 1)
     .option("--keys <n>", "number of keys", whole(1, KEYS_MAX), 100_000)
+    .option("--key-prefix <text>", "prefix of all keys", parseKeyPrefix, keyPrefix)
     .option("--value-bytes <n>", "size of a value", whole(0, VALUE_BYTES_MAX), 100)
     .addOption(
       new Option("--distribution <name>", "which keys (default: the workload's own)").choices(DISTRIBUTIONS),
@@ -131,29 +140,34 @@ function createCommand(): Command {
     )
     .option(
       "--connections <n>",
-      "binary: per node (default 1); resp: in total (default: one per client); etcd: in total (default 8)",
+      "binary: per node (default 1); resp: in total (default: one per client)",
       whole(1, CLIENTS_MAX),
     )
     .option("--seed <n>", "seed of all randomness", whole(0, 0xffff_ffff), 1)
     .option("--load-keys", "write every key first (automatic for all workloads but put)")
     .option("--no-preload", "do not write the keys first")
-    .option("--tls-ca <file>", "use TLS, and trust this authority")
-    .option("--keyspace <name>", "binary: keys of this keyspace")
     .addOption(
       new Option(
         "--consistency <level>",
         "leaderless keyspaces: how many replicas answer each request (default: as the keyspace says)",
       ).choices(["one", "quorum", "all"]),
     )
-    .option("--json", "print a JSON object as the last line");
+    .option("--json", "print the result as one line of JSON");
 }
 
-function addresses(text: string): Address[] {
-  return text.split(",").map((part) => {
-    const address = parseAddress(part);
-    if (address === undefined) throw new InvalidArgumentError(`${JSON.stringify(part)} is not host:port.`);
-    return address;
-  });
+const examples = (name: string): string => `
+Examples:
+  ${name} --addr 127.0.0.1:7001
+      64 clients write for 10 seconds
+  ${name} --addr 127.0.0.1:7001 --workload b --rate 5000
+      latency at 5,000 operations per second, 95% of them reads
+
+Exit codes: 0 measured, 1 no operation succeeded, 2 bad usage.
+`;
+
+function parseKeyPrefix(text: string): string {
+  if (Buffer.byteLength(text) <= KEY_PREFIX_BYTES_MAX) return text;
+  throw new InvalidArgumentError(`Expected at most ${KEY_PREFIX_BYTES_MAX} bytes.`);
 }
 
 function number(min: number, max: number): (text: string) => number {

@@ -1,3 +1,4 @@
+import { escapeControls } from "../lib/printable-text.ts";
 import type { ResendCounts } from "./driver.ts";
 import type { LoadOptions } from "./options.ts";
 import type { Interval, Summary } from "./recorder.ts";
@@ -50,11 +51,14 @@ export function textReport(
       `  ${grouped(retries)} retries after temporary errors`,
     );
   }
-  lines.push(`  ${grouped(summary.errors)} errors`);
-  for (const [name, { count, example }] of summary.errorKinds) {
-    lines.push(`    ${name}: ${grouped(count)}, the first: ${example}`);
-  }
-  return lines.join("\n");
+  return [...lines, `  ${grouped(summary.errors)} errors`, ...errorLines(summary)].join("\n");
+}
+
+/** One line for each kind of error. */
+export function errorLines({ errorKinds }: Summary): string[] {
+  return [...errorKinds].map(([name, { count, example }]) =>
+    escapeControls(`    ${name}: ${grouped(count)}, the first: ${example}`),
+  );
 }
 
 /** A line about the last second, `elapsedSeconds` after the start. */
@@ -68,7 +72,7 @@ function ms(value: number): string {
   return `${value.toFixed(3)} ms`;
 }
 
-function grouped(value: number): string {
+export function grouped(value: number): string {
   return Math.round(value).toLocaleString("en-US");
 }
 

@@ -20,12 +20,19 @@ import { RespParser, type RespReplies } from "./resp-parser.ts";
 /** Sends GET and SET over RESP. Replies arrive in the order of the requests, so each connection has a queue of client numbers. */
 export class RespDriver extends ConnectionsDriver {
   constructor(parts: ConnectionsDriverParts) {
-    const templates = { get: template("GET"), sets: parts.values.map((value) => template("SET", value)) };
+    const { keyPrefix = new Uint8Array(), login, values } = parts;
+    const key = Buffer.concat([keyPrefix, new Uint8Array(KEY_BYTES)]);
+    const templates = {
+      auth: login && encode("AUTH", utf8(login.user), login.password),
+      get: template("GET", key),
+      sets: values.map((value) => template("SET", key, value)),
+    };
     super(parts, (address) => new RespConnection(parts, address, templates));
   }
 }
 
 interface Templates {
+  readonly auth: Uint8Array | undefined;
   readonly get: Template;
   readonly sets: readonly Template[];
 }
@@ -36,11 +43,18 @@ interface Template {
   readonly keyAt: number;
 }
 
-function template(command: "GET" | "SET", value?: Uint8Array): Template {
-  const head = `*${value === undefined ? 2 : 3}\r\n$3\r\n${command}\r\n$${KEY_BYTES}\r\n`;
-  const tail = value === undefined ? "" : `\r\n$${value.length}\r\n`;
-  const parts = [utf8(head), new Uint8Array(KEY_BYTES), utf8(tail), value ?? new Uint8Array(0), utf8("\r\n")];
-  return { bytes: Buffer.concat(parts), keyAt: head.length };
+const CRLF = utf8("\r\n");
+
+function template(command: string, key: Uint8Array, ...rest: Uint8Array[]): Template {
+  return {
+    bytes: encode(command, key, ...rest),
+    keyAt: encode(command, key).length - CRLF.length - KEY_BYTES,
+  };
+}
+
+function encode(command: string, ...args: Uint8Array[]): Uint8Array {
+  const words = [utf8(command), ...args].flatMap((word) => [utf8(`$${word.length}\r\n`), word, CRLF]);
+  return Buffer.concat([utf8(`*${args.length + 1}\r\n`), ...words]);
 }
 
 class RespConnection implements DriverConnection, ConnectionHandler, RespReplies {
@@ -108,9 +122,20 @@ class RespConnection implements DriverConnection, ConnectionHandler, RespReplies
     this.#abandon("TIMEOUT", `no reply from ${this.#remote} in ${this.#timeoutMs} ms`);
   }
 
-  opened(): void {
-    this.#isOpen = true;
+  opened(connection: Connection): void {
     this.#parser = new RespParser();
+    if (this.#templates.auth === undefined) this.#ready();
+    else connection.send(this.#templates.auth);
+  }
+
+  /** Receives the reply to AUTH. */
+  readonly #login: RespReplies = {
+    answered: () => this.#ready(),
+    refused: (error) => this.#abandon("UNAUTHENTICATED", `${this.#remote}: ${error}`),
+  };
+
+  #ready(): void {
+    this.#isOpen = true;
     this.#firstOpen?.resolve();
     this.#firstOpen = undefined;
     if (this.#writer.length > 0) this.#flush();
@@ -119,7 +144,7 @@ class RespConnection implements DriverConnection, ConnectionHandler, RespReplies
   received(_connection: Connection, bytes: Uint8Array): void {
     this.#nowMs = this.#clock.nowMs();
     try {
-      this.#parser.push(bytes, this);
+      this.#parser.push(bytes, this.#isOpen ? this : this.#login);
     } catch (error) {
       this.#abandon("PROTOCOL", `${this.#remote}: ${(error as Error).message}`);
     }
@@ -131,7 +156,9 @@ class RespConnection implements DriverConnection, ConnectionHandler, RespReplies
     this.#connection = undefined;
     if (this.#stopped) return;
     if (this.#firstOpen !== undefined) {
-      this.#firstOpen.reject(error ?? new Error(`${this.#remote} closed the connection at once`));
+      this.#firstOpen.reject(
+        error ?? new Error(this.#reason?.message ?? `${this.#remote} closed the connection at once`),
+      );
       return;
     }
     const why = this.#reason ?? {

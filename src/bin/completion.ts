@@ -1,5 +1,6 @@
 /** `flotilla completion`: prints a script that completes the commands in a shell. */
 import type { Command } from "commander";
+import { benchCommand } from "../bench/options.ts";
 import { completionScript, SHELLS } from "../cli/completion.ts";
 import { addConnectionOptions } from "../cli/connection-options.ts";
 import { newCommand } from "../node/command-line/command-line.ts";
@@ -26,6 +27,7 @@ if (shell === undefined) {
     completionScript(shell, optionsOf(globals), {
       start: optionsOf(clusterCommand("start")),
       node: optionsOf(nodeCommand("node")),
+      bench: optionsOf(benchCommand()),
       engine: engineCommand("engine").commands.flatMap(optionsOf),
       repl: optionsOf(addConnectionOptions(newCommand("repl", "", ""))),
     }),

@@ -7,6 +7,7 @@ const PROGRAMS: Readonly<Record<string, () => Promise<unknown>>> = {
   start: () => import("./cluster.ts"),
   node: () => import("./node.ts"),
   repl: () => import("./repl.ts"),
+  bench: () => import("./bench.ts"),
   engine: () => import("./engine.ts"),
   certs: () => import("./certs.ts"),
   completion: () => import("./completion.ts"),

@@ -13,6 +13,7 @@ export const PROGRAMS: readonly Program[] = [
   { name: "start", alias: "cluster", summary: "run a cluster on this machine" },
   { name: "node", summary: "run one node" },
   { name: "repl", summary: "open a prompt for the commands below" },
+  { name: "bench", summary: "measure the throughput and latency of a cluster" },
   {
     name: "engine",
     arguments: "<action>",
