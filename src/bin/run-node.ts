@@ -34,7 +34,7 @@ const standardOutput = new LineOutput(1);
 const standardError = new LineOutput(2);
 
 export async function runNode(argv: readonly string[], requests: StopRequests): Promise<void> {
-  const parsed = parseNodeConfig(argv, knownIn, commandPrefix("node", process.env));
+  const parsed = parseNodeConfig(argv, knownIn, commandPrefix("node", process.env), process.env);
   if (parsed.kind === "stop") {
     if (parsed.exitCode === EXIT_CODES.stopped) print(parsed.text);
     else complain(parsed.text);
@@ -44,6 +44,7 @@ export async function runNode(argv: readonly string[], requests: StopRequests): 
   process.umask(process.umask() | 0o027);
   const { config, asJson } = parsed;
   const log = consoleLog(config.logLevel, (line) => standardError.write(line));
+  for (const warning of parsed.warnings) log.warn(warning);
   process.on("uncaughtException", (error) => die(log, error));
   process.on("unhandledRejection", (reason) => die(log, reason));
   if (parsed.stopWithStdin) requests.followStandardInput();

@@ -8,12 +8,14 @@ import { type EXIT_OK, type EXIT_USAGE, newCommand, parseOptions, Stop } from ".
 import { httpConfigOf } from "./http-arguments.ts";
 import { securityOf } from "./security-arguments.ts";
 import { addSettingFlags, Settings } from "./setting-flags.ts";
+import type { Variables } from "./settings-variables.ts";
 
 /** `stop`: print `text` (the help, the version, or an error) and exit with `exitCode`. */
 export type ParsedArguments =
   | {
       readonly kind: "run";
       readonly config: NodeConfig;
+      readonly warnings: readonly string[];
       readonly stopWithStdin: boolean;
       /** Print JSON to standard output. */
       readonly asJson: boolean;
@@ -34,14 +36,27 @@ export function parseNodeConfig(
   argv: readonly string[],
   knownIn: (directory: string) => KnownNode | undefined = () => undefined,
   name = "flotilla node",
+  variables: Variables = {},
 ): ParsedArguments {
+  let settings: Settings | undefined;
   try {
     const flags = parseOptions<Flags>(nodeCommand(name), argv);
-    const config = configOf(new Settings(flags, flags.config), knownIn);
-    return { kind: "run", config, stopWithStdin: flags.stopWithStdin === true, asJson: flags.json === true };
+    settings = new Settings(flags, flags.config, variables);
+    const config = configOf(settings, knownIn);
+    return {
+      kind: "run",
+      config,
+      warnings: settings.warnings,
+      stopWithStdin: flags.stopWithStdin === true,
+      asJson: flags.json === true,
+    };
   } catch (error) {
-    if (error instanceof Stop) return { kind: "stop", text: error.message, exitCode: error.exitCode };
-    throw error;
+    if (!(error instanceof Stop)) throw error;
+    return {
+      kind: "stop",
+      text: settings?.withVariableNames(error.message) ?? error.message,
+      exitCode: error.exitCode,
+    };
   }
 }
 
@@ -71,6 +86,9 @@ Examples:
         id = "n1"
         port = 7001
         peers = "n1=10.0.0.1:7001,n2=10.0.0.2:7001,n3=10.0.0.3:7001"
+
+Each setting has an environment variable: FLOTILLA_NODE_LOG_LEVEL is --log-level.
+Flags override variables, and variables override the file.
 
 Exit codes: 0 stopped as asked, 1 could not start, 2 bad usage, 3 removed from its cluster, 70 a bug, 74 a disk that can no longer be trusted.
 `;

@@ -1,4 +1,4 @@
-/** The table of settings as flags of a command, and as keys of a configuration file. */
+/** The table of settings as flags of a command, environment variables and keys of a configuration file. */
 import { Command } from "commander";
 import {
   NODE_SETTINGS,
@@ -15,6 +15,7 @@ import {
 } from "../../settings/timings.ts";
 import { Stop } from "./command-line.ts";
 import { readSettingsFile } from "./settings-file.ts";
+import { readSettingsVariables, type Variables, variableOf } from "./settings-variables.ts";
 
 /** Adds a flag for each of these settings. */
 export function addSettingFlags(command: Command, keys: readonly SettingKey[] = allSettings()): Command {
@@ -47,23 +48,35 @@ export function allSettings(): readonly SettingKey[] {
   return Object.keys(NODE_SETTINGS) as SettingKey[];
 }
 
-/** The settings that flags and a configuration file set. Flags win. */
+/** The settings of a node. A flag overrides a variable, and a variable overrides the configuration file. */
 export class Settings {
+  /** About ignored variables. */
+  readonly warnings: readonly string[];
   readonly #flags: SettingTexts;
+  readonly #variables: SettingTexts;
   readonly #path: string | undefined;
   readonly #file: SettingTexts;
 
-  /** Throws `Stop` if the file at `path` can't be read, or has an unknown key. */
-  constructor(flags: SettingTexts, path?: string) {
+  /** Throws `Stop` if the file at `path` can't be read, a key is unknown, or a variable is misspelled. */
+  constructor(flags: SettingTexts, path?: string, variables: Variables = {}) {
     this.#flags = flags;
-    this.#path = path;
+    const command = addSettingFlags(new Command()).option("--config <file>");
+    const { options, warnings } = readSettingsVariables<SettingTexts & { config?: string }>(
+      variables,
+      command,
+    );
+    this.warnings = warnings;
+    this.#variables = options;
+    this.#path = path ?? options.config;
     this.#file =
-      path === undefined ? {} : readSettingsFile<SettingTexts>(path, addSettingFlags(new Command()));
+      this.#path === undefined
+        ? {}
+        : readSettingsFile<SettingTexts>(this.#path, addSettingFlags(new Command()));
   }
 
   /** `undefined`: not set. Throws `Stop` for an invalid value. */
   get<Key extends SettingKey>(key: Key): SettingValue<Key> | undefined {
-    const text = this.#flags[key] ?? this.#file[key];
+    const text = this.#flags[key] ?? this.#variables[key] ?? this.#file[key];
     if (text === undefined) return undefined;
     try {
       // The value of a switch is a boolean.
@@ -79,10 +92,20 @@ export class Settings {
     return this.get(key) ?? (NODE_SETTINGS[key].default as SettingValue<Key>);
   }
 
-  /** What messages call the setting: `--port`, or `port in node.toml`. */
+  /** What messages call the setting: `--port`, `FLOTILLA_NODE_PORT` or `port in node.toml`. */
   nameOf(key: SettingKey): string {
-    const isFromFile = this.#flags[key] === undefined && this.#file[key] !== undefined;
-    return isFromFile ? `${flagOf(key)} in ${this.#path}` : `--${flagOf(key)}`;
+    const flag = flagOf(key);
+    if (this.#flags[key] !== undefined) return `--${flag}`;
+    if (this.#variables[key] !== undefined) return variableOf(flag);
+    return this.#file[key] === undefined ? `--${flag}` : `${flag} in ${this.#path}`;
+  }
+
+  /** Replaces the flags in a message by the variables that set them. */
+  withVariableNames(message: string): string {
+    return message.replace(/--([a-z-]+)/g, (text, flag: string) => {
+      const key = allSettings().find((each) => flagOf(each) === flag);
+      return key === undefined || this.#variables[key] === undefined ? text : this.nameOf(key);
+    });
   }
 
   /** All timings. Throws `Stop` if they contradict each other. */

@@ -1,0 +1,80 @@
+/** Reads the settings of a node from environment variables: `FLOTILLA_NODE_LOG_LEVEL` is `--log-level`. */
+import type { Command, Option } from "commander";
+import { escapeControls } from "../../lib/printable-text.ts";
+import { parseOptions, Stop } from "./command-line.ts";
+
+export type Variables = Readonly<Record<string, string | undefined>>;
+
+const PREFIX = "FLOTILLA_NODE_";
+/** Kubernetes sets these for each service whose name begins with `flotilla-node`. */
+const SERVICE_NAME = /_SERVICE_(HOST|PORT(_\w+)?)$|_PORT_\d+_(TCP|UDP|SCTP)(_PROTO|_PORT|_ADDR)?$/;
+const SERVICE_URL = /^(tcp|udp|sctp):\/\//;
+
+/** Variables of the client commands that share a name with a setting. */
+const CLIENT_VARIABLE = /^FLOTILLA_TLS_(CA|CERT|KEY)$/;
+
+/**
+ * Parses the variables as if they were flags of `command`. An empty variable counts as unset. Throws `Stop` for a misspelled name.
+ * Other unknown names may belong to the user's scripts, so they cause only warnings.
+ */
+export function readSettingsVariables<Options extends object>(
+  variables: Variables,
+  command: Command,
+): { readonly options: Options; readonly warnings: readonly string[] } {
+  const args: string[] = [];
+  const warnings: string[] = [];
+  for (const [name, value = ""] of Object.entries(variables)) {
+    const flag = /^FLOTILLA_(?:NODE_)?(\w+)$/.exec(name)?.[1]?.toLowerCase().replaceAll("_", "-");
+    if (flag === undefined || value === "" || isServiceLink(name, value) || CLIENT_VARIABLE.test(name))
+      continue;
+    const option = optionOf(command, flag);
+    if (!isSettingVariable(name)) {
+      if (option !== undefined)
+        warnings.push(`ignoring the variable ${name}; did you mean ${variableOf(flag)}?`);
+    } else if (option === undefined) {
+      rejectMisspelling(name, flag, command);
+      warnings.push(`ignoring the unknown variable ${name}`);
+    } else if (option.required) args.push(`--${flag}`, value);
+    else if (parseSwitch(name, value)) args.push(`--${flag}`);
+    else if (optionOf(command, `no-${flag}`) !== undefined) args.push(`--no-${flag}`);
+  }
+  return { options: parseOptions<Options>(command, args), warnings };
+}
+
+/** The variable for a flag without its dashes. */
+export function variableOf(flag: string): string {
+  return PREFIX + flag.toUpperCase().replaceAll("-", "_");
+}
+
+export function isSettingVariable(name: string): boolean {
+  return name.startsWith(PREFIX);
+}
+
+function isServiceLink(name: string, value: string): boolean {
+  return SERVICE_NAME.test(name) || (name.endsWith("_PORT") && SERVICE_URL.test(value));
+}
+
+function optionOf(command: Command, flag: string): Option | undefined {
+  return command.options.find(({ long }) => long === `--${flag}`);
+}
+
+function parseSwitch(name: string, value: string): boolean {
+  if (/^(true|1|yes|on)$/i.test(value)) return true;
+  if (/^(false|0|no|off)$/i.test(value)) return false;
+  throw new Stop(`${name} must be true or false, found "${escapeControls(value)}"`);
+}
+
+/** Commander offers its spelling suggestions only in the error for an unknown flag. */
+function rejectMisspelling(name: string, flag: string, command: Command): void {
+  // Short names such as IP and PID resemble ID by chance.
+  if (flag.length <= 3) return;
+  try {
+    parseOptions(command.helpOption(false), [`--${flag}`]);
+  } catch (error) {
+    const [hint] = /did you mean .*/.exec((error as Stop).message) ?? [];
+    if (hint === undefined) return;
+    throw new Stop(
+      `unknown variable ${name}; ${hint.replace(/--([\w-]+)/g, (_, similar: string) => variableOf(similar))}`,
+    );
+  }
+}
