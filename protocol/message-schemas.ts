@@ -332,6 +332,7 @@ export const helloSchema: Schema<PeerHello> = record<PeerHello>({
   starts: optional(record<Starts>({ count: number, runIds: list(text) })),
   to: optional(node),
   takesTls: optional(boolean),
+  httpOrigin: optional(text),
   requires: optional(list(text)),
   challenge: optional(text),
   proof: optional(text),

@@ -161,6 +161,8 @@ export interface PeerHello {
   readonly to?: NodeId;
   /** Whether the node takes TLS connections. */
   readonly takesTls?: boolean;
+  /** `scheme://host:port` to which HTTP clients can be redirected. */
+  readonly httpOrigin?: string;
   /** The requirements that the node enforces: `auth`, `tls`. Missing before 0.3.0. */
   readonly requires?: readonly string[];
   /** Hexadecimal, from a connecting node that knows the cluster's secret: the other node answers it with its own challenge. */

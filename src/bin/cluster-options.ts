@@ -17,6 +17,8 @@ export interface ClusterOptions {
   readonly nodes: number | undefined;
   readonly host: string | undefined;
   readonly port: number | undefined;
+  /** The HTTP port of the first node, if given. */
+  readonly httpPort: number | undefined;
   readonly data: string;
   readonly stopWithStdin: boolean;
   /** Print JSON to standard output. */
@@ -33,7 +35,7 @@ const examples = (name: string): string => `
 Examples:
   ${name}
       three nodes on ports ${DEFAULT_PORT}-${DEFAULT_PORT + 2}, data in ./data/n1, ./data/n2, ./data/n3
-  ${name} --nodes 5 --port 8001 --data /tmp/five
+  ${name} --nodes 5 --port 7101 --data /tmp/five
 `;
 
 /** These settings differ between the nodes, or `bun run cluster` has a flag of its own for them. */
@@ -70,10 +72,14 @@ export function clusterCommand(name: string): Command {
         "--port <port>",
         `port of the first node; the others use the ports after it (default: ${DEFAULT_PORT}, later the ports that they had)`,
       )
-      .option("--data <directory>", "has a data directory for each node", "./data")
+      .option(
+        "--http-port <port>",
+        "HTTP port of the first node (default: each node's port + 1000 or the next free one, on loopback only)",
+      )
+      .option("--data <directory>", "parent of the nodes' data directories", "./data")
       .option(
         "--certs <directory>",
-        `has a certificate for each node, made by ${ownCommand("certs", [], process.env)}: they take TLS connections`,
+        `directory with a certificate for each node, created by ${ownCommand("certs", [], process.env)}; enables TLS`,
       )
       .option("--host <host>", `address that all nodes listen on (default: ${DEFAULT_HOST})`)
       .option("--log-level <level>", `least important messages to show: ${LOG_LEVELS.join(", ")}`, "warn")
@@ -107,6 +113,7 @@ export function parseClusterOptions(argv: readonly string[]): ClusterOptions {
     nodes,
     host: flags.host,
     port: numberOption("--port", flags.port, portMax),
+    httpPort: numberOption("--http-port", flags.httpPort, portMax),
     data: flags.data,
     stopWithStdin: flags.stopWithStdin === true,
     asJson: flags.json === true,

@@ -5,9 +5,11 @@ import { join } from "node:path";
 import { FileError } from "../env/env.ts";
 import { attempt } from "../env/file-errors.ts";
 import { formatAddress } from "../lib/address.ts";
+import { fromUtf8 } from "../lib/bytes.ts";
 import { commandPrefix } from "../lib/own-command.ts";
 import { newCommand, parseOptions, Stop } from "../node/command-line/command-line.ts";
 import { DEFAULT_HOST, DEFAULT_PORT } from "../settings/config.ts";
+import { isFree } from "./free-ports.ts";
 import { runRepl } from "./run-repl.ts";
 import { selfCommand } from "./self.ts";
 
@@ -50,15 +52,16 @@ async function main(): Promise<number> {
   }
   if (process.stdin.isTTY === true) process.stdout.write("Starting a cluster of three nodes...\n");
   // It prints one line when it is ready.
-  const { done } = await cluster.stdout.getReader().read();
+  const { done, value: ready } = await cluster.stdout.getReader().read();
   if (done) {
     process.stderr.write(`the cluster could not start:\n${readFileSync(log, "utf8")}`);
     await stop();
     return 1;
   }
   if (process.stdin.isTTY === true) {
+    const { http } = JSON.parse(fromUtf8(ready)).nodes[0];
     process.stdout.write(
-      `It serves on ${DEFAULT_HOST}, ports ${port} to ${port + NODES - 1}, until you leave.\nTry: put greeting hello, get greeting, status\n`,
+      `It serves on ${DEFAULT_HOST}, ports ${port} to ${port + NODES - 1}, until you leave.\nHTTP API: ${http}\nTry: put greeting hello, get greeting, status\n`,
     );
   }
   try {
@@ -74,15 +77,6 @@ function freePort(from: number): number {
     if (Array.from({ length: NODES }, (_, node) => first + node).every(isFree)) return first;
   }
   throw new Stop("no free ports were found");
-}
-
-function isFree(port: number): boolean {
-  try {
-    Bun.listen({ hostname: DEFAULT_HOST, port, socket: { data() {} } }).stop(true);
-    return true;
-  } catch {
-    return false;
-  }
 }
 
 try {

@@ -20,8 +20,9 @@ import { adviceOn } from "../node/command-line/advice.ts";
 import { Stop } from "../node/command-line/command-line.ts";
 import { howToConnect } from "../node/command-line/how-to-connect.ts";
 import { EXIT_CODES } from "../node/exit-codes.ts";
+import { type HttpNode, withHttpPorts } from "./cluster-http.ts";
 import { type ClusterOptions, parseClusterOptions } from "./cluster-options.ts";
-import { type PlannedNode, planNodes } from "./cluster-plan.ts";
+import { planNodes } from "./cluster-plan.ts";
 import { shareSecret } from "./cluster-secret.ts";
 import { selfCommand } from "./self.ts";
 
@@ -32,6 +33,7 @@ const STOP_NOTICE_MS = 1_500;
 interface RunningNode {
   readonly id: string;
   readonly address: string;
+  readonly httpAddress: string;
   readonly directory: string;
   /** The arguments of `bun run node` that start it. */
   readonly args: readonly string[];
@@ -67,7 +69,7 @@ export function runCluster(argv: readonly string[], requests: StopRequests): () 
   };
 }
 
-function prepareNodes(): readonly PlannedNode[] {
+function prepareNodes(): readonly HttpNode[] {
   try {
     const failure = `cannot use the data directory ${options.data}`;
     attempt(failure, () => mkdirSync(options.data, { recursive: true }));
@@ -75,7 +77,7 @@ function prepareNodes(): readonly PlannedNode[] {
     const planned = planNodes(options, complain);
     if (options.certs === undefined)
       attempt(failure, () => shareSecret(planned.map(({ directory }) => directory)));
-    return planned;
+    return withHttpPorts(planned, options.httpPort);
   } catch (error) {
     if (!(error instanceof FileError)) throw error;
     complain(error.message);
@@ -103,7 +105,7 @@ function readOptions(argv: readonly string[]): ClusterOptions {
   }
 }
 
-function startNode({ id, address, directory, args }: PlannedNode): RunningNode {
+function startNode({ id, address, httpAddress, directory, args }: HttpNode): RunningNode {
   const child = Bun.spawn([...selfCommand("node"), ...args, "--stop-with-stdin"], {
     stdin: "pipe",
     stdout: "pipe",
@@ -114,6 +116,7 @@ function startNode({ id, address, directory, args }: PlannedNode): RunningNode {
   const node: RunningNode = {
     id,
     address,
+    httpAddress,
     directory,
     args,
     process: child,
@@ -143,7 +146,12 @@ function announceWhenReady(): void {
   announced = true;
   const count = alive.length === nodes.length ? `${nodes.length}` : `${alive.length} of ${nodes.length}`;
   if (options.asJson) {
-    const started = alive.map(({ id, address, process: { pid } }) => ({ id, address, pid }));
+    const started = alive.map((node) => ({
+      id: node.id,
+      address: node.address,
+      pid: node.process.pid,
+      http: httpUrlOf(node),
+    }));
     say(JSON.stringify({ event: "ready", nodes: started }));
     return;
   }
@@ -153,6 +161,12 @@ function announceWhenReady(): void {
     `${count} node${nodes.length === 1 ? " serves" : "s serve"} on ${addressesOf(nodes)} (${processes}); ` +
       `connect with: ${howToConnect(alive[0]!.address, ca)}; Ctrl-C stops`,
   );
+  say(`HTTP API: ${alive.map(httpUrlOf).join(", ")}`);
+}
+
+function httpUrlOf({ directory, httpAddress }: RunningNode): string {
+  const hasCertificate = knownNodeIn(bunFileSystem(), directory)?.security?.tls !== undefined;
+  return `${hasCertificate ? "https" : "http"}://${httpAddress}`;
 }
 
 /** `127.0.0.1:7001-7003` if the ports follow each other. */

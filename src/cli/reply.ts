@@ -1,6 +1,7 @@
 /** What a command answers: as text for people, as JSON for programs, or as plain bytes. */
 
 import type { KeyValue } from "../../protocol/messages.ts";
+import { bytesAsJson } from "../lib/json-bytes.ts";
 import { quoteWithin, wrapped } from "./layout.ts";
 import type { Look } from "./look.ts";
 import { quote, quoteIfNeeded } from "./quoting.ts";
@@ -113,15 +114,4 @@ function entriesTable(entries: readonly KeyValue[], keysOnly: boolean, look: Loo
     table.push(keysOnly ? [keys[at]!] : [keys[at]!, quoteWithin(value, room)]);
   }
   return table.toString();
-}
-
-const strictUtf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
-
-/** Text where the bytes are UTF-8, else `{"base64": "..."}`. */
-export function bytesAsJson(bytes: Uint8Array): string | { readonly base64: string } {
-  try {
-    return strictUtf8.decode(bytes);
-  } catch {
-    return { base64: Buffer.from(bytes).toString("base64") };
-  }
 }

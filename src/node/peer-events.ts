@@ -6,9 +6,11 @@ import type { ClusterGossip } from "../cluster/cluster-gossip.ts";
 import type { PeerDirectory } from "../cluster/membership/peer-directory.ts";
 import type { Env } from "../env/env.ts";
 import type { Refusal } from "../peers/peers-dependencies.ts";
+import type { NodeConfig } from "../settings/config.ts";
 import { StartError } from "../settings/start-error.ts";
 import type { Components } from "./components.ts";
 import type { Enforcement } from "./enforcement.ts";
+import { httpOriginOf } from "./http-origin.ts";
 import type { NodeOptions } from "./node-options.ts";
 
 export const STARTING = errorResponse(
@@ -17,6 +19,7 @@ export const STARTING = errorResponse(
 );
 
 interface PeerEventsDependencies {
+  readonly config: NodeConfig;
   readonly env: Env;
   readonly options: NodeOptions;
   readonly runId: string;
@@ -71,11 +74,13 @@ export class PeerEvents implements PeerListener {
 
   hello(): PeerHello {
     const { membership, starts } = this.#node.components!;
+    const httpOrigin = httpOriginOf(this.#node.config);
     const hello = {
       ...membership.hello(),
       runId: this.#node.runId,
       starts: starts.own,
       requires: this.#node.enforcement.names,
+      ...(httpOrigin === undefined ? {} : { httpOrigin }),
     };
     return this.#node.env.transport.certificate === undefined ? hello : { ...hello, takesTls: true };
   }

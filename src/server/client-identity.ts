@@ -58,6 +58,12 @@ export class ClientIdentity {
     this.#become(this.#access.userOf(this.#connection));
   }
 
+  /** Acts for a user that the caller has authenticated. */
+  assume(user: string): void {
+    this.#isSettled = true;
+    this.#become(user);
+  }
+
   async logIn(user: string, password: Uint8Array): Promise<Login["kind"]> {
     this.isChecking = true;
     const login = await this.#access.authenticate(this.#connection.remote, user, password).finally(() => {

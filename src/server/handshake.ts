@@ -8,6 +8,7 @@ import {
 } from "../../protocol/preamble.ts";
 import type { Connection, Log } from "../env/env.ts";
 import { concatBytes, utf8 } from "../lib/bytes.ts";
+import { isHttpRequest, WRONG_PORT_RESPONSE } from "./http/wrong-port.ts";
 import type { ServerConnection } from "./server-connection.ts";
 
 /**
@@ -53,6 +54,11 @@ export class Handshake implements ServerConnection {
   received(bytes: Uint8Array): void {
     if (bytes.length === 0) return;
     const all = this.#bytes.length === 0 ? bytes : concatBytes([this.#bytes, bytes]);
+    if (isHttpRequest(all)) {
+      this.#connection.send(WRONG_PORT_RESPONSE);
+      this.#connection.finish();
+      return;
+    }
     if (this.#requiresTls && this.#connection.encryption === undefined) {
       if (all[0] === PREAMBLE_FIRST_BYTE) this.#refuse("UNAUTHENTICATED", ONLY_TLS);
       else this.#refuseRedis();

@@ -14,7 +14,7 @@ const FATAL_ERRORS = [
 ];
 
 /** The text of an exception may hold the data of other users, so only the log gets it. */
-const INTERNAL = errorResponse(
+export const INTERNAL = errorResponse(
   "INTERNAL",
   "the request failed because of an internal error; see the log of the node",
 );

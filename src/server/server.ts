@@ -17,6 +17,7 @@ import { assertServerLimits, type ServerLimits } from "./limits.ts";
 import type { NodeInfo } from "./node-info.ts";
 import type { RedirectMode } from "./redis/cluster/cluster-map.ts";
 import { answerOtherNode, concernsSubscriptions } from "./redis/cluster/other-nodes.ts";
+import type { RedisPreset } from "./redis/connection/redis-preset.ts";
 import type { KeyNotifications } from "./redis/pubsub/key-notifications.ts";
 import type { Subscriptions } from "./redis/pubsub/subscriptions.ts";
 import { RedisServer } from "./redis/redis.ts";
@@ -30,6 +31,8 @@ export interface Server {
   readonly connections: number;
   /** Answers a request of a client or of another node about the Redis clients of this node. */
   askRedisClients(request: RedisClients, sink: ReplySink, requestId: number): void;
+  /** Serves the Redis protocol on a connection in memory. The caller reports the connection's events. */
+  serveRedis(connection: Connection, preset: RedisPreset): ServerConnection;
   /** Looks now for connections that have to end, as it does all the time. */
   sweep(): void;
   /** To be told what happens to the keys that this node leads. */
@@ -146,6 +149,10 @@ class PortServer implements Server, ConnectionHandler, ProtocolAcceptor {
     if (concernsSubscriptions(request)) sink.reply(requestId, answerOtherNode(subscriptions, request));
     else if (request.subject === "keyEvents") keyNotifications.answer(request, sink, requestId);
     else monitors.answer(request, sink, requestId);
+  }
+
+  serveRedis(connection: Connection, preset: RedisPreset): ServerConnection {
+    return this.#redis.accept(connection, Number.POSITIVE_INFINITY, preset);
   }
 
   stop(): Promise<void> {

@@ -58,7 +58,7 @@ export const NODE_SETTINGS = {
   }),
   joinTokenFile: setting<string>({
     placeholder: "file",
-    help: "has the token for joining a cluster with users: see flotilla token --help",
+    help: "read the token for joining a cluster with users from this file: see flotilla token --help",
     parse: readSecret,
   }),
   supersedeStart: setting<number>({
@@ -112,7 +112,7 @@ export const NODE_SETTINGS = {
   }),
   virtualNodes: setting<number>({
     placeholder: "number",
-    help: "number of places that each node of a new cluster has on the hash ring",
+    help: "number of positions that each node of a new cluster has on the hash ring",
     default: DEFAULT_VIRTUAL_NODES,
     parse: numberFrom(1, VIRTUAL_NODES_MAX),
   }),
@@ -130,7 +130,7 @@ export const NODE_SETTINGS = {
   }),
   tlsCert: setting<string>({
     placeholder: "file",
-    help: "certificate of this node (PEM): its port then takes TLS connections as well as plain ones",
+    help: "certificate of this node (PEM): its port then accepts TLS connections as well as plain ones",
     parse: parseFile,
   }),
   tlsKey: setting<string>({
@@ -145,7 +145,7 @@ export const NODE_SETTINGS = {
   }),
   clusterSecretFile: setting<string>({
     placeholder: "file",
-    help: "has the cluster's secret, with which nodes without certificates prove their identity to each other",
+    help: "read the shared secret from this file; nodes without certificates authenticate each other with it",
     parse: parseFile,
   }),
   requireTls: setting<boolean>({

@@ -26,6 +26,8 @@ export interface ClusterSpec {
    * direction, so that pairs can be partitioned. `front`: each node has one proxy for all its clients and peers.
    */
   readonly proxies?: "direct" | "links" | "front";
+  /** Whether every node has an HTTP port. */
+  readonly http?: boolean;
   /** Additional flags of every node. */
   readonly flags?: readonly string[];
   /** By node id: the size of an in-memory file system for the data of this node alone. */
@@ -107,7 +109,9 @@ export class TestCluster {
 
   /** Prepares a cluster and starts its proxies, but no node. */
   static async prepare(spec: ClusterSpec): Promise<TestCluster> {
-    const ports = freePorts(spec.nodes ?? 3);
+    const count = spec.nodes ?? 3;
+    const ports = freePorts(spec.http ? 2 * count : count);
+    const httpPorts = ports.splice(count);
     const ids = ports.map((_, index) => `n${index + 1}`);
     const proxies = new Map<string, TcpProxy>();
     for (const [to, port] of ports.entries()) {
@@ -138,6 +142,7 @@ export class TestCluster {
         String(spec.shards ?? 8),
         ...(spec.flags ?? []),
       ];
+      if (spec.http) args.push("--http-port", String(httpPorts[index]));
       if (ids.length > 1 || spec.proxies !== undefined) args.push("--peers", peers.join(","));
       const disk = spec.diskBytes?.[id];
       const wrapper =

@@ -55,6 +55,11 @@ export class NodeProcess {
     return this.#arguments[this.#arguments.indexOf("--data") + 1]!;
   }
 
+  /** The value of `--http-port`. */
+  get httpPort(): number {
+    return Number(this.#arguments[this.#arguments.indexOf("--http-port") + 1]);
+  }
+
   /** The id of the running process. */
   get pid(): number {
     assert(this.#process !== undefined, `${this.id} is running`);

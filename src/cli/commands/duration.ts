@@ -1,20 +1,12 @@
 import { fromUtf8 } from "../../lib/bytes.ts";
+import { durationMs, UNITS_MS } from "../../lib/duration.ts";
 import { UsageError } from "../command.ts";
-
-const UNITS_MS: Readonly<Record<string, number>> = {
-  ms: 1,
-  s: 1000,
-  m: 60_000,
-  h: 3_600_000,
-  d: 86_400_000,
-};
 
 /** The milliseconds of `500ms`, `10s`, `1.5h`, `2d`. Throws `UsageError`; `what`: what the message calls it. */
 export function parseDuration(bytes: Uint8Array, what: string): number {
   const text = fromUtf8(bytes);
-  const [, number, unit] = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)$/.exec(text) ?? [];
-  const ms = Math.round(Number(number) * (UNITS_MS[unit ?? ""] ?? Number.NaN));
-  if (Number.isSafeInteger(ms) && ms >= 1) return ms;
+  const ms = durationMs(text);
+  if (ms !== undefined) return ms;
   throw new UsageError(`${what} is "${text}", which is not a time: write it as 500ms, 10s, 5m, 2h or 1d.`);
 }
 

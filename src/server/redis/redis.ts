@@ -15,6 +15,7 @@ import { ClusterMap, type RedirectMode } from "./cluster/cluster-map.ts";
 import { ClientPause } from "./connection/client-pause.ts";
 import { CommandGuard } from "./connection/command-guard.ts";
 import { RedisConnection, type RedisConnectionServer } from "./connection/redis-connection.ts";
+import type { RedisPreset } from "./connection/redis-preset.ts";
 import type { ConnectedClient, Traffic } from "./context.ts";
 import { CommandTimes } from "./diagnostics/command-times.ts";
 import { KeyCounts } from "./diagnostics/key-counts.ts";
@@ -101,8 +102,9 @@ export class RedisServer implements RedisConnectionServer {
   }
 
   /** `deadlineMs`: when the first complete command must have arrived, on the monotonic clock. */
-  accept(connection: Connection, deadlineMs: number): ServerConnection {
+  accept(connection: Connection, deadlineMs: number, preset?: RedisPreset): ServerConnection {
     const accepted = new RedisConnection(++this.#lastId, connection, this, this.#flushQueue, deadlineMs);
+    if (preset !== undefined) accepted.applyPreset(preset);
     this.#connections.set(accepted.id, accepted);
     return accepted.connection;
   }

@@ -49,6 +49,7 @@ import { ConflictTracker } from "./conflicts.ts";
 import { ListReply } from "./list-reply.ts";
 import type { WatchedKey } from "./queued-commands.ts";
 import { answerGet, GET } from "./quick-get.ts";
+import type { RedisPreset } from "./redis-preset.ts";
 import type { Transaction } from "./transaction.ts";
 
 /** What a connection needs from the server beyond what its commands do. */
@@ -137,6 +138,7 @@ export class RedisConnection implements ConnectionProtocol, ConnectedClient, Rep
   /** Messages that came meanwhile. */
   #pushes: Uint8Array[] = [];
   #pushedBytes = 0;
+  #alwaysForwards = false;
 
   constructor(
     id: number,
@@ -161,6 +163,14 @@ export class RedisConnection implements ConnectionProtocol, ConnectedClient, Rep
     this.#shapes = new Uint8Array(slots);
     this.#suppressed = new Uint8Array(slots);
     this.#conflicts = new ConflictTracker(slots);
+  }
+
+  applyPreset({ user, database, readsStale }: RedisPreset): void {
+    this.identity.assume(user);
+    this.database = database;
+    this.readsStale = readsStale;
+    this.protocolVersion = 3;
+    this.#alwaysForwards = true;
   }
 
   // What `BufferedConnection` needs.
@@ -644,7 +654,7 @@ export class RedisConnection implements ConnectionProtocol, ConnectedClient, Rep
 
   /** Answers a command that another node should serve. `false`: this node serves it. */
   #redirects(command: Command, args: Arguments): boolean {
-    if (this.identity.user === undefined) return false;
+    if (this.#alwaysForwards || this.identity.user === undefined) return false;
     // The slots of the keys say nothing about a colocated database: the node forwards its commands.
     if (this.database?.colocated) return false;
     const redirect = this.server.cluster.redirectOf(command, args, this.readsStale);

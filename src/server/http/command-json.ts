@@ -1,0 +1,77 @@
+/** Redis commands and replies as JSON. */
+import { RESP_ARGUMENTS_MAX } from "../../../protocol/limits.ts";
+import { fromUtf8, utf8 } from "../../lib/bytes.ts";
+import { bytesAsJson, bytesFromJson } from "../../lib/json-bytes.ts";
+import { Problem } from "./problem.ts";
+
+const CR = 0x0d;
+
+/** The arguments of the command in a request body. Throws `Problem`. */
+export function parseCommand(body: Uint8Array): readonly Uint8Array[] {
+  let items: unknown;
+  try {
+    items = JSON.parse(new TextDecoder("utf-8", { fatal: true }).decode(body));
+  } catch {
+    // The parser's message would quote the body, which may be large or contain a password.
+  }
+  if (!Array.isArray(items) || items.length === 0) {
+    throw new Problem("BAD_REQUEST", 'the body must be a command as a JSON array, such as ["INCR","visits"]');
+  }
+  if (items.length > RESP_ARGUMENTS_MAX) {
+    throw new Problem("TOO_LARGE", `a command may have at most ${RESP_ARGUMENTS_MAX} arguments`);
+  }
+  return items.map((item: unknown, index) => {
+    // The parser has rounded larger numbers.
+    const isNumber = typeof item === "number" && Math.abs(item) <= Number.MAX_SAFE_INTEGER;
+    const bytes = isNumber ? utf8(String(item)) : bytesFromJson(item);
+    if (bytes !== undefined) return bytes;
+    throw new Problem(
+      "BAD_REQUEST",
+      `item ${index} of the command must be a Unicode string, a number below 2^53 or {"base64":"..."}`,
+    );
+  });
+}
+
+/** Converts one complete RESP3 reply of this node. Numbers that JSON cannot represent exactly become strings. */
+export function replyAsJson(reply: Uint8Array): unknown {
+  let at = 0;
+  const take = (length: number): Uint8Array => {
+    const bytes = reply.subarray(at, at + length);
+    at += length + 2;
+    return bytes;
+  };
+  const next = (): unknown => {
+    const type = String.fromCharCode(reply[at++]!);
+    const line = fromUtf8(take(reply.indexOf(CR, at) - at));
+    const number = Number(line);
+    switch (type) {
+      case "+":
+      case "(":
+        return line;
+      case "-":
+        return { error: line };
+      case "_":
+        return null;
+      case "#":
+        return line === "t";
+      case ":":
+        return Number.isSafeInteger(number) ? number : line;
+      case ",":
+        return Number.isFinite(number) ? number : line;
+      case "$":
+        return bytesAsJson(take(number));
+      case "=":
+        return bytesAsJson(take(number).subarray("txt:".length));
+      case "*":
+      case "~":
+        return Array.from({ length: number }, next);
+      case "%": {
+        const pairs = Array.from({ length: number }, () => [next(), next()]);
+        return pairs.every(([key]) => typeof key === "string") ? Object.fromEntries(pairs) : pairs;
+      }
+      default:
+        throw new Error(`unexpected type "${type}" in a Redis reply`);
+    }
+  };
+  return next();
+}

@@ -1,0 +1,24 @@
+import type { NodeId } from "../../../protocol/ids.ts";
+import type { RequestHandler } from "../../../protocol/request-handler.ts";
+import type { Connection, Log } from "../../env/env.ts";
+import type { Access } from "../access.ts";
+import type { ServerLimits } from "../limits.ts";
+import type { RedisPreset } from "../redis/connection/redis-preset.ts";
+import type { ServerConnection } from "../server-connection.ts";
+
+/** What the HTTP API needs from its node. */
+export interface HttpDependencies {
+  readonly log: Log;
+  readonly handler: RequestHandler;
+  readonly access: Access;
+  readonly limits: ServerLimits;
+  readonly version: string;
+  /** The names that the `Host` header may have, besides `localhost` and IP addresses. */
+  readonly hostNames: readonly string[];
+  /** Whether a request without `?redirect=` is redirected to the leader. */
+  readonly redirects: boolean;
+  /** `scheme://host:port` of another node; `undefined`: clients cannot be redirected there. */
+  readonly originOf: (node: NodeId) => string | undefined;
+  /** Serves the Redis protocol on a connection. */
+  readonly serveRedis: (connection: Connection, preset: RedisPreset) => ServerConnection;
+}

@@ -1,0 +1,120 @@
+import { type Caller, setCaller } from "../../../protocol/caller.ts";
+import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
+import type { ClientRequest, ClientResponse, Keyspace } from "../../../protocol/messages.ts";
+import type { Routing } from "../../../protocol/request-handler.ts";
+import { REQUEST_KINDS } from "../../../protocol/request-kinds.ts";
+import { withoutSiblings } from "../../../protocol/siblings.ts";
+import { utf8 } from "../../lib/bytes.ts";
+import type { Permissions } from "../../security/permissions.ts";
+import { type RequestRefusal, refusalOfKeyspace } from "../../security/request-rules.ts";
+import type { Bodies } from "./bodies.ts";
+import type { HttpDependencies } from "./dependencies.ts";
+import type { Query } from "./parameters.ts";
+import { contentHeaders, Problem, Redirect } from "./problem.ts";
+
+type ResponseOf<Kind> = Extract<ClientResponse, { readonly kind: Kind }>;
+
+/** One admitted HTTP request. Its route uses this object to send native requests as the client's user. */
+export class Exchange {
+  readonly node: HttpDependencies;
+  readonly bodies: Bodies;
+  readonly request: Request;
+  readonly query: Query;
+  /** `undefined`: no login was needed. */
+  readonly caller: Caller | undefined;
+  /** Returns `host:port` of the client. */
+  readonly remote: () => string;
+
+  constructor(
+    node: HttpDependencies,
+    bodies: Bodies,
+    request: Request,
+    query: Query,
+    caller: Caller | undefined,
+    remote: () => string,
+  ) {
+    this.node = node;
+    this.bodies = bodies;
+    this.request = request;
+    this.query = query;
+    this.caller = caller;
+    this.remote = remote;
+  }
+
+  /** Executes a native request, which must not be shared. Rejects with `Problem` or `Redirect`. */
+  async execute<Kind extends ClientResponse["kind"]>(
+    request: ClientRequest,
+    expected: Kind,
+  ): Promise<ResponseOf<Kind>> {
+    setCaller(request, this.caller);
+    const redirects =
+      (this.query.redirect ?? this.node.redirects) && REQUEST_KINDS[request.kind].target === "key";
+    let response = await this.#send(request, redirects ? "redirect" : "forward");
+    if (redirects && response.kind === "error" && response.error === "NOT_LEADER") {
+      const origin = response.leader && this.node.originOf(response.leader.node);
+      if (origin !== undefined) throw new Redirect(origin);
+      response = await this.#send(request, "forward");
+    }
+    if (response.kind === "error") throw new Problem(response.error, response.message);
+    if (response.kind !== expected)
+      throw new Error(`unexpected ${response.kind} in response to ${request.kind}`);
+    return response as ResponseOf<Kind>;
+  }
+
+  /**
+   * The keyspace of `?keyspace=`; `undefined`: the default one. This node's own list comes first, because leaderless
+   * keyspaces work while the system group has no majority. Only that group can tell that a keyspace does not exist.
+   */
+  async keyspace(): Promise<Keyspace | undefined> {
+    const { keyspace: name = DEFAULT_KEYSPACE } = this.query;
+    if (name === DEFAULT_KEYSPACE) return undefined;
+    this.authorize((permissions) => (permissions.mayUseKeyspace(name) ? undefined : refusalOfKeyspace(name)));
+    for (const consistency of ["stale", "linearizable"] as const) {
+      const { keyspaces } = await this.execute(
+        { kind: "listKeyspaces", consistency, forwarded: false },
+        "keyspaces",
+      );
+      const found = keyspaces.find((keyspace) => keyspace.name === name);
+      if (found !== undefined) return found;
+    }
+    throw new Problem("NO_KEYSPACE", `there is no keyspace "${name}"`);
+  }
+
+  /** Checks a permission that no native request checks. Logs a denial and throws `Problem`. */
+  authorize(check: (permissions: Permissions) => RequestRefusal | undefined): void {
+    if (this.caller === undefined) return;
+    const { user } = this.caller;
+    const denial = check(this.node.access.permissionsOf(user));
+    if (denial === undefined) return;
+    this.node.access.note({ reason: denial.reason, object: denial.object, user, client: this.remote() });
+    throw new Problem("DENIED", denial.message);
+  }
+
+  json(value: unknown): Response {
+    const body = this.bodies.send(this.request, utf8(`${JSON.stringify(value)}\n`));
+    return new Response(body, { headers: contentHeaders("application/json") });
+  }
+
+  #send(request: ClientRequest, routing: Routing): Promise<ClientResponse> {
+    return new Promise((resolve) => {
+      this.node.handler.execute(
+        request,
+        { reply: (_, response) => resolve(owned(withoutSiblings(response))) },
+        0,
+        routing,
+      );
+    });
+  }
+}
+
+/** Copies the bytes that a sink only borrows. */
+function owned(response: ClientResponse): ClientResponse {
+  if (response.kind === "value")
+    return { ...response, value: response.value && new Uint8Array(response.value) };
+  if (response.kind !== "entries") return response;
+  const entries = response.entries.map(({ key, value }) => ({
+    key: new Uint8Array(key),
+    value: new Uint8Array(value),
+  }));
+  return { ...response, entries };
+}

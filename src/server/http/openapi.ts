@@ -1,0 +1,90 @@
+/** Describes the routes in OpenAPI 3.1. */
+import { PARAMETERS } from "./parameters.ts";
+import { PROBLEM_JSON, type ProblemStatus, TITLES } from "./problem.ts";
+import type { Content, Route } from "./route.ts";
+
+const COMMON_PROBLEMS: readonly ProblemStatus[] = [400, 401, 403, 500, 503, 504];
+const STRING = { type: "string" } as const;
+
+const SCHEMAS = {
+  Bytes: {
+    description: "Text, or bytes that are not UTF-8.",
+    oneOf: [STRING, { type: "object", required: ["base64"], properties: { base64: STRING } }],
+  },
+  Problem: {
+    type: "object",
+    required: ["title", "status", "detail", "code", "retryable", "outcome"],
+    properties: {
+      title: STRING,
+      status: { type: "integer" },
+      detail: STRING,
+      code: STRING,
+      retryable: { type: "boolean", description: "The same request may succeed later." },
+      outcome: { enum: ["notDone", "unknown"], description: "`unknown`: a write may have been applied." },
+    },
+  },
+} as const;
+
+export function openApiRoute(routes: () => readonly Route[]): Route {
+  return {
+    name: "getOpenApi",
+    method: "GET",
+    path: "/openapi.json",
+    summary: "Describe this API",
+    parameters: [],
+    responses: { 200: { description: "An OpenAPI 3.1 document.", type: "application/json" } },
+    serve: (exchange) => exchange.json(describeApi(routes(), exchange.node.version)),
+  };
+}
+
+function describeApi(routes: readonly Route[], version: string): object {
+  const paths: Record<string, object> = {};
+  for (const route of routes) {
+    paths[route.path] = { ...paths[route.path], [route.method.toLowerCase()]: describeRoute(route) };
+  }
+  return {
+    openapi: "3.1.0",
+    info: { title: "Flotilla", version, description: "Every GET operation also supports HEAD." },
+    // A cluster without users needs no login.
+    security: [{ basic: [] }, {}],
+    paths,
+    components: { schemas: SCHEMAS, securitySchemes: { basic: { type: "http", scheme: "basic" } } },
+  };
+}
+
+function describeRoute(route: Route): object {
+  const responses = { ...route.responses };
+  const problems = route.isProbe ? ([400] as const) : [...COMMON_PROBLEMS, ...(route.problems ?? [])];
+  for (const status of problems) {
+    responses[status] = {
+      description: TITLES[status],
+      type: PROBLEM_JSON,
+      schema: { $ref: "#/components/schemas/Problem" },
+    };
+  }
+  const parameters = route.parameters.map((name) => {
+    const { description, expected, type } = PARAMETERS[name];
+    const location = name === "key" ? { in: "path", required: true } : { in: "query" };
+    return { name, ...location, description: `${description} Must be ${expected}.`, schema: { type } };
+  });
+  const headers = Object.entries(route.headers ?? {}).map(([name, description]) => ({
+    name,
+    in: "header",
+    description,
+    schema: STRING,
+  }));
+  return {
+    operationId: route.name,
+    summary: route.summary,
+    security: route.isProbe && [],
+    parameters: [...parameters, ...headers],
+    requestBody: route.body && { required: true, ...describeContent(route.body) },
+    responses: Object.fromEntries(
+      Object.entries(responses).map(([status, content]) => [status, describeContent(content)]),
+    ),
+  };
+}
+
+function describeContent({ description, type, schema }: Content): object {
+  return { description, content: type && { [type]: { schema } } };
+}

@@ -1,0 +1,79 @@
+/** Errors of the HTTP API, as problem details (RFC 9457). */
+import { ERRORS, type ErrorName } from "../../../protocol/errors.ts";
+
+/** The errors that only HTTP has, with their status. None is retryable. */
+const HTTP_ERRORS = {
+  COMMAND_FAILED: 400,
+  NO_KEY: 404,
+  NO_ROUTE: 404,
+  METHOD_NOT_ALLOWED: 405,
+  WRONG_TYPE: 409,
+  PRECONDITION_FAILED: 412,
+} as const;
+
+export type ProblemCode = ErrorName | keyof typeof HTTP_ERRORS;
+
+/** The status of other errors follows from their outcome, and from whether they are retryable. */
+const STATUSES: Partial<Record<ProblemCode, ProblemStatus>> = {
+  ...HTTP_ERRORS,
+  UNAUTHENTICATED: 401,
+  DENIED: 403,
+  NO_KEYSPACE: 404,
+  TOO_LARGE: 413,
+  INTERNAL: 500,
+};
+
+export const TITLES = {
+  400: "Bad Request",
+  401: "Unauthorized",
+  403: "Forbidden",
+  404: "Not Found",
+  405: "Method Not Allowed",
+  409: "Conflict",
+  412: "Precondition Failed",
+  413: "Content Too Large",
+  500: "Internal Server Error",
+  503: "Service Unavailable",
+  504: "Gateway Timeout",
+} as const;
+
+export type ProblemStatus = keyof typeof TITLES;
+export const PROBLEM_JSON = "application/problem+json";
+
+/** `mayBeApplied`: the outcome is unknown, whatever `code` usually means. */
+export function problemResponse(code: ProblemCode, detail: string, mayBeApplied = false): Response {
+  const usual = code in ERRORS ? ERRORS[code as ErrorName] : { retryable: false, outcome: "notDone" };
+  const { retryable } = usual;
+  const outcome = mayBeApplied ? "unknown" : usual.outcome;
+  const status = STATUSES[code] ?? (outcome === "unknown" ? 504 : retryable ? 503 : 400);
+  const headers = contentHeaders(PROBLEM_JSON);
+  if (status === 401) headers["www-authenticate"] = 'Basic realm="Flotilla", charset="UTF-8"';
+  if (status === 503) headers["retry-after"] = "1";
+  const problem = { title: TITLES[status], status, detail, code, retryable, outcome };
+  return new Response(`${JSON.stringify(problem)}\n`, { status, headers });
+}
+
+/** A browser must not interpret content as another type, and a cache must not reuse it without asking. */
+export function contentHeaders(type: string): Record<string, string> {
+  return { "content-type": type, "x-content-type-options": "nosniff", "cache-control": "no-cache" };
+}
+
+/** Ends a request with an error response. */
+export class Problem extends Error {
+  override readonly name = "Problem";
+  readonly code: ProblemCode;
+  constructor(code: ProblemCode, detail: string) {
+    super(detail);
+    this.code = code;
+  }
+}
+
+/** Ends a request with a redirect to the node at `origin`. */
+export class Redirect extends Error {
+  override readonly name = "Redirect";
+  readonly origin: string;
+  constructor(origin: string) {
+    super(`redirect to ${origin}`);
+    this.origin = origin;
+  }
+}

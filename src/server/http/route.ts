@@ -1,0 +1,39 @@
+import type { Exchange } from "./exchange.ts";
+import type { ParameterName } from "./parameters.ts";
+import type { ProblemStatus } from "./problem.ts";
+
+/** One operation of the API. Dispatch, parameter checks and the OpenAPI description all follow from this. */
+export interface Route {
+  /** The `operationId` in OpenAPI. */
+  readonly name: string;
+  /** A GET route also serves HEAD. */
+  readonly method: "GET" | "PUT" | "POST" | "DELETE";
+  /** May end with `/{key}`. Then `query.key` is always set. */
+  readonly path: string;
+  readonly summary: string;
+  /** Probes need no login, and accept any host name and origin. */
+  readonly isProbe?: true;
+  readonly parameters: readonly ParameterName[];
+  /** Descriptions of request headers, by name. */
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly body?: Content;
+  /** By status. */
+  readonly responses: Readonly<Record<number, Content>>;
+  /** Error statuses besides those that every route can have. */
+  readonly problems?: readonly ProblemStatus[];
+  /** Throws `Problem` or `Redirect`. */
+  serve(exchange: Exchange): Response | Promise<Response>;
+}
+
+export interface Content {
+  readonly description: string;
+  /** The media type; absent if there is no body. */
+  readonly type?: string;
+  /** A JSON Schema. */
+  readonly schema?: object;
+}
+
+export const REDIRECTED: Content = {
+  description: "Repeat the request at the leader, whose URL is in `Location`.",
+};
+export const BYTES_SCHEMA = { $ref: "#/components/schemas/Bytes" } as const;

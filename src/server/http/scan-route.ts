@@ -1,0 +1,79 @@
+/** Streams a range of keys as JSON lines, one page of a native scan at a time. */
+import { type KeyRange, keyAfter, legalRange } from "../../../protocol/key-after.ts";
+import { SCAN_ENTRIES_MAX } from "../../../protocol/limits.ts";
+import type { KeyValue } from "../../../protocol/messages.ts";
+import { compareBytes, concatBytes, prefixEnd, utf8 } from "../../lib/bytes.ts";
+import { bytesAsJson } from "../../lib/json-bytes.ts";
+import { failureResponse } from "../request-failure.ts";
+import type { Exchange } from "./exchange.ts";
+import type { Query } from "./parameters.ts";
+import { contentHeaders, Problem } from "./problem.ts";
+import { BYTES_SCHEMA, type Route } from "./route.ts";
+
+const JSON_LINES = "application/x-ndjson";
+
+export const SCAN_ROUTE: Route = {
+  name: "scanKeys",
+  method: "GET",
+  path: "/v1/keys",
+  summary: "List keys and values in key order",
+  parameters: ["prefix", "start", "after", "end", "limit", "keysOnly", "keyspace", "consistency", "redirect"],
+  responses: {
+    200: {
+      description:
+        "One JSON object a line. If the scan fails after the first line, the connection is aborted.",
+      type: JSON_LINES,
+      schema: { type: "object", required: ["key"], properties: { key: BYTES_SCHEMA, value: BYTES_SCHEMA } },
+    },
+  },
+  problems: [404],
+  serve: scanKeys,
+};
+
+async function scanKeys(exchange: Exchange): Promise<Response> {
+  const { query, request, bodies, node } = exchange;
+  const { keysOnly = false, consistency = "linearizable" } = query;
+  const keyspace = (await exchange.keyspace())?.id;
+  const { start: first, end } = rangeOf(query);
+  let remaining = query.limit ?? Number.POSITIVE_INFINITY;
+  let next: Uint8Array | undefined;
+  const readPage = async (start: Uint8Array): Promise<Uint8Array> => {
+    const limit = Math.min(remaining, SCAN_ENTRIES_MAX);
+    const { entries, more } = await exchange.execute(
+      { kind: "scan", start, end, limit, keysOnly, consistency, shard: undefined, keyspace },
+      "entries",
+    );
+    remaining -= entries.length;
+    next = more && remaining > 0 ? keyAfter(entries.at(-1)!.key) : undefined;
+    return utf8(entries.map((entry) => lineOf(entry, keysOnly)).join(""));
+  };
+  const nextPage = async (): Promise<Uint8Array | undefined> => {
+    try {
+      return next && (await readPage(next));
+    } catch (error) {
+      const { message: reason } = error instanceof Problem ? error : failureResponse(error, node.log);
+      node.log.warn("aborted an HTTP scan", { remote: exchange.remote(), reason });
+      throw error;
+    }
+  };
+  // The first page decides the status.
+  const page = await readPage(first);
+  return new Response(bodies.send(request, page, next && nextPage), { headers: contentHeaders(JSON_LINES) });
+}
+
+/** The intersection of all bounds. */
+function rangeOf({ prefix = new Uint8Array(0), start, after, end }: Query): KeyRange {
+  const starts = [prefix, start, after && concatBytes([after, Uint8Array.of(0)])];
+  const ends = [prefixEnd(prefix), end];
+  return legalRange({
+    start: starts
+      .filter((bound) => bound !== undefined)
+      .sort(compareBytes)
+      .at(-1)!,
+    end: ends.filter((bound) => bound !== undefined).sort(compareBytes)[0],
+  });
+}
+
+function lineOf({ key, value }: KeyValue, keysOnly: boolean): string {
+  return `${JSON.stringify({ key: bytesAsJson(key), value: keysOnly ? undefined : bytesAsJson(value) })}\n`;
+}
