@@ -1,3 +1,4 @@
+import { ERRORS, type ErrorName } from "../../protocol/errors.ts";
 import type { LatencyStatus } from "../../protocol/messages.ts";
 import { WindowedLatency } from "./windowed-latency.ts";
 
@@ -10,8 +11,13 @@ export class RequestStats {
   writes = 0;
   errors = 0;
   redirected = 0;
-  readonly #readLatency = new WindowedLatency();
-  readonly #writeLatency = new WindowedLatency();
+  /** The errors that this node's clients received, wherever they arose. `errors` counts those of this node's shards. */
+  readonly clientErrors = Object.fromEntries(Object.keys(ERRORS).map((name) => [name, 0])) as Record<
+    ErrorName,
+    number
+  >;
+  readonly readLatency = new WindowedLatency();
+  readonly writeLatency = new WindowedLatency();
   #windowStartedMs = 0;
   #secondStartedMs = 0;
   #countAtSecond = 0;
@@ -24,12 +30,12 @@ export class RequestStats {
 
   read(latencyMs: number): void {
     this.reads++;
-    this.#readLatency.record(latencyMs);
+    this.readLatency.record(latencyMs);
   }
 
   write(latencyMs: number): void {
     this.writes++;
-    this.#writeLatency.record(latencyMs);
+    this.writeLatency.record(latencyMs);
   }
 
   /** To be called several times a second. */
@@ -42,17 +48,17 @@ export class RequestStats {
       this.#secondStartedMs = nowMs;
     }
     if (nowMs - this.#windowStartedMs >= WINDOW_MS) {
-      this.#readLatency.rotate();
-      this.#writeLatency.rotate();
+      this.readLatency.rotate();
+      this.writeLatency.rotate();
       this.#windowStartedMs = nowMs;
     }
   }
 
   get readMs(): LatencyStatus | null {
-    return this.#readLatency.status();
+    return this.readLatency.status();
   }
 
   get writeMs(): LatencyStatus | null {
-    return this.#writeLatency.status();
+    return this.writeLatency.status();
   }
 }

@@ -1,14 +1,19 @@
 import { createHistogram, type RecordableHistogram } from "node:perf_hooks";
 import type { LatencyStatus } from "../../protocol/messages.ts";
+import { DurationHistogram } from "../lib/duration-histogram.ts";
 
 /** Latencies of the last minute or less: two histograms in microseconds that take turns. */
 export class WindowedLatency {
+  /** All latencies since the start. */
+  readonly total = new DurationHistogram();
   #current: RecordableHistogram = createHistogram();
   #previous: RecordableHistogram = createHistogram();
   #both: RecordableHistogram | undefined;
 
   record(latencyMs: number): void {
-    this.#current.record(Math.max(1, Math.round(latencyMs * 1000)));
+    const microseconds = Math.max(1, Math.round(latencyMs * 1000));
+    this.#current.record(microseconds);
+    this.total.record(microseconds);
   }
 
   /** Begins a new window. Figures cover it and the one before it. */

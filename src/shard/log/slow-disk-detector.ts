@@ -1,4 +1,5 @@
 import type { LatencyStatus } from "../../../protocol/messages.ts";
+import type { DurationCounts } from "../../lib/duration-histogram.ts";
 import { WindowedLatency } from "../windowed-latency.ts";
 
 export interface SlowDiskLimits {
@@ -59,6 +60,10 @@ export class SlowDiskDetector {
   /** The latency of syncs, in milliseconds. */
   get syncMs(): LatencyStatus | null {
     return this.#latency.status();
+  }
+
+  get syncDurations(): DurationCounts {
+    return this.#latency.total;
   }
 
   syncBegan(nowMs: number): void {

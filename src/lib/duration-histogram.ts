@@ -1,0 +1,19 @@
+/** Durations since the start of the process, in buckets that double in size. */
+export interface DurationCounts {
+  /** Bucket `n` counts the durations of at most 2^n microseconds that no lower bucket counts. The last one has no limit. */
+  readonly buckets: ArrayLike<number>;
+  readonly microseconds: number;
+}
+
+const DURATION_BUCKETS = 32;
+
+export class DurationHistogram implements DurationCounts {
+  readonly buckets = new Float64Array(DURATION_BUCKETS);
+  microseconds = 0;
+
+  /** `microseconds` is a whole number. */
+  record(microseconds: number): void {
+    this.microseconds += microseconds;
+    this.buckets[microseconds <= 1 ? 0 : 32 - Math.clz32(Math.min(microseconds - 1, 2 ** 30))]!++;
+  }
+}
