@@ -22,6 +22,7 @@ import {
   type Listener,
   type Transport,
 } from "./env.ts";
+import { NameWatcher } from "./name-watcher.ts";
 import { OutgoingQueue } from "./outgoing-queue.ts";
 import { isMovedNode, namesIn, type TlsSource } from "./system-certificates.ts";
 
@@ -30,11 +31,19 @@ import { isMovedNode, namesIn, type TlsSource } from "./system-certificates.ts";
  * received) before it is destroyed. `tls`: for encrypted connections; without it there are none.
  */
 export function bunTransport(finishStallMs = 5_000, tls?: TlsSource): Transport {
+  const names = new NameWatcher(resolve);
   return {
     listen: (host, port, handler) =>
       listen(host, port, handler, finishStallMs, tls?.certificate === undefined ? undefined : tls),
     connect: (host, port, handler, isEncrypted = tls?.isDefault) =>
-      connect(host, port, handler, finishStallMs, isEncrypted === true ? tls : undefined),
+      connect(
+        host,
+        names.targetOf(host),
+        port,
+        handler,
+        finishStallMs,
+        isEncrypted === true ? tls : undefined,
+      ),
     resolve,
     get certificate() {
       return tls?.certificate;
@@ -86,8 +95,10 @@ export function listenError(host: string, port: number, cause: unknown): ListenE
   return new ListenError(code, message, { cause });
 }
 
+/** `target` is `host` or one of its addresses. The certificate must match `host`. */
 function connect(
   host: string,
+  target: string,
   port: number,
   handler: ConnectionHandler,
   finishStallMs: number,
@@ -95,18 +106,19 @@ function connect(
 ): Connection {
   const remote = formatAddress({ host, port });
   const connection = new BunConnection(handler, remote, finishStallMs);
+  const serverName = target === host ? {} : { servername: host };
   const failed = (error: unknown): void => {
     connection.onClose(connectError(remote, error));
   };
   try {
     // Bun reports a failure both as connectError and as a rejection. The connection ignores the second.
     Bun.connect<BunConnection>({
-      hostname: host,
+      hostname: target,
       port,
       allowHalfOpen: true,
       data: connection,
       // The connection itself judges the certificate (`faultOfServer`).
-      ...(tls === undefined ? {} : { tls: { ...tls.texts, rejectUnauthorized: false } }),
+      ...(tls === undefined ? {} : { tls: { ...serverName, ...tls.texts, rejectUnauthorized: false } }),
       socket: {
         ...socketEvents,
         open: (socket) => (tls === undefined ? connection.onOpen(socket) : connection.onDial(socket)),
