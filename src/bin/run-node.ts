@@ -5,15 +5,15 @@
  * Standard output gets two lines: one when the node serves, and one (`ready: …`) when every shard has a leader. Everything else is logged
  * to standard error. The large modules are loaded only after the arguments have been checked.
  */
+
 import { existsSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { type LocalNode, localClusterIn } from "../cluster/local-cluster.ts";
 import { type KnownNode, knownNodeIn, SECRET_FILE } from "../cluster/membership/identity.ts";
 import { bunFileSystem } from "../env/bun-fs.ts";
-import { consoleLog } from "../env/console-log.ts";
 import { FileError, type Log } from "../env/env.ts";
-import { LineOutput } from "../env/line-output.ts";
 import type { StopRequests } from "../env/stop-requests.ts";
+import { systemUsage } from "../env/system-usage.ts";
 import { formatAddress } from "../lib/address.ts";
 import { AssertionError } from "../lib/assert.ts";
 import { commandPrefix, ownCommand } from "../lib/own-command.ts";
@@ -26,25 +26,40 @@ import { LostEntriesError } from "../raft/lost-entries.ts";
 import { addressOf, type NodeConfig } from "../settings/config.ts";
 import { StartError } from "../settings/start-error.ts";
 import { DEFAULT_TIMING_OPTIONS, timingsOf } from "../settings/timings.ts";
+import { type NodeOutput, nodeOutput } from "./node-output.ts";
 
 /** A node that has no majority for so long after its start says why. */
 const EXPLAIN_EVERY_MS = 3_000;
 
-const standardOutput = new LineOutput(1);
-const standardError = new LineOutput(2);
-
 export async function runNode(argv: readonly string[], requests: StopRequests): Promise<void> {
+  // The error waits until the log format is known.
+  let unreadable: Error | undefined;
+  const knownIn = (directory: string): KnownNode | undefined => {
+    try {
+      return knownNodeIn(bunFileSystem(), directory);
+    } catch (error) {
+      if (!(error instanceof StartError || error instanceof FileError)) throw error;
+      unreadable = error;
+      return undefined;
+    }
+  };
   const parsed = parseNodeConfig(argv, knownIn, commandPrefix("node", process.env), process.env);
+  const log =
+    parsed.kind === "run"
+      ? nodeOutput(parsed.config.logLevel, parsed.config.logFormat, parsed.asJson)
+      : nodeOutput("error");
+  if (unreadable !== undefined) {
+    log.complain(unreadable.message);
+    process.exit(EXIT_CODES.failed);
+  }
   if (parsed.kind === "stop") {
-    if (parsed.exitCode === EXIT_CODES.stopped) print(parsed.text);
-    else complain(parsed.text);
+    if (parsed.exitCode === EXIT_CODES.stopped) log.print(parsed.text);
+    else log.complain(parsed.text);
     process.exit(parsed.exitCode);
   }
   // The data directory has the clients' data and hashes of passwords: other users of the machine can't read it.
   process.umask(process.umask() | 0o027);
-  const { config, asJson } = parsed;
-  const log = consoleLog(config.logLevel, (line) => standardError.write(line));
-  for (const warning of parsed.warnings) log.warn(warning);
+  const { config } = parsed;
   process.on("uncaughtException", (error) => die(log, error));
   process.on("unhandledRejection", (reason) => die(log, reason));
   if (parsed.stopWithStdin) requests.followStandardInput();
@@ -63,46 +78,31 @@ export async function runNode(argv: readonly string[], requests: StopRequests): 
     started = node;
     log.info("sized to the limits of this process", sizes);
     const { id, dataDirectory: data } = config;
-    print(
-      asJson
-        ? JSON.stringify({ event: "serves", id, address: addressOf(config), data })
-        : servingLine(config),
-    );
-    const explaining = explainWaiting(node, config);
+    log.print(servingLine(config), { event: "serves", id, address: addressOf(config), data });
+    const explaining = explainWaiting(node, log, config);
     // Rejects if the cluster refuses this node.
     await node.ready().finally(() => clearInterval(explaining));
-    print(asJson ? JSON.stringify({ event: "ready", id }) : "ready: every shard has a leader");
+    log.print("ready: every shard has a leader", { event: "ready", id });
   } catch (error) {
     if (requests.isStopping) return;
     // Like a port in use, an unreadable directory is for the user to fix.
     if (!(error instanceof StartError || error instanceof FileError)) throw error;
-    complain(error.message);
+    log.complain(error.message);
     const advice = adviceOn(error);
-    if (advice !== undefined) complain(advice);
+    if (advice !== undefined) log.complain(advice);
     process.exit(error instanceof StartError && error.isRemoved ? EXIT_CODES.removed : EXIT_CODES.failed);
   }
   // A removal before this point has made `ready` reject.
   const why = await removal.promise;
   if (requests.isStopping) return;
-  complain(why);
+  log.complain(why);
   exitCode = EXIT_CODES.removed;
   requests.request("it was removed");
 }
 
-/** What a data directory says about its node. */
-function knownIn(directory: string): KnownNode | undefined {
-  try {
-    return knownNodeIn(bunFileSystem(), directory);
-  } catch (error) {
-    if (!(error instanceof StartError || error instanceof FileError)) throw error;
-    complain(error.message);
-    process.exit(EXIT_CODES.failed);
-  }
-}
-
 async function build(
   config: NodeConfig,
-  log: Log,
+  log: NodeOutput,
   onRemoved: (why: string) => void,
 ): Promise<{ readonly node: FlotillaNode; readonly sizes: Readonly<Record<string, unknown>> }> {
   const [
@@ -146,6 +146,7 @@ async function build(
     background: bunBackground(),
     log,
     memoryUse: systemMemoryUse,
+    usage: systemUsage,
   };
   const node = createNode(env, config, {
     ...sizes,
@@ -157,7 +158,11 @@ async function build(
 }
 
 /** Says which nodes are missing, and again when others are. */
-function explainWaiting(node: FlotillaNode, { id, dataDirectory }: NodeConfig): NodeJS.Timeout {
+function explainWaiting(
+  node: FlotillaNode,
+  log: NodeOutput,
+  { id, dataDirectory }: NodeConfig,
+): NodeJS.Timeout {
   let explained = "";
   return setInterval(() => {
     const missing = node.waitsFor();
@@ -165,7 +170,7 @@ function explainWaiting(node: FlotillaNode, { id, dataDirectory }: NodeConfig): 
     if (names === explained) return;
     explained = names;
     if (missing !== undefined)
-      complain(`${id} ${missing} in ${dataDirectory}. ${howToStartOthers(dataDirectory)}`);
+      log.complain(`${id} ${missing} in ${dataDirectory}. ${howToStartOthers(dataDirectory)}`, "warn");
   }, EXPLAIN_EVERY_MS);
 }
 
@@ -204,14 +209,14 @@ async function stopInTime(node: FlotillaNode, log: Log, { timings }: NodeConfig)
 }
 
 /** Logs the reason and ends the process, which can no longer trust its state or its disk. */
-function die(log: Log, reason: unknown, code: number = EXIT_CODES.bug): never {
+function die(log: NodeOutput, reason: unknown, code: number = EXIT_CODES.bug): never {
   const error = reason instanceof Error ? reason : new Error(String(reason));
   const isBug =
     !(error instanceof LostEntriesError) && (code === EXIT_CODES.bug || error instanceof AssertionError);
   log.error(isBug ? "exiting because of a bug in Flotilla" : "exiting: the node can't continue", { error });
-  if (isBug && error.stack !== undefined) complain(error.stack);
+  if (isBug && error.stack !== undefined) log.complain(error.stack);
   const advice = adviceOn(error);
-  if (advice !== undefined) complain(advice);
+  if (advice !== undefined) log.complain(advice);
   process.exit(isBug ? EXIT_CODES.bug : EXIT_CODES.disk);
 }
 
@@ -222,12 +227,4 @@ function servingLine(config: NodeConfig): string {
     `${id} serves on ${formatAddress({ host, port })} (data in ${dataDirectory}); ` +
     `connect with: ${howToConnect(address, config.tls?.ca)}`
   );
-}
-
-function print(line: string): void {
-  standardOutput.write(`${line}\n`);
-}
-
-function complain(line: string): void {
-  standardError.write(`${line}\n`);
 }

@@ -17,6 +17,15 @@ export interface Env {
   readonly background: Background;
   readonly log: Log;
   readonly memoryUse: () => MemoryUse;
+  /** Simulated machines do not have it. */
+  readonly usage?: ResourceUsage;
+}
+
+export interface ResourceUsage {
+  /** The CPU time of this process. */
+  cpuSeconds(): number;
+  /** The file system that holds `directory`; `undefined`: unknown. */
+  diskSpace(directory: string): { readonly freeBytes: number; readonly totalBytes: number } | undefined;
 }
 
 /** What this process uses now. */
@@ -274,3 +283,6 @@ export interface Log {
   warn(message: string, fields?: Readonly<Record<string, unknown>>): void;
   error(message: string, fields?: Readonly<Record<string, unknown>>): void;
 }
+
+export const LOG_FORMATS = ["text", "json"] as const;
+export type LogFormat = (typeof LOG_FORMATS)[number];

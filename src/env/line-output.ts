@@ -1,5 +1,7 @@
 import { constants, fstatSync, openSync, writeSync } from "node:fs";
 import { utf8 } from "../lib/bytes.ts";
+import type { LogFormat } from "./env.ts";
+import { logLine } from "./log-line.ts";
 import { isWritable } from "./system-calls.ts";
 
 /** Writes bytes from `from` on, and returns how many were taken: 0 if the reader takes none now. Throws if there is no reader. */
@@ -25,6 +27,8 @@ const PIECE_BYTES = 512;
  * soon as the reader goes on.
  */
 export class LineOutput {
+  /** The format of the line that reports dropped lines. */
+  format: LogFormat = "text";
   readonly #open: () => TakeBytes;
   #take: TakeBytes | undefined;
   readonly #waiting: Waiting[] = [];
@@ -63,7 +67,7 @@ export class LineOutput {
     const lines = this.#dropped;
     this.#dropped = 0;
     this.#add(
-      `${new Date().toISOString()} warn lines were dropped here, because nothing read them lines=${lines}\n`,
+      logLine(this.format, "warn", "lines were dropped here, because nothing read them", { lines }),
       lines,
     );
   }

@@ -3,7 +3,7 @@
  * the limits of a single part stand with that part.
  */
 import type { NodeId } from "../../protocol/ids.ts";
-import type { LogLevel } from "../env/env.ts";
+import type { LogFormat, LogLevel } from "../env/env.ts";
 import { formatAddress } from "../lib/address.ts";
 import { MOVE_LIMITS, type MoveLimits } from "../placement/plan.ts";
 import type { TimingOptions } from "./timings.ts";
@@ -45,6 +45,8 @@ export interface NodeConfig {
   /** Refuse clients that have not authenticated. */
   readonly requireAuth?: boolean | undefined;
   readonly logLevel: LogLevel;
+  /** Default: `text`. */
+  readonly logFormat?: LogFormat | undefined;
   /** Timings that differ from the defaults. */
   readonly timings?: Partial<TimingOptions>;
 }

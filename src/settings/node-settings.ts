@@ -5,7 +5,7 @@
 
 import { isNodeId, type NodeId } from "../../protocol/ids.ts";
 import { REPLICAS_MAX, SHARDS_MAX } from "../../protocol/limits.ts";
-import { LOG_LEVELS, type LogLevel } from "../env/env.ts";
+import { LOG_FORMATS, LOG_LEVELS, type LogFormat, type LogLevel } from "../env/env.ts";
 import { readTextFile } from "../env/text-file.ts";
 import { parseAddress } from "../lib/address.ts";
 import { faultOfLabels, isShardCount, VIRTUAL_NODES_MAX } from "./cluster-settings.ts";
@@ -183,6 +183,12 @@ export const NODE_SETTINGS = {
     help: `least important messages to log: ${LOG_LEVELS.join(", ")}`,
     default: "info",
     parse: oneOf(LOG_LEVELS),
+  }),
+  logFormat: setting<LogFormat>({
+    placeholder: "format",
+    help: "text, or json for one object per line",
+    default: "text",
+    parse: oneOf(LOG_FORMATS),
   }),
   ...TIMING_SETTINGS,
 };

@@ -142,6 +142,7 @@ function configOf(settings: Settings, knownIn: (directory: string) => KnownNode 
     redirect: settings.getOrDefault("redirect"),
     ...securityOf(settings, known?.security),
     logLevel: settings.getOrDefault("logLevel"),
+    logFormat: settings.get("logFormat"),
     timings: settings.timings(),
   };
 }
