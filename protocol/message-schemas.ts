@@ -21,6 +21,7 @@ import type {
   QueueStatus,
   QuorumLevel,
   QuorumSettings,
+  Readiness,
   Redundancy,
   RequestStatus,
   ShardPlace,
@@ -214,6 +215,7 @@ const storage = record<StorageStatus>({
   syncMs: nullable(latency),
   slowDisk: boolean,
   slowDiskSpells: number,
+  disk: optional(record<NonNullable<StorageStatus["disk"]>>({ freeBytes: number, totalBytes: number })),
 });
 
 export const nodeStatusSchema: Schema<NodeStatus> = record<NodeStatus>({
@@ -224,6 +226,7 @@ export const nodeStatusSchema: Schema<NodeStatus> = record<NodeStatus>({
   clusterId: text,
   uptimeMs: number,
   readOnly: boolean,
+  readiness: optional(record<Readiness>({ isReady: boolean, reason: text })),
   peers: list(peerStatus),
   shards: list(shardStatus),
   requests,

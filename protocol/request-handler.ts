@@ -1,3 +1,4 @@
+import type { ErrorName } from "./errors.ts";
 import type { ClientRequest, ClientResponse, Get } from "./messages.ts";
 
 /**
@@ -21,6 +22,8 @@ export interface RequestHandler {
    * method: use `execute`.
    */
   answerAtOnce?(request: Get): ClientResponse | undefined;
+  /** Counts an error that a client receives. Connections report errors, so that successful requests cost nothing. */
+  countError?(error: ErrorName): void;
 }
 
 /**

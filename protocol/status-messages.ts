@@ -41,6 +41,8 @@ export interface NodeStatus {
   readonly clusterId: string;
   readonly uptimeMs: number;
   readonly readOnly: boolean;
+  /** Missing before 0.3.0. */
+  readonly readiness?: Readiness;
   readonly peers: readonly PeerStatus[];
   /** The node's replicas, the one of the system group (`shard` -1) first. */
   readonly shards: readonly ShardStatus[];
@@ -57,6 +59,12 @@ export interface NodeStatus {
   readonly leaderless?: LeaderlessStatus;
   /** All bounded queues, with their limits. */
   readonly queues: readonly QueueStatus[];
+}
+
+/** Whether the cluster can count on a node for its majorities, as `/readyz` reports it. */
+export interface Readiness {
+  readonly isReady: boolean;
+  readonly reason: string;
 }
 
 /** What the node asks of clients. */
@@ -216,6 +224,8 @@ export interface StorageStatus {
   readonly syncMs: LatencyStatus | null;
   readonly slowDisk: boolean;
   readonly slowDiskSpells: number;
+  /** The file system of the data directory. Missing before 0.3.0, and if the system does not report it. */
+  readonly disk?: { readonly freeBytes: number; readonly totalBytes: number };
 }
 
 export interface ClusterStatus {

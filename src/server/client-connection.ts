@@ -267,6 +267,7 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
   }
 
   #respond(requestId: number, response: ClientResponse): void {
+    if (response.kind === "error") this.#parts.handler.countError?.(response.error);
     if (this.connection.isClosed) return;
     const { output } = this.connection;
     const start = output.length;

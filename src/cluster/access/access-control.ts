@@ -216,6 +216,7 @@ export class AccessControl implements Access {
       },
       answerAtOnce: (request) =>
         this.areUsersKnown && this.isOpen ? handler.answerAtOnce?.(request) : undefined,
+      countError: (error) => handler.countError?.(error),
     };
   }
 

@@ -55,7 +55,10 @@ export class Exchange {
       if (origin !== undefined) throw new Redirect(origin);
       response = await this.#send(request, "forward");
     }
-    if (response.kind === "error") throw new Problem(response.error, response.message);
+    if (response.kind === "error") {
+      this.node.handler.countError?.(response.error);
+      throw new Problem(response.error, response.message);
+    }
     if (response.kind !== expected)
       throw new Error(`unexpected ${response.kind} in response to ${request.kind}`);
     return response as ResponseOf<Kind>;

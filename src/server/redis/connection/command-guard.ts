@@ -25,6 +25,7 @@ export class CommandGuard {
   constructor(handler: RequestHandler, { clock, log }: Pick<Env, "clock" | "log">) {
     this.handler = {
       answerAtOnce: (request) => handler.answerAtOnce?.(request),
+      countError: (error) => handler.countError?.(error),
       execute: (request, sink, requestId, routing) => {
         const execution = this.#current;
         // A connection catches the exceptions of its own `reply`.
@@ -37,6 +38,7 @@ export class CommandGuard {
         const reply = (id: number, response: ClientResponse): void => {
           if (!isPending) return;
           isPending = false;
+          if (response.kind === "error") handler.countError?.(response.error);
           callback(id, response);
         };
         try {
