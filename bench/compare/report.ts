@@ -96,7 +96,7 @@ export function textTable(results: readonly Result[]): string {
 }
 
 const LEGEND = `CPU: user and system time per operation of all processes of the program. Ratios are medians of the rounds; above 1,
-Flotilla is better. On a busy machine, trust those of the processor time.`;
+Flotilla is better. On a busy machine, trust those of the CPU time.`;
 
 function spreadTexts(spread: Spread | undefined): [string, string] {
   return spread === undefined
