@@ -117,7 +117,7 @@ export function parsePreambleReply(bytes: Uint8Array, at: number): PreambleReply
   const length = REPLY_HEADER_BYTES + ((bytes[at + 6]! << 8) | bytes[at + 7]!);
   if (bytes.length - at < length) return { kind: "incomplete" };
   if (status === 0 && version === 0) {
-    return { kind: "malformed", message: "the answer to the preamble accepts, but names no version" };
+    return { kind: "malformed", message: "the response to the preamble accepts, but names no version" };
   }
   return {
     kind: "reply",

@@ -176,7 +176,7 @@ function decodeArray(type: number, reader: CborReader): ClientResponse {
       return { kind: "integer", value: reader.int() };
     case RESPONSE_TYPES.siblings: {
       const items = reader.arrayHeader();
-      if (items < 1) reader.refuse(`an answer of ${items} concurrent values`);
+      if (items < 1) reader.refuse(`a response of ${items} concurrent values`);
       const context = reader.bytes();
       return { kind: "siblings", context, values: Array.from({ length: items - 1 }, () => reader.bytes()) };
     }
@@ -191,7 +191,7 @@ function decodeArray(type: number, reader: CborReader): ClientResponse {
     case RESPONSE_TYPES.error:
       return decodeError(reader);
     default:
-      throw new ProtocolError("BAD_REQUEST", `there is no answer of type ${type}`);
+      throw new ProtocolError("BAD_REQUEST", `there is no response of type ${type}`);
   }
 }
 
@@ -200,7 +200,7 @@ function decodeEntries(reader: CborReader): ClientResponse {
   const more = reader.bool();
   const items = reader.arrayHeader();
   if (items < 0 || items % 2 !== 0 || items / 2 > SCAN_ENTRIES_MAX) {
-    reader.refuse(`a scan's answer of ${items} keys and values`);
+    reader.refuse(`a scan response of ${items} keys and values`);
   }
   const entries: KeyValue[] = [];
   for (let i = 0; i < items; i += 2) {

@@ -267,6 +267,10 @@ test("on a terminal, --watch keeps the first lines visible, also after a failure
     "  10.0.0.2:7001 says INTERNAL: as the test wants it.",
     "0 of 0 nodes alive, 0 of 0 shards led, 40% available",
   ]);
-  expect(lines[2]!.slice(3, 6)).toEqual(["The last answer was:", "", expect.stringContaining("cluster c1")]);
+  expect(lines[2]!.slice(3, 6)).toEqual([
+    "The last response was:",
+    "",
+    expect.stringContaining("cluster c1"),
+  ]);
   expect(lines[0]!.at(-1)).toMatch(/^\.\.\. and \d+ more lines$/);
 });

@@ -105,7 +105,7 @@ describe("help", () => {
 
   test("of bun run cli lists the exit codes", () => {
     const result = parsed("--help", "cli");
-    expect(result.kind === "text" && result.text).toContain("Exit codes:\n  0  done\n  1  the answer is no");
+    expect(result.kind === "text" && result.text).toContain("Exit codes:\n  0  done\n  1  a negative result");
   });
 });
 

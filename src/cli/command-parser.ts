@@ -35,7 +35,7 @@ const QUOTED = "\u0100";
 const cliNotes = (name: string): string => `
 Exit codes:
   0  done
-  1  the answer is no (missing key, condition not met, shard without a leader),
+  1  a negative result (missing key, condition not met, shard without a leader),
      or the request failed
   2  the command line is wrong
 

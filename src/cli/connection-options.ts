@@ -27,10 +27,10 @@ export function addConnectionOptions(command: CommanderCommand): CommanderComman
   return command
     .option("--addr <addresses>", "host:port of one or more nodes, with commas")
     .option("--timeout <ms>", "time limit of a request (default: 5000)")
-    .option("--user <name>", "act for this user; asks for the password")
+    .option("--user <name>", "log in as this user; asks for the password")
     .option("--password-file <file>", "read the password from this file")
     .option("--tls", "use TLS, and trust the system's authorities")
-    .option("--tls-ca <file>", "use TLS, and trust this authority")
+    .option("--tls-ca <file>", "use TLS, and trust this CA certificate")
     .option("--tls-cert <file>", "client certificate (PEM)")
     .option("--tls-key <file>", "private key of the client certificate (PEM)")
     .option("--keyspace <name>", "keyspace of the keys (default: default)");

@@ -135,7 +135,7 @@ test("a node that may still have newer data is not passed over", () => {
   const five = [replica(-1, [n1, n2, n3, n4, n5]), replica(0, [n1, n2, n3, n4, n5])];
   const silent = statusOf({ n1: five, n2: "dead", n3: "dead", n4: "dead", n5: "dead" });
   expect(planRecovery(silent, ["n2", "n3", "n4"])).toContain("n5 is down, and may have newer data");
-  expect(planRecovery(status, ["n1"])).toBe("n1 answers, so it is not lost.");
+  expect(planRecovery(status, ["n1"])).toBe("n1 responds, so it is not lost.");
   expect(planRecovery(status, ["n9"])).toBe("there is no node n9.");
   expect(planRecovery(statusOf({ n1: rows, n2: "alive", n3: "dead" }), [])).toContain(
     "Try again in a few seconds",

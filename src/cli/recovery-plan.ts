@@ -48,12 +48,12 @@ export function planRecovery(
   for (const name of named) {
     const node = nodes.find(({ id }) => id === name);
     if (node === undefined) return `there is no node ${name}.`;
-    if (node.status !== null) return `${name} answers, so it is not lost.`;
+    if (node.status !== null) return `${name} responds, so it is not lost.`;
   }
   const isNamed = (id: NodeId) => named.length === 0 || named.includes(id);
   const doubtful = silent.find(({ id, state }) => isNamed(id) && state !== "dead" && state !== "left");
   if (doubtful !== undefined) {
-    return `${doubtful.id} does not answer, but the other nodes do not take it for dead yet. Try again in a few seconds.`;
+    return `${doubtful.id} does not respond, but the other nodes have not declared it dead yet. Try again in a few seconds.`;
   }
   const old = answering.find(({ status }) => status!.shards.some(({ lastTerm }) => lastTerm === undefined));
   if (old !== undefined)

@@ -34,7 +34,7 @@ export async function watch(first: Reply, parts: WatchParts): Promise<void> {
   const fail = (error: unknown): void => {
     if (screen === undefined) parts.fail(error);
     else {
-      const text = `error: ${failureText(error)}\n\nThe last answer was:`;
+      const text = `error: ${failureText(error)}\n\nThe last response was:`;
       write(screenOf(`${wrapped(text, screen.columns)}\n\n${shownText(last, screen)}`, screen.rows));
     }
   };

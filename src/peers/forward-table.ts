@@ -60,7 +60,7 @@ export class ForwardTable {
     for (const [id, forwarded] of this.#waiting) {
       if (nowMs - forwarded.startedMs < this.#limits.forwardMsMax) return;
       this.#waiting.delete(id);
-      this.#fail(forwarded, `no answer within ${this.#limits.forwardMsMax} ms`);
+      this.#fail(forwarded, `no response within ${this.#limits.forwardMsMax} ms`);
     }
   }
 

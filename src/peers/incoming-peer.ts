@@ -216,7 +216,7 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
       return;
     }
     if (this.#reader.bufferedBytes > 0) {
-      throw new ProtocolError("BAD_REQUEST", "more came before the hello was answered");
+      throw new ProtocolError("BAD_REQUEST", "the peer sent data before the response to its hello");
     }
     this.#reader = new FrameReader(PEER_FRAME_BYTES_MAX);
     this.#hello = hello;

@@ -343,7 +343,7 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
       if ((nowMs - this.#connectionHeardMs >= pingMs && sincePingMs >= pingMs) || sincePingMs >= CLOCK_MS)
         this.#ping(nowMs);
     } else if (this.#connection !== undefined && nowMs - this.#startedMs > limits.peerHandshakeMsMax) {
-      this.#lose(`no answer within ${limits.peerHandshakeMsMax} ms (${this.#phase})`);
+      this.#lose(`no response within ${limits.peerHandshakeMsMax} ms (${this.#phase})`);
     }
   }
 

@@ -81,7 +81,7 @@ function changeRegister(
       return change(register(write.value), DONE);
     case "putWith": {
       if (write.condition !== "always") return needsOneOrder("a conditional put");
-      if (write.answersOld) return needsOneOrder("a put that answers with the old value");
+      if (write.answersOld) return needsOneOrder("a put that returns the old value");
       if (write.expiry === "keep") return needsOneOrder("a put that keeps the deadline");
       const expiresAt = deadlineOf(write.expiry, write.expiryMs, nowMs);
       // A deadline that has passed deletes, as in other keyspaces.
@@ -136,7 +136,7 @@ function changeSiblings(
     if (record.values.length > SIBLINGS_MAX) {
       return errorResponse(
         "BAD_REQUEST",
-        `the key has ${SIBLINGS_MAX} concurrent values; read them, and pass the context of the answer to the next write`,
+        `the key has ${SIBLINGS_MAX} concurrent values; read them, and pass the returned context to the next write`,
       );
     }
     // Merged siblings may exceed the limit already. A put that does not enlarge them is accepted.
@@ -153,7 +153,7 @@ function changeSiblings(
       return write.condition === "always" ? put(write.value, 0) : needsOneOrder("a conditional put");
     case "putWith":
       if (write.condition !== "always") return needsOneOrder("a conditional put");
-      if (write.answersOld) return needsOneOrder("a put that answers with the old value");
+      if (write.answersOld) return needsOneOrder("a put that returns the old value");
       if (write.expiry === "keep") return needsOneOrder("a put that keeps the deadline");
       return put(write.value, deadlineOf(write.expiry, write.expiryMs, nowMs));
     case "delete": {

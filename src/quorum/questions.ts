@@ -57,7 +57,7 @@ export class Questions {
       });
       send(node, { ...question, id } as ReplicaMessage);
     });
-    if (answer?.kind !== kind) throw new NoAnswer(`${node} has not answered ${question.kind}`);
+    if (answer?.kind !== kind) throw new NoAnswer(`${node} has not responded to ${question.kind}`);
     return answer as Answer<Kind>;
   }
 

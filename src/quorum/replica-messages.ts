@@ -286,7 +286,7 @@ const CODECS: { readonly [Kind in keyof Fields]: Codec<Fields[Kind]> } = {
     },
     decode(reader) {
       const number = reader.uint();
-      const reason = REASONS[number] ?? reader.refuse(`the refusal ${number}`);
+      const reason = REASONS[number] ?? reader.refuse(`the error code ${number}`);
       return { reason, version: logIndex(reader.uint()) };
     },
   },

@@ -14,7 +14,7 @@ export const READ_OPTIONS: readonly CommandOption[] = [
     summary: "leaderless keyspaces: one, quorum, all or a number of replicas",
   },
   { flags: "--stale", summary: "read from any replica; the value may be out of date" },
-  { flags: "--lease", summary: "let the leader answer without asking a majority, if leases are on" },
+  { flags: "--lease", summary: "let the leader respond without asking a majority, if leases are on" },
 ];
 
 /** The option of every write; `writeOptionsOf` reads it. */

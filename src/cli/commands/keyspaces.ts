@@ -26,7 +26,7 @@ export const KEYSPACE_COMMANDS: readonly Command[] = [
       { flags: "--mode <mode>", summary: "create: raft, linearizable (default), or quorum, leaderless" },
       {
         flags: "--read <level>",
-        summary: "quorum: replicas that answer a read (one, quorum, all, 2)",
+        summary: "quorum: replicas that serve a read (one, quorum, all, 2)",
       },
       { flags: "--write <level>", summary: "quorum: replicas that acknowledge a write" },
       {
@@ -44,7 +44,7 @@ export const KEYSPACE_COMMANDS: readonly Command[] = [
       { flags: "--count", summary: "show: also count the keys, by reading all of them" },
       { flags: "--yes", summary: "drop: do not ask for confirmation" },
     ],
-    summary: "create, list, show or drop keyspaces",
+    summary: "create, change, list, show, drop keyspaces",
     details: [
       "A keyspace is a separate set of keys. drop deletes it and all its keys for good.",
       "On a terminal, drop asks for confirmation.",

@@ -39,7 +39,7 @@ export const PLACE_COMMANDS: readonly Command[] = [
     options: [],
     summary: "show where a key is, down to the table",
     details: [
-      "Lists the places in which the leader's engine looks for the key, in order.",
+      "Lists the memtables and tables that the leader searches for the key, in order.",
       "In a leaderless keyspace also what each replica has.",
     ],
     examples: ["explain user:1"],
@@ -142,7 +142,7 @@ function versionsTable({ versions }: KeyExplanation, look: Look): readonly strin
   const table = plainTable(["replica", "has", "since", "version"], look);
   for (const { node, state, changedAtMs, version } of versions) {
     const since = changedAtMs === null ? "-" : new Date(changedAtMs).toISOString();
-    table.push([node, state === "unknown" ? "no answer" : state, since, version ?? "-"]);
+    table.push([node, state === "unknown" ? "no response" : state, since, version ?? "-"]);
   }
   return [table.toString()];
 }

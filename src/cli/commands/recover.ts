@@ -36,7 +36,7 @@ function planCommand(args: readonly Uint8Array[], options: Options): Action {
     const reachable = await firstReachable(client, plan);
     if (reachable !== undefined) {
       return refused(
-        `${reachable} answers from here, so it is not lost: the other nodes can't reach it. Repair the network instead.`,
+        `${reachable} is reachable from here, so it is not lost: the other nodes can't reach it. Repair the network instead.`,
       );
     }
     const done: RecoveryPlan[] = [];

@@ -64,7 +64,7 @@ export const STATUS_COMMANDS: readonly Command[] = [
     name: "ping",
     arguments: [ASKED_NODE],
     options: [],
-    summary: "check that a node answers",
+    summary: "check that a node responds",
     examples: ["ping", "ping n2"],
     takesKeys: false,
     plan:

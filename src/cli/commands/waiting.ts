@@ -63,7 +63,7 @@ export async function untilVacated({ client, warn }: CommandContext, node: strin
     const silent = status.nodes
       .filter((other) => other.status === null && other.id !== node)
       .map(({ id }) => id);
-    warn(`waiting for ${left}${silent.length === 0 ? "" : `; no answer from ${silent.join(", ")}`}`);
+    warn(`waiting for ${left}${silent.length === 0 ? "" : `; no response from ${silent.join(", ")}`}`);
   }
 }
 

@@ -25,9 +25,9 @@ test("shows each move with its reason and size, and a summary", () => {
     n2    member           100%      1      0
 
     shard  from  to     size  reason
-        3  n1    n2  1.0 KiB  under way
+        3  n1    n2  1.0 KiB  in flight
         7  n1    -       0 B  drain
-    moves: 1 under way, 1 planned; about 1.0 KiB in 1 min 5 s
+    moves: 1 in flight, 1 planned; about 1.0 KiB in 1 min 5 s
     "
   `);
   expect(placementReply(placement).json()).toEqual(placement);

@@ -19,11 +19,11 @@ function textOf(placement: PlacementStatus, look: Look): string {
   if (moves.length === 0) return `${nodesTable(placement, look)}\n\nevery replica is where it belongs`;
   const table = plainTable(["shard", "from", "to", "size", "reason"], look, { right: [0, 3] });
   for (const { shard, remove, add, bytes: size, reason } of moves.slice(0, SHOWN_MAX)) {
-    table.push([String(shard), remove ?? NONE, add ?? NONE, bytes(size), reason ?? "under way"]);
+    table.push([String(shard), remove ?? NONE, add ?? NONE, bytes(size), reason ?? "in flight"]);
   }
   const more = moves.length > SHOWN_MAX ? [`... and ${moves.length - SHOWN_MAX} more`] : [];
   const sum =
-    `moves: ${underWay.length} under way, ${toCome.length} planned; ` +
+    `moves: ${underWay.length} in flight, ${toCome.length} planned; ` +
     `about ${bytes(all)} in ${duration(seconds * 1000)}`;
   return `${nodesTable(placement, look)}\n\n${[table.toString(), ...more, sum].join("\n")}`;
 }

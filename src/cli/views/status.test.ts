@@ -154,7 +154,7 @@ describe("status", () => {
       moving shard  to  from  entries behind     size
                  1  n3  n1              1200  4.0 KiB
                  0      n2                 -      0 B
-      moves: 2 under way, 5 planned; 1 waits for n3, which does not answer
+      moves: 2 in flight, 5 planned; 1 waits for n3, which does not respond
 
       shard  leader  term  commit  applied  lag
           0  n1         2     118      117  n1 0, n3 ? (learner)
@@ -225,7 +225,7 @@ describe("status", () => {
       state: node.state === "dead" ? ("suspect" as const) : node.state,
     }));
     const text = statusReply({ ...clusterStatus, nodes, redundancy }).text(PLAIN);
-    expect(text.split("\n")[1]).toBe("redundancy: 4 of 6 replicas missing; no answer from n3");
+    expect(text.split("\n")[1]).toBe("redundancy: 4 of 6 replicas missing; no response from n3");
   });
 
   test("is complete as JSON", () => {
@@ -317,5 +317,5 @@ test("the first line of status says that a disk is full", () => {
   expect(text.split("\n")[0]).toEndWith("99.9% available, 1 read-only (disk full)");
   const moves = [0, 1].map((shard) => ({ ...clusterStatus.moves[0]!, shard, joining: [first!.id] }));
   const stuck = statusReply({ ...clusterStatus, moves, nodes: [full, ...others] }).text(PLAIN);
-  expect(stuck).toContain("moves: 2 under way, 5 planned; 2 wait for n1, whose disk is full");
+  expect(stuck).toContain("moves: 2 in flight, 5 planned; 2 wait for n1, whose disk is full");
 });

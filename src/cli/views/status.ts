@@ -87,7 +87,7 @@ function redundancyText({ nodes, redundancy, shards }: ClusterStatus, look: Look
     const advice =
       down.length > 0
         ? `start ${down.join(", ")} again, or see recover --help if the disks are lost`
-        : `no answer from ${silent.join(", ")}`;
+        : `no response from ${silent.join(", ")}`;
     return [colors.red(`${text}${advice}`)];
   }
   if (nodes.length === 1) return [colors.yellow("one node, no redundancy")];
@@ -189,7 +189,7 @@ function movesText(status: ClusterStatus, look: Look): readonly string[] {
   const { underWay, toCome, bytes: size, seconds } = outlook;
   const table = moves.length === 0 ? [] : [movesTable(moves, look)];
   if (underWay + toCome === 0) return table;
-  const count = `moves: ${underWay} under way, ${toCome} planned`;
+  const count = `moves: ${underWay} in flight, ${toCome} planned`;
   const obstacles = obstaclesTo(status);
   const rest = obstacles === "" ? `about ${bytes(size)} in ${duration(seconds * 1000)}` : obstacles;
   return [[...table, `${count}; ${rest}`].join("\n")];
@@ -199,7 +199,7 @@ function movesText(status: ClusterStatus, look: Look): readonly string[] {
 function obstaclesTo({ nodes, moves }: ClusterStatus): string {
   const obstacles = nodes.flatMap(({ id, status }) => {
     const waiting = moves.filter(({ joining }) => joining.includes(id)).length;
-    const problem = status === null ? "which does not answer" : status.readOnly ? "whose disk is full" : "";
+    const problem = status === null ? "which does not respond" : status.readOnly ? "whose disk is full" : "";
     if (waiting === 0 || problem === "") return [];
     return [`${waiting} ${waiting === 1 ? "waits" : "wait"} for ${id}, ${problem}`];
   });

@@ -127,7 +127,7 @@ export function engineCommand(
     .description("make a damaged store usable again, and report what is lost")
     .option("--yes", "repair the store; without this flag only the plan is printed")
     .option("--dry-run", "print only the plan, even with --yes")
-    .option("--after-damage", "also recover the batches of the log behind damaged bytes")
+    .option("--after-damage", "also recover the batches of the log after damaged bytes")
     .option("--json", "print one JSON object")
     .option("--progress", "show the progress even if standard error is no terminal")
     .action(repair);

@@ -330,7 +330,7 @@ class RecordReader {
   stamp(): Stamp {
     const high = this.u8() * 0x1_0000 + this.u16();
     const value = high * U32_RANGE + this.u32();
-    if (!Number.isSafeInteger(value)) throw malformed("a stamp beyond 53 bits");
+    if (!Number.isSafeInteger(value)) throw malformed("a timestamp beyond 53 bits");
     return value as Stamp;
   }
 

@@ -132,7 +132,7 @@ class Check {
     if (this.#last !== undefined && !isBehind(entry, this.#last) && this.#reported++ < REPORTED_MAX)
       this.add(
         offset,
-        `the entry of ${showBytes(entry.key)} does not sort behind that of ${showBytes(this.#last.key)}`,
+        `the entry of ${showBytes(entry.key)} does not sort after that of ${showBytes(this.#last.key)}`,
       );
     this.#last = entry;
   }

@@ -7,7 +7,7 @@ export const REFUSED_COMMANDS: readonly CommandRow[] = [
     name: "save",
     arity: 1,
     flags: ["admin", "noscript", "no_async_loading", "no_multi"],
-    ...refusal("SAVE", "every write is on disk when it is answered"),
+    ...refusal("SAVE", "every write is on disk when it is acknowledged"),
   },
   {
     name: "shutdown",
