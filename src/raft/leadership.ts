@@ -488,6 +488,11 @@ export class Leadership {
     return !this.isActive(follower) && !isVoter(this.#log.membership.configuration, follower.node);
   }
 
+  /** Sends heartbeats ahead of the next Output. */
+  keepAlive(outbox: Outbox): void {
+    if (!this.#mustWaitForSync()) this.#sendHeartbeats(outbox);
+  }
+
   /** Sends the last heartbeats before the group quiesces. Their receivers stop waiting for the next one. */
   sendQuiesce(outbox: Outbox): void {
     this.#sendHeartbeats(outbox, true);

@@ -175,11 +175,11 @@ class Raft implements RaftCore {
   }
 
   /** An unsolicited reply wakes the leader, which resumes its heartbeats, and asks it what is committed. */
-  #turnToLeader(): void {
+  #turnToLeader(outbox: Outbox = this.#outbox): void {
     const { leader } = this;
     const { id } = this.#config;
     if (leader === undefined || leader === id) return;
-    this.#outbox.now({ kind: "heartbeatReply", from: id, to: leader, term: this.term, readRound: 0 });
+    outbox.now({ kind: "heartbeatReply", from: id, to: leader, term: this.term, readRound: 0 });
   }
 
   #wakeSelf(): void {
@@ -250,6 +250,18 @@ class Raft implements RaftCore {
       default:
         unreachable(message, "raft step");
     }
+  }
+
+  get acceptsProposals(): boolean {
+    return this.#leadership?.isTransferring === false;
+  }
+
+  keepAlive(): readonly RaftMessage[] {
+    if (this.#quiescent) return NOTHING;
+    const outbox = new Outbox();
+    if (this.#leadership === undefined) this.#turnToLeader(outbox);
+    else this.#leadership.keepAlive(outbox);
+    return outbox.takeNow();
   }
 
   propose(data: Uint8Array): LogIndex | undefined {

@@ -231,6 +231,13 @@ export interface RaftCore {
    * transferring leadership. The log owns `data` from now on.
    */
   propose(data: Uint8Array): LogIndex | undefined;
+  /** Whether `propose` would succeed. */
+  readonly acceptsProposals: boolean;
+  /**
+   * The messages that prove to the group that this member is alive, for an owner that is too busy to tick and to take an Output. They may
+   * be sent at once.
+   */
+  keepAlive(): readonly RaftMessage[];
   /**
    * Starts a change to `members`: returns the index of its entry, or why it was refused. The leader ends the
    * joint configuration by itself. A leader that is no longer a voter steps down once that is committed, and

@@ -64,6 +64,12 @@ export class ScriptedCore implements RaftCore {
   step(message: RaftMessage): void {
     this.stepped.push(message);
   }
+  get acceptsProposals(): boolean {
+    return this.role === "leader";
+  }
+  keepAlive(): RaftMessage[] {
+    return [];
+  }
   propose(data: Uint8Array): LogIndex | undefined {
     if (this.role !== "leader") return undefined;
     this.proposed.push(data);
