@@ -1,5 +1,6 @@
 /**
- * The commands in a shard's log: writes, as clients sent them, the effects of calls, and `keepKeyspaces`.
+ * The commands in a shard's log: records of effects (`effects.ts`), `openSession` and `keepKeyspaces`. Below feature level 3 the log holds
+ * writes as clients sent them, and `legacy-effects.ts`, instead of records.
  *
  * A command is its type as one byte, which is itself a CBOR integer (the types of writes are below 24), and its body. So
  * commands back to back are a CBOR sequence (RFC 8742): `decodeLogCommand` reads one after the other until nothing remains.
@@ -8,20 +9,13 @@
  * names the version that it needs.
  */
 import type { ByteWriter, CborReader } from "./cbor.ts";
+import { decodeEffects, type Effects, encodeEffects } from "./effects.ts";
 import { expectSupport, type FeatureLevel, levelOf, type Program, THIS_PROGRAM } from "./features.ts";
 import type { KeyspaceId } from "./ids.ts";
+import { decodeLegacyEffects, encodeLegacyEffects, type LegacyEffects } from "./legacy-effects.ts";
 import { KEYSPACES_MAX } from "./limits.ts";
-import type { Call, InKeyspace, SessionStamp, WriteRequest } from "./messages.ts";
-import {
-  beginKeyBody,
-  decodeKeyspace,
-  decodeKeyspaceId,
-  decodeStamp,
-  encodeStamp,
-  endKeyBody,
-  expectItems,
-  expectKeyBody,
-} from "./request-fields.ts";
+import type { Call, WriteRequest } from "./messages.ts";
+import { decodeKeyspaceId, expectItems } from "./request-fields.ts";
 import { kindOfType, REQUEST_KINDS } from "./request-kinds.ts";
 
 /**
@@ -35,48 +29,15 @@ export interface KeepKeyspaces {
   /** Ascending. */
   readonly live: readonly KeyspaceId[];
 }
-/** A type that no request has. */
+/** Types that no request has. */
 const KEEP_KEYSPACES = 9;
-
-/**
- * What a `call` did when the leader ran it. The leader saw all earlier commands of the log, so every replica can apply the effects
- * as they are.
- */
-export interface Effects extends InKeyspace {
-  readonly kind: "effects";
-  /** That of the call. */
-  readonly stamp: SessionStamp;
-  /**
-   * How many earlier commands of the same entry are not executed, for example because they are retries. If it turns out to be another
-   * number, the leader's forecast was wrong, and the effects are refused.
-   */
-  readonly skipped: number;
-  /** Whether all keys of the keyspace are deleted first. */
-  readonly clears: boolean;
-  readonly changes: readonly Change[];
-  /** The reply in Redis' protocol. */
-  readonly reply: Uint8Array;
-  /** What to tell clients that watch keys. Empty if there were none when the call ran. */
-  readonly events: readonly KeyEvent[];
-}
-export interface KeyEvent {
-  readonly key: Uint8Array;
-  /** Redis' name for it. */
-  readonly event: string;
-}
-export interface Change {
-  readonly key: Uint8Array;
-  /** `undefined`: the key is deleted. */
-  readonly value: Uint8Array | undefined;
-  /** In log time; 0: none. */
-  readonly deadline: number;
-}
-const EFFECTS = 12;
+const LEGACY_EFFECTS = 12;
+const EFFECTS = 13;
 
 /** The writes that the log holds as clients sent them. */
 export type LoggedWrite = Exclude<WriteRequest, Call>;
 
-export type LogCommand = LoggedWrite | KeepKeyspaces | Effects;
+export type LogCommand = LoggedWrite | KeepKeyspaces | Effects | LegacyEffects;
 
 /** The type of the note. Its body is an array of the level and the first version that supports it. */
 const REQUIRES = 10;
@@ -84,7 +45,8 @@ const REQUIRES = 10;
 /** The feature level that a command needs; `undefined`: the first one. */
 export function requirementOf(command: LogCommand): FeatureLevel | undefined {
   if (command.kind === "keepKeyspaces") return undefined;
-  const feature = command.kind === "effects" ? "calls" : REQUEST_KINDS[command.kind].feature;
+  if (command.kind === "effects") return levelOf("effects");
+  const feature = command.kind === "legacyEffects" ? "calls" : REQUEST_KINDS[command.kind].feature;
   return feature === undefined ? undefined : levelOf(feature);
 }
 
@@ -103,7 +65,13 @@ export function encodeLogCommand(writer: ByteWriter, command: LogCommand): void 
     return;
   }
   if (command.kind === "effects") {
+    writer.u8(EFFECTS);
     encodeEffects(writer, command);
+    return;
+  }
+  if (command.kind === "legacyEffects") {
+    writer.u8(LEGACY_EFFECTS);
+    encodeLegacyEffects(writer, command);
     return;
   }
   const kind = REQUEST_KINDS[command.kind];
@@ -125,6 +93,7 @@ export function decodeLogCommand(reader: CborReader, program: Program = THIS_PRO
   }
   if (type === KEEP_KEYSPACES) return decodeKeepKeyspaces(reader);
   if (type === EFFECTS) return decodeEffects(reader);
+  if (type === LEGACY_EFFECTS) return decodeLegacyEffects(reader);
   const kind = kindOfType(type);
   if (kind?.access !== "write") return reader.refuse(`type ${type}, which is not a write,`);
   // The type of a call is no CBOR integer of one byte, so it can't come here.
@@ -148,44 +117,4 @@ function decodeKeepKeyspaces(reader: CborReader): KeepKeyspaces {
   if (count < 0 || count > KEYSPACES_MAX) reader.refuse(`a list of ${count} keyspaces`);
   const live = Array.from({ length: count }, () => decodeKeyspaceId(reader));
   return { kind: "keepKeyspaces", drops, next, live };
-}
-
-function encodeEffects(writer: ByteWriter, effects: Effects): void {
-  writer.u8(EFFECTS);
-  beginKeyBody(writer, 8, effects);
-  encodeStamp(writer, effects.stamp);
-  writer.uint(effects.skipped);
-  writer.bool(effects.clears);
-  writer.arrayHeader(effects.changes.length * 3);
-  for (const { key, value, deadline } of effects.changes) {
-    writer.bytes(key);
-    if (value === undefined) writer.nil();
-    else writer.bytes(value);
-    writer.uint(deadline);
-  }
-  writer.bytes(effects.reply);
-  writer.arrayHeader(effects.events.length * 2);
-  for (const { key, event } of effects.events) {
-    writer.bytes(key);
-    writer.text(event);
-  }
-  endKeyBody(writer, effects);
-}
-
-function decodeEffects(reader: CborReader): Effects {
-  const more = expectKeyBody(reader, 8);
-  const stamp = decodeStamp(reader);
-  const skipped = reader.uint();
-  const clears = reader.bool();
-  const changes: Change[] = [];
-  for (let left = reader.arrayHeader(); left > 0; left -= 3) {
-    changes.push({ key: reader.bytes(), value: reader.bytesOrNil(), deadline: reader.uint() });
-  }
-  const reply = reader.bytes();
-  const events: KeyEvent[] = [];
-  for (let left = reader.arrayHeader(); left > 0; left -= 2) {
-    events.push({ key: reader.bytes(), event: reader.text() });
-  }
-  const keyspace = decodeKeyspace(reader, more);
-  return { kind: "effects", stamp, skipped, clears, changes, reply, events, keyspace };
 }

@@ -76,7 +76,7 @@ export function decodeResponse(frame: Frame): ClientResponse {
       return { kind: "placement", placement: placementSchema(decodeObject(body), "placement") };
   }
   const reader = new CborReader(body);
-  const response = decodeArray(frame.type, reader);
+  const response = decodeResponseBody(frame.type, reader);
   if ((frame.flags & FLAG_CLOCK) !== 0) {
     setClock(response, reader.uint());
     setTime(response, reader.uint());
@@ -85,7 +85,7 @@ export function decodeResponse(frame: Frame): ClientResponse {
   return response;
 }
 
-function encodeResponseBody(writer: ByteWriter, response: ClientResponse): void {
+export function encodeResponseBody(writer: ByteWriter, response: ClientResponse): void {
   switch (response.kind) {
     case "pong":
     case "unchanged":
@@ -155,7 +155,8 @@ function encodeResponseBody(writer: ByteWriter, response: ClientResponse): void 
   }
 }
 
-function decodeArray(type: number, reader: CborReader): ClientResponse {
+/** Reads a body that is a CBOR array. */
+export function decodeResponseBody(type: number, reader: CborReader): ClientResponse {
   switch (type) {
     case RESPONSE_TYPES.pong:
       expectItems(reader, 0);

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { type GroupId, groupId, keyspaceId } from "../../protocol/ids.ts";
 import type { CreateKeyspace } from "../../protocol/messages.ts";
 import type { Shard } from "../shard/shard.ts";
-import { afterCommand, type KeyspaceCommand, NO_KEYSPACES } from "../shard/state/keyspaces.ts";
+import { afterCommand, type KeyspaceCommand, keepCommand, NO_KEYSPACES } from "../shard/state/keyspaces.ts";
 import { Keyspaces, keyspaceHandlers } from "./keyspaces.ts";
 
 /** A node with replicas of two shards, of which it leads the first. */
@@ -21,7 +21,7 @@ function setUp() {
   const keyspaces = new Keyspaces({
     host: { systemShard: shards[0]!, shards },
     machineOf: (group) => ({
-      keyspaceCommand: (facts) => (facts.drops > drops.get(group)! ? new Uint8Array(1) : undefined),
+      keyspaceCommand: (facts) => (facts.drops > drops.get(group)! ? keepCommand(facts) : undefined),
     }),
     onQuorumChange: (live) => void changes.push([...live]),
   });

@@ -1,5 +1,5 @@
-import type { CallRunner } from "../../protocol/call-runner.ts";
 import type { Program } from "../../protocol/features.ts";
+import { featuresAt } from "../../protocol/features.ts";
 import {
   type GroupId,
   groupOfShard,
@@ -12,6 +12,7 @@ import {
 } from "../../protocol/ids.ts";
 import type { Configuration, ConfigurationReport, GroupMessage } from "../../protocol/peer-messages.ts";
 import { shardOfSlot, slotOf } from "../../protocol/slots.ts";
+import type { CommandRunner } from "../data/command-runner.ts";
 import type { Env } from "../env/env.ts";
 import type { QuorumService } from "../quorum/quorum-service.ts";
 import { initialConfiguration, NO_MEMBERS } from "../raft/configuration.ts";
@@ -19,8 +20,9 @@ import { createRaft } from "../raft/raft.ts";
 import { NO_FLOOR } from "../raft/types.ts";
 import { DEFAULT_LIMITS, type ReplicationLimits } from "../settings/config.ts";
 import type { NodeTimings } from "../settings/timings.ts";
-import { CallEvaluator } from "../shard/call-evaluator.ts";
+import { type KeyObserver, keyEventReader } from "../shard/feed/effects-reader.ts";
 import { ExpiringKeys } from "../shard/feed/expiring-keys.ts";
+import type { KeyOwnership } from "../shard/key-ownership.ts";
 import { EntryBuffers } from "../shard/log/entry-buffers.ts";
 import type { LogStore } from "../shard/log/log-store.ts";
 import type { PauseDetector } from "../shard/read/pause-detector.ts";
@@ -28,16 +30,15 @@ import { ScanSnapshots } from "../shard/read/scan-snapshots.ts";
 import { ShardReader } from "../shard/read/shard-reader.ts";
 import type { RequestStats } from "../shard/request-stats.ts";
 import { Shard } from "../shard/shard.ts";
+import type { ShardDependencies } from "../shard/shard-dependencies.ts";
 import type { ShardHost } from "../shard/shard-host.ts";
-import type { ShardPlaces } from "../shard/shard-places.ts";
 import { ShardSpace } from "../shard/snapshot/shard-space.ts";
 import type { SnapshotSizes } from "../shard/snapshot/snapshot-format.ts";
 import { StreamBudget } from "../shard/snapshot/stream-budget.ts";
 import type { ApplyBuffer } from "../shard/state/apply-buffer.ts";
 import { EngineKeys, metaKey } from "../shard/state/engine-keys.ts";
-import type { KeyObserver } from "../shard/state/key-events.ts";
 import { KeyValueMachine } from "../shard/state/key-value-machine.ts";
-import { DEFAULT_SESSION_LIMITS } from "../shard/state/sessions.ts";
+import { Executor } from "../shard/write/executor.ts";
 import type { Engine } from "../storage/engine.ts";
 import type { ClusterClock } from "./cluster-clock.ts";
 import { firstVoters, type Membership } from "./membership/membership.ts";
@@ -70,10 +71,10 @@ export interface ReplicasDependencies {
   readonly systemMachine: SystemMachine;
   readonly buffer: ApplyBuffer;
   readonly stats: RequestStats;
-  /** Runs the calls of the shards that this node leads. */
-  readonly calls: CallRunner;
-  /** Hears what happens to the keys of those shards. */
-  readonly keyEvents: Pick<KeyObserver, "isWatching" | "happened">;
+  /** Executes Redis commands. */
+  readonly calls: CommandRunner;
+  /** Receives the keyspace events of the shards that this node leads. */
+  readonly keyEvents: KeyObserver;
   /** The slot of all keys of a colocated keyspace; `undefined` for others. */
   readonly slotOfKeyspace: (keyspace: KeyspaceId) => number | undefined;
   /** The same shards' data of leaderless keyspaces. */
@@ -265,7 +266,7 @@ export class Replicas {
     return this.#deps.membership.savedFacts.initialVoters[shardOfGroup(group)] ?? [];
   }
 
-  #placesOf(shard: ShardId): ShardPlaces {
+  #ownershipOf(shard: ShardId): KeyOwnership {
     const { membership, slotOfKeyspace } = this.#deps;
     const isHere = (slot: number) => shardOfSlot(slot, membership.replicaSets.length) === shard;
     return {
@@ -278,33 +279,28 @@ export class Replicas {
     };
   }
 
+  #dataPathOf(shard: ShardId): Pick<ShardDependencies, "machine" | "reader" | "executor" | "space"> {
+    const { engine, buffer, host, env, self, keyEvents, membership } = this.#deps;
+    const features = featuresAt(() => membership.facts.featureLevel.level);
+    const machine = new KeyValueMachine(shard, buffer, this.#keys, {
+      replicaId: `${self}-${env.clock.wallMs()}`,
+      effectsReader: keyEventReader(keyEvents, this.#expiring),
+    });
+    this.#machines.set(groupOfShard(shard), machine);
+    const commands = { runner: this.#deps.calls, ownership: this.#ownershipOf(shard), budget: host.budget };
+    return {
+      machine,
+      reader: new ShardReader({ ...commands, data: machine.data, snapshots: this.readings }),
+      executor: new Executor({ ...commands, machine, features, log: env.log }),
+      space: new ShardSpace(shard, engine, this.#keys),
+    };
+  }
+
   #build(group: GroupId): Shard {
-    const { engine, logStore, systemMachine, buffer, host, env, self, timings, stats, fail, leaderless } =
-      this.#deps;
-    const keys = this.#keys;
+    const { engine, logStore, systemMachine, host, env, self, timings, stats, fail, leaderless } = this.#deps;
     const isSystem = group === SYSTEM_GROUP;
     const meta = engine.getSync(metaKey(group))?.slice();
     const { floor } = logStore.group(group);
-    const { keyEvents } = this.#deps;
-    const observer: KeyObserver = {
-      get isWatching() {
-        return keyEvents.isWatching;
-      },
-      happened: (keyspace, key, event) => keyEvents.happened(keyspace, key, event),
-      changedDeadline: (place, deadline) => this.#expiring.changed(place, deadline),
-    };
-    const markId = `${self}-${env.clock.wallMs()}`;
-    const data = isSystem
-      ? undefined
-      : new KeyValueMachine(shardOfGroup(group), buffer, keys, DEFAULT_SESSION_LIMITS, markId, observer);
-    if (data !== undefined) this.#machines.set(group, data);
-    const calls = data && {
-      observer,
-      runner: this.#deps.calls,
-      places: this.#placesOf(shardOfGroup(group)),
-      marks: data.marks,
-    };
-    const reader = new ShardReader(shardOfGroup(group), engine, keys, this.readings, calls);
     return Shard.recover(
       {
         self,
@@ -313,10 +309,10 @@ export class Replicas {
         clock: this.#deps.clock,
         pauses: this.#deps.pauses,
         logStore,
-        machine: data ?? systemMachine,
-        reader: isSystem ? SYSTEM_READER : reader,
-        calls: calls && new CallEvaluator({ ...calls, machine: data, reader }),
-        space: isSystem ? undefined : new ShardSpace(shardOfGroup(group), engine, keys),
+        ...(isSystem
+          ? { machine: systemMachine, reader: SYSTEM_READER, executor: undefined, space: undefined }
+          : this.#dataPathOf(shardOfGroup(group))),
+        budget: host.budget,
         streams: this.#streams,
         snapshots: this.#deps.snapshots,
         flushEngine: () => engine.flush(),

@@ -1,7 +1,9 @@
 /** Operations on keys of any type. */
+
+import type { WriteResponse } from "../../protocol/effects.ts";
 import type { ClientResponse, Delete, Expire, Ttl } from "../../protocol/messages.ts";
 import { deadlineAllows, deadlineOf, deadlineOnWall, hasExpired } from "./deadlines.ts";
-import { copiedValue, FALSE, TRUE, type WriteResponse } from "./responses.ts";
+import { copiedValue, FALSE, TRUE } from "./responses.ts";
 import type { Transaction } from "./transaction.ts";
 
 const NO_DEADLINE: ClientResponse = { kind: "integer", value: -1n };

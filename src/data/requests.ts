@@ -4,6 +4,8 @@
  * Logs written below feature level 3 hold the write requests themselves, and replicas replay them through `executeWrite`. So the result of
  * those requests on a string must not change.
  */
+
+import type { WriteResponse } from "../../protocol/effects.ts";
 import type {
   Call,
   ClientResponse,
@@ -16,7 +18,7 @@ import type {
 } from "../../protocol/messages.ts";
 import { unreachable } from "../lib/assert.ts";
 import { deleteKey, expire, timeToLive } from "./keys.ts";
-import { FALSE, TRUE, type WriteResponse } from "./responses.ts";
+import { FALSE, TRUE } from "./responses.ts";
 import { compareAndSet, increment, put } from "./string.ts";
 import type { Transaction } from "./transaction.ts";
 

@@ -1,7 +1,4 @@
-import type { ClientResponse } from "../../protocol/messages.ts";
-
-/** The responses to writes. A session remembers them for retries. */
-export type WriteResponse = Extract<ClientResponse, { kind: "boolean" | "integer" | "value" | "error" }>;
+import type { WriteResponse } from "../../protocol/effects.ts";
 
 export const TRUE: WriteResponse = { kind: "boolean", value: true };
 export const FALSE: WriteResponse = { kind: "boolean", value: false };

@@ -1,10 +1,12 @@
 /** Operations on strings. The engine stores a string's bytes unchanged, without a type tag. */
+
+import type { WriteResponse } from "../../protocol/effects.ts";
 import { errorResponse } from "../../protocol/errors.ts";
 import type { CompareAndSet, Increment, Put, PutWith } from "../../protocol/messages.ts";
 import { equalBytes } from "../lib/bytes.ts";
 import { deadlineOf, hasExpired } from "./deadlines.ts";
 import { formatInt64, isInt64, parseInt64 } from "./integer.ts";
-import { copiedValue, FALSE, TRUE, type WriteResponse } from "./responses.ts";
+import { copiedValue, FALSE, TRUE } from "./responses.ts";
 import type { Transaction } from "./transaction.ts";
 
 type PutOptions = Pick<PutWith, "expiry" | "expiryMs" | "answersOld">;

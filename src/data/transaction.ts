@@ -52,7 +52,7 @@ export interface Transaction {
   savepoint(): void;
   /** Undoes the writes since the last savepoint, or all writes if there is none. */
   rollBack(): void;
-  /** Counts the bytes of a reply against the size limit, because the log stores the reply with the writes. */
+  /** Must follow each command of a pipeline. Checks the size limit, which includes the reply because the log stores it with the writes. */
   reserve(replyBytes: number): void;
   /** Whether the writes and replies so far are enough for one log record. A pipeline must end then. */
   readonly isFull: boolean;

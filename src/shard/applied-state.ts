@@ -56,7 +56,7 @@ export class AppliedState {
     return this.#membership;
   }
 
-  /** Applies the next entry at `nowMs`. `proposal`: the requests behind it, if this node proposed it. */
+  /** Applies the next entry at `nowMs`. `proposal`: its requests, if this node proposed it. */
   apply(entry: Entry, proposal: Proposal | undefined, nowMs: number): void {
     const { group, buffers, machine } = this.#deps;
     if (entry.index !== this.#index + 1) {
@@ -70,12 +70,12 @@ export class AppliedState {
       this.#logTimeMs = Math.max(this.#logTimeMs, reader.timeMs);
       reader.timeMs = this.#logTimeMs;
       if (reader.floor > this.#floor) this.#floor = reader.floor;
-      proposal?.beginAnswers(nowMs);
       machine.apply(reader, proposal);
     } else if (entry.kind === "config") {
       this.#membership = { index: entry.index, configuration: decodeConfiguration(entry.data) };
     }
     this.#index = entry.index;
+    proposal?.respond(nowMs);
   }
 
   /** Takes over the state of a snapshot, whose data is in the engine already. */

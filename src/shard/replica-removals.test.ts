@@ -61,15 +61,15 @@ test("data is deleted after the first note is durable, and the second note follo
     [true, true],
   ]);
   expect(logStore.group(G1).mustClear).toBe(true);
-  expect(removals.isUnderWay(G1)).toBe(true);
+  expect(removals.isInProgress(G1)).toBe(true);
   await engine.finishFlush();
-  expect(GROUPS.map((group) => removals.isUnderWay(group))).toEqual([false, true]);
+  expect(GROUPS.map((group) => removals.isInProgress(group))).toEqual([false, true]);
   expect(GROUPS.map((group) => logStore.group(group).mustClear)).toEqual([false, true]);
   removals.flushStarted();
   removals.flushEnded();
   expect(has(G2)).toEqual([false, false]);
   await engine.finishFlush();
-  expect(removals.isUnderWay(G2)).toBe(false);
+  expect(removals.isInProgress(G2)).toBe(false);
   expect(fatal).toEqual([]);
 });
 
@@ -77,11 +77,11 @@ test("a start that finds only the first note deletes the data", async () => {
   const { engine, logStore, removals, has } = setup();
   logStore.drop(G1);
   removals.resume(G1);
-  expect(removals.isUnderWay(G1)).toBe(true);
+  expect(removals.isInProgress(G1)).toBe(true);
   expect(GROUPS.map(has)).toEqual([
     [false, false],
     [true, true],
   ]);
   await engine.finishFlush();
-  expect([removals.isUnderWay(G1), logStore.group(G1).mustClear]).toEqual([false, false]);
+  expect([removals.isInProgress(G1), logStore.group(G1).mustClear]).toEqual([false, false]);
 });

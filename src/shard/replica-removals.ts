@@ -32,7 +32,7 @@ export class ReplicaRemovals {
   }
 
   /** Whether a removal is under way, so that the group cannot have a new replica yet. */
-  isUnderWay(group: GroupId): boolean {
+  isInProgress(group: GroupId): boolean {
     return this.#underWay.has(group);
   }
 

@@ -2,17 +2,17 @@
 import type { GroupId, NodeId } from "../../protocol/ids.ts";
 import type { Configuration, GroupMessage } from "../../protocol/peer-messages.ts";
 import type { Clock, Log } from "../env/env.ts";
-import type { CallEvaluator } from "./call-evaluator.ts";
 import type { EntryBuffers } from "./log/entry-buffers.ts";
 import type { LogStore } from "./log/log-store.ts";
 import type { PauseDetector } from "./read/pause-detector.ts";
 import type { ShardReader } from "./read/shard-reader.ts";
 import type { RequestStats } from "./request-stats.ts";
-import type { Shard } from "./shard.ts";
 import type { ShardSpace } from "./snapshot/shard-space.ts";
 import type { SnapshotSizes } from "./snapshot/snapshot-format.ts";
 import type { StreamBudget } from "./snapshot/stream-budget.ts";
 import type { StateMachine } from "./state/state-machine.ts";
+import type { TurnBudget } from "./turn-budget.ts";
+import type { Executor } from "./write/executor.ts";
 
 export interface ShardDependencies {
   readonly self: NodeId;
@@ -25,8 +25,10 @@ export interface ShardDependencies {
   readonly pauses?: Pick<PauseDetector, "check"> | undefined;
   readonly logStore: LogStore;
   readonly machine: StateMachine;
-  /** Runs calls; `undefined` for the system group, which has none. */
-  readonly calls?: CallEvaluator | undefined;
+  /** Executes writes while this node leads; `undefined` for the system group, which takes none. */
+  readonly executor: Executor | undefined;
+  /** Shared by all shards. */
+  readonly budget: TurnBudget;
   /** Answers reads. */
   readonly reader: Pick<ShardReader, "read">;
   /** The shard's data in the engine; `undefined` for the system group. */
@@ -47,14 +49,10 @@ export interface ShardDependencies {
   readonly limits: ShardLimits;
   /** Queues a message to another member. */
   readonly send: (group: GroupId, message: GroupMessage) => void;
-  /** Asks the host to drive this shard at the end of the turn. */
-  readonly wake: (shard: Shard) => void;
 }
 
 export interface ShardLimits {
-  /**
-   * Writes are proposed as soon as they fill an entry of this size. Later writes of the turn go into the next entry.
-   */
+  /** An entry ends after the write with which it reaches this size. */
   readonly entryBytesMax: number;
   /** Most writes of a shard, and most reads, that may wait at the same time. */
   readonly waitingRequestsMax: number;

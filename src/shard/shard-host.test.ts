@@ -350,7 +350,7 @@ test("a stopping node waits for the flush under way", async () => {
   await hosts.clock.until(() => done);
   n1.put(1, "k2", "v");
   await hosts.pass(500);
-  expect(n1.host.shards[1]!.hasGatheredWrites).toBe(true);
+  expect(n1.host.shards[1]!.hasQueuedWrites).toBe(true);
 });
 
 describe("a replica that its group does not need", () => {

@@ -4,7 +4,7 @@
  * Whatever happens to a shard during a turn of the event loop (a request, a message, a tick, the end of a flush) only
  * marks it as awake. At the end of the turn `#endTurn` drives all awake shards together:
  *
- *  1. each proposes, appends to the log store and queues its messages;
+ *  1. each executes and proposes its writes, appends to the log store and queues its messages;
  *  2. messages leave in one frame per peer, and the log is flushed with one write and one fdatasync
  *     (`log/log-flusher.ts`);
  *  3. meanwhile committed entries are applied, in one batch to the engine;
@@ -35,6 +35,7 @@ import type { RequestStats } from "./request-stats.ts";
 import type { SealTracker } from "./seal-tracker.ts";
 import type { Shard } from "./shard.ts";
 import type { ApplyBuffer } from "./state/apply-buffer.ts";
+import { TurnBudget } from "./turn-budget.ts";
 
 export interface HostTimings extends LogFlusherOptions {
   /** Quiescent groups take their leader for dead after this much silence. */
@@ -78,14 +79,18 @@ export interface HostDependencies {
   readonly onMaintenance: () => void;
 }
 
-/** Log entries of all shards that may wait in memory for the flush under way. */
+/** Log entries of all shards that may wait in memory for the flush in progress. */
 const GATHERED_BYTES_MAX = 64 * 1024 * 1024;
 /** How many bytes of long answers all shards give in a turn. */
 const READ_BYTES_PER_TURN = 512 * 1024;
+/** A tick counts as late after this many tick intervals. */
+const LATE_TICKS = 1.5;
 /** How often a node with a full disk tries to hand over the shards that it still leads. */
 const HANDOVER_RETRY_MS = 200;
 
 export class ShardHost implements Omit<PeerListener, "reported"> {
+  /** The time for Redis commands in a turn: once for writes, and once for reads. */
+  readonly budget: TurnBudget;
   readonly #deps: HostDependencies;
   readonly #groups = new Map<GroupId, Shard>();
   /** The same shards by group: the system group comes first. */
@@ -102,6 +107,8 @@ export class ShardHost implements Omit<PeerListener, "reported"> {
   #advancing = new Set<Shard>();
   /** Shards with postponed reads, in the order in which they answer one each. */
   readonly #postponing = new Set<Shard>();
+  /** Shards whose writes did not fit into the budget, in the order in which they get the next one. */
+  readonly #overBudget = new Set<Shard>();
   readonly #readTurn: ReadTurn = { bytesLeft: 0 };
   #turnScheduled = false;
   /** See `isApplying`. */
@@ -110,12 +117,15 @@ export class ShardHost implements Omit<PeerListener, "reported"> {
   #stopped = false;
   #timers: Timer[] = [];
   #lastMaintenanceMs = 0;
+  /** When `#keepAlive` must send messages, unless a tick comes first. */
+  #keepAliveAtMs = 0;
   /** When this node last began to hand over its leaderships because its disk was full. */
   #handedOverMs = Number.NEGATIVE_INFINITY;
 
   constructor(deps: HostDependencies) {
     this.#deps = deps;
     const { engine, env, logStore, self, timings } = deps;
+    this.budget = new TurnBudget(env.clock, () => this.#keepAlive());
     this.#balancer = new LeaderBalancer(self, timings.settleMs, deps.leaderPreference);
     this.#removals = new ReplicaRemovals({ engine, logStore, fail: (error) => this.#fail(error) });
     this.#flusher = new LogFlusher(
@@ -159,7 +169,7 @@ export class ShardHost implements Omit<PeerListener, "reported"> {
 
   /** Whether this node has no replica of the group, and nothing left of a removed one. */
   canTake(group: GroupId): boolean {
-    return !this.#groups.has(group) && !this.#removals.isUnderWay(group);
+    return !this.#groups.has(group) && !this.#removals.isInProgress(group);
   }
 
   /**
@@ -174,6 +184,7 @@ export class ShardHost implements Omit<PeerListener, "reported"> {
     this.#changingMembers.delete(shard);
     this.#awake.delete(shard);
     this.#postponing.delete(shard);
+    this.#overBudget.delete(shard);
     this.#flusher.removed(shard);
     this.#deps.seals.detach(shard);
     this.#balancer.removed(shard);
@@ -310,7 +321,7 @@ export class ShardHost implements Omit<PeerListener, "reported"> {
     }
   }
 
-  /** Stops driving the shards. Resolves when the flush under way has ended. Requests are not answered any more. */
+  /** Stops driving the shards. Resolves when the flush in progress has ended. Requests are not answered any more. */
   async stop(): Promise<void> {
     for (const timer of this.#timers) timer.cancel();
     this.#stopped = true;
@@ -346,11 +357,14 @@ export class ShardHost implements Omit<PeerListener, "reported"> {
     const mayPropose = !this.#flusher.isFlushing && this.#deps.isTimeSettled();
     this.#awake = this.#advancing;
     this.#advancing = advanced;
+    if (mayPropose && this.#overBudget.size > 0) this.#resumeWrites(advanced);
     for (const shard of advanced) {
       this.#active.activate(shard);
       shard.advance(mayPropose);
       this.#flusher.advanced(shard);
+      if (this.budget.isSpent && shard.hasQueuedWrites) this.#overBudget.add(shard);
     }
+    this.#flusher.wasBusy(this.budget.renew());
     // The network and the disk work while this node applies entries.
     network.flush();
     this.#flusher.flush();
@@ -360,9 +374,30 @@ export class ShardHost implements Omit<PeerListener, "reported"> {
     buffer.commit();
     this.#isApplying = false;
     this.#serveReads(advanced, env.clock.nowMs());
+    this.#flusher.wasBusy(this.budget.renew());
     advanced.clear();
     // Only here does the memtable hold exactly what the groups report as applied.
     engine.sealIfFull();
+  }
+
+  /** Shards take turns, so that a queue of scripts in one of them cannot starve the others. */
+  #resumeWrites(advanced: Set<Shard>): void {
+    for (const shard of this.#overBudget) {
+      if (this.budget.isSpent) return;
+      this.#overBudget.delete(shard);
+      shard.proposeWrites();
+      advanced.add(shard);
+    }
+  }
+
+  /** Sends heartbeats from within a transaction that delays a tick, so that no group on this node loses its leader. */
+  #keepAlive(): void {
+    const { env, network, timings, mayTakePart } = this.#deps;
+    const nowMs = env.clock.nowMs();
+    if (nowMs < this.#keepAliveAtMs || !mayTakePart()) return;
+    this.#keepAliveAtMs = nowMs + timings.tickMs;
+    for (const shard of this.#shards) shard.keepAlive();
+    network.flush();
   }
 
   /** Answers short reads at once. Long ones share the turn's bytes, so that they do not delay other clients for long. */
@@ -378,7 +413,7 @@ export class ShardHost implements Omit<PeerListener, "reported"> {
     }
     if (areSomeWaiting) turn.bytesLeft = READ_BYTES_PER_TURN;
     for (const shard of postponing) {
-      if (turn.bytesLeft <= 0) break;
+      if (turn.bytesLeft <= 0 || this.budget.isSpent) break;
       postponing.delete(shard);
       shard.servePostponedRead(nowMs, turn);
       // To the end of the line, where this loop will find it.
@@ -396,13 +431,14 @@ export class ShardHost implements Omit<PeerListener, "reported"> {
 
   #tick(): void {
     const nowMs = this.#deps.env.clock.nowMs();
+    this.#keepAliveAtMs = nowMs + LATE_TICKS * this.#deps.timings.tickMs;
     const expireBeforeMs = nowMs - this.#deps.timings.requestTimeoutMs;
     const mayTakePart = this.#deps.mayTakePart();
     for (const shard of this.#active) {
       if (mayTakePart) shard.tick(expireBeforeMs);
       // They may have waited for the right time.
-      if (shard.hasGatheredWrites) this.wake(shard);
-      if (shard.isAtRest) this.#active.rest(shard, shard.leader ?? this.#deps.self);
+      if (shard.hasQueuedWrites) this.wake(shard);
+      if (shard.isIdle) this.#active.rest(shard, shard.leader ?? this.#deps.self);
       else if (shard.isQuiescent && this.#isSilent(shard.leader)) shard.unreachable(shard.leader!);
     }
     for (const [leader, shards] of this.#active.resting) {

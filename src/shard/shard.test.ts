@@ -1,34 +1,30 @@
 import { describe, expect, test } from "bun:test";
-import type { CallStore } from "../../protocol/call-runner.ts";
 import { encodeConfiguration } from "../../protocol/configuration-codec.ts";
-import { groupId, logIndex, nodeId, shardId, term } from "../../protocol/ids.ts";
+import { groupId, keyspaceId, logIndex, nodeId, shardId, term } from "../../protocol/ids.ts";
 import type { LogCommand, LoggedWrite } from "../../protocol/log-command.ts";
 import {
   type Call,
   type ClientResponse,
   NO_SESSION,
   type Put,
-  type Query,
   type WriteRequest,
 } from "../../protocol/messages.ts";
 import type { AppendRequest, GroupMessage, Heartbeat } from "../../protocol/peer-messages.ts";
 import type { ReplySink } from "../../protocol/request-handler.ts";
 import { inlineBackground } from "../../test/support/inline-background.ts";
 import { MemoryFileSystem } from "../../test/support/memory-fs.ts";
-import { NO_SNAPSHOTS } from "../../test/support/shard/no-snapshots.ts";
+import { dataPathOf } from "../../test/support/shard/data-path.ts";
 import { plentiful } from "../../test/support/shard/plentiful.ts";
 import { entriesFrom, ScriptedCore } from "../../test/support/shard/scripted-core.ts";
 import { MemoryEngine } from "../../test/support/storage/memory-engine.ts";
-import { concatBytes, fromUtf8, utf8 } from "../lib/bytes.ts";
+import { fromUtf8, utf8 } from "../lib/bytes.ts";
 import { initialConfiguration, type Membership } from "../raft/configuration.ts";
 import type { HardState, LogReader } from "../raft/types.ts";
-import { CallEvaluator } from "./call-evaluator.ts";
 import { EntryBuffers } from "./log/entry-buffers.ts";
 import { LogDamageError } from "./log/log-errors.ts";
 import { DEFAULT_LOG_STORE_OPTIONS, LogStore } from "./log/log-store.ts";
-import { ShardReader } from "./read/shard-reader.ts";
 import { RequestStats } from "./request-stats.ts";
-import { Shard, type ShardDependencies } from "./shard.ts";
+import { type HostedShardDependencies, Shard } from "./shard.ts";
 import { decodeMeta, encodeMeta } from "./shard-meta.ts";
 import { ShardSpace } from "./snapshot/shard-space.ts";
 import { DEFAULT_SNAPSHOT_SIZES } from "./snapshot/snapshot-format.ts";
@@ -60,13 +56,6 @@ const append = (key: string, text: string, stamp = NO_SESSION): Call => ({
   protocolVersion: 2,
 });
 
-function appendTo({ key, commands }: Call | Query, store: CallStore): Uint8Array {
-  const old = store.execute({ kind: "get", key, consistency: "linearizable" });
-  const value = concatBytes([(old.kind === "value" && old.value) || utf8(""), commands]);
-  store.execute({ kind: "put", stamp: NO_SESSION, key, value, condition: "always" });
-  return value;
-}
-
 /** The data of an entry with these commands. */
 function dataOf(timeMs: number, floor: number, ...commands: LogCommand[]): Uint8Array {
   const batch = new CommandBatch(new EntryBuffers(1024));
@@ -90,19 +79,16 @@ function setUp(
   const awake = { count: 0 };
   const keys = new EngineKeys();
   const machine = new KeyValueMachine(SHARD, buffer, keys);
-  const reader = new ShardReader(SHARD, engine, keys, NO_SNAPSHOTS);
-  const places = { holds: () => true, holdsAll: () => true };
+  const cluster = { level: 3 };
   const failures: Error[] = [];
-  const parts: ShardDependencies = {
+  const parts: HostedShardDependencies = {
     self: nodeId("n1"),
     group: GROUP,
     initialConfiguration: initialConfiguration([nodeId("n1"), nodeId("n2")]),
     clock: { nowMs: () => time.nowMs, wallMs: () => time.wallMs },
     pauses: { check: () => time.pauses },
     logStore,
-    machine,
-    reader,
-    calls: new CallEvaluator({ machine, reader, places, runner: { run: appendTo } }),
+    ...dataPathOf(machine, { level: () => cluster.level }),
     space: new ShardSpace(SHARD, engine, keys),
     streams: plentiful(1),
     snapshots: DEFAULT_SNAPSHOT_SIZES,
@@ -139,6 +125,7 @@ function setUp(
     disk,
     machine,
     awake,
+    cluster,
     built: built!,
     /** Drives the shard as the host does at the end of a turn. */
     turn: () => {
@@ -288,7 +275,7 @@ test("a deposed leader answers the writes in its log after half an election time
   expect(kinds(answers)).toEqual([[1, "TIMEOUT"]]);
 });
 
-describe("calls", () => {
+describe("transactions", () => {
   const textOf = ([id, response]: [number, ClientResponse]): [number, unknown] => [
     id,
     response.kind === "value"
@@ -313,29 +300,105 @@ describe("calls", () => {
     return { ...parts, commit };
   };
 
-  test("see all writes before them, and share an entry with those after them", () => {
-    const { core, turn, write, awake, commit } = leader();
+  test("see pending writes without waiting for them, and respond only after their commit", () => {
+    const { core, turn, write, answers, commit, readStale } = leader();
     write(1, put("a", "1"));
     write(2, append("a", "2"));
-    write(3, put("a", "x"));
-    write(4, append("a", "y"));
     turn();
+    write(3, append("a", "3"));
     turn();
-    expect(core.proposed).toHaveLength(1);
-    const before = awake.count;
-    expect(commit()).toEqual([[1, true]]);
-    expect(awake.count).toBeGreaterThan(before);
+    write(4, { ...put("a", "x"), condition: "ifAbsent" });
     turn();
-    expect(core.proposed).toHaveLength(2);
+    expect(core.proposed).toHaveLength(3);
+    expect(answers).toEqual([]);
+    expect(readStale("a")?.value).toBeUndefined();
     expect(commit()).toEqual([
+      [1, true],
       [2, "12"],
-      [3, true],
-      [4, "xy"],
+      [3, "123"],
+      [4, false],
     ]);
   });
 
-  test("of a session are run once, and a retry gets the same reply", () => {
-    const { turn, write, commit, answers } = leader();
+  test("of a new term wait for the earlier entries, and do not see the pending writes of an earlier term", () => {
+    const { core, turn, write, answers } = leader();
+    write(1, put("a", "lost"));
+    turn();
+    write(2, put("b", "lost"));
+    turn();
+    core.lead(3);
+    write(3, append("a", "+"));
+    write(4, append("b", "+"));
+    turn();
+    expect(core.proposed).toHaveLength(2);
+    core.script({
+      committed: [
+        ...entriesFrom(1, 2, [dataOf(1, 0, put("a", "won"))]),
+        ...entriesFrom(2, 3, [dataOf(1, 0)]),
+      ],
+    });
+    turn();
+    turn();
+    core.script({ committed: entriesFrom(3, 3, core.proposed.slice(2)) });
+    turn();
+    expect(answers.map(textOf)).toEqual([
+      [1, "NOT_LEADER"],
+      [2, "NOT_LEADER"],
+      [3, "won+"],
+      [4, "+"],
+    ]);
+  });
+
+  test("wait for a pending drop of their keyspace", () => {
+    const { shard, turn, write, commit } = leader();
+    shard.proposeRaw({ kind: "keepKeyspaces", drops: 1, next: keyspaceId(2), live: [] });
+    write(1, { ...append("a", "1"), keyspace: keyspaceId(1) });
+    turn();
+    expect(commit()).toEqual([]);
+    turn();
+    expect(commit()).toEqual([[1, "NO_KEYSPACE"]]);
+  });
+
+  test("get revisions from level 3 on, also on a leader that has not learned of the level", () => {
+    const { cluster, machine, turn, write, commit } = leader();
+    const revisions = () => ["a", "b"].map((key) => machine.data.get(undefined, utf8(key))?.revision);
+    cluster.level = 2;
+    write(1, put("a", "1"));
+    write(2, put("b", "1"));
+    turn();
+    cluster.level = 3;
+    write(3, append("a", "2"));
+    turn();
+    expect(commit()).toHaveLength(2);
+    expect(revisions()).toEqual([0, 0]);
+    turn();
+    expect(commit()).toEqual([[3, "12"]]);
+    expect(revisions()).toEqual([2, 1]);
+    cluster.level = 2;
+    write(4, put("b", "2"));
+    turn();
+    commit();
+    expect(revisions()).toEqual([2, 3]);
+  });
+
+  test("that rewrite long values are applied over several turns", () => {
+    const { shard, core, turn } = setUp();
+    const target = { shard: SHARD, keyspace: undefined, key: utf8("a"), event: "" };
+    const splice = { kind: "splice", ...target, offset: 8_000_000, length: 1, value: utf8("x") } as const;
+    const edits = Array.from({ length: 7 }, (_, n) =>
+      dataOf(1, 0, { kind: "effects", revision: n + 2, completion: undefined, mutations: [splice] }),
+    );
+    core.script({ committed: entriesFrom(1, 1, [dataOf(1, 0, put("a", "")), ...edits]) });
+    turn();
+    expect(shard.appliedIndex).toBe(logIndex(6));
+    core.script({ committed: entriesFrom(9, 1, [dataOf(1, 0)]) });
+    turn();
+    expect(shard.appliedIndex).toBe(logIndex(9));
+  });
+
+  test("of a session take effect once below level 3, and a retry gets the same reply", () => {
+    const { turn, write, commit, cluster } = leader();
+    cluster.level = 2;
     write(1, OPEN_SESSION);
     turn();
     const [[, session] = []] = commit();
@@ -345,7 +408,7 @@ describe("calls", () => {
     expect(commit()).toEqual([[2, "1"]]);
     write(3, append("a", "1", stamp));
     turn();
-    expect(answers.splice(0).map(textOf)).toEqual([[3, "1"]]);
+    expect(commit()).toEqual([[3, "1"]]);
     // Both copies wait for the log. The leader expects to execute both, and the second one is not.
     write(4, append("b", "1"));
     write(5, append("a", "2", { ...stamp, sequence: 2 }));
@@ -366,8 +429,8 @@ describe("calls", () => {
   test("are refused when leadership is lost, and when they have waited too long", () => {
     const { core, shard, turn, write, answers } = leader();
     write(1, put("a", "1"));
-    write(2, append("a", "2"));
     turn();
+    write(2, append("a", "2"));
     shard.tick(1001);
     expect(kinds(answers.splice(0)).sort()).toEqual([
       [1, "TIMEOUT"],
@@ -390,7 +453,7 @@ test("writes that the log does not take are refused after a while", () => {
   expect(answers).toEqual([]);
   shard.tick(1001);
   expect(kinds(answers)).toEqual([[1, "UNAVAILABLE"]]);
-  expect(shard.hasGatheredWrites).toBe(false);
+  expect(shard.hasQueuedWrites).toBe(false);
   write(2, put("b", "2"));
   turn();
   core.script({ committed: entriesFrom(1, 1, core.proposed) });
@@ -528,7 +591,8 @@ test("a former leader does not answer with a key that has expired by the clock",
 
 test("an idle leader moves the log time, more often while keys wait to expire", () => {
   const stampedAt = (command: LoggedWrite, ...wallMs: number[]) => {
-    const { shard, core, turn, time } = setUp();
+    const { shard, core, turn, time, cluster } = setUp();
+    cluster.level = 2;
     core.script({ committed: entriesFrom(1, 1, [dataOf(5000, 0, command)]) });
     turn();
     core.lead(2);
@@ -759,9 +823,8 @@ test("raw commands have entries of their own", () => {
   expect(shard.proposeRaw(utf8("no leader"))).toBeUndefined();
   core.lead(1);
   write(1, put("a", "1"));
-  expect(shard.proposeRaw(utf8("raw"))).toBe(logIndex(2));
-  expect(core.proposed).toHaveLength(2);
-  expect(fromUtf8(core.proposed[1]!.subarray(16))).toBe("raw");
+  expect(shard.proposeRaw(utf8("raw"))).toBe(logIndex(1));
+  expect(fromUtf8(core.proposed[0]!.subarray(16))).toBe("raw");
 });
 
 describe("a node that died after the engine installed a snapshot, and before the log did", () => {

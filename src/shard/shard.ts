@@ -9,7 +9,7 @@
  * shards at the end of the turn of the event loop: `advance` proposes, stores and sends; `applyCommitted` applies;
  * `serveReads` answers. So all requests of a turn share one log entry, one read round and one message per peer.
  *
- * Waiting writes are in `write-queue.ts`, reads in `read-path.ts`, the result of the applied entries in
+ * Writes are in `write/`, reads in `read/`, membership changes in `member-changes.ts`, the result of the applied entries in
  * `applied-state.ts`, the restart in `shard-recovery.ts`, and the transfer of a whole replica in `snapshot/`.
  *
  * A shard does not choose its members or its leader: the host passes on what the cluster has decided. Nor does it sync
@@ -26,6 +26,7 @@ import {
   TERM_ZERO,
   type Term,
 } from "../../protocol/ids.ts";
+import type { LogCommand } from "../../protocol/log-command.ts";
 import type {
   ClientResponse,
   GroupLogStatus,
@@ -40,24 +41,22 @@ import {
   type Entry,
   type GroupMessage,
   type Heartbeat,
+  type RaftMessage,
   type SnapshotAck,
 } from "../../protocol/peer-messages.ts";
 import type { ReplySink } from "../../protocol/request-handler.ts";
-import { assert } from "../lib/assert.ts";
 import {
   type CommittedMembers,
-  isJoint,
   isMember,
   isOnlyMember,
   type Members,
   type Membership,
-  sameNodes,
-  stepTowards,
 } from "../raft/configuration.ts";
 import type { HardState, LogReader, Output, RaftCore, RaftStatus } from "../raft/types.ts";
 import { AppliedState } from "./applied-state.ts";
 import type { GroupLog } from "./log/group-log.ts";
 import { LogWrites } from "./log/log-writes.ts";
+import { MemberChanges } from "./member-changes.ts";
 import { type KeyRead, ReadPath, type ReadTurn } from "./read/read-path.ts";
 import type { ShardDependencies } from "./shard-dependencies.ts";
 import { decodeMeta, type ShardMeta } from "./shard-meta.ts";
@@ -67,11 +66,14 @@ import { SnapshotExchange } from "./snapshot/snapshot-exchange.ts";
 import { SnapshotInstaller } from "./snapshot/snapshot-installer.ts";
 import { WriteQueue } from "./write/write-queue.ts";
 
-export type { ShardDependencies, ShardLimits } from "./shard-dependencies.ts";
+export interface HostedShardDependencies extends ShardDependencies {
+  /** Asks the host to drive the shard at the end of the turn. */
+  readonly wake: (shard: Shard) => void;
+}
 
 const NO_ENTRIES: readonly Entry[] = [];
-/** How long a leader tries to hand over before it gives up its vote, in election timeouts. */
-const YIELDING_TIMEOUTS = 2;
+/** A replica that catches up applies no further entries in a turn once it has rewritten this many bytes of values. */
+const REWRITTEN_BYTES_PER_TURN = 32 * 1024 * 1024;
 /** How long a deposed leader waits for the outcome of its writes, usually and with a slow disk. */
 const LEARNING_TIMEOUTS = 0.5;
 const SLOW_DISK_TIMEOUTS = 5;
@@ -80,17 +82,20 @@ const STALE_READERS_MS = 1_000;
 
 export class Shard {
   readonly group: GroupId;
-  readonly #deps: ShardDependencies;
+  readonly #deps: HostedShardDependencies;
   readonly #core: RaftCore;
   readonly #log: GroupLog;
   readonly #state: AppliedState;
   readonly #writes: WriteQueue;
   readonly #reads: ReadPath;
+  readonly #memberChanges: MemberChanges;
   readonly #logWrites = new LogWrites();
   readonly #snapshots: SnapshotExchange;
   readonly #installer: SnapshotInstaller;
   /** Committed entries that wait for `applyCommitted`. */
   #unapplied = NO_ENTRIES;
+  /** Whether the last turn left committed entries unapplied. They wait while the engine is behind. */
+  #hasBacklog = false;
   /** Ticks since this group last had work. */
   #idleTicks = 0;
   /** Ticks since this replica last led the group or had no writes to answer. */
@@ -103,10 +108,7 @@ export class Shard {
     term: TERM_ZERO,
   };
 
-  /** How often this leader has tried to hand over because it is to lose its vote. */
-  #yieldingTicks = 0;
-
-  private constructor(deps: ShardDependencies, core: RaftCore, log: GroupLog, meta: ShardMeta) {
+  private constructor(deps: HostedShardDependencies, core: RaftCore, log: GroupLog, meta: ShardMeta) {
     this.group = deps.group;
     this.#deps = deps;
     this.#core = core;
@@ -114,6 +116,7 @@ export class Shard {
     this.#state = new AppliedState(deps, meta);
     this.#writes = new WriteQueue(deps, core, this.#state);
     this.#reads = new ReadPath(deps, core, this.#state, this.#writes, (index) => this.#log.term(index));
+    this.#memberChanges = new MemberChanges(deps, core, (index) => this.#log.term(index));
     this.#snapshots = new SnapshotExchange({
       self: deps.self,
       group: deps.group,
@@ -134,7 +137,7 @@ export class Shard {
    * `undefined` for a new group. `buildCore` makes the Raft core.
    */
   static recover(
-    deps: ShardDependencies,
+    deps: HostedShardDependencies,
     meta: Uint8Array | undefined,
     buildCore: (log: LogReader, hardState: HardState, applied: LogIndex, members: Membership) => RaftCore,
   ): Shard {
@@ -169,15 +172,14 @@ export class Shard {
     return this.#state.meta();
   }
 
-  /** Takes a write, to be proposed at the end of this turn. Only on the leader. */
+  /** Takes a write, to be executed and proposed at the end of this turn. Only on the leader. */
   write(request: WriteRequest, sink: ReplySink, requestId: number, nowMs: number): void {
     const writes = this.#writes;
-    if (writes.waiting >= this.#deps.limits.waitingRequestsMax) {
+    if (writes.isFull) {
       this.#refuseOverload(sink, requestId);
       return;
     }
     writes.add(request, sink, requestId, nowMs);
-    if (writes.isFull) this.#proposeWrites();
     this.#deps.wake(this);
   }
 
@@ -185,8 +187,7 @@ export class Shard {
    * Proposes one command, or none, in an entry of its own. Returns the entry's index; `undefined`: this node does not
    * lead or is handing over, and the command will not be applied.
    */
-  proposeRaw(command: Uint8Array | undefined): LogIndex | undefined {
-    this.#proposeWrites();
+  proposeRaw(command: LogCommand | Uint8Array | undefined): LogIndex | undefined {
     const index = this.#writes.proposeAlone(command);
     this.#idleTicks = 0;
     this.#deps.wake(this);
@@ -256,7 +257,7 @@ export class Shard {
   receive(message: GroupMessage, sentMs = this.#deps.clock.nowMs()): void {
     // The core already has the snapshot's log, the disk does not. For the core, messages that arrive meanwhile are
     // lost.
-    if (this.#installer.isUnderWay) {
+    if (this.#installer.isInProgress) {
       this.#installer.answer(message);
       return;
     }
@@ -296,15 +297,25 @@ export class Shard {
    */
   tick(expireBeforeMs: number): void {
     if (this.isLeader) this.#reads.noticePause();
-    if (!this.#installer.isUnderWay) this.#tickCore();
-    this.#writes.expireGathered(expireBeforeMs);
-    this.#writes.expireProposed(expireBeforeMs);
+    if (!this.#installer.isInProgress) this.#tickCore();
+    this.#writes.expire(expireBeforeMs);
     this.#reads.expire(expireBeforeMs);
     if (this.#snapshots.isSending) this.#tickSnapshots();
     if (this.isLeader && ++this.#idleTicks >= this.#deps.limits.quiesceTicks && !this.#hasWork) {
       this.#core.quiesce();
     }
-    if (this.#core.hasOutput) this.#deps.wake(this);
+    if (this.#core.hasOutput || this.#unapplied.length > 0) this.#deps.wake(this);
+  }
+
+  /** Tells the other members that this one is alive, while a long transaction blocks the event loop. */
+  keepAlive(): void {
+    for (const message of this.#core.keepAlive()) this.#send(message);
+  }
+
+  /** This replica has applied everything that was committed this many milliseconds ago. A quiescent group commits nothing. */
+  dataAgeMs(nowMs: number): number {
+    const isCurrent = this.#core.quiescent && this.#state.index === this.#core.commitIndex;
+    return isCurrent ? 0 : this.#reads.ageMs(nowMs);
   }
 
   /**
@@ -315,7 +326,7 @@ export class Shard {
   #tickCore(): void {
     const led = this.isLeader;
     this.#core.tick();
-    if (!this.isLeader) this.#yieldingTicks = 0;
+    this.#memberChanges.tick();
     if (this.isLeader || this.waitingWrites === 0) this.#deposedTicks = 0;
     else if (led || ++this.#deposedTicks >= this.#ticksToLearn) this.#writes.leadershipLost();
   }
@@ -332,13 +343,13 @@ export class Shard {
   }
 
   /** Whether this replica needs no ticks until something wakes it. */
-  get isAtRest(): boolean {
-    return this.isQuiescent && !this.#hasWork && !this.#core.hasOutput && !this.#installer.isUnderWay;
+  get isIdle(): boolean {
+    return this.isQuiescent && !this.#hasWork && !this.#core.hasOutput && !this.#installer.isInProgress;
   }
 
-  /** Whether writes were gathered that are not proposed yet. */
-  get hasGatheredWrites(): boolean {
-    return this.#writes.hasGathered;
+  /** Whether writes wait to be executed. */
+  get hasQueuedWrites(): boolean {
+    return this.#writes.hasQueued;
   }
 
   /** Whether this replica has added to the log store since the last flush began. */
@@ -361,7 +372,7 @@ export class Shard {
   }
 
   get #hasWork(): boolean {
-    return this.hasWaiting || this.#snapshots.isSending;
+    return this.hasWaiting || this.#snapshots.isSending || this.#unapplied.length > 0;
   }
 
   campaign(): void {
@@ -378,7 +389,7 @@ export class Shard {
    * Continues the group from this replica alone (`RaftCore.continueAlone`). Returns `false` while a snapshot replaces the replica.
    */
   continueAlone(index: LogIndex): boolean {
-    if (this.#installer.isUnderWay) return false;
+    if (this.#installer.isInProgress) return false;
     this.#core.continueAlone(index);
     this.#idleTicks = 0;
     this.#deps.wake(this);
@@ -403,10 +414,10 @@ export class Shard {
 
   /**
    * Does what peers and clients wait for: proposes, adds entries to the log store's next record, sends messages.
-   * Committed entries wait for `applyCommitted`. Without `mayPropose`, gathered writes wait, and more may join them.
+   * Committed entries wait for `applyCommitted`. Without `mayPropose`, queued writes wait, and more may join them.
    */
   advance(mayPropose: boolean): void {
-    if (this.#installer.isUnderWay) {
+    if (this.#installer.isInProgress) {
       // The log must not restart during a flush: entries of the old log could end up behind the mark of the new one.
       const installed = this.#logWrites.isFlushing ? undefined : this.#installer.end();
       if (installed === undefined) return;
@@ -414,13 +425,14 @@ export class Shard {
       this.#handle(installed);
     }
     // A node that has lost leadership refuses its writes at once, even while its disk is busy.
-    if (mayPropose || !this.isLeader) this.#proposeWrites();
+    if (mayPropose || !this.isLeader || this.#writes.fillsEntry) this.proposeWrites();
     this.#submitReads();
     // One Output per turn: its committed entries must be applied before the next Output brings more into memory.
     if (!this.#core.hasOutput) return;
     const output = this.#core.takeOutput();
     if (output.install === undefined) this.#handle(output);
     else {
+      this.#unapplied = NO_ENTRIES;
       this.#writes.leadershipLost();
       this.#installer.begin(output, this.#state, () => this.#deps.wake(this));
     }
@@ -430,9 +442,17 @@ export class Shard {
   /** Applies the entries that the last `advance` found committed, and answers the writes that this node proposed. */
   applyCommitted(nowMs: number): void {
     const committed = this.#unapplied;
-    this.#unapplied = NO_ENTRIES;
-    for (let i = 0; i < committed.length; i++) this.#apply(committed[i]!, nowMs);
-    if (committed.length > 0 && this.#writes.canRelease) this.#deps.wake(this);
+    if (committed.length === 0) return;
+    const { machine, space } = this.#deps;
+    if (this.#hasBacklog && space?.isFull === true) return;
+    const limit = (machine.rewrittenBytes ?? 0) + REWRITTEN_BYTES_PER_TURN;
+    let count = 0;
+    while (count < committed.length && (machine.rewrittenBytes ?? 0) < limit)
+      this.#apply(committed[count++]!, nowMs);
+    this.#hasBacklog = count < committed.length;
+    this.#unapplied = this.#hasBacklog ? committed.slice(count) : NO_ENTRIES;
+    this.#writes.applied();
+    if (this.#hasBacklog || this.#writes.isBlocked) this.#deps.wake(this);
   }
 
   /** Answers the reads that are ready, and postpones long ones. Applied entries must be visible in the engine. */
@@ -462,7 +482,7 @@ export class Shard {
     if (write.lastTerm !== undefined) this.#core.persisted(write.lastIndex, write.lastTerm);
     for (const message of write.messages) this.#deps.send(this.group, message);
     if (this.#hasStaleReaders(nowMs)) this.#core.askForCommit();
-    if (this.#core.hasOutput || this.#installer.isUnderWay) this.#deps.wake(this);
+    if (this.#core.hasOutput || this.#installer.isInProgress) this.#deps.wake(this);
   }
 
   /**
@@ -473,10 +493,10 @@ export class Shard {
    * lacks them; that member will get a snapshot.
    */
   maintain(flushedIndex: LogIndex, oldestSegmentMax: number, mayForget: boolean): void {
-    if (this.#installer.isUnderWay) return;
+    if (this.#installer.isInProgress) return;
     const { replicas } = this.#core.status();
     this.#writes.followLogTime();
-    if (this.isLeader) this.#stampIdleLog(replicas, flushedIndex, oldestSegmentMax);
+    if (this.isLeader) this.#advanceIdleLog(replicas, flushedIndex, oldestSegmentMax);
     const sent = this.#snapshots.oldestNeeded(replicas);
     const needed = mayForget ? (sent ?? this.#state.index) : this.#state.floor;
     const compactTo = logIndex(Math.min(flushedIndex, needed, this.#state.index));
@@ -484,10 +504,10 @@ export class Shard {
   }
 
   /**
-   * Proposes an empty entry if an idle group needs one: to move the log's time, or to tell all members that they may
-   * compact their logs. Without it an idle group would keep old segments for ever.
+   * Proposes an entry without writes if an idle group needs one: to advance the log time, to start its revisions, or to tell all members
+   * that they may compact their logs. Otherwise an idle group would keep old segments for ever.
    */
-  #stampIdleLog(replicas: RaftStatus["replicas"], flushedIndex: LogIndex, oldestSegmentMax: number): void {
+  #advanceIdleLog(replicas: RaftStatus["replicas"], flushedIndex: LogIndex, oldestSegmentMax: number): void {
     let floor: LogIndex = this.#core.lastIndex;
     for (const replica of replicas) if (replica.matchIndex < floor) floor = replica.matchIndex;
     this.#writes.floor = floor;
@@ -495,54 +515,23 @@ export class Shard {
     const known = this.#state.floor;
     const canCompact = floor > known && flushedIndex > known;
     const holdsOldSegment = oldest !== undefined && oldest.number < oldestSegmentMax;
-    if (((canCompact && holdsOldSegment) || this.#writes.isTimeDue) && !this.#writes.hasGathered) {
-      this.#writes.proposeAlone(undefined);
+    const upgrade = this.#deps.executor?.upgradeRecord;
+    const isDue = upgrade !== undefined || (canCompact && holdsOldSegment) || this.#writes.isTimeDue;
+    if (isDue && !this.#writes.hasQueued) {
+      this.#writes.proposeAlone(upgrade);
       this.#deps.wake(this);
     }
   }
 
   /**
-   * On a leader: takes the next step from the current members to the desired ones, unless a change is under way.
+   * On a leader: takes the next step from the current members to the desired ones, unless a change is in progress.
    * Returns true while steps remain: call it again soon.
    */
   followMembers(desired: Members): boolean {
-    if (!this.isLeader || this.#installer.isUnderWay) return false;
-    const { members } = this;
-    const isReached =
-      sameNodes(members.voters, desired.voters) && sameNodes(members.learners, desired.learners);
-    if (isReached && !isJoint(members)) return false;
-    // The next step waits for answers of the members, which a quiescent group does not send.
-    this.#core.wake();
+    if (!this.isLeader || this.#installer.isInProgress || !this.#memberChanges.step(desired)) return false;
     this.#idleTicks = 0;
-    // The core leaves a joint configuration by itself (Raft §6).
-    if (isJoint(members)) return true;
-    const next = stepTowards(members, desired, (node) => this.#mayVote(node));
-    if (next === undefined || this.#yieldsTo(next.voters)) return true;
-    if (typeof this.#core.changeMembers(next) !== "number") return true;
-    this.#deps.log.debug("changes the members of a group", { group: this.group, ...next });
-    this.#deps.wake(this);
+    if (this.#core.hasOutput) this.#deps.wake(this);
     return true;
-  }
-
-  /**
-   * A leader that is to lose its vote hands over to a voter that stays. Only that one can tell whether it reaches a majority
-   * without this node. If no voter takes over in time, this node changes the members itself.
-   */
-  #yieldsTo(voters: readonly NodeId[]): boolean {
-    const to = voters.includes(this.#deps.self)
-      ? undefined
-      : this.caughtUpMembers().find((node) => voters.includes(node));
-    if (to === undefined || ++this.#yieldingTicks > YIELDING_TIMEOUTS * this.#deps.limits.electionTicks) {
-      return false;
-    }
-    this.transferLeadership(to);
-    return true;
-  }
-
-  /** Whether a node has everything that a voter needs, leaderless keyspaces included. */
-  #mayVote(node: NodeId): boolean {
-    const isNew = this.members.learners.includes(node);
-    return this.#core.mayVote(node) && (!isNew || this.#deps.hasLeaderlessData(node));
   }
 
   /** The latest members, committed or not. */
@@ -550,7 +539,7 @@ export class Shard {
     return this.#core.membership.configuration;
   }
 
-  /** The index of the entry that set the latest members, committed or not; 0: the group's founders. */
+  /** The index of the entry that set the latest members, committed or not; 0: the initial members. */
   get membersIndex(): LogIndex {
     return this.#core.membership.index;
   }
@@ -575,34 +564,21 @@ export class Shard {
     return isMember(this.members, node) || isMember(this.#state.membership.configuration, node);
   }
 
-  /**
-   * On a leader: the members, if they are committed and no change is under way. The cluster relies on this: it
-   * deletes the replicas of all other nodes.
-   */
+  /** See `MemberChanges.committed`. */
   get committedMembers(): CommittedMembers | undefined {
-    const { index, configuration } = this.#core.membership;
-    if (!this.isLeader || isJoint(configuration) || index > this.#state.index) return undefined;
-    // A new leader does not know what is committed until it has committed an entry of its own term (Raft §8).
-    if (this.#log.term(this.#core.commitIndex) !== this.#core.term) return undefined;
-    return { term: this.#core.term, index, ...configuration };
+    return this.#memberChanges.committed(this.#state.index);
   }
 
-  /**
-   * Whether this replica can be removed, given committed members that do not include this node. A later change in
-   * this replica's log may have added the node again. That change counts unless it is uncommitted and of an older
-   * term than the leader that reported the members: then it will never be committed.
-   */
-  canBeRemoved({ term, index: committed }: CommittedMembers): boolean {
-    const { index } = this.#core.membership;
-    if (this.#installer.isUnderWay || this.#logWrites.isFlushing) return false;
-    if (index <= committed) return true;
-    const own = this.#log.term(index);
-    return index > this.#core.commitIndex && own !== undefined && own < term;
+  /** Whether this replica can be removed now, given committed members that do not include this node. */
+  canBeRemoved(members: CommittedMembers): boolean {
+    return (
+      !this.#installer.isInProgress && !this.#logWrites.isFlushing && this.#memberChanges.isRemovedBy(members)
+    );
   }
 
   /** Answers all waiting requests and releases what the replica holds: it is being removed. */
   close(): void {
-    this.#writes.propose();
+    this.#writes.refuseQueued();
     this.#writes.leadershipLost();
     this.#reads.close();
     this.#snapshots.stopSending();
@@ -611,7 +587,7 @@ export class Shard {
   /** The status of this replica's log with its last `limit` entries, for `cli log`. */
   describeLog(limit: number): Omit<GroupLogStatus, "node"> {
     // During the installation of a snapshot the log store still has the old log.
-    const log = this.#installer.isUnderWay ? undefined : this.#log;
+    const log = this.#installer.isInProgress ? undefined : this.#log;
     return logStatus(this.status(), this.#core, log, limit);
   }
 
@@ -629,8 +605,9 @@ export class Shard {
   /** Proposes an empty entry, which carries the leader's current time. */
   readonly #moveLogTime = (): LogIndex | undefined => this.proposeRaw(undefined);
 
-  #proposeWrites(): void {
-    if (!this.#writes.hasGathered) return;
+  /** Executes and proposes queued writes. `advance` must follow in the same turn. */
+  proposeWrites(): void {
+    if (!this.#writes.hasQueued) return;
     this.#idleTicks = 0;
     this.#writes.propose();
   }
@@ -647,23 +624,25 @@ export class Shard {
       logStore.append(this.group, output.hardState, output.entries);
       this.#logWrites.add(output.entries);
     }
-    for (const message of output.messages) {
-      const isDated = message.kind === "append" || message.kind === "heartbeat";
-      send(this.group, isDated ? this.#reads.withAge(message) : message);
-    }
+    for (const message of output.messages) this.#send(message);
     const { messagesAfterSync } = output;
     if (messagesAfterSync.length > 0 && !this.#logWrites.hold(messagesAfterSync)) {
       for (const message of messagesAfterSync) send(this.group, message);
     }
     // Snapshots begin here, before this turn's entries are applied: now the engine matches the applied index exactly.
     for (const { to } of output.snapshots) this.#snapshots.begin(to, this.#core.term);
-    assert(this.#unapplied.length === 0, `group ${this.group}: a second Output before the first was applied`);
-    this.#unapplied = output.committed;
+    this.#unapplied =
+      this.#unapplied.length === 0 ? output.committed : this.#unapplied.concat(output.committed);
     this.#reads.confirm(output);
   }
 
+  #send(message: RaftMessage): void {
+    const isDated = message.kind === "append" || message.kind === "heartbeat";
+    this.#deps.send(this.group, isDated ? this.#reads.withAge(message) : message);
+  }
+
   #apply(entry: Entry, nowMs: number): void {
-    this.#state.apply(entry, this.#writes.applied(entry.index, entry.term), nowMs);
+    this.#state.apply(entry, this.#writes.proposalOf(entry.index, entry.term), nowMs);
     // A removed member gets no further entries, so it never learns what became of its later proposals.
     if (entry.kind === "config" && !isMember(this.#state.membership.configuration, this.#deps.self)) {
       this.#writes.leadershipLost();

@@ -54,7 +54,10 @@ describe.each(["n1", "n2"])("through %s", (node) => {
     ["redis.call('set', 'k', ('x'):rep(2^23 + 1))", "an argument has 8388609 bytes"],
     ["redis.call('set', 'k', 1) string.find(('a'):rep(1e5), '.*b')", "ran for more than 500 ms"],
     ["redis.call('set', 'k', 1) string.find(('a'):rep(1e6), ('a?'):rep(1e6))", "nothing was changed"],
-    ["while true do redis.call('setrange', 'k', 1e6, 'x') end", "may change and answer at most"],
+    [
+      "for i = 1, 99 do redis.call('setrange', '{k}' .. i, 1e6, 'x') end",
+      "of a transaction may have at most",
+    ],
     ["local s = ('x'):rep(1e6) while true do redis.call('publish', 'c', s) end", "may publish at most"],
     ["#!lua flags=no-writes\nredis.call('set', 'k', 1)", "Write commands are not allowed"],
   ])("%j fails and changes nothing", async (script, error) => {

@@ -57,9 +57,6 @@ const ONLY: Readonly<Record<string, readonly string[]>> = {
 /** Released code must not depend on code for tests, benchmarks and builds. */
 const NOT_SHIPPED = ["test/", "bench/", "scripts/"];
 
-/** Folders that still have import cycles. */
-const MAY_HAVE_CYCLES = /^src\/shard\//;
-
 /** The real outside world, and the files that may choose it instead of a simulated one. */
 const REAL_ENV = /^src\/env\/(bun-|net-|system-|console-log)/;
 const MAY_IMPORT_REAL_ENV = /^src\/(bin|env)\/|^src\/(storage\/open|client\/connect)\.ts$/;
@@ -147,7 +144,7 @@ describe("imports", () => {
   });
 
   test("files do not import each other in a cycle, types included", () => {
-    expect(importCycles(shipped.filter(({ path }) => !MAY_HAVE_CYCLES.test(path)))).toEqual([]);
+    expect(importCycles(shipped)).toEqual([]);
     const files = [
       { path: "src/server/a.ts", text: 'import type { B } from "./b.ts";' },
       { path: "src/server/b.ts", text: 'import { c } from "./c.ts";' },

@@ -2,7 +2,7 @@ import type { NodeId } from "../../../protocol/ids.ts";
 import { afterChange, afterToken } from "../../security/user-facts.ts";
 import type { CommandBatchReader } from "../../shard/state/command-batch.ts";
 import { afterCommand } from "../../shard/state/keyspaces.ts";
-import type { AnswerReceiver, StateMachine } from "../../shard/state/state-machine.ts";
+import type { ResponseReceiver, StateMachine } from "../../shard/state/state-machine.ts";
 import {
   decodeSystemCommand,
   dumpFacts,
@@ -36,7 +36,7 @@ export class SystemMachine implements StateMachine {
     return this.#facts;
   }
 
-  apply(commands: CommandBatchReader, _receiver: AnswerReceiver | undefined): void {
+  apply(commands: CommandBatchReader, _receiver: ResponseReceiver | undefined): void {
     const bytes = commands.rest();
     if (bytes.length === 0) return;
     const next = applied(this.#facts, decodeSystemCommand(bytes, commands.program));

@@ -1,10 +1,14 @@
-import type { CallRunner, CallStore } from "../../../protocol/call-runner.ts";
+import type { CallStore } from "../../../protocol/call-runner.ts";
 import { callerOf } from "../../../protocol/caller.ts";
 import { ByteWriter, CborReader } from "../../../protocol/cbor.ts";
 import { nextCommand } from "../../../protocol/command-list.ts";
 import { errorResponse } from "../../../protocol/errors.ts";
 import type { Call, ErrorResponse, Query } from "../../../protocol/messages.ts";
 import { RespWriter } from "../../../protocol/resp.ts";
+import type { CommandRunner } from "../../data/command-runner.ts";
+import { DataError } from "../../data/errors.ts";
+import { type DataRead, type DataWrite, executeRead, executeWrite } from "../../data/requests.ts";
+import type { Transaction } from "../../data/transaction.ts";
 import type { Clock } from "../../env/env.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
 import { seededRandom } from "../../lib/prng.ts";
@@ -41,7 +45,7 @@ const UNKNOWN_COMMAND = errorResponse(
 );
 
 /** Runs Redis commands next to their keys, for the shards that this node leads. */
-export class RedisCallRunner implements CallRunner {
+export class RedisCallRunner implements CommandRunner {
   readonly #server: ServerContext;
   readonly #later: (() => void)[] = [];
   readonly #reader = new CborReader(new Uint8Array(0));
@@ -57,7 +61,8 @@ export class RedisCallRunner implements CallRunner {
     this.#subscriptions = parts.subscriptions;
   }
 
-  run(call: Call | Query, store: CallStore): Uint8Array | ErrorResponse {
+  run(call: Call | Query, transaction: Transaction): Uint8Array | ErrorResponse {
+    const store = storeOf(transaction);
     const commands = this.#read(call.commands);
     if (commands === undefined) return UNKNOWN_COMMAND;
     // An exception may have ended the previous call.
@@ -94,6 +99,7 @@ export class RedisCallRunner implements CallRunner {
       if (error instanceof ScriptStopped) return errorResponse("BAD_REQUEST", error.message);
       throw error;
     }
+    transaction.reserve(this.#output.length);
     return outbox.before(this.#output.view());
   }
 
@@ -112,6 +118,36 @@ export class RedisCallRunner implements CallRunner {
   #contextOf(store: CallStore, writer: RespWriter, host: CallHost, user: string | undefined): CallContext {
     return new CallContext(this.#server, this.#later, store, writer, host, user);
   }
+}
+
+function storeOf(transaction: Transaction): CallStore {
+  const named = (event: string): string => store.changeNames?.[event === "del" ? "delete" : "put"] ?? event;
+  const overrides: Partial<Transaction> = {
+    put: (key, value, deadline, event) =>
+      transaction.put(new Uint8Array(key), new Uint8Array(value), deadline, named(event)),
+    delete: (key, event) => transaction.delete(new Uint8Array(key), named(event)),
+    setDeadline: (key, deadline, event) => transaction.setDeadline(new Uint8Array(key), deadline, event),
+    notify: (key, event) => store.changeNames ?? transaction.notify(new Uint8Array(key), event),
+    get: (key) => transaction.get(key),
+    clear: () => transaction.clear(),
+  };
+  const store: CallStore = {
+    execute(request) {
+      if ("keyspace" in request && request.keyspace !== undefined)
+        return errorResponse("CROSS_SHARD", "another keyspace");
+      try {
+        return "stamp" in request
+          ? executeWrite({ ...transaction, ...overrides }, request as DataWrite)
+          : executeRead(transaction, request as DataRead);
+      } catch (error) {
+        if (error instanceof DataError) return error.response;
+        throw error;
+      }
+    },
+    markOf: (key) => transaction.watch(key),
+    isUnchanged: (key, token) => transaction.isUnchanged(key, token),
+  };
+  return store;
 }
 
 /** What commands see of the server during a call. They can't send requests to other shards. */

@@ -26,11 +26,15 @@ function setUp() {
   });
   /** Sets a key as its leader does. */
   const set = (key: string, deadline: number, keyspace?: number): void => {
-    const place = keys.of(SHARD, keyspace === undefined ? undefined : keyspaceId(keyspace), utf8(key));
+    const target = {
+      shard: SHARD,
+      keyspace: keyspace === undefined ? undefined : keyspaceId(keyspace),
+      key: utf8(key),
+    };
     const batch = engine.newBatch();
-    batch.put(place, utf8("v"), deadline);
+    batch.put(keys.of(SHARD, target.keyspace, target.key), utf8("v"), deadline);
     engine.writeUnlogged(batch);
-    expiring.changed(place, deadline);
+    expiring.committed({ kind: "setDeadline", ...target, deadline, event: "expire" });
   };
   return { clock, expired, state, expiring, set };
 }
@@ -74,4 +78,14 @@ test("only the leader tells of a key, and only while a client wants to know", ()
   state.isWanted = false;
   clock.advance(5 * SECOND);
   expect(expired).toEqual(["0 b"]);
+});
+
+test("the keys of a flushed keyspace do not expire", () => {
+  const { clock, expired, expiring, set } = setUp();
+  expiring.start();
+  set("flushed", SECOND);
+  set("other", SECOND, 1);
+  expiring.committed({ kind: "clear", shard: SHARD, keyspace: undefined });
+  clock.advance(2 * SECOND);
+  expect(expired).toEqual(["1 other"]);
 });

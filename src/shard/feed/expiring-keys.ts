@@ -1,18 +1,21 @@
 /**
- * Notices that keys expire, while a client wants to know it. Without one nothing does: reads ignore expired keys, and the engine drops them
- * some time later.
+ * Reports the expiry of keys while a client subscribes to it. Otherwise nothing notices expiry: reads ignore expired keys, and the engine
+ * drops them later.
  *
- * A pass over all keys of the shards that this node leads finds those that expire soon, and another pass follows in time. Meanwhile the
- * leader tells of every change. So the memory for it depends on how many keys expire within a minute or so, not on how many there are.
+ * Periodic scans of the shards that this node leads find the keys that expire soon, and committed effects update the result. So memory use
+ * depends on how many keys expire within about a minute, not on the number of keys.
  */
+
+import type { Mutation } from "../../../protocol/effects.ts";
 import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
 import type { Clock } from "../../env/env.ts";
 import { bytesOfName, nameOfBytes } from "../../lib/bytes.ts";
 import { Heap } from "../../lib/heap.ts";
 import type { Engine } from "../../storage/engine.ts";
-import { type EngineKeys, partsOf, shardIn } from "../state/engine-keys.ts";
+import type { EngineKeys } from "../state/engine-keys.ts";
+import { partsOf } from "../state/engine-keys.ts";
 
-export interface ExpiringKeysParts {
+export interface ExpiringKeysDependencies {
   readonly clock: Pick<Clock, "nowMs" | "timer">;
   /** The time that a new entry of a log would get. */
   readonly logTimeMs: () => number;
@@ -20,7 +23,7 @@ export interface ExpiringKeysParts {
   readonly keys: EngineKeys;
   /** The shards that this node leads. */
   readonly led: () => Iterable<ShardId>;
-  /** Whether a client wants to know. */
+  /** Whether a client has subscribed. */
   readonly isWanted: () => boolean;
   readonly expired: (keyspace: KeyspaceId | undefined, key: Uint8Array) => void;
 }
@@ -34,28 +37,33 @@ const AHEAD_MS = 60_000;
 const PASSES_AHEAD = 20;
 
 export class ExpiringKeys {
-  readonly #parts: ExpiringKeysParts;
+  readonly #deps: ExpiringKeysDependencies;
   readonly #shards = new Map<ShardId, ExpiringShard>();
   #isRunning = false;
 
-  constructor(parts: ExpiringKeysParts) {
-    this.#parts = parts;
+  constructor(deps: ExpiringKeysDependencies) {
+    this.#deps = deps;
   }
 
-  /** To be called when a client wants to know. */
+  /** To be called when a client has subscribed. */
   start(): void {
     if (this.#isRunning) return;
     this.#isRunning = true;
     this.#look();
   }
 
-  /** The leader of a shard has changed the key at `place`. `deadline`: 0 for none. */
-  changed(place: Uint8Array, deadline: number): void {
-    this.#shards.get(shardIn(place))?.changed(place, deadline);
+  committed(mutation: Mutation): void {
+    const { keys } = this.#deps;
+    const { shard, keyspace } = mutation;
+    const expiring = this.#shards.get(shard);
+    if (mutation.kind === "clear") expiring?.cleared(keys.keyspaceSpan(shard, keyspace)[0]);
+    else if (mutation.kind === "delete") expiring?.changed(keys.of(shard, keyspace, mutation.key), 0);
+    else if ("deadline" in mutation)
+      expiring?.changed(keys.of(shard, keyspace, mutation.key), mutation.deadline);
   }
 
   #look(): void {
-    const { clock, isWanted, led } = this.#parts;
+    const { clock, isWanted, led } = this.#deps;
     if (!isWanted()) {
       this.#shards.clear();
       this.#isRunning = false;
@@ -66,7 +74,7 @@ export class ExpiringKeys {
     for (const shard of shards) {
       let expiring = this.#shards.get(shard);
       if (expiring === undefined) {
-        expiring = new ExpiringShard(shard, this.#parts);
+        expiring = new ExpiringShard(shard, this.#deps);
         this.#shards.set(shard, expiring);
       }
       expiring.look();
@@ -82,25 +90,25 @@ interface Deadline {
 
 class ExpiringShard {
   readonly #shard: ShardId;
-  readonly #parts: ExpiringKeysParts;
-  /** By the name of its place: when a key expires, if that is before `#untilMs`. */
+  readonly #deps: ExpiringKeysDependencies;
+  /** By engine key: when a key expires, if that is before `#untilMs`. */
   readonly #deadlines = new Map<string, number>();
   /** Also has deadlines that have changed since. */
   readonly #next = new Heap<Deadline>((a, b) => a.atMs - b.atMs);
   /** All keys that expire before are known, once the pass has ended. */
   #untilMs = 0;
-  /** The key behind which the pass goes on; `undefined`: it has ended. */
+  /** The key after which the pass continues; `undefined`: it has ended. */
   #position: Uint8Array | undefined;
   #startedMs = 0;
   #passMs = 0;
 
-  constructor(shard: ShardId, parts: ExpiringKeysParts) {
+  constructor(shard: ShardId, deps: ExpiringKeysDependencies) {
     this.#shard = shard;
-    this.#parts = parts;
+    this.#deps = deps;
   }
 
-  changed(place: Uint8Array, deadline: number): void {
-    const name = nameOfBytes(place);
+  changed(engineKey: Uint8Array, deadline: number): void {
+    const name = nameOfBytes(engineKey);
     if (deadline === 0 || deadline >= this.#untilMs) this.#deadlines.delete(name);
     else if (this.#deadlines.get(name) !== deadline) {
       this.#deadlines.set(name, deadline);
@@ -108,8 +116,13 @@ class ExpiringShard {
     }
   }
 
+  cleared(prefix: Uint8Array): void {
+    const start = nameOfBytes(prefix);
+    for (const name of this.#deadlines.keys()) if (name.startsWith(start)) this.#deadlines.delete(name);
+  }
+
   look(): void {
-    const { expired, logTimeMs } = this.#parts;
+    const { expired, logTimeMs } = this.#deps;
     const nowMs = logTimeMs();
     this.#find(nowMs);
     for (let next = this.#next.top; next !== undefined && next.atMs <= nowMs; next = this.#next.top) {
@@ -121,9 +134,9 @@ class ExpiringShard {
     }
   }
 
-  /** Goes on with the pass, or begins the next one. */
+  /** Continues the pass, or begins the next one. */
   #find(nowMs: number): void {
-    const { clock, engine, keys } = this.#parts;
+    const { clock, engine, keys } = this.#deps;
     const [gte, lt] = keys.span(this.#shard, keys.half(this.#shard));
     if (this.#position === undefined) {
       const aheadMs = Math.max(AHEAD_MS, PASSES_AHEAD * this.#passMs);

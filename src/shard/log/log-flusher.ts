@@ -76,7 +76,7 @@ export class LogFlusher {
   /** The shard may have added to the log store. */
   advanced(shard: Shard): void {
     if (shard.hasUnflushed) this.#gathered.add(shard);
-    if (shard.hasGatheredWrites) this.#waitingToPropose.add(shard);
+    if (shard.hasQueuedWrites) this.#waitingToPropose.add(shard);
   }
 
   removed(shard: Shard): void {
@@ -93,6 +93,11 @@ export class LogFlusher {
     for (const shard of this.#flushing) shard.flushStarted();
     this.#deps.removals.flushStarted();
     this.#tryFlush();
+  }
+
+  /** The event loop was busy for this long, which must not count against the disk. */
+  wasBusy(ms: number): void {
+    this.#disk.discount(ms);
   }
 
   tick(nowMs: number): void {

@@ -107,18 +107,18 @@ export function readItems(payload: Uint8Array, offset: number, visitor: ItemVisi
     const group = groupId(view.getUint16(at + 1));
     at += 3;
     if (item === ITEM.entries) {
-      at = readEntries(view, at, offset, group, visitor);
+      at = readEntries(payload, view, at, offset, group, visitor);
     } else if (item === ITEM.hardState) {
       const nameLength = view.getUint8(at + 16);
       const name = fromUtf8(payload.subarray(at + 17, at + 17 + nameLength));
       visitor.hardState(group, {
-        term: term(readU64(view, at)),
-        commit: logIndex(readU64(view, at + 8)),
+        term: term(readU64(payload, at)),
+        commit: logIndex(readU64(payload, at + 8)),
         votedFor: nameLength === 0 ? undefined : nodeId(name),
       });
       at += 17 + nameLength;
     } else if (item === ITEM.dropped) {
-      const floor = { index: logIndex(readU64(view, at)), term: term(readU64(view, at + 8)) };
+      const floor = { index: logIndex(readU64(payload, at)), term: term(readU64(payload, at + 8)) };
       visitor.dropped(group, floor, view.getUint8(at + 16) === 1);
       at += 17;
     } else {
@@ -126,8 +126,8 @@ export function readItems(payload: Uint8Array, offset: number, visitor: ItemVisi
         item === ITEM.compacted || item === ITEM.restarted,
         `unknown item ${item} at offset ${offset + at - 3} of a valid log record`,
       );
-      const index = logIndex(readU64(view, at));
-      const lastTerm = term(readU64(view, at + 8));
+      const index = logIndex(readU64(payload, at));
+      const lastTerm = term(readU64(payload, at + 8));
       if (item === ITEM.compacted) visitor.compacted(group, index, lastTerm);
       else visitor.restarted(group, index, lastTerm);
       at += 16;
@@ -136,19 +136,20 @@ export function readItems(payload: Uint8Array, offset: number, visitor: ItemVisi
 }
 
 function readEntries(
+  payload: Uint8Array,
   view: DataView,
   start: number,
   offset: number,
   group: GroupId,
   visitor: ItemVisitor,
 ): number {
-  const first = readU64(view, start);
+  const first = readU64(payload, start);
   const count = view.getUint32(start + 8);
   let at = start + 12;
   for (let i = 0; i < count; i++) {
     const length = view.getUint32(at + 9);
     visitor.entry(group, logIndex(first + i), {
-      term: term(readU64(view, at)),
+      term: term(readU64(payload, at)),
       kind: ENTRY_KINDS[view.getUint8(at + 8)]!,
       length,
       checksum: view.getUint32(at + 13),

@@ -3,6 +3,7 @@
  * from a write that a crash cut short. Only the latter is removed; for damage the node refuses to start.
  */
 import { type GroupId, indexPlus, type LogIndex, TERM_ZERO, type Term } from "../../../protocol/ids.ts";
+import type { Env } from "../../env/env.ts";
 import { recordSalt } from "../../storage/log/record-format.ts";
 import { settleTail } from "../../storage/log/record-log.ts";
 import type { RecordReader } from "../../storage/log/record-reader.ts";
@@ -20,7 +21,6 @@ import {
   visitRecords,
   wasInterrupted,
 } from "./log-segment.ts";
-import type { LogStoreEnv } from "./log-store.ts";
 
 export interface RecoveredLog {
   /** In order; empty if the log is new. */
@@ -214,3 +214,5 @@ class LogRecovery {
     }
   }
 }
+
+export type LogStoreEnv = Pick<Env, "fs" | "background">;

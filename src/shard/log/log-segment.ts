@@ -55,8 +55,10 @@ export function writeU64(writer: ByteWriter, value: number): void {
   writer.u32(value >>> 0);
 }
 
-export function readU64(view: DataView, at: number): number {
-  return view.getUint32(at) * 0x1_0000_0000 + view.getUint32(at + 4);
+export function readU64(bytes: Uint8Array, at: number): number {
+  let value = 0;
+  for (let i = at; i < at + 8; i++) value = value * 256 + bytes[i]!;
+  return value;
 }
 
 /** Starts a record in `writer`, with room for the header. The payload follows. */

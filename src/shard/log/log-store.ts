@@ -22,7 +22,7 @@
 import { ByteWriter } from "../../../protocol/cbor.ts";
 import { type GroupId, type LogIndex, TERM_ZERO, type Term } from "../../../protocol/ids.ts";
 import type { Entry } from "../../../protocol/peer-messages.ts";
-import type { Env, FileHandle, FileLock } from "../../env/env.ts";
+import type { FileHandle, FileLock } from "../../env/env.ts";
 import { xxh32 } from "../../lib/hash.ts";
 import { type HardState, type LogFloor, NO_FLOOR } from "../../raft/types.ts";
 import { makeDurableDirectory } from "../../storage/files/durable-directory.ts";
@@ -42,7 +42,7 @@ import {
   writeHardState,
   writeRestarted,
 } from "./log-items.ts";
-import { recoverSegments } from "./log-recovery.ts";
+import { type LogStoreEnv, recoverSegments } from "./log-recovery.ts";
 import {
   beginRecord,
   SEGMENT_HEADER_BYTES,
@@ -51,8 +51,6 @@ import {
   segmentHeader,
   segmentName,
 } from "./log-segment.ts";
-
-export type LogStoreEnv = Pick<Env, "fs" | "background">;
 
 export interface LogStoreOptions {
   /** A segment that has grown beyond this is closed, and the next one begun. */

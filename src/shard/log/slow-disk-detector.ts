@@ -83,6 +83,11 @@ export class SlowDiskDetector {
     this.#at = (this.#at + 1) % SYNCS_KEPT;
   }
 
+  /** Excludes from the current sync a time during which its end could not be noticed. */
+  discount(ms: number): void {
+    if (this.#beganMs !== undefined) this.#beganMs += ms;
+  }
+
   /** The sync failed, which says nothing about its speed. */
   syncFailed(): void {
     this.#beganMs = undefined;

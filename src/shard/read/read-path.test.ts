@@ -4,6 +4,7 @@ import type { ClientResponse, Scan } from "../../../protocol/messages.ts";
 import { inlineBackground } from "../../../test/support/inline-background.ts";
 import { MemoryFileSystem } from "../../../test/support/memory-fs.ts";
 import { MemoryLog } from "../../../test/support/server/memory-log.ts";
+import { dataPathOf } from "../../../test/support/shard/data-path.ts";
 import { ScriptedCore } from "../../../test/support/shard/scripted-core.ts";
 import { VirtualClock } from "../../../test/support/virtual-clock.ts";
 import { consoleLog } from "../../env/console-log.ts";
@@ -11,9 +12,10 @@ import { utf8 } from "../../lib/bytes.ts";
 import { openLsm } from "../../storage/lsm.ts";
 import type { AppliedState } from "../applied-state.ts";
 import { RequestStats } from "../request-stats.ts";
+import { ApplyBuffer } from "../state/apply-buffer.ts";
 import { EngineKeys } from "../state/engine-keys.ts";
+import { KeyValueMachine } from "../state/key-value-machine.ts";
 import { ReadPath } from "./read-path.ts";
-import { ShardReader } from "./shard-reader.ts";
 
 const SHARD = shardId(0);
 const SCAN: Scan = {
@@ -37,8 +39,7 @@ test("a scan over many deleted keys goes on in later turns, and finds what is be
   batch.put(keys.of(SHARD, undefined, utf8("last")), utf8("value"));
   engine.writeUnlogged(batch);
 
-  const snapshots = { open: (): ClientResponse => ({ kind: "boolean", value: false }) };
-  const reader = new ShardReader(SHARD, engine, keys, snapshots);
+  const { reader, budget } = dataPathOf(new KeyValueMachine(SHARD, new ApplyBuffer(engine), keys));
   const core = new ScriptedCore();
   core.lead(1);
   const state = { index: logIndex(1), logTimeMs: 1, mayExpire: false } as AppliedState;
@@ -47,6 +48,7 @@ test("a scan over many deleted keys goes on in later turns, and finds what is be
     clock,
     pauses: undefined,
     reader,
+    budget,
     stats: new RequestStats(),
     log: new MemoryLog(),
   };

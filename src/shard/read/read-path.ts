@@ -22,10 +22,13 @@ import type { AppliedState } from "../applied-state.ts";
 import type { ShardDependencies } from "../shard-dependencies.ts";
 import { notLeader, type WriteQueue } from "../write/write-queue.ts";
 import { ReadQueue, type WaitingRead } from "./read-queue.ts";
-import type { ReadTime } from "./shard-reader.ts";
+import type { ReadTime } from "./read-transaction.ts";
 import { Staleness } from "./staleness.ts";
 
-type Dependencies = Pick<ShardDependencies, "self" | "clock" | "pauses" | "reader" | "stats" | "log">;
+type Dependencies = Pick<
+  ShardDependencies,
+  "self" | "clock" | "pauses" | "reader" | "stats" | "log" | "budget"
+>;
 
 /** A read of one key that never takes long, unless the value is long. */
 export type KeyRead = Extract<ReadRequest, { readonly kind: "get" | "exists" }>;
@@ -35,11 +38,11 @@ export interface ReadTurn {
   bytesLeft: number;
 }
 
-/** A read that is ready and whose answer is long. */
+/** A read that is ready, but has a long response or runs Redis commands. */
 interface PostponedRead {
   readonly read: WaitingRead;
   /** See `ReadTime`. */
-  readonly heedsClock: boolean;
+  readonly checksClockExpiry: boolean;
   readonly isStale: boolean;
 }
 
@@ -68,7 +71,7 @@ export class ReadPath {
   /** Pauses of this machine after which leases were ended. */
   #pausesSeen = 0;
   /** Reused by all reads. */
-  readonly #time: ReadTime = { logMs: 0, clockMs: 0, wallMs: 0, heedsClock: false };
+  readonly #time: ReadTime = { logMs: 0, clockMs: 0, wallMs: 0, checksClockExpiry: false };
 
   constructor(
     deps: Dependencies,
@@ -125,13 +128,13 @@ export class ReadPath {
   ): boolean {
     const { stats } = this.#deps;
     const response =
-      request.kind === "scan"
+      request.kind === "scan" || request.kind === "query"
         ? undefined
         : this.#read(request, this.#statedAgeMs(nowMs), this.#timeOfRead(false));
     if (response === undefined || costOf(response) > LONG_BYTES) {
       if (!mayWait) return false;
       const read = { request, sink, requestId, startedMs: nowMs };
-      this.#postponed.push({ read, heedsClock: false, isStale: true });
+      this.#postponed.push({ read, checksClockExpiry: false, isStale: true });
       return true;
     }
     stats.read(0);
@@ -147,6 +150,8 @@ export class ReadPath {
     deletedKeysMax?: number,
   ): ClientResponse | undefined {
     try {
+      // Redis commands may read the time even if no key can expire.
+      if (request.kind === "query" && !this.#state.mayExpire) this.#readClock();
       return this.#deps.reader.read(request, ageMs, time, deletedKeysMax);
     } catch (error) {
       return failureResponse(error, this.#deps.log);
@@ -155,7 +160,7 @@ export class ReadPath {
 
   /** The age that an answer states. */
   #statedAgeMs(nowMs: number): number {
-    return Math.min(Math.max(0, this.#ageMs(nowMs)), Number.MAX_SAFE_INTEGER);
+    return Math.min(Math.max(0, this.ageMs(nowMs)), Number.MAX_SAFE_INTEGER);
   }
 
   /** At `atMs` or later, the leader had committed the entries up to `commit` and no others. */
@@ -188,7 +193,7 @@ export class ReadPath {
    * since later another node may have been elected. It must have committed an entry of its own term (Raft §8), and has to
    * apply what is committed, which waits for its own disk.
    */
-  #ageMs(nowMs: number): number {
+  ageMs(nowMs: number): number {
     this.noticePause();
     const { commitIndex, role, term } = this.#core;
     const applied = this.#state.index;
@@ -252,8 +257,8 @@ export class ReadPath {
   servePostponed(nowMs: number, turn: ReadTurn, moveLogTime: () => LogIndex | undefined): void {
     const postponed = this.#postponed.shift();
     if (postponed === undefined) return;
-    const { read, heedsClock, isStale } = postponed;
-    const time = this.#timeOfRead(heedsClock);
+    const { read, checksClockExpiry, isStale } = postponed;
+    const time = this.#timeOfRead(checksClockExpiry);
     const ageMs = isStale ? this.#statedAgeMs(nowMs) : 0;
     const response = this.#read(read.request, ageMs, time, DELETED_KEYS_PER_TURN);
     if (response === undefined) {
@@ -305,20 +310,21 @@ export class ReadPath {
   }
 
   /**
-   * Answers or postpones reads. With `heedsClock`, returns those that would find a key that has expired by the clock but not by
+   * Answers or postpones reads. With `checksClockExpiry`, returns those that would find a key that has expired by the clock but not by
    * the log: an entry has to move the log's time first (`docs/decisions/time-to-live.md`).
    */
   #serve(
     reads: readonly WaitingRead[],
-    heedsClock: boolean,
+    checksClockExpiry: boolean,
     nowMs: number,
     turn: ReadTurn,
   ): readonly WaitingRead[] | undefined {
-    const time = this.#timeOfRead(heedsClock);
+    const time = this.#timeOfRead(checksClockExpiry);
     let late: WaitingRead[] | undefined;
     for (const read of reads) {
-      if (read.request.kind === "scan") {
-        this.#postponed.push({ read, heedsClock, isStale: false });
+      const { kind } = read.request;
+      if (kind === "scan" || (kind === "query" && (turn.bytesLeft <= 0 || this.#deps.budget.isSpent))) {
+        this.#postponed.push({ read, checksClockExpiry, isStale: false });
         continue;
       }
       const response = this.#read(read.request, 0, time);
@@ -330,7 +336,7 @@ export class ReadPath {
       const cost = costOf(response);
       if (cost > LONG_BYTES) {
         if (turn.bytesLeft <= 0) {
-          this.#postponed.push({ read, heedsClock, isStale: false });
+          this.#postponed.push({ read, checksClockExpiry, isStale: false });
           continue;
         }
         turn.bytesLeft -= cost;
@@ -345,18 +351,22 @@ export class ReadPath {
     sink.reply(requestId, response);
   }
 
-  #timeOfRead(heedsClock: boolean): ReadTime {
+  #readClock(): void {
+    this.#time.clockMs = this.#writes.timeMs;
+    this.#time.wallMs = this.#writes.wallMs;
+  }
+
+  #timeOfRead(checksClockExpiry: boolean): ReadTime {
     const time = this.#time;
     time.logMs = this.#state.logTimeMs;
     if (this.#state.mayExpire) {
-      time.clockMs = this.#writes.timeMs;
-      time.wallMs = this.#writes.wallMs;
-      time.heedsClock = heedsClock && time.clockMs > time.logMs;
+      this.#readClock();
+      time.checksClockExpiry = checksClockExpiry && time.clockMs > time.logMs;
     } else {
       // No key can expire: the clock need not be read.
       time.clockMs = time.logMs;
       time.wallMs = time.logMs;
-      time.heedsClock = false;
+      time.checksClockExpiry = false;
     }
     return time;
   }

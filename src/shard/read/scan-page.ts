@@ -1,4 +1,5 @@
-import type { ClientResponse, KeyValue, Scan } from "../../../protocol/messages.ts";
+import type { KeyValue } from "../../../protocol/messages.ts";
+import type { KeyRange, ScanPage } from "../../data/transaction.ts";
 import { concatBytes } from "../../lib/bytes.ts";
 import type { Engine, Snapshot } from "../../storage/engine.ts";
 
@@ -12,22 +13,22 @@ const NOTHING = new Uint8Array(0);
 
 /**
  * Reads one page of a scan in a shard. `gte` and `lt` bound the keyspace in the engine; keys are returned without the
- * prefix `gte`. Returns `undefined` if `isPast` finds the deadline of a key on the way to have passed: the page may
+ * prefix `gte`. Returns `undefined` if `isOverdue` is true for the deadline of a key: the page may
  * neither hold the key nor leave it out. With `deletedKeysMax`, the page may be empty although there is more: the same
  * request gets further next time.
  */
 export function readScanPage(
-  engine: Engine,
+  engine: Pick<Engine, "iterate">,
   gte: Uint8Array,
   lt: Uint8Array,
-  { start, end, limit, keysOnly }: Scan,
+  { start, end, limit, keysOnly }: KeyRange,
   as: {
     readonly snapshot?: Snapshot | undefined;
     readonly now: number;
     readonly deletedKeysMax?: number;
   },
-  isPast: (deadline: number) => boolean,
-): ClientResponse | undefined {
+  isOverdue: (deadline: number) => boolean,
+): ScanPage | undefined {
   const most = Math.min(limit, PAGE_ENTRIES_MAX);
   const entries: KeyValue[] = [];
   let bytes = 0;
@@ -38,7 +39,7 @@ export function readScanPage(
   });
   while (iterator.next()) {
     if (entries.length === most || bytes >= PAGE_BYTES_MAX) return { kind: "entries", entries, more: true };
-    if (isPast(iterator.expiresAt)) return undefined;
+    if (isOverdue(iterator.expiresAt)) return undefined;
     const key = iterator.key.slice(gte.length);
     const value = keysOnly ? NOTHING : iterator.value.slice();
     bytes += key.length + value.length;

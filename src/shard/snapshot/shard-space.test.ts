@@ -17,7 +17,13 @@ const KEYS = 2000;
 async function receiveAll(engine: DurableEngine, spaces: readonly ShardSpace[]): Promise<void> {
   for (const space of spaces) {
     space.clearInactive();
-    for (let n = 0; n < KEYS; n++) space.gather(utf8(`\0key${n + 10_000}`), new Uint8Array(50), 0);
+    for (let n = 0; n < KEYS; n++)
+      space.add(utf8(`\0key${n + 10_000}`), {
+        value: new Uint8Array(50),
+        expiresAt: 0,
+        revision: 2,
+        isCollection: false,
+      });
     space.fill();
     space.switchHalves();
     await engine.flush();

@@ -1,5 +1,5 @@
 import type { ShardId } from "../../../protocol/ids.ts";
-import type { Engine, EngineIterator, Snapshot, WriteBatch } from "../../storage/engine.ts";
+import type { Engine, EngineIterator, Snapshot, StoredEntry, WriteBatch } from "../../storage/engine.ts";
 import type { EngineKeys, Half } from "../state/engine-keys.ts";
 
 /**
@@ -60,13 +60,19 @@ export class ShardSpace {
     return this.#engine.snapshot();
   }
 
-  /** Gathers an entry for `fill`. */
-  gather(key: Uint8Array, value: Uint8Array, expiresAt: number): void {
+  /** Batches an entry for `fill`. */
+  add(key: Uint8Array, { value, expiresAt, revision, isCollection }: StoredEntry): void {
     this.#batch ??= this.#engine.newBatch();
-    this.#batch.put(this.#keys.in(this.#shard, this.#inactive, key), value, expiresAt);
+    this.#batch.put(
+      this.#keys.in(this.#shard, this.#inactive, key),
+      value,
+      expiresAt,
+      revision,
+      isCollection,
+    );
   }
 
-  /** Writes the gathered entries to the inactive half. They are durable after the engine's next flush. */
+  /** Writes the batched entries to the inactive half. They are durable after the engine's next flush. */
   fill(): void {
     const batch = this.#batch;
     if (batch === undefined || batch.count === 0) return;

@@ -3,6 +3,7 @@
  * in key order.
  */
 import { ByteWriter, CborReader } from "../../../protocol/cbor.ts";
+import type { StoredEntry } from "../../storage/engine.ts";
 import { DATA_PREFIX_BYTES, ENGINE_LIMITS } from "../state/engine-keys.ts";
 import { HEAD_BYTES_MAX } from "./snapshot-head.ts";
 
@@ -57,8 +58,12 @@ export class EntriesPart {
     return this.#writer.length >= this.#partBytes;
   }
 
-  /** `expiresAt`: the deadline, or 0 for none. */
-  add(key: Uint8Array, value: Uint8Array, expiresAt: number): void {
+  /** Only values of feature level 3 have a revision, so earlier versions never receive the two items before the key. */
+  add(key: Uint8Array, { value, expiresAt, revision, isCollection }: StoredEntry): void {
+    if (revision !== 0) {
+      this.#writer.uint(revision);
+      this.#writer.bool(isCollection);
+    }
     this.#writer.bytes(key);
     this.#writer.bytes(value);
     this.#writer.uint(expiresAt);
@@ -80,7 +85,7 @@ export class EntriesPart {
 }
 
 /** Receives an entry. Its bytes are borrowed. */
-export type EntryVisitor = (key: Uint8Array, value: Uint8Array, expiresAt: number) => void;
+export type EntryVisitor = (key: Uint8Array, entry: StoredEntry) => void;
 
 /** Reads the parts of a stream in order, and joins the slices of the head. No slice may follow the first entries. */
 export class PartReader {
@@ -99,9 +104,11 @@ export class PartReader {
     else if (kind === ENTRIES && items === -1) {
       this.#hasEntries = true;
       while (!reader.atBreak()) {
+        const revision = reader.isBytes() ? 0 : reader.uint();
+        const isCollection = revision !== 0 && reader.bool();
         const key = reader.bytes();
         if (key.length > ENTRY_KEY_BYTES_MAX) reader.refuse(`a key of ${key.length} bytes in a snapshot`);
-        visit(key, reader.bytes(), reader.uint());
+        visit(key, { value: reader.bytes(), expiresAt: reader.uint(), revision, isCollection });
       }
     } else reader.refuse(`a snapshot's part of kind ${kind} with ${items} items`);
     reader.expectEnd();

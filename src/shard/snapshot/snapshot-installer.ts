@@ -34,7 +34,7 @@ export class SnapshotInstaller {
     this.#exchange = exchange;
   }
 
-  get isUnderWay(): boolean {
+  get isInProgress(): boolean {
     return this.#installing !== undefined;
   }
 

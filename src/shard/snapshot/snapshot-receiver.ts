@@ -117,9 +117,9 @@ export class SnapshotReceiver {
       );
     }
     const { reader } = stream;
-    reader.read(part.data, (key, value, expiresAt) => {
+    reader.read(part.data, (key, entry) => {
       if (this.#space === undefined) throw new ProtocolError("BAD_REQUEST", "the group has no data");
-      this.#space.gather(key, value, expiresAt);
+      this.#space.add(key, entry);
     });
     // The head is checked as soon as it is complete, so a bad snapshot is refused before most of its data is sent.
     if (stream.head === undefined && (reader.hasEntries || part.last)) {

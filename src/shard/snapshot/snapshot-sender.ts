@@ -162,7 +162,7 @@ export class SnapshotSender {
         this.#ended = true;
         break;
       }
-      this.#entries.add(iterator.key.subarray(DATA_PREFIX_BYTES), iterator.value, iterator.expiresAt);
+      this.#entries.add(iterator.key.subarray(DATA_PREFIX_BYTES), iterator);
       if (this.#entries.isFull) break;
     }
     return this.#entries.take();

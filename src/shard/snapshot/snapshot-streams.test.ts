@@ -33,7 +33,13 @@ const head = (index: number): SnapshotHead => ({
 function end(self: typeof n1, parts: number, streams = 4) {
   const engine = new MemoryEngine();
   const space = new ShardSpace(shardId(0), engine, new EngineKeys());
-  for (let i = 0; i < parts; i++) space.gather(utf8(`k${i}`), new Uint8Array(200_000), 0);
+  for (let i = 0; i < parts; i++)
+    space.add(utf8(`k${i}`), {
+      value: new Uint8Array(200_000),
+      expiresAt: 0,
+      revision: 2,
+      isCollection: false,
+    });
   space.fill();
   space.switchHalves();
   const sent: GroupMessage[] = [];

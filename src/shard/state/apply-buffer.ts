@@ -1,22 +1,22 @@
 import type { Engine, WriteBatch } from "../../storage/engine.ts";
-import { deadlineIn } from "./expiry.ts";
 
-/**
- * Gathers the writes of applied commands, for all shards of a node: the engine gets one batch per turn, not one per
- * command. Reads here see gathered writes. Before reading the engine directly, call `commit`.
- */
+/** A batch is committed early at this size, so that its buffer stays small. */
+const BATCH_BYTES_MAX = 16 * 1024 * 1024;
+
+/** Batches the writes of applied entries for all shards of a node: the engine gets one batch per turn, not one per command. */
 export class ApplyBuffer {
-  readonly engine: Engine;
+  readonly #engine: Engine;
   readonly #batch: WriteBatch;
 
   constructor(engine: Engine) {
-    this.engine = engine;
+    this.#engine = engine;
     this.#batch = engine.newBatch();
   }
 
-  /** `expiresAt`: the deadline in log time; 0: none. */
-  put(key: Uint8Array, value: Uint8Array, expiresAt = 0): void {
-    this.#batch.put(key, value, expiresAt);
+  /** See `WriteBatch.put`. */
+  put(key: Uint8Array, value: Uint8Array, expiresAt = 0, revision = 0, isCollection = false): void {
+    this.#batch.put(key, value, expiresAt, revision, isCollection);
+    if (this.#batch.byteLength >= BATCH_BYTES_MAX) this.commit();
   }
 
   delete(key: Uint8Array): void {
@@ -25,27 +25,20 @@ export class ApplyBuffer {
 
   /** Deletes the keys in [gte, lt). */
   deleteRange(gte: Uint8Array, lt: Uint8Array): void {
-    this.commit();
-    using found = this.engine.iterate({ gte, lt, limit: 1, keysOnly: true });
+    using found = this.reader().iterate({ gte, lt, limit: 1, keysOnly: true });
     if (found.next()) this.#batch.deleteRange(gte, lt);
   }
 
-  /** Writes the gathered batch to the engine. */
+  /** Writes the batch to the engine. */
   commit(): void {
     if (this.#batch.count === 0) return;
-    this.engine.writeUnlogged(this.#batch);
+    this.#engine.writeUnlogged(this.#batch);
     this.#batch.clear();
   }
 
-  /** The value at the log time `now`, including gathered writes. Borrowed until the next call into the engine. */
-  get(key: Uint8Array, now: number): Uint8Array | undefined {
+  /** Commits the batch and returns the engine, so that a read sees all writes. */
+  reader(): Pick<Engine, "getEntry" | "iterate" | "trace"> {
     this.commit();
-    return this.engine.getSync(key, undefined, now);
-  }
-
-  /** The deadline of a key; 0: the key has none, or does not exist at the log time `now`. */
-  deadline(key: Uint8Array, now: number): number {
-    this.commit();
-    return deadlineIn(this.engine, key, now) ?? 0;
+    return this.#engine;
   }
 }

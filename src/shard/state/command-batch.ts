@@ -9,6 +9,7 @@
 import { type ByteWriter, CborReader } from "../../../protocol/cbor.ts";
 import { type Program, THIS_PROGRAM } from "../../../protocol/features.ts";
 import { INDEX_ZERO, type LogIndex, logIndex } from "../../../protocol/ids.ts";
+import { PEER_FRAME_BYTES_MAX } from "../../../protocol/limits.ts";
 import {
   decodeLogCommand,
   encodeLogCommand,
@@ -16,20 +17,28 @@ import {
   type LogCommand,
   requirementOf,
 } from "../../../protocol/log-command.ts";
-import type { EntryBuffers } from "../log/entry-buffers.ts";
-import { patchU64 } from "../log/log-segment.ts";
+import { patchU64, readU64 } from "../log/log-segment.ts";
 
 const HEADER_BYTES = 16;
+/** An entry must fit into a frame between nodes, with the rest of its message. */
+const ENTRY_BYTES_MAX = PEER_FRAME_BYTES_MAX - 2 * 1024 * 1024;
 
-/** Gathers commands for one entry. */
+/** See `EntryBuffers`. */
+interface BufferPool {
+  lend(): ByteWriter;
+  giveBack(writer: ByteWriter): void;
+  copy(bytes: Uint8Array): Uint8Array;
+}
+
+/** Collects the commands of one entry. */
 export class CommandBatch {
-  readonly #buffers: EntryBuffers;
+  readonly #buffers: BufferPool;
   /** Exists while the batch is not empty. */
   #writer: ByteWriter | undefined;
   /** The feature level that the batch says it needs. */
   #level = 1;
 
-  constructor(buffers: EntryBuffers) {
+  constructor(buffers: BufferPool) {
     this.#buffers = buffers;
   }
 
@@ -37,8 +46,8 @@ export class CommandBatch {
     return this.#writer?.length ?? HEADER_BYTES;
   }
 
-  /** Leaves the batch unchanged if it throws. */
-  add(request: LogCommand): void {
+  /** Returns `false` if the entry would be too large. Then, and if it throws, the batch is unchanged. */
+  add(request: LogCommand): boolean {
     const writer = this.#begun();
     const required = requirementOf(request);
     const { length } = writer;
@@ -49,7 +58,12 @@ export class CommandBatch {
       writer.truncate(length);
       throw error;
     }
+    if (writer.length > ENTRY_BYTES_MAX) {
+      writer.truncate(length);
+      return false;
+    }
     this.#level = Math.max(this.#level, required?.level ?? 1);
+    return true;
   }
 
   /** Adds an encoded command. It must be the only one in its entry. */
@@ -103,13 +117,13 @@ export class CommandBatchReader {
   }
 
   open(data: Uint8Array): void {
-    this.timeMs = readU64Of(data, 0);
-    this.floor = logIndex(readU64Of(data, 8));
+    this.timeMs = readU64(data, 0);
+    this.floor = logIndex(readU64(data, 8));
     this.#data = data;
     this.#reader.reset(data, HEADER_BYTES, data.length);
   }
 
-  /** Everything behind the header, for the system group: its commands have their own encoding. */
+  /** Everything after the header, for the system group: its commands have their own encoding. */
   rest(): Uint8Array {
     return this.#data.subarray(HEADER_BYTES);
   }
@@ -118,10 +132,4 @@ export class CommandBatchReader {
   next(): LogCommand | undefined {
     return this.#reader.remaining === 0 ? undefined : decodeLogCommand(this.#reader, this.program);
   }
-}
-
-function readU64Of(bytes: Uint8Array, at: number): number {
-  let value = 0;
-  for (let i = at; i < at + 8; i++) value = value * 256 + bytes[i]!;
-  return value;
 }

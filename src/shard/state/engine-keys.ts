@@ -6,11 +6,12 @@
  * |---|---|
  * | 00 group(2) | the group's meta: its applied index and its state outside of the keys (`shard-meta.ts`) |
  * | 01 shard(2) half(1) keyspace(1 or 5) key | a value, in one half of the shard's space (`shard-space.ts`) |
+ * | 01 shard(2) half(1) F3 session(8) sequence(8) | a long reply that a session keeps for a retry (`stored-replies.ts`) |
  *
  * A keyspace takes one byte up to EF; 00 is the default keyspace. Later ones take F0 and four bytes. So no keyspace's
  * prefix is a prefix of another one, and the common ones cost one byte.
  */
-import { type GroupId, type KeyspaceId, keyspaceId, type ShardId, shardId } from "../../../protocol/ids.ts";
+import { type GroupId, type KeyspaceId, keyspaceId, type ShardId } from "../../../protocol/ids.ts";
 import { KEY_BYTES_MAX, SHARDS_MAX } from "../../../protocol/limits.ts";
 import { prefixEnd } from "../../lib/bytes.ts";
 import { copyBytes } from "../../storage/encoding.ts";
@@ -22,6 +23,7 @@ export const DATA_PREFIX_BYTES = 4;
 const SHORT_KEYSPACE_MAX = 0xef;
 const LONG_KEYSPACE = 0xf0;
 const LONG_KEYSPACE_BYTES = 5;
+const REPLY = 0xf3;
 const PREFIX_BYTES_MAX = DATA_PREFIX_BYTES + LONG_KEYSPACE_BYTES;
 
 /** One of the two halves of a shard's space: one is active, the other receives snapshots. */
@@ -49,25 +51,20 @@ export function spanOfShard(shard: ShardId): readonly [gte: Uint8Array, lt: Uint
   return [at(0), at(2)];
 }
 
-/** The shard of the key at `place`. */
-export function shardIn(place: Uint8Array): ShardId {
-  return shardId((place[1]! << 8) | place[2]!);
-}
-
-/** What stands behind the half in `place`. The key is borrowed. */
-export function partsOf(place: Uint8Array): {
+/** The keyspace and the key in the engine key of a value. The key is borrowed. */
+export function partsOf(engineKey: Uint8Array): {
   readonly keyspace: KeyspaceId | undefined;
   readonly key: Uint8Array;
 } {
-  const first = place[DATA_PREFIX_BYTES]!;
+  const first = engineKey[DATA_PREFIX_BYTES]!;
   if (first !== LONG_KEYSPACE) {
     const keyspace = first === 0 ? undefined : keyspaceId(first);
-    return { keyspace, key: place.subarray(DATA_PREFIX_BYTES + 1) };
+    return { keyspace, key: engineKey.subarray(DATA_PREFIX_BYTES + 1) };
   }
-  const number = Buffer.from(place.buffer, place.byteOffset, place.length).readUInt32BE(
+  const number = Buffer.from(engineKey.buffer, engineKey.byteOffset, engineKey.length).readUInt32BE(
     DATA_PREFIX_BYTES + 1,
   );
-  return { keyspace: keyspaceId(number), key: place.subarray(PREFIX_BYTES_MAX) };
+  return { keyspace: keyspaceId(number), key: engineKey.subarray(PREFIX_BYTES_MAX) };
 }
 
 /** Views of the buffer are kept for keys up to this length. */
@@ -81,7 +78,7 @@ export class EngineKeys {
   readonly #scratch = new Uint8Array(PREFIX_BYTES_MAX + KEY_BYTES_MAX);
   /** The active half of each shard. */
   readonly #halves = new Uint8Array(SHARDS_MAX);
-  /** Views of the buffer, by the length behind the half. */
+  /** Views of the buffer, by the length after the half. */
   readonly #views: readonly Uint8Array[];
 
   constructor() {
@@ -123,6 +120,15 @@ export class EngineKeys {
     this.#scratch[3] = half;
     this.#scratch.set(tail, DATA_PREFIX_BYTES);
     return this.#views[tail.length] ?? this.#view(tail.length);
+  }
+
+  /** The engine key of a stored reply. Valid until the next call. */
+  ofReply(shard: ShardId, session: number, sequence: number): Uint8Array {
+    const tail = Buffer.allocUnsafe(17);
+    tail[0] = REPLY;
+    tail.writeBigUInt64BE(BigInt(session), 1);
+    tail.writeBigUInt64BE(BigInt(sequence), 9);
+    return this.in(shard, this.half(shard), tail);
   }
 
   /** The range of a keyspace in the active half. Owned by the caller. */

@@ -16,7 +16,7 @@ import {
 import { inlineBackground } from "../../../test/support/inline-background.ts";
 import { MemoryFileSystem } from "../../../test/support/memory-fs.ts";
 import { testSeed } from "../../../test/support/seed.ts";
-import { NO_SNAPSHOTS } from "../../../test/support/shard/no-snapshots.ts";
+import { dataPathOf } from "../../../test/support/shard/data-path.ts";
 import { consoleLog } from "../../env/console-log.ts";
 import { systemClock } from "../../env/system-clock.ts";
 import { fromUtf8, utf8 } from "../../lib/bytes.ts";
@@ -24,7 +24,7 @@ import { type Random, seededRandom } from "../../lib/prng.ts";
 import type { DurableEngine } from "../../storage/engine.ts";
 import { openLsm } from "../../storage/lsm.ts";
 import { EntryBuffers } from "../log/entry-buffers.ts";
-import { ShardReader } from "../read/shard-reader.ts";
+import type { ShardReader } from "../read/shard-reader.ts";
 import { SealTracker } from "../seal-tracker.ts";
 import type { Shard } from "../shard.ts";
 import { ApplyBuffer } from "./apply-buffer.ts";
@@ -148,7 +148,7 @@ class Replica {
   open(engine: DurableEngine, saved: Saved | undefined): void {
     this.#buffer = new ApplyBuffer(engine);
     this.#machine = new KeyValueMachine(this.shard, this.#buffer, this.keys);
-    this.#reader = new ShardReader(this.shard, engine, this.keys, NO_SNAPSHOTS);
+    this.#reader = dataPathOf(this.#machine).reader;
     if (saved !== undefined) this.#machine.restore(saved.dump);
     this.applied = saved?.applied ?? 0;
     this.logTimeMs = saved?.timeMs ?? 0;
@@ -193,7 +193,7 @@ class Replica {
     this.logTimeMs = Math.max(this.logTimeMs, timeMs);
     reader.timeMs = this.logTimeMs;
     const answers: unknown[] = [];
-    this.#machine.apply(reader, { answer: (response) => void answers.push(outcome(response)) });
+    this.#machine.apply(reader, { resolve: (response) => void answers.push(outcome(response)) });
     this.#buffer.commit();
     this.applied++;
     return answers;
@@ -202,7 +202,7 @@ class Replica {
   /** A reader returns what the model holds. */
   check(): void {
     const nowMs = this.logTimeMs;
-    const time = { logMs: nowMs, clockMs: nowMs, wallMs: nowMs, heedsClock: false };
+    const time = { logMs: nowMs, clockMs: nowMs, wallMs: nowMs, checksClockExpiry: false };
     const scan = this.#reader.read(
       {
         kind: "scan",

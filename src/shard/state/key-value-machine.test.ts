@@ -7,25 +7,24 @@ import {
   type PutCondition,
   type SessionStamp,
 } from "../../../protocol/messages.ts";
-import { NO_SNAPSHOTS } from "../../../test/support/shard/no-snapshots.ts";
+import { dataPathOf } from "../../../test/support/shard/data-path.ts";
 import { MemoryEngine } from "../../../test/support/storage/memory-engine.ts";
 import { fromUtf8, utf8 } from "../../lib/bytes.ts";
 import { EntryBuffers } from "../log/entry-buffers.ts";
-import { ShardReader } from "../read/shard-reader.ts";
 import { ApplyBuffer } from "./apply-buffer.ts";
 import { CommandBatch, CommandBatchReader } from "./command-batch.ts";
 import { EngineKeys } from "./engine-keys.ts";
 import { KeyValueMachine } from "./key-value-machine.ts";
 import type { KeyspaceFacts } from "./keyspaces.ts";
 
-const LIMITS = { idleMs: 1000, sessionsMax: 3, answersMax: 1e6 };
+const LIMITS = { idleMs: 1000, sessionsMax: 3, responsesMax: 1e6 };
 
 /** Shared by all machines, as in a node. */
 const keys = new EngineKeys();
 
 function setUp(engine = new MemoryEngine()) {
   const buffer = new ApplyBuffer(engine);
-  const machine = new KeyValueMachine(shardId(2), buffer, keys, LIMITS);
+  const machine = new KeyValueMachine(shardId(2), buffer, keys, { sessionLimits: LIMITS });
   const reader = new CommandBatchReader();
   return {
     machine,
@@ -36,11 +35,11 @@ function setUp(engine = new MemoryEngine()) {
       for (const command of commands) batch.add(command);
       reader.open(batch.take(timeMs, logIndex(0)));
       const answers: ClientResponse[] = [];
-      machine.apply(reader, { answer: (response) => void answers.push(response) });
+      machine.apply(reader, { resolve: (response) => void answers.push(response) });
       return answers.map(outcome);
     },
     get: (key: string) => {
-      const value = buffer.get(Uint8Array.of(1, 0, 2, 0, 0, ...utf8(key)), 0);
+      const value = buffer.reader().getEntry(Uint8Array.of(1, 0, 2, 0, 0, ...utf8(key)))?.value;
       return value && fromUtf8(value);
     },
   };
@@ -151,25 +150,24 @@ test("shards do not see each other's keys", () => {
   const engine = new MemoryEngine();
   const { apply } = setUp(engine);
   apply(1, put("a", "1"));
-  const other = new KeyValueMachine(shardId(3), new ApplyBuffer(engine), keys, LIMITS);
+  const other = new KeyValueMachine(shardId(3), new ApplyBuffer(engine), keys, { sessionLimits: LIMITS });
   const batch = new CommandBatch(new EntryBuffers(1024));
   batch.add(remove("a"));
   const reader = new CommandBatchReader();
   reader.open(batch.take(2, logIndex(0)));
   const answers: ClientResponse[] = [];
-  other.apply(reader, { answer: (response) => void answers.push(response) });
+  other.apply(reader, { resolve: (response) => void answers.push(response) });
   expect(answers).toEqual([{ kind: "boolean", value: false }]);
 });
 
 test("keyspaces do not see each other's keys, and a dropped one leaves no data", () => {
-  const { apply, machine, engine, get: commit } = setUp();
+  const { apply, machine } = setUp();
   const [first, second] = [keyspaceId(1), keyspaceId(2)];
   apply(1, put("a", "0"), { ...put("a", "1"), keyspace: first }, { ...put("a", "2"), keyspace: second });
-  const shared = new ShardReader(shardId(2), engine, keys, NO_SNAPSHOTS);
+  const shared = dataPathOf(machine).reader;
   const read = (keyspace: KeyspaceId | undefined) => {
     const get = { kind: "get", key: utf8("a"), consistency: "linearizable", keyspace } as const;
-    commit("a");
-    const answer = shared.read(get, 0, { logMs: 1, clockMs: 1, wallMs: 1, heedsClock: false });
+    const answer = shared.read(get, 0, { logMs: 1, clockMs: 1, wallMs: 1, checksClockExpiry: false });
     return answer?.kind === "value" ? answer.value && fromUtf8(answer.value) : answer?.kind;
   };
   expect([undefined, first, second].map(read)).toEqual(["0", "1", "2"]);
@@ -181,12 +179,7 @@ test("keyspaces do not see each other's keys, and a dropped one leaves no data",
 
   const facts: KeyspaceFacts = { version: 3, next: keyspaceId(3), drops: 1, live: [] };
   expect(machine.keyspaceCommand({ ...facts, drops: 0 })).toBeUndefined();
-  const command = machine.keyspaceCommand(facts)!.slice();
-  const batch = new CommandBatch(new EntryBuffers(1024));
-  batch.addRaw(command);
-  const reader = new CommandBatchReader();
-  reader.open(batch.take(3, logIndex(0)));
-  machine.apply(reader, undefined);
+  apply(3, machine.keyspaceCommand(facts)!);
   expect(machine.keyspaceCommand(facts)).toBeUndefined();
   expect(apply(4, { ...put("a", "3"), keyspace: second })).toEqual(["NO_KEYSPACE"]);
   expect([undefined, second].map(read)).toEqual(["0", undefined]);

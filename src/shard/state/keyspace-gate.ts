@@ -1,8 +1,11 @@
-import { ProtocolError } from "../../../protocol/errors.ts";
+import { errorResponse, ProtocolError } from "../../../protocol/errors.ts";
 import { type KeyspaceId, keyspaceId } from "../../../protocol/ids.ts";
 import type { KeepKeyspaces } from "../../../protocol/log-command.ts";
 import { keyspaceIdSchema } from "../../../protocol/message-schemas.ts";
+import type { ErrorResponse } from "../../../protocol/messages.ts";
 import { list, whole } from "../../../protocol/schema.ts";
+
+const DROPPED = errorResponse("NO_KEYSPACE", "the keyspace was dropped");
 
 type Dump = readonly [drops: number, next: KeyspaceId, live: readonly KeyspaceId[]];
 
@@ -11,7 +14,7 @@ type Dump = readonly [drops: number, next: KeyspaceId, live: readonly KeyspaceId
  * of that write would never be deleted.
  *
  * The shard's log tells it which keyspaces with numbers below `next` exist. It accepts writes to later ones: the node
- * that let the write in knows more recent facts.
+ * that let the write in has more recent cluster metadata.
  */
 export class KeyspaceGate {
   #drops = 0;
@@ -23,12 +26,12 @@ export class KeyspaceGate {
     return this.#drops;
   }
 
-  /** Whether a write to the keyspace is accepted. */
-  admits(id: KeyspaceId): boolean {
-    return id >= this.#next || this.#live.has(id);
+  /** The error for a write to the keyspace; `undefined`: the write is accepted. */
+  validate(id: KeyspaceId | undefined): ErrorResponse | undefined {
+    return id === undefined || id >= this.#next || this.#live.has(id) ? undefined : DROPPED;
   }
 
-  /** Takes over the facts from the log. Returns the ranges of dropped keyspaces, both ends included. */
+  /** Applies the command. Returns the ranges of dropped keyspaces, both ends included. */
   keep({ drops, next, live }: KeepKeyspaces): (readonly [first: KeyspaceId, last: KeyspaceId])[] {
     if (drops <= this.#drops) return [];
     this.#drops = drops;

@@ -37,11 +37,17 @@ test("an impossible command has no effect", () => {
 test("a shard refuses writes to the keyspaces that its log reports as dropped", () => {
   const gate = new KeyspaceGate();
   const id = keyspaceId;
-  expect([1, 2, 99].map((number) => gate.admits(id(number)))).toEqual([true, true, true]);
+  expect([1, 2, 99].map((number) => gate.validate(id(number)) === undefined)).toEqual([true, true, true]);
   let facts = ["a", "b", "c", "d"].reduce(create, NO_KEYSPACES);
   facts = drop(facts, 2);
   expect(gate.keep(keepCommand(facts))).toEqual([[id(2), id(2)]]);
-  expect([1, 2, 3, 4, 5].map((number) => gate.admits(id(number)))).toEqual([true, false, true, true, true]);
+  expect([1, 2, 3, 4, 5].map((number) => gate.validate(id(number)) === undefined)).toEqual([
+    true,
+    false,
+    true,
+    true,
+    true,
+  ]);
   const old = keepCommand(facts);
   facts = drop(drop(drop(facts, 1), 3), 4);
   const again = new KeyspaceGate();
@@ -49,7 +55,7 @@ test("a shard refuses writes to the keyspaces that its log reports as dropped", 
   expect(again.keep(keepCommand(facts))).toEqual([[id(1), id(4)]]);
   // An older command has no effect.
   expect(again.keep(old)).toEqual([]);
-  expect([1, 2, 3, 4, 5].map((number) => again.admits(id(number)))).toEqual([
+  expect([1, 2, 3, 4, 5].map((number) => again.validate(id(number)) === undefined)).toEqual([
     false,
     false,
     false,

@@ -1,76 +1,142 @@
+import type { Edit, Mutation } from "../../../protocol/effects.ts";
 import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
+import { EditedEntry } from "../../data/edited-entry.ts";
+import type { KeyEntry, KeyRange, ScanPage } from "../../data/transaction.ts";
+import { broken, unreachable } from "../../lib/assert.ts";
+import { bytesOfName, nameOfBytes } from "../../lib/bytes.ts";
+import type { KeyTrace } from "../../storage/key-trace.ts";
+import { readScanPage } from "../read/scan-page.ts";
 import type { ApplyBuffer } from "./apply-buffer.ts";
 import type { EngineKeys } from "./engine-keys.ts";
-import type { KeyData } from "./key-data.ts";
-import type { KeyMarks } from "./watched-keys.ts";
+import { WatchedKeys } from "./watched-keys.ts";
 
-/** A shard's keys in the engine, as the commands of its log change them. */
-export class ShardData implements KeyData {
-  readonly #shard: ShardId;
+/** The revision of a shard that has begun to log effects, and of the values that it had stored before. */
+export const FIRST_REVISION = 1;
+
+/** The keys of a shard after its applied log entries, in the node's engine. */
+export class ShardData {
+  readonly shard: ShardId;
+  readonly watched: WatchedKeys;
   readonly #keys: EngineKeys;
   readonly #buffer: ApplyBuffer;
-  readonly #marks: KeyMarks;
-  /** The log time of the entry that is being applied, in milliseconds since the epoch. */
-  nowMs = 0;
+  /** By engine key: the values that the current log entry has edited. */
+  readonly #edited = new Map<string, EditedEntry>();
+  /** The revision of the last applied write; 0: the shard has applied no record of feature level 3. */
+  revision = 0;
   /** The latest deadline that any key was ever given; 0: none. */
   latestDeadlineMs = 0;
+  /** Counts the bytes that edits have written to the engine. A short log entry may rewrite long values. */
+  rewrittenBytes = 0;
 
-  constructor(shard: ShardId, keys: EngineKeys, buffer: ApplyBuffer, marks: KeyMarks) {
-    this.#shard = shard;
+  /** `replicaId` must differ from that of every other replica of the shard, past or present. */
+  constructor(shard: ShardId, keys: EngineKeys, buffer: ApplyBuffer, replicaId: string) {
+    this.shard = shard;
+    this.watched = new WatchedKeys(replicaId);
     this.#keys = keys;
     this.#buffer = buffer;
-    this.#marks = marks;
   }
 
-  locate(keyspace: KeyspaceId | undefined, key: Uint8Array): Uint8Array {
-    return this.#keys.of(this.#shard, keyspace, key);
+  /** Borrowed until the next engine key is encoded, for any shard. */
+  engineKey(keyspace: KeyspaceId | undefined, key: Uint8Array): Uint8Array {
+    return this.#keys.of(this.shard, keyspace, key);
   }
 
-  get(place: Uint8Array): Uint8Array | undefined {
-    return this.#buffer.get(place, this.nowMs);
+  /** The stored entry, which may have expired. Borrowed until the next call into the engine. */
+  get(keyspace: KeyspaceId | undefined, key: Uint8Array): KeyEntry | undefined {
+    const entry = this.#buffer.reader().getEntry(this.engineKey(keyspace, key));
+    if (entry === undefined || entry.revision !== 0 || this.revision === 0) return entry;
+    const { value, expiresAt, isCollection } = entry;
+    return { value, expiresAt, revision: FIRST_REVISION, isCollection };
   }
 
-  /** Costs nothing while no key can have a deadline. */
-  deadline(place: Uint8Array): number {
-    return this.latestDeadlineMs > this.nowMs ? this.#buffer.deadline(place, this.nowMs) : 0;
+  /** Reads one page at the log time `now`. See `readScanPage`. */
+  scan(
+    keyspace: KeyspaceId | undefined,
+    range: KeyRange,
+    options: { readonly now: number; readonly deletedKeysMax?: number },
+    isOverdue: (deadline: number) => boolean,
+  ): ScanPage | undefined {
+    const [gte, lt] = this.#keys.keyspaceSpan(this.shard, keyspace);
+    return readScanPage(this.#buffer.reader(), gte, lt, range, options, isOverdue);
   }
 
-  put(place: Uint8Array, value: Uint8Array): void {
-    this.#marks.changed(place);
-    this.#buffer.put(place, value);
+  trace(keyspace: KeyspaceId | undefined, key: Uint8Array, nowMs: number): KeyTrace {
+    return this.#buffer.reader().trace(this.engineKey(keyspace, key), nowMs);
   }
 
-  putUntil(place: Uint8Array, value: Uint8Array, deadline: number): void {
-    this.#marks.changed(place);
-    if (deadline !== 0 && deadline <= this.nowMs) {
-      this.#buffer.delete(place);
-      return;
+  /** Applies a mutation at the current revision. Reads see edits only after `flushEdits`. */
+  apply(mutation: Mutation): void {
+    if (mutation.shard !== this.shard)
+      broken(`shard ${this.shard} cannot apply a mutation of shard ${mutation.shard}`);
+    switch (mutation.kind) {
+      case "put": {
+        const { keyspace, key, value, deadline, isCollection } = mutation;
+        this.#buffer.put(this.#replace(keyspace, key), value, deadline, this.revision, isCollection);
+        this.#noteDeadline(deadline);
+        return;
+      }
+      case "delete":
+        this.#buffer.delete(this.#replace(mutation.keyspace, mutation.key));
+        return;
+      case "splice":
+      case "setDeadline":
+        this.#edit(mutation);
+        return;
+      case "clear":
+        this.deleteKeyspaces(mutation.keyspace, mutation.keyspace);
+        return;
+      case "notify":
+        return;
+      default:
+        unreachable(mutation, "cannot apply a mutation");
     }
-    this.#buffer.put(place, value, deadline);
+  }
+
+  /** Writes each edited value to the engine, once for all of its edits. */
+  flushEdits(): void {
+    if (this.#edited.size === 0) return;
+    for (const [name, { value, expiresAt, revision, isCollection }] of this.#edited) {
+      this.#buffer.put(bytesOfName(name), value, expiresAt, revision, isCollection);
+      this.rewrittenBytes += value.length;
+    }
+    this.#edited.clear();
+  }
+
+  /** Deletes every key of the keyspaces from `first` to `last`. Watch tokens notice that as they notice expiry. */
+  deleteKeyspaces(first: KeyspaceId | undefined, last: KeyspaceId | undefined): void {
+    this.flushEdits();
+    const [gte] = this.#keys.keyspaceSpan(this.shard, first);
+    const [, lt] = this.#keys.keyspaceSpan(this.shard, last);
+    this.#buffer.deleteRange(gte, lt);
+  }
+
+  /** Returns the engine key of a value that is being overwritten or deleted. */
+  #replace(keyspace: KeyspaceId | undefined, key: Uint8Array): Uint8Array {
+    const engineKey = this.engineKey(keyspace, key);
+    this.watched.changed(engineKey);
+    if (this.#edited.size > 0) this.#edited.delete(nameOfBytes(engineKey));
+    return engineKey;
+  }
+
+  #edit(edit: Edit): void {
+    const engineKey = this.engineKey(edit.keyspace, edit.key);
+    this.watched.changed(engineKey);
+    const name = nameOfBytes(engineKey);
+    let entry = this.#edited.get(name);
+    if (entry === undefined) {
+      entry = new EditedEntry(
+        this.get(edit.keyspace, edit.key) ??
+          broken(
+            `shard ${this.shard}: revision ${this.revision} changes a key that this replica has lost; replace the node`,
+          ),
+      );
+      this.#edited.set(name, entry);
+    }
+    entry.apply(edit, this.revision);
+    this.#noteDeadline(entry.expiresAt);
+  }
+
+  #noteDeadline(deadline: number): void {
     if (deadline > this.latestDeadlineMs) this.latestDeadlineMs = deadline;
-  }
-
-  touch(place: Uint8Array): void {
-    this.#marks.changed(place);
-  }
-
-  delete(place: Uint8Array): void {
-    this.#marks.changed(place);
-    this.#buffer.delete(place);
-  }
-
-  clear(keyspace: KeyspaceId | undefined): void {
-    const [gte, lt] = this.#keys.keyspaceSpan(this.#shard, keyspace);
-    for (const place of this.#marks.placesIn(gte)) {
-      if (this.get(place) !== undefined) this.#marks.changed(place);
-    }
-    this.#buffer.deleteRange(gte, lt);
-  }
-
-  /** Deletes every key of the keyspaces from `first` to `last`. */
-  deleteKeyspaces(first: KeyspaceId, last: KeyspaceId): void {
-    const [gte] = this.#keys.keyspaceSpan(this.#shard, first);
-    const [, lt] = this.#keys.keyspaceSpan(this.#shard, last);
-    this.#buffer.deleteRange(gte, lt);
   }
 }

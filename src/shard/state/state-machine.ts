@@ -1,9 +1,9 @@
 import type { ClientResponse } from "../../../protocol/messages.ts";
 import type { CommandBatchReader } from "./command-batch.ts";
 
-/** Receives the replies to the commands of an entry, in order. */
-export interface AnswerReceiver {
-  answer(response: ClientResponse): void;
+/** Receives, in order, the responses that only apply can compute: the id of a new session, and the results of legacy commands. */
+export interface ResponseReceiver {
+  resolve(response: ClientResponse): void;
 }
 
 /**
@@ -13,11 +13,10 @@ export interface AnswerReceiver {
 export interface StateMachine {
   /** The latest deadline of any key, in log time. Once the log time has passed it, no key can expire. */
   readonly latestDeadlineMs: number;
-  /**
-   * Applies the commands of one entry. `receiver`: the clients that wait for replies, on the node that proposed the
-   * entry.
-   */
-  apply(commands: CommandBatchReader, receiver: AnswerReceiver | undefined): void;
+  /** Counts the bytes that applied entries have written in addition to those that they contain. */
+  readonly rewrittenBytes?: number;
+  /** Applies the commands of one entry. Only the node that proposed the entry passes a `receiver`. */
+  apply(commands: CommandBatchReader, receiver: ResponseReceiver | undefined): void;
   /** The state outside of the engine's keys, as plain data for `restore`. */
   dump(): unknown;
   /** Throws `ProtocolError` (BAD_REQUEST) if `dump`, which another node sent, is invalid. */

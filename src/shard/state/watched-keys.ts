@@ -1,26 +1,26 @@
-import { bytesOfName, equalBytes, nameOfBytes } from "../../lib/bytes.ts";
+import { nameOfBytes } from "../../lib/bytes.ts";
 
-/** Most keys that a shard remembers. */
+/** The maximum number of keys that a shard tracks. */
 const KEYS_MAX = 16_384;
 
 /**
- * Remembers which keys have changed since a client marked them, for Redis' WATCH. Every replica follows the keys that were marked on
- * its node, in memory only. A mark says nothing on another node, nor once its key is forgotten: then the key counts as changed.
+ * Tracks which keys have changed since a client watched them, for Redis' WATCH. Revisions cannot do that, because a key that was created and
+ * deleted again has none. The state is in memory and is not replicated: on another node, or once its key is evicted, a token reports a change.
  */
-export class KeyMarks {
-  /** Distinguishes the marks of this replica from those of others. */
+export class WatchedKeys {
+  /** Distinguishes the tokens of this replica from those of others. */
   readonly #id: string;
   #counter = 0;
-  /** By place in the engine: when the key last changed, as a value of the counter. The order is that of the last marks. */
+  /** By engine key: the value of the counter at the last change. The least recently watched key comes first. */
   readonly #changedAt = new Map<string, number>();
 
   constructor(id: string) {
     this.#id = id;
   }
 
-  /** Marks a key. `exists`: whether it does now. */
-  markOf(place: Uint8Array, exists: boolean): string {
-    const name = nameOfBytes(place);
+  /** Returns a watch token. `exists`: whether the key exists now. */
+  watch(engineKey: Uint8Array, exists: boolean): string {
+    const name = nameOfBytes(engineKey);
     // An untracked key may have changed at any time, so every token issued so far is invalid for it.
     const changedAt = this.#changedAt.get(name) ?? this.#counter;
     this.#changedAt.delete(name);
@@ -29,30 +29,21 @@ export class KeyMarks {
     return `${exists ? "+" : "-"}${++this.#counter} ${this.#id}`;
   }
 
-  /** `exists`: whether the key does now. A key that has expired meanwhile has changed. */
-  isUnchanged(place: Uint8Array, exists: boolean, mark: string): boolean {
-    const [counter, id] = mark.split(" ");
-    if (id !== this.#id || (mark.startsWith("+") && !exists)) return false;
-    const changedAt = this.#changedAt.get(nameOfBytes(place));
+  /** `exists`: whether the key exists now. Expiry counts as a change. */
+  isUnchanged(engineKey: Uint8Array, exists: boolean, token: string): boolean {
+    const [counter, id] = token.split(" ");
+    if (id !== this.#id || (token.startsWith("+") && !exists)) return false;
+    const changedAt = this.#changedAt.get(nameOfBytes(engineKey));
     return changedAt !== undefined && changedAt < Number(counter!.slice(1));
   }
 
-  /** The key is being changed. */
-  changed(place: Uint8Array): void {
+  changed(engineKey: Uint8Array): void {
     if (this.#changedAt.size === 0) return;
-    const name = nameOfBytes(place);
+    const name = nameOfBytes(engineKey);
     if (this.#changedAt.has(name)) this.#changedAt.set(name, ++this.#counter);
   }
 
-  /** The marked keys whose place begins with `prefix`. */
-  *placesIn(prefix: Uint8Array): Iterable<Uint8Array> {
-    for (const name of this.#changedAt.keys()) {
-      const place = bytesOfName(name);
-      if (equalBytes(place.subarray(0, prefix.length), prefix)) yield place;
-    }
-  }
-
-  /** Anything may have changed. */
+  /** Invalidates all tokens. */
   forget(): void {
     this.#changedAt.clear();
   }

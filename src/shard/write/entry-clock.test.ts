@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
+import { deadlineInLog, deadlineOnWall, lifetimeInLog } from "../../data/deadlines.ts";
 import { seededRandom } from "../../lib/prng.ts";
-import { deadlineInLog, deadlineOnWall, EntryClock, lifetimeInLog } from "./entry-clock.ts";
+import { EntryClock } from "./entry-clock.ts";
 
 function setUp() {
   const time = { nowMs: 100, wallMs: 10_000 };

@@ -7,12 +7,9 @@ import { Proposal, ProposalQueue } from "./proposals.ts";
 
 function proposalAt(index: number, atTerm: number, startedMs = 0) {
   const answers: [number, ClientResponse][] = [];
-  const proposal = new Proposal(new RequestStats(), startedMs);
-  proposal.index = logIndex(index);
-  proposal.term = term(atTerm);
   const sink = { reply: (id: number, response: ClientResponse) => void answers.push([id, response]) };
-  proposal.add(sink, index * 10);
-  proposal.add(sink, index * 10 + 1);
+  const writes = [0, 1].map((n) => ({ sink, requestId: index * 10 + n, startedMs, response: undefined }));
+  const proposal = new Proposal(new RequestStats(), logIndex(index), term(atTerm), writes);
   return { proposal, answers };
 }
 
@@ -26,8 +23,9 @@ test("replies go to the requests in the order of their commands", () => {
   expect(queue.waiting).toBe(2);
   expect(queue.applied(logIndex(2), term(1))).toBeUndefined();
   const applied = queue.applied(logIndex(3), term(1))!;
-  applied.answer({ kind: "boolean", value: true });
-  applied.answer({ kind: "integer", value: 4n });
+  applied.resolve({ kind: "boolean", value: true });
+  applied.resolve({ kind: "integer", value: 4n });
+  applied.respond(0);
   expect(answers).toEqual([
     [30, { kind: "boolean", value: true }],
     [31, { kind: "integer", value: 4n }],

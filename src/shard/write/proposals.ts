@@ -1,53 +1,61 @@
 import { errorResponse } from "../../../protocol/errors.ts";
 import type { LogIndex, Term } from "../../../protocol/ids.ts";
-import { INDEX_ZERO, TERM_ZERO } from "../../../protocol/ids.ts";
 import type { ClientResponse, ErrorResponse } from "../../../protocol/messages.ts";
 import type { ReplySink } from "../../../protocol/request-handler.ts";
 import type { RequestStats } from "../request-stats.ts";
-import type { AnswerReceiver } from "../state/state-machine.ts";
+import type { ResponseReceiver } from "../state/state-machine.ts";
 
-/** The client requests in one entry that this node proposed, in the order of the entry's commands. */
-export class Proposal implements AnswerReceiver {
-  index: LogIndex = INDEX_ZERO;
-  term: Term = TERM_ZERO;
-  /** When the first request arrived. */
+export interface WaitingWrite {
+  readonly sink: ReplySink;
+  readonly requestId: number;
   readonly startedMs: number;
-  readonly #stats: RequestStats;
-  readonly #sinks: ReplySink[] = [];
-  readonly #ids: number[] = [];
-  #answered = 0;
-  #latencyMs = 0;
+  /** What the client gets once the entry is applied; `undefined`: the state machine has yet to compute it. */
+  response: ClientResponse | undefined;
+}
 
-  constructor(stats: RequestStats, nowMs: number) {
+/** The requests of one entry that this node proposed, in the order of their execution. There is at least one. */
+export class Proposal implements ResponseReceiver {
+  readonly index: LogIndex;
+  readonly term: Term;
+  readonly #stats: RequestStats;
+  readonly #writes: readonly WaitingWrite[];
+  #resolved = 0;
+
+  constructor(stats: RequestStats, index: LogIndex, term: Term, writes: readonly WaitingWrite[]) {
     this.#stats = stats;
-    this.startedMs = nowMs;
+    this.index = index;
+    this.term = term;
+    this.#writes = writes;
   }
 
   get count(): number {
-    return this.#sinks.length;
+    return this.#writes.length;
   }
 
-  add(sink: ReplySink, requestId: number): void {
-    this.#sinks.push(sink);
-    this.#ids.push(requestId);
+  /** When the first request arrived. */
+  get startedMs(): number {
+    return this.#writes[0]!.startedMs;
   }
 
-  /** The entry is being applied, and the replies follow. */
-  beginAnswers(nowMs: number): void {
-    this.#latencyMs = nowMs - this.startedMs;
+  /** Sets the response of the next request that has none. */
+  resolve(response: ClientResponse): void {
+    while (this.#writes[this.#resolved]!.response !== undefined) this.#resolved++;
+    this.#writes[this.#resolved]!.response = response;
   }
 
-  answer(response: ClientResponse): void {
-    const at = this.#answered++;
-    if (response.kind === "error") this.#stats.errors++;
-    this.#stats.write(this.#latencyMs);
-    this.#sinks[at]!.reply(this.#ids[at]!, response);
+  /** Sends the responses. The entry must be applied. */
+  respond(nowMs: number): void {
+    for (const { sink, requestId, startedMs, response } of this.#writes) {
+      if (response!.kind === "error") this.#stats.errors++;
+      this.#stats.write(nowMs - startedMs);
+      sink.reply(requestId, response!);
+    }
   }
 
-  /** Answers all requests with one error. */
+  /** Fails all requests with one error. */
   fail(response: ErrorResponse): void {
-    this.#stats.errors += this.#sinks.length;
-    for (const [at, sink] of this.#sinks.entries()) sink.reply(this.#ids[at]!, response);
+    this.#stats.errors += this.count;
+    for (const { sink, requestId } of this.#writes) sink.reply(requestId, response);
   }
 }
 
@@ -65,10 +73,10 @@ export class ProposalQueue {
   }
 
   /**
-   * The proposal behind an entry that is being applied; `undefined`: this node did not propose it.
+   * The proposal of an entry that is being applied; `undefined`: this node did not propose it.
    *
    * Terms never decrease along a log. So an entry of a later term shows that all remaining proposals of earlier terms
-   * were overwritten and will never be applied. There may be several, and behind them proposals of this node's next
+   * were overwritten and will never be applied. There may be several, and after them proposals of this node's next
    * leadership with the same indexes.
    */
   applied(index: LogIndex, entryTerm: Term): Proposal | undefined {
@@ -90,7 +98,7 @@ export class ProposalQueue {
     }
   }
 
-  /** Answers the proposals from before `startedBeforeMs` with `response`. They may still be applied. */
+  /** Fails the proposals from before `startedBeforeMs` with `response`. They may still be applied. */
   expire(startedBeforeMs: number, response: ErrorResponse): void {
     for (;;) {
       const first = this.#queue[this.#head];

@@ -1,26 +1,31 @@
 import { errorResponse } from "../../../protocol/errors.ts";
 import { INDEX_ZERO, type LogIndex, type Term } from "../../../protocol/ids.ts";
-import type { KeepKeyspaces, LogCommand } from "../../../protocol/log-command.ts";
-import type { ErrorResponse, WriteRequest } from "../../../protocol/messages.ts";
+import type { LogCommand } from "../../../protocol/log-command.ts";
+import {
+  type ErrorResponse,
+  NO_SESSION,
+  type SessionStamp,
+  type WriteRequest,
+} from "../../../protocol/messages.ts";
 import type { ReplySink } from "../../../protocol/request-handler.ts";
-import { AssertionError } from "../../lib/assert.ts";
+import { bytesOfRequest } from "../../../protocol/request-memory.ts";
+import { broken } from "../../lib/assert.ts";
 import type { RaftCore } from "../../raft/types.ts";
-import { isFatal } from "../../server/request-failure.ts";
 import type { AppliedState } from "../applied-state.ts";
-import type { EntryForecast } from "../call-evaluator.ts";
 import type { ShardDependencies } from "../shard-dependencies.ts";
 import { CommandBatch } from "../state/command-batch.ts";
-import { EntryClock, inLogTime } from "./entry-clock.ts";
-import { Proposal, ProposalQueue } from "./proposals.ts";
+import { EntryClock } from "./entry-clock.ts";
+import type { Executor } from "./executor.ts";
+import { Proposal, ProposalQueue, type WaitingWrite } from "./proposals.ts";
 
-type Dependencies = Pick<ShardDependencies, "clock" | "buffers" | "stats" | "limits" | "calls" | "log">;
+type Dependencies = Pick<ShardDependencies, "clock" | "buffers" | "stats" | "limits" | "executor" | "budget">;
+type State = Pick<AppliedState, "index" | "logTimeMs" | "mayExpire">;
 
-/** A write that waits until everything in the log is applied: a call, or one that came after a call. */
-interface HeldWrite {
+interface QueuedWrite extends WaitingWrite {
   readonly request: WriteRequest;
-  readonly sink: ReplySink;
-  readonly requestId: number;
-  readonly startedMs: number;
+  /** A copy, because the forwarder reuses the object in the request. */
+  readonly stamp: SessionStamp;
+  readonly bytes: number;
 }
 
 /**
@@ -28,15 +33,16 @@ interface HeldWrite {
  * may find one for this long after its deadline. Otherwise the only cost is that the engine keeps expired keys of
  * other groups for longer.
  */
-const EXPIRY_STAMP_MS = 60_000;
-const IDLE_STAMP_MS = 600_000;
+const EXPIRY_LAG_MS = 60_000;
+const IDLE_LAG_MS = 600_000;
+const QUEUED_BYTES_MAX = 64 * 1024 * 1024;
 const NOT_IN_TIME = errorResponse(
   "TIMEOUT",
   "no majority confirmed this write in time; it may have happened or may still happen",
 );
-const NOT_TAKEN = errorResponse(
+const NOT_EXECUTED = errorResponse(
   "UNAVAILABLE",
-  "this node's log did not take the write in time; nothing was done",
+  "the leader could not execute the write in time; nothing was done",
 );
 const LEADERSHIP_LOST = errorResponse(
   "TIMEOUT",
@@ -44,33 +50,31 @@ const LEADERSHIP_LOST = errorResponse(
 );
 
 /**
- * The writes of a shard that wait for a reply: first gathered for one entry, then in the log until that entry is
- * applied.
+ * The writes of a shard that wait for a response: first in a queue, then in the log until their entry is applied.
  *
- * A call must see everything before it, so it waits until the log is applied (`call-evaluator.ts`), and the writes behind it wait with
- * it. Then all of them go into the next entry together.
+ * Writes are executed (`executor.ts`) and proposed in one step, and only when Raft accepts a proposal. So a write that is refused or times
+ * out in the queue leaves nothing to roll back.
  */
 export class WriteQueue {
   readonly #deps: Dependencies;
   readonly #core: RaftCore;
-  readonly #state: Pick<AppliedState, "index" | "logTimeMs" | "mayExpire">;
+  readonly #state: State;
   readonly #batch: CommandBatch;
-  #gathering: Proposal | undefined;
-  #held: HeldWrite[] = [];
   readonly #proposals = new ProposalQueue();
   readonly #clock: EntryClock;
-  /** The log time of the next entry, if calls have run by it. */
-  #entryMs: number | undefined;
+  #queue: QueuedWrite[] = [];
+  #queuedBytes = 0;
+  /** The term to which the executor's pending writes belong. */
+  #term: Term | undefined;
+  /** No write is executed before this entry is applied, because the overlay does not include its effects. */
+  #barrier: LogIndex = INDEX_ZERO;
+  #isBlocked = false;
   /** The latest time that this node gave to an entry. */
-  #stampedMs = 0;
+  #proposedTimeMs = 0;
   /** Every member has the log up to this index. The next entry tells all of them. */
   floor: LogIndex = INDEX_ZERO;
 
-  constructor(
-    deps: Dependencies,
-    core: RaftCore,
-    state: Pick<AppliedState, "index" | "logTimeMs" | "mayExpire">,
-  ) {
+  constructor(deps: Dependencies, core: RaftCore, state: State) {
     this.#deps = deps;
     this.#core = core;
     this.#state = state;
@@ -80,170 +84,161 @@ export class WriteQueue {
 
   /** The time that a new entry would get, in milliseconds since the epoch. */
   get timeMs(): number {
-    return this.#clock.after(Math.max(this.#stampedMs, this.#state.logTimeMs));
+    return this.#clock.after(Math.max(this.#proposedTimeMs, this.#state.logTimeMs));
   }
 
-  /** What the wall clock said when `timeMs` was last read. */
+  /** The wall-clock time at which `timeMs` was last read. */
   get wallMs(): number {
     return this.#clock.wallMs;
   }
 
   /**
-   * To be called about once a second, on followers too. So the next leader knows how far log time has gone since the last
-   * entry, if the log is ahead of the wall clock.
+   * To be called about once a second, on followers too. If the log is ahead of the wall clock, the next leader then knows how far log time
+   * has advanced since the last entry.
    */
   followLogTime(): void {
-    this.#clock.after(Math.max(this.#stampedMs, this.#state.logTimeMs));
+    this.#clock.after(Math.max(this.#proposedTimeMs, this.#state.logTimeMs));
   }
 
-  /** Whether an idle group needs an empty entry that moves its log time. */
+  /** Whether an idle group needs an empty entry that advances its log time. */
   get isTimeDue(): boolean {
-    const behindMs = this.timeMs - this.#state.logTimeMs;
-    return behindMs >= (this.#state.mayExpire ? EXPIRY_STAMP_MS : IDLE_STAMP_MS);
+    return this.timeMs - this.#state.logTimeMs >= (this.#state.mayExpire ? EXPIRY_LAG_MS : IDLE_LAG_MS);
   }
 
-  /** Whether there are writes that are not proposed yet. */
-  get hasGathered(): boolean {
-    return this.#gathering !== undefined || this.#held.length > 0;
+  get hasQueued(): boolean {
+    return this.#queue.length > 0;
   }
 
-  /** Whether held writes can be proposed now, since everything in the log is applied. */
-  get canRelease(): boolean {
-    return (
-      this.#held.length > 0 && this.#gathering === undefined && this.#core.lastIndex === this.#state.index
-    );
+  /** Whether the queued writes wait for entries to be applied. */
+  get isBlocked(): boolean {
+    return this.#isBlocked;
   }
 
-  /** The number of waiting requests. */
-  get waiting(): number {
-    return this.#proposals.waiting + (this.#gathering?.count ?? 0) + this.#held.length;
+  /** Whether the queued writes fill an entry, so that waiting for more gains nothing. */
+  get fillsEntry(): boolean {
+    return this.#queuedBytes >= this.#deps.limits.entryBytesMax;
   }
 
-  /** Whether the gathered writes fill an entry. */
+  /** Whether further writes must be refused. */
   get isFull(): boolean {
-    return this.#batch.byteLength >= this.#deps.limits.entryBytesMax;
+    return this.waiting >= this.#deps.limits.waitingRequestsMax || this.#queuedBytes >= QUEUED_BYTES_MAX;
   }
 
-  add(request: WriteRequest, sink: ReplySink, requestId: number, nowMs: number): void {
-    if (request.kind === "call" || this.#held.length > 0) {
-      // The caller uses the object of the stamp again.
-      const held = request.kind === "openSession" ? request : { ...request, stamp: { ...request.stamp } };
-      this.#held.push({ request: held, sink, requestId, startedMs: nowMs });
-      return;
-    }
-    this.#gather(request, sink, requestId, nowMs);
+  /** The number of queued and proposed requests. */
+  get waiting(): number {
+    return this.#proposals.waiting + this.#queue.length;
   }
 
-  #gather(
-    request: Exclude<LogCommand, KeepKeyspaces>,
-    sink: ReplySink,
-    requestId: number,
-    nowMs: number,
-  ): void {
-    const hasExpiry = request.kind === "putWith" || request.kind === "expire";
-    this.#batch.add(hasExpiry ? inLogTime(request, this.timeMs, this.wallMs) : request);
-    if (this.#gathering === undefined) this.#gathering = new Proposal(this.#deps.stats, nowMs);
-    this.#gathering.add(sink, requestId);
+  add(request: WriteRequest, sink: ReplySink, requestId: number, startedMs: number): void {
+    const { session, sequence, acknowledgedBelow } =
+      request.kind === "openSession" ? NO_SESSION : request.stamp;
+    const stamp = session === 0 ? NO_SESSION : { session, sequence, acknowledgedBelow };
+    const bytes = bytesOfRequest(request);
+    this.#queuedBytes += bytes;
+    this.#queue.push({ sink, requestId, startedMs, response: undefined, request, stamp, bytes });
   }
 
-  /** Proposes the gathered writes in one entry, or else those held writes that can be. Refuses them if this node does not lead. */
+  /** Executes and proposes queued writes until the turn's budget is spent. Refuses them if this node does not lead or is handing over. */
   propose(): void {
-    try {
-      this.#propose();
-    } catch (cause) {
-      // A request may have triggered this, but the entry holds the writes of others too.
-      throw isFatal(cause) ? cause : new AssertionError("cannot propose a log entry", { cause });
-    }
-  }
-
-  #propose(): void {
-    if (this.#gathering === undefined && this.#held.length > 0) {
-      if (this.#core.role !== "leader") this.#failHeld(this.#held.splice(0), notLeader());
-      else if (this.canRelease) this.#release();
-    }
-    const proposal = this.#gathering;
-    if (proposal === undefined) return;
-    this.#gathering = undefined;
-    const index = this.#core.propose(this.#takeBatch());
-    if (index === undefined) {
-      proposal.fail(notLeader());
+    if (!this.#core.acceptsProposals) {
+      this.refuseQueued();
       return;
     }
-    proposal.index = index;
-    proposal.term = this.#core.term;
-    this.#proposals.push(proposal);
-  }
-
-  /** Gathers held writes for one entry. Calls run now, on a draft of what the entry will do. */
-  #release(): void {
-    const held = this.#held;
-    const logMs = this.timeMs;
-    let forecast: EntryForecast | undefined;
-    let next = 0;
-    // The entry must have the time by which the calls judge deadlines.
-    this.#entryMs = logMs;
-    const calls = held.findLastIndex(({ request }) => request.kind === "call");
-    for (; next < held.length && !this.isFull; next++) {
-      const { request, sink, requestId, startedMs } = held[next]!;
-      if (next <= calls) forecast ??= this.#deps.calls!.begin(logMs, this.wallMs);
-      if (request.kind !== "call") {
-        if (next < calls) forecast!.add(inLogTime(request, logMs, this.wallMs));
-        this.#gather(request, sink, requestId, startedMs);
-        continue;
-      }
-      const outcome = forecast!.run(request, this.#deps.log);
-      if (outcome.kind === "effects") this.#gather(outcome, sink, requestId, startedMs);
-      else sink.reply(requestId, outcome);
+    this.#followTerm();
+    const executor = this.#deps.executor ?? broken("the system group takes no writes");
+    while (this.hasQueued && !this.#deps.budget.isSpent) {
+      const { timeMs, wallMs } = this;
+      this.#isBlocked =
+        this.#state.index < this.#barrier || !executor.beginEntry(this.#queue, timeMs, wallMs);
+      if (this.#isBlocked) return;
+      const writes = this.#take(this.#execute(executor));
+      const index = this.#proposeBatch(timeMs);
+      executor.endEntry(index);
+      this.#proposals.push(new Proposal(this.#deps.stats, index, this.#core.term, writes));
     }
-    this.#held = held.slice(next);
-    if (this.#gathering === undefined) this.#entryMs = undefined;
-  }
-
-  #failHeld(held: readonly HeldWrite[], response: ErrorResponse): void {
-    this.#deps.stats.errors += held.length;
-    for (const { sink, requestId } of held) sink.reply(requestId, response);
   }
 
   /**
-   * Proposes an entry with one command, or with none if only its header matters. No writes may be gathered. Returns
-   * the entry's index; `undefined`: this node does not lead.
+   * Proposes an entry with one command, or with none if only its header matters. Bytes are a command of the system group. Returns the
+   * entry's index; `undefined`: this node does not lead or is handing over.
    */
-  proposeAlone(command: Uint8Array | undefined): LogIndex | undefined {
-    if (command !== undefined) this.#batch.addRaw(command);
-    return this.#core.propose(this.#takeBatch());
+  proposeAlone(command: LogCommand | Uint8Array | undefined): LogIndex | undefined {
+    if (!this.#core.acceptsProposals) return undefined;
+    if (command instanceof Uint8Array) this.#batch.addRaw(command);
+    else if (command !== undefined) this.#batch.add(command);
+    const index = this.#proposeBatch(this.timeMs);
+    if (command !== undefined) this.#barrier = index;
+    return index;
   }
 
-  /** The requests behind an entry that is being applied, if this node proposed it. */
-  applied(index: LogIndex, term: Term): Proposal | undefined {
+  /** The requests of an entry that is being applied, if this node proposed it. */
+  proposalOf(index: LogIndex, term: Term): Proposal | undefined {
     return this.#proposals.applied(index, term);
   }
 
-  /** Answers the proposals from before `startedBeforeMs` with a timeout. They may still be applied. */
-  expireProposed(startedBeforeMs: number): void {
+  /** To be called after entries were applied. */
+  applied(): void {
+    if (this.#term === undefined) return;
+    this.#followTerm();
+    this.#deps.executor?.applied(this.#state.index);
+  }
+
+  /** Fails the writes that arrived before `startedBeforeMs`. Those in the log may still be applied. */
+  expire(startedBeforeMs: number): void {
+    let count = 0;
+    while (count < this.#queue.length && this.#queue[count]!.startedMs < startedBeforeMs) count++;
+    if (count > 0) this.#refuse(count, NOT_EXECUTED);
     this.#proposals.expire(startedBeforeMs, NOT_IN_TIME);
   }
 
-  /** Answers all proposals: this node does not learn soon what becomes of them. They may still be applied. */
+  refuseQueued(): void {
+    this.#refuse(this.#queue.length, notLeader());
+  }
+
+  /** Fails all proposals, because this node will not learn their outcome soon. They may still be applied. */
   leadershipLost(): void {
     this.#proposals.expire(Number.POSITIVE_INFINITY, LEADERSHIP_LOST);
   }
 
-  /** Refuses gathered writes that have waited too long for the log: the disk is full or hangs. */
-  expireGathered(startedBeforeMs: number): void {
-    const late = this.#held.findIndex(({ startedMs }) => startedMs >= startedBeforeMs);
-    const expired = late === 0 ? [] : this.#held.splice(0, late < 0 ? this.#held.length : late);
-    if (expired.length > 0) this.#failHeld(expired, NOT_TAKEN);
-    const proposal = this.#gathering;
-    if (proposal === undefined || proposal.startedMs >= startedBeforeMs) return;
-    this.#gathering = undefined;
-    this.#batch.clear();
-    proposal.fail(NOT_TAKEN);
+  /** Drops the overlay when a term ends. The log of a new leader ends with an entry of its term, which becomes the barrier. */
+  #followTerm(): void {
+    const term = this.#core.role === "leader" ? this.#core.term : undefined;
+    if (term === this.#term) return;
+    this.#term = term;
+    this.#barrier = this.#core.lastIndex;
+    this.#deps.executor?.reset();
   }
 
-  #takeBatch(): Uint8Array {
-    this.#stampedMs = this.#entryMs ?? this.timeMs;
-    this.#entryMs = undefined;
-    return this.#batch.take(this.#stampedMs, this.floor);
+  /** Executes the writes of one entry. Returns their number. */
+  #execute(executor: Executor): number {
+    const { budget, limits } = this.#deps;
+    let count = 0;
+    for (const write of this.#queue) {
+      write.response = executor.execute(write.request, write.stamp, this.#batch);
+      count++;
+      if (this.#batch.byteLength >= limits.entryBytesMax || executor.isFull || budget.isSpent) break;
+    }
+    return count;
+  }
+
+  #proposeBatch(timeMs: number): LogIndex {
+    this.#proposedTimeMs = timeMs;
+    return (
+      this.#core.propose(this.#batch.take(timeMs, this.floor)) ??
+      broken("Raft refused a proposal of its leader")
+    );
+  }
+
+  #take(count: number): readonly QueuedWrite[] {
+    const taken = this.#queue;
+    this.#queue = count === taken.length ? [] : taken.splice(count);
+    for (const { bytes } of taken) this.#queuedBytes -= bytes;
+    return taken;
+  }
+
+  #refuse(count: number, response: ErrorResponse): void {
+    this.#deps.stats.errors += count;
+    for (const { sink, requestId } of this.#take(count)) sink.reply(requestId, response);
   }
 }
 

@@ -11,7 +11,6 @@ import { initialConfiguration, type Members } from "../../../src/raft/configurat
 import { createRaft } from "../../../src/raft/raft.ts";
 import { EntryBuffers } from "../../../src/shard/log/entry-buffers.ts";
 import { LogStore } from "../../../src/shard/log/log-store.ts";
-import { ShardReader } from "../../../src/shard/read/shard-reader.ts";
 import { RequestStats } from "../../../src/shard/request-stats.ts";
 import { SealTracker } from "../../../src/shard/seal-tracker.ts";
 import { Shard } from "../../../src/shard/shard.ts";
@@ -26,7 +25,7 @@ import { inlineBackground } from "../inline-background.ts";
 import { MemoryFileSystem } from "../memory-fs.ts";
 import { MemoryEngine } from "../storage/memory-engine.ts";
 import { VirtualClock } from "../virtual-clock.ts";
-import { NO_SNAPSHOTS } from "./no-snapshots.ts";
+import { dataPathOf } from "./data-path.ts";
 import { plentiful } from "./plentiful.ts";
 
 export const TIMINGS = {
@@ -210,10 +209,14 @@ export class Member {
           },
           hasLeaderlessData: () => true,
           fail: (error) => void this.fatal.push(error),
-          machine: isSystem
-            ? new SystemMachine(silent)
-            : new KeyValueMachine(shardOfGroup(group), buffer, keys),
-          reader: isSystem ? SYSTEM_READER : new ShardReader(shardOfGroup(group), engine, keys, NO_SNAPSHOTS),
+          ...(isSystem
+            ? {
+                machine: new SystemMachine(silent),
+                reader: SYSTEM_READER,
+                executor: undefined,
+                budget: host.budget,
+              }
+            : dataPathOf(new KeyValueMachine(shardOfGroup(group), buffer, keys), { budget: host.budget })),
           send: (of, message) => hosts.send(of, message),
           wake: (shard) => host.wake(shard),
         },

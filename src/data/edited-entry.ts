@@ -1,0 +1,45 @@
+import type { Edit } from "../../protocol/effects.ts";
+import type { KeyEntry } from "./transaction.ts";
+
+/** A copy of an entry to which edits are applied in place. A series of appends takes time in proportion to the appended bytes. */
+export class EditedEntry implements KeyEntry {
+  value: Uint8Array;
+  expiresAt: number;
+  revision: number;
+  readonly isCollection: boolean;
+  /** Begins with `value`, and may have room for it to grow. */
+  #buffer: Uint8Array;
+
+  constructor({ value, expiresAt, revision, isCollection }: KeyEntry) {
+    this.#buffer = new Uint8Array(value);
+    this.value = this.#buffer;
+    this.expiresAt = expiresAt;
+    this.revision = revision;
+    this.isCollection = isCollection;
+  }
+
+  apply(edit: Edit, revision: number): void {
+    this.revision = revision;
+    if (edit.kind === "setDeadline") this.expiresAt = edit.deadline;
+    else this.#splice(edit.offset, edit.length, edit.value);
+  }
+
+  #splice(offset: number, length: number, bytes: Uint8Array): void {
+    const before = this.value.length;
+    const after = lengthAfterSplice(before, offset, length, bytes.length);
+    if (after > this.#buffer.length) {
+      this.#buffer = new Uint8Array(Math.max(after, before + (before >> 2)));
+      this.#buffer.set(this.value);
+    }
+    const buffer = this.#buffer;
+    if (offset > before) buffer.fill(0, before, offset);
+    if (length !== bytes.length) buffer.copyWithin(offset + bytes.length, offset + length, before);
+    buffer.set(bytes, offset);
+    if (after !== before) this.value = after === buffer.length ? buffer : buffer.subarray(0, after);
+  }
+}
+
+/** The length of a value of `before` bytes after up to `removed` bytes at `offset` are replaced with `inserted` bytes. */
+export function lengthAfterSplice(before: number, offset: number, removed: number, inserted: number): number {
+  return offset + inserted + Math.max(0, before - offset - removed);
+}

@@ -1,0 +1,94 @@
+import type { LogIndex, NodeId, Term } from "../../protocol/ids.ts";
+import {
+  type CommittedMembers,
+  isJoint,
+  type Members,
+  sameNodes,
+  stepTowards,
+} from "../raft/configuration.ts";
+import type { RaftCore } from "../raft/types.ts";
+import type { ShardDependencies } from "./shard-dependencies.ts";
+import { caughtUp } from "./shard-status.ts";
+
+type Dependencies = Pick<ShardDependencies, "self" | "group" | "log" | "limits" | "hasLeaderlessData">;
+
+/** How long a leader tries to transfer leadership before it removes its own vote, in election timeouts. */
+const YIELDING_TIMEOUTS = 2;
+
+/** Changes the members of a group step by step, and decides when a change is final. */
+export class MemberChanges {
+  readonly #deps: Dependencies;
+  readonly #core: RaftCore;
+  readonly #termOf: (index: LogIndex) => Term | undefined;
+  /** How often this leader has tried to transfer leadership because it will lose its vote. */
+  #yieldingTicks = 0;
+
+  constructor(deps: Dependencies, core: RaftCore, termOf: (index: LogIndex) => Term | undefined) {
+    this.#deps = deps;
+    this.#core = core;
+    this.#termOf = termOf;
+  }
+
+  tick(): void {
+    if (this.#core.role !== "leader") this.#yieldingTicks = 0;
+  }
+
+  /** On a leader: takes the next step towards the desired members, unless a change is in progress. Returns whether steps remain. */
+  step(desired: Members): boolean {
+    const members = this.#core.membership.configuration;
+    const isReached =
+      sameNodes(members.voters, desired.voters) && sameNodes(members.learners, desired.learners);
+    if (isReached && !isJoint(members)) return false;
+    // The next step waits for responses from the members, which a quiescent group does not send.
+    this.#core.wake();
+    // The core leaves a joint configuration by itself (Raft §6).
+    if (isJoint(members)) return true;
+    const next = stepTowards(members, desired, (node) => this.#mayVote(node));
+    if (next === undefined || this.#yieldsTo(next.voters)) return true;
+    if (typeof this.#core.changeMembers(next) !== "number") return true;
+    this.#deps.log.debug("changes the members of a group", { group: this.#deps.group, ...next });
+    return true;
+  }
+
+  /** On a leader: the members, if they are applied and no change is in progress. The cluster deletes the replicas of all other nodes. */
+  committed(appliedIndex: LogIndex): CommittedMembers | undefined {
+    const { role, term, commitIndex, membership } = this.#core;
+    const { index, configuration } = membership;
+    if (role !== "leader" || isJoint(configuration) || index > appliedIndex) return undefined;
+    // A new leader does not know what is committed until it has committed an entry of its own term (Raft §8).
+    if (this.#termOf(commitIndex) !== term) return undefined;
+    return { term, index, ...configuration };
+  }
+
+  /**
+   * Whether committed members that exclude this node are final. A later change in this replica's log may have added the node again. That
+   * change counts, unless it is uncommitted and of an older term than the leader that reported the members: then it will never commit.
+   */
+  isRemovedBy({ term, index: committed }: CommittedMembers): boolean {
+    const { index } = this.#core.membership;
+    if (index <= committed) return true;
+    const own = this.#termOf(index);
+    return index > this.#core.commitIndex && own !== undefined && own < term;
+  }
+
+  /**
+   * A leader that will lose its vote transfers leadership to a remaining voter, because only that voter can tell whether it reaches a
+   * majority without this node. If no voter takes over in time, this node changes the members itself.
+   */
+  #yieldsTo(voters: readonly NodeId[]): boolean {
+    const to = voters.includes(this.#deps.self)
+      ? undefined
+      : caughtUp(this.#core.status()).find((node) => voters.includes(node));
+    if (to === undefined || ++this.#yieldingTicks > YIELDING_TIMEOUTS * this.#deps.limits.electionTicks) {
+      return false;
+    }
+    this.#core.transferLeadership(to);
+    return true;
+  }
+
+  /** Whether a node has everything that a voter needs, leaderless keyspaces included. */
+  #mayVote(node: NodeId): boolean {
+    const isNew = this.#core.membership.configuration.learners.includes(node);
+    return this.#core.mayVote(node) && (!isNew || this.#deps.hasLeaderlessData(node));
+  }
+}

@@ -1,0 +1,226 @@
+import { expect, test } from "bun:test";
+import { decodeObject, encodeObject } from "../../../protocol/cbor-object.ts";
+import { keyspaceId, logIndex, shardId } from "../../../protocol/ids.ts";
+import { VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
+import { type Call, NO_SESSION } from "../../../protocol/messages.ts";
+import { testSeed } from "../../../test/support/seed.ts";
+import { dataPathOf } from "../../../test/support/shard/data-path.ts";
+import { MemoryEngine } from "../../../test/support/storage/memory-engine.ts";
+import type { Transaction } from "../../data/transaction.ts";
+import { fromUtf8, utf8 } from "../../lib/bytes.ts";
+import { type Random, seededRandom } from "../../lib/prng.ts";
+import { EntryBuffers } from "../log/entry-buffers.ts";
+import { ApplyBuffer } from "../state/apply-buffer.ts";
+import { CommandBatch, CommandBatchReader } from "../state/command-batch.ts";
+import { EngineKeys } from "../state/engine-keys.ts";
+import { KeyValueMachine } from "../state/key-value-machine.ts";
+
+const SEED = testSeed("executor.test.ts");
+const MIB = 1024 * 1024;
+const KEY = utf8("k");
+const EMPTY = utf8("");
+
+/** A leader whose entries wait in `log` until the test applies them. */
+function setUp(level = 3) {
+  const buffer = new ApplyBuffer(new MemoryEngine());
+  const events: string[] = [];
+  const machine = new KeyValueMachine(shardId(1), buffer, new EngineKeys(), {
+    effectsReader: (mutations) => events.push(...mutations.flatMap((m) => ("event" in m && m.event) || [])),
+  });
+  let current: (transaction: Transaction) => unknown;
+  const runner = {
+    run: (_request: unknown, transaction: Transaction) => {
+      const result = current(transaction);
+      const reply = result instanceof Uint8Array ? result : EMPTY;
+      transaction.reserve(reply.length);
+      return reply;
+    },
+  };
+  const { executor } = dataPathOf(machine, { runner, level: () => level });
+  const batch = new CommandBatch(new EntryBuffers(1024));
+  const log: Uint8Array[] = [];
+  const clock = { nowMs: 1000 };
+  let applied = 0;
+  const apply = (count = log.length) => {
+    for (const data of log.splice(0, count)) {
+      const reader = new CommandBatchReader();
+      reader.open(data);
+      machine.apply(reader, { resolve: () => {} });
+      executor.applied(++applied);
+    }
+  };
+  /** Executes a transaction in an entry of its own. */
+  const run = (work: typeof current, fields: Partial<Call> = {}) => {
+    const request = { kind: "call", stamp: NO_SESSION, ...fields } as Call;
+    while (!executor.beginEntry([{ request }], clock.nowMs, clock.nowMs)) apply(1);
+    current = work;
+    const response = executor.execute(request, request.stamp, batch);
+    log.push(batch.take(clock.nowMs, logIndex(0)));
+    executor.endEntry(logIndex(applied + log.length));
+    return response;
+  };
+  return { machine, buffer, events, executor, log, clock, apply, run };
+}
+
+type Model = Map<string, { value: string; deadline: number }>;
+
+function mutate(random: Random, transaction: Transaction, model: Model): void {
+  const name = "abcde"[random.below(5)]!;
+  const key = utf8(name);
+  const text = String(random.below(10_000)).slice(random.below(4));
+  const deadline = random.below(2) * (transaction.nowMs + 1 + random.below(20));
+  const old = model.get(name);
+  const choice = random.below(21);
+  if (choice < 5) {
+    transaction.put(key, utf8(text), deadline, "set");
+    model.set(name, { value: text, deadline });
+  } else if (choice < 14) {
+    const [offset, length] = [random.below(9), random.below(4)];
+    transaction.splice(key, offset, length, utf8(text), "setrange");
+    const padded = (old?.value ?? "").padEnd(offset, "\0");
+    model.set(name, {
+      value: padded.slice(0, offset) + text + padded.slice(offset + length),
+      deadline: old?.deadline ?? 0,
+    });
+  } else if (choice < 17) {
+    transaction.setDeadline(key, deadline, "expire");
+    if (old !== undefined) model.set(name, { ...old, deadline });
+  } else if (choice < 20) {
+    transaction.delete(key, "del");
+    model.delete(name);
+  } else {
+    transaction.clear();
+    model.clear();
+  }
+}
+
+function contentOf(transaction: Transaction, limit: number): [string, unknown][] {
+  const found: [string, unknown][] = [];
+  for (let start = EMPTY; ; ) {
+    const { entries, more } = transaction.scan({ start, end: undefined, limit, keysOnly: false });
+    for (const { key, value } of entries)
+      found.push([fromUtf8(key), { value: fromUtf8(value), deadline: transaction.get(key)?.expiresAt }]);
+    if (!more) return found;
+    start = utf8(`${found.at(-1)![0]}\0`);
+  }
+}
+
+test.each([2, 3])("at level %d, transactions match a model while apply lags and some roll back", (level) => {
+  const random = seededRandom(SEED);
+  const { run, apply, clock } = setUp(level);
+  const models: Model[] = [new Map(), new Map()];
+  for (let step = 0; step < 4000; step++) {
+    clock.nowMs += random.below(2);
+    const at = random.below(2);
+    const keyspace = at === 0 ? undefined : keyspaceId(300);
+    models[at] = new Map(
+      [...models[at]!].filter(([, { deadline }]) => deadline === 0 || deadline > clock.nowMs),
+    );
+    const throws = random.below(10) === 0;
+    const response = run(
+      (transaction) => {
+        let saved = models[at]!;
+        for (let commands = random.below(3); commands > 0; commands--) {
+          const model = new Map(saved);
+          transaction.savepoint();
+          for (let writes = random.below(4); writes > 0; writes--) mutate(random, transaction, model);
+          if (random.below(5) === 0) transaction.rollBack();
+          else saved = model;
+        }
+        if (throws) throw new TypeError("a bug in a command");
+        models[at] = saved;
+      },
+      { keyspace },
+    );
+    expect(response?.kind === "error").toBe(throws);
+    if (random.below(3) === 0) apply(random.below(10));
+    if (random.below(3) > 0) continue;
+    let content: unknown;
+    run(
+      (transaction) => {
+        content = contentOf(transaction, 1 + random.below(4));
+      },
+      { keyspace },
+    );
+    expect(content).toEqual([...models[at]!].sort());
+  }
+});
+
+test("a change of one byte in a long value takes a short record, and one rewrite per entry", () => {
+  const { run, apply, log, machine } = setUp();
+  run((transaction) => transaction.put(KEY, new Uint8Array(MIB), 0, "set"));
+  run((transaction) => transaction.splice(KEY, MIB - 1, 1, utf8("x"), "setbit"));
+  expect(log[1]!.length).toBeLessThan(100);
+  run((transaction) => {
+    for (let n = 0; n < 100; n++) transaction.splice(KEY, n, 1, utf8("y"), "setbit");
+  });
+  apply();
+  expect(machine.rewrittenBytes).toBe(2 * MIB);
+  expect(fromUtf8(machine.data.get(undefined, KEY)!.value)).toBe(`${"y".repeat(100).padEnd(MIB - 1, "\0")}x`);
+});
+
+test("a key that is overwritten many times counts once against the limit, and keeps all events", () => {
+  const { run, apply, events, machine } = setUp();
+  run((transaction) => {
+    for (let n = 1; n <= 40; n++) transaction.put(KEY, new Uint8Array(MIB).fill(n), 0, "set");
+  });
+  expect(events).toEqual([]);
+  apply();
+  expect(events).toHaveLength(40);
+  expect(machine.data.get(undefined, KEY)!.value[0]).toBe(40);
+});
+
+test.each<[string, (transaction: Transaction, key: Uint8Array) => void]>([
+  ["values", (transaction, key) => transaction.put(key, new Uint8Array(MIB), 0, "set")],
+  ["padding", (transaction, key) => transaction.splice(key, MIB, 0, KEY, "setrange")],
+  ["one value", (transaction, key) => transaction.splice(key, VALUE_BYTES_MAX, 0, KEY, "setrange")],
+])("a transaction that exceeds the limit by %s changes nothing", (_, write) => {
+  const { run, apply, machine } = setUp();
+  const response = run((transaction) => {
+    transaction.put(KEY, KEY, 0, "set");
+    for (let n = 0; n < 13; n++) write(transaction, utf8(`key${n}`));
+  });
+  expect(response).toMatchObject({ error: "TOO_LARGE" });
+  expect(run((transaction) => transaction.get(KEY)?.value)).toMatchObject({ value: EMPTY });
+  apply();
+  expect(machine.data.get(undefined, KEY)).toBeUndefined();
+});
+
+test("a retry gets a long reply while it is pending, after apply and after a restart, until it is acknowledged", () => {
+  const { run, apply, machine, buffer } = setUp();
+  const stamp = { session: machine.sessions.open(0), sequence: 1, acknowledgedBelow: 1 };
+  const value = new Uint8Array(100_000).fill(7);
+  const retry = () => run(() => utf8("executed again"), { stamp });
+  run(() => value, { stamp });
+  expect(retry()).toMatchObject({ value });
+  apply();
+  expect(retry()).toMatchObject({ value });
+  const dump = decodeObject(encodeObject(machine.dump()));
+  machine.checkDump(dump);
+  machine.restore(dump);
+  expect(retry()).toMatchObject({ value });
+  run(() => {}, { stamp: { ...stamp, sequence: 2, acknowledgedBelow: 2 } });
+  expect(retry()).toMatchObject({ error: "SESSION_EXPIRED" });
+  apply();
+  using stored = buffer.reader().iterate({});
+  expect(stored.next()).toBe(false);
+});
+
+test("a write takes effect although its session is evicted before apply", () => {
+  const { run, apply, machine } = setUp();
+  const stamp = { session: machine.sessions.open(0), sequence: 1, acknowledgedBelow: 1 };
+  run((transaction) => transaction.put(KEY, KEY, 0, "set"), { stamp });
+  machine.sessions.open(1e12);
+  apply();
+  expect(machine.data.get(undefined, KEY)).toMatchObject({ value: KEY, revision: 2 });
+  expect(run(() => {}, { stamp })).toMatchObject({ error: "SESSION_EXPIRED" });
+});
+
+test("a pending write invalidates a watch token", () => {
+  const { run, machine } = setUp();
+  const token = machine.data.watched.watch(machine.data.engineKey(undefined, KEY), false);
+  const check = () => run((transaction) => utf8(String(transaction.isUnchanged(KEY, token))));
+  expect(check()).toMatchObject({ value: utf8("true") });
+  run((transaction) => transaction.put(KEY, KEY, 0, "set"));
+  expect(check()).toMatchObject({ value: utf8("false") });
+});

@@ -1,0 +1,237 @@
+/**
+ * Executes the writes of a shard on its leader, and adds their effects to the next log entry.
+ *
+ * Each write is a transaction over the overlay of pending writes. The executor makes every decision: whether the write is a retry, whether
+ * its keyspace exists, what it changes and what it returns. Replicas only apply the result, so a command may use time and randomness.
+ *
+ * The overlay is valid only if it holds all unapplied writes of the log. `write-queue.ts` guarantees that: it resets the executor with each
+ * term, and first waits until the entries of earlier leaders are applied.
+ *
+ * Below feature level 3 the log must hold commands that earlier versions understand (`legacy-encoding.ts`), and replicas may still reject
+ * those. The overlay then lasts for one entry, and an entry with Redis commands waits until the one before it is applied.
+ */
+import type { Effects, WriteResponse } from "../../../protocol/effects.ts";
+import type { Features } from "../../../protocol/features.ts";
+import type { LogIndex } from "../../../protocol/ids.ts";
+import { CALL_BYTES_MAX } from "../../../protocol/limits.ts";
+import type { Call, ErrorResponse, SessionStamp, WriteRequest } from "../../../protocol/messages.ts";
+import { featureOf } from "../../../protocol/request-kinds.ts";
+import type { CommandRunner } from "../../data/command-runner.ts";
+import { DataError, TransactionAborted } from "../../data/errors.ts";
+import { type DataWrite, executeWrite } from "../../data/requests.ts";
+import { copiedValue } from "../../data/responses.ts";
+import type { Log } from "../../env/env.ts";
+import { failureResponse } from "../../server/request-failure.ts";
+import { type KeyOwnership, ROUTED } from "../key-ownership.ts";
+import type { CommandBatch } from "../state/command-batch.ts";
+import type { KeyValueMachine } from "../state/key-value-machine.ts";
+import { FIRST_REVISION } from "../state/shard-data.ts";
+import type { TurnBudget } from "../turn-budget.ts";
+import { legacyEffects, legacyWrite } from "./legacy-encoding.ts";
+import { Overlay } from "./overlay.ts";
+import { PendingCompletions } from "./pending-completions.ts";
+import { tooLarge, WriteTransaction } from "./write-transaction.ts";
+
+export interface ExecutorDependencies {
+  readonly machine: Pick<KeyValueMachine, "data" | "sessions" | "gate">;
+  readonly runner: CommandRunner;
+  readonly ownership: KeyOwnership;
+  readonly budget: TurnBudget;
+  readonly features: Features;
+  readonly log: Pick<Log, "error">;
+}
+
+/**
+ * What an entry holds. `effects`: the records of feature level 3. `legacyWrites`: native writes that the leader has not executed.
+ * `legacyMixed`: the results of Redis commands, and native writes that the leader has executed so that those commands see them.
+ */
+type EntryFormat = "effects" | "legacyWrites" | "legacyMixed";
+
+/** An entry that is being built, or is proposed and not yet applied. */
+interface PendingEntry {
+  index: number;
+  readonly format: EntryFormat;
+  /** The memory that its writes take. */
+  bytes: number;
+  completions: number;
+}
+
+/** Further writes wait while the pending ones take this much memory. */
+const PENDING_BYTES_MAX = 64 * 1024 * 1024;
+const FIRST_RECORD: Effects = {
+  kind: "effects",
+  revision: FIRST_REVISION,
+  completion: undefined,
+  mutations: [],
+};
+
+export class Executor {
+  readonly #deps: ExecutorDependencies;
+  readonly #overlay: Overlay;
+  readonly #transaction: WriteTransaction;
+  readonly #completions = new PendingCompletions();
+  readonly #entries: PendingEntry[] = [];
+  #pendingBytes = 0;
+  /** The revision of the last executed write. */
+  #revision = FIRST_REVISION;
+
+  constructor(deps: ExecutorDependencies) {
+    this.#deps = deps;
+    this.#overlay = new Overlay(deps.machine.data);
+    this.#transaction = new WriteTransaction(deps.machine.data, this.#overlay);
+  }
+
+  /** Whether further writes must wait until pending ones are applied. */
+  get isFull(): boolean {
+    return this.#pendingBytes >= PENDING_BYTES_MAX;
+  }
+
+  /** The record that gives revisions to the keys of a shard without writes, once the cluster is at feature level 3. */
+  get upgradeRecord(): Effects | undefined {
+    const { machine, features } = this.#deps;
+    return machine.data.revision === 0 && features.isActive("effects") ? FIRST_RECORD : undefined;
+  }
+
+  /** Starts an entry for the first of the `queued` writes, at the log time `nowMs`. `false`: pending entries must be applied first. */
+  beginEntry(queued: readonly { readonly request: WriteRequest }[], nowMs: number, wallMs: number): boolean {
+    const previous = this.#entries.at(-1)?.format;
+    const format = previous === "effects" ? previous : this.#formatFor(queued);
+    const isOverlayComplete = previous === undefined || previous === "effects";
+    if (this.isFull || (format !== "legacyWrites" && !isOverlayComplete)) return false;
+    if (previous === undefined) this.#revision = Math.max(FIRST_REVISION, this.#deps.machine.data.revision);
+    this.#entries.push({ index: Number.POSITIVE_INFINITY, format, bytes: 0, completions: 0 });
+    this.#transaction.setTime(nowMs, wallMs);
+    return true;
+  }
+
+  /**
+   * Executes a write under the request id `stamp`. The response, even an error, may depend on pending writes, so it must not be sent before
+   * the entry is committed. `undefined`: the state machine will compute the response.
+   */
+  execute(request: WriteRequest, stamp: SessionStamp, batch: CommandBatch): WriteResponse | undefined {
+    const entry = this.#entries.at(-1)!;
+    const before = batch.byteLength;
+    const transaction = this.#transaction;
+    const keyspace = request.kind === "openSession" ? undefined : request.keyspace;
+    // The frame size limits a native request.
+    if (request.kind === "call")
+      transaction.begin(keyspace, this.#revision + 1, this.#deps.ownership, CALL_BYTES_MAX);
+    else transaction.begin(keyspace, this.#revision + 1, ROUTED, Number.POSITIVE_INFINITY);
+    let response: WriteResponse | undefined;
+    try {
+      if (request.kind === "openSession") batch.add(request);
+      else if (entry.format === "effects") response = this.#execute(request, stamp, batch);
+      else response = this.#executeLegacy(request, stamp, batch, entry.format);
+    } catch (error) {
+      response = this.#abort(error);
+      if (entry.format === "effects") this.#log(stamp, response, batch);
+    }
+    const bytes =
+      batch.byteLength -
+      before +
+      transaction.editedBytes +
+      (response?.kind === "value" ? (response.value?.length ?? 0) : 0);
+    entry.bytes += bytes;
+    this.#pendingBytes += bytes;
+    return response;
+  }
+
+  /** The current entry was proposed at `index`. */
+  endEntry(index: LogIndex): void {
+    const entry = this.#entries.at(-1)!;
+    entry.index = index;
+    if (entry.format !== "effects") this.#overlay.truncate(0);
+  }
+
+  /** Forgets the pending writes of the entries up to `index`, which the state machine has applied. */
+  applied(index: number): void {
+    const entries = this.#entries;
+    let completions = 0;
+    while (entries.length > 0 && entries[0]!.index <= index) {
+      const entry = entries.shift()!;
+      this.#pendingBytes -= entry.bytes;
+      completions += entry.completions;
+    }
+    this.#completions.discard(completions);
+    this.#overlay.discardApplied();
+  }
+
+  /** Forgets all pending writes, because another leader may replace their entries. */
+  reset(): void {
+    this.#overlay.truncate(0);
+    this.applied(Number.POSITIVE_INFINITY);
+  }
+
+  /** A shard never returns to legacy commands. Its log or a peer's request may prove level 3 before this node has learned of it. */
+  #formatFor(queued: readonly { readonly request: WriteRequest }[]): EntryFormat {
+    const { machine, features } = this.#deps;
+    if (machine.data.revision > 0 || features.isActive("effects")) return "effects";
+    if (queued.some(({ request }) => featureOf(request) === "effects")) return "effects";
+    return queued.some(({ request }) => request.kind === "call") ? "legacyMixed" : "legacyWrites";
+  }
+
+  #execute(request: DataWrite | Call, stamp: SessionStamp, batch: CommandBatch): WriteResponse {
+    const { sessions, gate } = this.#deps.machine;
+    const remembered =
+      stamp.session === 0 ? undefined : (this.#completions.lookup(stamp) ?? sessions.lookup(stamp));
+    if (remembered !== undefined) return remembered;
+    const response = gate.validate(request.keyspace) ?? this.#run(request);
+    this.#log(stamp, response, batch);
+    return response;
+  }
+
+  /** A request with a session is logged even if it changed nothing. Otherwise its retry could see later writes. */
+  #log(stamp: SessionStamp, response: WriteResponse, batch: CommandBatch): void {
+    const mutations = this.#transaction.mutations();
+    const completion = stamp.session === 0 ? undefined : { shard: this.#transaction.shard, stamp, response };
+    if (mutations.length === 0 && completion === undefined) return;
+    const revision = mutations.length === 0 ? this.#revision : this.#revision + 1;
+    if (!batch.add({ kind: "effects", revision, completion, mutations })) throw tooLarge(CALL_BYTES_MAX);
+    this.#revision = revision;
+    if (completion === undefined) return;
+    this.#completions.add(completion);
+    this.#entries.at(-1)!.completions++;
+  }
+
+  #executeLegacy(
+    request: DataWrite | Call,
+    stamp: SessionStamp,
+    batch: CommandBatch,
+    format: EntryFormat,
+  ): WriteResponse | undefined {
+    const { sessions, gate } = this.#deps.machine;
+    const transaction = this.#transaction;
+    const known =
+      format === "legacyMixed" ? (sessions.lookup(stamp) ?? gate.validate(request.keyspace)) : undefined;
+    if (known !== undefined) return known;
+    this.#revision++;
+    if (request.kind === "call") {
+      const reply = this.#runCommands(request);
+      if (!(reply instanceof Uint8Array)) return reply;
+      if (!batch.add(legacyEffects(transaction, stamp, reply))) throw tooLarge(CALL_BYTES_MAX);
+    } else {
+      if (format === "legacyMixed") executeWrite(transaction, request);
+      if (!batch.add(legacyWrite(request, stamp, transaction))) throw tooLarge(CALL_BYTES_MAX);
+    }
+    return undefined;
+  }
+
+  #run(request: DataWrite | Call): WriteResponse {
+    if (request.kind !== "call") return executeWrite(this.#transaction, request);
+    const reply = this.#runCommands(request);
+    return reply instanceof Uint8Array ? copiedValue(reply) : reply;
+  }
+
+  #runCommands(request: Call): Uint8Array | ErrorResponse {
+    const reply = this.#deps.budget.run(this.#deps.runner, request, this.#transaction);
+    if (!(reply instanceof Uint8Array)) this.#transaction.abort();
+    return reply;
+  }
+
+  #abort(error: unknown): ErrorResponse {
+    this.#transaction.abort();
+    return error instanceof DataError || error instanceof TransactionAborted
+      ? error.response
+      : failureResponse(error, this.#deps.log);
+  }
+}

@@ -1,0 +1,176 @@
+import type { KeyMutation, Mutation } from "../../../protocol/effects.ts";
+import type { KeyspaceId } from "../../../protocol/ids.ts";
+import type { KeyValue } from "../../../protocol/messages.ts";
+import { hasExpired } from "../../data/deadlines.ts";
+import { EditedEntry } from "../../data/edited-entry.ts";
+import type { KeyEntry, KeyRange, ScanPage } from "../../data/transaction.ts";
+import { broken } from "../../lib/assert.ts";
+import { bytesOfName, compareBytes, concatBytes, nameOfBytes } from "../../lib/bytes.ts";
+import { PAGE_ENTRIES_MAX } from "../read/scan-page.ts";
+import type { ShardData } from "../state/shard-data.ts";
+
+/** The result of a key's pending mutations. */
+type PendingEntry = KeyEntry | { readonly value: undefined; readonly revision: number };
+
+interface PendingKeyspace {
+  readonly entries: Map<string, PendingEntry>;
+  /** The revision of a pending `clear`, which hides all applied keys. */
+  clearedAt: number | undefined;
+}
+
+const NO_BYTES = new Uint8Array(0);
+const ZERO = Uint8Array.of(0);
+const EMPTY_PAGE: ScanPage = { kind: "entries", entries: [], more: false };
+
+/**
+ * The keys of a shard as they will be after the leader's pending writes: those that it has executed but not yet applied. Commands read
+ * through the overlay, so writes to one key need not wait for each other's commit. That is safe because an entry commits only after all
+ * earlier entries.
+ *
+ * The overlay is a list of mutations. Its index by key is built only when a command reads, so blind writes never pay for it, and a
+ * rollback simply discards it.
+ */
+export class Overlay {
+  readonly #data: ShardData;
+  readonly #mutations: Mutation[] = [];
+  /** The revision of each mutation, in ascending order. */
+  readonly #revisions: number[] = [];
+  readonly #index = new Map<KeyspaceId | undefined, PendingKeyspace>();
+  /** How many mutations the index includes. */
+  #indexed = 0;
+
+  constructor(data: ShardData) {
+    this.#data = data;
+  }
+
+  get mutations(): readonly Mutation[] {
+    return this.#mutations;
+  }
+
+  add(mutation: Mutation, revision: number): void {
+    this.#mutations.push(mutation);
+    this.#revisions.push(revision);
+  }
+
+  /** Rolls back all mutations except the first `length`. */
+  truncate(length: number): void {
+    this.#mutations.length = length;
+    this.#revisions.length = length;
+    if (this.#indexed <= length) return;
+    this.#index.clear();
+    this.#indexed = 0;
+  }
+
+  /** Removes the mutations that the shard has applied. Must be called between an apply and the next read. */
+  discardApplied(): void {
+    const applied = this.#data.revision;
+    const revisions = this.#revisions;
+    let count = 0;
+    while (count < revisions.length && revisions[count]! <= applied) count++;
+    if (count === 0) return;
+    if (count === revisions.length) {
+      this.truncate(0);
+      return;
+    }
+    this.#mutations.splice(0, count);
+    revisions.splice(0, count);
+    this.#indexed = Math.max(0, this.#indexed - count);
+    for (const pending of this.#index.values()) {
+      if (pending.clearedAt !== undefined && pending.clearedAt <= applied) pending.clearedAt = undefined;
+      for (const [name, { revision }] of pending.entries)
+        if (revision <= applied) pending.entries.delete(name);
+    }
+  }
+
+  /** The entry of a key, which may have expired. Borrowed until the next read. */
+  get(keyspace: KeyspaceId | undefined, key: Uint8Array): KeyEntry | undefined {
+    const pending = this.#pendingIn(keyspace);
+    const entry = pending?.entries.get(nameOfBytes(key));
+    if (entry !== undefined) return entry.value === undefined ? undefined : entry;
+    return pending?.clearedAt === undefined ? this.#data.get(keyspace, key) : undefined;
+  }
+
+  /** Whether a pending mutation writes the key, or a pending `clear` may hide such a mutation. */
+  changes(keyspace: KeyspaceId | undefined, key: Uint8Array): boolean {
+    const pending = this.#pendingIn(keyspace);
+    return (
+      pending !== undefined && (pending.clearedAt !== undefined || pending.entries.has(nameOfBytes(key)))
+    );
+  }
+
+  /** Merges a page of applied keys with the pending ones, at the log time `now`. */
+  scan(keyspace: KeyspaceId | undefined, range: KeyRange, now: number): ScanPage {
+    const pending = this.#pendingIn(keyspace);
+    const limit = Math.min(range.limit, PAGE_ENTRIES_MAX);
+    for (let { start } = range; ; ) {
+      const page =
+        pending?.clearedAt === undefined
+          ? this.#data.scan(keyspace, { ...range, start }, { now }, () => false)!
+          : EMPTY_PAGE;
+      if (pending === undefined) return page;
+      const end = page.more ? concatBytes([page.entries.at(-1)!.key, ZERO]) : range.end;
+      const merged = page.entries
+        .filter(({ key }) => !pending.entries.has(nameOfBytes(key)))
+        .concat(liveEntries(pending, { start, end, limit: limit + 1, keysOnly: range.keysOnly }, now))
+        .sort((a, b) => compareBytes(a.key, b.key));
+      if (merged.length > 0 || !page.more) {
+        return { kind: "entries", entries: merged.slice(0, limit), more: page.more || merged.length > limit };
+      }
+      // Pending writes delete every key of this page.
+      start = end!;
+    }
+  }
+
+  #pendingIn(keyspace: KeyspaceId | undefined): PendingKeyspace | undefined {
+    for (; this.#indexed < this.#mutations.length; this.#indexed++) {
+      const mutation = this.#mutations[this.#indexed]!;
+      const revision = this.#revisions[this.#indexed]!;
+      if (mutation.kind === "clear")
+        this.#index.set(mutation.keyspace, { entries: new Map(), clearedAt: revision });
+      else if (mutation.kind !== "notify") this.#addToIndex(mutation, revision);
+    }
+    return this.#index.get(keyspace);
+  }
+
+  #addToIndex(mutation: KeyMutation, revision: number): void {
+    const { keyspace, key } = mutation;
+    let entries = this.#index.get(keyspace)?.entries;
+    if (entries === undefined) {
+      entries = new Map();
+      this.#index.set(keyspace, { entries, clearedAt: undefined });
+    }
+    const name = nameOfBytes(key);
+    if (mutation.kind === "put") {
+      const { value, deadline, isCollection } = mutation;
+      entries.set(name, { value, expiresAt: deadline, revision, isCollection });
+    } else if (mutation.kind === "splice" || mutation.kind === "setDeadline") {
+      const before = entries.get(name) ?? this.#data.get(keyspace, key);
+      if (before?.value === undefined) broken(`shard ${mutation.shard}: a pending write edits a missing key`);
+      const entry = before instanceof EditedEntry ? before : new EditedEntry(before);
+      entry.apply(mutation, revision);
+      entries.set(name, entry);
+    } else entries.set(name, { value: undefined, revision });
+  }
+}
+
+/** Copies of the first pending values in a range. The names of keys sort as their bytes do. */
+function liveEntries(
+  { entries }: PendingKeyspace,
+  { start, end, limit, keysOnly }: KeyRange,
+  now: number,
+): KeyValue[] {
+  const from = nameOfBytes(start);
+  const to = end && nameOfBytes(end);
+  const names: string[] = [];
+  for (const [name, entry] of entries) {
+    const isLive = entry.value !== undefined && !hasExpired(entry.expiresAt, now);
+    if (isLive && name >= from && (to === undefined || name < to)) names.push(name);
+  }
+  return names
+    .sort()
+    .slice(0, limit)
+    .map((name) => ({
+      key: new Uint8Array(bytesOfName(name)),
+      value: keysOnly ? NO_BYTES : new Uint8Array(entries.get(name)!.value!),
+    }));
+}

@@ -1,0 +1,32 @@
+import { featuresAt } from "../../../protocol/features.ts";
+import type { CommandRunner } from "../../../src/data/command-runner.ts";
+import { NO_EVENT } from "../../../src/data/transaction.ts";
+import { ROUTED } from "../../../src/shard/key-ownership.ts";
+import { ShardReader } from "../../../src/shard/read/shard-reader.ts";
+import type { KeyValueMachine } from "../../../src/shard/state/key-value-machine.ts";
+import { TurnBudget } from "../../../src/shard/turn-budget.ts";
+import { Executor } from "../../../src/shard/write/executor.ts";
+import { MemoryLog } from "../server/memory-log.ts";
+import { NO_SNAPSHOTS } from "./no-snapshots.ts";
+
+/** Appends the request's `commands` to its key, and replies with the new value. */
+const APPENDING: CommandRunner = {
+  run({ key, commands }, transaction) {
+    transaction.splice(key, transaction.get(key)?.value.length ?? 0, 0, commands, NO_EVENT);
+    return transaction.get(key)!.value;
+  },
+};
+
+/** The real reader and executor of a state machine. */
+export function dataPathOf(
+  machine: KeyValueMachine,
+  { level = (): number => 3, runner = APPENDING, budget = new TurnBudget({ nowMs: () => 0 }, () => {}) } = {},
+) {
+  const commands = { runner, budget, ownership: ROUTED };
+  return {
+    machine,
+    budget,
+    reader: new ShardReader({ ...commands, data: machine.data, snapshots: NO_SNAPSHOTS }),
+    executor: new Executor({ ...commands, machine, features: featuresAt(level), log: new MemoryLog() }),
+  };
+}
