@@ -5,6 +5,8 @@
  *
  * - etcd: three nodes, with one Raft group as in etcd, and with those of a new cluster. Needs etcd.
  *
+ * - etcd-http: the same clusters through the HTTP API, beside etcd's HTTP gateway. Needs etcd.
+ *
  * - engines: the embedded engine beside LevelDB and LMDB, which `bun install` brings, and RocksDB if there is db_bench.
  *
  * It starts the servers on free loopback ports and stops them. Both sides are warmed up, and take turns. Rates depend on
@@ -15,12 +17,13 @@
 import { Command, CommanderError, InvalidArgumentError } from "commander";
 import { createProgress } from "../src/bench/progress.ts";
 import { DEFAULT_SHARDS } from "../src/settings/config.ts";
+import { besideEtcdGateway } from "./compare/http.ts";
 import { type Comparison, resultOf, textTable } from "./compare/report.ts";
 import { besideEngines, besideEtcd, besideRedis, type Effort } from "./compare/subjects.ts";
 import type { EngineName } from "./engine/benchmarks.ts";
 import { rocksdbIsThere } from "./engine/rocksdb.ts";
 
-const PEERS = ["redis", "etcd", "engines"] as const;
+const PEERS = ["redis", "etcd", "etcd-http", "engines"] as const;
 type Peer = (typeof PEERS)[number];
 
 interface Options {
@@ -86,6 +89,7 @@ async function compareWith(peer: Peer, effort: Effort): Promise<Comparison[]> {
     console.error(`bench:compare: without ${peer}, because ${missing.join(" and ")} is not on the PATH`);
     return [];
   }
+  if (peer === "etcd-http") return await besideEtcdGateway(effort);
   return await (peer === "redis" ? besideRedis(effort) : besideEtcd(effort));
 }
 
