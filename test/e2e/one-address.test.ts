@@ -54,7 +54,7 @@ test("a leaderless keyspace works, although the node lacks some shards", async (
   expect(await Promise.all(keys.map((key) => carts.getText(key)))).toEqual(keys.map(() => "new"));
 });
 
-test.each([false])("a scan reads all shards (snapshot: %p)", async (snapshot) => {
+test.each([false, true])("a scan reads all shards (snapshot: %p)", async (snapshot) => {
   const { client } = await connectThroughOnePort();
   const keys = keysOf("scan");
   await client.putMany(keys.map((key) => [key, "1"]));
