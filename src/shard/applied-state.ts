@@ -15,7 +15,7 @@ export class AppliedState {
   readonly #deps: Dependencies;
   #index: LogIndex;
   #logTimeMs: number;
-  #floor: LogIndex;
+  #replicatedIndex: LogIndex;
   #membership: Membership;
   /** The last entry of the last installed snapshot. */
   #base: ShardMeta["base"];
@@ -25,7 +25,7 @@ export class AppliedState {
     this.#deps = deps;
     this.#index = meta.applied;
     this.#logTimeMs = meta.logTimeMs;
-    this.#floor = meta.floor;
+    this.#replicatedIndex = meta.replicatedIndex;
     this.#membership = meta.membership;
     this.#base = meta.base;
     if (meta.dump !== null) deps.machine.restore(meta.dump);
@@ -47,8 +47,8 @@ export class AppliedState {
   }
 
   /** All members have the log up to this index, as applied entries say. */
-  get floor(): LogIndex {
-    return this.#floor;
+  get replicatedIndex(): LogIndex {
+    return this.#replicatedIndex;
   }
 
   /** The members by the last applied config entry. */
@@ -69,7 +69,7 @@ export class AppliedState {
       // last ones.
       this.#logTimeMs = Math.max(this.#logTimeMs, reader.timeMs);
       reader.timeMs = this.#logTimeMs;
-      if (reader.floor > this.#floor) this.#floor = reader.floor;
+      if (reader.replicatedIndex > this.#replicatedIndex) this.#replicatedIndex = reader.replicatedIndex;
       machine.apply(reader, proposal);
     } else if (entry.kind === "config") {
       this.#membership = { index: entry.index, configuration: decodeConfiguration(entry.data) };
@@ -82,7 +82,7 @@ export class AppliedState {
   install(head: SnapshotHead): void {
     this.#index = head.index;
     this.#logTimeMs = Math.max(this.#logTimeMs, head.logTimeMs);
-    this.#floor = head.floor;
+    this.#replicatedIndex = head.replicatedIndex;
     this.#membership = head.membership;
     this.#base = { index: head.index, term: head.term };
     this.#deps.machine.restore(head.dump);
@@ -95,7 +95,7 @@ export class AppliedState {
       term,
       membership: this.#membership,
       logTimeMs: this.#logTimeMs,
-      floor: this.#floor,
+      replicatedIndex: this.#replicatedIndex,
       dump: this.#deps.machine.dump(),
     };
   }
@@ -105,9 +105,9 @@ export class AppliedState {
     return encodeMeta({
       applied: this.#index,
       logTimeMs: this.#logTimeMs,
-      floor: this.#floor,
+      replicatedIndex: this.#replicatedIndex,
       dump: this.#deps.machine.dump(),
-      half: this.#deps.space?.half ?? 0,
+      generation: this.#deps.space?.generation ?? 0,
       membership: this.#membership,
       base: this.#base,
     });

@@ -81,7 +81,7 @@ export interface HostDependencies {
 
 /** Log entries of all shards that may wait in memory for the flush in progress. */
 const GATHERED_BYTES_MAX = 64 * 1024 * 1024;
-/** How many bytes of long answers all shards give in a turn. */
+/** How many bytes of long responses all shards give in a turn. */
 const READ_BYTES_PER_TURN = 512 * 1024;
 /** A tick counts as late after this many tick intervals. */
 const LATE_TICKS = 1.5;

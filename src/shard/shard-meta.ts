@@ -15,18 +15,18 @@ import {
 } from "../../protocol/ids.ts";
 import type { Configuration } from "../../protocol/peer-messages.ts";
 import type { Membership } from "../raft/configuration.ts";
-import type { Half } from "./state/engine-keys.ts";
+import type { Generation } from "./state/engine-keys.ts";
 
 export interface ShardMeta {
   readonly applied: LogIndex;
   /** The latest time of an applied entry, in milliseconds since the epoch. */
   readonly logTimeMs: number;
   /** All members have the log up to this index. */
-  readonly floor: LogIndex;
+  readonly replicatedIndex: LogIndex;
   /** The dump of the state machine; `null`: the machine is new. */
   readonly dump: unknown;
-  /** The active half of the shard's space (`shard-space.ts`). */
-  readonly half: Half;
+  /** The active generation of the shard's space (`shard-space.ts`). */
+  readonly generation: Generation;
   /** The members by the last applied config entry. */
   readonly membership: Membership;
   /** The last entry of the last installed snapshot; 0: none. */
@@ -39,9 +39,9 @@ export type PlainMembership = [index: number, voters: Nodes, outgoing: Nodes, le
 type PlainMeta = [
   applied: number,
   logTimeMs: number,
-  floor: number,
+  replicatedIndex: number,
   dump: unknown,
-  half: Half,
+  generation: Generation,
   members: PlainMembership,
   base: [index: number, term: number],
 ];
@@ -55,9 +55,9 @@ export function encodeMeta(meta: ShardMeta): Uint8Array {
   const plain: PlainMeta = [
     meta.applied,
     meta.logTimeMs,
-    meta.floor,
+    meta.replicatedIndex,
     meta.dump,
-    meta.half,
+    meta.generation,
     plainMembership(meta.membership),
     [meta.base.index, meta.base.term],
   ];
@@ -70,21 +70,23 @@ export function decodeMeta(bytes: Uint8Array | undefined, initialConfiguration: 
     return {
       applied: INDEX_ZERO,
       logTimeMs: 0,
-      floor: INDEX_ZERO,
+      replicatedIndex: INDEX_ZERO,
       dump: null,
-      half: 0,
+      generation: 0,
       membership: { index: INDEX_ZERO, configuration: initialConfiguration },
       base: { index: INDEX_ZERO, term: TERM_ZERO },
     };
   }
-  const [applied, logTimeMs, floor, dump, half, members, base] = decodeObject(bytes) as PlainMeta;
+  const [applied, logTimeMs, replicatedIndex, dump, generation, members, base] = decodeObject(
+    bytes,
+  ) as PlainMeta;
   const [at, voters, outgoing, learners] = members;
   return {
     applied: logIndex(applied),
     logTimeMs,
-    floor: logIndex(floor),
+    replicatedIndex: logIndex(replicatedIndex),
     dump,
-    half,
+    generation,
     membership: { index: logIndex(at), configuration: { voters, outgoing, learners } },
     base: { index: logIndex(base[0]), term: term(base[1]) },
   };

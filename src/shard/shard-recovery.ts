@@ -9,7 +9,7 @@ import type { ShardMeta } from "./shard-meta.ts";
  */
 export function recoverLog(
   { group, logStore, space }: Pick<ShardDependencies, "group" | "logStore" | "space">,
-  { applied, base, half }: ShardMeta,
+  { applied, base, generation }: ShardMeta,
 ): GroupLog {
   const log = logStore.group(group);
   // The node stopped after the engine had installed a snapshot, and before the log was restarted behind it.
@@ -26,7 +26,7 @@ export function recoverLog(
       `cannot start group ${group}: its data includes entries up to ${applied}, but the Raft log holds entries ${log.firstIndex} to ${log.lastIndex}; a part of the log is missing`,
     );
   }
-  space?.use(half);
+  space?.use(generation);
   space?.clearInactive();
   return log;
 }

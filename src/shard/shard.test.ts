@@ -57,10 +57,10 @@ const append = (key: string, text: string, stamp = NO_SESSION): Call => ({
 });
 
 /** The data of an entry with these commands. */
-function dataOf(timeMs: number, floor: number, ...commands: LogCommand[]): Uint8Array {
+function dataOf(timeMs: number, replicatedIndex: number, ...commands: LogCommand[]): Uint8Array {
   const batch = new CommandBatch(new EntryBuffers(1024));
   for (const command of commands) batch.add(command);
-  return batch.take(timeMs, logIndex(floor));
+  return batch.take(timeMs, logIndex(replicatedIndex));
 }
 
 /** A shard on a disk and an engine in memory, with a scripted core. */
@@ -837,9 +837,9 @@ describe("a node that died after the engine installed a snapshot, and before the
     encodeMeta({
       applied: base.index,
       logTimeMs: 5,
-      floor: logIndex(0),
+      replicatedIndex: logIndex(0),
       dump: null,
-      half: 1,
+      generation: 1,
       membership,
       base,
     }).slice();
@@ -892,7 +892,7 @@ test("until an installed snapshot is durable, the log stays and only heartbeats 
     term: term(4),
     membership,
     logTimeMs: 77,
-    floor: logIndex(5),
+    replicatedIndex: logIndex(5),
     dump: [[8, [[1, 2, 1, []]]], 0, [0, 1, []]],
   };
   const from = { engine: new MemoryEngine(), keys: new EngineKeys() };
@@ -923,11 +923,11 @@ test("until an installed snapshot is durable, the log stays and only heartbeats 
   expect(readStale("k")?.value).toEqual(utf8("v"));
   expect(decodeMeta(shard.metaForSeal(), membership.configuration)).toMatchObject({
     applied: 9,
-    half: 1,
+    generation: 1,
     membership,
     base: { index: 9, term: 4 },
     logTimeMs: 77,
-    floor: 5,
+    replicatedIndex: 5,
     dump: head.dump,
   });
   await flush();
@@ -975,7 +975,7 @@ test("a log write that a full disk delayed does not end up behind the restarted 
     term: term(4),
     membership,
     logTimeMs: 77,
-    floor: logIndex(5),
+    replicatedIndex: logIndex(5),
     dump: null,
   };
   core.script({ install: { index: head.index, term: head.term, membership } });

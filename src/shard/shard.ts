@@ -205,7 +205,7 @@ export class Shard {
   }
 
   /**
-   * The answer to a linearizable read of one key, if this replica needs no other one and not even its own log for that:
+   * The response to a linearizable read of one key, if this replica needs no other one and not even its own log for that:
    * it is the only voter, and has applied all that is committed. `undefined`: use `read`. Borrowed until the next call
    * into the engine, which must have all applied entries.
    */
@@ -498,7 +498,7 @@ export class Shard {
     this.#writes.followLogTime();
     if (this.isLeader) this.#advanceIdleLog(replicas, flushedIndex, oldestSegmentMax);
     const sent = this.#snapshots.oldestNeeded(replicas);
-    const needed = mayForget ? (sent ?? this.#state.index) : this.#state.floor;
+    const needed = mayForget ? (sent ?? this.#state.index) : this.#state.replicatedIndex;
     const compactTo = logIndex(Math.min(flushedIndex, needed, this.#state.index));
     if (compactTo > this.#log.compacted.index) this.#deps.logStore.compact(this.group, compactTo);
   }
@@ -508,12 +508,13 @@ export class Shard {
    * that they may compact their logs. Otherwise an idle group would keep old segments for ever.
    */
   #advanceIdleLog(replicas: RaftStatus["replicas"], flushedIndex: LogIndex, oldestSegmentMax: number): void {
-    let floor: LogIndex = this.#core.lastIndex;
-    for (const replica of replicas) if (replica.matchIndex < floor) floor = replica.matchIndex;
-    this.#writes.floor = floor;
+    let replicatedIndex: LogIndex = this.#core.lastIndex;
+    for (const replica of replicas)
+      if (replica.matchIndex < replicatedIndex) replicatedIndex = replica.matchIndex;
+    this.#writes.replicatedIndex = replicatedIndex;
     const oldest = this.#log.oldestSegment;
-    const known = this.#state.floor;
-    const canCompact = floor > known && flushedIndex > known;
+    const known = this.#state.replicatedIndex;
+    const canCompact = replicatedIndex > known && flushedIndex > known;
     const holdsOldSegment = oldest !== undefined && oldest.number < oldestSegmentMax;
     const upgrade = this.#deps.executor?.upgradeRecord;
     const isDue = upgrade !== undefined || (canCompact && holdsOldSegment) || this.#writes.isTimeDue;
@@ -613,7 +614,7 @@ export class Shard {
   }
 
   #submitReads(): void {
-    if (!this.#reads.hasGathered) return;
+    if (!this.#reads.hasBatched) return;
     this.#idleTicks = 0;
     this.#reads.submit();
   }

@@ -137,7 +137,7 @@ class ExpiringShard {
   /** Continues the pass, or begins the next one. */
   #find(nowMs: number): void {
     const { clock, engine, keys } = this.#deps;
-    const [gte, lt] = keys.span(this.#shard, keys.half(this.#shard));
+    const [gte, lt] = keys.span(this.#shard, keys.generation(this.#shard));
     if (this.#position === undefined) {
       const aheadMs = Math.max(AHEAD_MS, PASSES_AHEAD * this.#passMs);
       if (this.#untilMs - nowMs > aheadMs / 2) return;

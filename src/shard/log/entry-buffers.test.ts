@@ -25,7 +25,7 @@ test("batches built at the same time do not mix", () => {
       const data = batch.take(1000 + at, FLOOR);
       expect(rest(buffers, data)).toBe(at === round ? "" : `${round} of ${at}`);
       expect(buffers.reader.timeMs).toBe(1000 + at);
-      expect(buffers.reader.floor).toBe(FLOOR);
+      expect(buffers.reader.replicatedIndex).toBe(FLOOR);
     }
   }
 });

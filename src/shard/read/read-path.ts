@@ -46,9 +46,9 @@ interface PostponedRead {
   readonly isStale: boolean;
 }
 
-/** A scan that meets more deleted keys in a row goes on in the next turn. */
+/** A scan that meets more deleted keys in a row continues in the next turn. */
 const DELETED_KEYS_PER_TURN = 10_000;
-/** Shorter answers are never postponed. */
+/** Shorter responses are never postponed. */
 const LONG_BYTES = 64 * 1024;
 /** An entry of a scan costs as much time as the copying of about this many bytes. */
 const ENTRY_BYTES = 512;
@@ -98,8 +98,8 @@ export class ReadPath {
   }
 
   /** Whether reads wait for `submit`. */
-  get hasGathered(): boolean {
-    return this.#queue.hasGathered;
+  get hasBatched(): boolean {
+    return this.#queue.hasBatched;
   }
 
   /** Takes a linearizable read, or one that accepts a lease. */
@@ -107,7 +107,7 @@ export class ReadPath {
     this.#queue.add({ request, sink, requestId, startedMs: nowMs });
   }
 
-  /** The answer from what this replica has applied. `undefined`: it is long, or needs an entry that moves the log's time. */
+  /** The response from what this replica has applied. `undefined`: it is long, or needs an entry that moves the log's time. */
   answerAtOnce(request: KeyRead): ClientResponse | undefined {
     const response = this.#read(request, 0, this.#timeOfRead(true));
     if (response === undefined || costOf(response) > LONG_BYTES) return undefined;
@@ -116,7 +116,7 @@ export class ReadPath {
   }
 
   /**
-   * Answers from what this replica has applied: at once, or by `servePostponed` if the answer is long. Returns `false` if such an
+   * Answers from what this replica has applied: at once, or by `servePostponed` if the response is long. Returns `false` if such an
    * answer would have to wait and may not.
    */
   readStale(
@@ -158,7 +158,7 @@ export class ReadPath {
     }
   }
 
-  /** The age that an answer states. */
+  /** The age that a response states. */
   #statedAgeMs(nowMs: number): number {
     return Math.min(Math.max(0, this.ageMs(nowMs)), Number.MAX_SAFE_INTEGER);
   }
@@ -216,7 +216,7 @@ export class ReadPath {
   }
 
   /**
-   * Asks the core to confirm leadership for the reads that were gathered. Refuses them if this node does not lead.
+   * Asks the core to confirm leadership for the reads that were batched. Refuses them if this node does not lead.
    */
   submit(): void {
     this.noticePause();
@@ -240,7 +240,7 @@ export class ReadPath {
   }
 
   /**
-   * Answers the confirmed reads whose index is applied and visible in the engine. Postpones scans, and the long answers for
+   * Answers the confirmed reads whose index is applied and visible in the engine. Postpones scans, and the long responses for
    * which `turn` has nothing left: short ones must not wait behind them. `moveLogTime` proposes an empty entry, which gives
    * the log the leader's current time; `undefined`: this node does not lead.
    */
@@ -253,7 +253,7 @@ export class ReadPath {
     }
   }
 
-  /** Answers the first of the postponed reads, or goes on with it. */
+  /** Answers the first of the postponed reads, or continues with it. */
   servePostponed(nowMs: number, turn: ReadTurn, moveLogTime: () => LogIndex | undefined): void {
     const postponed = this.#postponed.shift();
     if (postponed === undefined) return;
@@ -372,7 +372,7 @@ export class ReadPath {
   }
 }
 
-/** How long the answer is, as a measure for the time that it takes. */
+/** How long the response is, as a measure for the time that it takes. */
 function costOf(response: ClientResponse): number {
   if (response.kind === "value") return response.value === undefined ? 0 : response.value.length;
   if (response.kind !== "entries") return 0;

@@ -63,7 +63,7 @@ test("lease reads have their own round, which begins first", () => {
   expect(queue.takeReady(logIndex(1))?.reads.map((read) => read.requestId)).toEqual([1, 3]);
 });
 
-test("all gathered reads are refused if this node does not lead", () => {
+test("all batched reads are refused if this node does not lead", () => {
   const { queue, add, submit, answers } = queueWith();
   add(1);
   add(2, 0, "lease");

@@ -25,7 +25,7 @@ async function receiveAll(engine: DurableEngine, spaces: readonly ShardSpace[]):
         isCollection: false,
       });
     space.fill();
-    space.switchHalves();
+    space.switchGeneration();
     await engine.flush();
     space.clearInactive();
   }

@@ -1,19 +1,19 @@
 import type { ShardId } from "../../../protocol/ids.ts";
 import type { Engine, EngineIterator, Snapshot, StoredEntry, WriteBatch } from "../../storage/engine.ts";
-import type { EngineKeys, Half } from "../state/engine-keys.ts";
+import type { EngineKeys, Generation } from "../state/engine-keys.ts";
 
 /**
  * One shard's data in the node's engine.
  *
- * The space has two halves, of which one is active. A snapshot is received into the inactive half, so a failed
- * transfer leaves the data as it was. Then the shard switches halves, and the old half is cleared. Which half is
+ * The space has two generations, of which one is active. A snapshot is received into the inactive generation, so a failed
+ * transfer leaves the data as it was. Then the shard switches generations, and the old generation is cleared. Which generation is
  * active is stored with the applied index, so a crash leaves either the old state or the new one.
  */
 export class ShardSpace {
   readonly #shard: ShardId;
   readonly #engine: Engine;
   readonly #keys: EngineKeys;
-  /** Entries for the inactive half. Exists from the first entry of a snapshot until that half is cleared. */
+  /** Entries for the inactive generation. Exists from the first entry of a snapshot until that generation is cleared. */
   #batch: WriteBatch | undefined;
 
   constructor(shard: ShardId, engine: Engine, keys: EngineKeys) {
@@ -22,21 +22,21 @@ export class ShardSpace {
     this.#keys = keys;
   }
 
-  get half(): Half {
-    return this.#keys.half(this.#shard);
+  get generation(): Generation {
+    return this.#keys.generation(this.#shard);
   }
 
-  /** Makes `half` the active one, for reads and writes. */
-  use(half: Half): void {
-    this.#keys.use(this.#shard, half);
+  /** Makes `generation` the active one, for reads and writes. */
+  use(generation: Generation): void {
+    this.#keys.use(this.#shard, generation);
   }
 
-  /** Makes the other half the active one. */
-  switchHalves(): void {
+  /** Makes the other generation the active one. */
+  switchGeneration(): void {
     this.use(this.#inactive);
   }
 
-  /** Clears the inactive half, which may hold a failed transfer or the data from before a switch. */
+  /** Clears the inactive generation, which may hold a failed transfer or the data from before a switch. */
   clearInactive(): void {
     // May hold entries of a damaged part.
     this.#batch = undefined;
@@ -49,10 +49,10 @@ export class ShardSpace {
   }
 
   /**
-   * Iterates over the active half as of `snapshot`, at the log time `now`. Keys have a prefix of `DATA_PREFIX_BYTES`.
+   * Iterates over the active generation as of `snapshot`, at the log time `now`. Keys have a prefix of `DATA_PREFIX_BYTES`.
    */
   iterate(snapshot: Snapshot, now: number): EngineIterator {
-    const [gte, lt] = this.#keys.span(this.#shard, this.half);
+    const [gte, lt] = this.#keys.span(this.#shard, this.generation);
     return this.#engine.iterate({ gte, lt, snapshot, now });
   }
 
@@ -72,7 +72,7 @@ export class ShardSpace {
     );
   }
 
-  /** Writes the batched entries to the inactive half. They are durable after the engine's next flush. */
+  /** Writes the batched entries to the inactive generation. They are durable after the engine's next flush. */
   fill(): void {
     const batch = this.#batch;
     if (batch === undefined || batch.count === 0) return;
@@ -85,7 +85,7 @@ export class ShardSpace {
     return this.#engine.pressure === "stop" || this.#engine.readOnlyReason !== undefined;
   }
 
-  get #inactive(): Half {
-    return this.half === 0 ? 1 : 0;
+  get #inactive(): Generation {
+    return this.generation === 0 ? 1 : 0;
   }
 }

@@ -27,14 +27,14 @@ class Side {
   readonly keys = new EngineKeys();
   readonly space = new ShardSpace(SHARD, this.engine, this.keys);
 
-  put(key: string, value: string, half = this.keys.half(SHARD)): void {
+  put(key: string, value: string, generation = this.keys.generation(SHARD)): void {
     const batch = this.engine.newBatch();
-    batch.put(this.keys.in(SHARD, half, utf8(key)), utf8(value));
+    batch.put(this.keys.in(SHARD, generation, utf8(key)), utf8(value));
     this.engine.writeUnlogged(batch);
   }
 
-  contents(half: number): string[] {
-    const [gte, lt] = this.keys.span(SHARD, half as 0 | 1);
+  contents(generation: number): string[] {
+    const [gte, lt] = this.keys.span(SHARD, generation as 0 | 1);
     const found: string[] = [];
     using iterator = this.engine.iterate({ gte, lt });
     while (iterator.next()) found.push(`${Buffer.from(iterator.key.subarray(4))}=${iterator.value.length}`);
@@ -47,7 +47,7 @@ const HEAD: SnapshotHead = {
   term: term(2),
   membership: { index: logIndex(7), configuration: initialConfiguration([n1, n2]) },
   logTimeMs: 1234.5,
-  floor: logIndex(30),
+  replicatedIndex: logIndex(30),
   dump: [7, [[1, 2, 3, []]]],
 };
 
@@ -88,7 +88,7 @@ const ack = (next: number): SnapshotAck => ({
 function full(count: number): Side {
   const side = new Side();
   for (let i = 0; i < count; i++) side.put(`k${String(i).padStart(3, "0")}`, "v".repeat(10_000));
-  side.put("other half", "x", 1);
+  side.put("other generation", "x", 1);
   return side;
 }
 
@@ -167,7 +167,7 @@ describe("a sender", () => {
 });
 
 describe("a receiver", () => {
-  test("has all entries in the inactive half, and the group's state", () => {
+  test("has all entries in the inactive generation, and the group's state", () => {
     const to = new Side();
     to.put("mine", "1");
     to.put("of a snapshot that broke off", "1", 1);

@@ -20,7 +20,7 @@ const HEAD: SnapshotHead = {
   index: logIndex(40),
   term: term(2),
   logTimeMs: 1234.5,
-  floor: logIndex(30),
+  replicatedIndex: logIndex(30),
   membership: { index: logIndex(7), configuration: { voters: [n1, n2], outgoing: [n1, n3], learners: [n3] } },
   dump: [[7, [[1, 2, 3, [[3, true]]]]], 99, [2, 5, [1, 4]]],
 };
@@ -98,7 +98,7 @@ test("a damaged head is refused, or describes a possible replica", () => {
     const meta = {
       ...rest,
       applied,
-      half: 0 as const,
+      generation: 0 as const,
       base: { index: applied, term: baseTerm },
       dump: machine.dump(),
     };

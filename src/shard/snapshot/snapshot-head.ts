@@ -20,7 +20,7 @@ export interface SnapshotHead {
   readonly term: Term;
   readonly membership: Membership;
   readonly logTimeMs: number;
-  readonly floor: LogIndex;
+  readonly replicatedIndex: LogIndex;
   /** The state machine's dump; `null`: the machine is new. */
   readonly dump: unknown;
 }
@@ -30,7 +30,7 @@ type PlainHead = [
   term: number,
   ...members: PlainMembership,
   logTimeMs: number,
-  floor: number,
+  replicatedIndex: number,
   dump: unknown,
 ];
 const FIELDS = 9;
@@ -42,7 +42,7 @@ export function encodeHead(head: SnapshotHead): Uint8Array {
     head.term,
     ...plainMembership(head.membership),
     head.logTimeMs,
-    head.floor,
+    head.replicatedIndex,
     head.dump,
   ];
   return encodeObject(plain).slice();
@@ -79,7 +79,7 @@ export function decodeHead(
     term: term(whole(1, leaderTerm)(plain[1], "term")),
     membership,
     logTimeMs: time(plain[6], "time"),
-    floor: logIndex(upToIndex(plain[7], "floor")),
+    replicatedIndex: logIndex(upToIndex(plain[7], "replicatedIndex")),
     dump: plain[8] as unknown,
   };
   if (head.dump !== null) checkDump(head.dump);

@@ -61,7 +61,7 @@ export class SnapshotInstaller {
       `group ${deps.group}: the core installs a snapshot that is not the received one`,
     );
     deps.log.info("installs a snapshot", { group: deps.group, index: head.index });
-    deps.space?.switchHalves();
+    deps.space?.switchGeneration();
     state.install(head);
     const installing = { output, isDurable: false };
     this.#installing = installing;

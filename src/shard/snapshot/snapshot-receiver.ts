@@ -6,7 +6,7 @@ import type { ShardSpace } from "./shard-space.ts";
 import { PartReader } from "./snapshot-format.ts";
 import { decodeHead, type SnapshotHead } from "./snapshot-head.ts";
 
-/** A completely received snapshot. Its entries are in the inactive half of the shard's space. */
+/** A completely received snapshot. Its entries are in the inactive generation of the shard's space. */
 export interface WholeSnapshot {
   readonly from: NodeId;
   /** The leader's term. */
@@ -40,8 +40,8 @@ interface Stream {
 }
 
 /**
- * Receives a snapshot from a leader. The entries go to the inactive half of the shard's space and mean nothing until
- * the shard switches halves.
+ * Receives a snapshot from a leader. The entries go to the inactive generation of the shard's space and mean nothing until
+ * the shard switches generations.
  *
  * Parts are taken in order, each once, and acknowledged once they are in the engine. If the engine is full, nothing
  * is acknowledged, and the sender waits. A newer stream replaces an older one. Damage or an impossible value ends the
@@ -83,7 +83,7 @@ export class SnapshotReceiver {
     };
   }
 
-  /** Drops the stream. The caller clears the inactive half, unless the shard has switched to it. */
+  /** Drops the stream. The caller clears the inactive generation, unless the shard has switched to it. */
   forget(): void {
     this.#stream = undefined;
   }

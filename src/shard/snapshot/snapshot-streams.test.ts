@@ -24,12 +24,12 @@ const head = (index: number): SnapshotHead => ({
   index: logIndex(index),
   term: term(1),
   logTimeMs: 0,
-  floor: logIndex(0),
+  replicatedIndex: logIndex(0),
   dump: null,
   membership: { index: logIndex(0), configuration: initialConfiguration([n1, n2]) },
 });
 
-/** One side, with data for several parts in the active half. */
+/** One side, with data for several parts in the active generation. */
 function end(self: typeof n1, parts: number, streams = 4) {
   const engine = new MemoryEngine();
   const space = new ShardSpace(shardId(0), engine, new EngineKeys());
@@ -41,7 +41,7 @@ function end(self: typeof n1, parts: number, streams = 4) {
       isCollection: false,
     });
   space.fill();
-  space.switchHalves();
+  space.switchGeneration();
   const sent: GroupMessage[] = [];
   const time = { nowMs: 0 };
   const budget = plentiful(streams);

@@ -2,8 +2,8 @@
  * The data of a `commands` entry: a header, and the commands that arrived for the shard during one turn of the event
  * loop. So the cost of an entry (terms, indexes, log items, messages) is paid per batch, not per command.
  *
- * The header holds the leader's time and a `floor`, an index that every member had in its log when the entry was
- * made. Sessions and deadlines are judged by that time, and replicas may compact their logs up to the floor.
+ * The header holds the leader's time and a `replicatedIndex`, an index that every member had in its log when the entry was
+ * made. Sessions and deadlines are judged by that time, and replicas may compact their logs up to the replicatedIndex.
  */
 
 import { type ByteWriter, CborReader } from "../../../protocol/cbor.ts";
@@ -72,10 +72,10 @@ export class CommandBatch {
   }
 
   /** Returns the entry's data, owned by the caller, and empties the batch. */
-  take(timeMs: number, floor: LogIndex): Uint8Array {
+  take(timeMs: number, replicatedIndex: LogIndex): Uint8Array {
     const writer = this.#begun();
     patchU64(writer, 0, timeMs);
-    patchU64(writer, 8, floor);
+    patchU64(writer, 8, replicatedIndex);
     const data = this.#buffers.copy(writer.view());
     this.clear();
     return data;
@@ -110,7 +110,7 @@ export class CommandBatchReader {
    */
   timeMs = 0;
   /** Every member has the log up to this index. */
-  floor: LogIndex = INDEX_ZERO;
+  replicatedIndex: LogIndex = INDEX_ZERO;
 
   constructor(program = THIS_PROGRAM) {
     this.program = program;
@@ -118,7 +118,7 @@ export class CommandBatchReader {
 
   open(data: Uint8Array): void {
     this.timeMs = readU64(data, 0);
-    this.floor = logIndex(readU64(data, 8));
+    this.replicatedIndex = logIndex(readU64(data, 8));
     this.#data = data;
     this.#reader.reset(data, HEADER_BYTES, data.length);
   }

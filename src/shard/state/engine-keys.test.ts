@@ -23,7 +23,7 @@ test("the keys of a keyspace are contiguous and in order, apart from those of al
   }
 });
 
-test("all keyspaces lie within their half of the shard's space", () => {
+test("all keyspaces lie within their generation of the shard's space", () => {
   const keys = new EngineKeys();
   const [gte, lt] = keys.span(SHARD, 0);
   for (const id of IDS) {
@@ -34,7 +34,7 @@ test("all keyspaces lie within their half of the shard's space", () => {
   expect(compareBytes(keys.of(SHARD, undefined, utf8("a")), lt)).toBe(1);
 });
 
-test("a key from a snapshot is the same key in the other half", () => {
+test("a key from a snapshot is the same key in the other generation", () => {
   const keys = new EngineKeys();
   for (const id of IDS) {
     const tail = keys.of(SHARD, id, utf8("key")).slice(4);

@@ -5,8 +5,8 @@
  * | key | value |
  * |---|---|
  * | 00 group(2) | the group's meta: its applied index and its state outside of the keys (`shard-meta.ts`) |
- * | 01 shard(2) half(1) keyspace(1 or 5) key | a value, in one half of the shard's space (`shard-space.ts`) |
- * | 01 shard(2) half(1) F3 session(8) sequence(8) | a long reply that a session keeps for a retry (`stored-replies.ts`) |
+ * | 01 shard(2) generation(1) keyspace(1 or 5) key | a value, in one generation of the shard's space (`shard-space.ts`) |
+ * | 01 shard(2) generation(1) F3 session(8) sequence(8) | a long reply that a session keeps for a retry (`stored-replies.ts`) |
  *
  * A keyspace takes one byte up to EF; 00 is the default keyspace. Later ones take F0 and four bytes. So no keyspace's
  * prefix is a prefix of another one, and the common ones cost one byte.
@@ -18,7 +18,7 @@ import { copyBytes } from "../../storage/encoding.ts";
 
 const META = 0;
 const DATA = 1;
-/** The length of kind, shard and half. A snapshot holds what follows them. */
+/** The length of kind, shard and generation. A snapshot holds what follows them. */
 export const DATA_PREFIX_BYTES = 4;
 const SHORT_KEYSPACE_MAX = 0xef;
 const LONG_KEYSPACE = 0xf0;
@@ -26,8 +26,8 @@ const LONG_KEYSPACE_BYTES = 5;
 const REPLY = 0xf3;
 const PREFIX_BYTES_MAX = DATA_PREFIX_BYTES + LONG_KEYSPACE_BYTES;
 
-/** One of the two halves of a shard's space: one is active, the other receives snapshots. */
-export type Half = 0 | 1;
+/** One of the two generations of a shard's space: one is active, the other receives snapshots. */
+export type Generation = 0 | 1;
 
 /**
  * The largest key, value and batch that the engine must accept: a key with its prefix, a group's meta, and everything
@@ -45,9 +45,9 @@ export function metaKey(group: GroupId): Uint8Array {
 
 const NO_KEY = new Uint8Array(0);
 
-/** The range of all keys of a shard, in both halves. */
+/** The range of all keys of a shard, in both generations. */
 export function spanOfShard(shard: ShardId): readonly [gte: Uint8Array, lt: Uint8Array] {
-  const at = (half: number) => Uint8Array.of(DATA, shard >> 8, shard & 0xff, half);
+  const at = (generation: number) => Uint8Array.of(DATA, shard >> 8, shard & 0xff, generation);
   return [at(0), at(2)];
 }
 
@@ -76,9 +76,9 @@ const VIEWS_KEY_BYTES_MAX = 128;
  */
 export class EngineKeys {
   readonly #scratch = new Uint8Array(PREFIX_BYTES_MAX + KEY_BYTES_MAX);
-  /** The active half of each shard. */
-  readonly #halves = new Uint8Array(SHARDS_MAX);
-  /** Views of the buffer, by the length after the half. */
+  /** The active generation of each shard. */
+  readonly #generations = new Uint8Array(SHARDS_MAX);
+  /** Views of the buffer, by the length after the generation. */
   readonly #views: readonly Uint8Array[];
 
   constructor() {
@@ -86,12 +86,12 @@ export class EngineKeys {
     this.#views = Array.from({ length: VIEWS_KEY_BYTES_MAX + 1 }, (_, length) => this.#view(length));
   }
 
-  half(shard: ShardId): Half {
-    return this.#halves[shard] as Half;
+  generation(shard: ShardId): Generation {
+    return this.#generations[shard] as Generation;
   }
 
-  use(shard: ShardId, half: Half): void {
-    this.#halves[shard] = half;
+  use(shard: ShardId, generation: Generation): void {
+    this.#generations[shard] = generation;
   }
 
   /** The engine key of `key` in a keyspace. Valid until the next call, for any shard. */
@@ -99,7 +99,7 @@ export class EngineKeys {
     const scratch = this.#scratch;
     scratch[1] = shard >> 8;
     scratch[2] = shard & 0xff;
-    scratch[3] = this.#halves[shard]!;
+    scratch[3] = this.#generations[shard]!;
     if (keyspace === undefined || keyspace <= SHORT_KEYSPACE_MAX) {
       scratch[DATA_PREFIX_BYTES] = keyspace ?? 0;
       copyBytes(scratch, DATA_PREFIX_BYTES + 1, key, 0, key.length);
@@ -111,13 +111,13 @@ export class EngineKeys {
   }
 
   /**
-   * The engine key in the given half of `tail`, a keyspace and a key as a snapshot holds them. Valid until the next
+   * The engine key in the given generation of `tail`, a keyspace and a key as a snapshot holds them. Valid until the next
    * call.
    */
-  in(shard: ShardId, half: number, tail: Uint8Array): Uint8Array {
+  in(shard: ShardId, generation: number, tail: Uint8Array): Uint8Array {
     this.#scratch[1] = shard >> 8;
     this.#scratch[2] = shard & 0xff;
-    this.#scratch[3] = half;
+    this.#scratch[3] = generation;
     this.#scratch.set(tail, DATA_PREFIX_BYTES);
     return this.#views[tail.length] ?? this.#view(tail.length);
   }
@@ -128,20 +128,20 @@ export class EngineKeys {
     tail[0] = REPLY;
     tail.writeBigUInt64BE(BigInt(session), 1);
     tail.writeBigUInt64BE(BigInt(sequence), 9);
-    return this.in(shard, this.half(shard), tail);
+    return this.in(shard, this.generation(shard), tail);
   }
 
-  /** The range of a keyspace in the active half. Owned by the caller. */
+  /** The range of a keyspace in the active generation. Owned by the caller. */
   keyspaceSpan(shard: ShardId, keyspace: KeyspaceId | undefined): readonly [gte: Uint8Array, lt: Uint8Array] {
     const gte = this.of(shard, keyspace, NO_KEY).slice();
     // `prefixEnd` finds an end for every prefix that is not all FF, and this one never is.
     return [gte, prefixEnd(gte)!];
   }
 
-  /** The range of one half. Owned by the caller. */
-  span(shard: ShardId, half: Half): readonly [gte: Uint8Array, lt: Uint8Array] {
+  /** The range of one generation. Owned by the caller. */
+  span(shard: ShardId, generation: Generation): readonly [gte: Uint8Array, lt: Uint8Array] {
     const at = (last: number) => Uint8Array.of(DATA, shard >> 8, shard & 0xff, last);
-    return [at(half), at(half + 1)];
+    return [at(generation), at(generation + 1)];
   }
 
   #view(tailLength: number): Uint8Array {

@@ -72,7 +72,7 @@ export class WriteQueue {
   /** The latest time that this node gave to an entry. */
   #proposedTimeMs = 0;
   /** Every member has the log up to this index. The next entry tells all of them. */
-  floor: LogIndex = INDEX_ZERO;
+  replicatedIndex: LogIndex = INDEX_ZERO;
 
   constructor(deps: Dependencies, core: RaftCore, state: State) {
     this.#deps = deps;
@@ -224,7 +224,7 @@ export class WriteQueue {
   #proposeBatch(timeMs: number): LogIndex {
     this.#proposedTimeMs = timeMs;
     return (
-      this.#core.propose(this.#batch.take(timeMs, this.floor)) ??
+      this.#core.propose(this.#batch.take(timeMs, this.replicatedIndex)) ??
       broken("Raft refused a proposal of its leader")
     );
   }
