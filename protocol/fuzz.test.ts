@@ -14,6 +14,7 @@ import {
   anyResponse,
   anyWrite,
 } from "../test/support/protocol/arbitraries.ts";
+import { anyEffects } from "../test/support/protocol/effects.ts";
 import { frameOf, written } from "../test/support/protocol/frames.ts";
 import { anyGossip } from "../test/support/protocol/gossip.ts";
 import { withCaller } from "./caller.ts";
@@ -199,7 +200,10 @@ describe("random and damaged input", () => {
   test("as responses", () => bodies(responseFrames, RESPONSE_TYPES, decodeResponse));
 
   test("as commands of a log entry", () => {
-    fuzz(writeSequences, (input) => {
+    const records = sample(anyEffects).map((effects) =>
+      written((writer) => encodeLogCommand(writer, effects)),
+    );
+    fuzz([...writeSequences, ...records], (input) => {
       const reader = new CborReader(input);
       while (reader.remaining > 0) decodeLogCommand(reader);
     });

@@ -1,0 +1,23 @@
+import { expect, test } from "bun:test";
+import { shardId } from "../../../protocol/ids.ts";
+import { MemoryEngine } from "../../../test/support/storage/memory-engine.ts";
+import { utf8 } from "../../lib/bytes.ts";
+import { EngineKeys } from "../state/engine-keys.ts";
+import { ShardSpace } from "./shard-space.ts";
+import { EntriesPart, PartReader } from "./snapshot-format.ts";
+
+test("entries keep their deadline, revision and type from a part to the engine", () => {
+  const entries = [
+    { value: utf8("old"), expiresAt: 5, revision: 0, isCollection: false },
+    { value: utf8("string"), expiresAt: 0, revision: 2 ** 40, isCollection: false },
+    { value: utf8("metadata"), expiresAt: 7, revision: 3, isCollection: true },
+  ];
+  const part = new EntriesPart(100);
+  for (const entry of entries) part.add(Uint8Array.of(0, ...entry.value), entry);
+  const [shard, engine, keys] = [shardId(0), new MemoryEngine(), new EngineKeys()];
+  const space = new ShardSpace(shard, engine, keys);
+  new PartReader().read(part.take(), (key, entry) => space.add(key, entry));
+  space.fill();
+  space.switchGeneration();
+  for (const entry of entries) expect(engine.getEntry(keys.of(shard, undefined, entry.value))).toEqual(entry);
+});

@@ -1,0 +1,39 @@
+import fc from "fast-check";
+import type { Effects } from "../../../protocol/effects.ts";
+import { keyspaceId, shardId } from "../../../protocol/ids.ts";
+import { anyResponse, wholeNumber } from "./arbitraries.ts";
+
+const bytes = fc.uint8Array({ maxLength: 30 });
+const shard = fc.nat(1023).map(shardId);
+const inShard = { shard, keyspace: fc.constantFrom(undefined, keyspaceId(1), keyspaceId(2 ** 32 - 1)) };
+const onKey = { ...inShard, key: bytes, event: fc.constantFrom("", "set", "incrby", "rename_to") };
+const stamp = fc.record({ session: wholeNumber, sequence: wholeNumber, acknowledgedBelow: wholeNumber });
+const response = anyResponse.filter(({ kind }) => ["boolean", "integer", "value", "error"].includes(kind));
+
+export const anyEffects = fc.record({
+  kind: fc.constant("effects"),
+  revision: wholeNumber,
+  completion: fc.option(fc.record({ shard, stamp, response }), { nil: undefined, freq: 2 }),
+  mutations: fc.array(
+    fc.oneof(
+      fc.record({
+        kind: fc.constant("put"),
+        ...onKey,
+        value: bytes,
+        deadline: wholeNumber,
+        isCollection: fc.boolean(),
+      }),
+      fc.record({
+        kind: fc.constant("splice"),
+        ...onKey,
+        offset: wholeNumber,
+        length: wholeNumber,
+        value: bytes,
+      }),
+      fc.record({ kind: fc.constant("setDeadline"), ...onKey, deadline: wholeNumber }),
+      fc.record({ kind: fc.constantFrom("delete", "notify"), ...onKey }),
+      fc.record({ kind: fc.constant("clear"), ...inShard }),
+    ),
+    { maxLength: 4 },
+  ),
+}) as fc.Arbitrary<Effects>;
