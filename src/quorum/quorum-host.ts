@@ -6,55 +6,48 @@
  *
  * | part | what it does |
  * |---|---|
+ * | `coordinator.ts` | executes clients' requests, with the parts in the next two rows |
  * | `key-writer.ts`, `read-rounds.ts` | order clients' writes, and turn them into records |
  * | `write-coordinator.ts`, `read-coordinator.ts`, `scan-coordinator.ts` | ask the replicas, and count their answers |
- * | `replica.ts` | answers other coordinators |
+ * | `replica.ts`, `anti-entropy-responses.ts` | respond to other nodes |
  * | `record-store.ts` | the records on this node's disk |
  * | `hints.ts`, `repair.ts` | bring replicas what they have missed |
  * | `core/` | versions, records, hash trees: pure |
  *
  * It does not choose the replicas: they are the voters of the shard's Raft group.
  */
+
 import { clockOf } from "../../protocol/causal-clock.ts";
-import { errorResponse } from "../../protocol/errors.ts";
 import type { Features } from "../../protocol/features.ts";
 import { type KeyspaceId, type LogIndex, logIndex, type NodeId, type ShardId } from "../../protocol/ids.ts";
 import type {
   ClientResponse,
-  Consistency,
   LeaderlessStatus,
-  QuorumLevel,
   QuorumSettings,
   ReadRequest,
-  Scan,
   WriteRequest,
 } from "../../protocol/messages.ts";
 import type { ReplySink } from "../../protocol/request-handler.ts";
 import type { Clock, Log } from "../env/env.ts";
 import type { Engine } from "../storage/engine.ts";
-import { decodeRecord } from "./core/record-format.ts";
+import { respondToAntiEntropy } from "./anti-entropy-responses.ts";
+import { Coordinator } from "./coordinator.ts";
 import type { ReplicaSets } from "./core/replica-sets.ts";
 import { type Actor, msOf, NO_STAMP, type Stamp } from "./core/version.ts";
-import { REPLICAS_UNKNOWN, STOPPED, unreachable } from "./errors.ts";
+import { STOPPED } from "./errors.ts";
 import { Hints } from "./hints.ts";
-import { explainKey } from "./key-versions.ts";
-import { KeyWriter } from "./key-writer.ts";
 import { KEYSPACES_KEY } from "./keys.ts";
 import { Questions } from "./questions.ts";
 import type { QuorumContext } from "./quorum-context.ts";
-import { ReadCoordinator, type ReadObserver } from "./read-coordinator.ts";
-import { type KeyRead, responseToRead } from "./read-results.ts";
 import { type Acknowledgement, RecordStore } from "./record-store.ts";
 import { Repair, type RepairSettings } from "./repair.ts";
 import { Replica } from "./replica.ts";
 import { ReplicaFrames } from "./replica-frames.ts";
-import type { Place, ReplicaMessage } from "./replica-messages.ts";
+import type { ReplicaMessage } from "./replica-messages.ts";
 import { Roots } from "./roots.ts";
-import { ScanCoordinator } from "./scan-coordinator.ts";
 import { ShardSurvey } from "./shard-survey.ts";
 import { StaleReplicas } from "./stale-replicas.ts";
 import { Stamps } from "./stamps.ts";
-import { WriteCoordinator } from "./write-coordinator.ts";
 
 export interface QuorumDependencies {
   readonly self: NodeId;
@@ -96,10 +89,7 @@ export class QuorumHost {
   readonly #context: QuorumContext;
   readonly stamps: Stamps;
   readonly #store: RecordStore;
-  readonly #writes: WriteCoordinator;
-  readonly #reads: ReadCoordinator;
-  readonly #writer: KeyWriter;
-  readonly #scans: ScanCoordinator;
+  readonly #coordinator: Coordinator;
   readonly #replica: Replica;
   readonly #survey: ShardSurvey;
   readonly hints: Hints;
@@ -124,8 +114,8 @@ export class QuorumHost {
     this.#store = new RecordStore({
       engine,
       clock,
-      durable: (acknowledgements) => this.#durable(acknowledgements),
-      refused: (acknowledgements) => this.#refused(acknowledgements),
+      durable: (acknowledgements) => this.#stored(acknowledgements, true),
+      refused: (acknowledgements) => this.#stored(acknowledgements, false),
       onFatal: deps.onFatal,
     });
     // Answers to an earlier life of this node may still come: they must not have the ids of new messages.
@@ -160,14 +150,17 @@ export class QuorumHost {
       send: (node, message) => this.#send(node, message),
       hint: (node, place) => this.hints.add(node, place),
     };
-    this.#writes = new WriteCoordinator(this.#context, takeId);
-    this.#reads = new ReadCoordinator(this.#context, this.#writes, takeId);
-    this.#writer = new KeyWriter(this.#context, deps.actor, this.#reads, this.#writes);
-    this.#scans = new ScanCoordinator(this.#context, this.#writes, takeId);
     this.#replica = new Replica(this.#context);
     this.#survey = new ShardSurvey(clock, engine, this.#store);
     this.hints = new Hints(this.#context, engine, takeId);
     this.#questions = new Questions(this.#context, deps.repair.timeoutMs, takeId);
+    this.#coordinator = new Coordinator({
+      context: this.#context,
+      actor: deps.actor,
+      engine,
+      questions: this.#questions,
+      takeId,
+    });
     this.#roots = new Roots(this.#context, this.#survey, this.#questions);
     this.repair = new Repair(this.#context, this.#survey, deps.repair, this.#questions, this.#roots);
     this.#scheduleTurns();
@@ -188,61 +181,7 @@ export class QuorumHost {
       return;
     }
     this.#schedule();
-    const sets = this.#context.setsOf(shard);
-    const { keyspace } = request as { readonly keyspace?: KeyspaceId };
-    const settings = keyspace === undefined ? undefined : this.#deps.settingsOf(keyspace);
-    if (sets === undefined || settings === undefined) {
-      reply(REPLICAS_UNKNOWN);
-      return;
-    }
-    switch (request.kind) {
-      case "openSession":
-        reply(
-          errorResponse("BAD_REQUEST", "a leaderless keyspace has no sessions; send the write without one"),
-        );
-        return;
-      case "call":
-      case "query":
-        reply(
-          errorResponse("BAD_REQUEST", "a leaderless keyspace has no leader that could run this command"),
-        );
-        return;
-      case "clear":
-        reply(
-          errorResponse(
-            "BAD_REQUEST",
-            "a leaderless keyspace can't be emptied; drop it, and create it again",
-          ),
-        );
-        return;
-      case "openSnapshot":
-        reply(errorResponse("BAD_REQUEST", "a leaderless keyspace has no snapshots; scan without one"));
-        return;
-      case "get":
-      case "exists":
-      case "ttl":
-        this.#read(shard, request, sets, settings, reply);
-        return;
-      case "explain":
-        void explainKey(
-          this.#context,
-          this.#deps.engine,
-          this.#questions,
-          this.#placeOf(shard, request.keyspace!, request.key),
-          sets,
-        )
-          .catch(this.#deps.failureResponse)
-          .then(reply);
-        return;
-      case "scan":
-        this.#scan(request, sets, levelOfRead(request.consistency, settings), reply);
-        return;
-      case "batch":
-        this.#writer.writeBatch(shard, request, sets, settings, reply);
-        return;
-      default:
-        this.#writer.write(shard, request, sets, settings, reply);
-    }
+    this.#coordinator.execute(shard, request, reply);
   }
 
   /** A frame of messages from another node. */
@@ -255,9 +194,7 @@ export class QuorumHost {
   disconnected(node: NodeId): void {
     this.#schedule();
     this.#frames.disconnected(node);
-    this.#writes.disconnected(node);
-    this.#reads.disconnected(node);
-    this.#scans.disconnected(node);
+    this.#coordinator.disconnected(node);
     this.hints.disconnected(node);
     this.#questions.disconnected(node);
   }
@@ -350,50 +287,6 @@ export class QuorumHost {
     };
   }
 
-  #read(
-    shard: ShardId,
-    request: KeyRead,
-    sets: ReplicaSets,
-    settings: QuorumSettings,
-    reply: (response: ClientResponse) => void,
-  ): void {
-    const level = levelOfRead(request.consistency, settings);
-    const place = this.#placeOf(shard, request.keyspace!, request.key);
-    const observer: ReadObserver = {
-      read: (bytes) => {
-        let response: ClientResponse;
-        try {
-          response = responseToRead(
-            request,
-            settings.conflicts,
-            bytes && decodeRecord(bytes),
-            this.#deps.clock.wallMs(),
-          );
-        } catch (error) {
-          response = this.#deps.failureResponse(error);
-        }
-        reply(response);
-      },
-      failed: () => reply(unreachable(sets, level, "try again")),
-    };
-    this.#reads.read(place, sets, level, observer);
-  }
-
-  #scan(scan: Scan, sets: ReplicaSets, level: QuorumLevel, reply: (response: ClientResponse) => void): void {
-    if (scan.snapshot !== undefined) {
-      reply(errorResponse("BAD_REQUEST", "a leaderless keyspace has no snapshots; scan without one"));
-      return;
-    }
-    this.#scans.scan(scan, sets, level, (response) =>
-      reply(response ?? unreachable(sets, level, "try again")),
-    );
-  }
-
-  /** The key is copied: it is a part of the request's frame. */
-  #placeOf(shard: ShardId, keyspace: KeyspaceId, key: Uint8Array): Place {
-    return { shard, keyspace, key: key.slice() };
-  }
-
   #receive(from: NodeId, message: ReplicaMessage): void {
     if ("shard" in message && this.#cleared.has(message.shard)) {
       const refusal = { kind: "refused", id: message.id, reason: "membership", version: NO_VERSION } as const;
@@ -414,23 +307,18 @@ export class QuorumHost {
         return;
       case "written":
         if (this.hints.written(message.id, from) || this.#questions.answered(message)) return;
-        this.#writes.written(message.id, from);
+        this.#coordinator.received(from, message);
         return;
       case "record":
-        if (!this.#questions.answered(message)) this.#reads.answered(message.id, from, message.record);
+      case "refused":
+        if (!this.#questions.answered(message)) this.#coordinator.received(from, message);
         return;
       case "page":
-        this.#scans.answered(message.id, from, message);
-        return;
-      case "refused":
-        if (this.#questions.answered(message)) return;
-        this.#writes.refused(message.id, from, message.reason, message.version);
-        this.#reads.refused(message.id, from, message.version);
-        this.#scans.refused(message.id, from, message.version);
+        this.#coordinator.received(from, message);
         return;
       case "hashes":
       case "below":
-        this.#answerSurvey(from, message).catch(this.#surveyFailed);
+        respondToAntiEntropy(this.#context, this.#survey, from, message).catch(this.#surveyFailed);
         return;
       case "hashed":
       case "keys":
@@ -452,53 +340,12 @@ export class QuorumHost {
     if (error.code !== "CLOSED") this.#deps.onFatal(error);
   };
 
-  /** Answers the questions of a repair, which may take a while. */
-  async #answerSurvey(
-    from: NodeId,
-    message: Extract<ReplicaMessage, { readonly kind: "below" | "hashes" }>,
-  ): Promise<void> {
-    const { id, shard } = message;
-    const version = this.#context.setsOf(shard)?.version;
-    if (version === undefined) {
-      this.#send(from, { kind: "refused", id, reason: "membership", version: NO_VERSION });
-      return;
-    }
-    if (message.kind === "below") {
-      const keys = await this.#survey.keysOf(shard, message.level, new Set(message.nodes));
-      this.#send(from, { kind: "keys", id, keys });
-      return;
-    }
-    // A replica that lags behind would still take writes from coordinators that know older replicas, after this repair.
-    if (version !== message.version) {
-      this.#send(from, { kind: "refused", id, reason: "membership", version });
-      return;
-    }
-    const isAhead = this.#context.observe(message.began);
-    await this.#survey.forget(shard, message.forgotten);
-    const tree = await this.#survey.treeOf(shard);
-    const { forgotten } = this.#survey.marksOf(shard);
-    const { depth } = tree;
-    const nodes = message.level > depth ? [] : message.nodes;
-    const hashes = new Uint8Array(tree.hashesOf(message.level, nodes).buffer);
-    // Deletions are forgotten once all replicas have them, so what a full disk or a crash may still take away must not count.
-    if (await this.#store.settled())
-      this.#send(from, { kind: "hashed", id, forgotten, isAhead, depth, hashes });
-  }
-
-  #durable(acknowledgements: readonly Acknowledgement[]): void {
+  #stored(acknowledgements: readonly Acknowledgement[], isDurable: boolean): void {
     this.#schedule();
-    for (const { hintFor, id, later, node } of acknowledgements) {
-      if (hintFor !== undefined) this.#writes.hinted(id, hintFor, true);
-      else if (node === undefined) this.#writes.written(id, this.#deps.self);
-      else this.#send(node, { kind: "written", id, later });
-    }
-  }
-
-  #refused(acknowledgements: readonly Acknowledgement[]): void {
-    this.#schedule();
-    for (const { hintFor, id, node } of acknowledgements) {
-      if (hintFor !== undefined) this.#writes.hinted(id, hintFor, false);
-      else if (node === undefined) this.#writes.refused(id, this.#deps.self, "readOnly", NO_VERSION);
+    for (const acknowledgement of acknowledgements) {
+      const { hintFor, id, later, node } = acknowledgement;
+      if (hintFor !== undefined || node === undefined) this.#coordinator.stored(acknowledgement, isDurable);
+      else if (isDurable) this.#send(node, { kind: "written", id, later });
       else this.#send(node, { kind: "refused", id, reason: "readOnly", version: NO_VERSION });
     }
   }
@@ -515,7 +362,7 @@ export class QuorumHost {
   }
 
   #endTurn(): void {
-    this.#writer.endTurn();
+    this.#coordinator.endTurn();
     this.#turnScheduled = false;
     this.stamps.endTurn();
     this.#frames.endTurn();
@@ -527,22 +374,11 @@ export class QuorumHost {
       const startedMs = this.#deps.clock.nowMs() - this.#deps.requestTimeoutMs;
       const nowMs = this.#deps.clock.nowMs();
       this.#schedule();
-      // First, since this process may have been paused for hours: what it had sent then must not be sent again.
-      this.#writes.expire(startedMs);
-      this.#reads.expire(startedMs);
-      this.#scans.expire(startedMs);
-      this.#writes.resend(nowMs);
-      this.#reads.resend(nowMs);
-      this.#scans.resend(nowMs);
+      this.#coordinator.tick(startedMs, nowMs);
       this.hints.expire(startedMs);
       this.hints.deliver();
       this.repair.turn(this.#deps.ledShards);
       this.#scheduleTurns();
     });
   }
-}
-
-function levelOfRead(consistency: Consistency, settings: QuorumSettings): QuorumLevel {
-  if (consistency === "stale") return "one";
-  return consistency === "linearizable" || consistency === "lease" ? settings.read : consistency;
 }
