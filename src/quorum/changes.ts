@@ -1,12 +1,14 @@
 /** What a client's write makes of a key's record, or why a leaderless keyspace refuses it. */
+
 import { errorResponse, ProtocolError } from "../../protocol/errors.ts";
 import type { ClientResponse, ErrorResponse, QuorumSettings, WriteRequest } from "../../protocol/messages.ts";
+import { deadlineAllows, deadlineOf, hasExpired } from "../data/deadlines.ts";
+import { isInt64 } from "../data/integer.ts";
 import { equalBytes } from "../lib/bytes.ts";
 import { deleteCounter, increment, NO_COUNTER, totalOf } from "./core/counter.ts";
 import {
   type CounterRecord,
   expiryOf,
-  hasExpired,
   type QuorumRecord,
   type RegisterRecord,
   type Sibling,
@@ -35,8 +37,6 @@ export interface ChangeAt {
 
 const DONE: ClientResponse = { kind: "boolean", value: true };
 const NOTHING_DONE: ClientResponse = { kind: "boolean", value: false };
-const INT64_MIN = -(1n << 63n);
-const INT64_MAX = (1n << 63n) - 1n;
 /** A key with more concurrent values is written without context, again and again. */
 const SIBLINGS_MAX = 100;
 /** The most actors that contexts may add to a key's version vector. The vector must fit into a response. */
@@ -83,7 +83,7 @@ function changeRegister(
       if (write.condition !== "always") return needsOneOrder("a conditional put");
       if (write.answersOld) return needsOneOrder("a put that returns the old value");
       if (write.expiry === "keep") return needsOneOrder("a put that keeps the deadline");
-      const expiresAt = deadlineOf(write.expiry, write.expiryMs, nowMs);
+      const expiresAt = recordDeadline(write.expiry, write.expiryMs, nowMs);
       // A deadline that has passed deletes, as in other keyspaces.
       return change(
         hasExpired(expiresAt, nowMs) ? register(undefined) : register(write.value, expiresAt),
@@ -99,15 +99,8 @@ function changeRegister(
         : undefined;
       if (before === undefined) return oldValue ?? NOTHING_DONE;
       const current = expiryOf(before);
-      const expiresAt = deadlineOf(write.expiry, write.expiryMs, nowMs);
-      const { ifNone, ifSome, ifLater, ifEarlier } = write.condition;
-      const [was, willBe] = [current || Number.POSITIVE_INFINITY, expiresAt || Number.POSITIVE_INFINITY];
-      const applies =
-        old !== undefined &&
-        !(ifNone && current !== 0) &&
-        !(ifSome && current === 0) &&
-        !(ifLater && willBe <= was) &&
-        !(ifEarlier && willBe >= was);
+      const expiresAt = recordDeadline(write.expiry, write.expiryMs, nowMs);
+      const applies = old !== undefined && deadlineAllows(write.condition, current, expiresAt);
       // The response reveals the record, so the record is replicated even if it is unchanged, as after a read.
       if (!applies) return change(before, oldValue ?? NOTHING_DONE);
       // A concurrent deadline could replace a past one, but cannot undo a deletion.
@@ -155,7 +148,7 @@ function changeSiblings(
       if (write.condition !== "always") return needsOneOrder("a conditional put");
       if (write.answersOld) return needsOneOrder("a put that returns the old value");
       if (write.expiry === "keep") return needsOneOrder("a put that keeps the deadline");
-      return put(write.value, deadlineOf(write.expiry, write.expiryMs, nowMs));
+      return put(write.value, recordDeadline(write.expiry, write.expiryMs, nowMs));
     case "delete": {
       const record = deleteSiblings({ ...before, values: live }, seen, actor, stamp);
       return change(record, record.values.length < live.length ? DONE : NOTHING_DONE);
@@ -232,13 +225,10 @@ function change(record: QuorumRecord, response: ClientResponse): Change {
   return { kind: "change", record, response };
 }
 
-function deadlineOf(expiry: "clear" | "after" | "at", ms: number, nowMs: number): number {
-  if (expiry === "clear") return 0;
-  return Math.min(Math.max(1, expiry === "after" ? Math.round(nowMs) + ms : ms), EXPIRY_MAX);
-}
-
-function isInt64(value: bigint): boolean {
-  return value >= INT64_MIN && value <= INT64_MAX;
+/** Leaderless keyspaces have no log time: deadlines are wall-clock times, limited by the record format. */
+function recordDeadline(expiry: "clear" | "after" | "at", ms: number, nowMs: number): number {
+  const wallMs = Math.round(nowMs);
+  return Math.min(deadlineOf(expiry, ms, wallMs, wallMs), EXPIRY_MAX);
 }
 
 function needsOneOrder(what: string, orElse = ""): ErrorResponse {

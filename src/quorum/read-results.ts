@@ -1,9 +1,11 @@
 /** What clients read of a record. */
+
 import { CLIENT_FRAME_BYTES_MAX } from "../../protocol/limits.ts";
 import type { ClientResponse, Exists, Get, QuorumSettings, Ttl } from "../../protocol/messages.ts";
+import { hasExpired } from "../data/deadlines.ts";
 import { equalBytes, utf8 } from "../lib/bytes.ts";
 import { totalOf } from "./core/counter.ts";
-import { expiryOf, hasExpired, type QuorumRecord, type Sibling, type SiblingsRecord } from "./core/record.ts";
+import { expiryOf, type QuorumRecord, type Sibling, type SiblingsRecord } from "./core/record.ts";
 import { encodeVector } from "./core/record-format.ts";
 import { NO_SIBLINGS } from "./core/siblings.ts";
 import type { Stamp } from "./core/version.ts";

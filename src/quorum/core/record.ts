@@ -65,11 +65,6 @@ export function expiryOf(record: RegisterRecord): number {
   return (record.deadline ?? record).expiresAt;
 }
 
-/** Whether a deadline has passed; 0 stands for none. */
-export function hasExpired(expiresAt: number, nowMs: number): boolean {
-  return expiresAt !== 0 && expiresAt <= nowMs;
-}
-
 /** The stamp of the newest change in a record. */
 export function latestOf(record: QuorumRecord): Stamp {
   return record.kind === "register" ? (record.deadline ?? record).stamp : record.latest;
