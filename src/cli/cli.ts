@@ -89,14 +89,14 @@ export async function runOnce(args: readonly string[], around: Surroundings): Pr
         await around.flush();
         around.writeError(`${reply.notice}\n`);
       }
-      return reply.ok ? EXIT_OK : EXIT_NO;
+      return reply.exitCode ?? (reply.ok ? EXIT_OK : EXIT_NO);
     } finally {
       client.close();
     }
   } catch (error) {
     if (error instanceof UsageError) return usage(error.message, around);
     fail(error);
-    return EXIT_NO;
+    return parsed.command.failureExitCode ?? EXIT_NO;
   }
 }
 

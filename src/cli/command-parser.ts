@@ -19,10 +19,15 @@ import type { Word } from "./quoting.ts";
 import { redisEquivalent } from "./redis-equivalents.ts";
 
 export type ParsedLine =
-  | { readonly kind: "action"; readonly action: Action; readonly settings: Settings }
+  | ({ readonly kind: "action"; readonly settings: Settings } & Plan)
   /** Help or the version. */
   | { readonly kind: "text"; readonly text: string }
   | { readonly kind: "usage"; readonly message: string };
+
+interface Plan {
+  readonly command: Command;
+  readonly action: Action;
+}
 
 /** The options of `bun run cli` itself, which each command accepts too. The REPL has none of them. */
 export interface Settings extends ConnectionSettings {
@@ -54,9 +59,9 @@ export type Surface = "flotilla" | "cli" | "repl";
 /** Parses the words of a line. `name`: what the shell command begins with. */
 export function parseLine(words: readonly Word[], surface: Surface, name = "flotilla"): ParsedLine {
   let output = "";
-  let planned: Action | undefined;
-  const program = newProgram(surface, name, (action) => {
-    planned = action;
+  let planned: Plan | undefined;
+  const program = newProgram(surface, name, (plan) => {
+    planned = plan;
   });
   const write = (text: string): void => {
     output += text;
@@ -83,7 +88,7 @@ export function parseLine(words: readonly Word[], surface: Surface, name = "flot
     return { kind: "usage", message: usageMessage(error, surface, args[commandPosition(args)] ?? "") };
   }
   assert(planned !== undefined, "commander neither ran a command nor reported an error");
-  return { kind: "action", action: planned, settings: settingsOf(program.opts()) };
+  return { kind: "action", ...planned, settings: settingsOf(program.opts()) };
 }
 
 const MISPLACED_HELP =
@@ -108,7 +113,7 @@ function withLowerCaseNames(args: readonly string[]): readonly string[] {
   });
 }
 
-function newProgram(surface: Surface, name: string, planned: (action: Action) => void): CommanderCommand {
+function newProgram(surface: Surface, name: string, planned: (plan: Plan) => void): CommanderCommand {
   const program = new CommanderCommand(surface !== "repl" ? name : " ");
   if (surface !== "repl") {
     program
@@ -155,7 +160,7 @@ function addCommand(
   program: CommanderCommand,
   command: Command,
   surface: Surface,
-  planned: (action: Action) => void,
+  planned: (plan: Plan) => void,
 ): CommanderCommand {
   const added = program.command(command.name).description(command.summary);
   if (command.alias !== undefined) added.alias(command.alias);
@@ -169,7 +174,7 @@ function addCommand(
     // After the declared arguments, Commander passes the options and itself.
     const values = args.slice(0, command.arguments.length).flat() as (string | undefined)[];
     const given = values.filter((value) => value !== undefined).map(toBytes);
-    planned(command.plan(given, optionBytes(added.opts())));
+    planned({ command, action: command.plan(given, optionBytes(added.opts())) });
   });
   return added;
 }

@@ -15,6 +15,8 @@ export interface Command {
   readonly examples: readonly string[];
   /** Whether arguments are keys, which Tab then completes. */
   readonly takesKeys: boolean;
+  /** The exit code if the connection or a request fails; default 1. */
+  readonly failureExitCode?: number;
   /** Checks the arguments before any node is asked, so that a mistake costs nothing. Throws `UsageError`. */
   plan(args: readonly Uint8Array[], options: Options): Action;
 }

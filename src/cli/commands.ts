@@ -1,4 +1,5 @@
 /** The table of all commands, for the REPL and for `flotilla`, in the order in which help lists them. */
+
 import type { Command } from "./command.ts";
 import { EXPIRY_COMMANDS } from "./commands/expiry.ts";
 import { KEY_COMMANDS } from "./commands/keys.ts";
@@ -11,6 +12,7 @@ import { REPLICA_COMMANDS } from "./commands/replicas.ts";
 import { REQUIRE_COMMAND } from "./commands/require.ts";
 import { STATUS_COMMANDS } from "./commands/status.ts";
 import { USER_COMMANDS } from "./commands/users.ts";
+import { DOCTOR_COMMAND } from "./doctor/doctor.ts";
 
 export interface CommandGroup {
   readonly heading: string;
@@ -19,7 +21,7 @@ export interface CommandGroup {
 
 export const COMMAND_GROUPS: readonly CommandGroup[] = [
   { heading: "Keys", commands: [...KEY_COMMANDS, ...EXPIRY_COMMANDS, ...KEYSPACE_COMMANDS] },
-  { heading: "Looking at the cluster", commands: [...STATUS_COMMANDS, ...PLACE_COMMANDS] },
+  { heading: "Looking at the cluster", commands: [...STATUS_COMMANDS, DOCTOR_COMMAND, ...PLACE_COMMANDS] },
   {
     heading: "Changing the cluster",
     commands: [

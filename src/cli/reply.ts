@@ -10,6 +10,8 @@ import { GAP, plainTable } from "./table.ts";
 export interface Reply {
   /** `false`: the answer is no (no such key, a condition that did not hold); the exit code is 1. */
   readonly ok: boolean;
+  /** Replaces the exit code that follows from `ok`. */
+  readonly exitCode?: number;
   /** Lines without a final newline. */
   text(look: Look): string;
   /** The text is a value, which can be copied: its lines are not broken. */

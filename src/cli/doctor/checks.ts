@@ -1,0 +1,245 @@
+/** The checks of `flotilla doctor`. Each one reads the cluster's status, in which older nodes leave some fields out. */
+import type { ClusterStatus, NodeStatus } from "../../../protocol/messages.ts";
+import { counted } from "../../lib/counted.ts";
+import { expiryWarning } from "../views/certificates.ts";
+import { ago, bytes, clockError, percent } from "../views/figures.ts";
+import { upgradeText } from "../views/version.ts";
+
+/** A `note` needs no action, and does not affect the exit code. */
+export type Severity = "note" | "warning" | "critical";
+
+export interface Finding {
+  readonly severity: Severity;
+  /** `null`: the finding concerns the whole cluster. */
+  readonly node: string | null;
+  readonly cause: string;
+  readonly remedy: string;
+}
+
+type Check = (status: ClusterStatus, nowMs: number) => Iterable<Finding>;
+
+export const CHECKS: Readonly<Record<string, Check>> = {
+  nodes: checkNodes,
+  redundancy: checkRedundancy,
+  disks: onEachNode(checkDisk),
+  clocks: onEachNode(checkClock),
+  versions: checkVersions,
+  certificates: onEachNode(checkCertificate),
+  access: onEachNode(checkAccess),
+};
+
+/** The same threshold as in the alert FlotillaDiskSpaceLow. */
+const FREE_SPACE_MIN = 0.1;
+const CERTIFICATE_CRITICAL_MS = 7 * 86_400_000;
+const MAKE_SPACE = "Free space or enlarge the volume. Never delete files in the data directory.";
+
+function finding(severity: Severity, node: string | null, cause: string, remedy: string): Finding {
+  return { severity, node, cause, remedy };
+}
+
+function onEachNode(check: (status: NodeStatus, nowMs: number) => Iterable<Finding>): Check {
+  return ({ nodes }, nowMs) =>
+    nodes.flatMap(({ status }) => (status === null ? [] : [...check(status, nowMs)]));
+}
+
+function unreported({ id, version }: NodeStatus, subject: string): Finding {
+  return finding(
+    "note",
+    id,
+    `does not report ${subject} (version ${version})`,
+    "Check it on the node's machine.",
+  );
+}
+
+function* checkNodes({ nodes }: ClusterStatus): Iterable<Finding> {
+  const responding = new Set(
+    nodes.filter(({ status, standing }) => status !== null && standing !== "removed").map(({ id }) => id),
+  );
+  for (const { address, id, lastSeenMs, standing, state, status } of nodes) {
+    if (standing === "removed") continue;
+    if (status === null) {
+      const seen = lastSeenMs === null ? "" : `, last seen ${ago(lastSeenMs)}`;
+      yield finding(
+        "warning",
+        id,
+        `${state === "left" ? "was stopped" : "does not respond"} (${address}${seen}), and was not checked`,
+        `Start ${id}, or check its log and network. If its disk is lost, join a new node and run: flotilla replace ${id} <new node>`,
+      );
+      continue;
+    }
+    const cut = status.peers.filter((peer) => !peer.connected && responding.has(peer.id));
+    if (cut.length > 0) {
+      yield finding(
+        "warning",
+        id,
+        `cannot connect to ${cut.map((peer) => `${peer.id} (${peer.address})`).join(", ")}`,
+        `Check firewalls, name resolution and the log of ${id}.`,
+      );
+    }
+    if (status.readiness?.isReady === false && !status.readOnly) {
+      yield finding(
+        "warning",
+        id,
+        `not ready: ${status.readiness.reason}`,
+        "Stop no other node until this one is ready.",
+      );
+    }
+  }
+}
+
+function* checkRedundancy({ clusterId, nodes, redundancy, shards }: ClusterStatus): Iterable<Finding> {
+  if (clusterId === "" || shards.length === 0) {
+    yield finding(
+      "critical",
+      null,
+      "the cluster has not bootstrapped yet",
+      "Start all nodes of --peers, each with the same list.",
+    );
+    return;
+  }
+  const members = nodes.filter(({ standing }) => standing !== "removed");
+  const down = members
+    .filter(({ status }) => status === null)
+    .map(({ id }) => id)
+    .join(", ");
+  const restoreMajority =
+    down === ""
+      ? "Check the network between the nodes, and their disks."
+      : `Start ${down}. Only if the disks are lost for good, see: flotilla recover --dry-run`;
+  const unavailable = shards.filter(({ leader }) => leader === null).length;
+  if (unavailable > 0) {
+    yield finding(
+      "critical",
+      null,
+      `no leader for ${unavailable} of ${counted(shards.length, "shard")}: writes and linearizable reads fail`,
+      restoreMajority,
+    );
+  } else if (
+    !nodes.some(({ status }) => status?.shards.some(({ shard, role }) => shard < 0 && role === "leader"))
+  ) {
+    yield finding(
+      "critical",
+      null,
+      "no leader for the system group: members, keyspaces and users cannot change",
+      restoreMajority,
+    );
+  } else if (redundancy === undefined) {
+    yield finding(
+      "note",
+      null,
+      "the node that was asked is too old to report redundancy",
+      "Ask a newer node with --addr.",
+    );
+  } else if (members.length === 1) {
+    yield finding(
+      "note",
+      null,
+      "a single node has no redundancy",
+      "To survive a failure, add two nodes with: flotilla node --join <address>",
+    );
+  } else if (redundancy.missing > 0) {
+    const { missing, replicas, toleratedFailures } = redundancy;
+    const margin =
+      toleratedFailures === 0
+        ? "one more failure makes shards unavailable"
+        : `${counted(toleratedFailures, "more node")} may fail`;
+    const lacking = replicas - members.filter(({ standing }) => standing !== "draining").length;
+    let remedy = "Fix any full disk, then wait for the replicas to catch up: flotilla status --watch";
+    if (down !== "") remedy = `Start or replace ${down}, and stop no other node until then.`;
+    else if (lacking > 0) remedy = `Add ${counted(lacking, "node")} with: flotilla node --join <address>`;
+    yield finding(
+      "warning",
+      null,
+      `${missing} of ${replicas * shards.length} replicas missing or behind; ${margin}`,
+      remedy,
+    );
+  } else if (redundancy.replicas < 3) {
+    yield finding(
+      "note",
+      null,
+      `with --replicas ${redundancy.replicas}, one failure makes shards unavailable`,
+      "To survive a failure, a cluster needs --replicas 3.",
+    );
+  } else if (redundancy.toleratedFailures === 0) {
+    yield finding(
+      "warning",
+      null,
+      "one more failure leaves a Raft group without a majority",
+      "Start the nodes that are down, and let moves finish: flotilla status --watch",
+    );
+  }
+}
+
+function* checkDisk(status: NodeStatus): Iterable<Finding> {
+  const { id, readOnly, storage } = status;
+  const { disk } = storage;
+  if (readOnly) {
+    yield finding(
+      "critical",
+      id,
+      "refuses writes: out of disk space or file descriptors; its log says which",
+      MAKE_SPACE,
+    );
+  } else if (disk === undefined) yield unreported(status, "its free space");
+  else if (disk.freeBytes < FREE_SPACE_MIN * disk.totalBytes) {
+    yield finding(
+      "warning",
+      id,
+      `only ${bytes(disk.freeBytes)} free (${percent(disk.freeBytes / disk.totalBytes)})`,
+      MAKE_SPACE,
+    );
+  }
+  if (storage.slowDisk) {
+    yield finding(
+      "warning",
+      id,
+      "the disk is too slow for the node to lead",
+      "Look for other users of the disk, I/O limits and hardware errors.",
+    );
+  }
+}
+
+function* checkClock(status: NodeStatus): Iterable<Finding> {
+  const { clock, id } = status;
+  if (clock === undefined) yield unreported(status, "its clock");
+  else if (clock.isWrong)
+    yield finding("warning", id, `its clock is ${clockError(clock)}`, "Synchronize the clock with NTP.");
+}
+
+function checkVersions(status: ClusterStatus): Iterable<Finding> {
+  return upgradeText(status).map((cause) =>
+    finding("warning", null, cause, "Upgrade the remaining nodes, one at a time."),
+  );
+}
+
+function* checkCertificate({ id, tls }: NodeStatus, nowMs: number): Iterable<Finding> {
+  const cause = tls && expiryWarning(tls, nowMs);
+  if (tls === undefined || cause === undefined) return;
+  const leftMs = Math.min(tls.expiresAtMs, tls.authorityExpiresAtMs ?? tls.expiresAtMs) - nowMs;
+  yield finding(
+    leftMs < CERTIFICATE_CRITICAL_MS ? "critical" : "warning",
+    id,
+    cause,
+    "Renew the certificate and replace its files; see: flotilla certs --help",
+  );
+}
+
+function* checkAccess(status: NodeStatus): Iterable<Finding> {
+  const { access, id, tls } = status;
+  if (access === undefined) yield unreported(status, "its access control");
+  else if (access.isExposed && access.isOpen) {
+    yield finding(
+      "warning",
+      id,
+      "open to the network: clients have full access without a password",
+      "Create an administrator (flotilla user --help), then restart the node with --require-auth.",
+    );
+  } else if (access.isExposed && tls?.isRequired !== true) {
+    yield finding(
+      "note",
+      id,
+      "accepts unencrypted connections from the network",
+      "Unless the network is trusted, give the node a certificate and --require-tls.",
+    );
+  }
+}

@@ -1,0 +1,81 @@
+import pc from "picocolors";
+import type { ClusterStatus } from "../../../protocol/messages.ts";
+import { counted } from "../../lib/counted.ts";
+import { escapeControls } from "../../lib/printable-text.ts";
+import type { Command } from "../command.ts";
+import { settledStatus } from "../commands/waiting.ts";
+import type { Look } from "../look.ts";
+import type { Reply } from "../reply.ts";
+import { CHECKS, type Finding } from "./checks.ts";
+
+/** The exit codes of monitoring plugins, as in Nagios and Icinga. */
+const EXIT_CODES = { ok: 0, warning: 1, critical: 2 } as const;
+const COLORS = { ok: "green", warning: "yellow", critical: "red" } as const;
+
+type Health = keyof typeof EXIT_CODES;
+
+interface CheckResult {
+  readonly name: string;
+  readonly health: Health;
+  readonly findings: readonly Finding[];
+}
+
+export const DOCTOR_COMMAND: Command = {
+  name: "doctor",
+  arguments: [],
+  options: [],
+  summary: "check the cluster, and say what to fix",
+  details: [
+    "Checks nodes, redundancy, disks, clocks, versions, certificates and access.",
+    "Exit code 0: healthy; 1: warnings; 2: critical, or the check could not run.",
+  ],
+  examples: ["doctor"],
+  takesKeys: false,
+  failureExitCode: EXIT_CODES.critical,
+  plan:
+    () =>
+    async ({ client }) =>
+      doctorReply(await settledStatus(client), Date.now()),
+};
+
+export function doctorReply(status: ClusterStatus, nowMs: number): Reply {
+  const checks = Object.entries(CHECKS).map(([name, check]): CheckResult => {
+    const findings = [...check(status, nowMs)];
+    return { name, health: healthOf(findings), findings };
+  });
+  const findings = checks.flatMap((check) => check.findings);
+  const health = healthOf(findings);
+  const problems = findings.filter(({ severity }) => severity !== "note").length;
+  const checked = status.nodes.filter((node) => node.status !== null).length;
+  const summary = `${counted(problems, "problem")}, ${checked} of ${counted(status.nodes.length, "node")} checked`;
+  return {
+    ok: health === "ok",
+    exitCode: EXIT_CODES[health],
+    text: (look) =>
+      [`${painted(health, look)}: ${summary}`, "", ...checks.flatMap((check) => linesOf(check, look))].join(
+        "\n",
+      ),
+    json: () => ({ health, checks }),
+  };
+}
+
+function healthOf(findings: readonly Finding[]): Health {
+  return (
+    (["critical", "warning"] as const).find((health) =>
+      findings.some(({ severity }) => severity === health),
+    ) ?? "ok"
+  );
+}
+
+function painted(health: Health, look: Look): string {
+  return pc.createColors(look.colors)[COLORS[health]](health);
+}
+
+/** Findings with the same remedy share its line. */
+function linesOf({ name, health, findings }: CheckResult, look: Look): string[] {
+  const details = [...Map.groupBy(findings, ({ remedy }) => remedy)].flatMap(([remedy, group]) => [
+    ...group.map(({ node, cause }) => `  ${node === null ? "" : `${node}: `}${cause}`),
+    `    ${remedy}`,
+  ]);
+  return [`${name}: ${painted(health, look)}`, ...details.map(escapeControls)];
+}
