@@ -14,6 +14,7 @@ import { StartHistory } from "../cluster/membership/start-history.ts";
 import { createPlacement, initialReplicaSets } from "../cluster/placement/placement.ts";
 import { Reconciler } from "../cluster/placement/reconciler.ts";
 import { Replicas, type ReplicasDependencies } from "../cluster/replicas.ts";
+import { ReadinessCheck } from "../cluster/status/readiness.ts";
 import { SystemMachine } from "../cluster/system/system-machine.ts";
 import type { FileLock } from "../env/env.ts";
 import { DEFAULT_REPAIR } from "../quorum/repair.ts";
@@ -29,6 +30,7 @@ import { openLsm } from "../storage/lsm.ts";
 import { buildRouter } from "./build-router.ts";
 import type { Components } from "./components.ts";
 import { createQuorumService } from "./leaderless.ts";
+import { EventLoopMonitor } from "./metrics/event-loop-monitor.ts";
 import type { Services } from "./services.ts";
 
 /** Opens the engine and the Raft log, builds the components on them, and starts the replicas. */
@@ -86,6 +88,7 @@ export async function buildComponents(
     const haveUsersChanged = services.access.learn(membership.facts.users, membership.knowsUsers);
     if (haveUsersChanged) env.clock.endOfTurn(() => services.server.sweep());
   });
+  const eventLoop = new EventLoopMonitor(tickMs);
   const host: ShardHost = new ShardHost({
     env,
     self: id,
@@ -104,10 +107,14 @@ export async function buildComponents(
     network: services.peers,
     onFatal,
     onTick: () => {
+      eventLoop.tick(env.clock.nowMs());
       services.clock.check();
       reconciler.tick();
     },
-    onMaintenance: () => reconciler.maintain(),
+    onMaintenance: () => {
+      reconciler.maintain();
+      readiness.observe();
+    },
   });
   const leaderless = createQuorumService({
     env,
@@ -116,6 +123,7 @@ export async function buildComponents(
     incarnation: identity.incarnation,
     directory: `${dataDirectory}/quorum`,
     engineOptions,
+    stats: services.stats,
     repair: services.options.repair ?? DEFAULT_REPAIR,
     features: featuresAt(() => membership.facts.featureLevel.level),
     host,
@@ -194,7 +202,18 @@ export async function buildComponents(
     enforcedBy: (node) => (node === id ? services.enforcement.names : services.peers.helloOf(node)?.requires),
     hasAdministrator: () => administrators.exist,
   });
+  const readiness = new ReadinessCheck({
+    self: id,
+    clock: env.clock,
+    host,
+    membership,
+    electionTimeoutMs: services.timings.electionTicks * tickMs,
+    isUp: services.peerEvents.isUp,
+    isOpeningLeaderless: () => leaderless.isOpening,
+    waitsFor: () => services.waitsFor(),
+  });
   const { router, status } = buildRouter(services, {
+    readiness,
     administrators,
     requirements,
     engine,
@@ -241,6 +260,8 @@ export async function buildComponents(
     reconciler,
     router,
     status,
+    readiness,
+    eventLoop,
     leaderless,
     keyspaces,
   };

@@ -21,7 +21,7 @@ import { collectClusterStatus, readNodeStatus } from "./status-sources.ts";
 interface RouterDependencies
   extends Pick<
     Components,
-    "engine" | "host" | "keyspaces" | "leaderless" | "logStore" | "membership" | "replicas"
+    "engine" | "host" | "keyspaces" | "leaderless" | "logStore" | "membership" | "readiness" | "replicas"
   > {
   readonly placement: Placement;
   readonly recovery: Recovery;

@@ -7,12 +7,14 @@ import type { Membership } from "../cluster/membership/membership.ts";
 import type { StartHistory } from "../cluster/membership/start-history.ts";
 import type { Reconciler } from "../cluster/placement/reconciler.ts";
 import type { Replicas } from "../cluster/replicas.ts";
+import type { ReadinessCheck } from "../cluster/status/readiness.ts";
 import type { FileLock } from "../env/env.ts";
 import type { QuorumService } from "../quorum/quorum-service.ts";
 import type { Router } from "../routing/router.ts";
 import type { LogStore } from "../shard/log/log-store.ts";
 import type { ShardHost } from "../shard/shard-host.ts";
 import type { Engine } from "../storage/engine.ts";
+import type { EventLoopMonitor } from "./metrics/event-loop-monitor.ts";
 
 /** The components of a node that exist once it has recovered its data directory. */
 export interface Components {
@@ -30,5 +32,7 @@ export interface Components {
   readonly leaderless: QuorumService;
   readonly router: Router;
   readonly keyspaces: Keyspaces;
+  readonly readiness: ReadinessCheck;
+  readonly eventLoop: EventLoopMonitor;
   readonly status: () => NodeStatus;
 }

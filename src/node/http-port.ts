@@ -14,11 +14,14 @@ export interface HttpPort {
   close(): Promise<void>;
 }
 
+const STARTING = {
+  isReady: false,
+  reason: "the node is starting: it is joining its cluster or recovering its data",
+};
+
 /** Opens the HTTP port of a node, if it has one. Throws `StartError`. */
-export function openHttpPort(
-  { env, config, options, access, peers, program, server }: Services,
-  node: RequestHandler,
-): HttpPort | undefined {
+export function openHttpPort(services: Services, node: RequestHandler): HttpPort | undefined {
+  const { env, config, options, access, peers, program, server } = services;
   const { http } = config;
   if (http === undefined) return undefined;
   assert(env.http !== undefined, "an HTTP port needs an HTTP transport");
@@ -27,6 +30,8 @@ export function openHttpPort(
   const advertised = [addressOf(config), http.address ?? ""].flatMap(
     (address) => parseAddress(address)?.host ?? [],
   );
+  // A node without an HTTP port never loads the metrics.
+  const metrics = import("./metrics/metrics.ts").then(({ Metrics }) => new Metrics());
   const handler = createHttpHandler({
     log: env.log,
     handler: access.forClients(node),
@@ -40,6 +45,8 @@ export function openHttpPort(
       const losesTls = config.tls !== undefined && origin?.startsWith("https:") === false;
       return origin === ownOrigin || losesTls ? undefined : origin;
     },
+    readiness: () => services.components?.readiness.check() ?? STARTING,
+    metrics: async () => services.components && (await metrics).scrape(services, services.components),
     serveRedis: (connection, preset) => server.serveRedis(connection, preset),
   });
   try {

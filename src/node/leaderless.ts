@@ -1,4 +1,5 @@
 /** Puts the leaderless mode of a node together. */
+
 import { decodeObject } from "../../protocol/cbor-object.ts";
 import type { Features } from "../../protocol/features.ts";
 import type { NodeId, ShardId } from "../../protocol/ids.ts";
@@ -17,6 +18,7 @@ import type { RepairSettings } from "../quorum/repair.ts";
 import { isMember, isVoter } from "../raft/configuration.ts";
 import { QuorumMode } from "../routing/quorum-mode.ts";
 import { failureResponse } from "../server/request-failure.ts";
+import type { RequestStats } from "../shard/request-stats.ts";
 import type { ShardHost } from "../shard/shard-host.ts";
 import { keyspaceFactsSchema } from "../shard/state/keyspaces.ts";
 import { openLsm } from "../storage/lsm.ts";
@@ -38,6 +40,7 @@ export interface LeaderlessDependencies {
   /** Stamps changes. All nodes should agree on its `wallMs`. */
   readonly clock: Clock & Pick<ClusterClock, "isSettled">;
   readonly isReachable: (node: NodeId) => boolean;
+  readonly stats: RequestStats;
   readonly requestTimeoutMs: number;
   readonly onFatal: (error: Error) => void;
 }
@@ -70,6 +73,7 @@ export function createQuorumService(deps: LeaderlessDependencies): QuorumService
         isReachable,
         send: (node, body) => network.sendToReplica(node, body),
         requestTimeoutMs: deps.requestTimeoutMs,
+        stats: deps.stats,
         repair: deps.repair,
         onFatal,
       }),

@@ -2,7 +2,7 @@
  * The life cycle of a node: start, recovery and shutdown. `services.ts` and `build-components.ts` wire the node together over an injected
  * `Env`, and `cluster/placement/reconciler.ts` does its periodic work.
  */
-import { errorResponse } from "../../protocol/errors.ts";
+import { type ErrorName, errorResponse } from "../../protocol/errors.ts";
 import type { ClientRequest, ClientResponse, Get } from "../../protocol/messages.ts";
 import type { ReplySink, RequestHandler, Routing } from "../../protocol/request-handler.ts";
 import { upgradeOf } from "../cluster/membership/feature-levels.ts";
@@ -116,6 +116,7 @@ class Node implements FlotillaNode {
     await this.#started.catch(() => {});
     const components = this.#services.components;
     if (components === undefined) return;
+    components.readiness.stop();
     await components.host.handOver();
     if (this.#http !== undefined) await this.#http.close();
     await this.#services.server.stop();
@@ -142,6 +143,10 @@ class Node implements FlotillaNode {
 
   answerAtOnce(request: Get): ClientResponse | undefined {
     return this.#isDisconnected ? undefined : this.#services.components?.router.answerAtOnce(request);
+  }
+
+  countError(error: ErrorName): void {
+    this.#services.stats.clientErrors[error]++;
   }
 
   async #listen(): Promise<Listener> {

@@ -18,7 +18,8 @@ export function readNodeStatus(
     leaderless,
     logStore,
     membership,
-  }: Pick<Components, "engine" | "host" | "leaderless" | "logStore" | "membership">,
+    readiness,
+  }: Pick<Components, "engine" | "host" | "leaderless" | "logStore" | "membership" | "readiness">,
   queues: () => NodeStatus["queues"],
 ): NodeStatus {
   const { id } = services.config;
@@ -42,6 +43,8 @@ export function readNodeStatus(
     certificate: () => services.env.transport.certificate,
     requiresTls: services.enforcement.has("tls"),
     access: () => services.accessStatus,
+    readiness: readiness.check(),
+    disk: services.env.usage?.diskSpace(services.config.dataDirectory),
     memoryUse: services.env.memoryUse,
     leaderless: () => leaderless.status,
   });

@@ -28,6 +28,7 @@ import type {
   WriteRequest,
 } from "../../protocol/messages.ts";
 import type { ReplySink } from "../../protocol/request-handler.ts";
+import { isRead } from "../../protocol/request-kinds.ts";
 import type { Clock, Log } from "../env/env.ts";
 import type { Engine } from "../storage/engine.ts";
 import { respondToAntiEntropy } from "./anti-entropy-responses.ts";
@@ -69,6 +70,8 @@ export interface QuorumDependencies {
   readonly isReachable: (node: NodeId) => boolean;
   /** Sends a frame of messages. It may get lost. */
   readonly send: (node: NodeId, body: Uint8Array) => void;
+  /** Counts the requests that this node coordinates. */
+  readonly stats: { read(latencyMs: number): void; write(latencyMs: number): void };
   readonly requestTimeoutMs: number;
   readonly repair: RepairSettings;
   readonly failureResponse: QuorumContext["failureResponse"];
@@ -171,7 +174,11 @@ export class QuorumHost {
     const clock = clockOf(request);
     // The client has seen changes up to this stamp, perhaps on replicas that this one can't reach: its next write has to be later.
     if (clock !== undefined) this.#context.observe(clock as Stamp);
+    const startedMs = this.#deps.clock.nowMs();
     const reply = (response: ClientResponse) => {
+      const latencyMs = this.#deps.clock.nowMs() - startedMs;
+      if (isRead(request)) this.#deps.stats.read(latencyMs);
+      else this.#deps.stats.write(latencyMs);
       // An explanation is a map, and nothing can follow that.
       const hasNone = clock === undefined || response.kind === "explanation";
       sink.reply(requestId, hasNone ? response : this.stamps.told(response));

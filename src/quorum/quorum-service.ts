@@ -5,7 +5,7 @@
 import { errorResponse } from "../../protocol/errors.ts";
 import type { KeyspaceId, NodeId, ShardId } from "../../protocol/ids.ts";
 import type { ClientResponse, LeaderlessStatus } from "../../protocol/messages.ts";
-import type { Engine } from "../storage/engine.ts";
+import type { Engine, EngineStats } from "../storage/engine.ts";
 import type { QuorumHost } from "./quorum-host.ts";
 
 export interface QuorumServiceDependencies {
@@ -34,6 +34,14 @@ export class QuorumService {
   /** `undefined` until it is open. */
   get host(): QuorumHost | undefined {
     return this.#host;
+  }
+
+  get isOpening(): boolean {
+    return this.#opening !== undefined && this.#host === undefined;
+  }
+
+  get engineStats(): EngineStats | undefined {
+    return this.#engine?.stats();
   }
 
   /** Begins to open it, if that has not happened yet. */

@@ -15,7 +15,7 @@ import type { ShardReplicas } from "../../placement/plan.ts";
 import type { KnownNode, Membership } from "../membership/membership.ts";
 import { type Held, heldBy, movesOf } from "../placement/shard-moves.ts";
 import { isReplicaNode, learnersOf } from "../system/system-facts.ts";
-import { type GroupView, redundancyOf } from "./redundancy.ts";
+import { type GroupView, hasMajority, redundancyOf } from "./redundancy.ts";
 
 /** The number of the system group in the status of a node. */
 const SYSTEM_SHARD = -1;
@@ -230,13 +230,11 @@ function holds({ voters, outgoing, learners }: ShardStatus, node: NodeId): boole
 }
 
 /** Whether a leader hears a majority of the voters; in a joint configuration, of both sets. */
-function reachesQuorum(id: NodeId, { voters, outgoing, replicas }: ShardStatus): boolean {
-  return [voters, outgoing].every((set) => {
-    const heard = set.filter(
-      (node) => node === id || replicas.some((one) => one.node === node && one.active),
-    );
-    return set.length === 0 || heard.length > set.length / 2;
-  });
+function reachesQuorum(id: NodeId, view: ShardStatus): boolean {
+  return hasMajority(
+    view,
+    (node) => node === id || view.replicas.some((one) => one.node === node && one.active),
+  );
 }
 
 function lastSeenMs(id: NodeId, answered: readonly NodeStatus[]): number | null {

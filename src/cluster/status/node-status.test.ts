@@ -65,6 +65,8 @@ function sources(engine: CountingEngine, readOnlyReason?: string) {
     access: () => ({ users: 1, isOpen: true, isExposed: false }),
     clock: { status: { aheadMs: 4, isWrong: false, jumps: 0 } },
     leaderless: () => undefined,
+    readiness: { isReady: true, reason: "ready" },
+    disk: undefined,
     memoryUse: () => ({ residentBytes: 8, heapBytes: 4 }),
   };
 }

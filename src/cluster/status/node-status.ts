@@ -6,6 +6,8 @@ import type {
   NodeStatus,
   PeerStatus,
   QueueStatus,
+  Readiness,
+  StorageStatus,
 } from "../../../protocol/messages.ts";
 import type { Env, OwnCertificate } from "../../env/env.ts";
 import type { LogStore } from "../../shard/log/log-store.ts";
@@ -31,13 +33,15 @@ export interface StatusSources {
   readonly certificate: () => OwnCertificate | undefined;
   readonly requiresTls: boolean;
   readonly access: () => AccessStatus;
+  readonly readiness: Readiness;
+  readonly disk: StorageStatus["disk"];
   readonly memoryUse: Env["memoryUse"];
   readonly leaderless: () => LeaderlessStatus | undefined;
 }
 
 /** What this node knows of itself, measured now. */
 export function nodeStatus(sources: StatusSources): NodeStatus {
-  const { host, stats, logStore } = sources;
+  const { disk, host, stats, logStore } = sources;
   const engine = sources.engine.stats();
   const cacheReads = engine.blockCacheHits + engine.blockCacheMisses;
   const certificate = sources.certificate();
@@ -50,6 +54,7 @@ export function nodeStatus(sources: StatusSources): NodeStatus {
     clusterId: sources.clusterId(),
     uptimeMs: sources.uptimeMs(),
     readOnly: host.readOnlyReason !== undefined,
+    readiness: sources.readiness,
     peers: sources.peers(),
     shards: host.shards.map((shard) => shard.status()),
     requests: {
@@ -72,6 +77,7 @@ export function nodeStatus(sources: StatusSources): NodeStatus {
       syncMs: host.diskHealth.syncMs,
       slowDisk: host.diskHealth.isSlow,
       slowDiskSpells: host.diskHealth.spells,
+      ...(disk === undefined ? {} : { disk }),
     },
     access: sources.access(),
     ...(certificate === undefined ? {} : { tls: tlsStatus(certificate, sources.requiresTls) }),

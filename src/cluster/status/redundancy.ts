@@ -44,9 +44,23 @@ function workingVoters(group: GroupView): readonly NodeId[] {
 }
 
 function works({ view, leader }: GroupView, node: NodeId): boolean {
-  const replica = view!.replicas.find((one) => one.node === node);
-  const isClose = replica !== undefined && view!.commitIndex - replica.matchIndex < LAG_ENTRIES_MAX;
-  return node === leader || (isClose && replica.active);
+  return node === leader || keepsUp(view!, node);
+}
+
+/** Whether the leader with this status hears from a follower that is not far behind. */
+export function keepsUp({ commitIndex, replicas }: ShardStatus, node: NodeId): boolean {
+  const replica = replicas.find((one) => one.node === node);
+  return replica?.active === true && commitIndex - replica.matchIndex < LAG_ENTRIES_MAX;
+}
+
+/** Whether a majority of the voters is up; in a joint configuration, of both sets. */
+export function hasMajority(
+  { voters, outgoing }: Pick<ShardStatus, "voters" | "outgoing">,
+  isUp: (node: NodeId) => boolean,
+): boolean {
+  return [voters, outgoing].every(
+    (set) => set.length === 0 || set.filter(isUp).length >= majority(set.length),
+  );
 }
 
 function toleratedFailures({ view, leader }: GroupView, working: readonly NodeId[]): number {

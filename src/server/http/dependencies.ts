@@ -21,4 +21,7 @@ export interface HttpDependencies {
   readonly originOf: (node: NodeId) => string | undefined;
   /** Serves the Redis protocol on a connection. */
   readonly serveRedis: (connection: Connection, preset: RedisPreset) => ServerConnection;
+  readonly readiness: () => { readonly isReady: boolean; readonly reason: string };
+  /** `undefined` while the node starts. */
+  readonly metrics: () => Promise<{ readonly contentType: string; readonly text: string } | undefined>;
 }

@@ -1,5 +1,6 @@
 /** Probes for orchestrators and load balancers, and metrics for Prometheus. */
-import { contentHeaders } from "./problem.ts";
+import { refusalOf } from "../../security/request-rules.ts";
+import { contentHeaders, Problem } from "./problem.ts";
 import type { Route } from "./route.ts";
 
 const TEXT = "text/plain";
@@ -16,6 +17,39 @@ export const MONITORING_ROUTES: readonly Route[] = [
       200: { description: "The process responds, whatever the state of other nodes.", type: TEXT },
     },
     serve: () => textResponse(200, "ok"),
+  },
+  {
+    name: "getReadiness",
+    method: "GET",
+    path: "/readyz",
+    summary: "Check that the node has caught up and is not stopping",
+    isProbe: true,
+    parameters: [],
+    responses: {
+      200: { description: "The node is ready.", type: TEXT },
+      503: { description: "Why the node is not ready.", type: TEXT },
+    },
+    serve({ node }) {
+      const { isReady, reason } = node.readiness();
+      return textResponse(isReady ? 200 : 503, reason);
+    },
+  },
+  {
+    name: "getMetrics",
+    method: "GET",
+    path: "/metrics",
+    summary: "Read the metrics of this node",
+    parameters: [],
+    responses: { 200: { description: "Prometheus' text format.", type: TEXT } },
+    async serve(exchange) {
+      exchange.authorize((permissions) =>
+        refusalOf(permissions, { kind: "status", scope: "node" }, false, String),
+      );
+      const metrics = await exchange.node.metrics();
+      if (metrics === undefined) throw new Problem("UNAVAILABLE", "this node is starting");
+      // Outside the budget for bodies, because an overloaded node must remain observable.
+      return new Response(metrics.text, { headers: contentHeaders(metrics.contentType) });
+    },
   },
 ];
 

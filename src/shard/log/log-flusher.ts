@@ -69,7 +69,7 @@ export class LogFlusher {
   }
 
   /** How long syncs take, and whether that is too long for a leader. */
-  get disk(): Pick<SlowDiskDetector, "isSlow" | "spells" | "syncMs"> {
+  get disk(): Pick<SlowDiskDetector, "isSlow" | "spells" | "syncMs" | "syncDurations"> {
     return this.#disk;
   }
 

@@ -106,6 +106,7 @@ export class QuorumCluster {
       heldShards: () => this.shards,
       isReachable: (other) => this.#isConnected(node, other),
       send: (to, body) => this.#deliver(node, to, body.slice()),
+      stats: { read: () => {}, write: () => {} },
       requestTimeoutMs: 1_000,
       repair: this.#repair,
       onFatal: (error) => {

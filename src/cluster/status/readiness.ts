@@ -1,0 +1,105 @@
+import { type NodeId, shardId } from "../../../protocol/ids.ts";
+import type { Readiness } from "../../../protocol/messages.ts";
+import type { Clock } from "../../env/env.ts";
+import { counted } from "../../lib/counted.ts";
+import type { Shard } from "../../shard/shard.ts";
+import type { ShardHost } from "../../shard/shard-host.ts";
+import { upgradeOf } from "../membership/feature-levels.ts";
+import type { Membership } from "../membership/membership.ts";
+import { hasMajority } from "./redundancy.ts";
+
+export interface ReadinessDependencies {
+  readonly self: NodeId;
+  readonly clock: Pick<Clock, "nowMs">;
+  readonly host: ShardHost;
+  readonly membership: Membership;
+  readonly electionTimeoutMs: number;
+  /** Whether a node is this one, or is connected and not known to be dead. */
+  readonly isUp: (node: NodeId) => boolean;
+  readonly isOpeningLeaderless: () => boolean;
+  /** Names the nodes that this one lacks for a majority of the cluster. */
+  readonly waitsFor: () => string | undefined;
+}
+
+/** A replica counts as caught up for this many election timeouts after it last was, so that a failover does not make nodes unready. */
+const GRACE_ELECTIONS = 10;
+/** Several intervals of `observe`. */
+const GRACE_MS_MIN = 3_000;
+
+/**
+ * Decides whether the cluster can rely on this node for its majorities, so that another node may be stopped. Learners do not count: a
+ * node stays ready while shards move to it. The check sends no messages and wakes no quiescent group.
+ */
+export class ReadinessCheck {
+  readonly #deps: ReadinessDependencies;
+  /** When each replica last had all committed entries. A replica that has not caught up since the start is missing. */
+  readonly #currentAtMs = new WeakMap<Shard, number>();
+  #wasReady = false;
+  #isStopping = false;
+
+  constructor(deps: ReadinessDependencies) {
+    this.#deps = deps;
+  }
+
+  /** To be called about once a second, because a group that wakes up does not know how long it was quiescent. */
+  observe(): void {
+    const { clock, host, isUp } = this.#deps;
+    const nowMs = clock.nowMs();
+    for (const shard of host.shards) {
+      // A quiescent leader does not notice that its followers are gone.
+      if (shard.isQuiescent && shard.isLeader && !hasMajority(shard.members, isUp)) continue;
+      const atMs = nowMs - shard.dataAgeMs(nowMs);
+      if (atMs > this.#lastCurrentMs(shard)) this.#currentAtMs.set(shard, atMs);
+    }
+  }
+
+  /** The node has begun to stop. */
+  stop(): void {
+    this.#isStopping = true;
+  }
+
+  check(): Readiness {
+    const reason = this.#obstacle();
+    this.#wasReady ||= reason === undefined;
+    return { isReady: reason === undefined, reason: reason ?? "ready" };
+  }
+
+  #obstacle(): string | undefined {
+    const { host, membership, self, waitsFor } = this.#deps;
+    const { facts } = membership;
+    if (this.#isStopping) return "the node is stopping";
+    if (facts.clusterId === "") return "the cluster is bootstrapping, which needs all nodes of --peers";
+    if (facts.nodes[self]?.state === "removed") return "the node was removed from its cluster";
+    if (host.readOnlyReason !== undefined)
+      return "the node accepts no writes: it is out of disk space or file descriptors";
+    const lag = this.#lag();
+    // Probes need no login, so the reason names no addresses or paths.
+    if (lag !== undefined)
+      return waitsFor() === undefined ? lag : "the node reaches no majority of the cluster";
+    if (this.#deps.isOpeningLeaderless() && !this.#wasReady)
+      return "the node is opening its leaderless keyspaces";
+    const isLevelDue = !this.#wasReady && upgradeOf(facts, membership.programs)?.waitsFor.length === 0;
+    return isLevelDue ? "the cluster is raising its feature level" : undefined;
+  }
+
+  #lag(): string | undefined {
+    const { clock, electionTimeoutMs, host, membership, self } = this.#deps;
+    this.observe();
+    const oldestMs = clock.nowMs() - Math.max(GRACE_MS_MIN, GRACE_ELECTIONS * electionTimeoutMs);
+    const isBehind = (shard: Shard | undefined): boolean =>
+      shard === undefined || this.#lastCurrentMs(shard) < oldestMs;
+    if (!membership.knowsUsers || isBehind(host.systemShard))
+      return "the node has not caught up with the cluster metadata";
+    const behind = membership.replicaSets.filter(
+      ({ current: { voters, outgoing } }, shard) =>
+        (voters.includes(self) || outgoing.includes(self)) && isBehind(host.shard(shardId(shard))),
+    );
+    return behind.length === 0
+      ? undefined
+      : `${counted(behind.length, "replica has", "replicas have")} not caught up with a leader`;
+  }
+
+  #lastCurrentMs(shard: Shard): number {
+    return this.#currentAtMs.get(shard) ?? Number.NEGATIVE_INFINITY;
+  }
+}
