@@ -161,7 +161,7 @@ export function clusterStatus(
       lastSeenMs: statuses[index] !== undefined ? 0 : lastSeenMs(member.id, answered),
       load: member.load ?? null,
       status: statuses[index] ?? null,
-      error: statuses[index] !== undefined ? null : (errors[index] ?? "no answer in time"),
+      error: statuses[index] !== undefined ? null : (errors[index] ?? "no response in time"),
     })),
     shards,
     moves: movesOf(sets, shards, answered),
