@@ -147,18 +147,20 @@ export interface Clear extends InKeyspace {
 }
 
 /**
- * Redis commands that the leader of the key's shard runs one after the other, as one entry of the shard's log. The answer is the value
- * that Redis would send. Nodes send this to each other.
+ * Redis commands that the leader of the key's shard runs one after the other, as one entry of the shard's log. The response is a value
+ * that holds their replies. Nodes send this to each other.
  */
 export interface Call extends InKeyspace {
   readonly kind: "call";
   readonly stamp: SessionStamp;
   /** Names the shard. The commands may use other keys of that shard. */
   readonly key: Uint8Array;
-  /** Each as an array of bulk strings in Redis' protocol. */
+  /** Encoded by `call-codec.ts`. */
   readonly commands: Uint8Array;
-  /** `false`: one command, and the answer is its reply. `true`: the answer is one array with all replies. */
+  /** In the single-step form: whether the commands are a MULTI block. */
   readonly isTransaction: boolean;
+  /** The commands and the result have the pipeline form. */
+  readonly isPipeline?: true | undefined;
   /** The version of Redis' protocol in which to answer. */
   readonly protocolVersion: 2 | 3;
 }
@@ -236,6 +238,7 @@ export interface Query extends InKeyspace {
   readonly key: Uint8Array;
   readonly commands: Uint8Array;
   readonly isTransaction: boolean;
+  readonly isPipeline?: true | undefined;
   readonly protocolVersion: 2 | 3;
   readonly consistency: Consistency;
 }

@@ -137,6 +137,7 @@ export const READ_REQUESTS = {
     type: 43,
     ...KEY_READ,
     feature: "calls",
+    featureFor: ({ isPipeline }) => (isPipeline ? "effects" : undefined),
     byteFields: { key: true, commands: true },
     encode(writer, request) {
       beginKeyBody(writer, 5, request);

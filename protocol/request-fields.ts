@@ -129,22 +129,24 @@ export function encodeCommands(writer: ByteWriter, request: Call | Query): void 
   encodeKey(writer, request.key);
   checkLength("list of commands", request.commands.length, CALL_BYTES_MAX);
   writer.bytes(request.commands);
-  writer.bool(request.isTransaction);
+  if (request.isPipeline) writer.nil();
+  else writer.bool(request.isTransaction);
   writer.uint(request.protocolVersion);
 }
 
 export function decodeCommands(
   reader: CborReader,
-): Pick<Call, "key" | "commands" | "isTransaction" | "protocolVersion"> {
+): Pick<Call, "key" | "commands" | "isTransaction" | "isPipeline" | "protocolVersion"> {
   const key = decodeKey(reader);
   const commands = reader.bytes();
   checkLength("list of commands", commands.length, CALL_BYTES_MAX);
-  const isTransaction = reader.bool();
+  const isPipeline = reader.takeNil() || undefined;
+  const isTransaction = !isPipeline && reader.bool();
   const protocolVersion = reader.uint();
   if (protocolVersion !== 2 && protocolVersion !== 3) {
     return reader.refuse(`the version ${protocolVersion} of Redis' protocol`);
   }
-  return { key, commands, isTransaction, protocolVersion };
+  return { key, commands, isTransaction, isPipeline, protocolVersion };
 }
 
 export function encodeStamp(writer: ByteWriter, stamp: SessionStamp): void {

@@ -40,7 +40,7 @@ export function kindOfType(type: number): RequestKind | undefined {
 /** The feature that a request needs, if it came after the first release. */
 export function featureOf(request: ClientRequest): FeatureName | undefined {
   const kind = REQUEST_KINDS[request.kind];
-  return kind.feature ?? kind.featureFor?.(request);
+  return kind.featureFor?.(request) ?? kind.feature;
 }
 
 export function isWrite(request: ClientRequest): request is WriteRequest {
