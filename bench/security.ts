@@ -9,11 +9,11 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { Command } from "commander";
 import { utf8 } from "../src/lib/bytes.ts";
+import { authorize } from "../src/redis/admission.ts";
 import { Permissions } from "../src/security/permissions.ts";
 import { refusalOf } from "../src/security/request-rules.ts";
 import { newUser } from "../src/security/user.ts";
-import { findCommand, NAMED_COMMANDS } from "../src/server/redis/command-table.ts";
-import { missingFor } from "../src/server/redis/denial.ts";
+import { findCommand, NAMED_COMMANDS } from "../src/server/redis/commands/command-table.ts";
 import { TestCertificates } from "../test/support/certificates.ts";
 import { freePorts } from "../test/support/free-port.ts";
 import { NodeProcess } from "../test/support/node-process.ts";
@@ -89,7 +89,7 @@ function permissionChecks(): { readonly command: number; readonly request: numbe
       if (check() !== undefined) throw new Error("the user may not get the key");
     return (process.cpuUsage(before).user * 1000) / CHECKS;
   };
-  const ofCommand = () => missingFor(permissions, command, args);
+  const ofCommand = () => authorize(permissions, command, args);
   const ofRequest = () => refusalOf(permissions, request, true, () => "default");
   const results = Array.from({ length: 4 }, () => [measure(ofCommand), measure(ofRequest)] as const).slice(1);
   return {

@@ -74,7 +74,7 @@ export interface PutWith extends InKeyspace {
   readonly expiry: Expiry;
   /** 0 for `clear` and `keep`. */
   readonly expiryMs: number;
-  /** Answer with the old value, whether the put took effect or not. Only without a session. */
+  /** Answer with the old value, whether the put took effect or not. */
   readonly answersOld: boolean;
 }
 
@@ -105,7 +105,7 @@ export interface Expire extends InKeyspace {
   readonly expiry: Exclude<Expiry, "keep">;
   readonly expiryMs: number;
   readonly condition: DeadlineCondition;
-  /** Answer with the key's value. Only without a session. */
+  /** Answer with the key's value. */
   readonly answersOld: boolean;
 }
 

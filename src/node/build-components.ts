@@ -152,7 +152,7 @@ export async function buildComponents(
     systemMachine,
     buffer,
     stats: services.stats,
-    calls: services.calls,
+    calls: services.server.commandRunner,
     keyEvents: observeKeys(services),
     slotOfKeyspace: (keyspace) => keyspaces.slotOf(keyspace),
     leaderless,

@@ -14,9 +14,7 @@ import type { Env } from "../env/env.ts";
 import { isLoopback, parseAddress } from "../lib/address.ts";
 import { createPeers, type Peers } from "../peers/peers.ts";
 import { DEFAULT_SERVER_LIMITS } from "../server/limits.ts";
-import { RedisCallRunner } from "../server/redis/call-runner.ts";
-import { NAMED_COMMANDS } from "../server/redis/command-table.ts";
-import { Subscriptions } from "../server/redis/pubsub/subscriptions.ts";
+import { NAMED_COMMANDS } from "../server/redis/commands/command-table.ts";
 import { createServer, type Server } from "../server/server.ts";
 import { addressOf, DEFAULT_LIMITS, type NodeConfig, type WaitingLimits } from "../settings/config.ts";
 import { DEFAULT_TIMING_OPTIONS, type NodeTimings, timingsOf } from "../settings/timings.ts";
@@ -42,7 +40,6 @@ export class Services {
   readonly access: AccessControl;
   readonly enforcement: Enforcement;
   readonly audit: AuditLog;
-  readonly calls: RedisCallRunner;
   readonly runId: string;
   readonly startedMs: number;
   readonly startedAtMs: number;
@@ -141,16 +138,7 @@ export class Services {
       nameOf,
       tokens: () => this.components?.membership.facts.tokens ?? [],
     });
-    const subscriptions = new Subscriptions();
-    this.calls = new RedisCallRunner({
-      clock: env.clock,
-      access: this.access,
-      info,
-      limits: serverLimits,
-      subscriptions,
-    });
     this.server = createServer({
-      subscriptions,
       env,
       access: this.access,
       handler: this.access.forClients(handler),

@@ -2,6 +2,7 @@
 
 import { parseInt64 } from "../data/integer.ts";
 import { fromUtf8 } from "../lib/bytes.ts";
+import { CommandError, NOT_AN_INTEGER } from "./errors.ts";
 
 /** The command's name first. Views of received bytes: nothing may write to them. */
 export type Arguments = readonly Uint8Array[];
@@ -38,4 +39,11 @@ export function shownText(bytes: Uint8Array, length = 128): string {
 export function parseCount(bytes: Uint8Array): number | undefined {
   const value = parseInt64(bytes);
   return value === undefined ? undefined : Number(value);
+}
+
+/** Throws `CommandError` if an argument is not an integer. */
+export function integer(argument: Uint8Array): number {
+  const value = parseCount(argument);
+  if (value === undefined) throw new CommandError(NOT_AN_INTEGER);
+  return value;
 }

@@ -1,21 +1,19 @@
 /**
- * How a Redis command is declared. One row has all that the server knows of a command: it checks and orders commands by it, and
- * answers COMMAND from it. To add a command, add a row to its family's list in `commands/`, and its replies to
- * `test/support/server/redis-cases.ts`. It also needs a sample in `test/generated/command-samples.ts`.
+ * How a Redis command is declared. The server checks, orders and documents a command by its row. A command has one of three forms: it
+ * executes on a transaction (`execute`), translates to native requests (`translate`), or serves the connection (`run`, which the server's
+ * rows add). `docs/adding-a-feature.md` explains how to add one.
  */
+
+import type { FeatureName } from "../../protocol/features.ts";
+import type { Transaction } from "../data/transaction.ts";
 import type { KeyUse } from "../security/permissions.ts";
-import type { CommandContext } from "../server/redis/context.ts";
-import type { Evaluate, LeaderCommand } from "../server/redis/key-access.ts";
-import {
-  type Arguments,
-  hasArity,
-  type KeyPositions,
-  lastKeyIn,
-  optionName,
-  parseCount,
-  shownText,
-} from "./arguments.ts";
-import { NOT_AN_INTEGER, wrongArity } from "./errors.ts";
+import { type Arguments, hasArity, type KeyPositions, optionName, shownText } from "./arguments.ts";
+import type { Environment } from "./environment.ts";
+import { wrongArity } from "./errors.ts";
+import type { KeySpec } from "./key-specs.ts";
+import { findKeys, isMovable, useOf } from "./key-specs.ts";
+import type { Reply } from "./reply.ts";
+import type { Translate } from "./translation.ts";
 
 /** A row of the command table. */
 export interface CommandRow {
@@ -53,22 +51,28 @@ export interface CommandRow {
   /** What stands behind the name, in the notation of `syntax.ts`: `key [EX seconds:integer]`. */
   readonly syntax?: string;
   readonly subcommands?: readonly CommandRow[];
-  /** Answers the command. May be left out if there are subcommands; then it is called without arguments only. */
-  readonly run?: RunCommand;
-  /**
-   * The second argument is the number of keys, which follow it. What the command does to them, as in `KeySpec`.
-   */
-  readonly countsKeys?: readonly string[];
-  /** Instead of `run`: the leader of the keys runs the command next to them, as one step. */
-  readonly evaluate?: Evaluate;
-  /** Is run at once inside of MULTI, where other commands wait for EXEC. */
+  /** Executes the command on the shard of its keys. */
+  readonly execute?: Execute;
+  /** Instead of `execute`, for a command that must work in leaderless keyspaces or across shards. */
+  readonly translate?: Translate;
+  /** Runs at once after MULTI, instead of being queued. */
   readonly runsInTransaction?: true;
-  /** It has no keys, and may be part of a transaction or a script nevertheless. */
-  readonly isCallable?: true;
+  /** MULTI refuses the command until the cluster has this feature, because an older leader could not execute it. */
+  readonly feature?: FeatureName;
+  /** For a command that MULTI can queue only with certain arguments. `database`: the name of the connection's keyspace. */
+  readonly allowsMulti?: (args: Arguments, database: string) => boolean;
 }
 
-/** Answers a command under `slot`, now or later, exactly once. The number of arguments was checked. */
-export type RunCommand = (context: CommandContext, args: Arguments, slot: number) => void | Promise<void>;
+/**
+ * Writes exactly one reply, or throws `CommandError` before its first write to the transaction. Arity, sizes and permissions were
+ * checked. The arguments are never reused, so the transaction may keep them.
+ */
+export type Execute = (
+  transaction: Transaction,
+  args: Arguments,
+  reply: Reply,
+  environment: Environment,
+) => void;
 
 export type CommandFlag =
   | "admin"
@@ -115,47 +119,6 @@ export const CATEGORIES = [
 ] as const;
 export type CommandCategory = (typeof CATEGORIES)[number];
 
-/** A range of keys among the arguments, and what the command does to them. */
-export interface KeySpec {
-  /** Index of the first key; the command's name has index 0. */
-  readonly first: number;
-  /** The last key, counted from the first; a negative number counts from the end, -1 is the last argument. */
-  readonly last: number;
-  readonly step: number;
-  /** Redis 7's words: `RO`, `RW`, `OW` or `RM`, then `access`, `update`, `insert` or `delete`. */
-  readonly flags: readonly string[];
-}
-
-/** What a user needs for the keys of a `KeySpec`. */
-export interface UsedKeys extends Pick<KeySpec, "first" | "last" | "step"> {
-  readonly use: KeyUse;
-}
-
-/** Redis looks at the second word of a key's flags: whether the client learns its value, and whether it changes it. */
-export function useOf(flags: readonly string[]): KeyUse {
-  const reads = flags.includes("access");
-  const writes = flags.includes("update") || flags.includes("insert") || flags.includes("delete");
-  if (reads && writes) return "both";
-  if (reads) return "read";
-  return writes ? "write" : "some";
-}
-
-function usedKeysOf({ keys = [] }: CommandRow): readonly UsedKeys[] {
-  return keys
-    .filter(({ flags }) => !flags.includes("not_key"))
-    .map(({ first, last, step, flags }) => ({ first, last, step, use: useOf(flags) }));
-}
-
-/** One key at `index`. */
-export function keyAt(index: number, ...flags: readonly string[]): KeySpec {
-  return { first: index, last: 0, step: 1, flags };
-}
-
-/** A key at every `step`th argument. */
-export function keysFrom(index: number, step: number, ...flags: readonly string[]): KeySpec {
-  return { first: index, last: -1, step, flags };
-}
-
 /**
  * What a command does to data, and so which earlier commands of its connection it waits for. Redis handles the commands of a
  * connection one by one, and clients rely on it: a GET after a SET of the same key returns the new value. Here several
@@ -168,75 +131,71 @@ export function keysFrom(index: number, step: number, ...flags: readonly string[
  */
 export type Access = "none" | "afterWrites" | "readKeys" | "writeKeys" | "updateKeys" | "readAll" | "barrier";
 
-/** A row, and what follows from it. */
-export interface Command extends KeyPositions, LeaderCommand {
+/** A row, and what follows from it. The key positions leave out movable keys; `keysIn` finds all. */
+export interface Command extends KeyPositions {
   readonly row: CommandRow;
   /** A subcommand's includes its container: `client|id`. */
   readonly name: string;
   readonly arity: number;
   readonly access: Access;
   readonly categories: readonly CommandCategory[];
-  readonly usedKeys: readonly UsedKeys[];
+  /** The permission that each key specification needs. */
+  readonly usedKeys: readonly { readonly spec: KeySpec; readonly use: KeyUse }[];
+  readonly hasSeveralKeys: boolean;
+  readonly isRead: boolean;
+  /** Includes scripts that may write. */
+  readonly isWrite: boolean;
+  /** Runs a script, which may use any key of its shard. */
+  readonly isScript: boolean;
+  /** Can execute on a transaction. */
+  readonly isTransactional: boolean;
+  /** Can be called by a script. */
+  readonly isScriptable: boolean;
+  readonly execute: Execute | undefined;
+  readonly translate: Translate | undefined;
   /** By name in upper case. */
-  readonly subcommands: ReadonlyMap<string, Command>;
-  readonly run: RunCommand;
+  readonly subcommands: ReadonlyMap<string, this>;
 }
 
-/** `container`: the name of the command that `row` is a subcommand of. */
-export function defineCommand(row: CommandRow, container?: string): Command {
-  const name = container === undefined ? row.name : `${container}|${row.name}`;
-  const subcommands = new Map(
-    row.subcommands?.map((sub) => [sub.name.toUpperCase(), defineCommand(sub, name)] as const),
-  );
-  const first = row.keys?.[0];
-  const last = row.keys?.at(-1);
-  const firstKey = first?.first ?? 0;
-  const lastKey = last === undefined ? 0 : last.last < 0 ? last.last : last.first + last.last;
-  const command: Command = {
+export function defineCommand(row: CommandRow, name: string): Omit<Command, "subcommands"> {
+  const { keys = [], flags, execute, translate } = row;
+  const fixed = keys.filter((spec) => !isMovable(spec));
+  const { first = 0, last = 0 } = fixed.at(-1) ?? {};
+  const isRead = flags.includes("readonly");
+  const isScript = row.group === "scripting" && keys.length > 0;
+  const isTransactional = execute !== undefined || translate !== undefined;
+  return {
     row,
     name,
     arity: row.arity,
-    firstKey,
-    lastKey,
-    keyStep: first?.step ?? 0,
-    access: accessOf(row, firstKey > 0),
-    isRead: row.flags.includes("readonly"),
+    firstKey: fixed[0]?.first ?? 0,
+    lastKey: Number(last) + (Number(last) < 0 ? 0 : first),
+    keyStep: fixed[0]?.step ?? 0,
+    access: keys.some(isMovable) ? "barrier" : accessOf(row, keys.length > 0),
     categories: categoriesOf(row),
-    usedKeys: usedKeysOf(row),
-    subcommands,
-    evaluate: row.evaluate,
-    run: subcommands.size > 0 ? dispatch(name, subcommands, row.run) : (row.run ?? callLeader),
+    usedKeys: keys
+      .filter((spec) => !spec.flags.includes("not_key"))
+      .map((spec) => ({ spec, use: useOf(spec) })),
+    hasSeveralKeys: keys.length > 1 || keys.some((spec) => spec.last !== 0),
+    isRead,
+    isWrite: flags.includes("write") || (isScript && !isRead),
+    isScript,
+    isTransactional,
+    isScriptable: isTransactional && !flags.includes("noscript"),
+    execute,
+    translate,
   };
-  return command;
-
-  function callLeader(context: CommandContext, args: Arguments, slot: number): void {
-    context.call(command, args, slot);
-  }
-}
-
-/** The keys of a command that counts them, or the error if their number is wrong. */
-export function countedKeys(args: Arguments): readonly Uint8Array[] | string {
-  const count = parseCount(args[2]!);
-  if (count === undefined) return NOT_AN_INTEGER;
-  if (count > args.length - 3) return "ERR Number of keys can't be greater than number of args";
-  return count < 0 ? "ERR Number of keys can't be negative" : args.slice(3, 3 + count);
 }
 
 /** All keys among the arguments. */
-export function keysIn(command: Command, args: Arguments): readonly Uint8Array[] {
-  if (command.row.countsKeys !== undefined) {
-    const keys = countedKeys(args);
-    return typeof keys === "string" ? [] : keys;
-  }
-  if (command.firstKey === 0) return [];
+export function keysIn({ row }: Command, args: Arguments): readonly Uint8Array[] {
   const keys: Uint8Array[] = [];
-  const last = lastKeyIn(args, command);
-  for (let i = command.firstKey; i <= last; i += command.keyStep) keys.push(args[i]!);
+  for (const spec of row.keys ?? []) findKeys(spec, args, keys);
   return keys;
 }
 
 /** The subcommand that `args` are valid for, or else the command itself. */
-export function commandIn(command: Command, args: Arguments): Command {
+export function commandIn<Found extends Command>(command: Found, args: Arguments): Found {
   if (command.subcommands.size === 0 || args.length === 1) return command;
   const subcommand = command.subcommands.get(optionName(args[1]!));
   return subcommand !== undefined && hasArity(args, subcommand.arity) ? subcommand : command;
@@ -261,21 +220,6 @@ function categoriesOf({ flags, categories }: CommandRow): readonly CommandCatego
   return CATEGORIES.filter((category) => all.has(category));
 }
 
-/** Runs the subcommand that the first argument names. `runAlone` answers the command without arguments. */
-function dispatch(
-  name: string,
-  subcommands: ReadonlyMap<string, Command>,
-  runAlone: RunCommand | undefined,
-): RunCommand {
-  return (context, args, slot) => {
-    if (args.length === 1) return runAlone?.(context, args, slot);
-    const error = subcommandError({ name, subcommands }, args);
-    if (error !== undefined) context.error(slot, error);
-    else if (isHelp(args)) writeHelp(context, slot, name, subcommands);
-    else return subcommands.get(optionName(args[1]!))!.run(context, args, slot);
-  };
-}
-
 const isHelp = (args: Arguments): boolean => args.length === 2 && optionName(args[1]!) === "HELP";
 
 /** The error for a subcommand that does not exist, or has a wrong number of arguments. */
@@ -291,20 +235,4 @@ export function subcommandError(
   return isHelp(args)
     ? undefined
     : `ERR unknown subcommand '${shownText(args[1]!)}'. Try ${name.toUpperCase()} HELP.`;
-}
-
-function writeHelp(
-  context: CommandContext,
-  slot: number,
-  name: string,
-  subcommands: ReadonlyMap<string, Command>,
-): void {
-  const writer = context.begin(slot);
-  writer.arrayHeader(1 + subcommands.size * 2);
-  writer.simple(`${name.toUpperCase()} <subcommand> [<arg> [value] [opt] ...]. Subcommands are:`);
-  for (const [subcommand, { row }] of subcommands) {
-    writer.simple(subcommand);
-    writer.simple(`    ${row.summary}`);
-  }
-  context.end(slot);
 }

@@ -15,6 +15,11 @@
 import { ERRORS, type ErrorName } from "../../protocol/errors.ts";
 import type { ClientResponse } from "../../protocol/messages.ts";
 
+/** Fails one command. The message is the error reply, and begins with its code. */
+export class CommandError extends Error {
+  override readonly name = "CommandError";
+}
+
 const CODES: Partial<Record<ErrorName, string>> = {
   NOT_LEADER: "CLUSTERDOWN",
   UNAVAILABLE: "CLUSTERDOWN",
@@ -38,7 +43,7 @@ const OVERFLOW = "ERR increment or decrement would overflow";
 
 /** The error line, without its `-`, for a response that is an error, or of a kind that the command did not expect. */
 export function errorText(response: ClientResponse): string {
-  if (response.kind !== "error") return `ERR the node answered with an unexpected ${response.kind}`;
+  if (response.kind !== "error") return `ERR the node responded with an unexpected ${response.kind}`;
   const { error, message } = response;
   if (error === "NOT_AN_INTEGER") return message.includes("overflow") ? OVERFLOW : NOT_AN_INTEGER;
   if (error === "CROSS_SHARD") return OTHER_SHARD;

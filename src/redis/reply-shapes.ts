@@ -1,8 +1,8 @@
 /** How the response to one request becomes the reply of its command. */
 import type { ClientResponse } from "../../protocol/messages.ts";
-import type { RespWriter } from "../../protocol/resp.ts";
 import { unreachable } from "../lib/assert.ts";
 import { errorText } from "./errors.ts";
+import type { Reply } from "./reply.ts";
 
 /** The shape of a reply. A connection keeps one per request in flight, so they are numbers. */
 export const SHAPE = {
@@ -21,51 +21,45 @@ export const SHAPE = {
   oldValue: 6,
   /** integer in milliseconds → seconds, rounded; negative numbers as they are. */
   seconds: 7,
-  /** value → the reply itself, as the leader of a shard has written it. */
-  reply: 8,
 } as const;
 export type Shape = (typeof SHAPE)[keyof typeof SHAPE];
 
 /** Writes `response` in `shape`. An error, or a response of another kind than `shape` takes, is written as an error. */
-export function writeResponse(writer: RespWriter, shape: Shape, response: ClientResponse): void {
+export function writeResponse(reply: Reply, shape: Shape, response: ClientResponse): void {
   switch (shape) {
     case SHAPE.okOrNull:
       if (response.kind !== "boolean") break;
-      if (response.value) writer.simple("OK");
-      else writer.nullBulk();
+      if (response.value) reply.simple("OK");
+      else reply.nullBulk();
       return;
     case SHAPE.value:
     case SHAPE.oldValue:
       if (response.kind !== "value") break;
-      if (response.value === undefined) writer.nullBulk();
-      else writer.bulk(response.value);
+      if (response.value === undefined) reply.nullBulk();
+      else reply.bulk(response.value);
       return;
     case SHAPE.flag:
       if (response.kind !== "boolean") break;
-      writer.integer(response.value ? 1 : 0);
+      reply.integer(response.value ? 1 : 0);
       return;
     case SHAPE.integer:
       if (response.kind !== "integer") break;
-      writer.integer(response.value);
+      reply.integer(response.value);
       return;
     case SHAPE.seconds:
       if (response.kind !== "integer") break;
-      writer.integer(response.value < 0n ? response.value : (response.value + 500n) / 1000n);
+      reply.integer(response.value < 0n ? response.value : (response.value + 500n) / 1000n);
       return;
     case SHAPE.length:
       if (response.kind !== "value") break;
-      writer.integer(response.value?.length ?? 0);
-      return;
-    case SHAPE.reply:
-      if (response.kind !== "value" || response.value === undefined) break;
-      writer.raw(response.value);
+      reply.integer(response.value?.length ?? 0);
       return;
     case SHAPE.type:
       if (response.kind !== "boolean") break;
-      writer.simple(response.value ? "string" : "none");
+      reply.simple(response.value ? "string" : "none");
       return;
     default:
       unreachable(shape, "cannot write a response");
   }
-  writer.error(errorText(response));
+  reply.error(errorText(response));
 }

@@ -7,6 +7,7 @@ import { ByteWriter } from "../../protocol/cbor.ts";
 import type { QueueStatus, RedisClients } from "../../protocol/messages.ts";
 import type { ReplySink, RequestHandler } from "../../protocol/request-handler.ts";
 import { encodeResponse } from "../../protocol/response-codec.ts";
+import type { CommandRunner } from "../data/command-runner.ts";
 import type { Connection, ConnectionHandler, Env, Listener, Timer } from "../env/env.ts";
 import { utf8 } from "../lib/bytes.ts";
 import type { Access } from "./access.ts";
@@ -18,8 +19,8 @@ import type { NodeInfo } from "./node-info.ts";
 import type { RedirectMode } from "./redis/cluster/cluster-map.ts";
 import { answerOtherNode, concernsSubscriptions } from "./redis/cluster/other-nodes.ts";
 import type { RedisPreset } from "./redis/connection/redis-preset.ts";
+import type { CommandTimes } from "./redis/diagnostics/command-times.ts";
 import type { KeyNotifications } from "./redis/pubsub/key-notifications.ts";
-import type { Subscriptions } from "./redis/pubsub/subscriptions.ts";
 import { RedisServer } from "./redis/redis.ts";
 import type { ServerConnection } from "./server-connection.ts";
 import { TopologyFeed } from "./topology-feed.ts";
@@ -37,6 +38,10 @@ export interface Server {
   sweep(): void;
   /** To be told what happens to the keys that this node leads. */
   readonly keyNotifications: KeyNotifications;
+  /** Executes Redis commands for the shards of this node. */
+  readonly commandRunner: CommandRunner;
+  /** The counters behind INFO commandstats. */
+  readonly commandCounts: CommandTimes["counts"];
   /** How full the server's queues are: unfinished requests and unread replies. */
   readonly queues: readonly QueueStatus[];
   /**
@@ -55,8 +60,6 @@ export interface ServerParts {
   readonly limits: ServerLimits;
   /** How Redis commands reach the node that leads their keys; `forward` without it. */
   readonly redirect?: RedirectMode;
-  /** Those of the Redis clients. The node passes them if others need them too. */
-  readonly subscriptions?: Subscriptions;
   /** Whether to refuse connections without TLS. When this becomes true, the next sweep closes the open ones. */
   readonly requiresTls?: () => boolean;
 }
@@ -138,6 +141,14 @@ class PortServer implements Server, ConnectionHandler, ProtocolAcceptor {
         max: limits.replyBytesMax,
       },
     ];
+  }
+
+  get commandRunner(): CommandRunner {
+    return this.#redis.commandRunner;
+  }
+
+  get commandCounts(): CommandTimes["counts"] {
+    return this.#redis.times.counts;
   }
 
   get keyNotifications(): KeyNotifications {

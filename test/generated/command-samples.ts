@@ -4,10 +4,10 @@
  */
 import { slotOf } from "../../protocol/slots.ts";
 import { utf8 } from "../../src/lib/bytes.ts";
-import type { Command } from "../../src/redis/command.ts";
 import { dumpOf } from "../../src/redis/rdb/dump-format.ts";
 import type { KeyUse } from "../../src/security/permissions.ts";
-import { COMMANDS } from "../../src/server/redis/command-table.ts";
+import { COMMANDS } from "../../src/server/redis/commands/command-table.ts";
+import type { Command } from "../../src/server/redis/commands/server-command.ts";
 
 export interface CommandSample {
   readonly command: Command;

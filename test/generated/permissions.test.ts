@@ -179,7 +179,10 @@ describe("Redis commands", () => {
   test.each(COMMAND_SAMPLES.map((sample) => [sample.text, sample] as const))("%s", async (_text, sample) => {
     await limitByCommand(sample.command.name);
     if (sample.command.name.startsWith("eval")) await fixture.admin.call("ACL", "SETUSER", "only", "+get");
-    for (const keyspace of usesData(sample) && sample.command.row.run !== undefined ? KEYSPACES : ["1"])
+    for (const keyspace of usesData(sample) &&
+    (sample.command.execute === undefined || sample.command.row.run !== undefined || sample.command.isScript)
+      ? KEYSPACES
+      : ["1"])
       await check(sample, "alone", keyspace);
     await fixture.admin.call("ACL", "SETUSER", "only", "+multi", "+exec", "+eval");
     await check(sample, "multi", "1");

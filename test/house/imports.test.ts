@@ -42,7 +42,7 @@ const ONLY: Readonly<Record<string, readonly string[]>> = {
   "src/cli/": ["src/client/", PROTOCOL, LIB, ENV, "src/env/text-file.ts", "src/env/home-path.ts"],
   "src/client/": [PROTOCOL, LIB, ENV],
   "src/server/": ["src/redis/", "src/data/", "src/security/", PROTOCOL, LIB, ENV],
-  "src/redis/": ["src/server/", "src/data/", "src/security/", PROTOCOL, LIB, ENV],
+  "src/redis/": ["src/data/", "src/security/", PROTOCOL, LIB, ENV],
   "src/data/": [PROTOCOL, LIB],
   "src/security/": [PROTOCOL, LIB],
   "src/quorum/core/": ["src/data/deadlines.ts", PROTOCOL, LIB],

@@ -16,10 +16,10 @@ import { utf8 } from "../../src/lib/bytes.ts";
 import { seededRandom } from "../../src/lib/prng.ts";
 import { createNode, type FlotillaNode } from "../../src/node/node.ts";
 import { ScriptCache } from "../../src/redis/lua/script-cache.ts";
+import { Execution } from "../../src/redis/runner/execution.ts";
 import { Forwarder } from "../../src/routing/forwarder.ts";
-import { ScatterGather } from "../../src/server/redis/connection/scatter-gather.ts";
+import { ScatterGather } from "../../src/server/redis/commands/scatter-gather.ts";
 import { KeyCounts } from "../../src/server/redis/diagnostics/key-counts.ts";
-import { Outbox } from "../../src/server/redis/outbox.ts";
 import { failureResponse } from "../../src/server/request-failure.ts";
 import { memberAt } from "../../src/settings/config.ts";
 import { LogSyncError } from "../../src/shard/log/log-errors.ts";
@@ -81,7 +81,7 @@ function plantBug({ prototype }: { readonly prototype: object }, method: string,
 }
 
 test.each<[string, string[], Parameters<typeof plantBug>]>([
-  ["before the command starts", ["EVAL", "return 1", "0"], [ScriptCache, "find"]],
+  ["before the command starts", ["EVAL", "return 1", "0"], [ScriptCache, "add"]],
   ["in the middle of a reply", ["TIME"], [RespWriter, "arrayHeader", true]],
   ["in routing", ["SET", "a", "1"], [Forwarder, "execute"]],
   ["after a request was accepted", ["INCR", "n"], [Forwarder, "execute", true]],
@@ -111,7 +111,7 @@ test("a command that fails with requests in flight ends its connection after the
 
 test("an exception on the leader rolls a script back", async () => {
   using client = await RespClient.connect(port);
-  plantBug(Outbox, "publish");
+  plantBug(Execution, "publish");
   const script = [
     "EVAL",
     "local n = redis.call('incr', KEYS[1]) redis.call('publish', 'c', n) return n",

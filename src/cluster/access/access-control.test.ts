@@ -3,7 +3,7 @@ import { MemoryLog } from "../../../test/support/server/memory-log.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import { sha256 } from "../../lib/sha256.ts";
 import { afterChange } from "../../security/user-facts.ts";
-import { NAMED_COMMANDS } from "../../server/redis/command-table.ts";
+import { NAMED_COMMANDS } from "../../server/redis/commands/command-table.ts";
 import { AccessControl, JOINING_USER } from "./access-control.ts";
 import { PasswordChecks } from "./password-checks.ts";
 

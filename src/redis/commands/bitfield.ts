@@ -1,12 +1,14 @@
-/** BITFIELD: integers of any width at any bit of a value. */
-import type { RespWriter } from "../../../protocol/resp.ts";
 import { parseInt64 } from "../../data/integer.ts";
+import type { Transaction } from "../../data/transaction.ts";
+import { NO_EVENT } from "../../data/transaction.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
-import { CommandError, checkLength, type KeyAccess } from "../../server/redis/key-access.ts";
 import { type Arguments, optionName } from "../arguments.ts";
-import { type CommandRow, keyAt } from "../command.ts";
-import { NOT_AN_INTEGER, SYNTAX_ERROR } from "../errors.ts";
+import type { CommandRow } from "../command.ts";
+import { CommandError, NOT_AN_INTEGER, SYNTAX_ERROR } from "../errors.ts";
+import { keyAt } from "../key-specs.ts";
+import type { Reply } from "../reply.ts";
 import { BAD_OFFSET, bitOffset } from "./bits.ts";
+import { checkLength, getString } from "./string-value.ts";
 
 export const BITFIELD_COMMANDS: readonly CommandRow[] = [
   {
@@ -22,7 +24,7 @@ export const BITFIELD_COMMANDS: readonly CommandRow[] = [
     summary: "Reads, sets and increments integers of any width within a value.",
     syntax:
       "key [(GET encoding offset:integer | ([OVERFLOW (WRAP | SAT | FAIL)] (SET encoding offset:integer value:integer | INCRBY encoding offset:integer increment:integer))) ...]",
-    evaluate: (keys, args, reply) => run(keys, stepsOf(args), args[1]!, reply),
+    execute: (transaction, args, reply) => run(transaction, stepsOf(args), args[1]!, reply),
   },
   {
     name: "bitfield_ro",
@@ -33,15 +35,18 @@ export const BITFIELD_COMMANDS: readonly CommandRow[] = [
     categories: ["bitmap"],
     summary: "Reads integers of any width within a value.",
     syntax: "key [(GET encoding offset:integer) +...]",
-    evaluate: (keys, args, reply) => {
+    execute: (transaction, args, reply) => {
       const steps = stepsOf(args);
       if (steps.some(({ name }) => name !== "GET")) {
         throw new CommandError("ERR BITFIELD_RO only supports the GET subcommand");
       }
-      run(keys, steps, args[1]!, reply);
+      run(transaction, steps, args[1]!, reply);
     },
   },
 ];
+
+/** The bytes that a command has written, by their offset. */
+type Changes = Map<number, number>;
 
 interface Step {
   readonly name: "GET" | "SET" | "INCRBY";
@@ -97,18 +102,18 @@ function offsetOf(argument: Uint8Array, bits: number): number {
   return offset;
 }
 
-function run(keys: KeyAccess, steps: readonly Step[], key: Uint8Array, reply: RespWriter): void {
-  const old = keys.get(key) ?? new Uint8Array(0);
+function run(transaction: Transaction, steps: readonly Step[], key: Uint8Array, reply: Reply): void {
+  const old = getString(transaction, key) ?? new Uint8Array(0);
   const writes = steps.filter(({ name }) => name !== "GET");
   let length = old.length;
   for (const { offset, bits } of writes) length = Math.max(length, Math.floor((offset + bits - 1) / 8) + 1);
   checkLength(length);
-  const value = new Uint8Array(length);
-  value.set(old);
-  let isChanged = length > old.length;
+  const changes: Changes = new Map();
+  // As in Redis, the value grows even if every write overflows.
+  if (length > old.length) changes.set(length - 1, 0);
   reply.arrayHeader(steps.length);
   for (const { name, isSigned, bits, offset, operand, overflow } of steps) {
-    const before = read(value, offset, bits, isSigned);
+    const before = read(old, changes, offset, bits, isSigned);
     if (name === "GET") {
       reply.integer(before);
       continue;
@@ -120,10 +125,25 @@ function run(keys: KeyAccess, steps: readonly Step[], key: Uint8Array, reply: Re
       continue;
     }
     reply.integer(name === "SET" ? before : after);
-    isChanged ||= after !== before;
-    write(value, offset, bits, after);
+    if (after !== before) write(old, changes, offset, bits, after);
   }
-  if (isChanged) keys.update(key, value);
+  applyChanges(transaction, key, changes);
+}
+
+/** Splices each run of adjacent bytes. The last run goes first, so that the value grows only once. */
+function applyChanges(transaction: Transaction, key: Uint8Array, changes: Changes): void {
+  const starts = [...changes.keys()].filter((at) => !changes.has(at - 1)).sort((a, b) => b - a);
+  for (const start of starts) {
+    const bytes: number[] = [];
+    for (let at = start; changes.has(at); at++) bytes.push(changes.get(at)!);
+    transaction.splice(
+      key,
+      start,
+      bytes.length,
+      Uint8Array.from(bytes),
+      start === starts[0] ? "setbit" : NO_EVENT,
+    );
+  }
 }
 
 /** `value` as it fits into the bits; `undefined`: it does not, and the overflow fails. */
@@ -136,22 +156,23 @@ function fitted(value: bigint, bits: number, isSigned: boolean, overflow: string
   return value > 0n ? 2n * half - 1n : 0n;
 }
 
-function read(value: Uint8Array, offset: number, bits: number, isSigned: boolean): bigint {
+function read(value: Uint8Array, changes: Changes, offset: number, bits: number, isSigned: boolean): bigint {
   const first = Math.floor(offset / 8);
   const last = Math.floor((offset + bits - 1) / 8);
   let found = 0n;
-  for (let at = first; at <= last; at++) found = (found << 8n) | BigInt(value[at] ?? 0);
+  for (let at = first; at <= last; at++) found = (found << 8n) | BigInt(changes.get(at) ?? value[at] ?? 0);
   found >>= BigInt((last + 1) * 8 - offset - bits);
   return isSigned ? BigInt.asIntN(bits, found) : BigInt.asUintN(bits, found);
 }
 
-function write(value: Uint8Array, offset: number, bits: number, integer: bigint): void {
+function write(value: Uint8Array, changes: Changes, offset: number, bits: number, integer: bigint): void {
   const unsigned = BigInt.asUintN(bits, integer);
   for (let i = 0; i < bits; i++) {
     const at = offset + i;
     const mask = 0x80 >> (at % 8);
     const isSet = ((unsigned >> BigInt(bits - 1 - i)) & 1n) === 1n;
     const byte = Math.floor(at / 8);
-    value[byte] = isSet ? value[byte]! | mask : value[byte]! & ~mask;
+    const old = changes.get(byte) ?? value[byte] ?? 0;
+    changes.set(byte, isSet ? old | mask : old & ~mask);
   }
 }

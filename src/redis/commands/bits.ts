@@ -1,11 +1,11 @@
-/** Commands on the bits of values. Bit 0 is the highest one of the first byte. They run on the leader of their keys. */
-import type { RespWriter } from "../../../protocol/resp.ts";
 import { parseInt64 } from "../../data/integer.ts";
-import { CommandError, checkLength, type KeyAccess } from "../../server/redis/key-access.ts";
-import { type Arguments, optionName } from "../arguments.ts";
-import { type CommandRow, keyAt, keysFrom } from "../command.ts";
-import { SYNTAX_ERROR } from "../errors.ts";
-import { integer } from "./substrings.ts";
+import type { Transaction } from "../../data/transaction.ts";
+import { type Arguments, integer, optionName } from "../arguments.ts";
+import type { CommandRow } from "../command.ts";
+import { CommandError, SYNTAX_ERROR } from "../errors.ts";
+import { keyAt, keysFrom } from "../key-specs.ts";
+import type { Reply } from "../reply.ts";
+import { checkLength, getString } from "./string-value.ts";
 
 export const BIT_COMMANDS: readonly CommandRow[] = [
   {
@@ -17,20 +17,18 @@ export const BIT_COMMANDS: readonly CommandRow[] = [
     categories: ["bitmap"],
     summary: "Sets or clears a bit, and returns the old one.",
     syntax: "key offset:integer value:integer",
-    evaluate: (keys, args, reply) => {
+    execute: (transaction, args, reply) => {
       const offset = bitOffset(args[2]!);
       const bit = parseInt64(args[3]!);
       if (bit !== 0n && bit !== 1n) throw new CommandError("ERR bit is not an integer or out of range");
       const at = Math.floor(offset / 8);
       checkLength(at + 1);
       const mask = 0x80 >> (offset % 8);
-      const old = keys.get(args[1]!) ?? NOTHING;
-      const wasSet = ((old[at] ?? 0) & mask) !== 0;
+      const old = getString(transaction, args[1]!) ?? NOTHING;
+      const byte = old[at] ?? 0;
+      const wasSet = (byte & mask) !== 0;
       if (at >= old.length || wasSet !== (bit === 1n)) {
-        const value = new Uint8Array(Math.max(old.length, at + 1));
-        value.set(old);
-        value[at] = bit === 1n ? value[at]! | mask : value[at]! & ~mask;
-        keys.update(args[1]!, value);
+        transaction.splice(args[1]!, at, 1, Uint8Array.of(bit === 1n ? byte | mask : byte & ~mask), "setbit");
       }
       reply.integer(wasSet ? 1 : 0);
     },
@@ -44,9 +42,9 @@ export const BIT_COMMANDS: readonly CommandRow[] = [
     categories: ["bitmap"],
     summary: "Returns a bit.",
     syntax: "key offset:integer",
-    evaluate: (keys, args, reply) => {
+    execute: (transaction, args, reply) => {
       const offset = bitOffset(args[2]!);
-      const byte = keys.get(args[1]!)?.[Math.floor(offset / 8)] ?? 0;
+      const byte = getString(transaction, args[1]!)?.[Math.floor(offset / 8)] ?? 0;
       reply.integer((byte >> (7 - (offset % 8))) & 1);
     },
   },
@@ -59,8 +57,8 @@ export const BIT_COMMANDS: readonly CommandRow[] = [
     categories: ["bitmap"],
     summary: "Counts the set bits of a value or a part of it.",
     syntax: "key [start:integer end:integer [BYTE | BIT]]",
-    evaluate: (keys, args, reply) => {
-      const value = keys.get(args[1]!);
+    execute: (transaction, args, reply) => {
+      const value = getString(transaction, args[1]!);
       reply.integer(value === undefined ? 0 : countBits(value, args));
     },
   },
@@ -73,10 +71,10 @@ export const BIT_COMMANDS: readonly CommandRow[] = [
     categories: ["bitmap"],
     summary: "Returns the position of the first bit that is set, or clear.",
     syntax: "key bit:integer [start:integer [end:integer [BYTE | BIT]]]",
-    evaluate: (keys, args, reply) => {
+    execute: (transaction, args, reply) => {
       const bit = integer(args[2]!);
       if (bit !== 0 && bit !== 1) throw new CommandError("ERR The bit argument must be 1 or 0.");
-      const value = keys.get(args[1]!);
+      const value = getString(transaction, args[1]!);
       // A missing value is an endless row of clear bits.
       reply.integer(value === undefined ? -bit : firstBit(value, bit, args));
     },
@@ -90,7 +88,7 @@ export const BIT_COMMANDS: readonly CommandRow[] = [
     categories: ["bitmap"],
     summary: "Stores AND, OR, XOR or NOT of values in a key, and returns the length of the result.",
     syntax: "operation destkey:key key ...",
-    evaluate: combine,
+    execute: combine,
   },
 ];
 
@@ -174,7 +172,7 @@ const OPERATIONS: Readonly<Record<string, (a: number, b: number) => number>> = {
   XOR: (a, b) => a ^ b,
 };
 
-function combine(keys: KeyAccess, args: Arguments, reply: RespWriter): void {
+function combine(transaction: Transaction, args: Arguments, reply: Reply): void {
   const name = optionName(args[1]!);
   const isNot = name === "NOT";
   const operation = OPERATIONS[name];
@@ -183,16 +181,16 @@ function combine(keys: KeyAccess, args: Arguments, reply: RespWriter): void {
     throw new CommandError("ERR BITOP NOT must be called with a single source key.");
   }
   const [first, ...others] = withoutRepeatedPairs(args.slice(3));
-  let result = new Uint8Array(keys.get(first!) ?? NOTHING);
+  let result = new Uint8Array(getString(transaction, first!) ?? NOTHING);
   if (isNot) for (let i = 0; i < result.length; i++) result[i] = ~result[i]!;
   for (const key of others) {
-    const source = keys.get(key) ?? NOTHING;
+    const source = getString(transaction, key) ?? NOTHING;
     if (source.length > result.length) result = new Uint8Array(result.buffer.transfer(source.length));
     for (let i = 0; i < source.length; i++) result[i] = operation!(result[i]!, source[i]!);
     if (name === "AND") result.fill(0, source.length);
   }
-  if (result.length > 0) keys.set(args[2]!, result);
-  else keys.delete(args[2]!);
+  if (result.length > 0) transaction.put(args[2]!, result, 0, "set");
+  else if (transaction.get(args[2]!) !== undefined) transaction.delete(args[2]!, "del");
   reply.integer(result.length);
 }
 

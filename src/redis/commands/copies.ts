@@ -1,30 +1,39 @@
-/** Commands that copy, rename, serialize or inspect keys. They run on the leader of their keys. */
-import type { RespWriter } from "../../../protocol/resp.ts";
+import { deadlineOf, hasExpired } from "../../data/deadlines.ts";
 import { parseInt64 } from "../../data/integer.ts";
+import type { Transaction } from "../../data/transaction.ts";
 import { equalBytes } from "../../lib/bytes.ts";
-import type { CommandContext } from "../../server/redis/context.ts";
-import { copyToDatabase } from "../../server/redis/databases/database-copy.ts";
-import { CommandError, type KeyAccess, type LeaderCommand } from "../../server/redis/key-access.ts";
-import { type Arguments, optionName } from "../arguments.ts";
-import { type CommandRow, keyAt } from "../command.ts";
-import { NO_DATABASE, NOT_AN_INTEGER, notSupported, SAME_OBJECTS, SYNTAX_ERROR } from "../errors.ts";
+import { type Arguments, integer, optionName } from "../arguments.ts";
+import type { CommandRow } from "../command.ts";
+import type { Environment } from "../environment.ts";
+import { namesDatabase } from "../environment.ts";
+import {
+  CommandError,
+  NO_DATABASE,
+  NOT_AN_INTEGER,
+  notSupported,
+  SAME_OBJECTS,
+  SYNTAX_ERROR,
+} from "../errors.ts";
+import { keyAt } from "../key-specs.ts";
 import { dumpOf, valueOfDump } from "../rdb/dump-format.ts";
-import { integer } from "./substrings.ts";
+import type { Reply } from "../reply.ts";
+import { getString } from "./string-value.ts";
+
+/** Copies within a database. The server extends this row to other databases. */
+export const COPY: CommandRow = {
+  name: "copy",
+  arity: -3,
+  flags: ["write", "denyoom"],
+  keys: [keyAt(1, "RO", "access"), keyAt(2, "OW", "update")],
+  alsoReads: true,
+  group: "generic",
+  categories: ["keyspace"],
+  summary: "Copies a key with its expiry.",
+  syntax: "source:key destination:key [DB destination-db:integer] [REPLACE]",
+  execute: copy,
+};
 
 export const COPY_COMMANDS: readonly CommandRow[] = [
-  {
-    name: "copy",
-    arity: -3,
-    flags: ["write", "denyoom"],
-    keys: [keyAt(1, "RO", "access"), keyAt(2, "OW", "update")],
-    alsoReads: true,
-    group: "generic",
-    categories: ["keyspace"],
-    summary: "Copies a key with its expiry.",
-    syntax: "source:key destination:key [DB destination-db:integer] [REPLACE]",
-    run: copy,
-    evaluate: copyOnLeader,
-  },
   {
     name: "rename",
     arity: 3,
@@ -34,8 +43,8 @@ export const COPY_COMMANDS: readonly CommandRow[] = [
     categories: ["keyspace"],
     summary: "Renames a key. It replaces a key that has the new name.",
     syntax: "key newkey:key",
-    evaluate: (keys, [, from, to], reply) => {
-      rename(keys, from!, to!, true);
+    execute: (transaction, [, from, to], reply) => {
+      rename(transaction, from!, to!, true);
       reply.simple("OK");
     },
   },
@@ -48,7 +57,8 @@ export const COPY_COMMANDS: readonly CommandRow[] = [
     categories: ["keyspace"],
     summary: "Renames a key if no key has the new name.",
     syntax: "key newkey:key",
-    evaluate: (keys, [, from, to], reply) => reply.integer(rename(keys, from!, to!, false) ? 1 : 0),
+    execute: (transaction, [, from, to], reply) =>
+      reply.integer(rename(transaction, from!, to!, false) ? 1 : 0),
   },
   {
     name: "dump",
@@ -60,8 +70,8 @@ export const COPY_COMMANDS: readonly CommandRow[] = [
     tips: ["nondeterministic_output"],
     summary: "Returns a value in Redis' format for RESTORE.",
     syntax: "key",
-    evaluate: (keys, args, reply) => {
-      const value = keys.get(args[1]!);
+    execute: (transaction, args, reply) => {
+      const value = getString(transaction, args[1]!);
       if (value === undefined) reply.nullBulk();
       else reply.bulk(dumpOf(value));
     },
@@ -76,7 +86,7 @@ export const COPY_COMMANDS: readonly CommandRow[] = [
     summary: "Creates a key from what DUMP returned.",
     syntax:
       "key ttl:integer serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds:integer] [FREQ frequency:integer]",
-    evaluate: restore,
+    execute: restore,
   },
   {
     name: "object",
@@ -110,12 +120,10 @@ function isShared(value: Uint8Array): boolean {
   return integer !== undefined && integer >= 0n && integer < 10_000n;
 }
 
-const COPY: LeaderCommand = { firstKey: 1, isRead: false, evaluate: copyOnLeader };
-
 function objectCommand(
   name: string,
   summary: string,
-  write: (reply: RespWriter, value: Uint8Array) => void,
+  write: (reply: Reply, value: Uint8Array) => void,
 ): CommandRow {
   return {
     name,
@@ -127,21 +135,21 @@ function objectCommand(
     tips: ["nondeterministic_output"],
     summary,
     syntax: "key",
-    evaluate: (keys, args, reply) => {
-      const value = keys.get(args[2]!);
+    execute: (transaction, args, reply) => {
+      const value = getString(transaction, args[2]!);
       if (value === undefined) reply.nullBulk();
       else write(reply, value);
     },
   };
 }
 
-interface CopyOptions {
+export interface CopyOptions {
   readonly replaces: boolean;
   /** `undefined`: the same one. */
   readonly database: Uint8Array | undefined;
 }
 
-function copyOptionsOf(args: Arguments): CopyOptions {
+export function copyOptionsOf(args: Arguments): CopyOptions {
   let replaces = false;
   let database: Uint8Array | undefined;
   for (let i = 3; i < args.length; i++) {
@@ -157,50 +165,32 @@ function copyOptionsOf(args: Arguments): CopyOptions {
   return { replaces, database };
 }
 
-/** The leader copies within its shard. A key for another database is copied by the node of the client. */
-function copy(context: CommandContext, args: Arguments, slot: number): void {
-  let options: CopyOptions;
-  try {
-    options = copyOptionsOf(args);
-  } catch (error) {
-    if (!(error instanceof CommandError)) throw error;
-    context.error(slot, error.message);
-    return;
-  }
-  const { replaces, database } = options;
-  if (database === undefined) context.call(COPY, args, slot);
-  else copyToDatabase(context, slot, { from: args[1]!, to: args[2]!, database, replaces });
-}
-
-function copyOnLeader(keys: KeyAccess, args: Arguments, reply: RespWriter): void {
+function copy(transaction: Transaction, args: Arguments, reply: Reply, environment: Environment): void {
   const { replaces, database } = copyOptionsOf(args);
-  if (database !== undefined) {
+  if (database !== undefined && !namesDatabase(database, environment.database)) {
     throw new CommandError(notSupported("COPY to another database in a transaction or script"));
   }
   const [, from, to] = args as [Uint8Array, Uint8Array, Uint8Array];
   if (equalBytes(from, to)) throw new CommandError(SAME_OBJECTS);
-  const isCopied = keys.exists(from) && (replaces || !keys.exists(to));
-  if (isCopied) {
-    const expiresAt = keys.expiryOf(from);
-    keys.setUntil(to, new Uint8Array(keys.get(from)!), expiresAt);
-  }
-  reply.integer(isCopied ? 1 : 0);
+  const source = replaces || transaction.get(to) === undefined ? transaction.get(from) : undefined;
+  if (source !== undefined) transaction.put(to, new Uint8Array(source.value), source.expiresAt, "copy_to");
+  reply.integer(source === undefined ? 0 : 1);
 }
 
-/** `false`: there is a key with the new name, which may not be replaced. */
-function rename(keys: KeyAccess, from: Uint8Array, to: Uint8Array, replaces: boolean): boolean {
-  if (!keys.exists(from)) throw new CommandError("ERR no such key");
-  // A key of this name exists: it is the same one.
-  if (equalBytes(from, to)) return false;
-  if (!replaces && keys.exists(to)) return false;
-  const expiresAt = keys.expiryOf(from);
-  const value = new Uint8Array(keys.get(from)!);
-  keys.delete(from);
-  keys.setUntil(to, value, expiresAt);
+/** Returns whether the key was renamed. */
+function rename(transaction: Transaction, from: Uint8Array, to: Uint8Array, replaces: boolean): boolean {
+  const isTaken = transaction.get(to) !== undefined;
+  const source = transaction.get(from);
+  if (source === undefined) throw new CommandError("ERR no such key");
+  if (equalBytes(from, to) || (isTaken && !replaces)) return false;
+  const { expiresAt } = source;
+  const value = new Uint8Array(source.value);
+  transaction.delete(from, "rename_from");
+  transaction.put(to, value, expiresAt, "rename_to");
   return true;
 }
 
-function restore(keys: KeyAccess, args: Arguments, reply: RespWriter): void {
+function restore(transaction: Transaction, args: Arguments, reply: Reply): void {
   let replaces = false;
   let isAbsolute = false;
   let evictionOption: string | undefined;
@@ -220,11 +210,15 @@ function restore(keys: KeyAccess, args: Arguments, reply: RespWriter): void {
     } else throw new CommandError(SYNTAX_ERROR);
   }
   const key = args[1]!;
-  if (!replaces && keys.exists(key)) throw new CommandError("BUSYKEY Target key name already exists.");
+  if (!replaces && transaction.get(key) !== undefined)
+    throw new CommandError("BUSYKEY Target key name already exists.");
   const ttl = integer(args[2]!);
   if (ttl < 0) throw new CommandError("ERR Invalid TTL value, must be >= 0");
   const value = valueOfDump(args[3]!);
   if (typeof value === "string") throw new CommandError(value);
-  keys.setUntil(key, value, ttl === 0 ? -1 : isAbsolute ? ttl : keys.wallMs + ttl);
+  const { nowMs, wallMs } = transaction;
+  const deadline = ttl === 0 ? 0 : deadlineOf(isAbsolute ? "at" : "after", ttl, nowMs, wallMs);
+  if (!hasExpired(deadline, nowMs)) transaction.put(key, value, deadline, "restore");
+  else if (transaction.get(key) !== undefined) transaction.delete(key, "del");
   reply.simple("OK");
 }

@@ -1,11 +1,12 @@
 /** Commands on the expiry of keys. */
 import { ANY_DEADLINE, type DeadlineCondition, NO_SESSION } from "../../../protocol/messages.ts";
-import { ScatterGather } from "../../server/redis/connection/scatter-gather.ts";
-import type { CommandContext } from "../../server/redis/context.ts";
 import { type Arguments, optionName, shownText } from "../arguments.ts";
-import { type CommandRow, keyAt } from "../command.ts";
-import { SYNTAX_ERROR } from "../errors.ts";
+import type { CommandRow } from "../command.ts";
+import { CommandError, SYNTAX_ERROR } from "../errors.ts";
+import { keyAt } from "../key-specs.ts";
 import { SHAPE, type Shape } from "../reply-shapes.ts";
+import type { Scope, Translation } from "../translation.ts";
+import { fanOut } from "../translation.ts";
 import { CLEAR, EXPIRED, type ExpiryChange, isUnit, parseTime, type Unit } from "./expiry-options.ts";
 
 export const EXPIRY_COMMANDS: readonly CommandRow[] = [
@@ -61,7 +62,7 @@ export const EXPIRY_COMMANDS: readonly CommandRow[] = [
     categories: ["keyspace"],
     summary: "Removes the expiry of a key.",
     syntax: "key",
-    run: (context, args, slot) => changeExpiry(context, args, slot, CLEAR, ANY_EXPIRY, SHAPE.flag),
+    translate: (args) => changeExpiry(args, CLEAR, ANY_EXPIRY, SHAPE.flag),
   },
   {
     name: "setex",
@@ -72,7 +73,7 @@ export const EXPIRY_COMMANDS: readonly CommandRow[] = [
     categories: ["string"],
     summary: "Sets the value of a key that expires after a number of seconds.",
     syntax: "key seconds:integer value",
-    run: (context, args, slot) => setWithExpiry(context, args, slot, "setex", "EX"),
+    translate: (args, scope) => setWithExpiry(args, scope, "setex", "EX"),
   },
   {
     name: "psetex",
@@ -83,7 +84,7 @@ export const EXPIRY_COMMANDS: readonly CommandRow[] = [
     categories: ["string"],
     summary: "Sets the value of a key that expires after a number of milliseconds.",
     syntax: "key milliseconds:integer value",
-    run: (context, args, slot) => setWithExpiry(context, args, slot, "psetex", "PX"),
+    translate: (args, scope) => setWithExpiry(args, scope, "psetex", "PX"),
   },
   {
     name: "getex",
@@ -97,7 +98,7 @@ export const EXPIRY_COMMANDS: readonly CommandRow[] = [
     syntax:
       "key [EX seconds:integer | PX milliseconds:integer | EXAT unix-time-seconds:unix-time | " +
       "PXAT unix-time-milliseconds:unix-time | PERSIST]",
-    run: getAndExpire,
+    translate: getAndExpire,
   },
   {
     name: "getdel",
@@ -108,7 +109,7 @@ export const EXPIRY_COMMANDS: readonly CommandRow[] = [
     categories: ["string"],
     summary: "Returns the value of a key, and deletes the key.",
     syntax: "key",
-    run: (context, args, slot) => changeExpiry(context, args, slot, EXPIRED, ANY_DEADLINE, SHAPE.oldValue),
+    translate: (args) => changeExpiry(args, EXPIRED, ANY_DEADLINE, SHAPE.oldValue),
   },
 ];
 
@@ -122,7 +123,7 @@ function expireCommand(name: string, unit: Unit, timeSyntax: string, summary: st
     categories: ["keyspace"],
     summary,
     syntax: `key ${timeSyntax} [NX | XX | GT | LT]`,
-    run: (context, args, slot) => expire(context, args, slot, name, unit),
+    translate: (args, scope) => expire(args, scope, name, unit),
   };
 }
 
@@ -137,40 +138,36 @@ function ttlCommand(name: string, form: "left" | "at", shape: Shape, summary: st
     tips: form === "left" ? ["nondeterministic_output"] : [],
     summary,
     syntax: "key",
-    run: (context, args, slot) =>
-      context.request({ kind: "ttl", key: args[1]!, form, consistency: "linearizable" }, slot, shape),
+    translate: (args) => ({
+      request: { kind: "ttl", key: args[1]!, form, consistency: "linearizable" },
+      shape,
+    }),
   };
 }
 
-function expire(context: CommandContext, args: Arguments, slot: number, name: string, unit: Unit): void {
+function expire(args: Arguments, scope: Scope, name: string, unit: Unit): Translation {
   const condition = parseCondition(args);
-  if (typeof condition === "string") {
-    context.error(slot, condition);
-    return;
-  }
-  const time = parseTime(unit, args[2]!, "any", name, context.server.clock.wallMs());
-  if ("error" in time) context.error(slot, time.error);
-  else changeExpiry(context, args, slot, time, condition, SHAPE.flag);
+  if (typeof condition === "string") throw new CommandError(condition);
+  const time = parseTime(unit, args[2]!, "any", name, scope.node.clock.wallMs());
+  if ("error" in time) throw new CommandError(time.error);
+  return changeExpiry(args, time, condition, SHAPE.flag);
 }
 
-/** Changes the expiry of the key `args[1]`. Shape `oldValue` returns its value, any other whether the expiry changed. */
 /** Only a key that expires. Any other is not changed, which WATCH would notice. */
 const ANY_EXPIRY: DeadlineCondition = { ...ANY_DEADLINE, ifSome: true };
 
+/** Changes the expiry of the key `args[1]`. Shape `oldValue` returns its value, any other whether the expiry changed. */
 function changeExpiry(
-  context: CommandContext,
   args: Arguments,
-  slot: number,
   { expiry, expiryMs }: ExpiryChange<"clear" | "after" | "at">,
   condition: DeadlineCondition,
   shape: Shape,
-): void {
+): Translation {
   const answersOld = shape === SHAPE.oldValue;
-  context.request(
-    { kind: "expire", stamp: NO_SESSION, key: args[1]!, expiry, expiryMs, condition, answersOld },
-    slot,
+  return {
+    request: { kind: "expire", stamp: NO_SESSION, key: args[1]!, expiry, expiryMs, condition, answersOld },
     shape,
-  );
+  };
 }
 
 /** Reads the options of `EXPIRE key time`, or returns the error. */
@@ -194,20 +191,11 @@ function parseCondition(args: Arguments): DeadlineCondition | string {
   return { ifNone, ifSome, ifLater, ifEarlier };
 }
 
-function setWithExpiry(
-  context: CommandContext,
-  args: Arguments,
-  slot: number,
-  name: string,
-  unit: Unit,
-): void {
-  const time = parseTime(unit, args[2]!, "positive", name, context.server.clock.wallMs());
-  if ("error" in time) {
-    context.error(slot, time.error);
-    return;
-  }
-  context.request(
-    {
+function setWithExpiry(args: Arguments, scope: Scope, name: string, unit: Unit): Translation {
+  const time = parseTime(unit, args[2]!, "positive", name, scope.node.clock.wallMs());
+  if ("error" in time) throw new CommandError(time.error);
+  return {
+    request: {
       kind: "putWith",
       stamp: NO_SESSION,
       key: args[1]!,
@@ -217,50 +205,41 @@ function setWithExpiry(
       expiryMs: time.expiryMs,
       answersOld: false,
     },
-    slot,
-    SHAPE.okOrNull,
-  );
+    shape: SHAPE.okOrNull,
+  };
 }
 
-function getAndExpire(context: CommandContext, args: Arguments, slot: number): void {
+function getAndExpire(args: Arguments, scope: Scope): Translation {
   let unit: Unit | "PERSIST" | undefined;
   let time: Uint8Array | undefined;
   for (let i = 2; i < args.length; i++) {
     const option = optionName(args[i]!);
     const isSecond = unit !== undefined && unit !== option;
-    if (isSecond || !(option === "PERSIST" || (isUnit(option) && i + 1 < args.length))) {
-      context.error(slot, SYNTAX_ERROR);
-      return;
-    }
+    if (isSecond || !(option === "PERSIST" || (isUnit(option) && i + 1 < args.length)))
+      throw new CommandError(SYNTAX_ERROR);
     unit = option;
     if (option !== "PERSIST") time = args[++i]!;
   }
   if (unit === undefined) {
-    context.request({ kind: "get", key: args[1]!, consistency: "linearizable" }, slot, SHAPE.value);
-    return;
+    return { request: { kind: "get", key: args[1]!, consistency: "linearizable" }, shape: SHAPE.value };
   }
   const change =
-    unit === "PERSIST" ? CLEAR : parseTime(unit, time!, "positive", "getex", context.server.clock.wallMs());
-  if ("error" in change) failIfPresent(context, args, slot, change.error);
-  else {
-    const condition = unit === "PERSIST" ? ANY_EXPIRY : ANY_DEADLINE;
-    changeExpiry(context, args, slot, change, condition, SHAPE.oldValue);
-  }
+    unit === "PERSIST" ? CLEAR : parseTime(unit, time!, "positive", "getex", scope.node.clock.wallMs());
+  if ("error" in change) return failIfPresent(args, change.error);
+  const condition = unit === "PERSIST" ? ANY_EXPIRY : ANY_DEADLINE;
+  return changeExpiry(args, change, condition, SHAPE.oldValue);
 }
 
 /** Redis checks the time of GETEX only if the key exists. */
-function failIfPresent(context: CommandContext, args: Arguments, slot: number, error: string): void {
+function failIfPresent(args: Arguments, error: string): Translation {
   let isPresent = false;
-  new ScatterGather(context, slot, 1, {
-    request: () => ({ kind: "exists", key: args[1]!, consistency: "linearizable" }),
-    collect: (_index, response) => {
-      if (response.kind !== "boolean") return undefined;
-      isPresent = response.value;
+  return fanOut(
+    [args[1]!],
+    (key) => ({ kind: "exists", key, consistency: "linearizable" }),
+    (reply) => (isPresent ? reply.error(error) : reply.nullBulk()),
+    (_index, response) => {
+      isPresent = response.kind === "boolean" && response.value;
       return 0;
     },
-    reply: (writer) => {
-      if (isPresent) writer.error(error);
-      else writer.nullBulk();
-    },
-  });
+  );
 }

@@ -1,4 +1,4 @@
-import { CommandError } from "../../server/redis/key-access.ts";
+import { CommandError } from "../errors.ts";
 
 /** A part that both strings have. */
 interface Match {

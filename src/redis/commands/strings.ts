@@ -1,18 +1,15 @@
-/**
- * Commands on values. One on a single key sends one request, whose response is written in a shape: no closure, no promise. One
- * on many keys is not atomic, unless the keys share a slot (a hash tag).
- */
 import { BATCH_KEYS_MAX } from "../../../protocol/limits.ts";
 import { type KeyValue, NO_SESSION, type PutCondition } from "../../../protocol/messages.ts";
-import { shardOfSlot, slotOf } from "../../../protocol/slots.ts";
+import { slotOf } from "../../../protocol/slots.ts";
 import { parseInt64 } from "../../data/integer.ts";
 import type { KeyUse } from "../../security/permissions.ts";
-import { ScatterGather } from "../../server/redis/connection/scatter-gather.ts";
-import type { CommandContext } from "../../server/redis/context.ts";
 import { type Arguments, optionName } from "../arguments.ts";
-import { type CommandRow, keyAt, keysFrom } from "../command.ts";
-import { NOT_AN_INTEGER, wrongArity } from "../errors.ts";
+import type { CommandRow } from "../command.ts";
+import { CommandError, NOT_AN_INTEGER, wrongArity } from "../errors.ts";
+import { keyAt, keysFrom } from "../key-specs.ts";
 import { SHAPE, type Shape } from "../reply-shapes.ts";
+import type { Scope, Translation } from "../translation.ts";
+import { fanOut, writeOk } from "../translation.ts";
 import { parseSetOptions } from "./set-options.ts";
 
 const SET_SYNTAX =
@@ -29,7 +26,7 @@ export const STRING_COMMANDS: readonly CommandRow[] = [
     categories: ["string"],
     summary: "Returns the value of a key.",
     syntax: "key",
-    run: get,
+    translate: get,
   },
   {
     name: "set",
@@ -42,7 +39,7 @@ export const STRING_COMMANDS: readonly CommandRow[] = [
     summary:
       "Sets the value of a key: with NX only if it does not exist, with XX only if it does; with EX, PX, EXAT or PXAT until a time.",
     syntax: SET_SYNTAX,
-    run: set,
+    translate: set,
   },
   {
     name: "put",
@@ -55,7 +52,7 @@ export const STRING_COMMANDS: readonly CommandRow[] = [
     categories: ["string"],
     summary: "The same as SET.",
     syntax: SET_SYNTAX,
-    run: set,
+    translate: set,
   },
   {
     name: "setnx",
@@ -66,7 +63,7 @@ export const STRING_COMMANDS: readonly CommandRow[] = [
     categories: ["string"],
     summary: "Sets the value of a key that does not exist.",
     syntax: "key value",
-    run: (context, args, slot) => put(context, args, slot, "ifAbsent", SHAPE.flag),
+    translate: (args) => put(args, "ifAbsent", SHAPE.flag),
   },
   {
     name: "getset",
@@ -77,7 +74,7 @@ export const STRING_COMMANDS: readonly CommandRow[] = [
     categories: ["string"],
     summary: "Sets the value of a key, and returns the old one.",
     syntax: "key value",
-    run: getAndSet,
+    translate: getAndSet,
   },
   {
     name: "mget",
@@ -89,7 +86,7 @@ export const STRING_COMMANDS: readonly CommandRow[] = [
     tips: ["request_policy:multi_shard"],
     summary: "Returns the values of keys. Each is read on its own.",
     syntax: "key ...",
-    run: getMany,
+    translate: getMany,
   },
   {
     name: "mset",
@@ -101,7 +98,7 @@ export const STRING_COMMANDS: readonly CommandRow[] = [
     tips: ["request_policy:multi_shard", "response_policy:all_succeeded"],
     summary: "Sets the values of keys. Only keys of the same shard are set atomically.",
     syntax: "(key value) ...",
-    run: setMany,
+    translate: setMany,
   },
   {
     name: "strlen",
@@ -112,8 +109,10 @@ export const STRING_COMMANDS: readonly CommandRow[] = [
     categories: ["string"],
     summary: "Returns the length of a value in bytes.",
     syntax: "key",
-    run: (context, args, slot) =>
-      context.request({ kind: "get", key: args[1]!, consistency: "linearizable" }, slot, SHAPE.length),
+    translate: (args) => ({
+      request: { kind: "get", key: args[1]!, consistency: "linearizable" },
+      shape: SHAPE.length,
+    }),
   },
   {
     name: "incr",
@@ -124,7 +123,7 @@ export const STRING_COMMANDS: readonly CommandRow[] = [
     categories: ["string"],
     summary: "Adds one to the integer in a key.",
     syntax: "key",
-    run: (context, args, slot) => add(context, args, slot, 1n),
+    translate: (args) => add(args, 1n),
   },
   {
     name: "decr",
@@ -135,7 +134,7 @@ export const STRING_COMMANDS: readonly CommandRow[] = [
     categories: ["string"],
     summary: "Subtracts one from the integer in a key.",
     syntax: "key",
-    run: (context, args, slot) => add(context, args, slot, -1n),
+    translate: (args) => add(args, -1n),
   },
   {
     name: "incrby",
@@ -146,7 +145,7 @@ export const STRING_COMMANDS: readonly CommandRow[] = [
     categories: ["string"],
     summary: "Adds a number to the integer in a key.",
     syntax: "key increment:integer",
-    run: (context, args, slot) => addArgument(context, args, slot, 1n),
+    translate: (args) => addArgument(args, 1n),
   },
   {
     name: "decrby",
@@ -157,7 +156,7 @@ export const STRING_COMMANDS: readonly CommandRow[] = [
     categories: ["string"],
     summary: "Subtracts a number from the integer in a key.",
     syntax: "key decrement:integer",
-    run: (context, args, slot) => addArgument(context, args, slot, -1n),
+    translate: (args) => addArgument(args, -1n),
   },
   {
     name: "cas",
@@ -169,7 +168,7 @@ export const STRING_COMMANDS: readonly CommandRow[] = [
     summary:
       "Sets the value of a key if it has the expected one; returns 1 if it did. For a missing key use SETNX.",
     syntax: "key expected value",
-    run: (context, args, slot) => compareAndSet(context, args, slot, args[3]!),
+    translate: (args) => compareAndSet(args, args[3]!),
   },
   {
     name: "cad",
@@ -180,7 +179,7 @@ export const STRING_COMMANDS: readonly CommandRow[] = [
     categories: ["string"],
     summary: "Deletes a key if it has the expected value; returns 1 if it did.",
     syntax: "key expected",
-    run: (context, args, slot) => compareAndSet(context, args, slot, undefined),
+    translate: (args) => compareAndSet(args, undefined),
   },
 ];
 
@@ -193,27 +192,22 @@ function useBySet(args: Arguments): KeyUse {
   return args.some((arg, i) => i > 2 && optionName(arg) === "GET") ? "both" : "write";
 }
 
-function get(context: CommandContext, args: Arguments, slot: number): void {
-  context.request({ kind: "get", key: args[1]!, consistency: "linearizable" }, slot, SHAPE.value);
+function get(args: Arguments): Translation {
+  return { request: { kind: "get", key: args[1]!, consistency: "linearizable" }, shape: SHAPE.value };
 }
 
-function set(context: CommandContext, args: Arguments, slot: number): void {
+function set(args: Arguments, scope: Scope): Translation {
   if (args.length === 3) {
-    put(context, args, slot, "always", SHAPE.okOrNull);
-    return;
+    return put(args, "always", SHAPE.okOrNull);
   }
-  const options = parseSetOptions(args, context.server.clock.wallMs());
-  if ("error" in options) {
-    context.error(slot, options.error);
-    return;
-  }
+  const options = parseSetOptions(args, scope.node.clock.wallMs());
+  if ("error" in options) throw new CommandError(options.error);
   const { condition, expiry, expiryMs, returnsOld } = options;
   if (expiry === "clear" && !returnsOld) {
-    put(context, args, slot, condition, SHAPE.okOrNull);
-    return;
+    return put(args, condition, SHAPE.okOrNull);
   }
-  context.request(
-    {
+  return {
+    request: {
       kind: "putWith",
       stamp: NO_SESSION,
       key: args[1]!,
@@ -223,14 +217,13 @@ function set(context: CommandContext, args: Arguments, slot: number): void {
       expiryMs,
       answersOld: returnsOld,
     },
-    slot,
-    returnsOld ? SHAPE.oldValue : SHAPE.okOrNull,
-  );
+    shape: returnsOld ? SHAPE.oldValue : SHAPE.okOrNull,
+  };
 }
 
-function getAndSet(context: CommandContext, args: Arguments, slot: number): void {
-  context.request(
-    {
+function getAndSet(args: Arguments): Translation {
+  return {
+    request: {
       kind: "putWith",
       stamp: NO_SESSION,
       key: args[1]!,
@@ -240,92 +233,65 @@ function getAndSet(context: CommandContext, args: Arguments, slot: number): void
       expiryMs: 0,
       answersOld: true,
     },
-    slot,
-    SHAPE.oldValue,
-  );
+    shape: SHAPE.oldValue,
+  };
 }
 
-function put(
-  context: CommandContext,
-  args: Arguments,
-  slot: number,
-  condition: PutCondition,
-  shape: Shape,
-): void {
-  context.request({ kind: "put", stamp: NO_SESSION, key: args[1]!, value: args[2]!, condition }, slot, shape);
+function put(args: Arguments, condition: PutCondition, shape: Shape): Translation {
+  return { request: { kind: "put", stamp: NO_SESSION, key: args[1]!, value: args[2]!, condition }, shape };
 }
 
-function add(context: CommandContext, args: Arguments, slot: number, delta: bigint): void {
-  context.request({ kind: "increment", stamp: NO_SESSION, key: args[1]!, delta }, slot, SHAPE.integer);
+function add(args: Arguments, delta: bigint): Translation {
+  return { request: { kind: "increment", stamp: NO_SESSION, key: args[1]!, delta }, shape: SHAPE.integer };
 }
 
-function addArgument(context: CommandContext, args: Arguments, slot: number, sign: 1n | -1n): void {
+function addArgument(args: Arguments, sign: 1n | -1n): Translation {
   const amount = parseInt64(args[2]!);
-  if (amount === undefined) context.error(slot, NOT_AN_INTEGER);
-  else if (sign < 0n && amount === INT64_MIN) context.error(slot, "ERR decrement would overflow");
-  else add(context, args, slot, amount * sign);
+  if (amount === undefined) throw new CommandError(NOT_AN_INTEGER);
+  if (sign < 0n && amount === INT64_MIN) throw new CommandError("ERR decrement would overflow");
+  return add(args, amount * sign);
 }
 
-function compareAndSet(
-  context: CommandContext,
-  args: Arguments,
-  slot: number,
-  value: Uint8Array | undefined,
-): void {
-  context.request(
-    { kind: "compareAndSet", stamp: NO_SESSION, key: args[1]!, expected: args[2]!, value },
-    slot,
-    SHAPE.flag,
+function compareAndSet(args: Arguments, value: Uint8Array | undefined): Translation {
+  return {
+    request: { kind: "compareAndSet", stamp: NO_SESSION, key: args[1]!, expected: args[2]!, value },
+    shape: SHAPE.flag,
+  };
+}
+
+function getMany(args: Arguments): Translation {
+  const values: (Uint8Array | undefined)[] = new Array(args.length - 1);
+  return fanOut(
+    args.slice(1),
+    (key) => ({ kind: "get", key, consistency: "linearizable" }),
+    values,
+    (index, response) => {
+      if (response.kind !== "value" || response.value === undefined) return 0;
+      values[index] = new Uint8Array(response.value);
+      return response.value.length;
+    },
   );
 }
 
-function getMany(context: CommandContext, args: Arguments, slot: number): void {
-  const values: (Uint8Array | undefined)[] = new Array(args.length - 1);
-  new ScatterGather(context, slot, values.length, {
-    request: (index) => ({ kind: "get", key: args[index + 1]!, consistency: "linearizable" }),
-    collect: (index, response) => {
-      if (response.kind !== "value") return undefined;
-      // The response is borrowed.
-      values[index] = response.value && new Uint8Array(response.value);
-      return response.value?.length ?? 0;
-    },
-    reply: values,
-  });
-}
-
-function setMany(context: CommandContext, args: Arguments, slot: number): void {
-  if (args.length % 2 === 0) {
-    context.error(slot, wrongArity("mset"));
-    return;
-  }
+function setMany(args: Arguments, scope: Scope): Translation {
+  if (args.length % 2 === 0) throw new CommandError(wrongArity("mset"));
   const entries: KeyValue[] = [];
   for (let i = 1; i < args.length; i += 2) entries.push({ key: args[i]!, value: args[i + 1]! });
-  const shards = context.database?.colocated ? 1 : context.server.cluster.topology()?.shards.length;
-  const batches = batchesOf(entries, shards);
-  if (batches.length === 1) {
-    context.request({ kind: "batch", stamp: NO_SESSION, entries: batches[0]! }, slot, SHAPE.okOrNull);
-    return;
-  }
-  new ScatterGather(context, slot, batches.length, {
-    request: (index) => ({ kind: "batch", stamp: NO_SESSION, entries: batches[index]! }),
-    collect: (_index, response) => (response.kind === "boolean" ? 0 : undefined),
-    reply: (writer) => writer.simple("OK"),
-  });
+  return fanOut(
+    batchesOf(entries, scope),
+    (batch) => ({ kind: "batch", stamp: NO_SESSION, entries: batch }),
+    writeOk,
+  );
 }
 
 /** Entries that are set atomically: all of them if they share a slot, else those of each shard, up to the size of a batch. */
-function batchesOf(
-  entries: readonly KeyValue[],
-  shards: number | undefined,
-): readonly (readonly KeyValue[])[] {
+function batchesOf(entries: readonly KeyValue[], scope: Scope): readonly (readonly KeyValue[])[] {
   const first = slotOf(entries[0]!.key);
   if (entries.length <= BATCH_KEYS_MAX && entries.every(({ key }) => slotOf(key) === first)) return [entries];
   const batches: KeyValue[][] = [];
   const open = new Map<number, { batch: KeyValue[]; bytes: number }>();
   for (const entry of entries) {
-    const slot = slotOf(entry.key);
-    // While the shards are unknown, it is still certain that a slot lies in one shard.
-    const shard = shards === undefined ? slot : shardOfSlot(slot, shards);
+    const shard = scope.shardOf(entry.key);
     let last = open.get(shard);
     if (last === undefined || last.batch.length === BATCH_KEYS_MAX || last.bytes >= BATCH_BYTES) {
       last = { batch: [], bytes: 0 };

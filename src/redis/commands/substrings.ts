@@ -1,13 +1,14 @@
-/** Commands on parts of values. They run on the leader of their key, next to the value. */
-import type { RespWriter } from "../../../protocol/resp.ts";
 import { parseInt64 } from "../../data/integer.ts";
+import type { Transaction } from "../../data/transaction.ts";
 import { fromUtf8, utf8 } from "../../lib/bytes.ts";
-import { CommandError, checkLength, type KeyAccess } from "../../server/redis/key-access.ts";
-import { type Arguments, optionName, parseCount } from "../arguments.ts";
-import { type CommandRow, keyAt, keysFrom } from "../command.ts";
-import { NOT_AN_INTEGER, SYNTAX_ERROR, wrongArity } from "../errors.ts";
+import { type Arguments, integer, optionName } from "../arguments.ts";
+import type { CommandRow } from "../command.ts";
+import { CommandError, NOT_AN_INTEGER, SYNTAX_ERROR, wrongArity } from "../errors.ts";
+import { keyAt, keysFrom } from "../key-specs.ts";
 import { addLongDoubles, formatLongDouble, parseLongDouble } from "../long-double.ts";
+import type { Reply } from "../reply.ts";
 import { longestCommonSubsequence } from "./lcs.ts";
+import { checkLength, getString } from "./string-value.ts";
 
 export const SUBSTRING_COMMANDS: readonly CommandRow[] = [
   {
@@ -19,14 +20,11 @@ export const SUBSTRING_COMMANDS: readonly CommandRow[] = [
     categories: ["string"],
     summary: "Appends to the value of a key, and returns the new length.",
     syntax: "key value",
-    evaluate: (keys, args, reply) => {
-      const old = keys.get(args[1]!) ?? NOTHING;
-      checkLength(old.length + args[2]!.length);
-      const value = new Uint8Array(old.length + args[2]!.length);
-      value.set(old);
-      value.set(args[2]!, old.length);
-      keys.update(args[1]!, value);
-      reply.integer(value.length);
+    execute: (transaction, args, reply) => {
+      const { length } = getString(transaction, args[1]!) ?? NOTHING;
+      checkLength(length + args[2]!.length);
+      transaction.splice(args[1]!, length, 0, args[2]!, "append");
+      reply.integer(length + args[2]!.length);
     },
   },
   rangeCommand("getrange", "Returns a part of a value, from one byte to another; -1 is the last byte."),
@@ -40,7 +38,7 @@ export const SUBSTRING_COMMANDS: readonly CommandRow[] = [
     categories: ["string"],
     summary: "Overwrites a part of a value from an offset on, and returns the new length.",
     syntax: "key offset:integer value",
-    evaluate: setRange,
+    execute: setRange,
   },
   {
     name: "incrbyfloat",
@@ -51,15 +49,16 @@ export const SUBSTRING_COMMANDS: readonly CommandRow[] = [
     categories: ["string"],
     summary: "Adds a floating point number to the one in a key.",
     syntax: "key increment:double",
-    evaluate: (keys, args, reply) => {
-      const before = parseLongDouble(fromUtf8(keys.get(args[1]!) ?? ZERO));
+    execute: (transaction, args, reply) => {
+      const entry = transaction.get(args[1]!);
+      const before = parseLongDouble(fromUtf8(entry?.value ?? ZERO));
       const change = parseLongDouble(fromUtf8(args[2]!));
       if (before === undefined || change === undefined)
         throw new CommandError("ERR value is not a valid float");
       const sum = addLongDoubles(before, change);
       if (sum === undefined) throw new CommandError("ERR increment would produce NaN or Infinity");
       const value = utf8(formatLongDouble(sum));
-      keys.update(args[1]!, value);
+      transaction.put(args[1]!, value, entry?.expiresAt ?? 0, "incrbyfloat");
       reply.bulk(value);
     },
   },
@@ -73,14 +72,14 @@ export const SUBSTRING_COMMANDS: readonly CommandRow[] = [
     tips: ["request_policy:multi_shard", "response_policy:agg_min"],
     summary: "Sets the values of keys if none of them exists. All must lie in one shard.",
     syntax: "(key value) ...",
-    evaluate: (keys, args, reply) => {
+    execute: (transaction, args, reply) => {
       if (args.length % 2 === 0) throw new CommandError(wrongArity("msetnx"));
       for (let i = 1; i < args.length; i += 2) {
-        if (!keys.exists(args[i]!)) continue;
+        if (transaction.get(args[i]!) === undefined) continue;
         reply.integer(0);
         return;
       }
-      for (let i = 1; i < args.length; i += 2) keys.set(args[i]!, args[i + 1]!);
+      for (let i = 1; i < args.length; i += 2) transaction.put(args[i]!, args[i + 1]!, 0, "set");
       reply.integer(1);
     },
   },
@@ -93,7 +92,7 @@ export const SUBSTRING_COMMANDS: readonly CommandRow[] = [
     categories: ["string"],
     summary: "Returns the longest common subsequence of two values.",
     syntax: "key1:key key2:key [LEN] [IDX] [MINMATCHLEN len:integer] [WITHMATCHLEN]",
-    evaluate: commonSubsequence,
+    execute: commonSubsequence,
   },
 ];
 
@@ -110,10 +109,10 @@ function rangeCommand(name: string, summary: string): CommandRow {
     categories: ["string"],
     summary,
     syntax: "key start:integer end:integer",
-    evaluate: (keys, args, reply) => {
+    execute: (transaction, args, reply) => {
       const first = integer(args[2]!);
       const last = integer(args[3]!);
-      const value = keys.get(args[1]!) ?? NOTHING;
+      const value = getString(transaction, args[1]!) ?? NOTHING;
       const [start, end] = rangeOf(first, last, value.length);
       reply.bulk(value.subarray(start, end + 1));
     },
@@ -128,28 +127,18 @@ export function rangeOf(first: number, last: number, length: number): readonly [
   return start > end ? [0, -1] : [start, end];
 }
 
-/** Throws `CommandError` if an argument is no integer. */
-export function integer(argument: Uint8Array): number {
-  const value = parseCount(argument);
-  if (value === undefined) throw new CommandError(NOT_AN_INTEGER);
-  return value;
-}
-
-function setRange(keys: KeyAccess, args: Arguments, reply: RespWriter): void {
+function setRange(transaction: Transaction, args: Arguments, reply: Reply): void {
   const [, key, , part] = args as [Uint8Array, Uint8Array, Uint8Array, Uint8Array];
   const offset = integer(args[2]!);
   if (offset < 0) throw new CommandError("ERR offset is out of range");
-  const old = keys.get(key) ?? NOTHING;
+  const { length } = getString(transaction, key) ?? NOTHING;
   if (part.length === 0) {
-    reply.integer(old.length);
+    reply.integer(length);
     return;
   }
   checkLength(offset + part.length);
-  const value = new Uint8Array(Math.max(old.length, offset + part.length));
-  value.set(old);
-  value.set(part, offset);
-  keys.update(key, value);
-  reply.integer(value.length);
+  transaction.splice(key, offset, part.length, part, "setrange");
+  reply.integer(Math.max(length, offset + part.length));
 }
 
 interface LcsOptions {
@@ -178,10 +167,10 @@ function lcsOptionsOf(args: Arguments): LcsOptions {
   return { wantsLength, wantsMatches, withLengths, lengthMin };
 }
 
-function commonSubsequence(keys: KeyAccess, args: Arguments, reply: RespWriter): void {
+function commonSubsequence(transaction: Transaction, args: Arguments, reply: Reply): void {
   // The first value is borrowed.
-  const a = new Uint8Array(keys.get(args[1]!) ?? NOTHING);
-  const b = keys.get(args[2]!) ?? NOTHING;
+  const a = new Uint8Array(getString(transaction, args[1]!) ?? NOTHING);
+  const b = getString(transaction, args[2]!) ?? NOTHING;
   const { wantsLength, wantsMatches, withLengths, lengthMin } = lcsOptionsOf(args);
   const found = longestCommonSubsequence(a, b, !wantsLength);
   if (wantsLength) {

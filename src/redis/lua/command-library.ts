@@ -1,15 +1,18 @@
 /** The functions of the library `redis` that run commands or depend on the caller. */
 import { utf8 } from "../../lib/bytes.ts";
 import { formatDouble } from "../../lib/format-number.ts";
+import type { Reply } from "../reply.ts";
 import type { Library } from "./library.ts";
 import { LuaError } from "./lua-error.ts";
 import { LUA_TYPE } from "./lua-module.ts";
+import type { LuaReply } from "./lua-reply.ts";
 import type { LuaStack } from "./lua-values.ts";
-import { pushReply } from "./replies.ts";
 
 export interface ScriptCaller {
-  /** Runs a Redis command, and returns its reply. `isReadOnly`: the script may not write. */
-  call(args: readonly Uint8Array[], protocolVersion: 2 | 3, isReadOnly: boolean): Uint8Array;
+  /** Called every few milliseconds while the script runs. */
+  readonly keepAlive: () => void;
+  /** Runs a command, which writes its reply or returns an error. `isReadOnly`: the script may not write. */
+  call(args: readonly Uint8Array[], reply: Reply, isReadOnly: boolean): string | undefined;
   /** Whether the user may run a command; `undefined`: there is no such command. */
   mayRun(args: readonly Uint8Array[]): boolean | undefined;
 }
@@ -18,8 +21,7 @@ export interface ScriptCaller {
 export interface RunningScript {
   readonly caller: ScriptCaller;
   readonly isReadOnly: boolean;
-  /** The version of the replies that the script gets. */
-  protocolVersion: 2 | 3;
+  readonly reply: LuaReply;
 }
 
 const NO_ARGUMENTS = "Please specify at least one argument for this redis lib call";
@@ -36,7 +38,7 @@ export function commandLibrary(running: () => RunningScript): Library {
       if (stack.top !== 1) throw new LuaError("redis.setresp() requires one argument.", "reply");
       const version = Math.trunc(stack.number(1));
       if (version !== 2 && version !== 3) throw new LuaError("RESP version must be 2 or 3.", "reply");
-      running().protocolVersion = version;
+      running().reply.protocolVersion = version;
       return 0;
     },
     acl_check_cmd: (stack) => {
@@ -52,12 +54,16 @@ export function commandLibrary(running: () => RunningScript): Library {
 }
 
 /** Runs the command in the arguments, and pushes its reply. Returns whether that is an error. */
-function runCommand(stack: LuaStack, { caller, protocolVersion, isReadOnly }: RunningScript): boolean {
+function runCommand(stack: LuaStack, { caller, reply, isReadOnly }: RunningScript): boolean {
   const args = commandArguments(stack);
-  const reply =
-    typeof args === "string" ? utf8(`-ERR ${args}\r\n`) : caller.call(args, protocolVersion, isReadOnly);
+  reply.begin();
+  const error = typeof args === "string" ? `ERR ${args}` : caller.call(args, reply, isReadOnly);
+  if (error !== undefined) {
+    reply.begin();
+    reply.error(error);
+  }
   stack.timer.check();
-  return pushReply(stack, reply);
+  return reply.isError;
 }
 
 /** Copies of the arguments, or the error. */

@@ -10,6 +10,7 @@ import { overrideFunctions, setFunctions } from "./library.ts";
 import { LuaHeap } from "./lua-heap.ts";
 import { LuaInstance } from "./lua-instance.ts";
 import { GLOBALS, LUA_TYPE, REGISTRY } from "./lua-module.ts";
+import { LuaReply } from "./lua-reply.ts";
 import { LuaStack } from "./lua-values.ts";
 import { MSGPACK_LIBRARY } from "./msgpack.ts";
 import { PRELUDE } from "./prelude.ts";
@@ -22,7 +23,8 @@ import { parseShebang } from "./shebang.ts";
 import { STRING_OVERRIDES } from "./string-library.ts";
 import { STRUCT_LIBRARY } from "./struct.ts";
 
-export interface ScriptRun extends ScriptCaller {
+export interface ScriptRun {
+  readonly caller: ScriptCaller;
   readonly script: Script;
   readonly keys: readonly Uint8Array[];
   readonly argv: readonly Uint8Array[];
@@ -44,6 +46,7 @@ export class LuaInterpreter {
   readonly #limits: ScriptLimits;
   readonly #heap: LuaHeap;
   readonly #stack: LuaStack;
+  readonly #reply: LuaReply;
   readonly #random: ScriptRandom;
   readonly #json: JsonLibrary;
   readonly #collector = new CollectorSettings();
@@ -61,6 +64,7 @@ export class LuaInterpreter {
     this.#limits = limits;
     this.#heap = new LuaHeap(instance, limits.bytesMax);
     this.#stack = new LuaStack(instance, timer, limits.bytesMax);
+    this.#reply = new LuaReply(this.#stack);
     this.#random = new ScriptRandom(random);
     this.#json = new JsonLibrary(this.#stack);
     this.#openLibraries();
@@ -71,7 +75,7 @@ export class LuaInterpreter {
 
   /** Runs a script and writes its result or its error. Throws `ScriptStopped` if it exceeds a limit. */
   run(run: ScriptRun, writer: RespWriter): void {
-    this.#withLimits(() => {
+    this.#withLimits(run.caller.keepAlive, () => {
       const script = this.#compiled(run.script);
       if (script instanceof Uint8Array) writeError(writer, script);
       else if (run.isRead && script.mayWrite === true) writer.error(WRITE_FLAG);
@@ -80,15 +84,15 @@ export class LuaInterpreter {
   }
 
   /** The error reply for a script that does not compile; `undefined`: it compiles. */
-  check(script: Script): string | undefined {
-    const compiled = this.#withLimits(() => this.#compiled(script));
+  check(script: Script, keepAlive?: () => void): string | undefined {
+    const compiled = this.#withLimits(keepAlive, () => this.#compiled(script));
     return compiled instanceof Uint8Array ? fromUtf8(compiled) : undefined;
   }
 
-  #withLimits<Result>(work: () => Result): Result {
+  #withLimits<Result>(keepAlive: (() => void) | undefined, work: () => Result): Result {
     const { module, state, timer, instance } = this.#stack;
     this.needsReset = true;
-    timer.start();
+    timer.start(keepAlive);
     try {
       const result = work();
       timer.stop();
@@ -112,12 +116,9 @@ export class LuaInterpreter {
   #execute({ reference, mayWrite }: CompiledScript, run: ScriptRun, writer: RespWriter): void {
     const stack = this.#stack;
     const { module, state } = stack;
-    const running: RunningScript = {
-      caller: run,
-      isReadOnly: run.isRead || mayWrite === false,
-      protocolVersion: 2,
-    };
-    this.#running = running;
+    const reply = this.#reply;
+    reply.protocolVersion = 2;
+    this.#running = { caller: run.caller, isReadOnly: run.isRead || mayWrite === false, reply };
     this.#random.reset();
     this.#json.reset();
     this.#collector.reset();
@@ -126,8 +127,8 @@ export class LuaInterpreter {
     module.lua_rawgeti(state, REGISTRY, reference);
     this.#callPrelude(3);
     if (!stack.boolean(-3)) writeError(writer, this.#errorText(run.script));
-    else if (stack.boolean(-2)) writeList(stack, writer, running.protocolVersion);
-    else writeResult(stack, writer, running.protocolVersion);
+    else if (stack.boolean(-2)) writeList(stack, writer, reply.protocolVersion);
+    else writeResult(stack, writer, reply.protocolVersion);
   }
 
   #setArguments({ keys, argv }: ScriptRun): void {

@@ -20,9 +20,9 @@ export class LuaHost {
   }
 
   /** The error reply for a script that does not compile within the limits; `undefined`: it does. */
-  check(script: Script): string | undefined {
+  check(script: Script, keepAlive?: () => void): string | undefined {
     try {
-      return this.#use((interpreter) => interpreter.check(script));
+      return this.#use((interpreter) => interpreter.check(script, keepAlive));
     } catch (error) {
       if (error instanceof ScriptStopped) return `ERR ${error.message}`;
       throw error;

@@ -159,7 +159,7 @@ export class LuaStack {
 
   /** Pushes a field of the table on top. `false`: it is of another type, and was taken again. */
   pushField(name: string, type: number): boolean {
-    this.#pushName(name);
+    this.pushName(name);
     this.module.lua_rawget(this.state, -2);
     if (this.type(-1) === type) return true;
     this.pop(1);
@@ -216,7 +216,7 @@ export class LuaStack {
   }
 
   /** Pushes the name of a field. The program has few of them. */
-  #pushName(name: string): void {
+  pushName(name: string): void {
     let bytes = this.#names.get(name);
     if (bytes === undefined) {
       bytes = Buffer.from(name);
@@ -237,7 +237,7 @@ export class LuaStack {
 
   /** Sets a field of the table on top, whose value `push` pushes. */
   setField(name: string, push: () => void): void {
-    this.#pushName(name);
+    this.pushName(name);
     push();
     this.module.lua_rawset(this.state, -3);
   }
@@ -300,7 +300,7 @@ export class LuaStack {
   stringField(index: number, name: string): Uint8Array | undefined {
     const { module, state } = this;
     const table = index < 0 ? index - 1 : index;
-    this.#pushName(name);
+    this.pushName(name);
     module.lua_rawget(state, table);
     const value = this.type(-1) === LUA_TYPE.string ? this.bytes(-1) : undefined;
     this.pop(1);

@@ -1,8 +1,9 @@
+import { REDIS_VERSION } from "../version.ts";
+
 /**
  * The part of the sandbox that is written in Lua. It runs once, after the libraries are installed, and makes every table that scripts
  * can reach read-only. It returns the function that runs a script, and the one that compiles it.
  */
-import { REDIS_VERSION } from "../../server/redis/diagnostics/info-text.ts";
 
 const VERSION_NUMBER = REDIS_VERSION.split(".").reduce((number, part) => 256 * number + Number(part), 0);
 

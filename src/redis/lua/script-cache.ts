@@ -1,17 +1,11 @@
-import { usesDeclaredKeys } from "./declared-keys.ts";
 import { type Script, scriptOf } from "./script.ts";
-
-export interface KnownScript extends Script {
-  /** It uses no other keys than those that the client names. */
-  readonly usesDeclaredKeys: boolean;
-}
 
 const SCRIPTS_MAX = 10_000;
 const BYTES_MAX = 32 * 1024 * 1024;
 
 /** The scripts that the clients of this node have sent. The oldest are forgotten first; clients send them again then. */
 export class ScriptCache {
-  readonly #scripts = new Map<string, KnownScript>();
+  readonly #scripts = new Map<string, Script>();
   readonly #validate: (script: Script) => string | undefined;
   #bytes = 0;
 
@@ -25,13 +19,13 @@ export class ScriptCache {
   }
 
   /** Returns the error reply for a script that does not compile, and does not keep it. */
-  add(text: Uint8Array): KnownScript | string {
+  add(text: Uint8Array): Script | string {
     const { sha } = scriptOf(text);
     const known = this.#scripts.get(sha);
     if (known !== undefined) return known;
     const error = this.#validate({ sha, text });
     if (error !== undefined) return error;
-    const script = { sha, text: new Uint8Array(text), usesDeclaredKeys: usesDeclaredKeys(text) };
+    const script = { sha, text: new Uint8Array(text) };
     this.#scripts.set(sha, script);
     this.#bytes += text.length;
     for (const [oldest, { text: old }] of this.#scripts) {
@@ -43,7 +37,7 @@ export class ScriptCache {
   }
 
   /** `sha`: in any case. */
-  find(sha: string): KnownScript | undefined {
+  find(sha: string): Script | undefined {
     return this.#scripts.get(sha.toLowerCase());
   }
 

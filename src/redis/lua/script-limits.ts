@@ -1,7 +1,7 @@
 import { ScriptStopped } from "./script.ts";
 
 export interface ScriptLimits {
-  /** How long a script may run. The node does nothing else meanwhile. */
+  /** How long a script may run. Meanwhile the node only sends heartbeats. */
   readonly runMsMax: number;
   /** The maximum size of the reachable Lua values, of a codec's output, and of a result. */
   readonly bytesMax: number;
@@ -25,17 +25,21 @@ export class ScriptTimer {
   readonly #runMsMax: number;
   #deadlineMs = Number.POSITIVE_INFINITY;
   #bytes = 0;
+  #keepAlive: (() => void) | undefined;
 
   constructor(nowMs: () => number, runMsMax: number) {
     this.#nowMs = nowMs;
     this.#runMsMax = runMsMax;
   }
 
-  start(): void {
+  /** Each check of the time also calls `keepAlive`. */
+  start(keepAlive: (() => void) | undefined): void {
+    this.#keepAlive = keepAlive;
     this.#deadlineMs = this.#nowMs() + this.#runMsMax;
   }
 
   stop(): void {
+    this.#keepAlive = undefined;
     this.#deadlineMs = Number.POSITIVE_INFINITY;
   }
 
@@ -47,6 +51,7 @@ export class ScriptTimer {
 
   check(): void {
     this.#bytes = 0;
+    this.#keepAlive?.();
     if (this.#nowMs() > this.#deadlineMs) {
       throw new ScriptStopped(`the script ran for more than ${this.#runMsMax} ms; nothing was changed`);
     }

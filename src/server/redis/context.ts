@@ -5,9 +5,11 @@ import type { ReplySink, RequestHandler } from "../../../protocol/request-handle
 import type { RespWriter } from "../../../protocol/resp.ts";
 import type { Clock, Random } from "../../env/env.ts";
 import type { Arguments } from "../../redis/arguments.ts";
+import type { Command } from "../../redis/command.ts";
 import type { ScriptCache } from "../../redis/lua/script-cache.ts";
+import type { ListItems } from "../../redis/reply.ts";
 import type { Shape } from "../../redis/reply-shapes.ts";
-import type { ScanCursors } from "../../redis/scan-cursors.ts";
+import type { ScanCursors } from "../../redis/scan/scan-cursors.ts";
 import type { Access } from "../access.ts";
 import type { ClientIdentity } from "../client-identity.ts";
 import type { ServerLimits } from "../limits.ts";
@@ -19,15 +21,11 @@ import type { CommandTimes } from "./diagnostics/command-times.ts";
 import type { KeyCounts } from "./diagnostics/key-counts.ts";
 import type { Monitors } from "./diagnostics/monitors.ts";
 import type { Settings } from "./diagnostics/settings.ts";
-import type { LeaderCommand } from "./key-access.ts";
 import type { KeyNotifications } from "./pubsub/key-notifications.ts";
 import type { Subscriber, Subscriptions } from "./pubsub/subscriptions.ts";
 
-/** The byte strings of a list, such as an array. They belong to the reply, which asks for each of them once and in order. */
-export interface ListItems {
-  readonly length: number;
-  at(index: number): Uint8Array | undefined;
-}
+/** Instead of a shape: the response holds the result of a call or query. */
+export const CALL_RESULT = 0xfe;
 
 /** One connection. Each command has a slot of it, under which it is answered exactly once, now or later. */
 export interface CommandContext extends Subscriber {
@@ -56,12 +54,12 @@ export interface CommandContext extends Subscriber {
    * Sends `request` to the store, in the connection's keyspace unless it names one, and with the consistency that READONLY asks for. The response,
    * written in `shape`, is the reply of `slot`.
    */
-  request(request: ClientRequest, slot: number, shape: Shape): void;
+  request(request: ClientRequest, slot: number, shape: Shape | typeof CALL_RESULT): void;
   /** Sends `request` in the same way, but `sink` gets the response. */
   execute(request: ClientRequest, sink: ReplySink, requestId: number): void;
 
-  /** Has the leader of the command's keys run it by its `evaluate`, and answers `slot` with the reply. */
-  call(command: LeaderCommand, args: Arguments, slot: number): void;
+  /** Has the leader of the command's keys execute it, and answers `slot` with the reply. */
+  call(command: Command, args: Arguments, slot: number): void;
 
   /** Starts the reply of `slot`, which ends with `end`. Only one reply at a time is written. */
   begin(slot: number): RespWriter;

@@ -1,17 +1,19 @@
 import { ByteWriter } from "../../../protocol/cbor.ts";
 import type { RequestHandler } from "../../../protocol/request-handler.ts";
 import { RespWriter } from "../../../protocol/resp.ts";
+import type { CommandRunner } from "../../data/command-runner.ts";
 import type { Clock, Connection, Env, Log, Random } from "../../env/env.ts";
 import { seededRandom } from "../../lib/prng.ts";
 import { LuaHost } from "../../redis/lua/lua-host.ts";
 import { ScriptCache } from "../../redis/lua/script-cache.ts";
-import { ScanCursors } from "../../redis/scan-cursors.ts";
+import { ScanCursors } from "../../redis/scan/scan-cursors.ts";
 import type { Access } from "../access.ts";
 import type { FlushQueue } from "../flush-queue.ts";
 import type { ServerLimits } from "../limits.ts";
 import type { NodeInfo } from "../node-info.ts";
 import type { ServerConnection } from "../server-connection.ts";
 import { ClusterMap, type RedirectMode } from "./cluster/cluster-map.ts";
+import { createRunner } from "./commands/create-runner.ts";
 import { ClientPause } from "./connection/client-pause.ts";
 import { CommandGuard } from "./connection/command-guard.ts";
 import { RedisConnection, type RedisConnectionServer } from "./connection/redis-connection.ts";
@@ -31,7 +33,6 @@ export interface RedisServerParts {
   readonly info: NodeInfo;
   readonly limits: ServerLimits;
   readonly redirect?: RedirectMode;
-  readonly subscriptions?: Subscriptions;
 }
 
 const NO_TRAFFIC: Traffic = { receivedBytes: 0, sentBytes: 0 };
@@ -58,6 +59,7 @@ export class RedisServer implements RedisConnectionServer {
   readonly pause: ClientPause;
   readonly keyCounts: KeyCounts;
   readonly redirect: RedirectMode;
+  readonly commandRunner: CommandRunner;
   moved = 0;
   readonly scratch = new ByteWriter();
   readonly #scratchWriter = new RespWriter(this.scratch);
@@ -85,7 +87,7 @@ export class RedisServer implements RedisConnectionServer {
     this.cursors = new ScanCursors(parts.limits.scanCursorsMax);
     const compiler = new LuaHost(() => this.clock.nowMs(), this.random);
     this.scripts = new ScriptCache((script) => compiler.check(script));
-    this.subscriptions = parts.subscriptions ?? new Subscriptions();
+    this.subscriptions = new Subscriptions();
     this.redirect = parts.redirect ?? "forward";
     this.monitors = new Monitors(this);
     this.settings = new Settings(this);
@@ -95,6 +97,7 @@ export class RedisServer implements RedisConnectionServer {
       for (const connection of this.#connections.values()) connection.connection.queueFlush();
     });
     this.keyCounts = new KeyCounts(this);
+    this.commandRunner = createRunner(this, this.log);
     this.runId = Array.from({ length: 40 }, () => this.random.below(16).toString(16)).join("");
     this.#rated = { atMs: this.clock.nowMs(), traffic: NO_TRAFFIC, rates: NO_TRAFFIC };
     this.#flushQueue = flushQueue;

@@ -440,7 +440,7 @@ export const OWN_CASES: readonly TextCase[] = [
   ["scanrange p:9 ''", "*0\r\n"],
   ["keys p:*", list("p:1", "p:2")],
   ["select 16", `${ERR}DB index is out of range\r\n`],
-  ["save", `${ERR}SAVE is not supported: every write is on disk when it is answered\r\n`],
+  ["save", `${ERR}SAVE is not supported: every write is on disk when it is acknowledged\r\n`],
   ["shutdown nosave", `${ERR}SHUTDOWN is not supported: stop the process of the node\r\n`],
   ["multi", OK],
   ["shutdown", `${ERR}Command not allowed inside a transaction\r\n`],

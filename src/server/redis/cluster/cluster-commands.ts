@@ -1,17 +1,16 @@
 /** CLUSTER, for clients that route commands by themselves, and the commands about how a connection behaves in a cluster. */
 
 import type { NodeId } from "../../../../protocol/ids.ts";
-import { SLOTS } from "../../../../protocol/limits.ts";
 import type { NodeStatus, Topology } from "../../../../protocol/messages.ts";
 import type { ReplySink } from "../../../../protocol/request-handler.ts";
 import type { RespWriter } from "../../../../protocol/resp.ts";
 import { shardOfSlot, slotOf } from "../../../../protocol/slots.ts";
 import { fromUtf8 } from "../../../lib/bytes.ts";
-import { type Arguments, parseCount } from "../../../redis/arguments.ts";
-import type { CommandRow, RunCommand } from "../../../redis/command.ts";
-import { errorText, LOADING, NOT_AN_INTEGER, notSupported } from "../../../redis/errors.ts";
-import type { CommandContext, ListItems } from "../context.ts";
-import { RangeScan } from "../scan/range-scan.ts";
+import type { Arguments } from "../../../redis/arguments.ts";
+import { errorText, LOADING, notSupported } from "../../../redis/errors.ts";
+import { sendTranslation } from "../commands/dispatch.ts";
+import type { CommandRow, RunCommand } from "../commands/server-command.ts";
+import type { CommandContext } from "../context.ts";
 import {
   type ClusterView,
   clientView,
@@ -21,6 +20,7 @@ import {
   rangesByHolders,
   slotRanges,
 } from "./cluster-views.ts";
+import { countKeysInSlot, getKeysInSlot } from "./slot-keys.ts";
 
 /** Subcommands by which people assign slots in Redis Cluster. Flotilla places its shards by itself. */
 const MANUAL_SUBCOMMANDS = [
@@ -131,7 +131,8 @@ export const CLUSTER_COMMANDS: readonly CommandRow[] = [
         group: "cluster",
         summary: "Counts the keys of a slot. It reads all keys of the slot's shard.",
         syntax: "slot:integer",
-        run: countKeysInSlot,
+        run: (context, args, slot) =>
+          sendTranslation(context, () => countKeysInSlot(args, context.server), args, slot),
       },
       {
         name: "getkeysinslot",
@@ -141,7 +142,8 @@ export const CLUSTER_COMMANDS: readonly CommandRow[] = [
         group: "cluster",
         summary: "Returns keys of a slot. It reads the keys of the slot's shard.",
         syntax: "slot:integer count:integer",
-        run: getKeysInSlot,
+        run: (context, args, slot) =>
+          sendTranslation(context, () => getKeysInSlot(args, context.server), args, slot),
       },
       ...MANUAL_SUBCOMMANDS.map(refusedSubcommand),
     ],
@@ -172,7 +174,7 @@ export const CLUSTER_COMMANDS: readonly CommandRow[] = [
     flags: ["fast"],
     group: "cluster",
     categories: ["connection"],
-    summary: "Has no effect: a shard never has two owners, so no node answers ASK.",
+    summary: "Has no effect: a shard never has two owners, so no node replies with ASK.",
     run: (context, _args, slot) => context.simple(slot, "OK"),
   },
 ];
@@ -345,76 +347,4 @@ function viewOf(context: CommandContext, topology: Topology, status: NodeStatus)
     peers: status.peers,
     wallMs: server.clock.wallMs(),
   };
-}
-
-function countKeysInSlot(context: CommandContext, args: Arguments, slot: number): void {
-  const wanted = parseCount(args[2]!);
-  if (wanted === undefined) {
-    context.error(slot, NOT_AN_INTEGER);
-    return;
-  }
-  if (wanted < 0 || wanted >= SLOTS) {
-    context.error(slot, "ERR Invalid slot");
-    return;
-  }
-  let count = 0;
-  visitSlot(context, slot, wanted, {
-    visit: () => {
-      count++;
-      return 0;
-    },
-    isDone: () => false,
-    reply: (writer) => writer.integer(count),
-  });
-}
-
-function getKeysInSlot(context: CommandContext, args: Arguments, slot: number): void {
-  const wanted = parseCount(args[2]!);
-  const keysMax = parseCount(args[3]!);
-  if (wanted === undefined || keysMax === undefined) {
-    context.error(slot, NOT_AN_INTEGER);
-    return;
-  }
-  if (wanted < 0 || wanted >= SLOTS || keysMax < 0) {
-    context.error(slot, "ERR Invalid slot or number of keys");
-    return;
-  }
-  const found: Uint8Array[] = [];
-  visitSlot(context, slot, wanted, {
-    visit: (key) => {
-      if (found.length >= keysMax) return 0;
-      found.push(new Uint8Array(key));
-      return key.length;
-    },
-    isDone: () => found.length >= keysMax,
-    reply: found,
-  });
-}
-
-/** Visits the keys of the slot `wanted`. Keys are stored in the order of their bytes, so all keys of its shard are read. */
-function visitSlot(
-  context: CommandContext,
-  slot: number,
-  wanted: number,
-  steps: {
-    visit(key: Uint8Array): number;
-    isDone(): boolean;
-    readonly reply: ListItems | ((writer: RespWriter) => void);
-  },
-): void {
-  const topology = context.server.cluster.topology();
-  if (topology === undefined) {
-    context.error(slot, LOADING);
-    return;
-  }
-  new RangeScan(context, slot, {
-    start: new Uint8Array(0),
-    end: undefined,
-    limit: Number.POSITIVE_INFINITY,
-    keysOnly: true,
-    shard: shardOfSlot(wanted, topology.shards.length),
-    visit: ({ key }) => (slotOf(key) === wanted ? steps.visit(key) : 0),
-    isDone: steps.isDone,
-    reply: steps.reply,
-  });
 }

@@ -1,4 +1,6 @@
 /** What the nodes tell each other about their Redis clients: each node knows only its own. */
+
+import type { Channels } from "../../../../protocol/call-codec.ts";
 import { ByteWriter, CborReader } from "../../../../protocol/cbor.ts";
 import type {
   ClientResponse,
@@ -8,7 +10,6 @@ import type {
 } from "../../../../protocol/messages.ts";
 import type { ReplySink } from "../../../../protocol/request-handler.ts";
 import type { ServerContext } from "../context.ts";
-import type { Channels } from "../outbox.ts";
 import type { Subscriptions } from "../pubsub/subscriptions.ts";
 import type { FeedSubject } from "./node-feeds.ts";
 

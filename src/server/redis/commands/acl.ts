@@ -3,8 +3,9 @@ import type { ClientResponse } from "../../../../protocol/messages.ts";
 import type { ReplySink } from "../../../../protocol/request-handler.ts";
 import type { RespWriter } from "../../../../protocol/resp.ts";
 import { fromUtf8 } from "../../../lib/bytes.ts";
+import { authorize, permissionError } from "../../../redis/admission.ts";
 import { type Arguments, hasArity, optionName, parseCount } from "../../../redis/arguments.ts";
-import { CATEGORIES, type Command, type CommandRow, commandIn } from "../../../redis/command.ts";
+import { CATEGORIES, type Command, commandIn } from "../../../redis/command.ts";
 import { errorText, NOT_AN_INTEGER, wrongArity } from "../../../redis/errors.ts";
 import type { NamedCommand } from "../../../security/permissions.ts";
 import { OPERATIONS } from "../../../security/request-rules.ts";
@@ -12,7 +13,7 @@ import { decodeRule } from "../../../security/rule-text.ts";
 import { fingerprintOf, flagsOf, keyRulesOf, lineOf } from "../../../security/user-text.ts";
 import type { LoggedDenial } from "../../access.ts";
 import type { CommandContext } from "../context.ts";
-import { errorOf, missingFor } from "../denial.ts";
+import type { CommandRow } from "./server-command.ts";
 
 const LOG_ENTRIES = 10;
 const PASSWORD_BITS = 256;
@@ -309,13 +310,13 @@ function dryRun(
   else if (command === undefined) context.error(slot, `ERR Command '${fromUtf8(wanted[0]!)}' not found`);
   else if (!hasArity(wanted, command.arity)) context.error(slot, wrongArity(command.name));
   else {
-    const missing = missingFor(access.permissionsOf(name), commandIn(command, wanted), wanted);
+    const missing = authorize(access.permissionsOf(name), commandIn(command, wanted), wanted);
     if (missing === undefined) context.simple(slot, "OK");
     else {
       const { reason, object } = missing;
       const isCommand = reason === "command";
       const text = isCommand
-        ? errorOf(missing, name).replace(/^NOPERM /, "")
+        ? permissionError(missing, name).replace(/^NOPERM /, "")
         : `User ${name} has no permissions to access the '${object}' ${reason}`;
       context.begin(slot).text(text);
       context.end(slot);

@@ -3,10 +3,12 @@ import type { RespWriter } from "../../../../protocol/resp.ts";
 import { fromUtf8, utf8 } from "../../../lib/bytes.ts";
 import { globMatches } from "../../../lib/glob.ts";
 import { type Arguments, hasArity, optionName } from "../../../redis/arguments.ts";
-import { type Command, type CommandRow, keysIn } from "../../../redis/command.ts";
+import { type Command, keysIn } from "../../../redis/command.ts";
 import { SYNTAX_ERROR } from "../../../redis/errors.ts";
+import type { KeySpec } from "../../../redis/key-specs.ts";
 import { type Argument, parseSyntax } from "../../../redis/syntax.ts";
 import type { CommandContext } from "../context.ts";
+import type { CommandRow } from "./server-command.ts";
 
 /** `table`: all commands, this one included. */
 export function commandCommand(table: () => readonly Command[]): CommandRow {
@@ -147,14 +149,8 @@ function writeInfo(writer: RespWriter, command: Command | undefined): void {
   writer.setHeader(row.tips?.length ?? 0);
   for (const tip of row.tips ?? []) writer.text(tip);
   const specs = row.keys ?? [];
-  writer.setHeader(specs.length + (row.countsKeys === undefined ? 0 : 1));
-  for (const { flags, first, last, step } of specs) {
-    writeKeySpec(writer, flags, first, "range", { lastkey: last, keystep: step, limit: 0 });
-  }
-  if (row.countsKeys !== undefined) {
-    // The keys are behind their number, which is the second argument.
-    writeKeySpec(writer, row.countsKeys, 2, "keynum", { keynumidx: 0, firstkey: 1, keystep: 1 });
-  }
+  writer.setHeader(specs.length);
+  for (const spec of specs) writeKeySpec(writer, spec);
   if (command.subcommands.size === 0) writer.setHeader(0);
   else writer.arrayHeader(command.subcommands.size);
   for (const subcommand of command.subcommands.values()) writeInfo(writer, subcommand);
@@ -165,30 +161,32 @@ function writeWords(writer: RespWriter, words: readonly string[]): void {
   for (const word of words) writer.simple(word);
 }
 
-/** Where keys are: the search begins at the argument `start`, and `type` says what the numbers in `found` mean. */
-function writeKeySpec(
-  writer: RespWriter,
-  flags: readonly string[],
-  start: number,
-  type: "range" | "keynum",
-  found: Readonly<Record<string, number>>,
-): void {
+function writeKeySpec(writer: RespWriter, { flags, first, keyword, last, step, limit = 0 }: KeySpec): void {
   writer.mapHeader(3);
   writer.text("flags");
   writeWords(writer, flags);
   writer.text("begin_search");
-  writeSearch(writer, "index", { index: start });
+  if (keyword === undefined) writeSearch(writer, "index", { index: first });
+  else writeSearch(writer, "keyword", { keyword, startfrom: first });
   writer.text("find_keys");
-  writeSearch(writer, type, found);
+  if (last === "counted") writeSearch(writer, "keynum", { keynumidx: 0, firstkey: 1, keystep: step });
+  else writeSearch(writer, "range", { lastkey: last, keystep: step, limit });
 }
 
-function writeSearch(writer: RespWriter, type: string, spec: Readonly<Record<string, number>>): void {
+function writeSearch(
+  writer: RespWriter,
+  type: string,
+  spec: Readonly<Record<string, number | string>>,
+): void {
   writer.mapHeader(2);
   writeText(writer, "type", type);
   writer.text("spec");
   const entries = Object.entries(spec);
   writer.mapHeader(entries.length);
-  for (const [name, value] of entries) writeNumber(writer, name, value);
+  for (const [name, value] of entries) {
+    if (typeof value === "number") writeNumber(writer, name, value);
+    else writeText(writer, name, value);
+  }
 }
 
 function writeDocs(writer: RespWriter, commands: readonly Command[]): void {
@@ -260,7 +258,7 @@ function getKeys(context: CommandContext, slot: number, args: Arguments, command
     context.error(slot, "ERR Invalid command specified");
     return;
   }
-  if (command.firstKey === 0 && command.row.countsKeys === undefined) {
+  if (command.row.keys === undefined) {
     context.error(slot, "ERR The command has no key arguments");
     return;
   }

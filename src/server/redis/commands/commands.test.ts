@@ -189,9 +189,10 @@ test("INFO counts the keys of each database, and those that expire", async () =>
   const client = new Bun.RedisClient(`redis://127.0.0.1:${port}`);
   try {
     await handler.putAll(1_000, (i) => [`k${i}`, utf8("v")]);
-    expect(await client.send("INFO", ["keyspace"])).toBe(
-      "# Keyspace\r\ndb0:keys=1000,expires=0,avg_ttl=0\r\n",
-    );
+    await eventually("the keys are counted", 5_000, async () => {
+      const found = await client.send("INFO", ["keyspace"]);
+      return found === "# Keyspace\r\ndb0:keys=1000,expires=0,avg_ttl=0\r\n" || undefined;
+    });
     await client.send("FLUSHDB", []);
     await client.set("a", "1");
     await client.set("b", "1", "EX", 100);

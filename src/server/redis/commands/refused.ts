@@ -1,6 +1,6 @@
 /** Commands that operators of Redis type out of habit. Their error says what takes their place. */
-import type { CommandRow } from "../../../redis/command.ts";
 import { notSupported } from "../../../redis/errors.ts";
+import type { CommandRow } from "./server-command.ts";
 
 export const REFUSED_COMMANDS: readonly CommandRow[] = [
   {

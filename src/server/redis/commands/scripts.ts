@@ -1,23 +1,14 @@
-/**
- * EVAL and SCRIPT. A script runs on the leader of the shard that has its keys. The node of the client keeps the text of the scripts, and
- * sends it along.
- */
-import { ByteWriter } from "../../../../protocol/cbor.ts";
-import { appendCommand } from "../../../../protocol/command-list.ts";
-import { NO_SESSION } from "../../../../protocol/messages.ts";
-import { fromUtf8, utf8 } from "../../../lib/bytes.ts";
+import { fromUtf8 } from "../../../lib/bytes.ts";
 import { type Arguments, optionName } from "../../../redis/arguments.ts";
-import { type CommandRow, countedKeys } from "../../../redis/command.ts";
-import { SHAPE } from "../../../redis/reply-shapes.ts";
-import { refusalOfKeys } from "../connection/transaction-commands.ts";
+import { NO_SCRIPT, parseKeyCount } from "../../../redis/commands/eval.ts";
+import { CommandError } from "../../../redis/errors.ts";
+import type { Script } from "../../../redis/lua/script.ts";
+import { scriptOf } from "../../../redis/lua/script.ts";
+import type { ScriptCache } from "../../../redis/lua/script-cache.ts";
 import type { CommandContext } from "../context.ts";
-import { CommandError } from "../key-access.ts";
+import type { Command, CommandRow } from "./server-command.ts";
 
 export const SCRIPT_COMMANDS: readonly CommandRow[] = [
-  evalCommand("eval", "script", "Runs a Lua script. All its keys must lie in one shard."),
-  evalCommand("evalsha", "sha1", "Runs a Lua script that this node knows, by the SHA-1 hash of its text."),
-  evalCommand("eval_ro", "script", "Runs a Lua script that only reads."),
-  evalCommand("evalsha_ro", "sha1", "The same for a script that this node knows."),
   {
     name: "script",
     arity: -2,
@@ -35,11 +26,14 @@ export const SCRIPT_COMMANDS: readonly CommandRow[] = [
         summary: "Keeps a script for EVALSHA, and returns its SHA-1 hash.",
         syntax: "script",
         run: load,
-        // Nodes of version 0.2.0 ask a leader whether a script compiles.
-        evaluate: (_keys, args, reply, host) => {
-          const error = host.checkScript(args[2]!);
+        feature: "effects",
+        execute: (_transaction, args, reply, environment) => {
+          const script = scriptOf(args[2]!);
+          const error = environment.validateScript(script);
           if (error !== undefined) throw new CommandError(error);
-          reply.simple("OK");
+          // Nodes of version 0.2.0 ask a leader whether a script compiles, and expect OK.
+          if (environment.isPipeline) reply.text(script.sha);
+          else reply.simple("OK");
         },
       },
       {
@@ -93,73 +87,17 @@ export const SCRIPT_COMMANDS: readonly CommandRow[] = [
   },
 ];
 
-const EVAL = utf8("eval");
-const EVAL_READ_ONLY = utf8("eval_ro");
-const NO_KEY = new Uint8Array(0);
-/** A SHA-1 hash in hexadecimal digits. */
-const SHA_BYTES = 40;
-/** Most bytes in front of an argument, and of all. */
-const HEAD_BYTES_MAX = 9;
-const NO_SCRIPT = "NOSCRIPT No matching script. Please use EVAL.";
-
-function evalCommand(name: string, source: "script" | "sha1", summary: string): CommandRow {
-  const isRead = name.endsWith("_ro");
-  const readonly = isRead ? (["readonly"] as const) : [];
-  return {
-    name,
-    arity: -3,
-    flags: [...readonly, "noscript", "stale", "skip_monitor", "no_mandatory_keys", "movablekeys"],
-    countsKeys: isRead ? ["RO", "access"] : ["RW", "access", "update"],
-    isCallable: true,
-    group: "scripting",
-    categories: ["scripting"],
-    summary,
-    syntax: `${source} numkeys:integer [key ...] [arg ...]`,
-    run: (context, args, slot) => evaluate(context, args, slot, source === "sha1", isRead),
-    evaluate: (_keys, args, reply, host) => {
-      const keys = keysOfScript(args, source === "sha1");
-      if (typeof keys === "string") throw new CommandError(keys);
-      // A transaction may have queued the hash of a script that its node did not know.
-      if (source === "sha1") throw new CommandError(NO_SCRIPT);
-      host.runScript(args[1]!, keys, args.slice(3 + keys.length), isRead, reply);
-    },
-  };
-}
-
-/** The keys of a script, or the error. Like Redis, it looks at the form of a hash before the keys. */
-function keysOfScript(args: Arguments, isHash: boolean): readonly Uint8Array[] | string {
-  return isHash && args[1]!.length !== SHA_BYTES ? NO_SCRIPT : countedKeys(args);
-}
-
-function evaluate(
-  context: CommandContext,
+/** Caches the script of EVAL or SCRIPT LOAD, or finds that of EVALSHA. A string is the error reply; `undefined`: another command. */
+export function resolveScript(
+  scripts: ScriptCache,
+  command: Command,
   args: Arguments,
-  slot: number,
-  isHash: boolean,
-  isRead: boolean,
-): void {
-  const keys = keysOfScript(args, isHash);
-  const refusal = typeof keys === "string" ? keys : refusalOfKeys(context, keys);
-  const { scripts } = context.server;
-  const script =
-    refusal ?? (isHash ? (scripts.find(fromUtf8(args[1]!)) ?? NO_SCRIPT) : scripts.add(args[1]!));
-  if (typeof script === "string") {
-    context.error(slot, script);
-    return;
-  }
-  const command = [isRead ? EVAL_READ_ONLY : EVAL, script.text, ...args.slice(2)];
-  const writer = new ByteWriter(
-    command.reduce((bytes, arg) => bytes + arg.length + HEAD_BYTES_MAX, HEAD_BYTES_MAX),
-  );
-  appendCommand(writer, command);
-  const call = {
-    key: (keys as readonly Uint8Array[])[0] ?? NO_KEY,
-    commands: writer.view(),
-    isTransaction: false,
-    protocolVersion: context.protocolVersion,
-  };
-  if (isRead) context.request({ kind: "query", ...call, consistency: "linearizable" }, slot, SHAPE.reply);
-  else context.request({ kind: "call", stamp: NO_SESSION, ...call }, slot, SHAPE.reply);
+): Script | string | undefined {
+  if (!command.isScript) return command.name === "script|load" ? scripts.add(args[2]!) : undefined;
+  const isHash = command.name.startsWith("evalsha");
+  const count = parseKeyCount(args, isHash);
+  if (typeof count === "string") return count;
+  return isHash ? (scripts.find(fromUtf8(args[1]!)) ?? NO_SCRIPT) : scripts.add(args[1]!);
 }
 
 function load(context: CommandContext, args: Arguments, slot: number): void {

@@ -2,9 +2,9 @@
 import type { RespWriter } from "../../../../protocol/resp.ts";
 import { fromUtf8 } from "../../../lib/bytes.ts";
 import { type Arguments, optionName, parseCount, shownText } from "../../../redis/arguments.ts";
-import type { CommandRow } from "../../../redis/command.ts";
 import { SYNTAX_ERROR } from "../../../redis/errors.ts";
 import { DEFAULT_USER_NAME } from "../../../security/user.ts";
+import type { CommandRow } from "../commands/server-command.ts";
 import type { CommandContext, ConnectedClient } from "../context.ts";
 
 export const CLIENT_COMMAND: CommandRow = {

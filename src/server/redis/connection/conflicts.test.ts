@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
 import { utf8 } from "../../../lib/bytes.ts";
-import { findCommand } from "../command-table.ts";
+import { findCommand } from "../commands/command-table.ts";
+import { SENT_AT_ONCE } from "../commands/scatter-gather.ts";
 import { ConflictTracker } from "./conflicts.ts";
-import { SENT_AT_ONCE } from "./scatter-gather.ts";
 
 function tracked(slots = 1024) {
   const conflicts = new ConflictTracker(slots);

@@ -1,7 +1,7 @@
 import { equalBytes } from "../../../lib/bytes.ts";
 import { type Arguments, lastKeyIn } from "../../../redis/arguments.ts";
 import type { Command } from "../../../redis/command.ts";
-import { SENT_AT_ONCE } from "./scatter-gather.ts";
+import { SENT_AT_ONCE } from "../commands/scatter-gather.ts";
 
 /** What a command does to its keys, as bits. */
 const READS = 1;

@@ -4,11 +4,13 @@ import type { RespWriter } from "../../../../protocol/resp.ts";
 import { parseInt64 } from "../../../data/integer.ts";
 import { fromUtf8 } from "../../../lib/bytes.ts";
 import { type Arguments, optionName, shownText } from "../../../redis/arguments.ts";
-import type { CommandRow } from "../../../redis/command.ts";
-import { NOT_AN_INTEGER, SYNTAX_ERROR, wrongArity } from "../../../redis/errors.ts";
+import { CommandError, NOT_AN_INTEGER, SYNTAX_ERROR, wrongArity } from "../../../redis/errors.ts";
+import type { Translation } from "../../../redis/translation.ts";
+import { REDIS_VERSION } from "../../../redis/version.ts";
 import { DEFAULT_USER_NAME } from "../../../security/user.ts";
+import { sendTranslation } from "../commands/dispatch.ts";
+import type { CommandRow } from "../commands/server-command.ts";
 import type { CommandContext } from "../context.ts";
-import { REDIS_VERSION } from "../diagnostics/info-text.ts";
 import { clientNameError } from "./client-commands.ts";
 
 export const CONNECTION_COMMANDS: readonly CommandRow[] = [
@@ -16,24 +18,23 @@ export const CONNECTION_COMMANDS: readonly CommandRow[] = [
     name: "ping",
     arity: -1,
     flags: ["fast"],
-    isCallable: true,
     group: "connection",
     categories: ["connection"],
     tips: ["request_policy:all_shards", "response_policy:all_succeeded"],
     summary: "Returns PONG, or its argument.",
     syntax: "[message]",
     run: ping,
+    translate: pong,
   },
   {
     name: "echo",
     arity: 2,
     flags: ["loading", "stale", "fast"],
-    isCallable: true,
     group: "connection",
     categories: ["connection"],
     summary: "Returns its argument.",
     syntax: "message",
-    run: (context, args, slot) => writeBulk(context, slot, args[1]!),
+    translate: (args) => (reply) => reply.bulk(args[1]!),
   },
   {
     name: "quit",
@@ -103,11 +104,6 @@ const NO_PASSWORD_SET =
   "ERR AUTH <password> called without any password configured for the default user. " +
   "Are you sure your configuration is correct?";
 
-function writeBulk(context: CommandContext, slot: number, bytes: Uint8Array): void {
-  context.begin(slot).bulk(bytes);
-  context.end(slot);
-}
-
 /** A write is answered when a majority of its shard's replicas has it. */
 function wait(context: CommandContext, args: Arguments, slot: number): void {
   const timeout = parseInt64(args[2]!);
@@ -122,16 +118,19 @@ function wait(context: CommandContext, args: Arguments, slot: number): void {
   }
 }
 
+function pong(args: Arguments): Translation {
+  if (args.length > 2) throw new CommandError(wrongArity("ping"));
+  return (reply) => (args.length === 1 ? reply.simple("PONG") : reply.bulk(args[1]!));
+}
+
 function ping(context: CommandContext, args: Arguments, slot: number): void {
-  if (args.length > 2) context.error(slot, wrongArity("ping"));
-  else if (context.isSubscribed && context.protocolVersion === 2) {
+  if (args.length <= 2 && context.isSubscribed && context.protocolVersion === 2) {
     const writer = context.begin(slot);
     writer.arrayHeader(2);
     writer.text("pong");
     writer.bulk(args[1] ?? NOTHING);
     context.end(slot);
-  } else if (args.length === 1) context.simple(slot, "PONG");
-  else writeBulk(context, slot, args[1]!);
+  } else sendTranslation(context, pong, args, slot);
 }
 
 function quit(context: CommandContext, _args: Arguments, slot: number): void {

@@ -1,5 +1,5 @@
 import type { RespWriter } from "../../../../protocol/resp.ts";
-import type { ListItems } from "../context.ts";
+import type { ListItems } from "../../../redis/reply.ts";
 
 /** Limits of what is written in one step. */
 const STEP_ITEMS = 1000;

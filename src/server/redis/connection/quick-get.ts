@@ -6,7 +6,7 @@ import type { Get } from "../../../../protocol/messages.ts";
 import type { RespReader, RespWriter } from "../../../../protocol/resp.ts";
 import { utf8 } from "../../../lib/bytes.ts";
 import type { BufferedConnection } from "../../buffered-connection.ts";
-import { findCommand } from "../command-table.ts";
+import { findCommand } from "../commands/command-table.ts";
 import type { ConnectedClient, ServerContext } from "../context.ts";
 
 /** A connection that has no command in flight and suppresses no replies. */

@@ -6,9 +6,9 @@
  * is written straight to the output. A later one is kept aside until its turn.
  */
 
+import { decodeResult, encodeStep } from "../../../../protocol/call-codec.ts";
 import { withCaller } from "../../../../protocol/caller.ts";
 import type { ByteWriter } from "../../../../protocol/cbor.ts";
-import { appendCommand } from "../../../../protocol/command-list.ts";
 import type { ProtocolError } from "../../../../protocol/errors.ts";
 import {
   type ClientRequest,
@@ -24,11 +24,11 @@ import { withoutSiblings } from "../../../../protocol/siblings.ts";
 import type { Connection, Log } from "../../../env/env.ts";
 import { assert } from "../../../lib/assert.ts";
 import { fromUtf8, utf8 } from "../../../lib/bytes.ts";
-import { validateSizes } from "../../../redis/argument-sizes.ts";
-import { type Arguments, hasArity } from "../../../redis/arguments.ts";
-import { type Command, commandIn, subcommandError } from "../../../redis/command.ts";
-import { errorText, LOADING, wrongArity } from "../../../redis/errors.ts";
-import { scriptFootprint } from "../../../redis/lua/footprint.ts";
+import { authorize, permissionError, validate } from "../../../redis/admission.ts";
+import type { Arguments } from "../../../redis/arguments.ts";
+import { commandIn, keysIn, subcommandError } from "../../../redis/command.ts";
+import { errorText, LOADING } from "../../../redis/errors.ts";
+import type { ListItems } from "../../../redis/reply.ts";
 import { SHAPE, type Shape, writeResponse } from "../../../redis/reply-shapes.ts";
 import type { Permissions } from "../../../security/permissions.ts";
 import { DEFAULT_USER_NAME } from "../../../security/user.ts";
@@ -38,11 +38,11 @@ import { DeferredReads } from "../../deferred-reads.ts";
 import type { FlushQueue } from "../../flush-queue.ts";
 import { failureResponse } from "../../request-failure.ts";
 import { publishToAll } from "../cluster/other-nodes.ts";
-import { findCommand, isHttp, unknownCommand } from "../command-table.ts";
-import type { ConnectedClient, ListItems, ServerContext } from "../context.ts";
-import { errorOf, missingFor } from "../denial.ts";
-import type { LeaderCommand } from "../key-access.ts";
-import { takeMessages } from "../outbox.ts";
+import { findCommand, isHttp, unknownCommand } from "../commands/command-table.ts";
+import { resolveScript } from "../commands/scripts.ts";
+import type { Command } from "../commands/server-command.ts";
+import type { ConnectedClient, ServerContext } from "../context.ts";
+import { CALL_RESULT } from "../context.ts";
 import { TOPICS } from "../pubsub/subscriptions.ts";
 import type { CommandGuard, Execution } from "./command-guard.ts";
 import { ConflictTracker } from "./conflicts.ts";
@@ -245,9 +245,7 @@ export class RedisConnection implements ConnectionProtocol, ConnectedClient, Rep
       return true;
     }
     const isExec = command.name === "exec" && this.transaction !== undefined;
-    const footprint = isExec
-      ? this.transaction!.footprint(command, this.watched.length > 0)
-      : scriptFootprint(target, args, this.server.scripts);
+    const footprint = isExec ? this.transaction!.footprint(command, this.watched.length > 0) : undefined;
     const starting = footprint?.command ?? target;
     const startingArgs = footprint?.args ?? args;
     const { monitors, pause } = this.server;
@@ -288,11 +286,11 @@ export class RedisConnection implements ConnectionProtocol, ConnectedClient, Rep
     const { access } = this.server;
     const { user } = this.identity;
     if (user === undefined) return "NOAUTH Authentication required.";
-    const missing = missingFor(access.permissionsOf(user), command, args);
+    const missing = authorize(access.permissionsOf(user), command, args);
     if (missing === undefined) return undefined;
     const context = this.transaction === undefined ? {} : { context: "multi" as const };
     access.note({ ...missing, user, client: this.remote, info: this.describe(), ...context });
-    return errorOf(missing, user);
+    return permissionError(missing, user);
   }
 
   /** After a change of the user: a subscription that it may not have any more ends with the connection, as in Redis. */
@@ -346,7 +344,7 @@ export class RedisConnection implements ConnectionProtocol, ConnectedClient, Rep
     this.#writer.protocolVersion = version;
   }
 
-  request(request: ClientRequest, slot: number, shape: Shape): void {
+  request(request: ClientRequest, slot: number, shape: Shape | typeof CALL_RESULT): void {
     this.#shapes[slot] = shape;
     const scoped = this.#scoped(request);
     const mayBeLong = shape === SHAPE.value || request.kind === "query";
@@ -360,27 +358,28 @@ export class RedisConnection implements ConnectionProtocol, ConnectedClient, Rep
     handler.execute(this.#scoped(request), audited, requestId, "forward");
   }
 
-  call(command: LeaderCommand, args: Arguments, slot: number): void {
-    const { scratch } = this.server;
-    appendCommand(scratch, args);
-    const commands = scratch.copy();
-    scratch.reset();
+  call(command: Command, args: Arguments, slot: number): void {
+    const script = resolveScript(this.server.scripts, command, args);
+    if (typeof script === "string") {
+      this.error(slot, script);
+      return;
+    }
     const call = {
-      key: args[command.firstKey]!,
-      commands,
-      isTransaction: false,
+      key: keysIn(command, args)[0] ?? new Uint8Array(0),
+      ...encodeStep(this.server.scratch, args, script && [script]),
       protocolVersion: this.protocolVersion,
     };
     const request: ClientRequest = command.isRead
       ? { kind: "query", ...call, consistency: "linearizable" }
       : { kind: "call", stamp: NO_SESSION, ...call };
-    this.request(request, slot, SHAPE.reply);
+    this.request(request, slot, CALL_RESULT);
   }
 
   /** Writes the response to a request that a command sent with `request`. */
   reply(requestId: number, response: ClientResponse): void {
     const slot = requestId & this.#mask;
     if (requestId !== this.#requestIdOf(slot)) return;
+    if (response.kind === "error") this.server.handler.countError?.(response.error);
     const args = this.#runningArgs[slot]!;
     try {
       this.#writeResponse(slot, response);
@@ -408,7 +407,7 @@ export class RedisConnection implements ConnectionProtocol, ConnectedClient, Rep
   }
 
   #writeResponse(slot: number, found: ClientResponse): void {
-    let response = withoutSiblings(found);
+    const response = withoutSiblings(found);
     const read = this.#reads[slot];
     if (read !== undefined) {
       this.#deferred.answered(slot);
@@ -420,21 +419,23 @@ export class RedisConnection implements ConnectionProtocol, ConnectedClient, Rep
       this.#reads[slot] = undefined;
     }
     const shape = this.#shapes[slot];
-    if (shape === SHAPE.reply && response.kind === "value" && response.value !== undefined) {
-      const value = takeMessages(response.value, this.#publish);
-      if (value !== response.value) response = { ...response, value };
+    if (shape === CALL_RESULT && response.kind === "value" && response.value !== undefined) {
+      const { replies, messages } = decodeResult(response.value);
+      for (const { topic, channel, content } of messages) {
+        publishToAll(this.server, topic, new Uint8Array(channel), new Uint8Array(content), () => {});
+      }
+      this.begin(slot).raw(replies[0]!);
+      this.end(slot);
+      return;
     }
     if (response.kind === "value" && (shape === SHAPE.value || shape === SHAPE.length)) {
       this.server.times.lookedUp(response.value !== undefined);
     }
     const writer = this.begin(slot);
-    writeResponse(writer, this.#shapes[slot] as Shape, response);
+    if (shape === CALL_RESULT) writer.error(errorText(response));
+    else writeResponse(writer, shape as Shape, response);
     this.end(slot);
   }
-
-  /** Sends a message of a transaction or a script. Requests to other nodes may be sent from within a response. */
-  readonly #publish: Parameters<typeof takeMessages>[1] = (topic, channel, content) =>
-    publishToAll(this.server, topic, new Uint8Array(channel), new Uint8Array(content), () => {});
 
   begin(slot: number): RespWriter {
     if (this.#writing !== -1) assert(false, "a reply is begun while another one is being written");
@@ -685,7 +686,7 @@ export class RedisConnection implements ConnectionProtocol, ConnectedClient, Rep
   }
 
   #refusalOf(command: Command, args: Arguments): string | undefined {
-    const refusal = hasArity(args, command.arity) ? validateSizes(command, args) : wrongArity(command.name);
+    const refusal = validate(command, args);
     if (refusal === undefined && this.server.isLoading && !worksLoading(command, args)) return LOADING;
     if (refusal !== undefined || !this.isSubscribed || this.protocolVersion === 3) return refusal;
     if (WHILE_SUBSCRIBED.test(command.name)) return undefined;

@@ -2,13 +2,15 @@
 import { ByteWriter } from "../../../../protocol/cbor.ts";
 import { appendCommand } from "../../../../protocol/command-list.ts";
 import { type ClientResponse, NO_SESSION } from "../../../../protocol/messages.ts";
-import { shardOfSlot, slotOf } from "../../../../protocol/slots.ts";
 import { fromUtf8, utf8 } from "../../../lib/bytes.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
-import { type CommandRow, keysFrom } from "../../../redis/command.ts";
-import { errorText, LOADING, OTHER_SHARD } from "../../../redis/errors.ts";
-import { SHAPE } from "../../../redis/reply-shapes.ts";
+import { errorText } from "../../../redis/errors.ts";
+import { keysFrom } from "../../../redis/key-specs.ts";
+import { writeOk } from "../../../redis/translation.ts";
+import { validateShard } from "../commands/dispatch.ts";
+import type { CommandRow } from "../commands/server-command.ts";
 import type { CommandContext } from "../context.ts";
+import { CALL_RESULT } from "../context.ts";
 import { Transaction } from "./transaction.ts";
 
 export const TRANSACTION_COMMANDS: readonly CommandRow[] = [
@@ -69,16 +71,16 @@ export const TRANSACTION_COMMANDS: readonly CommandRow[] = [
     summary: "Makes the next EXEC do nothing if one of the keys changes until then.",
     syntax: "key ...",
     run: watch,
-    evaluate: (keys, args, reply) => {
-      const marks = args.slice(1).map((key) => keys.store.markOf(key));
-      reply.raw(utf8(marks.join("\n")));
+    execute: (transaction, args, _reply, { output }) => {
+      const tokens = args.slice(1).map((key) => transaction.watch(key));
+      output.raw(utf8(tokens.join("\n")));
     },
   },
   {
     name: "unwatch",
     arity: 1,
     flags: ["noscript", "loading", "stale", "fast", "allow_busy"],
-    isCallable: true,
+    translate: () => writeOk,
     group: "transactions",
     categories: ["transaction"],
     summary: "Forgets the watched keys.",
@@ -99,7 +101,7 @@ function watch(context: CommandContext, args: Arguments, slot: number): void {
     context.error(slot, "ERR WATCH inside MULTI is not allowed");
     return;
   }
-  const refusal = refusalOfKeys(context, args.slice(1));
+  const refusal = validateShard(context, args.slice(1));
   if (refusal !== undefined) {
     context.error(slot, refusal);
     return;
@@ -142,7 +144,7 @@ function exec(context: CommandContext, _args: Arguments, slot: number): void {
   }
   const keys = [...transaction.keys, ...watched.map(({ key }) => key)];
   const isElsewhere = watched.some(({ database }) => database?.id !== context.database?.id);
-  const refusal = isElsewhere ? WATCHED_ELSEWHERE : refusalOfKeys(context, keys);
+  const refusal = isElsewhere ? WATCHED_ELSEWHERE : validateShard(context, keys);
   if (refusal !== undefined) {
     context.error(slot, refusal);
     return;
@@ -157,15 +159,6 @@ function exec(context: CommandContext, _args: Arguments, slot: number): void {
   const call = { key: keys[0] ?? NO_KEY, commands: writer.copy(), isTransaction: true, protocolVersion };
   if (transaction.isRead) {
     const consistency = watched.length > 0 ? "lease" : "linearizable";
-    context.request({ kind: "query", ...call, consistency }, slot, SHAPE.reply);
-  } else context.request({ kind: "call", stamp: NO_SESSION, ...call }, slot, SHAPE.reply);
-}
-
-/** Why keys can't be used together; `undefined`: they lie in one shard. */
-export function refusalOfKeys(context: CommandContext, keys: readonly Uint8Array[]): string | undefined {
-  if (context.database?.colocated || keys.length < 2) return undefined;
-  const shards = context.server.cluster.topology()?.shards.length;
-  if (shards === undefined) return LOADING;
-  const first = shardOfSlot(slotOf(keys[0]!), shards);
-  return keys.every((key) => shardOfSlot(slotOf(key), shards) === first) ? undefined : OTHER_SHARD;
+    context.request({ kind: "query", ...call, consistency }, slot, CALL_RESULT);
+  } else context.request({ kind: "call", stamp: NO_SESSION, ...call }, slot, CALL_RESULT);
 }

@@ -2,9 +2,9 @@ import { ByteWriter } from "../../../../protocol/cbor.ts";
 import { appendCommand } from "../../../../protocol/command-list.ts";
 import { CALL_BYTES_MAX } from "../../../../protocol/limits.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
-import { type Access, type Command, keysIn } from "../../../redis/command.ts";
-import type { Footprint } from "../../../redis/lua/footprint.ts";
+import { type Access, keysIn } from "../../../redis/command.ts";
 import { scriptOf } from "../../../redis/lua/script.ts";
+import type { Command } from "../commands/server-command.ts";
 import type { QueuedCommands } from "./queued-commands.ts";
 
 /** The commands that a connection has queued since MULTI. */
@@ -35,7 +35,8 @@ export class Transaction implements QueuedCommands {
 
   /** Queues a command. Returns why it can't be part of a transaction; `undefined`: it can. */
   add(command: Command, args: Arguments): string | undefined {
-    if (!isCallable(command)) return "ERR Command not allowed inside a transaction";
+    if (!command.isTransactional || command.row.feature !== undefined)
+      return "ERR Command not allowed inside a transaction";
     const { length } = this.#commands;
     appendCommand(this.#commands, args);
     if (this.#commands.length > CALL_BYTES_MAX) {
@@ -43,9 +44,9 @@ export class Transaction implements QueuedCommands {
       return `ERR a transaction may have at most ${CALL_BYTES_MAX} bytes`;
     }
     this.#count++;
-    const isScript = command.row.countsKeys !== undefined;
+    const { isScript } = command;
     if (isScript && !command.name.startsWith("evalsha")) this.scripts.set(scriptOf(args[1]!).sha, args[1]!);
-    if (command.row.flags.includes("write") || (isScript && !command.isRead)) this.#isRead = false;
+    if (command.isWrite) this.#isRead = false;
     if (command.firstKey === 0) this.#usesAnyKey ||= command.access !== "none" || isScript;
     for (const key of keysIn(command, args)) this.#keys.push(key);
     return undefined;
@@ -55,7 +56,7 @@ export class Transaction implements QueuedCommands {
    * EXEC as a command on the keys of the transaction, for the order of the connection's commands. `isWatching`: it also depends on other
    * keys.
    */
-  footprint(exec: Command, isWatching: boolean): Footprint {
+  footprint(exec: Command, isWatching: boolean): { command: Command; args: Arguments } {
     const access: Access =
       this.#usesAnyKey || isWatching ? "barrier" : this.#isRead ? "readKeys" : "writeKeys";
     const command = { ...exec, access, firstKey: 1, lastKey: -1, keyStep: 1 };
@@ -64,10 +65,3 @@ export class Transaction implements QueuedCommands {
 }
 
 const EXEC = Buffer.from("exec");
-
-/** Whether the leader of a shard can run the command as a part of a transaction or a script. */
-export function isCallable({ row, firstKey, access }: Command): boolean {
-  // Shard channels look like keys.
-  const hasKeys = firstKey > 0 && !row.flags.includes("pubsub");
-  return hasKeys || access === "readAll" || row.isCallable === true;
-}

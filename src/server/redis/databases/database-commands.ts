@@ -1,25 +1,21 @@
-/**
- * Redis' databases. 0 is the default keyspace, whose keys are spread over all shards. 1 to 15 are colocated keyspaces, so that any of
- * their keys work together; the first SELECT creates them.
- */
-import { shardId } from "../../../../protocol/ids.ts";
-import {
-  type ClientRequest,
-  type ClientResponse,
-  type Keyspace,
-  NO_SESSION,
-} from "../../../../protocol/messages.ts";
-import { parseInt64 } from "../../../data/integer.ts";
-import { type Arguments, optionName } from "../../../redis/arguments.ts";
-import { type CommandRow, keyAt } from "../../../redis/command.ts";
-import { errorText, LOADING, NO_DATABASE, NOT_AN_INTEGER, SYNTAX_ERROR } from "../../../redis/errors.ts";
-import { ScatterGather } from "../connection/scatter-gather.ts";
+import { type ClientResponse, type Keyspace, NO_SESSION } from "../../../../protocol/messages.ts";
+import { type Arguments, integer, optionName } from "../../../redis/arguments.ts";
+import { COPY } from "../../../redis/commands/copies.ts";
+import { namesDatabase } from "../../../redis/environment.ts";
+import { CommandError, errorText, NO_DATABASE, notSupported, SYNTAX_ERROR } from "../../../redis/errors.ts";
+import { keyAt } from "../../../redis/key-specs.ts";
+import type { Translation } from "../../../redis/translation.ts";
+import { fanOut, writeOk } from "../../../redis/translation.ts";
+import { DatabaseScope, sendTranslation } from "../commands/dispatch.ts";
+import type { CommandRow } from "../commands/server-command.ts";
 import type { CommandContext } from "../context.ts";
+import { copy } from "./database-copy.ts";
 import { findDatabase } from "./database-search.ts";
-import { DATABASES, isDatabase, shardOfDatabase } from "./databases.ts";
+import { DATABASES, isDatabase } from "./databases.ts";
 import { authorizeDatabases } from "./keyspace-access.ts";
 
 export const DATABASE_COMMANDS: readonly CommandRow[] = [
+  { ...COPY, run: copy },
   {
     name: "select",
     arity: 2,
@@ -30,20 +26,27 @@ export const DATABASE_COMMANDS: readonly CommandRow[] = [
     summary: "Chooses a database from 0 to 15, or a keyspace by its name.",
     syntax: "index:integer",
     run: select,
+    feature: "effects",
+    allowsMulti: (args, database) => namesDatabase(args[1]!, database),
+    execute: (_transaction, args, reply, { database }) => {
+      if (!namesDatabase(args[1]!, database))
+        throw new CommandError(notSupported("SELECT of another database in a script"));
+      reply.simple("OK");
+    },
   },
   {
     name: "flushdb",
     arity: -1,
     flags: ["write"],
     isBarrier: true,
-    isCallable: true,
     group: "server",
     categories: ["keyspace", "dangerous"],
     tips: ["request_policy:all_shards", "response_policy:all_succeeded"],
     summary: "Deletes all keys of the database.",
     syntax: "[ASYNC | SYNC]",
-    run: (context, args, slot) => {
-      if (hasFlushOptions(context, args, slot)) flush(context, slot, [context.database]);
+    translate: (args, scope) => {
+      if (!hasFlushOptions(args)) throw new CommandError(SYNTAX_ERROR);
+      return fanOut(scope.shards(), (shard) => ({ kind: "clear", stamp: NO_SESSION, shard }), writeOk);
     },
   },
   {
@@ -80,7 +83,7 @@ export const DATABASE_COMMANDS: readonly CommandRow[] = [
     summary:
       "Returns an error: databases lie on different nodes, and no key can move between them in one step.",
     syntax: "key db:integer",
-    run: refuseMove,
+    translate: refuseMove,
   },
 ];
 
@@ -97,23 +100,21 @@ function select(context: CommandContext, args: Arguments, slot: number): void {
   });
 }
 
-function refuseMove(context: CommandContext, args: Arguments, slot: number): void {
-  const index = parseInt64(args[2]!);
-  if (index === undefined) context.error(slot, NOT_AN_INTEGER);
-  else if (index < 0n || index >= DATABASES) context.error(slot, NO_DATABASE);
-  else context.error(slot, NO_MOVE);
+function refuseMove(args: Arguments): never {
+  const index = integer(args[2]!);
+  throw new CommandError(index < 0 || index >= DATABASES ? NO_DATABASE : NO_MOVE);
 }
 
-/** Whether the options of a flush are valid. If not, the command was answered. */
-function hasFlushOptions(context: CommandContext, args: Arguments, slot: number): boolean {
+function hasFlushOptions(args: Arguments): boolean {
   const option = args.length > 1 ? optionName(args[1]!) : "SYNC";
-  if (args.length <= 2 && (option === "SYNC" || option === "ASYNC")) return true;
-  context.error(slot, SYNTAX_ERROR);
-  return false;
+  return args.length <= 2 && (option === "SYNC" || option === "ASYNC");
 }
 
 function flushAll(context: CommandContext, args: Arguments, slot: number): void {
-  if (!hasFlushOptions(context, args, slot)) return;
+  if (!hasFlushOptions(args)) {
+    context.error(slot, SYNTAX_ERROR);
+    return;
+  }
   const { clock, handler } = context.server;
   const reply = (_id: number, response: ClientResponse): void => {
     if (response.kind !== "keyspaces") {
@@ -134,11 +135,6 @@ function flushAll(context: CommandContext, args: Arguments, slot: number): void 
 
 /** Deletes all keys of keyspaces, shard by shard. `undefined` is the default one. */
 function flush(context: CommandContext, slot: number, keyspaces: readonly (Keyspace | undefined)[]): void {
-  const shards = context.server.cluster.topology()?.shards.length;
-  if (shards === undefined) {
-    context.error(slot, LOADING);
-    return;
-  }
   // A flush that is refused for one keyspace must not empty the others.
   const denial =
     keyspaces.length > 1 ? authorizeDatabases(context.server.access, context.identity, keyspaces) : undefined;
@@ -146,16 +142,13 @@ function flush(context: CommandContext, slot: number, keyspaces: readonly (Keysp
     context.error(slot, denial);
     return;
   }
-  const requests = keyspaces.flatMap((keyspace): ClientRequest[] => {
-    const clear = { kind: "clear", stamp: NO_SESSION, keyspace: keyspace?.id } as const;
-    const only = shardOfDatabase(keyspace, shards);
-    return only !== undefined
-      ? [{ ...clear, shard: only }]
-      : Array.from({ length: shards }, (_, shard) => ({ ...clear, shard: shardId(shard) }));
-  });
-  new ScatterGather(context, slot, requests.length, {
-    request: (index) => requests[index]!,
-    collect: (_index, response) => (response.kind === "boolean" ? 0 : undefined),
-    reply: (writer) => writer.simple("OK"),
-  });
+  const translate = (): Translation => {
+    const targets = keyspaces.flatMap((keyspace) =>
+      new DatabaseScope(context.server, keyspace)
+        .shards()
+        .map((shard) => ({ keyspace: keyspace?.id, shard })),
+    );
+    return fanOut(targets, (target) => ({ kind: "clear", stamp: NO_SESSION, ...target }), writeOk);
+  };
+  sendTranslation(context, translate, [], slot);
 }

@@ -1,6 +1,6 @@
+import { encodeStep } from "../../../../protocol/call-codec.ts";
 import { withCaller } from "../../../../protocol/caller.ts";
 import { ByteWriter } from "../../../../protocol/cbor.ts";
-import { appendCommand } from "../../../../protocol/command-list.ts";
 import {
   type ClientRequest,
   type ClientResponse,
@@ -8,15 +8,20 @@ import {
   NO_SESSION,
 } from "../../../../protocol/messages.ts";
 import { equalBytes, fromUtf8, utf8 } from "../../../lib/bytes.ts";
+import type { Arguments } from "../../../redis/arguments.ts";
+import type { CopyOptions } from "../../../redis/commands/copies.ts";
+import { COPY, copyOptionsOf } from "../../../redis/commands/copies.ts";
 import { CLEAR, type ExpiryChange } from "../../../redis/commands/expiry-options.ts";
-import { errorText, SAME_OBJECTS } from "../../../redis/errors.ts";
+import { CommandError, errorText, SAME_OBJECTS } from "../../../redis/errors.ts";
 import { SHAPE } from "../../../redis/reply-shapes.ts";
 import { SERVER } from "../../access.ts";
+import { callLeader } from "../commands/dispatch.ts";
+import { defineServerCommand } from "../commands/server-command.ts";
 import type { CommandContext } from "../context.ts";
 import { findDatabase } from "./database-search.ts";
 import { authorizeDatabases } from "./keyspace-access.ts";
 
-export interface DatabaseCopy {
+interface DatabaseCopy {
   readonly from: Uint8Array;
   readonly to: Uint8Array;
   /** The number of a database. */
@@ -28,11 +33,27 @@ const LF = 0x0a;
 const GET = utf8("get");
 const EXPIRY = utf8("pexpiretime");
 
+const COPY_WITHIN_DATABASE = defineServerCommand(COPY);
+
+export function copy(context: CommandContext, args: Arguments, slot: number): void {
+  let options: CopyOptions;
+  try {
+    options = copyOptionsOf(args);
+  } catch (error) {
+    if (!(error instanceof CommandError)) throw error;
+    context.error(slot, error.message);
+    return;
+  }
+  const { replaces, database } = options;
+  if (database === undefined) callLeader(context, COPY_WITHIN_DATABASE, args, slot);
+  else copyToDatabase(context, slot, { from: args[1]!, to: args[2]!, database, replaces });
+}
+
 /**
  * Copies a key to another database. The two lie in different shards, so it reads the value first and then writes it: a change of the old
  * key in between is not copied.
  */
-export function copyToDatabase(context: CommandContext, slot: number, copy: DatabaseCopy): void {
+function copyToDatabase(context: CommandContext, slot: number, copy: DatabaseCopy): void {
   const { from, to, database, replaces } = copy;
   const { access, clock, handler } = context.server;
   const denial = authorizeDatabases(access, context.identity, [context.database]);
@@ -73,15 +94,15 @@ export function copyToDatabase(context: CommandContext, slot: number, copy: Data
 
 /** Reads value and expiry in one step. */
 function queryFor(key: Uint8Array, database: Keyspace | undefined): ClientRequest {
-  const commands = new ByteWriter();
-  appendCommand(commands, [GET, key]);
-  appendCommand(commands, [EXPIRY, key]);
+  const commands = [
+    [GET, key],
+    [EXPIRY, key],
+  ];
   return {
     kind: "query",
     keyspace: database?.id,
     key,
-    commands: commands.copy(),
-    isTransaction: true,
+    ...encodeStep(new ByteWriter(), { watched: [], commands }),
     protocolVersion: 2,
     consistency: "linearizable",
   };

@@ -108,18 +108,23 @@ export class CommandTimes {
     const endedMs = startedMs < this.#turn.firstMs ? this.#turn.nowMs() : this.#turn.look();
     const ms = endedMs - startedMs;
     const microseconds = Math.max(0, Math.round(ms * 1000));
-    const count = this.countOf(command.name);
-    this.total++;
-    count.calls++;
-    count.microseconds += microseconds;
-    count.histogram[microseconds <= 1 ? 0 : Math.min(EXPONENT_MAX, 32 - Math.clz32(microseconds - 1))]!++;
-    if (hasFailed) count.failed++;
+    this.count(command.name, microseconds, hasFailed);
     const { slowerThanUs, latencyThresholdMs } = this.#settings;
     if (slowerThanUs >= 0 && microseconds >= slowerThanUs)
       this.#keep(withoutSecrets(command.name, args), client, microseconds);
     if (latencyThresholdMs > 0 && ms >= latencyThresholdMs) {
       this.#sample(command.row.flags.includes("fast") ? "fast-command" : "command", Math.round(ms));
     }
+  }
+
+  /** Counts a call without adding it to the slow log. */
+  count(name: string, microseconds: number, hasFailed: boolean): void {
+    const count = this.countOf(name);
+    this.total++;
+    count.calls++;
+    count.microseconds += microseconds;
+    count.histogram[microseconds <= 1 ? 0 : Math.min(EXPONENT_MAX, 32 - Math.clz32(microseconds - 1))]!++;
+    if (hasFailed) count.failed++;
   }
 
   /** A key was read. */

@@ -2,8 +2,8 @@
 import { fromUtf8, utf8 } from "../../../lib/bytes.ts";
 import { globMatches } from "../../../lib/glob.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
-import type { CommandRow } from "../../../redis/command.ts";
 import { SYNTAX_ERROR } from "../../../redis/errors.ts";
+import type { CommandRow } from "../commands/server-command.ts";
 import type { CommandContext } from "../context.ts";
 
 export const CONFIG_COMMAND: CommandRow = {

@@ -3,10 +3,11 @@
 import { withoutSiblings } from "../../../../protocol/siblings.ts";
 import { fromUtf8 } from "../../../lib/bytes.ts";
 import { type Arguments, optionName, parseCount } from "../../../redis/arguments.ts";
-import { type CommandRow, keyAt } from "../../../redis/command.ts";
 import { errorText, NOT_AN_INTEGER, SYNTAX_ERROR } from "../../../redis/errors.ts";
+import { keyAt } from "../../../redis/key-specs.ts";
+import { REDIS_VERSION } from "../../../redis/version.ts";
+import type { CommandRow } from "../commands/server-command.ts";
 import type { CommandContext } from "../context.ts";
-import { REDIS_VERSION } from "./info-text.ts";
 import { filterOf } from "./monitors.ts";
 
 const ALL_NODES = "request_policy:all_nodes";

@@ -1,11 +1,9 @@
 import { machine, release, totalmem, type } from "node:os";
 import type { NodeStatus } from "../../../../protocol/messages.ts";
+import { REDIS_VERSION } from "../../../redis/version.ts";
 import type { ServerContext } from "../context.ts";
 import { percentile } from "./command-times.ts";
 import type { DatabaseCount } from "./key-counts.ts";
-
-/** The Redis version whose behaviour Flotilla follows. Clients choose their commands by it. */
-export const REDIS_VERSION = "7.2.0";
 
 /** Sections that INFO shows only if they are asked for. */
 const ON_REQUEST = ["Commandstats", "Latencystats"];

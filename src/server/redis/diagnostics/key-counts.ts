@@ -45,6 +45,11 @@ export class KeyCounts {
     this.#server = server;
   }
 
+  /** The result of the last count. */
+  get cached(): readonly DatabaseCount[] {
+    return this.#counts;
+  }
+
   /** The latest counts. In a large store they are older than in a small one. */
   async latest(): Promise<readonly DatabaseCount[]> {
     const { clock } = this.#server;

@@ -4,16 +4,13 @@ import type { ReplySink } from "../../../../protocol/request-handler.ts";
 import { fromUtf8, utf8 } from "../../../lib/bytes.ts";
 import { escapeByte } from "../../../lib/escape-byte.ts";
 import { globMatches } from "../../../lib/glob.ts";
-import { type Arguments, type KeyPositions, lastKeyIn, optionName } from "../../../redis/arguments.ts";
+import { type Arguments, optionName } from "../../../redis/arguments.ts";
+import type { Command } from "../../../redis/command.ts";
+import { keysIn } from "../../../redis/command.ts";
 import type { Access } from "../../access.ts";
 import { FeedReader, type FeedServer, OtherFeeds } from "../cluster/node-feeds.ts";
 import type { Subscriber } from "../pubsub/subscriptions.ts";
 import { withoutSecrets } from "./without-secrets.ts";
-
-/** A command that is shown to monitors. */
-export interface MonitoredCommand extends KeyPositions {
-  readonly name: string;
-}
 
 export interface MonitoredClient {
   readonly remote: string;
@@ -88,7 +85,7 @@ export class Monitors {
   }
 
   /** A client has sent a command. Only to be called if `areWatching`. */
-  show(command: MonitoredCommand, args: Arguments, client: MonitoredClient): void {
+  show(command: Command, args: Arguments, client: MonitoredClient): void {
     let line: Uint8Array | undefined;
     const lineFor = (filter: Filter): Uint8Array | undefined => {
       if (!isShown(filter, command, args, client)) return undefined;
@@ -120,30 +117,15 @@ export class Monitors {
   }
 }
 
-function isShown(
-  filter: Filter,
-  command: MonitoredCommand,
-  args: Arguments,
-  client: MonitoredClient,
-): boolean {
+function isShown(filter: Filter, command: Command, args: Arguments, client: MonitoredClient): boolean {
   if (filter.COMMAND !== undefined && !globMatches(filter.COMMAND, utf8(command.name))) return false;
   if (filter.CLIENT !== undefined && !globMatches(filter.CLIENT, utf8(client.remote))) return false;
-  if (filter.MATCH === undefined) return true;
-  if (command.firstKey === 0) return false;
-  const last = lastKeyIn(args, command);
-  for (let i = command.firstKey; i <= last; i += command.keyStep) {
-    if (globMatches(filter.MATCH, args[i]!)) return true;
-  }
-  return false;
+  const { MATCH } = filter;
+  return MATCH === undefined || keysIn(command, args).some((key) => globMatches(MATCH, key));
 }
 
 /** `+1700000000.123456 [0 127.0.0.1:50000] "set" "a" "1"`, as Redis writes it. */
-function lineOf(
-  wallMs: number,
-  command: MonitoredCommand,
-  args: Arguments,
-  client: MonitoredClient,
-): Uint8Array {
+function lineOf(wallMs: number, command: Command, args: Arguments, client: MonitoredClient): Uint8Array {
   const micros = String(Math.floor((wallMs % 1000) * 1000)).padStart(6, "0");
   const words = withoutSecrets(command.name, args)
     .map((word) => `"${Array.from(word, escapeByte).join("")}"`)

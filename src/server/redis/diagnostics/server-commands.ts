@@ -1,12 +1,13 @@
 /** Commands about the node and its settings. */
 
-import type { ClientResponse } from "../../../../protocol/messages.ts";
+import type { ClientResponse, NodeStatus } from "../../../../protocol/messages.ts";
 import type { ReplySink } from "../../../../protocol/request-handler.ts";
 import { fromUtf8 } from "../../../lib/bytes.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
-import type { CommandRow } from "../../../redis/command.ts";
 import { errorText } from "../../../redis/errors.ts";
-import type { CommandContext } from "../context.ts";
+import type { Scope, Translation } from "../../../redis/translation.ts";
+import type { CommandRow } from "../commands/server-command.ts";
+import type { CommandContext, ServerContext } from "../context.ts";
 import { infoText } from "./info-text.ts";
 import { statusText } from "./status-text.ts";
 
@@ -18,9 +19,11 @@ export const SERVER_COMMANDS: readonly CommandRow[] = [
     group: "server",
     categories: ["dangerous"],
     tips: ["nondeterministic_output", "request_policy:all_shards", "response_policy:special"],
-    summary: "Returns facts about the node, in sections.",
+    summary: "Returns information about the node, in sections.",
     syntax: "[section ...]",
     run: info,
+    feature: "effects",
+    execute: (_transaction, args, reply, { node }) => reply.verbatim(node.info(args.slice(1))),
   },
   {
     name: "role",
@@ -36,11 +39,10 @@ export const SERVER_COMMANDS: readonly CommandRow[] = [
     name: "time",
     arity: 1,
     flags: ["loading", "stale", "fast"],
-    isCallable: true,
     group: "server",
     tips: ["nondeterministic_output"],
     summary: "Returns the node's time since the Unix epoch: seconds, and microseconds within the second.",
-    run: time,
+    translate: time,
   },
   {
     name: "status",
@@ -62,18 +64,30 @@ function role(context: CommandContext, _args: Arguments, slot: number): void {
   context.end(slot);
 }
 
-function time(context: CommandContext, _args: Arguments, slot: number): void {
-  const nowMs = context.server.clock.wallMs();
+function time(_args: Arguments, { node }: Scope): Translation {
+  const nowMs = node.clock.wallMs();
   const seconds = Math.floor(nowMs / 1000);
-  const writer = context.begin(slot);
-  writer.arrayHeader(2);
-  writer.text(String(seconds));
-  writer.text(String(Math.floor((nowMs - seconds * 1000) * 1000)));
-  context.end(slot);
+  return (reply) => {
+    reply.arrayHeader(2);
+    reply.text(String(seconds));
+    reply.text(String(Math.floor((nowMs - seconds * 1000) * 1000)));
+  };
+}
+
+const sectionName = (section: Uint8Array): string => fromUtf8(section).toLowerCase();
+
+/** INFO for a transaction, which cannot wait for new key counts. A node reports its own status synchronously. */
+export function currentInfo(server: ServerContext, sections: Arguments): string {
+  let status: NodeStatus | undefined;
+  const reply = (_requestId: number, response: ClientResponse): void => {
+    if (response.kind === "nodeStatus") status = response.status;
+  };
+  server.handler.execute({ kind: "status", scope: "node" }, { reply }, 0, "forward");
+  return infoText(status, server, server.keyCounts.cached, sections.map(sectionName));
 }
 
 async function info(context: CommandContext, args: Arguments, slot: number): Promise<void> {
-  const sections = args.slice(1).map((section) => fromUtf8(section).toLowerCase());
+  const sections = args.slice(1).map(sectionName);
   const { server } = context;
   if (server.isLoading) {
     context.begin(slot).verbatim(infoText(undefined, server, [], sections));

@@ -1,13 +1,15 @@
 /** Publish and subscribe. A message reaches the subscribers on all nodes, whichever node it was published on. */
+
+import type { Channels } from "../../../../protocol/call-codec.ts";
 import type { RespWriter } from "../../../../protocol/resp.ts";
 import { bytesOfName, nameOfBytes, utf8 } from "../../../lib/bytes.ts";
 import { escapeGlob } from "../../../lib/glob.ts";
 import { type Arguments, shownText } from "../../../redis/arguments.ts";
-import { type CommandRow, keyAt, keysFrom } from "../../../redis/command.ts";
 import { errorText, wrongSubcommand } from "../../../redis/errors.ts";
+import { keyAt, keysFrom } from "../../../redis/key-specs.ts";
 import { askOtherNodes, publishToAll, readCounts } from "../cluster/other-nodes.ts";
+import type { CommandRow } from "../commands/server-command.ts";
 import type { CommandContext } from "../context.ts";
-import type { Channels } from "../outbox.ts";
 import { isAboutKeys } from "./key-notifications.ts";
 import type { Topic } from "./subscriptions.ts";
 
@@ -176,7 +178,6 @@ function publishCommand(name: string, topic: Channels, syntax: string, summary: 
     arity: 3,
     flags: ["pubsub", "loading", "stale", "fast"],
     followsWrites: true,
-    isCallable: true,
     group: "pubsub",
     summary,
     syntax: `${syntax} message`,
@@ -187,7 +188,8 @@ function publishCommand(name: string, topic: Channels, syntax: string, summary: 
         else writer.error(errorText(count));
         context.end(slot);
       }),
-    evaluate: (_keys, args, reply, host) => reply.integer(host.publish(topic, args[1]!, args[2]!)),
+    execute: (_transaction, args, reply, environment) =>
+      reply.integer(environment.publish({ topic, channel: args[1]!, content: args[2]! })),
   };
 }
 

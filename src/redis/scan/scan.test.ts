@@ -1,13 +1,13 @@
 /** SCAN over shards and nodes. */
 import { expect, test } from "bun:test";
-import { nodeId } from "../../../../protocol/ids.ts";
-import type { Topology } from "../../../../protocol/messages.ts";
-import { testSeed } from "../../../../test/support/seed.ts";
-import type { MemoryNode } from "../../../../test/support/server/memory-node.ts";
-import { RawClient } from "../../../../test/support/server/raw-client.ts";
-import { serverPerTest } from "../../../../test/support/server/test-server.ts";
-import { topologyNode } from "../../../../test/support/topology-node.ts";
-import { seededRandom } from "../../../lib/prng.ts";
+import { nodeId } from "../../../protocol/ids.ts";
+import type { Topology } from "../../../protocol/messages.ts";
+import { testSeed } from "../../../test/support/seed.ts";
+import type { MemoryNode } from "../../../test/support/server/memory-node.ts";
+import { RawClient } from "../../../test/support/server/raw-client.ts";
+import { serverPerTest } from "../../../test/support/server/test-server.ts";
+import { topologyNode } from "../../../test/support/topology-node.ts";
+import { seededRandom } from "../../lib/prng.ts";
 
 const SHARDS = 8;
 const EMPTY = new Uint8Array(0);

@@ -1,29 +1,32 @@
 /** All Redis commands, and how one is found by the name that a client sent. */
 
-import { assert } from "../../lib/assert.ts";
-import { type Arguments, shownText } from "../../redis/arguments.ts";
-import { type Command, defineCommand } from "../../redis/command.ts";
-import { BITFIELD_COMMANDS } from "../../redis/commands/bitfield.ts";
-import { BIT_COMMANDS } from "../../redis/commands/bits.ts";
-import { COPY_COMMANDS } from "../../redis/commands/copies.ts";
-import { EXPIRY_COMMANDS } from "../../redis/commands/expiry.ts";
-import { KEY_COMMANDS } from "../../redis/commands/keys.ts";
-import { STRING_COMMANDS } from "../../redis/commands/strings.ts";
-import { SUBSTRING_COMMANDS } from "../../redis/commands/substrings.ts";
-import type { NamedCommand } from "../../security/permissions.ts";
-import { CLUSTER_COMMANDS } from "./cluster/cluster-commands.ts";
-import { aclCommand } from "./commands/acl.ts";
-import { commandCommand } from "./commands/command.ts";
-import { REFUSED_COMMANDS } from "./commands/refused.ts";
-import { SCRIPT_COMMANDS } from "./commands/scripts.ts";
-import { CLIENT_COMMAND } from "./connection/client-commands.ts";
-import { CONNECTION_COMMANDS } from "./connection/connection-commands.ts";
-import { TRANSACTION_COMMANDS } from "./connection/transaction-commands.ts";
-import { DATABASE_COMMANDS } from "./databases/database-commands.ts";
-import { CONFIG_COMMAND } from "./diagnostics/config-commands.ts";
-import { DIAGNOSTIC_COMMANDS } from "./diagnostics/diagnostics-commands.ts";
-import { SERVER_COMMANDS } from "./diagnostics/server-commands.ts";
-import { PUBSUB_COMMANDS } from "./pubsub/pubsub-commands.ts";
+import { assert } from "../../../lib/assert.ts";
+import { type Arguments, shownText } from "../../../redis/arguments.ts";
+import { BITFIELD_COMMANDS } from "../../../redis/commands/bitfield.ts";
+import { BIT_COMMANDS } from "../../../redis/commands/bits.ts";
+import { COPY_COMMANDS } from "../../../redis/commands/copies.ts";
+import { EVAL_COMMANDS } from "../../../redis/commands/eval.ts";
+import { EXPIRY_COMMANDS } from "../../../redis/commands/expiry.ts";
+import { KEY_COMMANDS } from "../../../redis/commands/keys.ts";
+import { SCAN_COMMANDS } from "../../../redis/commands/scans.ts";
+import { STRING_COMMANDS } from "../../../redis/commands/strings.ts";
+import { SUBSTRING_COMMANDS } from "../../../redis/commands/substrings.ts";
+import type { NamedCommand } from "../../../security/permissions.ts";
+import { CLUSTER_COMMANDS } from "../cluster/cluster-commands.ts";
+import { CLIENT_COMMAND } from "../connection/client-commands.ts";
+import { CONNECTION_COMMANDS } from "../connection/connection-commands.ts";
+import { TRANSACTION_COMMANDS } from "../connection/transaction-commands.ts";
+import { DATABASE_COMMANDS } from "../databases/database-commands.ts";
+import { CONFIG_COMMAND } from "../diagnostics/config-commands.ts";
+import { DIAGNOSTIC_COMMANDS } from "../diagnostics/diagnostics-commands.ts";
+import { SERVER_COMMANDS } from "../diagnostics/server-commands.ts";
+import { PUBSUB_COMMANDS } from "../pubsub/pubsub-commands.ts";
+import { aclCommand } from "./acl.ts";
+import { commandCommand } from "./command.ts";
+import { REFUSED_COMMANDS } from "./refused.ts";
+import { SCRIPT_COMMANDS } from "./scripts.ts";
+import type { Command } from "./server-command.ts";
+import { defineServerCommand } from "./server-command.ts";
 
 export const COMMANDS: readonly Command[] = [
   ...STRING_COMMANDS,
@@ -31,10 +34,12 @@ export const COMMANDS: readonly Command[] = [
   ...BIT_COMMANDS,
   ...BITFIELD_COMMANDS,
   ...KEY_COMMANDS,
+  ...SCAN_COMMANDS,
   ...COPY_COMMANDS,
   ...EXPIRY_COMMANDS,
   ...CONNECTION_COMMANDS,
   ...TRANSACTION_COMMANDS,
+  ...EVAL_COMMANDS,
   ...SCRIPT_COMMANDS,
   ...DATABASE_COMMANDS,
   CLIENT_COMMAND,
@@ -49,7 +54,7 @@ export const COMMANDS: readonly Command[] = [
     () => NAMED_COMMANDS,
     (name) => findCommand(name),
   ),
-].map((row) => defineCommand(row));
+].map((row) => defineServerCommand(row));
 
 /** As rules of users name them. A command with subcommands is its own help. */
 export const NAMED_COMMANDS: readonly NamedCommand[] = COMMANDS.flatMap((command) => [

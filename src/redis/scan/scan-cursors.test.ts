@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import { utf8 } from "../lib/bytes.ts";
-import { xxh64 } from "../lib/hash.ts";
+import { utf8 } from "../../lib/bytes.ts";
+import { xxh64 } from "../../lib/hash.ts";
 import { hashOfKey, ScanCursors } from "./scan-cursors.ts";
 
 const place = (shard: number, key: string | undefined) => ({

@@ -14,7 +14,7 @@
  * whole shard is scanned again. Keys may then be returned twice, but none that existed throughout is missed, which is what
  * SCAN promises.
  */
-import { xxh64 } from "../lib/hash.ts";
+import { xxh64 } from "../../lib/hash.ts";
 
 /** Where a scan continues: after a key of a shard, or at the shard's beginning. */
 export interface ScanPosition {

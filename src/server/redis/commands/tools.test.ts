@@ -3,10 +3,10 @@ import { afterAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { RawClient } from "../../../test/support/server/raw-client.ts";
-import { REDIS_CASES } from "../../../test/support/server/redis-cases.ts";
-import { serverPerTest } from "../../../test/support/server/test-server.ts";
-import { waitFor } from "../../../test/support/server/wait-for.ts";
+import { RawClient } from "../../../../test/support/server/raw-client.ts";
+import { REDIS_CASES } from "../../../../test/support/server/redis-cases.ts";
+import { serverPerTest } from "../../../../test/support/server/test-server.ts";
+import { waitFor } from "../../../../test/support/server/wait-for.ts";
 
 const found = Object.fromEntries(
   ["redis-server", "redis-cli", "redis-benchmark"].map((tool) => [tool, Bun.which(tool)]),

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { fromUtf8, utf8 } from "../../../lib/bytes.ts";
+import { fromUtf8, utf8 } from "../../lib/bytes.ts";
 import { MergedKeys } from "./merged-keys.ts";
 
 test("the keys of several shards come in their order", () => {

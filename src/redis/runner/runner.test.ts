@@ -7,7 +7,7 @@ import { sendCommands } from "../../../test/support/server/random/compare.ts";
 import { RawClient } from "../../../test/support/server/raw-client.ts";
 import { serverPerTest } from "../../../test/support/server/test-server.ts";
 import { utf8 } from "../../lib/bytes.ts";
-import { NAMED_COMMANDS } from "./command-table.ts";
+import { NAMED_COMMANDS } from "../../server/redis/commands/command-table.ts";
 
 const start = serverPerTest();
 

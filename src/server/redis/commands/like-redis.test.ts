@@ -3,13 +3,13 @@
  * run, `RUNS` sets the number of pipelines.
  */
 import { afterAll, describe, expect, test } from "bun:test";
-import { compareWithRedis, sendBoth, sendCommands } from "../../../test/support/server/random/compare.ts";
-import { LIBRARY_SCRIPTS } from "../../../test/support/server/random/library-scripts.ts";
-import { RawClient } from "../../../test/support/server/raw-client.ts";
-import { type RedisServer, startRedisServer } from "../../../test/support/server/redis-server.ts";
-import { answerInAnyOrder } from "../../../test/support/server/slow-store.ts";
-import { serverPerTest } from "../../../test/support/server/test-server.ts";
-import { seededRandom } from "../../lib/prng.ts";
+import { compareWithRedis, sendBoth, sendCommands } from "../../../../test/support/server/random/compare.ts";
+import { LIBRARY_SCRIPTS } from "../../../../test/support/server/random/library-scripts.ts";
+import { RawClient } from "../../../../test/support/server/raw-client.ts";
+import { type RedisServer, startRedisServer } from "../../../../test/support/server/redis-server.ts";
+import { answerInAnyOrder } from "../../../../test/support/server/slow-store.ts";
+import { serverPerTest } from "../../../../test/support/server/test-server.ts";
+import { seededRandom } from "../../../lib/prng.ts";
 
 const program = Bun.which("redis-server");
 if (program === null) console.log("redis-server is not on PATH: random commands are not compared with it");

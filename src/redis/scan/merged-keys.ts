@@ -1,6 +1,6 @@
-import { compareBytes } from "../../../lib/bytes.ts";
-import { Heap } from "../../../lib/heap.ts";
-import type { ListItems } from "../context.ts";
+import { compareBytes } from "../../lib/bytes.ts";
+import { Heap } from "../../lib/heap.ts";
+import type { ListItems } from "../reply.ts";
 
 /** The keys of one shard, in their order. */
 interface Run {

@@ -1,15 +1,15 @@
 import { afterAll, beforeAll, expect, mock, spyOn, test } from "bun:test";
-import { RawClient } from "../../../test/support/server/raw-client.ts";
-import { serverPerTest } from "../../../test/support/server/test-server.ts";
-import { AccessControl } from "../../cluster/access/access-control.ts";
-import { ARGON2 } from "../../cluster/access/password-checks.ts";
-import { utf8 } from "../../lib/bytes.ts";
-import { CATEGORIES, type Command } from "../../redis/command.ts";
-import { Permissions } from "../../security/permissions.ts";
-import { newUser } from "../../security/user.ts";
-import { afterChange } from "../../security/user-facts.ts";
+import { RawClient } from "../../../../test/support/server/raw-client.ts";
+import { serverPerTest } from "../../../../test/support/server/test-server.ts";
+import { AccessControl } from "../../../cluster/access/access-control.ts";
+import { ARGON2 } from "../../../cluster/access/password-checks.ts";
+import { utf8 } from "../../../lib/bytes.ts";
+import { authorize } from "../../../redis/admission.ts";
+import { CATEGORIES, type Command } from "../../../redis/command.ts";
+import { Permissions } from "../../../security/permissions.ts";
+import { newUser } from "../../../security/user.ts";
+import { afterChange } from "../../../security/user-facts.ts";
 import { findCommand, NAMED_COMMANDS } from "./command-table.ts";
-import { missingFor } from "./denial.ts";
 
 const start = serverPerTest();
 beforeAll(() => {
@@ -43,10 +43,10 @@ test.each(NAMED_COMMANDS)(
     const command: Command =
       subcommand === undefined ? found : found.subcommands.get(subcommand.toUpperCase())!;
     if (command.subcommands.size === 0 && !WITHOUT_CATEGORY.test(name)) expect(subjects).not.toEqual([]);
-    const args = Array.from({ length: Math.max(2, Math.abs(command.arity)) }, () => utf8("x"));
+    const args = Array.from({ length: Math.max(4, Math.abs(command.arity)) }, () => utf8("1"));
     const missing = (...commands: string[]) => {
       const user = { ...newUser("app"), commands: ["-@all", ...commands], keys: ["~*"], channels: ["*"] };
-      return missingFor(new Permissions(user, NAMED_COMMANDS), command, args);
+      return authorize(new Permissions(user, NAMED_COMMANDS), command, args);
     };
     expect(missing()).toEqual({ reason: "command", object: name });
     expect(missing(`+${name}`)).toBeUndefined();
@@ -56,7 +56,7 @@ test.each(NAMED_COMMANDS)(
       NAMED_COMMANDS,
     );
     const hasKeys = (command.row.keys ?? []).some(({ flags }) => !flags.includes("not_key"));
-    expect(missingFor(keyless, command, args)?.reason).toBe(hasKeys ? "key" : undefined);
+    expect(authorize(keyless, command, args)?.reason).toBe(hasKeys ? "key" : undefined);
   },
 );
 

@@ -1,0 +1,79 @@
+/** The checks that every command passes: on a connection, in MULTI, in a pipeline and in a script. */
+import type { Features } from "../../protocol/features.ts";
+import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from "../../protocol/limits.ts";
+import { fromUtf8 } from "../lib/bytes.ts";
+import type { Permissions } from "../security/permissions.ts";
+import { type Arguments, hasArity } from "./arguments.ts";
+import { type Command, commandIn, keysIn } from "./command.ts";
+import { wrongArity } from "./errors.ts";
+import { findKeys } from "./key-specs.ts";
+
+/** The error for a wrong number of arguments, or for one that is too long. */
+export function validate(command: Command, args: Arguments): string | undefined {
+  if (!hasArity(args, command.arity)) return wrongArity(command.name);
+  let longest = 0;
+  for (let i = 1; i < args.length; i++) longest = Math.max(longest, args[i]!.length);
+  if (longest <= KEY_BYTES_MAX) return undefined;
+  const key = keysIn(commandIn(command, args), args).find(({ length }) => length > KEY_BYTES_MAX);
+  if (key !== undefined) return `ERR a key has ${key.length} bytes, at most ${KEY_BYTES_MAX} are allowed`;
+  if (longest <= VALUE_BYTES_MAX) return undefined;
+  return `ERR an argument has ${longest} bytes, at most ${VALUE_BYTES_MAX} are allowed`;
+}
+
+/** Whether MULTI may queue the command. `database`: the name of the connection's keyspace, "0" for the default one. */
+export function isAllowedInMulti(
+  { row, isTransactional }: Command,
+  args: Arguments,
+  database: string,
+  features: Features,
+): boolean {
+  if (!isTransactional || (row.feature !== undefined && !features.isActive(row.feature))) return false;
+  return row.allowsMulti?.(args, database) ?? true;
+}
+
+export interface MissingPermission {
+  readonly reason: "command" | "key" | "keyspace" | "channel";
+  /** The name of the command, key, keyspace or channel. */
+  readonly object: string;
+}
+
+/** `command`: the subcommand if the arguments name one. `undefined`: the user may run it. */
+export function authorize(
+  permissions: Permissions,
+  command: Command,
+  args: Arguments,
+): MissingPermission | undefined {
+  if (permissions.isUnlimited) return undefined;
+  const { name, row, usedKeys } = command;
+  if (!permissions.mayRun(name, args[1])) return { reason: "command", object: name };
+  if (row.revealsAllKeyspaces && !permissions.hasAllKeyspaces) return { reason: "keyspace", object: "*" };
+  for (const used of usedKeys) {
+    const use = row.keyUse?.(args) ?? used.use;
+    for (const key of findKeys(used.spec, args)) {
+      if (!permissions.mayUseKey(key, use)) return { reason: "key", object: fromUtf8(key) };
+    }
+  }
+  const channel = row.group === "pubsub" ? deniedChannel(permissions, name, args) : undefined;
+  return channel && { reason: "channel", object: fromUtf8(channel) };
+}
+
+export function permissionError({ reason, object }: MissingPermission, user: string): string {
+  if (reason === "command") return `NOPERM User ${user} has no permissions to run the '${object}' command`;
+  if (reason === "keyspace") return `NOPERM User ${user} needs access to all keyspaces to run this command`;
+  return `NOPERM No permissions to access a ${reason}`;
+}
+
+const CHANNEL_COMMANDS: Readonly<Record<string, "all" | "patterns" | "first">> = {
+  subscribe: "all",
+  ssubscribe: "all",
+  psubscribe: "patterns",
+  publish: "first",
+  spublish: "first",
+};
+
+function deniedChannel(permissions: Permissions, name: string, args: Arguments): Uint8Array | undefined {
+  const which = CHANNEL_COMMANDS[name];
+  if (which === undefined) return undefined;
+  const channels = which === "first" ? args.slice(1, 2) : args.slice(1);
+  return channels.find((channel) => !permissions.mayUseChannel(channel, which === "patterns"));
+}

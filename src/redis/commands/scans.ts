@@ -1,0 +1,187 @@
+/** Commands on ranges of keys. */
+import type { KeyRange } from "../../../protocol/key-after.ts";
+import { SCAN_ENTRIES_MAX } from "../../../protocol/limits.ts";
+import { parseInt64 } from "../../data/integer.ts";
+import { prefixEnd } from "../../lib/bytes.ts";
+import { globMatches, globPrefix } from "../../lib/glob.ts";
+import type { Arguments } from "../arguments.ts";
+import { integer, optionName } from "../arguments.ts";
+import type { CommandRow } from "../command.ts";
+import { CommandError, NOT_AN_INTEGER, SYNTAX_ERROR } from "../errors.ts";
+import type { Reply } from "../reply.ts";
+import { writeItems } from "../reply.ts";
+import { MergedKeys } from "../scan/merged-keys.ts";
+import { ALL_KEYS, scanFrom, scanRange, scanSeries } from "../scan/scan.ts";
+import type { Scope, Translation } from "../translation.ts";
+
+export const SCAN_COMMANDS: readonly CommandRow[] = [
+  {
+    name: "scan",
+    arity: -2,
+    flags: ["readonly"],
+    group: "generic",
+    categories: ["keyspace"],
+    tips: ["nondeterministic_output", "request_policy:special"],
+    summary: "Returns all keys in steps. Any node can continue the scan of another.",
+    syntax: "cursor:integer [MATCH pattern:pattern] [COUNT count:integer] [TYPE type]",
+    translate: scan,
+  },
+  {
+    name: "keys",
+    arity: 2,
+    flags: ["readonly"],
+    group: "generic",
+    categories: ["keyspace", "dangerous"],
+    tips: ["request_policy:all_shards", "nondeterministic_output_order"],
+    summary: "Returns all keys that match a pattern. It is fast if the pattern begins with plain characters.",
+    syntax: "pattern:pattern",
+    translate: listKeys,
+  },
+  {
+    name: "dbsize",
+    arity: 1,
+    flags: ["readonly", "fast"],
+    group: "server",
+    categories: ["keyspace"],
+    tips: ["request_policy:all_shards", "response_policy:agg_sum"],
+    summary: "Returns the number of keys. It counts them one by one.",
+    translate: countKeys,
+  },
+  {
+    name: "randomkey",
+    arity: 1,
+    flags: ["readonly"],
+    group: "generic",
+    categories: ["keyspace"],
+    tips: ["request_policy:all_shards", "nondeterministic_output"],
+    summary: "Returns a key by chance, out of a few hundred neighbours.",
+    translate: randomKey,
+  },
+  {
+    name: "scanrange",
+    arity: -3,
+    flags: ["readonly"],
+    group: "flotilla",
+    categories: ["keyspace"],
+    summary:
+      "Returns keys and values from start up to end, which is excluded; an empty end is after the last key.",
+    syntax: "start end [LIMIT count:integer]",
+    translate: (args, scope) =>
+      listRange(args, scope, 3, args[1]!, args[2]!.length === 0 ? undefined : args[2]),
+  },
+  {
+    name: "scanprefix",
+    arity: -2,
+    flags: ["readonly"],
+    group: "flotilla",
+    categories: ["keyspace"],
+    summary: "Returns the keys that begin with a prefix, and their values.",
+    syntax: "prefix [LIMIT count:integer]",
+    translate: (args, scope) => listRange(args, scope, 2, args[1]!, prefixEnd(args[1]!)),
+  },
+];
+
+const SCAN_COUNT = 10;
+const RANDOM_KEYS = 500;
+
+function scan(args: Arguments, scope: Scope): Translation {
+  const { cursors } = scope.node;
+  const position = cursors.positionOf(parseInt64(args[1]!) ?? -1n);
+  if (position === undefined) throw new CommandError("ERR invalid cursor");
+  let limit = SCAN_COUNT;
+  let pattern: Uint8Array | undefined;
+  let type = "STRING";
+  for (let i = 2; i < args.length; i += 2) {
+    const option = optionName(args[i]!);
+    const value = args[i + 1];
+    if (value === undefined) throw new CommandError(SYNTAX_ERROR);
+    if (option === "MATCH") pattern = value;
+    else if (option === "TYPE") type = optionName(value);
+    else if (option === "COUNT" && integer(value) >= 1) limit = Math.min(integer(value), SCAN_ENTRIES_MAX);
+    else throw new CommandError(SYNTAX_ERROR);
+  }
+  return scanSeries(function* (keep) {
+    const found: Uint8Array[] = [];
+    const visit = (key: Uint8Array): void => {
+      if (pattern === undefined || globMatches(pattern, key)) found.push(keep(key));
+    };
+    const range = pattern === undefined ? ALL_KEYS : rangeOfPattern(pattern);
+    const next = type === "STRING" ? yield* scanFrom(position, scope, range, limit, visit) : undefined;
+    return (reply: Reply) => {
+      reply.arrayHeader(2);
+      reply.text(next === undefined ? "0" : String(cursors.cursorOf(next)));
+      writeItems(reply, found);
+    };
+  });
+}
+
+function listKeys(args: Arguments, scope: Scope): Translation {
+  const pattern = args[1]!;
+  const range = rangeOfPattern(pattern);
+  return scanSeries(function* (keep) {
+    const found = new MergedKeys();
+    for (const shard of scope.listedShards()) {
+      yield* scanRange({ ...range, shard }, ({ key }) => {
+        if (globMatches(pattern, key)) found.add(keep(key));
+      });
+    }
+    return found;
+  });
+}
+
+function countKeys(_args: Arguments, scope: Scope): Translation {
+  return scanSeries(function* () {
+    let count = 0;
+    for (const shard of scope.listedShards()) yield* scanRange({ ...ALL_KEYS, shard }, () => void count++);
+    return (reply: Reply) => reply.integer(count);
+  });
+}
+
+/** Starts at a random shard, and picks from the first one that has keys. */
+function randomKey(_args: Arguments, scope: Scope): Translation {
+  const { random } = scope.node;
+  const shards = scope.shards();
+  const first = random.below(shards.length);
+  return scanSeries(function* () {
+    let picked: Uint8Array | undefined;
+    let seen = 0;
+    for (let i = 0; i < shards.length && seen === 0; i++) {
+      const shard = shards[(first + i) % shards.length];
+      yield* scanRange({ ...ALL_KEYS, shard, limit: RANDOM_KEYS }, ({ key }) => {
+        if (random.below(++seen) === 0) picked = new Uint8Array(key);
+      });
+    }
+    return (reply: Reply) => (picked === undefined ? reply.nullBulk() : reply.bulk(picked));
+  });
+}
+
+/** `optionsAt`: the index of `LIMIT count`. Keys and values alternate in a list, also in RESP3, because their order matters. */
+function listRange(
+  args: Arguments,
+  scope: Scope,
+  optionsAt: number,
+  start: Uint8Array,
+  end: Uint8Array | undefined,
+): Translation {
+  let limit = Number.POSITIVE_INFINITY;
+  if (args.length > optionsAt) {
+    if (args.length !== optionsAt + 2 || optionName(args[optionsAt]!) !== "LIMIT")
+      throw new CommandError(SYNTAX_ERROR);
+    limit = integer(args[optionsAt + 1]!);
+    if (limit < 1) throw new CommandError(NOT_AN_INTEGER);
+  }
+  const shards = scope.shards();
+  const shard = shards.length === 1 ? shards[0] : undefined;
+  return scanSeries(function* (keep) {
+    const found: Uint8Array[] = [];
+    yield* scanRange({ start, end, shard, limit, withValues: true }, ({ key, value }) => {
+      found.push(keep(key), keep(value));
+    });
+    return found;
+  }, "ask for less with SCAN or LIMIT");
+}
+
+function rangeOfPattern(pattern: Uint8Array): KeyRange {
+  const start = globPrefix(pattern);
+  return { start, end: prefixEnd(start) };
+}

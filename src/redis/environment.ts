@@ -1,0 +1,32 @@
+import type { PublishedMessage } from "../../protocol/call-codec.ts";
+import { DEFAULT_KEYSPACE } from "../../protocol/ids.ts";
+import type { RespWriter } from "../../protocol/resp.ts";
+import { fromUtf8 } from "../lib/bytes.ts";
+import type { Arguments } from "./arguments.ts";
+import type { Script } from "./lua/script.ts";
+import type { Scope } from "./translation.ts";
+
+/** What a command can use besides its transaction. Few commands need it. */
+export interface Environment extends Scope {
+  readonly node: Scope["node"] & { info(sections: Arguments): string };
+  /** The name of the transaction's keyspace, "0" for the default one. `undefined`: unknown below feature level 3. */
+  readonly database: string | undefined;
+  /** `false`: the request has the form of version 0.2.0. */
+  readonly isPipeline: boolean;
+  /** The reply of a command that scripts cannot call. */
+  readonly output: RespWriter;
+  /** Publishes a message after the commit. Returns how many clients of this node will receive it. */
+  publish(message: PublishedMessage): number;
+  /** A script that the client's node has cached. */
+  findScript(sha: string): Script | undefined;
+  /** The error for a script that does not compile. */
+  validateScript(script: Script): string | undefined;
+  /** Runs a script on the transaction, and writes its result to `output`. */
+  runScript(script: Script, keys: Arguments, argv: Arguments, isRead: boolean): void;
+}
+
+/** Whether an argument of SELECT or COPY names `database`. */
+export function namesDatabase(argument: Uint8Array, database: string | undefined): boolean {
+  const name = fromUtf8(argument);
+  return (name === DEFAULT_KEYSPACE ? "0" : name) === database;
+}

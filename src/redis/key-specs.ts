@@ -1,0 +1,65 @@
+/** Where the keys of a command are among its arguments: the key specifications of Redis 7. */
+import type { KeyUse } from "../security/permissions.ts";
+import { type Arguments, optionName, parseCount } from "./arguments.ts";
+
+export interface KeySpec {
+  /** The index at which the keys begin, or the search for `keyword`. The command's name has index 0. */
+  readonly first: number;
+  /** The keys begin after this word, such as STREAMS in XREAD. */
+  readonly keyword?: string;
+  /** The last key, counted from the first; -1 is the last argument. `counted`: the number of keys precedes them. */
+  readonly last: number | "counted";
+  readonly step: number;
+  /** With `last` -1: only one in `limit` of the remaining arguments is a key. XREAD has 2, since an id follows for each key. */
+  readonly limit?: number;
+  /** `RO`, `RW`, `OW` or `RM`, then `access`, `update`, `insert` or `delete`. */
+  readonly flags: readonly string[];
+}
+
+/** One key at `index`. */
+export function keyAt(index: number, ...flags: readonly string[]): KeySpec {
+  return { first: index, last: 0, step: 1, flags };
+}
+
+/** A key at every `step`th argument. */
+export function keysFrom(index: number, step: number, ...flags: readonly string[]): KeySpec {
+  return { first: index, last: -1, step, flags };
+}
+
+/** The number of keys at `index`, followed by the keys. */
+export function keysCountedAt(index: number, ...flags: readonly string[]): KeySpec {
+  return { first: index, last: "counted", step: 1, flags };
+}
+
+/** Whether first key, last key and step are not enough to find the keys. */
+export function isMovable({ keyword, last, limit }: KeySpec): boolean {
+  return keyword !== undefined || last === "counted" || limit !== undefined;
+}
+
+/** Appends the keys to `keys`. Finds none without the keyword or with an invalid count, which the command itself must reject. */
+export function findKeys(spec: KeySpec, args: Arguments, keys: Uint8Array[] = []): Uint8Array[] {
+  const { keyword, last, step, limit } = spec;
+  let start = spec.first;
+  if (keyword !== undefined) {
+    while (start < args.length && optionName(args[start]!) !== keyword) start++;
+    start++;
+  }
+  if (start >= args.length) return keys;
+  let end: number;
+  if (last === "counted") {
+    const count = parseCount(args[start++]!) ?? 0;
+    end = start + (count - 1) * step;
+  } else if (limit !== undefined) end = start + Math.floor((args.length - start) / limit) - 1;
+  else end = last < 0 ? args.length + last : start + last;
+  if (end < args.length) for (let i = start; i <= end; i += step) keys.push(args[i]!);
+  return keys;
+}
+
+/** The permission that the keys need: whether the client learns their values, and whether it changes them. */
+export function useOf({ flags }: KeySpec): KeyUse {
+  const reads = flags.includes("access");
+  const writes = flags.includes("update") || flags.includes("insert") || flags.includes("delete");
+  if (reads && writes) return "both";
+  if (reads) return "read";
+  return writes ? "write" : "some";
+}

@@ -1,0 +1,35 @@
+/** Where a command writes its reply. `RespWriter` writes RESP for a client, and `LuaReply` builds a Lua value for a script. */
+export interface Reply {
+  readonly protocolVersion: 2 | 3;
+  simple(text: string): void;
+  /** `text` begins with the error code. A command that fails throws `CommandError` instead. */
+  error(text: string): void;
+  integer(value: number | bigint): void;
+  double(value: number): void;
+  /** Copies `bytes`. */
+  bulk(bytes: Uint8Array): void;
+  text(text: string): void;
+  verbatim(text: string): void;
+  nullBulk(): void;
+  nullArray(): void;
+  /** `count` items follow. */
+  arrayHeader(count: number): void;
+  setHeader(count: number): void;
+  /** `count` pairs follow. */
+  mapHeader(count: number): void;
+}
+
+/** A list of byte strings, in which `undefined` is a missing value. The reader asks for each item once, in order. */
+export interface ListItems {
+  readonly length: number;
+  at(index: number): Uint8Array | undefined;
+}
+
+export function writeItems(reply: Reply, items: ListItems): void {
+  reply.arrayHeader(items.length);
+  for (let i = 0; i < items.length; i++) {
+    const item = items.at(i);
+    if (item === undefined) reply.nullBulk();
+    else reply.bulk(item);
+  }
+}

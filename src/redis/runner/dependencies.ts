@@ -1,0 +1,36 @@
+import type { PublishedMessage } from "../../../protocol/call-codec.ts";
+import type { ErrorResponse } from "../../../protocol/messages.ts";
+import type { Clock, Random } from "../../env/env.ts";
+import type { Permissions } from "../../security/permissions.ts";
+import type { MissingPermission } from "../admission.ts";
+import type { Arguments } from "../arguments.ts";
+import type { Command } from "../command.ts";
+import type { ScanCursors } from "../scan/scan-cursors.ts";
+
+/** What a command is nested in. */
+export type Nesting = "multi" | "lua";
+
+/** What the runner needs from its node. */
+export interface RunnerDependencies {
+  readonly clock: Pick<Clock, "nowMs" | "wallMs">;
+  readonly random: Random;
+  readonly cursors: ScanCursors;
+  readonly replyBytesMax: number;
+  readonly access: {
+    readonly isOpen: boolean;
+    permissionsOf(user: string): Permissions;
+    note(denial: MissingPermission & { user: string; client: string; context?: Nesting }): void;
+  };
+  readonly statistics: {
+    count(name: string, microseconds: number, hasFailed: boolean): void;
+    lookedUp(exists: boolean): void;
+  };
+  findCommand(name: Uint8Array): Command | undefined;
+  /** Shows a command of a script to MONITOR. */
+  monitor(command: Command, args: Arguments, database: string): void;
+  receiversOf(message: PublishedMessage): number;
+  /** The text of INFO. */
+  info(sections: Arguments): string;
+  /** Logs an unexpected exception, or throws it again if the node must stop. */
+  failureResponse(error: unknown): ErrorResponse;
+}

@@ -1,0 +1,271 @@
+import type { PublishedMessage } from "../../../protocol/call-codec.ts";
+import { callerOf } from "../../../protocol/caller.ts";
+import type { ShardId } from "../../../protocol/ids.ts";
+import { CALL_BYTES_MAX } from "../../../protocol/limits.ts";
+import type { Call, ClientResponse, Query } from "../../../protocol/messages.ts";
+import { isRead } from "../../../protocol/request-kinds.ts";
+import type { RespWriter } from "../../../protocol/resp.ts";
+import { DataError, TransactionAborted } from "../../data/errors.ts";
+import { executeRead, executeWrite } from "../../data/requests.ts";
+import type { Transaction } from "../../data/transaction.ts";
+import { utf8 } from "../../lib/bytes.ts";
+import type { Permissions } from "../../security/permissions.ts";
+import { authorizeKeys } from "../../security/request-rules.ts";
+import { authorize, type MissingPermission, permissionError, validate } from "../admission.ts";
+import { type Arguments, hasArity } from "../arguments.ts";
+import { type Command, commandIn, keysIn, subcommandError } from "../command.ts";
+import type { Environment } from "../environment.ts";
+import { CommandError, errorText } from "../errors.ts";
+import type { ScriptCaller } from "../lua/command-library.ts";
+import type { LuaHost } from "../lua/lua-host.ts";
+import { type Script, scriptOf } from "../lua/script.ts";
+import { type Reply, writeItems } from "../reply.ts";
+import { writeResponse } from "../reply-shapes.ts";
+import type { NativeRequest, RequestSeries, Translation } from "../translation.ts";
+import type { Nesting, RunnerDependencies } from "./dependencies.ts";
+
+interface ExecutionInput {
+  readonly request: Call | Query;
+  readonly transaction: Transaction;
+  readonly keepAlive: () => void;
+  readonly database: string | undefined;
+  readonly scripts: readonly Script[];
+}
+
+const NEWER_COMMAND = "the node that leads the keys runs an earlier version, which does not know a command";
+const UNKNOWN = "ERR Unknown Redis command called from script";
+const WRONG_ARITY = "ERR Wrong number of args calling Redis command from script";
+const NOT_ALLOWED = "ERR This Redis command is not allowed from script";
+const READ_ONLY = "ERR Write commands are not allowed from read-only scripts.";
+/** An upper bound of what a result needs for a message besides its channel and content. */
+const MESSAGE_HEADER_BYTES = 20;
+
+/** Checks and executes the commands of one request, including those that its scripts call. */
+export class Execution implements Environment, ScriptCaller {
+  readonly node: RunnerDependencies;
+  readonly output: RespWriter;
+  readonly database: string | undefined;
+  readonly isPipeline: boolean;
+  readonly keepAlive: () => void;
+  readonly messages: PublishedMessage[] = [];
+  /** Whether no command since the savepoint could write or publish. */
+  isRead = true;
+  readonly #lua: LuaHost;
+  readonly #transaction: Transaction;
+  readonly #scripts: readonly Script[];
+  readonly #user: string | undefined;
+  /** `undefined`: everything is allowed. */
+  readonly #permissions: Permissions | undefined;
+  #savedMessages = 0;
+  #messageBytes = 0;
+
+  constructor(node: RunnerDependencies, lua: LuaHost, output: RespWriter, input: ExecutionInput) {
+    const { request, transaction } = input;
+    this.node = node;
+    this.output = output;
+    this.database = transaction.keyspace === undefined ? "0" : input.database;
+    this.isPipeline = request.isPipeline === true;
+    this.keepAlive = input.keepAlive;
+    this.#lua = lua;
+    this.#transaction = transaction;
+    this.#scripts = input.scripts;
+    this.#user = node.access.isOpen ? undefined : callerOf(request)?.user;
+    this.#permissions = this.#user === undefined ? undefined : node.access.permissionsOf(this.#user);
+  }
+
+  savepoint(): void {
+    this.#transaction.savepoint();
+    this.#savedMessages = this.messages.length;
+    this.#messageBytes = 0;
+    this.isRead = true;
+  }
+
+  rollBack(): void {
+    this.#transaction.rollBack();
+    this.messages.length = this.#savedMessages;
+  }
+
+  /** Executes a command of the request, and writes its reply or its error to `output`. */
+  run(args: Arguments, nesting: "multi" | undefined): void {
+    const { output, node } = this;
+    const command = this.#find(args);
+    if (!command?.isTransactional) throw new TransactionAborted("UNSUPPORTED_VERSION", NEWER_COMMAND);
+    if (changesState(command)) this.isRead = false;
+    const start = output.length;
+    const error = this.#dispatch(command, args, output, nesting);
+    if (error !== undefined) {
+      output.truncate(start);
+      output.error(error);
+    }
+    if (output.length > node.replyBytesMax) {
+      throw new TransactionAborted(
+        "TOO_LARGE",
+        `the replies are larger than ${node.replyBytesMax} bytes; nothing was changed`,
+      );
+    }
+  }
+
+  call(args: Arguments, reply: Reply, isReadOnly: boolean): string | undefined {
+    const command = this.#find(args);
+    if (command === undefined) return UNKNOWN;
+    if (!hasArity(args, command.arity)) return WRONG_ARITY;
+    const error = subcommandError(command, args);
+    if (error !== undefined) return error.includes("wrong number") ? WRONG_ARITY : UNKNOWN;
+    if (!command.isScriptable) return NOT_ALLOWED;
+    if (isReadOnly && changesState(command)) return READ_ONLY;
+    return this.#dispatch(command, args, reply, "lua");
+  }
+
+  mayRun(args: Arguments): boolean | undefined {
+    const command = this.#find(args);
+    return command && this.#authorize(command, args) === undefined;
+  }
+
+  publish(message: PublishedMessage): number {
+    const bytes = MESSAGE_HEADER_BYTES + message.channel.length + message.content.length;
+    this.#messageBytes += bytes;
+    if (this.#messageBytes > CALL_BYTES_MAX) {
+      throw new TransactionAborted(
+        "TOO_LARGE",
+        `a script may publish at most ${CALL_BYTES_MAX} bytes; nothing was changed`,
+      );
+    }
+    this.#transaction.reserve(bytes);
+    this.messages.push(message);
+    return this.node.receiversOf(message);
+  }
+
+  findScript(sha: string): Script | undefined {
+    return this.#scripts.find((script) => script.sha === sha);
+  }
+
+  validateScript(script: Script): string | undefined {
+    return this.#lua.check(script, this.keepAlive);
+  }
+
+  runScript(script: Script, keys: Arguments, argv: Arguments, isRead: boolean): void {
+    this.#lua.run({ script, keys, argv, isRead, caller: this }, this.output);
+  }
+
+  shards(): readonly ShardId[] {
+    return [this.#transaction.shard];
+  }
+
+  listedShards(): readonly ShardId[] {
+    return this.shards();
+  }
+
+  shardOf(): ShardId {
+    return this.#transaction.shard;
+  }
+
+  #find(args: Arguments): Command | undefined {
+    const command = this.node.findCommand(args[0]!);
+    return command && commandIn(command, args);
+  }
+
+  /** Returns the error of a command that failed. The caller then discards what the command has written to `reply`. */
+  #dispatch(
+    command: Command,
+    args: Arguments,
+    reply: Reply,
+    nesting: Nesting | undefined,
+  ): string | undefined {
+    const invalid = validate(command, args);
+    if (invalid !== undefined) return invalid;
+    const missing = this.#authorize(command, args);
+    if (missing !== undefined) {
+      this.#logDenial(missing, nesting);
+      return permissionError(missing, this.#user!);
+    }
+    // The connection counts the commands that it replies to.
+    if (nesting === undefined) return this.#execute(command, args, reply, nesting);
+    const { node } = this;
+    if (nesting === "lua") node.monitor(command, args, this.database ?? `#${this.#transaction.keyspace}`);
+    const startMs = node.clock.nowMs();
+    const error = this.#execute(command, args, reply, nesting);
+    node.statistics.count(
+      command.name,
+      Math.round((node.clock.nowMs() - startMs) * 1000),
+      error !== undefined,
+    );
+    return error;
+  }
+
+  #execute(
+    command: Command,
+    args: Arguments,
+    reply: Reply,
+    nesting: Nesting | undefined,
+  ): string | undefined {
+    const { execute, translate } = command;
+    try {
+      if (nesting === "lua" && command.isWrite && command.hasSeveralKeys) {
+        // A key of another shard must fail the command before its first write. Outside of scripts, the client's node has checked that.
+        for (const key of keysIn(command, args)) this.#transaction.get(key);
+      }
+      if (execute !== undefined) execute(this.#transaction, args, reply, this);
+      else this.#runTranslation(translate!(args, this), reply, nesting);
+      return undefined;
+    } catch (error) {
+      if (error instanceof CommandError) return error.message;
+      if (error instanceof DataError) return errorText(error.response);
+      throw error;
+    }
+  }
+
+  #runTranslation(translation: Translation, reply: Reply, nesting: Nesting | undefined): void {
+    if (typeof translation === "function") translation(reply);
+    else if ("request" in translation)
+      writeResponse(reply, translation.shape, this.#request(translation.request, nesting));
+    else this.#runSeries(translation, reply, nesting);
+  }
+
+  #runSeries(series: RequestSeries, reply: Reply, nesting: Nesting | undefined): void {
+    let bytes = 0;
+    for (let index = 0, request = series.next(); request !== undefined; request = series.next()) {
+      bytes += series.collect(index++, this.#request(request, nesting));
+      if (bytes > this.node.replyBytesMax)
+        throw new CommandError("ERR the replies of the transaction are too large");
+      this.keepAlive();
+    }
+    if (typeof series.reply === "function") series.reply(reply);
+    else writeItems(reply, series.reply);
+  }
+
+  #request(request: NativeRequest, nesting: Nesting | undefined): ClientResponse {
+    // The arguments of a command do not name the keys that it scans.
+    const denial = this.#permissions && authorizeKeys(this.#permissions, request, true);
+    if (denial !== undefined) {
+      this.#logDenial(denial, nesting);
+      throw new CommandError(`NOPERM ${denial.message}`);
+    }
+    const response = isRead(request)
+      ? executeRead(this.#transaction, request)
+      : executeWrite(this.#transaction, request);
+    if (response.kind === "error") throw new CommandError(errorText(response));
+    if (request.kind === "get" && response.kind === "value")
+      this.node.statistics.lookedUp(response.value !== undefined);
+    return response;
+  }
+
+  #authorize(command: Command, args: Arguments): MissingPermission | undefined {
+    const permissions = this.#permissions;
+    if (permissions === undefined) return undefined;
+    const missing = authorize(permissions, command, args);
+    if (this.isPipeline || missing?.reason !== "command" || !command.isScript || args.length < 2)
+      return missing;
+    // The single-step form sends EVALSHA as EVAL.
+    const sha = utf8(scriptOf(args[1]!).sha);
+    return permissions.mayRun(command.name.replace("eval", "evalsha"), sha) ? undefined : missing;
+  }
+
+  #logDenial({ reason, object }: MissingPermission, context: Nesting | undefined): void {
+    this.node.access.note({ reason, object, user: this.#user!, client: "", ...(context && { context }) });
+  }
+}
+
+/** As in Redis, PUBLISH counts as a write. */
+function changesState({ isWrite, access }: Command): boolean {
+  return isWrite || access === "afterWrites";
+}

@@ -1,0 +1,117 @@
+/** Executes the steps of a `call` or `query` on a shard's transaction. Each step is atomic: one that aborts leaves the others intact. */
+import {
+  decodePipeline,
+  encodeResult,
+  isMultiBlock,
+  type Pipeline,
+  type Step,
+} from "../../../protocol/call-codec.ts";
+import { ByteWriter } from "../../../protocol/cbor.ts";
+import { errorResponse } from "../../../protocol/errors.ts";
+import type { Call, ErrorResponse, Query } from "../../../protocol/messages.ts";
+import { RespWriter } from "../../../protocol/resp.ts";
+import type { CommandRunner } from "../../data/command-runner.ts";
+import { DataError, TransactionAborted } from "../../data/errors.ts";
+import type { Transaction } from "../../data/transaction.ts";
+import { fromUtf8 } from "../../lib/bytes.ts";
+import { errorText } from "../errors.ts";
+import { LuaHost } from "../lua/lua-host.ts";
+import { type Script, ScriptStopped } from "../lua/script.ts";
+import { ScriptCache } from "../lua/script-cache.ts";
+import type { RunnerDependencies } from "./dependencies.ts";
+import { Execution } from "./execution.ts";
+
+/** A pipeline ends after this time, so that other clients get their turn. */
+const PIPELINE_MS_MAX = 5;
+/** The log stores the replies of a call. A read with a longer reply is left for a request of its own. */
+const LOGGED_READ_BYTES_MAX = 16 * 1024;
+/** A pipeline ends when its replies reach this size. */
+const PIPELINE_REPLY_BYTES = 256 * 1024;
+
+export class RedisRunner implements CommandRunner {
+  readonly #node: RunnerDependencies;
+  readonly #lua: LuaHost;
+  /** The client's node has validated these scripts. Its cache alone decides on NOSCRIPT, so SCRIPT FLUSH need not clear this one. */
+  readonly #scripts = new ScriptCache(() => undefined);
+  readonly #reply = new ByteWriter();
+  readonly #writer = new RespWriter(this.#reply);
+  readonly #result = new ByteWriter();
+
+  constructor(node: RunnerDependencies) {
+    this.#node = node;
+    this.#lua = new LuaHost(() => node.clock.nowMs(), node.random);
+  }
+
+  run(request: Call | Query, transaction: Transaction, keepAlive: () => void): Uint8Array | ErrorResponse {
+    const pipeline = decodePipeline(request);
+    const scripts = this.#findScripts(pipeline);
+    this.#result.reset();
+    if (scripts === undefined) {
+      encodeResult(this.#result, { replies: [], messages: [] }, true);
+      return this.#result.view();
+    }
+    this.#writer.protocolVersion = request.protocolVersion;
+    const { database, steps } = pipeline;
+    const execution = new Execution(this.#node, this.#lua, this.#writer, {
+      request,
+      transaction,
+      keepAlive,
+      database,
+      scripts,
+    });
+    const { clock } = this.#node;
+    const endMs = clock.nowMs() + PIPELINE_MS_MAX;
+    const replies: Uint8Array[] = [];
+    let replyBytes = 0;
+    for (const step of steps) {
+      this.#reply.reset();
+      execution.savepoint();
+      try {
+        this.#runStep(step, execution, transaction, keepAlive);
+        const isLongRead = execution.isRead && this.#reply.length > LOGGED_READ_BYTES_MAX;
+        if (isLongRead && replies.length > 0 && request.kind === "call") break;
+        transaction.reserve(this.#reply.length);
+      } catch (error) {
+        const response = this.#responseTo(error);
+        if (!request.isPipeline) return response;
+        execution.rollBack();
+        this.#reply.reset();
+        this.#writer.error(errorText(response));
+      }
+      replies.push(this.#reply.copy(replies.at(-1)));
+      replyBytes += this.#reply.length;
+      if (replyBytes >= PIPELINE_REPLY_BYTES || transaction.isFull || clock.nowMs() >= endMs) break;
+    }
+    this.#reply.reset();
+    encodeResult(this.#result, { replies, messages: execution.messages }, request.isPipeline);
+    return this.#result.view();
+  }
+
+  #runStep(step: Step, execution: Execution, transaction: Transaction, keepAlive: () => void): void {
+    if (!isMultiBlock(step)) execution.run(step, undefined);
+    else if (step.watched.every(({ key, token }) => transaction.isUnchanged(key, fromUtf8(token)))) {
+      this.#writer.arrayHeader(step.commands.length);
+      for (const args of step.commands) {
+        execution.run(args, "multi");
+        keepAlive();
+      }
+    } else this.#writer.nullArray();
+  }
+
+  /** `undefined`: the text of a script is missing. */
+  #findScripts(pipeline: Pipeline): Script[] | undefined {
+    const scripts: Script[] = [];
+    for (const { sha, text } of pipeline.scripts) {
+      const script = this.#scripts.find(sha) ?? (text && this.#scripts.add(text));
+      if (typeof script !== "object") return undefined;
+      scripts.push(script);
+    }
+    return scripts;
+  }
+
+  #responseTo(error: unknown): ErrorResponse {
+    if (error instanceof TransactionAborted || error instanceof DataError) return error.response;
+    if (error instanceof ScriptStopped) return errorResponse("BAD_REQUEST", error.message);
+    return this.#node.failureResponse(error);
+  }
+}

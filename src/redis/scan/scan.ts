@@ -1,0 +1,121 @@
+/** Scans as generators: they yield a request and resume with its page, so one implementation serves connections and transactions. */
+import type { ShardId } from "../../../protocol/ids.ts";
+import { type KeyRange, keyAfter, legalRange } from "../../../protocol/key-after.ts";
+import { SCAN_ENTRIES_MAX } from "../../../protocol/limits.ts";
+import type { KeyValue, Scan } from "../../../protocol/messages.ts";
+import type { ScanPage } from "../../data/transaction.ts";
+import type { RequestSeries, Scope } from "../translation.ts";
+import { type HashedPosition, hashOfKey, type ScanPosition } from "./scan-cursors.ts";
+
+export type Scanning<Result> = Generator<Scan, Result, ScanPage>;
+/** Copies borrowed bytes for the reply, and counts them against its size limit. */
+type Keep = (bytes: Uint8Array) => Uint8Array;
+
+export const ALL_KEYS: KeyRange = { start: new Uint8Array(0), end: undefined };
+/** The most shards that one SCAN reads. If they have no matching keys, it returns only a cursor. */
+const STEP_SHARDS_MAX = 64;
+
+/** The requests of a generator that returns the reply. */
+export function scanSeries(
+  start: (keep: Keep) => Scanning<RequestSeries["reply"]>,
+  advice = "ask for less with SCAN",
+): RequestSeries {
+  let keptBytes = 0;
+  const scanning = start((bytes) => {
+    keptBytes += bytes.length;
+    return new Uint8Array(bytes);
+  });
+  let state = scanning.next();
+  let isInFlight = false;
+  return {
+    advice,
+    next: () => {
+      if (state.done || isInFlight) return undefined;
+      isInFlight = true;
+      return state.value;
+    },
+    collect: (_index, response) => {
+      keptBytes = 0;
+      isInFlight = false;
+      state = scanning.next(response as ScanPage);
+      return keptBytes;
+    },
+    get reply() {
+      return state.value as RequestSeries["reply"];
+    },
+  };
+}
+
+interface RangeOptions extends KeyRange {
+  /** `undefined`: all shards, merged. */
+  readonly shard: ShardId | undefined;
+  readonly limit?: number;
+  readonly withValues?: true;
+}
+
+/**
+ * Visits borrowed entries in key order, up to the limit or until `visit` returns "stop". Returns the last visited key, or `undefined` at
+ * the end of the range.
+ */
+export function* scanRange(
+  options: RangeOptions,
+  visit: (entry: KeyValue) => "stop" | undefined,
+): Scanning<Uint8Array | undefined> {
+  const { shard, withValues } = options;
+  const range = legalRange(options);
+  let left = options.limit ?? Number.POSITIVE_INFINITY;
+  for (let start: Uint8Array | undefined = range.start; start !== undefined; ) {
+    const limit = Math.min(left, SCAN_ENTRIES_MAX);
+    const page: ScanPage = yield {
+      kind: "scan",
+      start,
+      end: range.end,
+      limit,
+      keysOnly: !withValues,
+      consistency: "linearizable",
+      shard,
+    };
+    for (const entry of page.entries) if (visit(entry) === "stop") return new Uint8Array(entry.key);
+    const last = page.more ? page.entries.at(-1)?.key : undefined;
+    left -= page.entries.length;
+    if (last !== undefined && left <= 0) return new Uint8Array(last);
+    start = last && keyAfter(last);
+  }
+  return undefined;
+}
+
+/** Visits up to `limit` keys from a cursor's position, shard by shard. Returns the next position, or `undefined` at the end. */
+export function* scanFrom(
+  position: ScanPosition | HashedPosition,
+  scope: Scope,
+  range: KeyRange,
+  limit: number,
+  visit: (key: Uint8Array) => void,
+): Scanning<ScanPosition | undefined> {
+  const listed = scope.listedShards();
+  let shard = listed.find((id) => id >= position.shard);
+  let after: Uint8Array | undefined;
+  if ("hash" in position || position.after !== undefined) {
+    // A shard that was begun is finished, even if its leader has changed. Cursors of earlier releases may name a wrong shard.
+    const shards = scope.shards();
+    shard = shards.find((id) => id === position.shard) ?? shards[0];
+    // If the key of a hash was deleted, the shard is scanned again.
+    after =
+      "hash" in position
+        ? yield* scanRange({ ...range, shard }, ({ key }) =>
+            hashOfKey(key) === position.hash ? "stop" : undefined,
+          )
+        : position.after;
+  }
+  let left = limit;
+  const count = ({ key }: KeyValue): undefined => {
+    left--;
+    visit(key);
+  };
+  for (let scanned = 0; shard !== undefined && left > 0 && scanned < STEP_SHARDS_MAX; scanned++) {
+    const start = after === undefined ? range.start : keyAfter(after);
+    after = start && (yield* scanRange({ start, end: range.end, shard, limit: left }, count));
+    if (after === undefined) shard = listed.find((id) => id > shard!);
+  }
+  return shard === undefined ? undefined : { shard, after };
+}

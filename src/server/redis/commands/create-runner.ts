@@ -1,0 +1,29 @@
+import type { CommandRunner } from "../../../data/command-runner.ts";
+import type { Log } from "../../../env/env.ts";
+import { seededRandom } from "../../../lib/prng.ts";
+import { RedisRunner } from "../../../redis/runner/runner.ts";
+import { failureResponse } from "../../request-failure.ts";
+import type { ServerContext } from "../context.ts";
+import { currentInfo } from "../diagnostics/server-commands.ts";
+import { findCommand } from "./command-table.ts";
+
+/** The runner for the shards of a node. It shares cursors, monitors and statistics with the node's connections. */
+export function createRunner(server: ServerContext, log: Log): CommandRunner {
+  const { access, clock, cursors, monitors, subscriptions } = server;
+  return new RedisRunner({
+    access,
+    clock,
+    cursors,
+    // Nodes that start in the same millisecond must not share a sequence.
+    random: seededRandom(Bun.hash.crc32(`${server.info.node} ${clock.wallMs()}`)),
+    replyBytesMax: server.limits.gatherBytesMax,
+    statistics: server.times,
+    findCommand,
+    monitor: (command, args, name) => {
+      if (monitors.areWatching) monitors.show(command, args, { remote: "lua", database: { name } });
+    },
+    receiversOf: ({ topic, channel }) => subscriptions.receiversOf(topic, channel),
+    info: (sections) => currentInfo(server, sections),
+    failureResponse: (error) => failureResponse(error, log),
+  });
+}

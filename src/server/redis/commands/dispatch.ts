@@ -1,0 +1,88 @@
+/** Sends a single data command of a connection to the shards. */
+import { type ShardId, shardId } from "../../../../protocol/ids.ts";
+import type { Keyspace, Topology } from "../../../../protocol/messages.ts";
+import { shardOfSlot, slotOf } from "../../../../protocol/slots.ts";
+import type { Arguments } from "../../../redis/arguments.ts";
+import { type Command, keysIn } from "../../../redis/command.ts";
+import { CommandError, LOADING, OTHER_SHARD } from "../../../redis/errors.ts";
+import type { Scope, Translate, Translation } from "../../../redis/translation.ts";
+import type { CommandContext, ServerContext } from "../context.ts";
+import { shardOfDatabase } from "../databases/databases.ts";
+import { ScatterGather } from "./scatter-gather.ts";
+
+export function sendTranslation(
+  context: CommandContext,
+  translate: Translate,
+  args: Arguments,
+  position: number,
+): void {
+  let translation: Translation;
+  try {
+    translation = translate(args, new DatabaseScope(context.server, context.database));
+  } catch (error) {
+    if (!(error instanceof CommandError)) throw error;
+    context.error(position, error.message);
+    return;
+  }
+  if (typeof translation === "function") {
+    translation(context.begin(position));
+    context.end(position);
+  } else if ("request" in translation) context.request(translation.request, position, translation.shape);
+  else new ScatterGather(context, position, translation);
+}
+
+export function callLeader(
+  context: CommandContext,
+  command: Command,
+  args: Arguments,
+  position: number,
+): void {
+  const error = command.hasSeveralKeys ? validateShard(context, keysIn(command, args)) : undefined;
+  if (error === undefined) context.call(command, args, position);
+  else context.error(position, error);
+}
+
+/** The error for keys that are not all in one shard. */
+export function validateShard(context: CommandContext, keys: readonly Uint8Array[]): string | undefined {
+  if (context.database?.colocated || keys.length < 2) return undefined;
+  const shards = context.server.cluster.topology()?.shards.length;
+  if (shards === undefined) return LOADING;
+  const first = shardOfSlot(slotOf(keys[0]!), shards);
+  return keys.every((key) => shardOfSlot(slotOf(key), shards) === first) ? undefined : OTHER_SHARD;
+}
+
+/** The shards of a database, for the duration of one command. Methods throw `CommandError` while the topology is unknown. */
+export class DatabaseScope implements Scope {
+  readonly node: ServerContext;
+  readonly #database: Keyspace | undefined;
+  #topology: Topology | undefined;
+
+  constructor(node: ServerContext, database: Keyspace | undefined) {
+    this.node = node;
+    this.#database = database;
+  }
+
+  shards(): readonly ShardId[] {
+    const all = this.#allShards();
+    const only = shardOfDatabase(this.#database, all.length);
+    return only === undefined ? all.map((_, shard) => shardId(shard)) : [only];
+  }
+
+  listedShards(): readonly ShardId[] {
+    const { cluster, redirect } = this.node;
+    return this.shards().filter(
+      (shard) => redirect === "forward" || this.#allShards()[shard]!.leader === cluster.self,
+    );
+  }
+
+  shardOf(key: Uint8Array): ShardId {
+    const { length } = this.#allShards();
+    return shardOfDatabase(this.#database, length) ?? shardOfSlot(slotOf(key), length);
+  }
+
+  #allShards(): Topology["shards"] {
+    this.#topology ??= this.node.cluster.topology();
+    if (this.#topology === undefined) throw new CommandError(LOADING);
+    return this.#topology.shards;
+  }
+}

@@ -1,0 +1,106 @@
+import { ERRORS } from "../../../../protocol/errors.ts";
+import type { ClientResponse } from "../../../../protocol/messages.ts";
+import type { ReplySink } from "../../../../protocol/request-handler.ts";
+import { isWrite } from "../../../../protocol/request-kinds.ts";
+import { withoutSiblings } from "../../../../protocol/siblings.ts";
+import { errorText, partialWriteText } from "../../../redis/errors.ts";
+import type { NativeRequest, RequestSeries } from "../../../redis/translation.ts";
+import type { CommandContext } from "../context.ts";
+
+/** How many requests a command sends in a row. Other clients are served before it sends more. */
+export const SENT_AT_ONCE = 128;
+
+/**
+ * Sends the requests of a series for a connection. The command is not atomic: after an error, some of its writes may have
+ * happened and others not.
+ */
+export class ScatterGather implements ReplySink {
+  readonly #context: CommandContext;
+  readonly #position: number;
+  readonly #series: RequestSeries;
+  /** The request to send next. */
+  #next: NativeRequest | undefined;
+  #sent = 0;
+  #inFlight = 0;
+  #bytes = 0;
+  /** The first failure: a response, or an error line. */
+  #error: ClientResponse | string | undefined;
+  #isWrite = false;
+  /** Whether any request was executed, or has an unknown outcome. */
+  #mayHaveExecuted = false;
+  /** Requests are being sent, or will be at the end of the turn. */
+  #isSending = false;
+
+  /** Sends the requests, and replies at `position`. */
+  constructor(context: CommandContext, position: number, series: RequestSeries) {
+    this.#context = context;
+    this.#position = position;
+    this.#series = series;
+    this.#send();
+  }
+
+  reply(index: number, received: ClientResponse): void {
+    const response = withoutSiblings(received);
+    this.#inFlight--;
+    if (response.kind === "value") this.#context.server.times.lookedUp(response.value !== undefined);
+    this.#mayHaveExecuted ||= response.kind !== "error" || ERRORS[response.error].outcome === "unknown";
+    if (response.kind === "error") this.#error ??= response;
+    else {
+      const bytes = this.#series.collect(index, response);
+      const { advice } = this.#series;
+      this.#bytes += bytes;
+      if (!this.#context.reserve(bytes))
+        this.#error ??= this.#context.tooManyBytes + (advice ? `; ${advice}` : "");
+    }
+    if (!this.#isSending) this.#continue();
+  }
+
+  readonly #send = (): void => {
+    const room = this.#context.server.limits.requestsInFlightMax - this.#inFlight;
+    const until = this.#sent + Math.min(SENT_AT_ONCE, room);
+    this.#isSending = true;
+    this.#next ??= this.#series.next();
+    while (this.#next !== undefined && this.#sent < until && this.#error === undefined) {
+      const request = this.#next;
+      // Taken before the response can arrive, so a scan reads one page per turn.
+      this.#next = this.#series.next();
+      this.#inFlight++;
+      this.#isWrite ||= isWrite(request);
+      this.#context.execute(request, this, this.#sent++);
+    }
+    this.#isSending = false;
+    this.#continue();
+  };
+
+  #continue(): void {
+    this.#next ??= this.#series.next();
+    if (this.#next === undefined || this.#error !== undefined) {
+      if (this.#inFlight === 0) this.#finish();
+    } else if (this.#inFlight < this.#context.server.limits.requestsInFlightMax) this.#sendLater();
+  }
+
+  /** The handler must not be called from within its own response. */
+  #sendLater(): void {
+    this.#isSending = true;
+    this.#context.server.clock.endOfTurn(this.#send);
+  }
+
+  #finish(): void {
+    const { reply } = this.#series;
+    if (this.#error === undefined && typeof reply === "object") {
+      this.#context.list(this.#position, reply, this.#bytes);
+      return;
+    }
+    this.#context.reserve(-this.#bytes);
+    const writer = this.#context.begin(this.#position);
+    if (this.#error !== undefined) writer.error(this.#textOf(this.#error));
+    else if (typeof reply === "function") reply(writer);
+    this.#context.end(this.#position);
+  }
+
+  #textOf(error: ClientResponse | string): string {
+    if (typeof error === "string") return error;
+    const isPartial = this.#isWrite && this.#mayHaveExecuted && (this.#sent > 1 || this.#next !== undefined);
+    return isPartial ? partialWriteText(error) : errorText(error);
+  }
+}
