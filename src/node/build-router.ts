@@ -79,8 +79,8 @@ export function buildRouter(
     modeOf: (keyspace) =>
       keyspace !== undefined && keyspaces.quorumSettings(keyspace) !== undefined ? quorumMode : raftMode,
   });
-  const status = () =>
-    readNodeStatus(services, dependencies, () => [
+  const status: Components["status"] = (shards) =>
+    readNodeStatus(services, dependencies, shards, () => [
       ...services.server.queues,
       forwarder.queue,
       ...router.queues,

@@ -34,5 +34,6 @@ export interface Components {
   readonly keyspaces: Keyspaces;
   readonly readiness: ReadinessCheck;
   readonly eventLoop: EventLoopMonitor;
-  readonly status: () => NodeStatus;
+  /** `shards`: the status of the replicas, if the caller has read it already. */
+  readonly status: (shards?: NodeStatus["shards"]) => NodeStatus;
 }

@@ -20,6 +20,7 @@ export function readNodeStatus(
     membership,
     readiness,
   }: Pick<Components, "engine" | "host" | "leaderless" | "logStore" | "membership" | "readiness">,
+  shards: NodeStatus["shards"] | undefined,
   queues: () => NodeStatus["queues"],
 ): NodeStatus {
   const { id } = services.config;
@@ -34,6 +35,7 @@ export function readNodeStatus(
     peers: () =>
       services.peers.status().map((peer) => ({ ...peer, state: view.stateOf(peer.id) ?? "alive" })),
     connections: () => services.server.connections,
+    shards,
     queues,
     host,
     stats: services.stats,

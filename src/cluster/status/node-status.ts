@@ -35,6 +35,8 @@ export interface StatusSources {
   readonly access: () => AccessStatus;
   readonly readiness: Readiness;
   readonly disk: StorageStatus["disk"];
+  /** The status of the replicas, if the caller has read it already. */
+  readonly shards?: NodeStatus["shards"] | undefined;
   readonly memoryUse: Env["memoryUse"];
   readonly leaderless: () => LeaderlessStatus | undefined;
 }
@@ -56,7 +58,7 @@ export function nodeStatus(sources: StatusSources): NodeStatus {
     readOnly: host.readOnlyReason !== undefined,
     readiness: sources.readiness,
     peers: sources.peers(),
-    shards: host.shards.map((shard) => shard.status()),
+    shards: sources.shards ?? host.shards.map((shard) => shard.status()),
     requests: {
       reads: stats.reads,
       writes: stats.writes,

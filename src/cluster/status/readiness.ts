@@ -32,7 +32,7 @@ const GRACE_MS_MIN = 3_000;
  */
 export class ReadinessCheck {
   readonly #deps: ReadinessDependencies;
-  /** When each replica last had all committed entries. A replica that has not caught up since the start is missing. */
+  /** When each replica last had all committed entries. */
   readonly #currentAtMs = new WeakMap<Shard, number>();
   #wasReady = false;
   #isStopping = false;
@@ -43,14 +43,8 @@ export class ReadinessCheck {
 
   /** To be called about once a second, because a group that wakes up does not know how long it was quiescent. */
   observe(): void {
-    const { clock, host, isUp } = this.#deps;
-    const nowMs = clock.nowMs();
-    for (const shard of host.shards) {
-      // A quiescent leader does not notice that its followers are gone.
-      if (shard.isQuiescent && shard.isLeader && !hasMajority(shard.members, isUp)) continue;
-      const atMs = nowMs - shard.dataAgeMs(nowMs);
-      if (atMs > this.#lastCurrentMs(shard)) this.#currentAtMs.set(shard, atMs);
-    }
+    const nowMs = this.#deps.clock.nowMs();
+    for (const shard of this.#deps.host.shards) this.#observe(shard, nowMs);
   }
 
   /** The node has begun to stop. */
@@ -84,10 +78,11 @@ export class ReadinessCheck {
 
   #lag(): string | undefined {
     const { clock, electionTimeoutMs, host, membership, self } = this.#deps;
-    this.observe();
-    const oldestMs = clock.nowMs() - Math.max(GRACE_MS_MIN, GRACE_ELECTIONS * electionTimeoutMs);
+    const nowMs = clock.nowMs();
+    const oldestMs = nowMs - Math.max(GRACE_MS_MIN, GRACE_ELECTIONS * electionTimeoutMs);
     const isBehind = (shard: Shard | undefined): boolean =>
-      shard === undefined || this.#lastCurrentMs(shard) < oldestMs;
+      shard === undefined ||
+      (this.#lastCurrentMs(shard) < oldestMs && this.#observe(shard, nowMs) < oldestMs);
     if (!membership.knowsUsers || isBehind(host.systemShard))
       return "the node has not caught up with the cluster metadata";
     const behind = membership.replicaSets.filter(
@@ -97,6 +92,16 @@ export class ReadinessCheck {
     return behind.length === 0
       ? undefined
       : `${counted(behind.length, "replica has", "replicas have")} not caught up with a leader`;
+  }
+
+  /** Updates and returns the time at which the replica last had all committed entries. */
+  #observe(shard: Shard, nowMs: number): number {
+    const lastMs = this.#lastCurrentMs(shard);
+    // A quiescent leader does not notice that its followers are gone.
+    if (shard.isQuiescent && shard.isLeader && !hasMajority(shard.members, this.#deps.isUp)) return lastMs;
+    const atMs = Math.max(lastMs, nowMs - shard.dataAgeMs(nowMs));
+    this.#currentAtMs.set(shard, atMs);
+    return atMs;
   }
 
   #lastCurrentMs(shard: Shard): number {

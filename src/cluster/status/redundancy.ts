@@ -58,9 +58,13 @@ export function hasMajority(
   { voters, outgoing }: Pick<ShardStatus, "voters" | "outgoing">,
   isUp: (node: NodeId) => boolean,
 ): boolean {
-  return [voters, outgoing].every(
-    (set) => set.length === 0 || set.filter(isUp).length >= majority(set.length),
-  );
+  return isMajorityUp(voters, isUp) && (outgoing.length === 0 || isMajorityUp(outgoing, isUp));
+}
+
+function isMajorityUp(voters: readonly NodeId[], isUp: (node: NodeId) => boolean): boolean {
+  let up = 0;
+  for (const node of voters) if (isUp(node)) up++;
+  return up > voters.length / 2;
 }
 
 function toleratedFailures({ view, leader }: GroupView, working: readonly NodeId[]): number {

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { DurationHistogram } from "../../lib/duration-histogram.ts";
-import { ElectionCounter } from "./cluster-metrics.ts";
 import { gauge, histogram } from "./metric.ts";
+import { ElectionCounter } from "./raft-metrics.ts";
 
 test("histogram buckets are cumulative, include their bound, and take durations of any length", () => {
   const durations = new DurationHistogram();

@@ -2,11 +2,15 @@
  * The metrics of a node in Prometheus' text format. A scrape reads the status that `flotilla status` and INFO show, and the counters
  * behind it. It asks no other node, and the number of series does not depend on the number of shards or keys.
  */
+
 import Registry from "prom-client/lib/registry.js";
+import type { NodeId } from "../../../protocol/ids.ts";
+import type { ShardStatus } from "../../../protocol/messages.ts";
 import type { Components } from "../components.ts";
 import type { Services } from "../services.ts";
-import { clusterMetrics, ElectionCounter } from "./cluster-metrics.ts";
+import { clusterMetrics } from "./cluster-metrics.ts";
 import { processMetrics } from "./process-metrics.ts";
+import { ElectionCounter, raftMetrics } from "./raft-metrics.ts";
 import { requestMetrics } from "./request-metrics.ts";
 import { storageMetrics } from "./storage-metrics.ts";
 
@@ -15,19 +19,33 @@ export interface Scrape {
   readonly text: string;
 }
 
+/** A scrape takes several short turns of the event loop, so that requests are served in between. */
+const REPLICAS_PER_TURN = 256;
+
 export class Metrics {
   readonly #elections = new ElectionCounter();
 
   async scrape(services: Services, components: Components): Promise<Scrape> {
-    const status = components.status();
+    const nextTurn = () => new Promise<void>((resolve) => services.env.clock.timer(0, resolve));
+    const { host, membership } = components;
+    const groups: ShardStatus[] = [];
+    for (const shard of [...host.shards]) {
+      // A replica may have been removed between two turns.
+      if (host.group(shard.group) !== shard) continue;
+      if (groups.push(shard.status()) % REPLICAS_PER_TURN === 0) await nextTurn();
+    }
+    const status = components.status(groups);
+    const up = new Set([status, ...status.peers].map(({ id }) => id).filter(services.peerEvents.isUp));
+    const isUp = (node: NodeId): boolean => up.has(node);
     const registry = new Registry();
-    for (const metric of [
-      ...processMetrics(status, services, components),
-      ...requestMetrics(status, services),
-      ...clusterMetrics(status, components.membership, services.peerEvents.isUp, this.#elections),
-      ...storageMetrics(status, components),
+    for (const read of [
+      () => storageMetrics(status, components),
+      () => [...processMetrics(status, services, components), ...requestMetrics(status, services)],
+      () => clusterMetrics(status, membership, isUp),
+      () => raftMetrics(status, membership, isUp, this.#elections),
     ]) {
-      registry.registerMetric({ name: metric.name, get: () => metric });
+      for (const metric of read()) registry.registerMetric({ name: metric.name, get: () => metric });
+      await nextTurn();
     }
     return { contentType: registry.contentType, text: await registry.metrics() };
   }

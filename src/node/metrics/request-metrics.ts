@@ -2,7 +2,8 @@ import type { NodeStatus } from "../../../protocol/messages.ts";
 import type { Services } from "../services.ts";
 import { counter, gauge, histogram, type Metric } from "./metric.ts";
 
-export function requestMetrics({ queues, requests }: NodeStatus, { stats }: Services): Metric[] {
+export function requestMetrics({ queues, requests }: NodeStatus, { server, stats }: Services): Metric[] {
+  const commands = server.commandCounts;
   return [
     counter("flotilla_requests_total", "Requests that the node executed, from all protocols.", [
       [{ kind: "read" }, requests.reads],
@@ -20,6 +21,21 @@ export function requestMetrics({ queues, requests }: NodeStatus, { stats }: Serv
       "flotilla_request_errors_total",
       "Requests of the node's clients that ended with an error.",
       Object.entries(stats.clientErrors).map(([code, count]) => [{ code }, count]),
+    ),
+    counter(
+      "flotilla_redis_commands_total",
+      "Redis commands executed.",
+      commands.map(([command, { calls }]) => [{ command }, calls]),
+    ),
+    counter(
+      "flotilla_redis_command_errors_total",
+      "Redis commands that failed or were rejected.",
+      commands.map(([command, { failed, rejected }]) => [{ command }, failed + rejected]),
+    ),
+    counter(
+      "flotilla_redis_command_seconds_total",
+      "Time that Redis commands took, including forwarding.",
+      commands.map(([command, { microseconds }]) => [{ command }, microseconds / 1e6]),
     ),
     gauge(
       "flotilla_connections",
