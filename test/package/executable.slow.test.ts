@@ -1,4 +1,5 @@
 /** The executable that `bun run build` makes: one file with all commands, which needs no other. */
+
 import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -6,6 +7,7 @@ import { join } from "node:path";
 import { ROOT } from "../house/source-files.ts";
 import { CommandProcess } from "../support/command-process.ts";
 import { freePorts } from "../support/free-port.ts";
+import { Monitor } from "../support/monitored-cluster.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "flotilla-executable-"));
 const executable = join(directory, "flotilla");
@@ -23,10 +25,21 @@ test("it runs a cluster, whose nodes also run scripts, and commands on it", asyn
     executable,
   ]);
   expect(stderr.toString()).toBe("");
-  const [port] = freePorts(1);
-  const flags = ["--nodes", "1", "--shards", "1", "--port", `${port}`, "--json"];
+  const [port, httpPort] = freePorts(2);
+  const flags = [
+    "--nodes",
+    "1",
+    "--shards",
+    "1",
+    "--port",
+    `${port}`,
+    "--http-port",
+    `${httpPort}`,
+    "--json",
+  ];
   cluster = new CommandProcess([executable, "start", ...flags], directory);
   await cluster.says(/"ready"/);
+  expect(await new Monitor(httpPort!).samples()).toMatchObject({ nodes: 1 });
   const redis = new Bun.RedisClient(`redis://127.0.0.1:${port}`);
   const script = "return redis.call('set', KEYS[1], 'from Lua')";
   expect(await redis.send("EVAL", [script, "1", "greeting"])).toBe("OK");

@@ -31,6 +31,7 @@ const COMMANDS_OF: Readonly<Record<string, readonly string[]>> = {
   "keyspace drop": ["keyspace drop one"],
   status: ["status"],
   info: ["info"],
+  doctor: ["doctor"],
   version: ["version"],
   ping: ["ping"],
   topology: ["topology"],

@@ -1,0 +1,247 @@
+# promtool test rules alerts.test.yml
+# Each input is healthy for 30 minutes, and then fails.
+rule_files: [alerts.yml]
+tests:
+  - interval: 1m
+    input_series:
+      - series: 'flotilla_peer_up{job="flotilla", instance="a", peer="n3"}'
+        values: 1+0x29 0+0x70
+      - series: 'flotilla_peer_up{job="flotilla", instance="b", peer="n3"}'
+        values: 0+0x29 0+0x70
+    alert_rule_test:
+      - { alertname: FlotillaNodeDown, eval_time: 30m, exp_alerts: [] }
+      - alertname: FlotillaNodeDown
+        eval_time: 32m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: flotilla, peer: n3 }
+            exp_annotations:
+              summary: No node reaches n3.
+              runbook: docs/monitoring.md#flotillanodedown
+
+  - interval: 1m
+    input_series:
+      - series: 'up{job="flotilla", instance="a"}'
+        values: 1+0x29 0+0x70
+    alert_rule_test:
+      - { alertname: FlotillaScrapeFailed, eval_time: 31m, exp_alerts: [] }
+      - alertname: FlotillaScrapeFailed
+        eval_time: 33m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: flotilla, instance: a }
+            exp_annotations:
+              summary: Prometheus cannot scrape a.
+              runbook: docs/monitoring.md#flotillascrapefailed
+
+  - interval: 1m
+    input_series:
+      - series: 'up{job="flotilla", instance="a"}'
+        values: 1+0x29 0+0x70
+      - series: 'up{job="flotilla", instance="b"}'
+        values: 0+0x29 0+0x70
+    alert_rule_test:
+      - { alertname: FlotillaClusterDown, eval_time: 30m, exp_alerts: [] }
+      - alertname: FlotillaClusterDown
+        eval_time: 32m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: flotilla }
+            exp_annotations:
+              summary: Prometheus cannot scrape any node.
+              runbook: docs/monitoring.md#flotillaclusterdown
+
+  - interval: 1m
+    input_series:
+      - series: 'flotilla_shards_without_majority{job="flotilla", instance="a"}'
+        values: 0+0x29 8+0x70
+      - series: 'flotilla_shards_without_majority{job="flotilla", instance="b"}'
+        values: 8+0x29 8+0x70
+    alert_rule_test:
+      - { alertname: FlotillaMajorityLost, eval_time: 30m, exp_alerts: [] }
+      - alertname: FlotillaMajorityLost
+        eval_time: 32m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: flotilla }
+            exp_annotations:
+              summary: Shards have lost their majority, and refuse writes.
+              runbook: docs/monitoring.md#flotillamajoritylost
+
+  - interval: 1m
+    input_series:
+      - series: 'flotilla_ready{job="flotilla", instance="a"}'
+        values: 1+0x29 0+0x70
+    alert_rule_test:
+      - { alertname: FlotillaNodeNotReady, eval_time: 34m, exp_alerts: [] }
+      - alertname: FlotillaNodeNotReady
+        eval_time: 36m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: flotilla, instance: a }
+            exp_annotations:
+              summary: a is not ready.
+              runbook: docs/monitoring.md#flotillanodenotready
+
+  - interval: 1m
+    input_series:
+      - series: 'flotilla_raft_groups_under_replicated{job="flotilla", instance="a"}'
+        values: 0+0x29 3+0x70
+    alert_rule_test:
+      - { alertname: FlotillaUnderReplicated, eval_time: 39m, exp_alerts: [] }
+      - alertname: FlotillaUnderReplicated
+        eval_time: 41m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: flotilla }
+            exp_annotations:
+              summary: Raft groups have voters that are down or far behind.
+              runbook: docs/monitoring.md#flotillaunderreplicated
+
+  - interval: 1m
+    input_series:
+      - series: 'flotilla_raft_elections_total{job="flotilla", instance="a"}'
+        values: 0+1x29 30+20x60
+      - series: 'flotilla_raft_groups{job="flotilla", instance="a"}'
+        values: 9+0x29 9+0x70
+    alert_rule_test:
+      - { alertname: FlotillaFrequentElections, eval_time: 44m, exp_alerts: [] }
+      - alertname: FlotillaFrequentElections
+        eval_time: 51m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: flotilla, instance: a }
+            exp_annotations:
+              summary: The Raft groups of a keep changing their leaders.
+              runbook: docs/monitoring.md#flotillafrequentelections
+
+  - interval: 1m
+    input_series:
+      - series: 'flotilla_request_errors_total{job="flotilla", instance="a", code="TIMEOUT"}'
+        values: 0+0x29 60+60x60
+      - series: 'flotilla_request_errors_total{job="flotilla", instance="a", code="BAD_REQUEST"}'
+        values: 0+60x29 1800+60x60
+    alert_rule_test:
+      - { alertname: FlotillaRequestsFailing, eval_time: 34m, exp_alerts: [] }
+      - alertname: FlotillaRequestsFailing
+        eval_time: 41m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: flotilla, instance: a, code: TIMEOUT }
+            exp_annotations:
+              summary: Requests to a fail with TIMEOUT.
+              runbook: docs/monitoring.md#flotillarequestsfailing
+
+  - interval: 1m
+    input_series:
+      - series: 'flotilla_disk_free_bytes{job="flotilla", instance="a"}'
+        values: 11+0x29 9+0x70
+      - series: 'flotilla_disk_size_bytes{job="flotilla", instance="a"}'
+        values: 100+0x29 100+0x70
+    alert_rule_test:
+      - { alertname: FlotillaDiskSpaceLow, eval_time: 34m, exp_alerts: [] }
+      - alertname: FlotillaDiskSpaceLow
+        eval_time: 36m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: flotilla, instance: a }
+            exp_annotations:
+              summary: a has less than 10% of its disk free.
+              runbook: docs/monitoring.md#flotilladiskspacelow
+
+  - interval: 1m
+    input_series:
+      - series: 'flotilla_read_only{job="flotilla", instance="a"}'
+        values: 0+0x29 1+0x70
+    alert_rule_test:
+      - { alertname: FlotillaReadOnly, eval_time: 30m, exp_alerts: [] }
+      - alertname: FlotillaReadOnly
+        eval_time: 32m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: flotilla, instance: a }
+            exp_annotations:
+              summary: a refuses writes.
+              runbook: docs/monitoring.md#flotillareadonly
+
+  - interval: 1m
+    input_series:
+      - series: 'flotilla_disk_slow{job="flotilla", instance="a"}'
+        values: 0+0x29 1+0x70
+    alert_rule_test:
+      - { alertname: FlotillaDiskSlow, eval_time: 34m, exp_alerts: [] }
+      - alertname: FlotillaDiskSlow
+        eval_time: 41m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: flotilla, instance: a }
+            exp_annotations:
+              summary: The disk of a is too slow for a leader.
+              runbook: docs/monitoring.md#flotilladiskslow
+
+  - interval: 1m
+    input_series:
+      - series: 'flotilla_event_loop_delay_seconds_bucket{job="flotilla", instance="a", le="0.065536"}'
+        values: 0+100x29 2990+90x60
+      - series: 'flotilla_event_loop_delay_seconds_bucket{job="flotilla", instance="a", le="0.262144"}'
+        values: 0+100x29 3000+100x60
+      - series: 'flotilla_event_loop_delay_seconds_bucket{job="flotilla", instance="a", le="+Inf"}'
+        values: 0+100x29 3000+100x60
+    alert_rule_test:
+      - { alertname: FlotillaEventLoopDelayed, eval_time: 39m, exp_alerts: [] }
+      - alertname: FlotillaEventLoopDelayed
+        eval_time: 46m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: flotilla, instance: a }
+            exp_annotations:
+              summary: The event loop of a is delayed by more than 100 ms.
+              runbook: docs/monitoring.md#flotillaeventloopdelayed
+
+  - interval: 1m
+    input_series:
+      - series: 'flotilla_clock_wrong{job="flotilla", instance="a"}'
+        values: 0+0x29 1+0x70
+    alert_rule_test:
+      - { alertname: FlotillaClockWrong, eval_time: 34m, exp_alerts: [] }
+      - alertname: FlotillaClockWrong
+        eval_time: 36m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: flotilla, instance: a }
+            exp_annotations:
+              summary: The clock of a differs from those of the other nodes.
+              runbook: docs/monitoring.md#flotillaclockwrong
+
+  - interval: 1m
+    input_series:
+      - series: 'flotilla_certificate_expiry_time_seconds{job="flotilla", instance="a", certificate="node"}'
+        values: 2593800+0x29 2593800+0x70
+    alert_rule_test:
+      - { alertname: FlotillaCertificateExpiring, eval_time: 34m, exp_alerts: [] }
+      - alertname: FlotillaCertificateExpiring
+        eval_time: 36m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: flotilla, instance: a, certificate: node }
+            exp_annotations:
+              summary: The node certificate of a expires within 30 days.
+              runbook: docs/monitoring.md#flotillacertificateexpiring
+
+  - interval: 1m
+    input_series:
+      - series: 'flotilla_leaderless_repair_time_seconds{job="flotilla", instance="a"}'
+        values: -84600+0x29 -84600+0x70
+    alert_rule_test:
+      - { alertname: FlotillaRepairOverdue, eval_time: 89m, exp_alerts: [] }
+      - alertname: FlotillaRepairOverdue
+        eval_time: 91m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: flotilla, instance: a }
+            exp_annotations:
+              summary: Leaderless keyspaces on a have had no complete repair for a day.
+              runbook: docs/monitoring.md#flotillarepairoverdue
+
+  - interval: 1m
+    input_series:
+      - series: 'flotilla_node_info{job="flotilla", instance="a", version="0.3.0"}'
+        values: 1+0x29 1+0x70
+      - series: 'flotilla_node_info{job="flotilla", instance="b", version="0.3.0"}'
+        values: 1+0x29 1+0x70
+      - series: 'flotilla_node_info{job="flotilla", instance="c", version="0.4.0"}'
+        values: _x30 1+0x70
+    alert_rule_test:
+      - { alertname: FlotillaMixedVersions, eval_time: 89m, exp_alerts: [] }
+      - alertname: FlotillaMixedVersions
+        eval_time: 91m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: flotilla }
+            exp_annotations:
+              summary: The nodes run different versions.
+              runbook: docs/monitoring.md#flotillamixedversions

@@ -1,0 +1,147 @@
+# Alert rules for Prometheus. Each cluster needs its own job, with "flotilla" in its name.
+groups:
+  - name: flotilla
+    rules:
+      - alert: FlotillaNodeDown
+        expr: max by (job, peer) (flotilla_peer_up) == 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "No node reaches {{ $labels.peer }}."
+          runbook: docs/monitoring.md#flotillanodedown
+
+      - alert: FlotillaScrapeFailed
+        expr: up{job=~".*flotilla.*"} == 0
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Prometheus cannot scrape {{ $labels.instance }}."
+          runbook: docs/monitoring.md#flotillascrapefailed
+
+      - alert: FlotillaClusterDown
+        expr: max by (job) (up{job=~".*flotilla.*"}) == 0 or absent(up{job=~".*flotilla.*"})
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Prometheus cannot scrape any node."
+          runbook: docs/monitoring.md#flotillaclusterdown
+
+      - alert: FlotillaMajorityLost
+        expr: min by (job) (flotilla_shards_without_majority) > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Shards have lost their majority, and refuse writes."
+          runbook: docs/monitoring.md#flotillamajoritylost
+
+      - alert: FlotillaNodeNotReady
+        expr: flotilla_ready == 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} is not ready."
+          runbook: docs/monitoring.md#flotillanodenotready
+
+      - alert: FlotillaUnderReplicated
+        expr: sum by (job) (flotilla_raft_groups_under_replicated) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Raft groups have voters that are down or far behind."
+          runbook: docs/monitoring.md#flotillaunderreplicated
+
+      - alert: FlotillaFrequentElections
+        expr: increase(flotilla_raft_elections_total[5m]) / flotilla_raft_groups > 3
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The Raft groups of {{ $labels.instance }} keep changing their leaders."
+          runbook: docs/monitoring.md#flotillafrequentelections
+
+      - alert: FlotillaRequestsFailing
+        expr: sum by (job, instance, code) (rate(flotilla_request_errors_total{code=~"UNAVAILABLE|TIMEOUT|OVERLOADED|READ_ONLY|INTERNAL"}[2m])) > 0.1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Requests to {{ $labels.instance }} fail with {{ $labels.code }}."
+          runbook: docs/monitoring.md#flotillarequestsfailing
+
+      - alert: FlotillaDiskSpaceLow
+        expr: flotilla_disk_free_bytes / flotilla_disk_size_bytes < 0.1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} has less than 10% of its disk free."
+          runbook: docs/monitoring.md#flotilladiskspacelow
+
+      - alert: FlotillaReadOnly
+        expr: flotilla_read_only == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} refuses writes."
+          runbook: docs/monitoring.md#flotillareadonly
+
+      - alert: FlotillaDiskSlow
+        expr: avg_over_time(flotilla_disk_slow[10m]) > 0.5
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The disk of {{ $labels.instance }} is too slow for a leader."
+          runbook: docs/monitoring.md#flotilladiskslow
+
+      - alert: FlotillaEventLoopDelayed
+        expr: histogram_quantile(0.99, rate(flotilla_event_loop_delay_seconds_bucket[5m])) > 0.1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The event loop of {{ $labels.instance }} is delayed by more than 100 ms."
+          runbook: docs/monitoring.md#flotillaeventloopdelayed
+
+      - alert: FlotillaClockWrong
+        expr: flotilla_clock_wrong == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The clock of {{ $labels.instance }} differs from those of the other nodes."
+          runbook: docs/monitoring.md#flotillaclockwrong
+
+      - alert: FlotillaCertificateExpiring
+        expr: flotilla_certificate_expiry_time_seconds - time() < 30 * 86400
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The {{ $labels.certificate }} certificate of {{ $labels.instance }} expires within 30 days."
+          runbook: docs/monitoring.md#flotillacertificateexpiring
+
+      - alert: FlotillaRepairOverdue
+        expr: time() - flotilla_leaderless_repair_time_seconds > 86400
+        for: 60m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Leaderless keyspaces on {{ $labels.instance }} have had no complete repair for a day."
+          runbook: docs/monitoring.md#flotillarepairoverdue
+
+      - alert: FlotillaMixedVersions
+        expr: count by (job) (count by (job, version) (flotilla_node_info)) > 1
+        for: 60m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The nodes run different versions."
+          runbook: docs/monitoring.md#flotillamixedversions

@@ -1,0 +1,131 @@
+/** The metrics of one node, and `doctor` on its status. */
+import { describe, expect, test } from "bun:test";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import type { NodeStatus } from "../../protocol/messages.ts";
+import { doctorReply } from "../../src/cli/doctor/doctor.ts";
+import { ROOT } from "../house/source-files.ts";
+import { cli } from "../support/cli.ts";
+import { freePorts } from "../support/free-port.ts";
+import { Monitor } from "../support/monitored-cluster.ts";
+import { sharedCluster } from "../support/shared-cluster.ts";
+
+const DAY_MS = 86_400_000;
+const monitor = new Monitor(freePorts(1)[0]!);
+const cluster = sharedCluster({ nodes: 1, shards: 2, flags: ["--http-port", String(monitor.port)] });
+const read = (path: string): string => readFileSync(join(ROOT, path), "utf8");
+
+describe("metrics", () => {
+  test("requests and errors of all protocols are counted, and agree with status and INFO", async () => {
+    const client = await cluster().connect();
+    const redis = new Bun.RedisClient(`redis://${cluster().node("n1").address}`);
+    await client.put("private-key", "text");
+    await expect(client.increment("private-key")).rejects.toThrow();
+    await expect(redis.incr("private-key")).rejects.toThrow();
+    await redis.get("private-key");
+    await fetch(`http://127.0.0.1:${monitor.port}/v1/keys/private-key`);
+    const { requests } = await client.status({ scope: "node" });
+    expect(await monitor.samples()).toMatchObject({
+      'requests_total{kind="read"}': 2,
+      'requests_total{kind="write"}': requests.writes,
+      'request_duration_seconds_count{kind="write"}': requests.writes,
+      'request_errors_total{code="NOT_AN_INTEGER"}': 2,
+      'request_errors_total{code="TIMEOUT"}': 0,
+      'redis_commands_total{command="get"}': 1,
+      'redis_command_errors_total{command="incr"}': 1,
+      raft_groups_led: 3,
+      raft_groups_under_replicated: 0,
+      shards_moving: 0,
+    });
+    expect(await redis.send("INFO", ["stats"])).toContain(`flotilla_writes:${requests.writes}\r\n`);
+    expect(await monitor.scrape()).not.toContain("private-key");
+    redis.close();
+  });
+
+  test("requests to leaderless keyspaces are counted", async () => {
+    const client = await cluster().connect();
+    await client.createKeyspace("carts", { mode: "quorum" });
+    const carts = await client.keyspace("carts");
+    await carts.put("a", "1");
+    const before = await monitor.samples();
+    await carts.put("a", "2");
+    await carts.get("a");
+    const after = await monitor.samples();
+    for (const kind of ["read", "write"]) {
+      expect(after[`requests_total{kind="${kind}"}`]).toBe(before[`requests_total{kind="${kind}"}`]! + 1);
+    }
+    expect(after['engine_memtable_bytes{engine="leaderless"}']).toBeGreaterThan(0);
+  });
+
+  test("the manual lists every metric and alert, and the alerts use only existing metrics", async () => {
+    const all = (text: string, pattern: RegExp): string[] => (text.match(pattern) ?? []).toSorted();
+    const names = all(await monitor.scrape(), /(?<=^# TYPE )\w+/gm);
+    const [manual, rules] = [read("docs/monitoring.md"), read("deploy/monitoring/alerts.yml")];
+    expect(all(manual, /(?<=^\| `)flotilla_\w+/gm)).toEqual(names);
+    expect(all(manual, /(?<=^### )Flotilla\w+/gm)).toEqual(all(rules, /(?<=alert: )\w+/g));
+    expect(names).toEqual(expect.arrayContaining(all(rules.replaceAll("_bucket", ""), /flotilla_\w+/g)));
+  });
+});
+
+describe("doctor", () => {
+  const tls = (days: number, authorityDays: number) => ({
+    tls: { isRequired: true, expiresAtMs: days * DAY_MS, authorityExpiresAtMs: authorityDays * DAY_MS },
+  });
+
+  test.each<[string, number, Partial<NodeStatus>, Partial<NodeStatus["storage"]>]>([
+    ["a single node has no redundancy", 0, tls(31, 31), {}],
+    ["its certificate expires in 20 days", 1, tls(20, 99), {}],
+    ["authority expires in 3 days", 2, tls(99, 3), {}],
+    ["only 9 B free (9%)", 1, {}, { disk: { freeBytes: 9, totalBytes: 100 } }],
+    ["too slow", 1, {}, { slowDisk: true }],
+    ["refuses writes", 2, { readOnly: true }, {}],
+    ["30.0 s behind", 1, { clock: { aheadMs: -30_000, isWrong: true, jumps: 0 } }, {}],
+    ["open to the network", 1, { access: { users: 0, isOpen: true, isExposed: true } }, {}],
+    ["unencrypted", 0, { access: { users: 1, isOpen: false, isExposed: true } }, {}],
+    ["not ready: \\u001b", 1, { readiness: { isReady: false, reason: "\u001b" } }, {}],
+  ])("reports %p with exit code %d", async (cause, exitCode, change, storage) => {
+    await monitor.untilReadiness("200");
+    const found = await cluster().status();
+    const node = found.nodes[0]!;
+    const disk = { freeBytes: 10, totalBytes: 100 };
+    const status = {
+      ...node.status!,
+      ...change,
+      storage: { ...node.status!.storage, disk, slowDisk: false, ...storage },
+    };
+    const reply = doctorReply({ ...found, nodes: [{ ...node, status }] }, 0);
+    expect(reply.text({ tables: false, colors: false })).toContain(cause);
+    expect(reply.exitCode).toBe(exitCode);
+  });
+
+  test("a cluster that cannot be reached is critical", async () => {
+    const { code, output } = await cli([`127.0.0.1:${freePorts(1)[0]}`], "doctor", "--json");
+    expect([code, JSON.parse(output).error.code]).toEqual([2, "UNAVAILABLE"]);
+  });
+});
+
+// Comes last, because it closes the node to clients without a login.
+test("metrics and doctor need the permission +info, and the probes need none", async () => {
+  const { address } = cluster().node("n1");
+  const redis = new Bun.RedisClient(`redis://${address}`);
+  for (const rules of [
+    "admin on >secret ~* &* +@all",
+    "monitor on >secret +info",
+    "app on >secret ~* +get",
+    "default off",
+  ]) {
+    await redis.send("ACL", ["SETUSER", ...rules.split(" ")]);
+  }
+  redis.close();
+  const scrape = async (user?: string): Promise<number> => {
+    const headers = user === undefined ? {} : { authorization: `Basic ${btoa(`${user}:secret`)}` };
+    return (await fetch(`http://127.0.0.1:${monitor.port}/metrics`, { headers })).status;
+  };
+  expect([await scrape("monitor"), await scrape("app"), await scrape()]).toEqual([200, 403, 401]);
+  expect(await monitor.probe("/readyz")).toBe("200 ready");
+  const passwordFile = `${cluster().node("n1").dataDirectory}.password`;
+  writeFileSync(passwordFile, "secret");
+  const doctor = (user: string) => cli([address], "--user", user, "--password-file", passwordFile, "doctor");
+  expect((await doctor("monitor")).output).toContain("1 of 1 node checked");
+  expect(await doctor("app")).toMatchObject({ code: 2, errors: expect.stringContaining("info") });
+});

@@ -1,0 +1,134 @@
+/** What the probes, the metrics and `doctor` say while nodes fail, join and leave. */
+import { expect, test } from "bun:test";
+import { cli } from "../support/cli.ts";
+import { withCluster } from "../support/cluster.ts";
+import { eventually } from "../support/eventually.ts";
+import { freePorts } from "../support/free-port.ts";
+import { Monitor, withMonitoredCluster } from "../support/monitored-cluster.ts";
+import { Ballast, canMount } from "../support/small-disk.ts";
+
+const NOTICED_MS_MAX = 30_000;
+const LARGE = "v".repeat(256 * 1024);
+
+test("a restarted node is ready only when it has applied the writes that it missed", async () => {
+  await withMonitoredCluster({ shards: 2 }, async (cluster, monitors) => {
+    const client = await cluster.connect();
+    for (const [at, node] of cluster.nodes.entries()) {
+      await node.kill("SIGTERM");
+      for (let key = 0; key < 48; key++) await client.put(`key${key}`, LARGE);
+      const { shards } = await cluster.untilServing();
+      await node.start();
+      const own = await eventually("the node is ready", NOTICED_MS_MAX, async () => {
+        const status = await client.status({ scope: "node", address: node.address });
+        return status.readiness!.isReady && status.shards;
+      });
+      for (const { shard, commitIndex } of shards)
+        expect(own[shard + 1]!.appliedIndex).toBeGreaterThanOrEqual(commitIndex);
+      expect(await monitors[at]!.probe("/readyz")).toBe("200 ready");
+    }
+  });
+});
+
+test("one dead node is a warning, and a lost majority is critical", async () => {
+  await withMonitoredCluster({ shards: 4 }, async (cluster, [first]) => {
+    const doctor = (...args: string[]) => cli([cluster.node("n1").address], "doctor", ...args);
+    await cluster.node("n3").kill();
+    await eventually("doctor reports the missing replicas", NOTICED_MS_MAX, async () => {
+      const { code, output } = await doctor();
+      return code === 1 && /n3: does not respond.*4 of 12 replicas missing/s.test(output);
+    });
+    expect(await first.samples()).toMatchObject({
+      ready: 1,
+      'peer_up{peer="n3"}': 0,
+      shards_without_majority: 0,
+    });
+
+    await cluster.node("n2").kill();
+    await first.untilReadiness("503 the node reaches no majority");
+    expect(await first.probe("/livez")).toBe("200 ok");
+    expect(await first.samples()).toMatchObject({
+      ready: 0,
+      shards_without_majority: 4,
+      raft_groups_without_leader: 5,
+    });
+    const { code, output } = await doctor("--json");
+    expect(code).toBe(2);
+    expect(JSON.parse(output).checks[1]).toMatchObject({
+      name: "redundancy",
+      findings: [{ severity: "critical", remedy: expect.stringContaining("Start n2, n3") }],
+    });
+
+    await cluster.node("n1").kill();
+    await cluster.node("n1").start();
+    expect(await first.probe("/readyz")).toStartWith("503");
+    expect(await first.samples()).toMatchObject({ shards_without_majority: 4 });
+    await cluster.node("n2").start();
+    await first.untilReadiness("200");
+  });
+});
+
+test("in an idle cluster, only a node that is silently cut off becomes unready", async () => {
+  await withMonitoredCluster(
+    { shards: 1, proxies: "links", flags: ["--idle-ms", "500"] },
+    async (cluster, monitors) => {
+      // Longer than the grace period, in ticks of 50 ms.
+      await eventually(
+        "the groups have been quiescent for long",
+        NOTICED_MS_MAX,
+        async () => (await monitors[0].samples()).event_loop_delay_seconds_count! > 150,
+      );
+      for (const monitor of monitors) expect(await monitor.probe("/readyz")).toBe("200 ready");
+      const leader = await cluster.busiestLeader();
+      const isolated = monitors[cluster.nodes.indexOf(leader)]!;
+      cluster.isolate(leader, "stall");
+      await isolated.untilReadiness("503");
+      for (const monitor of monitors)
+        if (monitor !== isolated) expect(await monitor.probe("/readyz")).toBe("200 ready");
+      cluster.rejoin(leader);
+      await isolated.untilReadiness("200");
+    },
+  );
+});
+
+test("a joining node is live before it is admitted, and nodes stay ready while shards move", async () => {
+  await withMonitoredCluster({ shards: 4 }, async (cluster, monitors) => {
+    const members = cluster.nodes;
+    const fourth = new Monitor(freePorts(1)[0]!);
+    for (const node of members) node.pause();
+    const started = cluster.joiner("n4", "--http-port", String(fourth.port)).start();
+    await fourth.untilReadiness("503 the node is starting");
+    expect(await fourth.probe("/livez")).toBe("200 ok");
+    for (const node of members) node.resume();
+    await started;
+    const all = [...monitors, fourth];
+    for (const monitor of all) await monitor.untilReadiness("200");
+    const drained = cli(cluster.addresses(), "drain", "n1");
+    const seen = new Set<string>();
+    await eventually("n1 holds no shards", NOTICED_MS_MAX, async () => {
+      for (const monitor of all) seen.add(await monitor.probe("/readyz"));
+      return (await monitors[0].samples()).raft_groups === 1;
+    });
+    expect([(await drained).code, ...seen]).toEqual([0, "200 ready"]);
+  });
+});
+
+test.skipIf(!canMount())("a node is not ready while its disk is full", async () => {
+  const monitor = new Monitor(freePorts(1)[0]!);
+  const bytes = 96 * 1024 * 1024;
+  await withCluster(
+    { nodes: 1, shards: 1, diskBytes: { n1: bytes }, flags: ["--http-port", String(monitor.port)] },
+    async (cluster) => {
+      const client = await cluster.connect({ requestTimeoutMs: 1_000 });
+      const { pid, dataDirectory } = cluster.node("n1");
+      const ballast = new Ballast(pid, dataDirectory);
+      ballast.fill();
+      expect(await monitor.samples()).toMatchObject({ disk_free_bytes: 0, disk_size_bytes: bytes });
+      await eventually("the node is not ready", NOTICED_MS_MAX, async () => {
+        await Promise.allSettled([client.put("key", LARGE)]);
+        return (await monitor.probe("/readyz")).startsWith("503 the node accepts no writes");
+      });
+      ballast.remove();
+      await monitor.untilReadiness("200");
+    },
+  );
+});
