@@ -132,6 +132,18 @@ export interface CompareAndSet extends InKeyspace {
   readonly value: Uint8Array | undefined;
 }
 
+/** Sets or deletes a key if it exists and has one of `revisions`. */
+export interface CompareRevision extends InKeyspace {
+  readonly kind: "compareRevision";
+  readonly stamp: SessionStamp;
+  readonly key: Uint8Array;
+  readonly revisions: readonly number[];
+  /** `undefined`: delete the key. */
+  readonly value: Uint8Array | undefined;
+  /** The time to live of the new value; 0: it does not expire. */
+  readonly ttlMs: number;
+}
+
 /** Several puts that happen together or not at all. All keys belong to one shard, and there is at least one. */
 export interface Batch extends InKeyspace {
   readonly kind: "batch";
@@ -172,6 +184,13 @@ export interface OpenSession {
 
 export interface Get extends InKeyspace {
   readonly kind: "get";
+  readonly key: Uint8Array;
+  readonly consistency: Consistency;
+}
+
+/** A get whose response also has the key's revision. */
+export interface GetWithRevision extends InKeyspace {
+  readonly kind: "getWithRevision";
   readonly key: Uint8Array;
   readonly consistency: Consistency;
 }

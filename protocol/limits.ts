@@ -23,6 +23,8 @@ export const SCAN_BYTES_MAX = 4 * 1024 * 1024;
 export const SNAPSHOT_LEASE_MS_MAX = 600_000;
 /** Most keys in one batch. */
 export const BATCH_KEYS_MAX = 10_000;
+/** Most revisions that a conditional write may list. */
+export const REVISIONS_MAX = 64;
 /** Most keyspaces at one time, and the highest keyspace id. */
 export const KEYSPACES_MAX = 1024;
 export const KEYSPACE_ID_MAX = 2 ** 32 - 1;

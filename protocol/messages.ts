@@ -27,11 +27,13 @@ import type {
   Clear,
   CloseSnapshot,
   CompareAndSet,
+  CompareRevision,
   Delete,
   Exists,
   Expire,
   Explain,
   Get,
+  GetWithRevision,
   Increment,
   KeyValue,
   OpenSession,
@@ -65,12 +67,13 @@ export type WriteRequest =
   | Delete
   | Increment
   | CompareAndSet
+  | CompareRevision
   | Batch
   | Clear
   | Call
   | OpenSession;
 
-export type ReadRequest = Get | Exists | Scan | Ttl | Explain | OpenSnapshot | Query;
+export type ReadRequest = Get | GetWithRevision | Exists | Scan | Ttl | Explain | OpenSnapshot | Query;
 
 /** `status`: of the receiving `node`, or of the whole `cluster`. */
 export type AdminRequest =
@@ -100,10 +103,15 @@ export type ClientResponse =
   | { readonly kind: "pong" }
   /**
    * To get, and to writes that answer with the old value. `ageMs`: how long ago the replica was known to be current; 0 for
-   * linearizable reads.
+   * linearizable reads. `revision`: only to getWithRevision; 0 if the key is missing or has no revision yet.
    */
-  | { readonly kind: "value"; readonly value: Uint8Array | undefined; readonly ageMs: number }
-  /** To put, putWith and compareAndSet: written? To expire: changed? To delete and exists: did the key exist? To batch: true. */
+  | {
+      readonly kind: "value";
+      readonly value: Uint8Array | undefined;
+      readonly ageMs: number;
+      readonly revision?: number;
+    }
+  /** To puts and comparisons: written? To expire: changed? To delete and exists: did the key exist? To batch: true. */
   | { readonly kind: "boolean"; readonly value: boolean }
   /** To get in a keyspace that keeps concurrent values: all of them, and the context for the next write of the key. */
   | { readonly kind: "siblings"; readonly values: readonly Uint8Array[]; readonly context: Uint8Array }

@@ -43,6 +43,24 @@ export const READ_REQUESTS = {
       return { kind: "get", key, consistency, keyspace: decodeKeyspace(reader, more) };
     },
   },
+  getWithRevision: {
+    type: 23,
+    ...KEY_READ,
+    feature: "effects",
+    byteFields: { key: true },
+    encode(writer, request) {
+      beginKeyBody(writer, 2, request);
+      encodeKey(writer, request.key);
+      encodeConsistency(writer, request.consistency);
+      endKeyBody(writer, request);
+    },
+    decode(reader) {
+      const more = expectKeyBody(reader, 2);
+      const key = decodeKey(reader);
+      const consistency = decodeConsistency(reader);
+      return { kind: "getWithRevision", key, consistency, keyspace: decodeKeyspace(reader, more) };
+    },
+  },
   exists: {
     type: 17,
     ...KEY_READ,

@@ -218,6 +218,15 @@ const requests: Record<string, ClientRequest> = {
   listKeyspaces: { kind: "listKeyspaces", consistency: "linearizable", forwarded: false },
   'explain "color", linearizable': { kind: "explain", key: utf8("color"), consistency: "linearizable" },
   'exists "color", stale': { kind: "exists", key: utf8("color"), consistency: "stale" },
+  'getWithRevision "k"': { kind: "getWithRevision", key: utf8("k"), consistency: "linearizable" },
+  'compareRevision: delete "k" at revision 5': {
+    kind: "compareRevision",
+    stamp: NO_SESSION,
+    key: utf8("k"),
+    revisions: [5],
+    value: undefined,
+    ttlMs: 0,
+  },
   'ttl of "color": how long is left': {
     kind: "ttl",
     key: utf8("color"),

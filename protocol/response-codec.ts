@@ -92,10 +92,11 @@ export function encodeResponseBody(writer: ByteWriter, response: ClientResponse)
       writer.arrayHeader(0);
       return;
     case "value":
-      writer.arrayHeader(2);
+      writer.arrayHeader(response.revision === undefined ? 2 : 3);
       if (response.value === undefined) writer.nil();
       else writer.bytes(response.value);
       writer.uint(wholeMs(response.ageMs));
+      if (response.revision !== undefined) writer.uint(response.revision);
       return;
     case "boolean":
       writer.arrayHeader(1);
@@ -165,9 +166,13 @@ export function decodeResponseBody(type: number, reader: CborReader): ClientResp
       expectItems(reader, 0);
       return { kind: "unchanged" };
     case RESPONSE_TYPES.value: {
-      expectItems(reader, 2);
+      const items = reader.arrayHeader();
+      if (items !== 2 && items !== 3) reader.refuse(`a value response of ${items} items`);
       const value = reader.bytesOrNil();
-      return { kind: "value", value, ageMs: reader.uint() };
+      const ageMs = reader.uint();
+      return items === 2
+        ? { kind: "value", value, ageMs }
+        : { kind: "value", value, ageMs, revision: reader.uint() };
     }
     case RESPONSE_TYPES.boolean:
       expectItems(reader, 1);

@@ -1,6 +1,6 @@
 /** The writes, as rows of the table of request kinds. */
 import { ProtocolError } from "./errors.ts";
-import { BATCH_KEYS_MAX } from "./limits.ts";
+import { BATCH_KEYS_MAX, REVISIONS_MAX } from "./limits.ts";
 import type { KeyValue, WriteRequest } from "./messages.ts";
 import { quoteKey } from "./quote-key.ts";
 import {
@@ -133,6 +133,35 @@ export const WRITE_REQUESTS = {
         keyspace,
         quorum: decodeQuorumWrite(reader, more),
       };
+    },
+  },
+  compareRevision: {
+    type: 14,
+    ...KEY_WRITE,
+    feature: "effects",
+    byteFields: { key: true, value: true },
+    encode(writer, request) {
+      beginKeyBody(writer, 7, request);
+      encodeStamp(writer, request.stamp);
+      encodeKey(writer, request.key);
+      writer.arrayHeader(request.revisions.length);
+      for (const revision of request.revisions) writer.uint(revision);
+      encodeValueOrNil(writer, request.value);
+      writer.uint(request.ttlMs);
+      endKeyBody(writer, request);
+    },
+    decode(reader) {
+      const more = expectKeyBody(reader, 7);
+      const stamp = decodeStamp(reader);
+      const key = decodeKey(reader);
+      const count = reader.arrayHeader();
+      if (count < 0 || count > REVISIONS_MAX) reader.refuse(`a list of ${count} revisions`);
+      const revisions = Array.from({ length: count }, () => reader.uint());
+      const value = decodeValueOrNil(reader);
+      const ttlMs = reader.uint();
+      const keyspace = decodeKeyspace(reader, more);
+      const quorum = decodeQuorumWrite(reader, more);
+      return { kind: "compareRevision", stamp, key, revisions, value, ttlMs, keyspace, quorum };
     },
   },
   batch: {

@@ -11,6 +11,7 @@ import type {
   ClientResponse,
   Exists,
   Get,
+  GetWithRevision,
   OpenSession,
   Scan,
   Ttl,
@@ -19,11 +20,12 @@ import type {
 import { unreachable } from "../lib/assert.ts";
 import { deleteKey, expire, timeToLive } from "./keys.ts";
 import { FALSE, TRUE } from "./responses.ts";
+import { compareRevision, getWithRevision } from "./revisions.ts";
 import { compareAndSet, increment, put } from "./string.ts";
 import type { Transaction } from "./transaction.ts";
 
 export type DataWrite = Exclude<WriteRequest, Call | OpenSession>;
-export type DataRead = Get | Exists | Ttl | Scan;
+export type DataRead = Get | GetWithRevision | Exists | Ttl | Scan;
 
 /** The caller owns the response. Throws as the methods of `Transaction` do. */
 export function executeWrite(transaction: Transaction, request: DataWrite): WriteResponse {
@@ -35,6 +37,8 @@ export function executeWrite(transaction: Transaction, request: DataWrite): Writ
       return increment(transaction, request);
     case "compareAndSet":
       return compareAndSet(transaction, request);
+    case "compareRevision":
+      return compareRevision(transaction, request);
     case "delete":
       return deleteKey(transaction, request);
     case "expire":
@@ -55,6 +59,8 @@ export function executeRead(transaction: Transaction, request: DataRead, ageMs =
   switch (request.kind) {
     case "get":
       return { kind: "value", value: transaction.get(request.key)?.value, ageMs };
+    case "getWithRevision":
+      return getWithRevision(transaction, request, ageMs);
     case "exists":
       return transaction.get(request.key) === undefined ? FALSE : TRUE;
     case "ttl":

@@ -20,7 +20,10 @@ import { type Actor, join, nextActor, type Stamp, type VersionVector } from "./c
 import { liveValueOf, SIBLINGS_BYTES_MAX } from "./read-results.ts";
 
 /** A write of one key; a batch is one put for each of its keys. */
-export type KeyWrite = Exclude<WriteRequest, { readonly kind: "batch" | "call" | "clear" | "openSession" }>;
+export type KeyWrite = Exclude<
+  WriteRequest,
+  { readonly kind: "batch" | "call" | "clear" | "compareRevision" | "openSession" }
+>;
 
 export interface Change {
   readonly kind: "change";

@@ -86,6 +86,10 @@ export class Coordinator {
           ),
         );
         return;
+      case "getWithRevision":
+      case "compareRevision":
+        reply(errorResponse("BAD_REQUEST", "a leaderless keyspace has no revisions"));
+        return;
       case "openSnapshot":
         reply(errorResponse("BAD_REQUEST", "a leaderless keyspace has no snapshots; scan without one"));
         return;

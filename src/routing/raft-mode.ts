@@ -111,7 +111,8 @@ export class RaftMode implements Mode {
 
   /** Gets of a single node take this way: they need neither a turn of `ShardHost` nor the forwarder's memory of them. */
   answerAtOnce(shardId: ShardId, request: ShardRequest): ClientResponse | undefined {
-    if (request.kind !== "get" && request.kind !== "exists") return undefined;
+    if (request.kind !== "get" && request.kind !== "getWithRevision" && request.kind !== "exists")
+      return undefined;
     const { host } = this.#deps;
     // A client may send the next request while it is told of a write that the engine does not have yet.
     return host.isApplying ? undefined : host.shard(shardId)?.answerAtOnce(request);

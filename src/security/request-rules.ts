@@ -46,6 +46,7 @@ export const REQUEST_RULES: {
   delete: { command: "del", keys: "write" },
   increment: { command: "incrby", keys: "both" },
   compareAndSet: { command: "cas", keys: "both" },
+  compareRevision: { command: ({ value }) => (value === undefined ? "del" : "set"), keys: "write" },
   batch: { command: "mset", keys: "write" },
   clear: { command: "flushdb" },
   // The leader checks each of their commands when it runs it.
@@ -54,6 +55,7 @@ export const REQUEST_RULES: {
   openSession: ANYONE,
 
   get: { command: "get", keys: "read" },
+  getWithRevision: { command: "get", keys: "read" },
   exists: { command: "exists", keys: "some" },
   ttl: { command: "pttl", keys: "read" },
   explain: { command: "get", keys: "read" },

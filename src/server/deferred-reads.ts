@@ -63,5 +63,5 @@ interface DeferredRead {
 
 /** Whether `request` has an answer that may be long, and may be sent a second time. */
 export function isDeferrable(request: ClientRequest): request is ReadRequest {
-  return request.kind === "get" || request.kind === "scan";
+  return request.kind === "get" || request.kind === "getWithRevision" || request.kind === "scan";
 }

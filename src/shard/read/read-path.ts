@@ -31,7 +31,7 @@ type Dependencies = Pick<
 >;
 
 /** A read of one key that never takes long, unless the value is long. */
-export type KeyRead = Extract<ReadRequest, { readonly kind: "get" | "exists" }>;
+export type KeyRead = Extract<ReadRequest, { readonly kind: "get" | "getWithRevision" | "exists" }>;
 
 /** What reads of all shards may still answer during a turn of the event loop. */
 export interface ReadTurn {

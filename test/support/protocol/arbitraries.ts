@@ -108,9 +108,18 @@ export const anyWrite: fc.Arbitrary<LoggedWrite> = fc.oneof(
 export const anyRequest: fc.Arbitrary<ClientRequest> = fc.oneof(
   { weight: 3, arbitrary: anyWrite },
   fc.record({ kind: fc.constant("call" as const), stamp, keyspace, ...commands }),
+  fc.record({
+    kind: fc.constant("compareRevision" as const),
+    stamp,
+    keyspace,
+    key,
+    revisions: fc.array(fc.maxSafeNat()),
+    value: optional(bytes),
+    ttlMs: fc.maxSafeNat(),
+  }),
   fc.record({ kind: fc.constant("query" as const), keyspace, ...commands, consistency }),
   fc.record({
-    kind: fc.constantFrom("get" as const, "exists" as const, "explain" as const),
+    kind: fc.constantFrom("get" as const, "getWithRevision" as const, "exists" as const, "explain" as const),
     keyspace,
     key,
     consistency,
