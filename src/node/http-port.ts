@@ -1,3 +1,4 @@
+import { featuresAt } from "../../protocol/features.ts";
 import type { RequestHandler } from "../../protocol/request-handler.ts";
 import { ListenError } from "../env/env.ts";
 import { parseAddress } from "../lib/address.ts";
@@ -37,6 +38,10 @@ export function openHttpPort(services: Services, node: RequestHandler): HttpPort
     handler: access.forClients(node),
     access,
     limits,
+    // A node that has not recovered its data yet answers every request with a retryable error.
+    features: featuresAt(
+      () => services.components?.membership.facts.featureLevel.level ?? program.featureLevel,
+    ),
     version: program.version,
     hostNames: [...http.hostNames, ...advertised, http.host],
     redirects: config.redirect === "moved",

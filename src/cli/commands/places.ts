@@ -1,6 +1,7 @@
 /** The commands that show where keys are: in which shard, on which nodes, and where in a node's engine. */
 import type { KeyExplanation, Topology } from "../../../protocol/messages.ts";
-import { shardOfSlot, slotOf } from "../../../protocol/slots.ts";
+import { locateSlot, type SlotLocation } from "../../../protocol/slot-location.ts";
+import { slotOf } from "../../../protocol/slots.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
 import { counted } from "../../lib/counted.ts";
 import { type Command, UsageError } from "../command.ts";
@@ -55,28 +56,13 @@ export const PLACE_COMMANDS: readonly Command[] = [
 ];
 
 /** Where a key belongs. */
-interface Place {
+interface Place extends SlotLocation {
   readonly key: Uint8Array;
-  readonly slot: number;
-  readonly shard: number;
   readonly shards: number;
-  readonly leader: string | null;
-  readonly replicas: readonly { readonly id: string; readonly address: string | null }[];
 }
 
-function placeOf({ shards, nodes }: Topology, key: Uint8Array): Place {
-  const slot = slotOf(key);
-  const shard = shardOfSlot(slot, shards.length);
-  const { leader, replicas } = shards[shard]!;
-  const addressOf = (node: string) => nodes.find(({ id }) => id === node)?.address ?? null;
-  return {
-    key,
-    slot,
-    shard,
-    shards: shards.length,
-    leader,
-    replicas: replicas.map((id) => ({ id, address: addressOf(id) })),
-  };
+function placeOf(topology: Topology, key: Uint8Array): Place {
+  return { key, shards: topology.shards.length, ...locateSlot(topology, slotOf(key)) };
 }
 
 function placeReply(place: Place): Reply {

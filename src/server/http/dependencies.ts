@@ -1,3 +1,4 @@
+import type { Features } from "../../../protocol/features.ts";
 import type { NodeId } from "../../../protocol/ids.ts";
 import type { RequestHandler } from "../../../protocol/request-handler.ts";
 import type { Connection, Log } from "../../env/env.ts";
@@ -12,6 +13,7 @@ export interface HttpDependencies {
   readonly handler: RequestHandler;
   readonly access: Access;
   readonly limits: ServerLimits;
+  readonly features: Features;
   readonly version: string;
   /** The names that the `Host` header may have, besides `localhost` and IP addresses. */
   readonly hostNames: readonly string[];

@@ -102,7 +102,7 @@ export class Exchange {
     return new Promise((resolve) => {
       this.node.handler.execute(
         request,
-        { reply: (_, response) => resolve(owned(withoutSiblings(response))) },
+        { ordersWrites: true, reply: (_, response) => resolve(owned(withoutSiblings(response))) },
         0,
         routing,
       );

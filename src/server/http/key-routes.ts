@@ -1,11 +1,27 @@
 /** Reads, writes and deletes one key. */
+import { levelOf } from "../../../protocol/features.ts";
 import { VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
-import { type Keyspace, NO_SESSION, type QuorumWrite } from "../../../protocol/messages.ts";
+import {
+  type Delete,
+  type Keyspace,
+  NO_SESSION,
+  type PutCondition,
+  type QuorumWrite,
+  type WriteRequest,
+} from "../../../protocol/messages.ts";
 import type { Exchange } from "./exchange.ts";
 import type { Query } from "./parameters.ts";
+import { entityTag, matches, parseTags, type Tags } from "./preconditions.ts";
 import { contentHeaders, Problem, problemResponse } from "./problem.ts";
 import { REDIRECTED, type Route } from "./route.ts";
 
+/** When a write takes effect; a list holds the revisions that the key may have. */
+type Condition = PutCondition | readonly number[];
+type WriteTarget = Omit<Delete, "kind">;
+
+const IF_MATCH = {
+  "If-Match": "Fail with 412 unless the key has one of these entity tags; `*`: unless it exists.",
+};
 const VALUE = { description: "The value.", type: "application/octet-stream" } as const;
 const ON_KEY = {
   path: "/v1/keys/{key}",
@@ -18,8 +34,13 @@ export const KEY_ROUTES: readonly Route[] = [
     name: "getKey",
     method: "GET",
     summary: "Read a value",
-    responses: { 200: VALUE, 307: REDIRECTED },
-    problems: [404, 409, 412],
+    headers: { ...IF_MATCH, "If-None-Match": "Respond with 304 if the key has one of these entity tags." },
+    responses: {
+      200: { ...VALUE, description: "The value. `ETag` has its revision." },
+      304: { description: "The key is unchanged." },
+      307: REDIRECTED,
+    },
+    problems: [404, 412],
     serve: getKey,
   },
   {
@@ -28,6 +49,7 @@ export const KEY_ROUTES: readonly Route[] = [
     method: "PUT",
     summary: "Write a value",
     parameters: [...ON_KEY.parameters, "ttl"],
+    headers: { ...IF_MATCH, "If-None-Match": "`*`: fail with 412 if the key exists." },
     body: VALUE,
     responses: { 204: { description: "The value was written." }, 307: REDIRECTED },
     problems: [404, 412, 413],
@@ -38,6 +60,7 @@ export const KEY_ROUTES: readonly Route[] = [
     name: "deleteKey",
     method: "DELETE",
     summary: "Delete a key",
+    headers: IF_MATCH,
     responses: { 204: { description: "The key was deleted." }, 307: REDIRECTED },
     problems: [404, 412],
     serve: deleteKey,
@@ -47,52 +70,96 @@ export const KEY_ROUTES: readonly Route[] = [
 async function getKey(exchange: Exchange): Promise<Response> {
   const { request, query, bodies } = exchange;
   const keyspace = await exchange.keyspace();
+  const ifMatch = ifMatchOf(exchange, keyspace);
+  const ifNoneMatch = parseTags(request.headers, "If-None-Match");
   const { consistency = "linearizable" } = query;
-  const { value } = await exchange.execute(
-    { kind: "get", key: query.key!, consistency, keyspace: keyspace?.id },
+  const kind = hasRevisions(exchange, keyspace) ? "getWithRevision" : "get";
+  const { value, revision = 0 } = await exchange.execute(
+    { kind, key: query.key!, consistency, keyspace: keyspace?.id },
     "value",
   );
   if (value === undefined) return noKey();
-  return new Response(bodies.send(request, value), { headers: contentHeaders(VALUE.type) });
+  if (ifMatch !== undefined && !matches(ifMatch, revision)) return preconditionFailed();
+  const isUnchanged = matches(ifNoneMatch, revision);
+  const headers = isUnchanged ? {} : contentHeaders(VALUE.type);
+  if (revision !== 0) headers.etag = entityTag(revision);
+  if (isUnchanged) return new Response(null, { status: 304, headers });
+  return new Response(bodies.send(request, value), { headers });
 }
 
 async function putKey(exchange: Exchange): Promise<Response> {
   const { request, query, bodies } = exchange;
   const keyspace = await exchange.keyspace();
-  const quorum = quorumOf(query, keyspace);
+  const condition = conditionOf(exchange, keyspace);
+  const target = targetOf(query, keyspace);
   const value = await bodies.receive(request, VALUE_BYTES_MAX);
-  const put = {
-    kind: "put",
-    stamp: NO_SESSION,
-    key: query.key!,
-    value,
-    condition: "always",
-    keyspace: keyspace?.id,
-    quorum,
-  } as const;
-  await exchange.execute(
-    query.ttl === undefined
-      ? put
-      : { ...put, kind: "putWith", expiry: "after", expiryMs: query.ttl, answersOld: false },
+  const { value: isWritten } = await exchange.execute(
+    putRequest(target, value, condition, query.ttl ?? 0),
     "boolean",
   );
-  return noContent();
+  return isWritten ? noContent() : preconditionFailed();
+}
+
+function putRequest(
+  target: WriteTarget,
+  value: Uint8Array,
+  condition: Condition,
+  ttlMs: number,
+): WriteRequest {
+  if (typeof condition !== "string")
+    return { kind: "compareRevision", ...target, revisions: condition, value, ttlMs };
+  if (ttlMs === 0) return { kind: "put", ...target, value, condition };
+  return {
+    kind: "putWith",
+    ...target,
+    value,
+    condition,
+    expiry: "after",
+    expiryMs: ttlMs,
+    answersOld: false,
+  };
 }
 
 async function deleteKey(exchange: Exchange): Promise<Response> {
-  const { query } = exchange;
   const keyspace = await exchange.keyspace();
-  const { value: existed } = await exchange.execute(
-    {
-      kind: "delete",
-      stamp: NO_SESSION,
-      key: query.key!,
-      keyspace: keyspace?.id,
-      quorum: quorumOf(query, keyspace),
-    },
+  const condition = conditionOf(exchange, keyspace);
+  const target = targetOf(exchange.query, keyspace);
+  const { value: isDeleted } = await exchange.execute(
+    typeof condition === "string"
+      ? { kind: "delete", ...target }
+      : { kind: "compareRevision", ...target, revisions: condition, value: undefined, ttlMs: 0 },
     "boolean",
   );
-  return existed ? noContent() : noKey();
+  if (isDeleted) return noContent();
+  return condition === "always" ? noKey() : preconditionFailed();
+}
+
+function hasRevisions({ node }: Exchange, keyspace: Keyspace | undefined): boolean {
+  return keyspace?.mode !== "quorum" && node.features.isActive("effects");
+}
+
+function ifMatchOf(exchange: Exchange, keyspace: Keyspace | undefined): Tags {
+  const tags = parseTags(exchange.request.headers, "If-Match");
+  if (tags === undefined || hasRevisions(exchange, keyspace)) return tags;
+  if (keyspace?.mode === "quorum")
+    throw new Problem("BAD_REQUEST", "a leaderless keyspace has no revisions for If-Match");
+  throw new Problem(
+    "UNAVAILABLE",
+    `If-Match needs version ${levelOf("effects").since} on all nodes; status shows which to upgrade`,
+  );
+}
+
+function conditionOf(exchange: Exchange, keyspace: Keyspace | undefined): Condition {
+  const { headers, method } = exchange.request;
+  const ifMatch = ifMatchOf(exchange, keyspace);
+  const ifNoneMatch = parseTags(headers, "If-None-Match");
+  if (ifNoneMatch === undefined) return ifMatch === "*" ? "ifPresent" : (ifMatch ?? "always");
+  if (ifNoneMatch === "*" && method === "PUT" && ifMatch === undefined) return "ifAbsent";
+  throw new Problem("BAD_REQUEST", "a write supports If-None-Match only as *, on a PUT without If-Match");
+}
+
+function targetOf(query: Query, keyspace: Keyspace | undefined): WriteTarget {
+  return { stamp: NO_SESSION, key: query.key!, keyspace: keyspace?.id, quorum: quorumOf(query, keyspace) };
 }
 
 /** The consistency level of a write. Raft keyspaces always write to a majority. */
@@ -113,6 +180,10 @@ function quorumOf({ consistency: level }: Query, keyspace: Keyspace | undefined)
 
 function noContent(): Response {
   return new Response(null, { status: 204 });
+}
+
+function preconditionFailed(): Response {
+  return problemResponse("PRECONDITION_FAILED", "the key does not satisfy If-Match or If-None-Match");
 }
 
 function noKey(): Response {

@@ -1,0 +1,250 @@
+/** The HTTP port under redirects, failover, TLS, slow clients and shutdown. */
+import { afterAll, expect, test } from "bun:test";
+import { X509Certificate } from "node:crypto";
+import { connect as connectTls } from "node:tls";
+import { VALUE_BYTES_MAX } from "../../protocol/limits.ts";
+import { createNodeCertificate } from "../../src/env/certificate-authority.ts";
+import { TestCertificates } from "../support/certificates.ts";
+import { withCluster } from "../support/cluster.ts";
+import { eventually } from "../support/eventually.ts";
+import { HttpClient } from "../support/http-client.ts";
+import { RawClient } from "../support/server/raw-client.ts";
+import { tlsFlags } from "../support/tls-flags.ts";
+
+const WAIT_MS = 30_000;
+const TEST_MS = 120_000;
+const MIB = 1024 * 1024;
+const ONE_NODE = { nodes: 1, shards: 1, http: true } as const;
+const certificates = new TestCertificates("n1");
+afterAll(() => certificates.remove());
+
+test(
+  "a follower redirects to the leader, and reports the loss of its majority",
+  () =>
+    withCluster({ shards: 1, http: true, flags: ["--redirect", "moved"] }, async (cluster) => {
+      const target = "/v1/keys/a%2Fb?ttl=1h";
+      const follower = await eventually("a follower names the leader", WAIT_MS, async () => {
+        const leader = await cluster.busiestLeader();
+        const other = cluster.others(leader)[0]!;
+        const { status, headers } = await (await HttpClient.connect(other)).send(`PUT ${target}`);
+        return (
+          status === 307 &&
+          headers.get("location") === `http://127.0.0.1:${leader.httpPort}${target}` &&
+          other
+        );
+      });
+      const http = await HttpClient.connect(follower);
+      expect((await fetch(http.origin + target, { method: "PUT", body: "1" })).status).toBe(204);
+      expect((await http.send("GET /v1/keys/a/b?redirect=0")).text).toBe("1");
+      expect((await http.command(["INCR", "a/b"])).json).toEqual({ result: 2 });
+
+      for (const { id } of cluster.others(follower)) {
+        await cluster.node(id).kill("SIGTERM");
+        await cluster.withFlags(id).start();
+      }
+      await cluster.untilCaughtUp(follower);
+      // No other node has an HTTP port now.
+      expect((await http.send("GET /v1/keys/a/b")).text).toBe("2");
+
+      await Promise.all(cluster.others(follower).map((node) => node.kill()));
+      const { headers, json } = await eventually("writes are refused", WAIT_MS, async () => {
+        const result = await http.send("PUT /v1/keys/other");
+        return result.status === 503 && result;
+      });
+      expect([headers.get("retry-after"), json]).toMatchObject([
+        "1",
+        { retryable: true, outcome: "notDone" },
+      ]);
+      expect((await http.send("GET /v1/keys/a/b?consistency=stale")).text).toBe("2");
+      expect(await http.status("GET /livez")).toBe(200);
+    }),
+  TEST_MS,
+);
+
+test(
+  "writes in flight happen once when their leader dies",
+  () =>
+    withCluster({ shards: 1, http: true }, async (cluster) => {
+      const leader = await cluster.busiestLeader();
+      const http = await HttpClient.connect(cluster.others(leader)[0]!);
+      let rounds = 0;
+      const writers = Array.from({ length: 32 }, async (_, writer) => {
+        const path = `/v1/keys/k${writer}`;
+        for (let round = 1; round <= 20; round++) {
+          if (++rounds === 200) await leader.kill();
+          // A second execution of any of these writes would have another result.
+          expect(await http.with({ "if-none-match": "*" }).status(`PUT ${path}`)).toBe(204);
+          const etag = (await http.send(`GET ${path}`)).headers.get("etag")!;
+          expect(await http.with({ "if-match": etag }).status(`PUT ${path}`, "1")).toBe(204);
+          expect((await http.command(["INCR", `k${writer}`])).json).toEqual({ result: 2 });
+          expect(await http.status(`DELETE ${path}`)).toBe(204);
+        }
+      });
+      await Promise.all(writers);
+    }),
+  TEST_MS,
+);
+
+test(
+  "with a certificate the port serves only HTTPS, and follows a renewal",
+  () =>
+    withCluster({ ...ONE_NODE, flags: tlsFlags(certificates, "n1") }, async (cluster) => {
+      const port = cluster.node("n1").httpPort;
+      const { ca } = certificates.texts();
+      await expect(fetch(`http://127.0.0.1:${port}/livez`)).rejects.toThrow();
+      createNodeCertificate(certificates.directory, "n1");
+      const renewed = new X509Certificate(certificates.texts("n1").cert!).fingerprint256;
+      await eventually(
+        "new connections get the new certificate",
+        WAIT_MS,
+        () =>
+          new Promise<boolean>((resolve, reject) => {
+            const socket = connectTls({ host: "127.0.0.1", port, ca }, () => {
+              resolve(socket.getPeerCertificate().fingerprint256 === renewed);
+              socket.destroy();
+            }).on("error", reject);
+          }),
+      );
+      expect(
+        (await fetch(`https://127.0.0.1:${port}/v1/keys/a`, { method: "PUT", tls: { ca } })).status,
+      ).toBe(204);
+    }),
+  TEST_MS,
+);
+
+test(
+  "repeated wrong passwords are throttled, but a connection that has logged in keeps working",
+  () =>
+    withCluster(ONE_NODE, async (cluster) => {
+      const http = await HttpClient.connect(cluster.node("n1"));
+      await http.command(["ACL", "SETUSER", "app", "on", ">right"]);
+      const raw = await RawClient.connect(cluster.node("n1").httpPort);
+      const onSameConnection = async (password: string): Promise<string> => {
+        raw.write(
+          `GET /v1/keyspaces HTTP/1.1\r\nHost: localhost\r\nAuthorization: Basic ${btoa(`app:${password}`)}\r\n\r\n`,
+        );
+        await raw.until(() => raw.over || raw.received.includes("}\n"));
+        return (await raw.take(raw.received.length)).toString().split(" ")[1]!;
+      };
+      expect(await onSameConnection("right")).toBe("200");
+      await eventually("logins are throttled", 2 * WAIT_MS, async () => {
+        expect(await onSameConnection("right")).toBe("200");
+        return (await http.as("app", "wrong").status("GET /v1/keyspaces")) === 503;
+      });
+      expect([
+        await onSameConnection("right"),
+        await onSameConnection("wrong"),
+        await onSameConnection("right"),
+      ]).toEqual(["200", "503", "503"]);
+      raw.close();
+    }),
+  TEST_MS,
+);
+
+test(
+  "slow readers take bounded memory, and release it when they leave",
+  () =>
+    withCluster(ONE_NODE, async (cluster) => {
+      const node = cluster.node("n1");
+      const http = await HttpClient.connect(node);
+      await http.send("PUT /v1/keys/large", Buffer.alloc(VALUE_BYTES_MAX, "x"));
+      const before = node.residentBytes();
+      const readers: RawClient[] = [];
+      for (let i = 0; i < 200; i++) {
+        const reader = await RawClient.connect(node.httpPort);
+        readers.push(reader);
+        reader.pause();
+        reader.write("GET /v1/keys/large HTTP/1.1\r\nHost: localhost\r\n\r\n");
+        expect(await http.status("GET /v1/keys/missing")).toBe(404);
+      }
+      expect(await http.status("GET /v1/keys/large")).toBe(503);
+      expect((node.residentBytes() - before) / MIB).toBeLessThan(800);
+      for (const reader of readers) reader.close();
+      await eventually(
+        "large values are served again",
+        WAIT_MS,
+        async () => (await http.status("GET /v1/keys/large")) === 200,
+      );
+    }),
+  TEST_MS,
+);
+
+test(
+  "a scan waits for its reader, and does not look complete after a failure",
+  () =>
+    withCluster(ONE_NODE, async (cluster) => {
+      const client = await cluster.connect();
+      await client.createKeyspace("dropped");
+      const keyspace = await client.keyspace("dropped");
+      for (let i = 0; i < 64; i++) await keyspace.put(`k${i}`, Buffer.alloc(MIB, "x"));
+      const reader = await RawClient.connect(cluster.node("n1").httpPort);
+      reader.write("GET /v1/keys?keyspace=dropped HTTP/1.1\r\nHost: localhost\r\n\r\n");
+      expect((await reader.take(12)).toString()).toBe("HTTP/1.1 200");
+      reader.pause();
+      await client.dropKeyspace("dropped");
+      reader.resume();
+      expect((await reader.end()).slice(-5)).not.toBe("0\r\n\r\n");
+      await client.ping();
+    }),
+  TEST_MS,
+);
+
+test(
+  "leaked connections do not keep the node's file descriptors",
+  () =>
+    withCluster(
+      { ...ONE_NODE, wrappers: { n1: ["sh", "-c", 'ulimit -n 256 && exec "$@"', "sh"] } },
+      async (cluster) => {
+        const node = cluster.node("n1");
+        const leaked = await Promise.allSettled(
+          Array.from({ length: 300 }, () => RawClient.connect(node.httpPort)),
+        );
+        await eventually("the node closes them", WAIT_MS, () =>
+          node.lines.some((line) => line.includes("closing all HTTP")),
+        );
+        await (await cluster.connect()).put("a", "1");
+        expect((await (await HttpClient.connect(node)).send("GET /v1/keys/a")).text).toBe("1");
+        for (const result of leaked) if (result.status === "fulfilled") result.value.close();
+      },
+    ),
+  TEST_MS,
+);
+
+test(
+  "a stopping node finishes a request in flight, and does not wait for a stalled one",
+  () =>
+    withCluster(ONE_NODE, async (cluster) => {
+      const node = cluster.node("n1");
+      const [writer, stalled] = await Promise.all([
+        RawClient.connect(node.httpPort),
+        RawClient.connect(node.httpPort),
+      ]);
+      for (const raw of [writer, stalled]) {
+        raw.write(
+          "PUT /v1/keys/a HTTP/1.1\r\nHost: localhost\r\nExpect: 100-continue\r\nContent-Length: 1\r\n\r\n",
+        );
+        await raw.until(() => raw.received.includes("100 Continue"));
+      }
+      const exit = node.kill("SIGTERM");
+      await eventually("the port closes", WAIT_MS, () =>
+        RawClient.connect(node.httpPort).then(
+          (raw) => void raw.close(),
+          () => true,
+        ),
+      );
+      writer.write("1");
+      expect(await writer.end()).toContain("HTTP/1.1 204");
+      expect((await exit).code).toBe(0);
+    }),
+  TEST_MS,
+);
+
+test(
+  "a node does not share the HTTP port of another node",
+  () =>
+    withCluster(ONE_NODE, async (cluster) => {
+      const second = cluster.joiner("n2", "--http-port", String(cluster.node("n1").httpPort));
+      await expect(second.start()).rejects.toThrow(/listens there already.*--http-port/);
+    }),
+  TEST_MS,
+);
