@@ -9,15 +9,21 @@
  *
  * - engines: the embedded engine beside LevelDB and LMDB, which `bun install` brings, and RocksDB if there is db_bench.
  *
+ * With `--baseline`, it measures this checkout beside another one and redis-server instead.
+ *
  * It starts the servers on free loopback ports and stops them. Both sides are warmed up, and take turns. Rates depend on
  * what else the machine does; processor time per operation holds on a busy machine, too.
  *
  * The exit code is 1 if a measurement failed, and 2 for invalid arguments. Linux only.
  */
+import { existsSync } from "node:fs";
+import { resolve } from "node:path";
 import { Command, CommanderError, InvalidArgumentError } from "commander";
 import { createProgress } from "../src/bench/progress.ts";
 import { DEFAULT_SHARDS } from "../src/settings/config.ts";
+import { besideBaseline } from "./compare/baseline.ts";
 import { besideEtcdGateway } from "./compare/http.ts";
+import { measureLogGrowth } from "./compare/log-growth.ts";
 import { type Comparison, resultOf, textTable } from "./compare/report.ts";
 import { besideEngines, besideEtcd, besideRedis, type Effort } from "./compare/subjects.ts";
 import type { EngineName } from "./engine/benchmarks.ts";
@@ -31,6 +37,7 @@ interface Options {
   readonly scale: number;
   readonly peers: readonly Peer[];
   readonly shards: readonly number[];
+  readonly baseline?: string;
   readonly json?: boolean;
 }
 
@@ -44,6 +51,11 @@ async function main(args: readonly string[]): Promise<number> {
     .exitOverride()
     .allowExcessArguments(false)
     .option("--peers <list>", `some of ${PEERS.join(",")}`, peersOf, PEERS)
+    .option(
+      "--baseline <directory>",
+      "compare with another checkout of Flotilla instead of the peers",
+      checkoutOf,
+    )
     .option("--rounds <n>", "how often each measurement is repeated", wholeNumber, 3)
     .option("--scale <n>", "how much longer each measurement is", wholeNumber, 1)
     .option(
@@ -59,17 +71,19 @@ async function main(args: readonly string[]): Promise<number> {
     if (error instanceof CommanderError) return error.exitCode === 0 ? 0 : 2;
     throw error;
   }
-  const { rounds, scale, peers, shards, json } = command.opts<Options>();
+  const { rounds, scale, peers, shards, baseline, json } = command.opts<Options>();
   const progress = createProgress(process.stderr);
   const effort: Effort = { rounds, scale, shards, tell: (text) => progress.show(text) };
   try {
     const comparisons: Comparison[] = [];
-    for (const peer of peers) comparisons.push(...(await compareWith(peer, effort)));
+    if (baseline !== undefined) comparisons.push(...(await besideBaseline(baseline, effort)));
+    else for (const peer of peers) comparisons.push(...(await compareWith(peer, effort)));
     progress.finish();
     const results = comparisons.map(resultOf);
     console.log(
       json === true ? results.map((result) => JSON.stringify(result)).join("\n") : textTable(results),
     );
+    if (baseline !== undefined) await printLogGrowth(baseline, json === true);
     return 0;
   } catch (error) {
     progress.finish();
@@ -91,6 +105,22 @@ async function compareWith(peer: Peer, effort: Effort): Promise<Comparison[]> {
   }
   if (peer === "etcd-http") return await besideEtcdGateway(effort);
   return await (peer === "redis" ? besideRedis(effort) : besideEtcd(effort));
+}
+
+async function printLogGrowth(checkout: string, isJson: boolean): Promise<void> {
+  const before = await measureLogGrowth(checkout);
+  for (const [what, ours] of Object.entries(await measureLogGrowth())) {
+    const baseline = before[what];
+    console.log(
+      isJson ? JSON.stringify({ what, ours, baseline }) : `${what}: ${ours} (baseline: ${baseline})`,
+    );
+  }
+}
+
+function checkoutOf(text: string): string {
+  if (["src/bin/node.ts", "node_modules"].every((path) => existsSync(resolve(text, path))))
+    return resolve(text);
+  throw new InvalidArgumentError("Expected a checkout of Flotilla in which `bun install` has run.");
 }
 
 function peersOf(text: string): readonly Peer[] {

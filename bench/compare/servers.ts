@@ -13,12 +13,14 @@ const START_MS_MAX = 30_000;
 /** One or several processes that serve together. */
 export interface Servers extends AsyncDisposable {
   readonly ports: readonly number[];
+  /** Holds the data of all processes. */
+  readonly directory: string;
   /** The processor time of all processes so far, in seconds. */
   cpuSeconds(): number;
 }
 
-/** One node, or a cluster of several, with the defaults of a new user unless `shards` says otherwise. */
-export async function startFlotilla(count: number, shards?: number): Promise<Servers> {
+/** One node, or a cluster of several, with the defaults of a new user unless `shards` says otherwise. `checkout`: another source tree to run. */
+export async function startFlotilla(count: number, shards?: number, checkout?: string): Promise<Servers> {
   const directory = await mkdtemp(join(tmpdir(), "flotilla-compare-"));
   const ports = freePorts(count);
   const peers = ports.map((port, i) => `n${i + 1}=127.0.0.1:${port}`).join();
@@ -35,6 +37,7 @@ export async function startFlotilla(count: number, shards?: number): Promise<Ser
   });
   const servers: Servers = {
     ports,
+    directory,
     cpuSeconds: () => nodes.reduce((sum, node) => sum + node.cpuSeconds(), 0),
     async [Symbol.asyncDispose]() {
       await Promise.all(nodes.map((node) => node.kill("SIGKILL")));
@@ -42,7 +45,7 @@ export async function startFlotilla(count: number, shards?: number): Promise<Ser
     },
   };
   try {
-    await Promise.all(nodes.map((node) => node.start()));
+    await Promise.all(nodes.map((node) => node.start(checkout && join(checkout, "src/bin/node.ts"))));
     const client = await connect({ addresses: nodes.map(({ address }) => address) });
     await eventually("all shards have leaders", START_MS_MAX, async () => {
       const { shards } = await client.status();
@@ -97,6 +100,7 @@ async function startPrograms(
   );
   const servers: Servers = {
     ports,
+    directory,
     cpuSeconds: () => children.reduce((sum, { pid }) => sum + cpuSecondsOf(pid), 0),
     async [Symbol.asyncDispose]() {
       for (const child of children) child.kill("SIGKILL");

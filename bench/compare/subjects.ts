@@ -12,7 +12,7 @@ export interface Effort {
   readonly rounds: number;
   /** Multiplies requests, seconds and keys. */
   readonly scale: number;
-  /** Of each cluster that is compared with etcd. */
+  /** Of each cluster that is compared with etcd or a baseline. */
   readonly shards: readonly number[];
   readonly tell: (progress: string) => void;
 }
@@ -33,11 +33,6 @@ const REDIS_LOADS: readonly RedisLoad[] = [
 export async function besideRedis({ rounds, scale, tell }: Effort): Promise<Comparison[]> {
   await using flotilla = await startFlotilla(1);
   await using redis = await startRedis();
-  const measure = async (servers: Servers, load: RedisLoad): Promise<Sample> => {
-    const before = servers.cpuSeconds();
-    const opsPerSecond = await redisBenchmark(servers.ports[0]!, load);
-    return { opsPerSecond, cpuMicros: ((servers.cpuSeconds() - before) * 1e6) / load.requests };
-  };
   tell("redis: warming up");
   // Bun compiles the functions of a node in its first seconds of load. Until then a SET costs half as much again.
   for (const servers of [flotilla, redis]) {
@@ -54,17 +49,27 @@ export async function besideRedis({ rounds, scale, tell }: Effort): Promise<Comp
       samples.push(
         await inTurns(
           round,
-          () => measure(flotilla, scaled),
-          () => measure(redis, scaled),
+          () => measureRedis(flotilla, scaled),
+          () => measureRedis(redis, scaled),
         ),
       );
     }
   }
   return subjects.map(({ load, rounds: samples }) => ({
-    what: `${load.command}, ${counted(load.clients, "client")}${load.pipeline > 1 ? `, pipeline ${load.pipeline}` : ""}`,
+    what: nameOfLoad(load),
     peer: "redis",
     rounds: samples,
   }));
+}
+
+export async function measureRedis(servers: Servers, load: RedisLoad): Promise<Sample> {
+  const before = servers.cpuSeconds();
+  const opsPerSecond = await redisBenchmark(servers.ports[0]!, load);
+  return { opsPerSecond, cpuMicros: ((servers.cpuSeconds() - before) * 1e6) / load.requests };
+}
+
+export function nameOfLoad(load: RedisLoad): string {
+  return `${load.command}, ${counted(load.clients, "client")}${load.pipeline > 1 ? `, pipeline ${load.pipeline}` : ""}`;
 }
 
 const NODES = 3;
@@ -145,7 +150,13 @@ export async function besideEngines(
   const runs: Figure[][] = [];
   for (let round = 0; round < rounds; round++) {
     tell(`engines: round ${round + 1} of ${rounds}`);
-    runs.push(await runEngines(ENGINE_KEYS * scale, round + 1, engines.includes("rocksdb")));
+    runs.push(
+      await runEngines([
+        ...["--engine", "all", "--num", String(ENGINE_KEYS * scale), "--seed", String(round + 1)],
+        ...["--ops", Object.keys(ENGINE_OPS).join(",")],
+        ...(engines.includes("rocksdb") ? ["--rocksdb"] : []),
+      ]),
+    );
   }
   return Object.entries(ENGINE_OPS).flatMap(([op, what]) =>
     engines.map((engine) => ({
@@ -159,17 +170,16 @@ export async function besideEngines(
   );
 }
 
-async function runEngines(num: number, seed: number, rocksdb: boolean): Promise<Figure[]> {
-  const child = Bun.spawn(
-    [
-      process.execPath,
-      join(import.meta.dir, "../engine.ts"),
-      ...["--json", "--engine", "all", "--num", String(num), "--seed", String(seed)],
-      ...["--ops", Object.keys(ENGINE_OPS).join(",")],
-      ...(rocksdb ? ["--rocksdb"] : []),
-    ],
-    { stdin: "ignore", stdout: "pipe", stderr: "inherit" },
-  );
+/** Runs `bench:engine` of a checkout. */
+export async function runEngines(
+  options: readonly string[],
+  checkout = join(import.meta.dir, "../.."),
+): Promise<Figure[]> {
+  const child = Bun.spawn([process.execPath, join(checkout, "bench/engine.ts"), "--json", ...options], {
+    stdin: "ignore",
+    stdout: "pipe",
+    stderr: "inherit",
+  });
   const output = await child.stdout.text();
   if ((await child.exited) !== 0) throw new Error(`bench:engine ended with ${child.exitCode}`);
   return output

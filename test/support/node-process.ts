@@ -85,12 +85,12 @@ export class NodeProcess {
     return this.#output;
   }
 
-  /** Starts the process and waits until it serves. If it ends before that, rejects with its output. */
-  async start(): Promise<void> {
+  /** Starts the process and waits until it serves. If it ends before that, rejects with its output. `main`: the entry point. */
+  async start(main = MAIN): Promise<void> {
     assert(!this.isRunning, `${this.id} is not running yet`);
     this.#startedAtMs = performance.now();
     this.#note(`--- ${this.id} starts`);
-    const child = Bun.spawn([...this.#wrapper, process.execPath, MAIN, ...this.#arguments], {
+    const child = Bun.spawn([...this.#wrapper, process.execPath, main, ...this.#arguments], {
       stdin: "pipe",
       stdout: "pipe",
       stderr: "pipe",

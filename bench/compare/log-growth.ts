@@ -1,0 +1,47 @@
+/** Measures how much the Raft log of a fresh node grows for typical Redis pipelines. */
+import { readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { connect } from "../../src/client/client.ts";
+import { RespClient } from "../../test/support/server/resp-client.ts";
+import { startFlotilla } from "./servers.ts";
+
+const SCRIPT = "local rcall = redis.call return rcall('incr', KEYS[1])";
+const WARM_UP_ROUNDS = 10;
+
+/** The figures by name. `checkout`: see `startFlotilla`. */
+export async function measureLogGrowth(checkout?: string): Promise<Record<string, number>> {
+  await using servers = await startFlotilla(1, 1, checkout);
+  using client = await RespClient.connect(servers.ports[0]!);
+  const operator = await connect({ addresses: [`127.0.0.1:${servers.ports[0]}`] });
+  const entries = async (): Promise<number> => (await operator.status()).shards[0]!.commitIndex;
+  const bytes = async (): Promise<number> => writtenBytes(join(servers.directory, "n1", "raft-log"));
+  const growth = async (size: () => Promise<number>, commands: string[][]): Promise<number> => {
+    const before = await size();
+    const error = (await client.pipeline(commands)).find((reply) => reply.startsWith("-"));
+    if (error !== undefined) throw new Error(`${commands[0]![0]} failed: ${error}`);
+    return (await size()) - before;
+  };
+  const entriesOfHundred = async (...commands: string[][]): Promise<number> => {
+    const pipeline = Array.from({ length: 100 }, () => commands).flat();
+    for (let round = 0; round < WARM_UP_ROUNDS; round++) await client.pipeline(pipeline);
+    return growth(entries, pipeline);
+  };
+  try {
+    await client.call("SET", "bitmap", "x".repeat(1024 * 1024));
+    return {
+      "log bytes of one SETBIT on 1 MiB": await growth(bytes, [["SETBIT", "bitmap", "4000000", "1"]]),
+      "log entries of 100 pairs of INCR and GET": await entriesOfHundred(["INCR", "n"], ["GET", "n"]),
+      "log entries of 100 scripts": await entriesOfHundred(["EVAL", SCRIPT, "1", "n"]),
+    };
+  } finally {
+    operator.close();
+  }
+}
+
+/** New segments are preallocated with zeros, which do not count. */
+function writtenBytes(directory: string): number {
+  return readdirSync(directory).reduce(
+    (sum, name) => sum + readFileSync(join(directory, name)).findLastIndex((byte) => byte !== 0) + 1,
+    0,
+  );
+}
