@@ -1,4 +1,4 @@
-import { type Program, THIS_PROGRAM } from "../../protocol/features.ts";
+import { featuresAt, type Program, THIS_PROGRAM } from "../../protocol/features.ts";
 import { keyspaceId, SYSTEM_GROUP, shardOfGroup } from "../../protocol/ids.ts";
 import type { AccessStatus } from "../../protocol/messages.ts";
 import type { RequestHandler } from "../../protocol/request-handler.ts";
@@ -139,6 +139,7 @@ export class Services {
       tokens: () => this.components?.membership.facts.tokens ?? [],
     });
     this.server = createServer({
+      features: featuresAt(() => this.components?.membership.facts.featureLevel.level ?? 1),
       env,
       access: this.access,
       handler: this.access.forClients(handler),

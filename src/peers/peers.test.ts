@@ -121,6 +121,7 @@ class Node {
       env,
       handler: this.handler,
       access: OPEN_ACCESS,
+      features: { isActive: () => true },
       peers: this.peers,
       info: { node: this.id, version: "0.0.0", processId: 1 },
       limits: all,

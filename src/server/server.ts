@@ -3,7 +3,9 @@
  * preamble of a client or a peer, anything else is a Redis command. After this handshake the connection belongs to its
  * protocol. The server counts connections, checks their deadlines and closes them when the node stops.
  */
+
 import { ByteWriter } from "../../protocol/cbor.ts";
+import type { Features } from "../../protocol/features.ts";
 import type { QueueStatus, RedisClients } from "../../protocol/messages.ts";
 import type { ReplySink, RequestHandler } from "../../protocol/request-handler.ts";
 import { encodeResponse } from "../../protocol/response-codec.ts";
@@ -55,6 +57,7 @@ export interface ServerParts {
   readonly env: Pick<Env, "clock" | "transport" | "log">;
   readonly handler: RequestHandler;
   readonly access: Access;
+  readonly features: Features;
   readonly peers: PeerAcceptor;
   readonly info: NodeInfo;
   readonly limits: ServerLimits;

@@ -97,16 +97,25 @@ test.each<[string, string[], Parameters<typeof plantBug>]>([
   using client = await RespClient.connect(port);
   await client.call("SET", "k", "before");
   plantBug(...bug);
-  const replies = await client.pipeline([command, ["SET", "k", "after"], ["GET", "k"]]);
-  expect(replies).toEqual([INTERNAL, "+OK", "$5\r\nafter"]);
+  // READWRITE keeps the later commands out of the first one's batch.
+  const replies = await client.pipeline([command, ["READWRITE"], ["SET", "k", "after"], ["GET", "k"]]);
+  expect(replies).toEqual([INTERNAL, "+OK", "+OK", "$5\r\nafter"]);
   expect(log.lines.join()).toContain("planted bug");
 });
 
-test("a command that fails with requests in flight ends its connection after the error", async () => {
+test("a command that fails with requests in flight gets only one reply", async () => {
   using client = await RespClient.connect(port);
   plantBug(ScatterGather, "reply");
   expect(await client.call("DEL", "a", "b", "c")).toBe(INTERNAL);
-  await expect(client.next()).rejects.toThrow("the connection ended");
+  expect(await client.call("SET", "a", "1")).toBe("+OK");
+});
+
+test("an exception in routing fails all commands of a batch", async () => {
+  using client = await RespClient.connect(port);
+  plantBug(Forwarder, "execute");
+  const set = ["SET", "a", "1"];
+  expect(await client.pipeline([set, set])).toEqual([INTERNAL, INTERNAL]);
+  expect(await client.call(...set)).toBe("+OK");
 });
 
 test("an exception on the leader rolls a script back", async () => {

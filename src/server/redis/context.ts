@@ -1,11 +1,14 @@
 /** What a Redis command may use: the connection that it came through, and the server. */
 
+import type { Step } from "../../../protocol/call-codec.ts";
+import type { Features } from "../../../protocol/features.ts";
 import type { ClientRequest, Keyspace } from "../../../protocol/messages.ts";
 import type { ReplySink, RequestHandler } from "../../../protocol/request-handler.ts";
 import type { RespWriter } from "../../../protocol/resp.ts";
 import type { Clock, Random } from "../../env/env.ts";
 import type { Arguments } from "../../redis/arguments.ts";
 import type { Command } from "../../redis/command.ts";
+import type { Script } from "../../redis/lua/script.ts";
 import type { ScriptCache } from "../../redis/lua/script-cache.ts";
 import type { ListItems } from "../../redis/reply.ts";
 import type { Shape } from "../../redis/reply-shapes.ts";
@@ -24,10 +27,7 @@ import type { Settings } from "./diagnostics/settings.ts";
 import type { KeyNotifications } from "./pubsub/key-notifications.ts";
 import type { Subscriber, Subscriptions } from "./pubsub/subscriptions.ts";
 
-/** Instead of a shape: the response holds the result of a call or query. */
-export const CALL_RESULT = 0xfe;
-
-/** One connection. Each command has a slot of it, under which it is answered exactly once, now or later. */
+/** One connection. Each command has a position in the order of replies, at which it replies exactly once, now or later. */
 export interface CommandContext extends Subscriber {
   readonly server: ServerContext;
   /** Counted from 1. */
@@ -52,27 +52,29 @@ export interface CommandContext extends Subscriber {
 
   /**
    * Sends `request` to the store, in the connection's keyspace unless it names one, and with the consistency that READONLY asks for. The response,
-   * written in `shape`, is the reply of `slot`.
+   * written in `shape`, is the reply of `position`.
    */
-  request(request: ClientRequest, slot: number, shape: Shape | typeof CALL_RESULT): void;
+  request(request: ClientRequest, position: number, shape: Shape): void;
   /** Sends `request` in the same way, but `sink` gets the response. */
   execute(request: ClientRequest, sink: ReplySink, requestId: number): void;
 
-  /** Has the leader of the command's keys execute it, and answers `slot` with the reply. */
-  call(command: Command, args: Arguments, slot: number): void;
+  /** Has the leader of the command's keys execute it, and answers `position` with the reply. */
+  call(command: Command, args: Arguments, position: number): void;
+  /** The same for any step. `scripts`: those that the step names by hash. */
+  callStep(step: Step, scripts: readonly Script[], position: number): void;
 
-  /** Starts the reply of `slot`, which ends with `end`. Only one reply at a time is written. */
-  begin(slot: number): RespWriter;
-  end(slot: number): void;
+  /** Starts the reply of `position`, which ends with `end`. Only one reply at a time is written. */
+  begin(position: number): RespWriter;
+  end(position: number): void;
   /**
    * Replies with a list, where `undefined` stands for a missing value. A long one is written in steps, as the client reads it. The
    * reply releases `reservedBytes` when it is written.
    */
-  list(slot: number, items: ListItems, reservedBytes: number): void;
+  list(position: number, items: ListItems, reservedBytes: number): void;
   /** Replies `+text`. */
-  simple(slot: number, text: string): void;
+  simple(position: number, text: string): void;
   /** Replies with an error. `message` begins with its code. */
-  error(slot: number, message: string): void;
+  error(position: number, message: string): void;
   /**
    * Reserves `bytes` that a command gathers for its reply; a negative number releases them. `false`: the connection has too many
    * bytes of gathered and unread replies, and the command must fail with the error `tooManyBytes`.
@@ -80,8 +82,8 @@ export interface CommandContext extends Subscriber {
   reserve(bytes: number): boolean;
   readonly tooManyBytes: string;
 
-  /** Whether the command in `slot` and later ones are answered. `skip`: all but this command and the next. */
-  setReplies(mode: "on" | "off" | "skip", slot: number): void;
+  /** Whether the command at `position` and later ones are answered. `skip`: all but this command and the next. */
+  setReplies(mode: "on" | "off" | "skip", position: number): void;
   /** Closes the connection after the replies of earlier commands. */
   quit(): void;
   /** The connection's line of CLIENT LIST, without the line break. */
@@ -106,6 +108,7 @@ export interface ServerContext {
   readonly clock: Clock;
   readonly random: Random;
   readonly access: Access;
+  readonly features: Features;
   readonly handler: RequestHandler;
   readonly info: NodeInfo;
   readonly limits: ServerLimits;
@@ -122,6 +125,10 @@ export interface ServerContext {
   readonly redirect: RedirectMode;
   /** The node does not know the shards yet. */
   readonly isLoading: boolean;
+  /** The number of shards; 0 while the node is loading. */
+  readonly shards: number;
+  /** Whether all nodes understand calls with several steps. */
+  readonly sendsPipelines: boolean;
   /** The port that the server listens on. */
   readonly port: number;
   /** Bytes that Redis clients have sent and got since the node started. */

@@ -1,4 +1,5 @@
 import { ByteWriter } from "../../../protocol/cbor.ts";
+import type { Features } from "../../../protocol/features.ts";
 import type { RequestHandler } from "../../../protocol/request-handler.ts";
 import { RespWriter } from "../../../protocol/resp.ts";
 import type { CommandRunner } from "../../data/command-runner.ts";
@@ -30,6 +31,7 @@ export interface RedisServerParts {
   readonly env: Pick<Env, "clock" | "log">;
   readonly handler: RequestHandler;
   readonly access: Access;
+  readonly features: Features;
   readonly info: NodeInfo;
   readonly limits: ServerLimits;
   readonly redirect?: RedirectMode;
@@ -46,6 +48,7 @@ export class RedisServer implements RedisConnectionServer {
   readonly log: Log;
   readonly handler: RequestHandler;
   readonly access: Access;
+  readonly features: Features;
   readonly info: NodeInfo;
   readonly limits: ServerLimits;
   readonly cluster: ClusterMap;
@@ -67,7 +70,8 @@ export class RedisServer implements RedisConnectionServer {
   readonly #port: () => number;
   readonly #connections = new Map<number, RedisConnection>();
   #lastId = 0;
-  #hasLoaded = false;
+  #shards = 0;
+  #sendsPipelines = false;
   /** Of connections that are closed. */
   readonly #closedTraffic = { receivedBytes: 0, sentBytes: 0 };
 
@@ -81,6 +85,7 @@ export class RedisServer implements RedisConnectionServer {
     this.log = parts.env.log;
     this.handler = this.guard.handler;
     this.access = parts.access;
+    this.features = parts.features;
     this.info = parts.info;
     this.limits = parts.limits;
     this.cluster = new ClusterMap(parts.info.node, parts.handler, parts.env.clock);
@@ -117,8 +122,17 @@ export class RedisServer implements RedisConnectionServer {
   }
 
   get isLoading(): boolean {
-    this.#hasLoaded ||= this.cluster.topology() !== undefined;
-    return !this.#hasLoaded;
+    return this.shards === 0;
+  }
+
+  get shards(): number {
+    this.#shards ||= this.cluster.topology()?.shards.length ?? 0;
+    return this.#shards;
+  }
+
+  get sendsPipelines(): boolean {
+    this.#sendsPipelines ||= this.features.isActive("effects");
+    return this.#sendsPipelines;
   }
 
   get accepted(): number {

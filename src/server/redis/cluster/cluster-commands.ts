@@ -118,9 +118,9 @@ export const CLUSTER_COMMANDS: readonly CommandRow[] = [
         group: "cluster",
         summary: "Returns the slot of a key.",
         syntax: "key:string",
-        run: (context, args, slot) => {
-          context.begin(slot).integer(slotOf(args[2]!));
-          context.end(slot);
+        run: (context, args, position) => {
+          context.begin(position).integer(slotOf(args[2]!));
+          context.end(position);
         },
       },
       {
@@ -131,8 +131,8 @@ export const CLUSTER_COMMANDS: readonly CommandRow[] = [
         group: "cluster",
         summary: "Counts the keys of a slot. It reads all keys of the slot's shard.",
         syntax: "slot:integer",
-        run: (context, args, slot) =>
-          sendTranslation(context, () => countKeysInSlot(args, context.server), args, slot),
+        run: (context, args, position) =>
+          sendTranslation(context, () => countKeysInSlot(args, context.server), args, position),
       },
       {
         name: "getkeysinslot",
@@ -142,8 +142,8 @@ export const CLUSTER_COMMANDS: readonly CommandRow[] = [
         group: "cluster",
         summary: "Returns keys of a slot. It reads the keys of the slot's shard.",
         syntax: "slot:integer count:integer",
-        run: (context, args, slot) =>
-          sendTranslation(context, () => getKeysInSlot(args, context.server), args, slot),
+        run: (context, args, position) =>
+          sendTranslation(context, () => getKeysInSlot(args, context.server), args, position),
       },
       ...MANUAL_SUBCOMMANDS.map(refusedSubcommand),
     ],
@@ -156,7 +156,7 @@ export const CLUSTER_COMMANDS: readonly CommandRow[] = [
     group: "cluster",
     categories: ["connection"],
     summary: "This node's replica serves the reads of this connection from now on. It may lag behind.",
-    run: (context, _args, slot) => setReadsStale(context, slot, true),
+    run: (context, _args, position) => setReadsStale(context, position, true),
   },
   {
     name: "readwrite",
@@ -166,7 +166,7 @@ export const CLUSTER_COMMANDS: readonly CommandRow[] = [
     group: "cluster",
     categories: ["connection"],
     summary: "Ends READONLY.",
-    run: (context, _args, slot) => setReadsStale(context, slot, false),
+    run: (context, _args, position) => setReadsStale(context, position, false),
   },
   {
     name: "asking",
@@ -175,7 +175,7 @@ export const CLUSTER_COMMANDS: readonly CommandRow[] = [
     group: "cluster",
     categories: ["connection"],
     summary: "Has no effect: a shard never has two owners, so no node replies with ASK.",
-    run: (context, _args, slot) => context.simple(slot, "OK"),
+    run: (context, _args, position) => context.simple(position, "OK"),
   },
 ];
 
@@ -186,25 +186,25 @@ function refusedSubcommand(name: string): CommandRow {
     flags: ["stale"],
     group: "cluster",
     summary: "Returns an error: the cluster places its shards by itself.",
-    run: (context, _args, slot) => context.error(slot, notSupported(`CLUSTER ${name.toUpperCase()}`)),
+    run: (context, _args, position) => context.error(position, notSupported(`CLUSTER ${name.toUpperCase()}`)),
   };
 }
 
-function setReadsStale(context: CommandContext, slot: number, readsStale: boolean): void {
+function setReadsStale(context: CommandContext, position: number, readsStale: boolean): void {
   context.readsStale = readsStale;
-  context.simple(slot, "OK");
+  context.simple(position, "OK");
 }
 
 /** A command whose reply `write` makes of the topology. */
 function withTopology(
   write: (writer: RespWriter, context: CommandContext, topology: Topology, args: Arguments) => void,
 ): RunCommand {
-  return (context, args, slot) => {
+  return (context, args, position) => {
     const topology = context.server.cluster.topology();
-    const writer = context.begin(slot);
+    const writer = context.begin(position);
     if (topology === undefined) writer.error(LOADING);
     else write(writer, context, topology, args);
-    context.end(slot);
+    context.end(position);
   };
 }
 
@@ -218,18 +218,18 @@ function withStatus(
     args: Arguments,
   ) => void,
 ): RunCommand {
-  return (context, args, slot) => {
+  return (context, args, position) => {
     const sink: ReplySink = {
       reply: (_requestId, response) => {
         if (response.kind !== "nodeStatus") {
-          context.error(slot, errorText(response));
+          context.error(position, errorText(response));
           return;
         }
         const { status } = response;
         withTopology((writer, _context, topology) => write(writer, context, topology, status, args))(
           context,
           args,
-          slot,
+          position,
         );
       },
     };

@@ -42,7 +42,7 @@ export function aclCommand(
         group: "server",
         summary: "Returns the categories of commands, or the commands of a category.",
         syntax: "[category]",
-        run: (context, args, slot) => listCategories(context, args, slot, named()),
+        run: (context, args, position) => listCategories(context, args, position, named()),
       },
       {
         name: "setuser",
@@ -52,11 +52,11 @@ export function aclCommand(
         group: "server",
         summary: "Creates or changes a user.",
         syntax: "username [rule ...]",
-        run: (context, args, slot) => {
+        run: (context, args, position) => {
           const [user, ...rules] = args.slice(2).map(decodeRule);
           change(context, user!, rules, (response) => {
-            if (response.kind === "boolean") context.simple(slot, "OK");
-            else context.error(slot, errorText(response));
+            if (response.kind === "boolean") context.simple(position, "OK");
+            else context.error(position, errorText(response));
           });
         },
       },
@@ -68,7 +68,7 @@ export function aclCommand(
         group: "server",
         summary: "Deletes users.",
         syntax: "username ...",
-        run: (context, args, slot) => deleteUsers(context, slot, args.slice(2).map(fromUtf8), 0),
+        run: (context, args, position) => deleteUsers(context, position, args.slice(2).map(fromUtf8), 0),
       },
       {
         name: "getuser",
@@ -85,10 +85,10 @@ export function aclCommand(
         flags: ["admin", "noscript", "loading", "stale"],
         group: "server",
         summary: "Returns the rules of all users.",
-        run: (context, _args, slot) =>
+        run: (context, _args, position) =>
           writeTexts(
             context,
-            slot,
+            position,
             context.server.access.users.map((user) => lineOf(user)),
           ),
       },
@@ -98,10 +98,10 @@ export function aclCommand(
         flags: ["admin", "noscript", "loading", "stale"],
         group: "server",
         summary: "Returns the names of all users.",
-        run: (context, _args, slot) =>
+        run: (context, _args, position) =>
           writeTexts(
             context,
-            slot,
+            position,
             context.server.access.users.map(({ name }) => name),
           ),
       },
@@ -111,9 +111,9 @@ export function aclCommand(
         flags: ["noscript", "loading", "stale"],
         group: "server",
         summary: "Returns the user of the connection.",
-        run: (context, _args, slot) => {
-          context.begin(slot).text(context.identity.user ?? "default");
-          context.end(slot);
+        run: (context, _args, position) => {
+          context.begin(position).text(context.identity.user ?? "default");
+          context.end(position);
         },
       },
       {
@@ -140,7 +140,7 @@ export function aclCommand(
         flags: ["admin", "noscript", "loading", "stale"],
         group: "server",
         summary: "Does nothing: the cluster keeps its users by itself.",
-        run: (context, _args, slot) => context.simple(slot, "OK"),
+        run: (context, _args, position) => context.simple(position, "OK"),
       },
       {
         name: "load",
@@ -148,7 +148,7 @@ export function aclCommand(
         flags: ["admin", "noscript", "loading", "stale"],
         group: "server",
         summary: "Returns an error: there is no file with users.",
-        run: (context, _args, slot) => context.error(slot, NO_FILE),
+        run: (context, _args, position) => context.error(position, NO_FILE),
       },
       {
         name: "dryrun",
@@ -157,43 +157,43 @@ export function aclCommand(
         group: "server",
         summary: "Returns whether a user may run a command, without running it.",
         syntax: "username command [arg ...]",
-        run: (context, args, slot) => dryRun(context, args, slot, find),
+        run: (context, args, position) => dryRun(context, args, position, find),
       },
     ],
   };
 }
 
-function generatePassword(context: CommandContext, args: Arguments, slot: number): void {
+function generatePassword(context: CommandContext, args: Arguments, position: number): void {
   const bits = args.length === 2 ? PASSWORD_BITS : parseCount(args[2]!);
-  if (args.length > 3) context.error(slot, wrongArity("acl|genpass"));
-  else if (bits === undefined || bits <= 0 || bits > PASSWORD_BITS_MAX) context.error(slot, WRONG_BITS);
+  if (args.length > 3) context.error(position, wrongArity("acl|genpass"));
+  else if (bits === undefined || bits <= 0 || bits > PASSWORD_BITS_MAX) context.error(position, WRONG_BITS);
   else {
     const digits = Math.ceil(bits / 4);
     const bytes = crypto.getRandomValues(new Uint8Array(Math.ceil(digits / 2)));
-    context.begin(slot).text(Buffer.from(bytes).toString("hex").slice(0, digits));
-    context.end(slot);
+    context.begin(position).text(Buffer.from(bytes).toString("hex").slice(0, digits));
+    context.end(position);
   }
 }
 
 function listCategories(
   context: CommandContext,
   args: Arguments,
-  slot: number,
+  position: number,
   named: readonly NamedCommand[],
 ): void {
   if (args.length === 2) {
-    writeTexts(context, slot, CATEGORIES);
+    writeTexts(context, position, CATEGORIES);
     return;
   }
   const category = fromUtf8(args[2]!).toLowerCase();
-  if (args.length > 3) context.error(slot, wrongArity("acl|cat"));
+  if (args.length > 3) context.error(position, wrongArity("acl|cat"));
   else if (!CATEGORIES.some((known) => known === category)) {
-    context.error(slot, `ERR Unknown category '${fromUtf8(args[2]!)}'`);
+    context.error(position, `ERR Unknown category '${fromUtf8(args[2]!)}'`);
   } else {
     const found = [...named, ...OPERATIONS].filter(({ categories }) => categories.includes(category));
     writeTexts(
       context,
-      slot,
+      position,
       found.map(({ name }) => name),
     );
   }
@@ -210,26 +210,31 @@ function change(
 }
 
 /** One after the other, since each is a change of its own. */
-function deleteUsers(context: CommandContext, slot: number, names: readonly string[], deleted: number): void {
+function deleteUsers(
+  context: CommandContext,
+  position: number,
+  names: readonly string[],
+  deleted: number,
+): void {
   const [name, ...others] = names;
   if (name === undefined) {
-    context.begin(slot).integer(deleted);
-    context.end(slot);
+    context.begin(position).integer(deleted);
+    context.end(position);
     return;
   }
   change(context, name, undefined, (response) => {
-    if (response.kind !== "boolean") context.error(slot, errorText(response));
+    if (response.kind !== "boolean") context.error(position, errorText(response));
     else {
       const count = deleted + (response.value ? 1 : 0);
-      context.server.clock.endOfTurn(() => deleteUsers(context, slot, others, count));
+      context.server.clock.endOfTurn(() => deleteUsers(context, position, others, count));
     }
   });
 }
 
-function getUser(context: CommandContext, args: Arguments, slot: number): void {
+function getUser(context: CommandContext, args: Arguments, position: number): void {
   const name = fromUtf8(args[2]!);
   const user = context.server.access.users.find((known) => known.name === name);
-  const writer = context.begin(slot);
+  const writer = context.begin(position);
   if (user === undefined) writer.nullBulk();
   else {
     writer.mapHeader(6);
@@ -246,30 +251,30 @@ function getUser(context: CommandContext, args: Arguments, slot: number): void {
     writer.text("selectors");
     writer.arrayHeader(0);
   }
-  context.end(slot);
+  context.end(position);
 }
 
-function log(context: CommandContext, args: Arguments, slot: number): void {
+function log(context: CommandContext, args: Arguments, position: number): void {
   const { access, clock } = context.server;
   if (args.length > 3) {
-    context.error(slot, wrongArity("acl|log"));
+    context.error(position, wrongArity("acl|log"));
     return;
   }
   if (args.length === 3 && optionName(args[2]!) === "RESET") {
     access.forgetDenials();
-    context.simple(slot, "OK");
+    context.simple(position, "OK");
     return;
   }
   const count = args.length === 3 ? parseCount(args[2]!) : LOG_ENTRIES;
   if (count === undefined || count < 0) {
-    context.error(slot, NOT_AN_INTEGER);
+    context.error(position, NOT_AN_INTEGER);
     return;
   }
   const entries = access.denials.slice(0, count);
-  const writer = context.begin(slot);
+  const writer = context.begin(position);
   writer.arrayHeader(entries.length);
   for (const entry of entries) writeDenial(writer, entry, clock.wallMs());
-  context.end(slot);
+  context.end(position);
 }
 
 function writeDenial(writer: RespWriter, denial: LoggedDenial, nowMs: number): void {
@@ -299,34 +304,35 @@ function writeDenial(writer: RespWriter, denial: LoggedDenial, nowMs: number): v
 function dryRun(
   context: CommandContext,
   args: Arguments,
-  slot: number,
+  position: number,
   find: (name: Uint8Array) => Command | undefined,
 ): void {
   const { access } = context.server;
   const name = fromUtf8(args[2]!);
   const wanted = args.slice(3);
   const command = find(wanted[0]!);
-  if (!access.users.some((user) => user.name === name)) context.error(slot, `ERR User '${name}' not found`);
-  else if (command === undefined) context.error(slot, `ERR Command '${fromUtf8(wanted[0]!)}' not found`);
-  else if (!hasArity(wanted, command.arity)) context.error(slot, wrongArity(command.name));
+  if (!access.users.some((user) => user.name === name))
+    context.error(position, `ERR User '${name}' not found`);
+  else if (command === undefined) context.error(position, `ERR Command '${fromUtf8(wanted[0]!)}' not found`);
+  else if (!hasArity(wanted, command.arity)) context.error(position, wrongArity(command.name));
   else {
     const missing = authorize(access.permissionsOf(name), commandIn(command, wanted), wanted);
-    if (missing === undefined) context.simple(slot, "OK");
+    if (missing === undefined) context.simple(position, "OK");
     else {
       const { reason, object } = missing;
       const isCommand = reason === "command";
       const text = isCommand
         ? permissionError(missing, name).replace(/^NOPERM /, "")
         : `User ${name} has no permissions to access the '${object}' ${reason}`;
-      context.begin(slot).text(text);
-      context.end(slot);
+      context.begin(position).text(text);
+      context.end(position);
     }
   }
 }
 
-function writeTexts(context: CommandContext, slot: number, texts: readonly string[]): void {
-  writeList(context.begin(slot), texts);
-  context.end(slot);
+function writeTexts(context: CommandContext, position: number, texts: readonly string[]): void {
+  writeList(context.begin(position), texts);
+  context.end(position);
 }
 
 function writeList(writer: RespWriter, texts: readonly string[]): void {

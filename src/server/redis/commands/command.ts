@@ -22,7 +22,7 @@ export function commandCommand(table: () => readonly Command[]): CommandRow {
     categories: ["connection"],
     tips: ["nondeterministic_output_order"],
     summary: "Describes all commands.",
-    run: (context, _args, slot) => writeInfos(context, slot, table()),
+    run: (context, _args, position) => writeInfos(context, position, table()),
     subcommands: [
       {
         name: "count",
@@ -31,9 +31,9 @@ export function commandCommand(table: () => readonly Command[]): CommandRow {
         group: "server",
         categories: ["connection"],
         summary: "Returns the number of commands.",
-        run: (context, _args, slot) => {
-          context.begin(slot).integer(table().length);
-          context.end(slot);
+        run: (context, _args, position) => {
+          context.begin(position).integer(table().length);
+          context.end(position);
         },
       },
       {
@@ -45,7 +45,7 @@ export function commandCommand(table: () => readonly Command[]): CommandRow {
         tips: ["nondeterministic_output_order"],
         summary: "Returns the names of commands and subcommands.",
         syntax: "[FILTERBY (MODULE module-name | ACLCAT category | PATTERN pattern:pattern)]",
-        run: (context, args, slot) => listNames(context, args, slot, table()),
+        run: (context, args, position) => listNames(context, args, position, table()),
       },
       {
         name: "info",
@@ -56,7 +56,7 @@ export function commandCommand(table: () => readonly Command[]): CommandRow {
         tips: ["nondeterministic_output_order"],
         summary: "Describes commands.",
         syntax: "[command-name ...]",
-        run: (context, args, slot) => writeInfos(context, slot, named(args)),
+        run: (context, args, position) => writeInfos(context, position, named(args)),
       },
       {
         name: "docs",
@@ -67,13 +67,13 @@ export function commandCommand(table: () => readonly Command[]): CommandRow {
         tips: ["nondeterministic_output_order"],
         summary: "Documents commands.",
         syntax: "[command-name ...]",
-        run: (context, args, slot) => {
-          const writer = context.begin(slot);
+        run: (context, args, position) => {
+          const writer = context.begin(position);
           writeDocs(
             writer,
             named(args).filter((command) => command !== undefined),
           );
-          context.end(slot);
+          context.end(position);
         },
       },
       {
@@ -84,18 +84,24 @@ export function commandCommand(table: () => readonly Command[]): CommandRow {
         categories: ["connection"],
         summary: "Returns the keys among the arguments of a command.",
         syntax: "command [arg ...]",
-        run: (context, args, slot) => getKeys(context, slot, args.slice(2), findIn(table(), args[2]!)),
+        run: (context, args, position) =>
+          getKeys(context, position, args.slice(2), findIn(table(), args[2]!)),
       },
     ],
   };
 }
 
-function listNames(context: CommandContext, args: Arguments, slot: number, table: readonly Command[]): void {
+function listNames(
+  context: CommandContext,
+  args: Arguments,
+  position: number,
+  table: readonly Command[],
+): void {
   const [option, filter] = args.slice(2, 4).map(optionName);
   const isValid =
     args.length === 5 && option === "FILTERBY" && ["MODULE", "ACLCAT", "PATTERN"].includes(filter!);
   if (args.length > 2 && !isValid) {
-    context.error(slot, SYNTAX_ERROR);
+    context.error(position, SYNTAX_ERROR);
     return;
   }
   const wanted = utf8(fromUtf8(args[4] ?? NOTHING).toLowerCase());
@@ -108,10 +114,10 @@ function listNames(context: CommandContext, args: Arguments, slot: number, table
       return filter === undefined || (filter === "ACLCAT" && categories.some((one) => one === category));
     })
     .map(({ name }) => name);
-  const writer = context.begin(slot);
+  const writer = context.begin(position);
   writer.arrayHeader(names.length);
   for (const name of names) writer.text(name);
-  context.end(slot);
+  context.end(position);
 }
 
 const NOTHING = new Uint8Array(0);
@@ -121,11 +127,15 @@ function findIn(table: readonly Command[], name: Uint8Array): Command | undefine
   return table.find((command) => command.name === wanted);
 }
 
-function writeInfos(context: CommandContext, slot: number, commands: readonly (Command | undefined)[]): void {
-  const writer = context.begin(slot);
+function writeInfos(
+  context: CommandContext,
+  position: number,
+  commands: readonly (Command | undefined)[],
+): void {
+  const writer = context.begin(position);
   writer.arrayHeader(commands.length);
   for (const command of commands) writeInfo(writer, command);
-  context.end(slot);
+  context.end(position);
 }
 
 /** The ten fields that Redis 7 returns; null for an unknown command. */
@@ -253,22 +263,27 @@ function writeNumber(writer: RespWriter, name: string, value: number): void {
 }
 
 /** `args`: the command that is asked about, with its arguments. */
-function getKeys(context: CommandContext, slot: number, args: Arguments, command: Command | undefined): void {
+function getKeys(
+  context: CommandContext,
+  position: number,
+  args: Arguments,
+  command: Command | undefined,
+): void {
   if (command === undefined) {
-    context.error(slot, "ERR Invalid command specified");
+    context.error(position, "ERR Invalid command specified");
     return;
   }
   if (command.row.keys === undefined) {
-    context.error(slot, "ERR The command has no key arguments");
+    context.error(position, "ERR The command has no key arguments");
     return;
   }
   if (!hasArity(args, command.arity)) {
-    context.error(slot, "ERR Invalid number of arguments specified for command");
+    context.error(position, "ERR Invalid number of arguments specified for command");
     return;
   }
   const keys = keysIn(command, args);
-  const writer = context.begin(slot);
+  const writer = context.begin(position);
   writer.arrayHeader(keys.length);
   for (const key of keys) writer.bulk(key);
-  context.end(slot);
+  context.end(position);
 }

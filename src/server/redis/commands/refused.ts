@@ -22,6 +22,6 @@ function refusal(name: string, instead: string): Pick<CommandRow, "group" | "sum
   return {
     group: "server",
     summary: `Returns an error: ${instead}.`,
-    run: (context, _args, slot) => context.error(slot, `${notSupported(name)}: ${instead}`),
+    run: (context, _args, position) => context.error(position, `${notSupported(name)}: ${instead}`),
   };
 }

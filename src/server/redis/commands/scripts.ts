@@ -1,12 +1,13 @@
 import { fromUtf8 } from "../../../lib/bytes.ts";
 import { type Arguments, optionName } from "../../../redis/arguments.ts";
+import type { Command } from "../../../redis/command.ts";
 import { NO_SCRIPT, parseKeyCount } from "../../../redis/commands/eval.ts";
 import { CommandError } from "../../../redis/errors.ts";
 import type { Script } from "../../../redis/lua/script.ts";
 import { scriptOf } from "../../../redis/lua/script.ts";
 import type { ScriptCache } from "../../../redis/lua/script-cache.ts";
 import type { CommandContext } from "../context.ts";
-import type { Command, CommandRow } from "./server-command.ts";
+import type { CommandRow } from "./server-command.ts";
 
 export const SCRIPT_COMMANDS: readonly CommandRow[] = [
   {
@@ -45,13 +46,13 @@ export const SCRIPT_COMMANDS: readonly CommandRow[] = [
         tips: ["request_policy:all_shards", "response_policy:agg_logical_and"],
         summary: "Tells for each hash whether the node knows the script.",
         syntax: "sha1 ...",
-        run: (context, args, slot) => {
-          const writer = context.begin(slot);
+        run: (context, args, position) => {
+          const writer = context.begin(position);
           writer.arrayHeader(args.length - 2);
           for (const sha of args.slice(2)) {
             writer.integer(context.server.scripts.find(fromUtf8(sha)) === undefined ? 0 : 1);
           }
-          context.end(slot);
+          context.end(position);
         },
       },
       {
@@ -63,14 +64,14 @@ export const SCRIPT_COMMANDS: readonly CommandRow[] = [
         tips: ["request_policy:all_nodes", "response_policy:all_succeeded"],
         summary: "Forgets all scripts.",
         syntax: "[ASYNC | SYNC]",
-        run: (context, args, slot) => {
+        run: (context, args, position) => {
           const option = args[2] === undefined ? "SYNC" : optionName(args[2]);
           if (args.length > 3 || (option !== "SYNC" && option !== "ASYNC")) {
-            context.error(slot, "ERR SCRIPT FLUSH only support SYNC|ASYNC option");
+            context.error(position, "ERR SCRIPT FLUSH only support SYNC|ASYNC option");
             return;
           }
           context.server.scripts.clear();
-          context.simple(slot, "OK");
+          context.simple(position, "OK");
         },
       },
       {
@@ -81,7 +82,8 @@ export const SCRIPT_COMMANDS: readonly CommandRow[] = [
         categories: ["scripting"],
         tips: ["request_policy:all_shards", "response_policy:one_succeeded"],
         summary: "Returns an error: a node ends long scripts by itself, and takes no commands meanwhile.",
-        run: (context, _args, slot) => context.error(slot, "NOTBUSY No scripts in execution right now."),
+        run: (context, _args, position) =>
+          context.error(position, "NOTBUSY No scripts in execution right now."),
       },
     ],
   },
@@ -100,10 +102,10 @@ export function resolveScript(
   return isHash ? (scripts.find(fromUtf8(args[1]!)) ?? NO_SCRIPT) : scripts.add(args[1]!);
 }
 
-function load(context: CommandContext, args: Arguments, slot: number): void {
+function load(context: CommandContext, args: Arguments, position: number): void {
   const script = context.server.scripts.add(args[2]!);
-  const writer = context.begin(slot);
+  const writer = context.begin(position);
   if (typeof script === "string") writer.error(script);
   else writer.text(script.sha);
-  context.end(slot);
+  context.end(position);
 }

@@ -21,9 +21,9 @@ export const CLIENT_COMMAND: CommandRow = {
       group: "connection",
       categories: ["connection"],
       summary: "Returns the id of the connection.",
-      run: (context, _args, slot) => {
-        context.begin(slot).integer(context.id);
-        context.end(slot);
+      run: (context, _args, position) => {
+        context.begin(position).integer(context.id);
+        context.end(position);
       },
     },
     {
@@ -74,9 +74,9 @@ export const CLIENT_COMMAND: CommandRow = {
       categories: ["connection"],
       tips: ["nondeterministic_output"],
       summary: "Describes the connection.",
-      run: (context, _args, slot) => {
-        context.begin(slot).text(`${context.describe()}\n`);
-        context.end(slot);
+      run: (context, _args, position) => {
+        context.begin(position).text(`${context.describe()}\n`);
+        context.end(position);
       },
     },
     {
@@ -108,9 +108,9 @@ export const CLIENT_COMMAND: CommandRow = {
       group: "connection",
       categories: ["connection"],
       summary: "Ends a pause.",
-      run: (context, _args, slot) => {
+      run: (context, _args, position) => {
         context.server.pause.end();
-        context.simple(slot, "OK");
+        context.simple(position, "OK");
       },
     },
     {
@@ -157,65 +157,68 @@ function isPlainText(text: string): boolean {
   return /^[!-~]*$/.test(text);
 }
 
-function getName(context: CommandContext, _args: Arguments, slot: number): void {
-  const writer = context.begin(slot);
+function getName(context: CommandContext, _args: Arguments, position: number): void {
+  const writer = context.begin(position);
   if (context.name === "") writer.nullBulk();
   else writer.text(context.name);
-  context.end(slot);
+  context.end(position);
 }
 
-function setName(context: CommandContext, args: Arguments, slot: number): void {
+function setName(context: CommandContext, args: Arguments, position: number): void {
   const name = fromUtf8(args[2]!);
   const error = clientNameError(name);
   if (error !== undefined) {
-    context.error(slot, error);
+    context.error(position, error);
     return;
   }
   context.name = name;
-  context.simple(slot, "OK");
+  context.simple(position, "OK");
 }
 
-function setInfo(context: CommandContext, args: Arguments, slot: number): void {
+function setInfo(context: CommandContext, args: Arguments, position: number): void {
   const option = optionName(args[2]!);
   const value = fromUtf8(args[3]!);
   if (option !== "LIB-NAME" && option !== "LIB-VER") {
-    context.error(slot, `ERR Unrecognized option '${shownText(args[2]!)}'`);
+    context.error(position, `ERR Unrecognized option '${shownText(args[2]!)}'`);
     return;
   }
   if (!isPlainText(value)) {
-    context.error(slot, `ERR ${option.toLowerCase()} cannot contain spaces, newlines or special characters.`);
+    context.error(
+      position,
+      `ERR ${option.toLowerCase()} cannot contain spaces, newlines or special characters.`,
+    );
     return;
   }
   if (option === "LIB-NAME") context.libraryName = value;
   else context.libraryVersion = value;
-  context.simple(slot, "OK");
+  context.simple(position, "OK");
 }
 
-function list(context: CommandContext, args: Arguments, slot: number): void {
+function list(context: CommandContext, args: Arguments, position: number): void {
   let connections = [...context.server.connections()];
   if (args.length > 2) {
     const option = optionName(args[2]!);
     if (option === "TYPE" && args.length === 4) {
       const type = optionName(args[3]!);
       if (!TYPES.includes(type)) {
-        context.error(slot, `ERR Unknown client type '${shownText(args[3]!)}'`);
+        context.error(position, `ERR Unknown client type '${shownText(args[3]!)}'`);
         return;
       }
       connections = connections.filter((client) => typeOf(client) === type);
     } else if (option === "ID" && args.length > 3) {
       const ids = args.slice(3).map(parseCount);
       if (ids.some((id) => id === undefined || id < 1)) {
-        context.error(slot, "ERR Invalid client ID");
+        context.error(position, "ERR Invalid client ID");
         return;
       }
       connections = connections.filter(({ id }) => ids.includes(id));
     } else {
-      context.error(slot, SYNTAX_ERROR);
+      context.error(position, SYNTAX_ERROR);
       return;
     }
   }
-  context.begin(slot).text(connections.map((connection) => `${connection.describe()}\n`).join(""));
-  context.end(slot);
+  context.begin(position).text(connections.map((connection) => `${connection.describe()}\n`).join(""));
+  context.end(position);
 }
 
 const TYPES = ["NORMAL", "MASTER", "REPLICA", "SLAVE", "PUBSUB"];
@@ -224,19 +227,19 @@ function typeOf({ isSubscribed }: CommandContext): string {
   return isSubscribed ? "PUBSUB" : "NORMAL";
 }
 
-function acceptSwitch(context: CommandContext, args: Arguments, slot: number): void {
+function acceptSwitch(context: CommandContext, args: Arguments, position: number): void {
   const mode = optionName(args[2]!);
-  if (mode === "ON" || mode === "OFF") context.simple(slot, "OK");
-  else context.error(slot, SYNTAX_ERROR);
+  if (mode === "ON" || mode === "OFF") context.simple(position, "OK");
+  else context.error(position, SYNTAX_ERROR);
 }
 
-function kill(context: CommandContext, args: Arguments, slot: number): void {
+function kill(context: CommandContext, args: Arguments, position: number): void {
   const all = [...context.server.connections()];
   if (args.length === 3) {
     const address = fromUtf8(args[2]!);
     const found = all.filter(({ remote }) => remote === address);
-    if (found.length === 0) context.error(slot, "ERR No such client");
-    else killAll(context, found, (writer) => writer.simple("OK"), slot);
+    if (found.length === 0) context.error(position, "ERR No such client");
+    else killAll(context, found, (writer) => writer.simple("OK"), position);
     return;
   }
   let found: readonly ConnectedClient[] = all;
@@ -266,12 +269,12 @@ function kill(context: CommandContext, args: Arguments, slot: number): void {
       fault = SYNTAX_ERROR;
     }
     if (fault !== undefined) {
-      context.error(slot, fault);
+      context.error(position, fault);
       return;
     }
   }
   found = found.filter((client) => !skipsSelf || client !== context);
-  killAll(context, found, (writer) => writer.integer(found.length), slot);
+  killAll(context, found, (writer) => writer.integer(found.length), position);
 }
 
 /** The client itself still gets the reply. */
@@ -279,44 +282,44 @@ function killAll(
   context: CommandContext,
   clients: readonly ConnectedClient[],
   reply: (writer: RespWriter) => void,
-  slot: number,
+  position: number,
 ): void {
-  reply(context.begin(slot));
-  context.end(slot);
+  reply(context.begin(position));
+  context.end(position);
   for (const client of clients) {
     if (client === context) context.quit();
     else client.kill();
   }
 }
 
-function pause(context: CommandContext, args: Arguments, slot: number): void {
+function pause(context: CommandContext, args: Arguments, position: number): void {
   const ms = parseCount(args[2]!);
   const mode = args.length === 3 ? "ALL" : optionName(args[3]!);
-  if (args.length > 4) context.error(slot, SYNTAX_ERROR);
+  if (args.length > 4) context.error(position, SYNTAX_ERROR);
   else if (mode !== "ALL" && mode !== "WRITE")
-    context.error(slot, "ERR CLIENT PAUSE mode must be WRITE or ALL");
-  else if (ms === undefined) context.error(slot, "ERR timeout is not an integer or out of range");
-  else if (ms < 0) context.error(slot, "ERR timeout is negative");
+    context.error(position, "ERR CLIENT PAUSE mode must be WRITE or ALL");
+  else if (ms === undefined) context.error(position, "ERR timeout is not an integer or out of range");
+  else if (ms < 0) context.error(position, "ERR timeout is negative");
   else {
     context.server.pause.start(ms, mode === "WRITE");
-    context.simple(slot, "OK");
+    context.simple(position, "OK");
   }
 }
 
-function setReplies(context: CommandContext, args: Arguments, slot: number): void {
+function setReplies(context: CommandContext, args: Arguments, position: number): void {
   switch (optionName(args[2]!)) {
     case "ON":
-      context.setReplies("on", slot);
+      context.setReplies("on", position);
       break;
     case "OFF":
-      context.setReplies("off", slot);
+      context.setReplies("off", position);
       break;
     case "SKIP":
-      context.setReplies("skip", slot);
+      context.setReplies("skip", position);
       break;
     default:
-      context.error(slot, SYNTAX_ERROR);
+      context.error(position, SYNTAX_ERROR);
       return;
   }
-  context.simple(slot, "OK");
+  context.simple(position, "OK");
 }

@@ -1,16 +1,12 @@
 import type { ClientResponse } from "../../../../protocol/messages.ts";
 import type { ReplySink, RequestHandler } from "../../../../protocol/request-handler.ts";
 import type { Clock, Env } from "../../../env/env.ts";
-import type { Arguments } from "../../../redis/arguments.ts";
 import { failureResponse } from "../../request-failure.ts";
 
 /** A command in flight on a connection. */
-export interface Execution {
-  readonly client: ReplySink & { fail(execution: Execution, error: unknown): void };
-  readonly slot: number;
-  readonly args: Arguments;
-  /** The callbacks that the command still expects. */
-  pendingCallbacks: number;
+interface Execution {
+  readonly client: ReplySink & { fail(position: number, error: unknown): void };
+  readonly position: number;
 }
 
 /**
@@ -20,6 +16,8 @@ export interface Execution {
 export class CommandGuard {
   readonly handler: RequestHandler;
   readonly clock: Clock;
+  /** Schedules work that belongs to no command for the end of the turn. */
+  readonly later: Clock["endOfTurn"];
   #current: Execution | undefined;
 
   constructor(handler: RequestHandler, { clock, log }: Pick<Env, "clock" | "log">) {
@@ -49,6 +47,7 @@ export class CommandGuard {
         }
       },
     };
+    this.later = (callback) => clock.endOfTurn(callback);
     this.clock = {
       nowMs: () => clock.nowMs(),
       wallMs: () => clock.wallMs(),
@@ -64,11 +63,11 @@ export class CommandGuard {
     try {
       const result = step();
       if (result instanceof Promise)
-        result.catch((error: unknown) => execution.client.fail(execution, error));
+        result.catch((error: unknown) => execution.client.fail(execution.position, error));
     } catch (error) {
       // An outer step of the same command must not continue either.
       if (outer === execution) throw error;
-      execution.client.fail(execution, error);
+      execution.client.fail(execution.position, error);
     } finally {
       this.#current = outer;
     }
@@ -77,10 +76,6 @@ export class CommandGuard {
   #bind<Args extends unknown[]>(callback: (...args: Args) => void): (...args: Args) => void {
     const execution = this.#current;
     if (execution === undefined) return callback;
-    execution.pendingCallbacks++;
-    return (...args) => {
-      execution.pendingCallbacks--;
-      this.run(execution, () => callback(...args));
-    };
+    return (...args) => this.run(execution, () => callback(...args));
   }
 }

@@ -1,7 +1,7 @@
 import { equalBytes } from "../../../lib/bytes.ts";
-import { type Arguments, lastKeyIn } from "../../../redis/arguments.ts";
-import type { Command } from "../../../redis/command.ts";
+import { lastKeyIn } from "../../../redis/arguments.ts";
 import { SENT_AT_ONCE } from "../commands/scatter-gather.ts";
+import { type PendingCommand, SEVERAL_GROUPS } from "./pending-command.ts";
 
 /** What a command does to its keys, as bits. */
 const READS = 1;
@@ -9,124 +9,130 @@ const WRITES = 2;
 
 const BUCKETS = 64;
 
+export interface ConflictDependencies {
+  /** Tests the connection's pending commands. */
+  some(matches: (pending: PendingCommand) => boolean): boolean;
+  groupOf(pending: PendingCommand): number;
+}
+
 /**
- * Decides which commands of one connection may be in flight together; `Access` has the rules. Small hashes of the keys in flight
- * show that there is no conflict. Only if they can't, the keys themselves are compared.
+ * Tracks the keys of a connection's pending commands on one route, and finds those that a separate request must not overtake. `Access`
+ * has the rules. Counters by key hash usually rule out a conflict without a comparison of keys.
  */
 export class ConflictTracker {
-  /** One less than the number of slots, which is a power of two. */
-  readonly #mask: number;
-  /** By slot: what the command does, 0 for none in flight. */
-  readonly #codes: Uint8Array;
-  /** By slot: the command and its arguments, if it names its keys. */
-  readonly #commands: (Command | undefined)[] = [];
-  readonly #args: (Arguments | undefined)[] = [];
-  /** By slot: the hash of the key, if the command has only one. The key itself has left the processor's cache when it ends. */
-  readonly #buckets: Uint8Array;
-  /** By hash: keys in flight that are read, and that are written. */
+  readonly #route: PendingCommand["route"];
+  readonly #deps: ConflictDependencies;
+  /** By hash: the number of keys that are read, and that are written. */
   readonly #readsOf = new Uint32Array(BUCKETS);
   readonly #writesOf = new Uint32Array(BUCKETS);
-  /** Commands in flight that write, and those that may read any key. */
-  #writes = 0;
-  #readAll = 0;
+  /** The number of commands that read, that write, and that use keys without naming them. */
+  #readers = 0;
+  #writers = 0;
+  #unnamed = 0;
 
-  constructor(slots: number) {
-    this.#mask = slots - 1;
-    this.#codes = new Uint8Array(slots);
-    this.#buckets = new Uint8Array(slots);
+  constructor(route: NonNullable<PendingCommand["route"]>, deps: ConflictDependencies) {
+    this.#route = route;
+    this.#deps = deps;
   }
 
-  /**
-   * Counts a command as in flight in `slot`. `false`: it conflicts with one in flight, and has to wait. `oldest`: the slot of the
-   * oldest command in flight.
-   */
-  start(slot: number, oldest: number, command: Command, args: Arguments): boolean {
-    if (command.access === "readAll") {
-      if (this.#writes > 0) return false;
-      this.#readAll++;
-      this.#codes[slot] = READS;
+  get hasWrites(): boolean {
+    return this.#writers > 0;
+  }
+
+  add(pending: PendingCommand): void {
+    pending.route = this.#route;
+    if (namesKeys(pending)) pending.bucket = bucketOf(pending.args[pending.command.firstKey]!);
+    this.#count(pending, 1);
+  }
+
+  remove(pending: PendingCommand): void {
+    pending.route = undefined;
+    this.#count(pending, -1);
+  }
+
+  /** Whether `next` reads what a tracked command writes, or the reverse. The forwarder orders two writes, and `ReadOrder` two reads. */
+  conflictsWith(next: PendingCommand): boolean {
+    const use = useOf(next);
+    const followsWrites = this.#writers > 0 && (use & READS) !== 0;
+    const followsReads = this.#readers > 0 && (use & WRITES) !== 0;
+    return (followsWrites || followsReads) && this.#overlaps(next, followsWrites, followsReads);
+  }
+
+  sharesKeyWith(next: PendingCommand): boolean {
+    return this.#readers + this.#writers > 0 && this.#overlaps(next, true, true);
+  }
+
+  #overlaps(next: PendingCommand, followsWrites: boolean, followsReads: boolean): boolean {
+    const opposed = (followsWrites ? WRITES : 0) | (followsReads ? READS : 0);
+    if (!namesKeys(next)) return this.#some(opposed, (other) => this.#mayShareGroup(next, other));
+    if (
+      this.#unnamed > 0 &&
+      this.#some(opposed, (other) => !namesKeys(other) && this.#mayShareGroup(next, other))
+    ) {
       return true;
     }
-    const code = codeOf(command, args);
-    if ((code & WRITES) !== 0 && this.#readAll > 0) return false;
-    const last = lastKeyIn(args, command);
-    for (let i = command.firstKey; i <= last; i += command.keyStep) {
-      if (this.#conflicts(args[i]!, code, slot, oldest)) return false;
-    }
-    this.#codes[slot] = code;
-    this.#commands[slot] = command;
-    this.#args[slot] = args;
-    if (last === command.firstKey) this.#buckets[slot] = bucketOf(args[last]!);
-    this.#count(slot, 1);
-    return true;
+    return someKey(next, (key) => {
+      const bucket = bucketOf(key);
+      const isPossible =
+        (followsWrites && this.#writesOf[bucket]! > 0) || (followsReads && this.#readsOf[bucket]! > 0);
+      return isPossible && this.#some(opposed, (other) => hasKey(other, key, bucket));
+    });
   }
 
-  /** Whether a command in flight writes. */
-  get hasWrites(): boolean {
-    return this.#writes > 0;
+  #some(use: number, matches: (other: PendingCommand) => boolean): boolean {
+    return this.#deps.some(
+      (other) => other.route === this.#route && (useOf(other) & use) !== 0 && matches(other),
+    );
   }
 
-  /** The command in `slot` was answered. Does nothing for a command that was never started. */
-  end(slot: number): void {
-    const code = this.#codes[slot]!;
-    if (code === 0) return;
-    if (this.#commands[slot] === undefined) this.#readAll--;
-    else this.#count(slot, -1);
-    this.#codes[slot] = 0;
-    this.#commands[slot] = undefined;
-    this.#args[slot] = undefined;
+  #mayShareGroup(a: PendingCommand, b: PendingCommand): boolean {
+    const first = this.#deps.groupOf(a);
+    const second = this.#deps.groupOf(b);
+    return first === second || first === SEVERAL_GROUPS || second === SEVERAL_GROUPS;
   }
 
-  /** Counts the command in `slot` and its keys, or no longer. */
-  #count(slot: number, change: 1 | -1): void {
-    const code = this.#codes[slot]!;
-    const command = this.#commands[slot]!;
-    const args = this.#args[slot]!;
-    if ((code & WRITES) !== 0) this.#writes += change;
-    const last = lastKeyIn(args, command);
-    if (last === command.firstKey) {
-      this.#countKey(this.#buckets[slot]!, code, change);
+  #count(pending: PendingCommand, change: 1 | -1): void {
+    const use = useOf(pending);
+    const reads = use & READS ? change : 0;
+    const writes = use & WRITES ? change : 0;
+    this.#readers += reads;
+    this.#writers += writes;
+    if (!namesKeys(pending)) {
+      this.#unnamed += change;
       return;
     }
-    for (let i = command.firstKey; i <= last; i += command.keyStep) {
-      this.#countKey(bucketOf(args[i]!), code, change);
-    }
-  }
-
-  #countKey(bucket: number, code: number, change: 1 | -1): void {
-    if ((code & READS) !== 0) this.#readsOf[bucket]! += change;
-    if ((code & WRITES) !== 0) this.#writesOf[bucket]! += change;
-  }
-
-  /** Whether a command in flight writes a key that is to be read, or reads one that is to be written. */
-  #conflicts(key: Uint8Array, code: number, slot: number, oldest: number): boolean {
-    const bucket = bucketOf(key);
-    const mayBeWritten = (code & READS) !== 0 && this.#writesOf[bucket]! > 0;
-    const mayBeRead = (code & WRITES) !== 0 && this.#readsOf[bucket]! > 0;
-    if (!mayBeWritten && !mayBeRead) return false;
-    const opposite = (mayBeWritten ? WRITES : 0) | (mayBeRead ? READS : 0);
-    for (let other = oldest; other !== slot; other = (other + 1) & this.#mask) {
-      if ((this.#codes[other]! & opposite) !== 0 && this.#hasKey(other, key)) return true;
-    }
-    return false;
-  }
-
-  #hasKey(slot: number, key: Uint8Array): boolean {
-    const command = this.#commands[slot];
-    if (command === undefined) return false;
-    const args = this.#args[slot]!;
+    const { command, args } = pending;
     const last = lastKeyIn(args, command);
-    for (let i = command.firstKey; i <= last; i += command.keyStep)
-      if (equalBytes(args[i]!, key)) return true;
-    return false;
+    for (let i = command.firstKey; i <= last; i += command.keyStep) {
+      const bucket = i === command.firstKey ? pending.bucket : bucketOf(args[i]!);
+      this.#readsOf[bucket]! += reads;
+      this.#writesOf[bucket]! += writes;
+    }
   }
 }
 
-function codeOf(command: Command, args: Arguments): number {
-  if (command.access === "readKeys") return READS;
+function namesKeys({ command, homeKey }: PendingCommand): boolean {
+  return homeKey === undefined && command.firstKey > 0;
+}
+
+function someKey({ command, args }: PendingCommand, matches: (key: Uint8Array) => boolean): boolean {
+  const last = lastKeyIn(args, command);
+  for (let i = command.firstKey; i <= last; i += command.keyStep) if (matches(args[i]!)) return true;
+  return false;
+}
+
+function hasKey(pending: PendingCommand, key: Uint8Array, bucket: number): boolean {
+  if (!namesKeys(pending) || (pending.bucket !== bucket && !pending.command.hasSeveralKeys)) return false;
+  return someKey(pending, (other) => equalBytes(key, other));
+}
+
+function useOf(pending: PendingCommand): number {
+  const { command, args, access } = pending;
+  if (!pending.writes) return READS;
   // Later writes of the same keys must not overtake requests that are still to be sent.
-  const sendsLater = args.length > SENT_AT_ONCE && (args.length - 1) / command.keyStep > SENT_AT_ONCE;
-  return command.access === "updateKeys" || sendsLater ? READS | WRITES : WRITES;
+  const sendsLater =
+    args.length > SENT_AT_ONCE && namesKeys(pending) && (args.length - 1) / command.keyStep > SENT_AT_ONCE;
+  return access === "updateKeys" || sendsLater ? READS | WRITES : WRITES;
 }
 
 /** Hashes the length and the last four bytes: keys that are used together differ there. */

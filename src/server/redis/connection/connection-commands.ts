@@ -105,16 +105,16 @@ const NO_PASSWORD_SET =
   "Are you sure your configuration is correct?";
 
 /** A write is answered when a majority of its shard's replicas has it. */
-function wait(context: CommandContext, args: Arguments, slot: number): void {
+function wait(context: CommandContext, args: Arguments, position: number): void {
   const timeout = parseInt64(args[2]!);
-  if (parseInt64(args[1]!) === undefined) context.error(slot, NOT_AN_INTEGER);
-  else if (timeout === undefined) context.error(slot, "ERR timeout is not an integer or out of range");
-  else if (timeout < 0n) context.error(slot, "ERR timeout is negative");
+  if (parseInt64(args[1]!) === undefined) context.error(position, NOT_AN_INTEGER);
+  else if (timeout === undefined) context.error(position, "ERR timeout is not an integer or out of range");
+  else if (timeout < 0n) context.error(position, "ERR timeout is negative");
   else {
     const shards = context.server.cluster.topology()?.shards ?? [];
     const others = shards.map(({ replicas, copies }) => Math.floor((replicas.length - copies.length) / 2));
-    context.begin(slot).integer(Math.max(0, Math.min(...others)));
-    context.end(slot);
+    context.begin(position).integer(Math.max(0, Math.min(...others)));
+    context.end(position);
   }
 }
 
@@ -123,22 +123,22 @@ function pong(args: Arguments): Translation {
   return (reply) => (args.length === 1 ? reply.simple("PONG") : reply.bulk(args[1]!));
 }
 
-function ping(context: CommandContext, args: Arguments, slot: number): void {
+function ping(context: CommandContext, args: Arguments, position: number): void {
   if (args.length <= 2 && context.isSubscribed && context.protocolVersion === 2) {
-    const writer = context.begin(slot);
+    const writer = context.begin(position);
     writer.arrayHeader(2);
     writer.text("pong");
     writer.bulk(args[1] ?? NOTHING);
-    context.end(slot);
-  } else sendTranslation(context, pong, args, slot);
+    context.end(position);
+  } else sendTranslation(context, pong, args, position);
 }
 
-function quit(context: CommandContext, _args: Arguments, slot: number): void {
-  context.simple(slot, "OK");
+function quit(context: CommandContext, _args: Arguments, position: number): void {
+  context.simple(position, "OK");
   context.quit();
 }
 
-function reset(context: CommandContext, _args: Arguments, slot: number): void {
+function reset(context: CommandContext, _args: Arguments, position: number): void {
   context.identity.reset();
   context.name = "";
   context.database = undefined;
@@ -149,21 +149,21 @@ function reset(context: CommandContext, _args: Arguments, slot: number): void {
   context.server.monitors.remove(context);
   context.isSubscribed = false;
   context.protocolVersion = 2;
-  context.setReplies("on", slot);
-  context.simple(slot, "RESET");
+  context.setReplies("on", position);
+  context.simple(position, "RESET");
 }
 
-async function auth(context: CommandContext, args: Arguments, slot: number): Promise<void> {
+async function auth(context: CommandContext, args: Arguments, position: number): Promise<void> {
   const isForDefault = args.length === 2;
   const user = isForDefault ? DEFAULT_USER_NAME : fromUtf8(args[1]!);
   const { users } = context.server.access;
   const needsNone = users.some(({ name, needsPassword }) => name === DEFAULT_USER_NAME && !needsPassword);
-  if (args.length > 3) context.error(slot, SYNTAX_ERROR);
-  else if (isForDefault && needsNone) context.error(slot, NO_PASSWORD_SET);
+  if (args.length > 3) context.error(position, SYNTAX_ERROR);
+  else if (isForDefault && needsNone) context.error(position, NO_PASSWORD_SET);
   else {
     const error = await logIn(context, user, args.at(-1)!, "AUTH");
-    if (error === undefined) context.simple(slot, "OK");
-    else context.error(slot, error);
+    if (error === undefined) context.simple(position, "OK");
+    else context.error(position, error);
   }
 }
 
@@ -194,23 +194,23 @@ interface Greeting {
   readonly login: { readonly user: string; readonly password: Uint8Array } | undefined;
 }
 
-async function hello(context: CommandContext, args: Arguments, slot: number): Promise<void> {
+async function hello(context: CommandContext, args: Arguments, position: number): Promise<void> {
   const greeting = greetingOf(context, args);
   const login = typeof greeting === "string" ? undefined : greeting.login;
   const error = login === undefined ? undefined : await logIn(context, login.user, login.password, "HELLO");
   if (typeof greeting === "string" || error !== undefined) {
-    context.error(slot, error ?? (greeting as string));
+    context.error(position, error ?? (greeting as string));
     return;
   }
   if (!context.server.access.isOpen && context.identity.user === undefined) {
-    context.error(slot, HELLO_WITHOUT_AUTH);
+    context.error(position, HELLO_WITHOUT_AUTH);
     return;
   }
   const { version, name } = greeting;
   context.protocolVersion = version;
   if (name !== undefined) context.name = name;
-  writeHello(context.begin(slot), context);
-  context.end(slot);
+  writeHello(context.begin(position), context);
+  context.end(position);
 }
 
 /** What HELLO asks for, or its error. */

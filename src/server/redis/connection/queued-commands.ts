@@ -1,23 +1,37 @@
+import { CALL_BYTES_MAX } from "../../../../protocol/limits.ts";
 import type { Keyspace } from "../../../../protocol/messages.ts";
+import type { Arguments } from "../../../redis/arguments.ts";
+import { type Command, keysIn } from "../../../redis/command.ts";
+import { sizeOfStep } from "./step-size.ts";
 
-/** What a connection has queued since MULTI. */
-export interface QueuedCommands {
-  /** A command was refused, so EXEC must fail. */
-  isAborted: boolean;
-  readonly count: number;
-  /** Whether no command writes. */
-  readonly isRead: boolean;
-  readonly keys: readonly Uint8Array[];
-  /** The texts of the scripts among the commands, by their SHA-1 hash. */
-  readonly scripts: ReadonlyMap<string, Uint8Array>;
-  /** The commands, one after the other. Borrowed until the next one is queued. */
-  readonly commands: Uint8Array;
+/** The commands that a connection has queued since MULTI. */
+export class QueuedCommands {
+  readonly commands: { readonly command: Command; readonly args: Arguments }[] = [];
+  readonly keys: Uint8Array[] = [];
+  /** A command was rejected, so EXEC must fail. */
+  isAborted = false;
+  isReadOnly = true;
+  /** A command such as PUBLISH must follow the connection's earlier writes to all groups. */
+  followsWrites = false;
+  #bytes = 0;
+
+  /** Returns the error if the command does not fit. */
+  add(command: Command, args: Arguments): string | undefined {
+    const bytes = this.#bytes + sizeOfStep(args);
+    if (bytes > CALL_BYTES_MAX) return `ERR a transaction may have at most ${CALL_BYTES_MAX} bytes`;
+    this.#bytes = bytes;
+    this.commands.push({ command, args });
+    this.isReadOnly &&= !command.isWrite;
+    this.followsWrites ||= command.access === "afterWrites";
+    for (const key of keysIn(command, args)) this.keys.push(key);
+    return undefined;
+  }
 }
 
-/** A key that a connection watches, with the mark that its shard gave it. */
 export interface WatchedKey {
-  /** `undefined`: the default one. */
+  /** `undefined`: the default keyspace. */
   readonly database: Keyspace | undefined;
   readonly key: Uint8Array;
-  readonly mark: Uint8Array;
+  /** The watch token from the key's shard. */
+  readonly token: Uint8Array;
 }

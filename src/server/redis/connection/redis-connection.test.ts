@@ -49,6 +49,7 @@ test("replies have the order of the commands, whatever the order of the response
   client.write(sent);
   await waitFor(() => held.length === asked);
   expect(held.every(({ routing }) => routing === "forward")).toBe(true);
+  server.handler.held = undefined;
   while (held.length > 0) server.handler.release(held.splice(random.below(held.length), 1)[0]!);
   expect(await client.expect(expected)).toBe(expected);
 });
@@ -67,33 +68,17 @@ test("a reply waits for those of earlier commands", async () => {
   expect(await client.expect("$-1\r\n+PONG\r\n")).toBe("$-1\r\n+PONG\r\n");
 });
 
-test("a read waits for earlier writes of its key, a write for earlier reads of its key, and other commands do not wait", async () => {
+test("a read that overtakes an earlier one is repeated, so values do not go back in time", async () => {
   const server = await start();
   const held = hold(server);
   const client = await RawClient.connect(server.port);
-  client.write("SET a 1\r\nSET a 2\r\nGET b\r\nGET a\r\nGET c\r\n");
+  client.write("GET a\r\n".repeat(3));
   await waitFor(() => held.length === 3);
-  expect(held.map(({ request }) => request.kind)).toEqual(["put", "put", "get"]);
-  server.handler.release(held[2]!);
+  server.handler.held = undefined;
+  for (const later of held.slice(1)) server.handler.release(later);
+  await server.handler.put("a", utf8("1"));
   server.handler.release(held[0]!);
-  server.handler.release(held[1]!);
-  await waitFor(() => held.length === 5);
-  server.handler.release(held[3]!);
-  server.handler.release(held[4]!);
-  expect(await client.expect("+OK\r\n+OK\r\n$-1\r\n$1\r\n2\r\n$-1\r\n")).toBe(
-    "+OK\r\n+OK\r\n$-1\r\n$1\r\n2\r\n$-1\r\n",
-  );
-
-  held.length = 0;
-  client.write("GET a\r\nSET a 3\r\nMGET a b\r\nDEL a b\r\n");
-  const kinds: string[] = [];
-  for (const count of [1, 1, 2, 2]) {
-    await waitFor(() => held.length === count);
-    kinds.push(held.map(({ request }) => request.kind).join("+"));
-    for (const executed of held.splice(0)) server.handler.release(executed);
-  }
-  expect(kinds).toEqual(["get", "put", "get+get", "delete+delete"]);
-  const expected = "$1\r\n2\r\n+OK\r\n*2\r\n$1\r\n3\r\n$-1\r\n:1\r\n";
+  const expected = "$1\r\n1\r\n".repeat(3);
   expect(await client.expect(expected)).toBe(expected);
 });
 
@@ -184,6 +169,7 @@ test("CLIENT REPLY OFF, ON and SKIP suppress the right replies", async () => {
   client.write("CLIENT REPLY SKIP\r\nGET a\r\nGET b\r\nCLIENT REPLY OFF\r\nPING\r\nnonsense\r\nGET c\r\n");
   client.write("CLIENT REPLY ON\r\nECHO on\r\n");
   await waitFor(() => held.length === 3);
+  server.handler.held = undefined;
   for (const executed of held.reverse()) server.handler.release(executed);
   expect(await client.expect("$-1\r\n+OK\r\n$2\r\non\r\n")).toBe("$-1\r\n+OK\r\n$2\r\non\r\n");
   client.write("CLIENT REPLY OFF\r\nRESET\r\nPING\r\n");

@@ -1,17 +1,19 @@
 /** MULTI and WATCH. The commands of a transaction run together on the leader of their shard, as one entry of its log. */
+
+import { encodeStep } from "../../../../protocol/call-codec.ts";
 import { ByteWriter } from "../../../../protocol/cbor.ts";
-import { appendCommand } from "../../../../protocol/command-list.ts";
-import { type ClientResponse, NO_SESSION } from "../../../../protocol/messages.ts";
+import type { ClientResponse } from "../../../../protocol/messages.ts";
 import { fromUtf8, utf8 } from "../../../lib/bytes.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
 import { errorText } from "../../../redis/errors.ts";
 import { keysFrom } from "../../../redis/key-specs.ts";
+import type { Script } from "../../../redis/lua/script.ts";
 import { writeOk } from "../../../redis/translation.ts";
 import { validateShard } from "../commands/dispatch.ts";
+import { resolveScript } from "../commands/scripts.ts";
 import type { CommandRow } from "../commands/server-command.ts";
 import type { CommandContext } from "../context.ts";
-import { CALL_RESULT } from "../context.ts";
-import { Transaction } from "./transaction.ts";
+import { QueuedCommands } from "./queued-commands.ts";
 
 export const TRANSACTION_COMMANDS: readonly CommandRow[] = [
   {
@@ -22,13 +24,13 @@ export const TRANSACTION_COMMANDS: readonly CommandRow[] = [
     group: "transactions",
     categories: ["transaction"],
     summary: "Begins a transaction: the next commands wait for EXEC.",
-    run: (context, _args, slot) => {
+    run: (context, _args, position) => {
       if (context.transaction !== undefined) {
-        context.error(slot, "ERR MULTI calls can not be nested");
+        context.error(position, "ERR MULTI calls can not be nested");
         return;
       }
-      context.transaction = new Transaction();
-      context.simple(slot, "OK");
+      context.transaction = new QueuedCommands();
+      context.simple(position, "OK");
     },
   },
   {
@@ -49,14 +51,14 @@ export const TRANSACTION_COMMANDS: readonly CommandRow[] = [
     group: "transactions",
     categories: ["transaction"],
     summary: "Ends the transaction without running its commands.",
-    run: (context, _args, slot) => {
+    run: (context, _args, position) => {
       if (context.transaction === undefined) {
-        context.error(slot, "ERR DISCARD without MULTI");
+        context.error(position, "ERR DISCARD without MULTI");
         return;
       }
       context.transaction = undefined;
       context.watched = [];
-      context.simple(slot, "OK");
+      context.simple(position, "OK");
     },
   },
   {
@@ -84,81 +86,75 @@ export const TRANSACTION_COMMANDS: readonly CommandRow[] = [
     group: "transactions",
     categories: ["transaction"],
     summary: "Forgets the watched keys.",
-    run: (context, _args, slot) => {
+    run: (context, _args, position) => {
       context.watched = [];
-      context.simple(slot, "OK");
+      context.simple(position, "OK");
     },
   },
 ];
 
-const WATCH = utf8("watch");
-const NO_KEY = new Uint8Array(0);
 const WATCHED_ELSEWHERE =
   "ERR EXEC can't check keys that are watched in another database: WATCH them after SELECT";
 
-function watch(context: CommandContext, args: Arguments, slot: number): void {
+function watch(context: CommandContext, args: Arguments, position: number): void {
   if (context.transaction !== undefined) {
-    context.error(slot, "ERR WATCH inside MULTI is not allowed");
+    context.error(position, "ERR WATCH inside MULTI is not allowed");
     return;
   }
-  const refusal = validateShard(context, args.slice(1));
-  if (refusal !== undefined) {
-    context.error(slot, refusal);
+  const error = validateShard(context, args.slice(1));
+  if (error !== undefined) {
+    context.error(position, error);
     return;
   }
-  const writer = new ByteWriter();
-  appendCommand(writer, args);
   const { protocolVersion } = context;
-  // An EXEC with wrong arguments is refused at once, and begins a new list. It must forget these keys too.
   const { database, watched } = context;
   const reply = (_id: number, response: ClientResponse): void => {
     if (response.kind !== "value" || response.value === undefined) {
-      context.error(slot, errorText(response));
+      context.error(position, errorText(response));
       return;
     }
-    const marks = fromUtf8(response.value).split("\n");
-    for (const [i, key] of args.slice(1).entries()) watched.push({ database, key, mark: utf8(marks[i]!) });
-    context.simple(slot, "OK");
+    const tokens = fromUtf8(response.value).split("\n");
+    for (const [i, key] of args.slice(1).entries()) watched.push({ database, key, token: utf8(tokens[i]!) });
+    context.simple(position, "OK");
   };
-  const query = { key: args[1]!, commands: writer.copy(), isTransaction: false, protocolVersion };
+  const query = { key: args[1]!, ...encodeStep(new ByteWriter(), args), protocolVersion };
   // Only the leader knows which keys change, also after READONLY.
   context.execute({ kind: "query", ...query, consistency: "lease" }, { reply }, 0);
 }
 
-function exec(context: CommandContext, _args: Arguments, slot: number): void {
-  const { transaction, watched, protocolVersion } = context;
+function exec(context: CommandContext, _args: Arguments, position: number): void {
+  const { transaction, watched } = context;
   context.transaction = undefined;
   if (transaction === undefined) {
-    context.error(slot, "ERR EXEC without MULTI");
+    context.error(position, "ERR EXEC without MULTI");
     return;
   }
   context.watched = [];
   if (transaction.isAborted) {
-    context.error(slot, "EXECABORT Transaction discarded because of previous errors.");
+    context.error(position, "EXECABORT Transaction discarded because of previous errors.");
     return;
   }
-  if (transaction.count === 0 && watched.length === 0) {
-    context.begin(slot).arrayHeader(0);
-    context.end(slot);
+  if (transaction.commands.length === 0 && watched.length === 0) {
+    context.begin(position).arrayHeader(0);
+    context.end(position);
     return;
   }
   const keys = [...transaction.keys, ...watched.map(({ key }) => key)];
   const isElsewhere = watched.some(({ database }) => database?.id !== context.database?.id);
-  const refusal = isElsewhere ? WATCHED_ELSEWHERE : validateShard(context, keys);
-  if (refusal !== undefined) {
-    context.error(slot, refusal);
+  const error = isElsewhere ? WATCHED_ELSEWHERE : validateShard(context, keys);
+  if (error !== undefined) {
+    context.error(position, error);
     return;
   }
-  // As after EVAL, clients may send the hashes from now on.
-  for (const script of transaction.scripts.values()) context.server.scripts.add(script);
-  const writer = new ByteWriter();
-  if (watched.length > 0) {
-    appendCommand(writer, [WATCH, ...watched.flatMap(({ key, mark }) => [key, mark])]);
+  const scripts = new Set<Script>();
+  for (const { command, args } of transaction.commands) {
+    // The leader reports an error in the reply of the command.
+    const script = resolveScript(context.server.scripts, command, args);
+    if (typeof script === "object" && command.name.startsWith("evalsha")) scripts.add(script);
   }
-  writer.append(transaction.commands);
-  const call = { key: keys[0] ?? NO_KEY, commands: writer.copy(), isTransaction: true, protocolVersion };
-  if (transaction.isRead) {
-    const consistency = watched.length > 0 ? "lease" : "linearizable";
-    context.request({ kind: "query", ...call, consistency }, slot, CALL_RESULT);
-  } else context.request({ kind: "call", stamp: NO_SESSION, ...call }, slot, CALL_RESULT);
+  context.callStep(
+    { watched, commands: transaction.commands.map(({ args }) => args) },
+    [...scripts],
+    position,
+  );
 }

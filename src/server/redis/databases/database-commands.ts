@@ -70,8 +70,8 @@ export const DATABASE_COMMANDS: readonly CommandRow[] = [
     categories: ["keyspace", "dangerous"],
     summary: "Returns an error: databases lie on different nodes and can't change places.",
     syntax: "index1:integer index2:integer",
-    run: (context, _args, slot) =>
-      context.error(slot, "ERR SWAPDB is not supported: databases lie on different nodes"),
+    run: (context, _args, position) =>
+      context.error(position, "ERR SWAPDB is not supported: databases lie on different nodes"),
   },
   {
     name: "move",
@@ -90,12 +90,12 @@ export const DATABASE_COMMANDS: readonly CommandRow[] = [
 const NO_MOVE =
   "ERR MOVE is not supported: databases lie on different nodes; use COPY with DB, then delete the key";
 
-function select(context: CommandContext, args: Arguments, slot: number): void {
+function select(context: CommandContext, args: Arguments, position: number): void {
   findDatabase(context, args[1]!, (found) => {
-    if ("error" in found) context.error(slot, found.error);
+    if ("error" in found) context.error(position, found.error);
     else {
       context.database = found.database;
-      context.simple(slot, "OK");
+      context.simple(position, "OK");
     }
   });
 }
@@ -110,20 +110,20 @@ function hasFlushOptions(args: Arguments): boolean {
   return args.length <= 2 && (option === "SYNC" || option === "ASYNC");
 }
 
-function flushAll(context: CommandContext, args: Arguments, slot: number): void {
+function flushAll(context: CommandContext, args: Arguments, position: number): void {
   if (!hasFlushOptions(args)) {
-    context.error(slot, SYNTAX_ERROR);
+    context.error(position, SYNTAX_ERROR);
     return;
   }
   const { clock, handler } = context.server;
   const reply = (_id: number, response: ClientResponse): void => {
     if (response.kind !== "keyspaces") {
-      context.error(slot, errorText(response));
+      context.error(position, errorText(response));
       return;
     }
     const databases = response.keyspaces.filter(({ name }) => isDatabase(name));
     // The handler must not be called from within its own response.
-    clock.endOfTurn(() => flush(context, slot, [undefined, ...databases]));
+    clock.endOfTurn(() => flush(context, position, [undefined, ...databases]));
   };
   handler.execute(
     { kind: "listKeyspaces", consistency: "linearizable", forwarded: false },
@@ -134,12 +134,16 @@ function flushAll(context: CommandContext, args: Arguments, slot: number): void 
 }
 
 /** Deletes all keys of keyspaces, shard by shard. `undefined` is the default one. */
-function flush(context: CommandContext, slot: number, keyspaces: readonly (Keyspace | undefined)[]): void {
+function flush(
+  context: CommandContext,
+  position: number,
+  keyspaces: readonly (Keyspace | undefined)[],
+): void {
   // A flush that is refused for one keyspace must not empty the others.
   const denial =
     keyspaces.length > 1 ? authorizeDatabases(context.server.access, context.identity, keyspaces) : undefined;
   if (denial !== undefined) {
-    context.error(slot, denial);
+    context.error(position, denial);
     return;
   }
   const translate = (): Translation => {
@@ -150,5 +154,5 @@ function flush(context: CommandContext, slot: number, keyspaces: readonly (Keysp
     );
     return fanOut(targets, (target) => ({ kind: "clear", stamp: NO_SESSION, ...target }), writeOk);
   };
-  sendTranslation(context, translate, [], slot);
+  sendTranslation(context, translate, [], position);
 }

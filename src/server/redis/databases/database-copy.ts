@@ -35,30 +35,30 @@ const EXPIRY = utf8("pexpiretime");
 
 const COPY_WITHIN_DATABASE = defineServerCommand(COPY);
 
-export function copy(context: CommandContext, args: Arguments, slot: number): void {
+export function copy(context: CommandContext, args: Arguments, position: number): void {
   let options: CopyOptions;
   try {
     options = copyOptionsOf(args);
   } catch (error) {
     if (!(error instanceof CommandError)) throw error;
-    context.error(slot, error.message);
+    context.error(position, error.message);
     return;
   }
   const { replaces, database } = options;
-  if (database === undefined) callLeader(context, COPY_WITHIN_DATABASE, args, slot);
-  else copyToDatabase(context, slot, { from: args[1]!, to: args[2]!, database, replaces });
+  if (database === undefined) callLeader(context, COPY_WITHIN_DATABASE, args, position);
+  else copyToDatabase(context, position, { from: args[1]!, to: args[2]!, database, replaces });
 }
 
 /**
  * Copies a key to another database. The two lie in different shards, so it reads the value first and then writes it: a change of the old
  * key in between is not copied.
  */
-function copyToDatabase(context: CommandContext, slot: number, copy: DatabaseCopy): void {
+function copyToDatabase(context: CommandContext, position: number, copy: DatabaseCopy): void {
   const { from, to, database, replaces } = copy;
   const { access, clock, handler } = context.server;
   const denial = authorizeDatabases(access, context.identity, [context.database]);
   if (denial !== undefined) {
-    context.error(slot, denial);
+    context.error(position, denial);
     return;
   }
   // The user may read the key with COPY, but may lack the commands of the query.
@@ -66,24 +66,24 @@ function copyToDatabase(context: CommandContext, slot: number, copy: DatabaseCop
 
   const write = (target: Keyspace | undefined, response: ClientResponse): void => {
     if (response.kind !== "value" || response.value === undefined) {
-      context.error(slot, errorText(response));
+      context.error(position, errorText(response));
       return;
     }
     const source = sourceIn(response.value);
     if (source === undefined) {
-      context.begin(slot).integer(0);
-      context.end(slot);
+      context.begin(position).integer(0);
+      context.end(position);
       return;
     }
     const condition = replaces ? "always" : "ifAbsent";
     const put = { kind: "putWith", stamp: NO_SESSION, keyspace: target?.id, key: to, condition } as const;
-    clock.endOfTurn(() => context.request({ ...put, ...source, answersOld: false }, slot, SHAPE.flag));
+    clock.endOfTurn(() => context.request({ ...put, ...source, answersOld: false }, position, SHAPE.flag));
   };
 
   findDatabase(context, database, (found) => {
-    if ("error" in found) context.error(slot, found.error);
+    if ("error" in found) context.error(position, found.error);
     else if (found.database?.id === context.database?.id && equalBytes(from, to)) {
-      context.error(slot, SAME_OBJECTS);
+      context.error(position, SAME_OBJECTS);
     } else {
       const reply = (_id: number, response: ClientResponse): void => write(found.database, response);
       // The handler must not be called from within its own response.

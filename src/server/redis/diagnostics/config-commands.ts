@@ -40,9 +40,9 @@ export const CONFIG_COMMAND: CommandRow = {
       group: "server",
       tips: ["request_policy:all_nodes", "response_policy:all_succeeded"],
       summary: "Sets the counts of commands to 0.",
-      run: (context, _args, slot) => {
+      run: (context, _args, position) => {
         context.server.times.resetCounts();
-        context.simple(slot, "OK");
+        context.simple(position, "OK");
       },
     },
     {
@@ -52,28 +52,29 @@ export const CONFIG_COMMAND: CommandRow = {
       group: "server",
       tips: ["request_policy:all_nodes", "response_policy:all_succeeded"],
       summary: "Returns an error: changed settings are not stored.",
-      run: (context, _args, slot) => context.error(slot, "ERR The server is running without a config file"),
+      run: (context, _args, position) =>
+        context.error(position, "ERR The server is running without a config file"),
     },
   ],
 };
 
-function get(context: CommandContext, args: Arguments, slot: number): void {
+function get(context: CommandContext, args: Arguments, position: number): void {
   const patterns = args.slice(2).map((pattern) => utf8(fromUtf8(pattern).toLowerCase()));
   const found = context.server.settings
     .all()
     .filter(([name]) => patterns.some((pattern) => globMatches(pattern, utf8(name))));
-  const writer = context.begin(slot);
+  const writer = context.begin(position);
   writer.mapHeader(found.length);
   for (const [name, value] of found) {
     writer.text(name);
     writer.text(value);
   }
-  context.end(slot);
+  context.end(position);
 }
 
-function set(context: CommandContext, args: Arguments, slot: number): void {
+function set(context: CommandContext, args: Arguments, position: number): void {
   if (args.length % 2 !== 0) {
-    context.error(slot, SYNTAX_ERROR);
+    context.error(position, SYNTAX_ERROR);
     return;
   }
   const words = args.slice(2).map(fromUtf8);
@@ -92,6 +93,6 @@ function set(context: CommandContext, args: Arguments, slot: number): void {
     details: Object.fromEntries(refusal === undefined ? changes : redacted),
     result: refusal?.replace(/ - '.*/s, "") ?? "done",
   });
-  if (refusal === undefined) context.simple(slot, "OK");
-  else context.error(slot, refusal);
+  if (refusal === undefined) context.simple(position, "OK");
+  else context.error(position, refusal);
 }

@@ -53,7 +53,7 @@ export const DIAGNOSTIC_COMMANDS: readonly CommandRow[] = [
         group: "server",
         tips: [ALL_NODES, "response_policy:agg_sum", CHANGING],
         summary: "Returns the number of slow commands.",
-        run: (context, _args, slot) => replyInteger(context, slot, context.server.times.slow.length),
+        run: (context, _args, position) => replyInteger(context, position, context.server.times.slow.length),
       },
       {
         name: "reset",
@@ -62,9 +62,9 @@ export const DIAGNOSTIC_COMMANDS: readonly CommandRow[] = [
         group: "server",
         tips: [ALL_NODES, ALL_SUCCEEDED],
         summary: "Forgets all slow commands.",
-        run: (context, _args, slot) => {
+        run: (context, _args, position) => {
           context.server.times.resetSlow();
-          context.simple(slot, "OK");
+          context.simple(position, "OK");
         },
       },
     ],
@@ -143,34 +143,34 @@ export const DIAGNOSTIC_COMMANDS: readonly CommandRow[] = [
     group: "server",
     summary: "Returns the version of Redis that the node follows.",
     syntax: "[VERSION version:integer]",
-    run: (context, _args, slot) => {
-      context.begin(slot).verbatim(`Redis ver. ${REDIS_VERSION}\n`);
-      context.end(slot);
+    run: (context, _args, position) => {
+      context.begin(position).verbatim(`Redis ver. ${REDIS_VERSION}\n`);
+      context.end(position);
     },
   },
 ];
 
-function replyInteger(context: CommandContext, slot: number, value: number): void {
-  context.begin(slot).integer(value);
-  context.end(slot);
+function replyInteger(context: CommandContext, position: number, value: number): void {
+  context.begin(position).integer(value);
+  context.end(position);
 }
 
-function monitor(context: CommandContext, args: Arguments, slot: number): void {
+function monitor(context: CommandContext, args: Arguments, position: number): void {
   const options = args.slice(1);
   const filter = filterOf(options);
-  if (filter === undefined) context.error(slot, SYNTAX_ERROR);
-  else context.server.monitors.add(context, options, filter, () => context.simple(slot, "OK"));
+  if (filter === undefined) context.error(position, SYNTAX_ERROR);
+  else context.server.monitors.add(context, options, filter, () => context.simple(position, "OK"));
 }
 
-function getSlow(context: CommandContext, args: Arguments, slot: number): void {
+function getSlow(context: CommandContext, args: Arguments, position: number): void {
   const count = args.length === 2 ? 10 : args.length === 3 ? parseCount(args[2]!) : undefined;
   if (count === undefined || count < -1) {
-    context.error(slot, "ERR count should be greater than or equal to -1");
+    context.error(position, "ERR count should be greater than or equal to -1");
     return;
   }
   const { slow } = context.server.times;
   const shown = count < 0 ? slow : slow.slice(0, count);
-  const writer = context.begin(slot);
+  const writer = context.begin(position);
   writer.arrayHeader(shown.length);
   for (const command of shown) {
     writer.arrayHeader(6);
@@ -182,12 +182,12 @@ function getSlow(context: CommandContext, args: Arguments, slot: number): void {
     writer.text(command.client);
     writer.text(command.clientName);
   }
-  context.end(slot);
+  context.end(position);
 }
 
-function latest(context: CommandContext, _args: Arguments, slot: number): void {
+function latest(context: CommandContext, _args: Arguments, position: number): void {
   const { events } = context.server.times;
-  const writer = context.begin(slot);
+  const writer = context.begin(position);
   writer.arrayHeader(events.size);
   for (const [name, { samples, maxMs }] of events) {
     const last = samples.at(-1)!;
@@ -197,35 +197,35 @@ function latest(context: CommandContext, _args: Arguments, slot: number): void {
     writer.integer(last.ms);
     writer.integer(maxMs);
   }
-  context.end(slot);
+  context.end(position);
 }
 
-function history(context: CommandContext, args: Arguments, slot: number): void {
+function history(context: CommandContext, args: Arguments, position: number): void {
   const samples = context.server.times.events.get(fromUtf8(args[2]!))?.samples ?? [];
-  const writer = context.begin(slot);
+  const writer = context.begin(position);
   writer.arrayHeader(samples.length);
   for (const { seconds, ms } of samples) {
     writer.arrayHeader(2);
     writer.integer(seconds);
     writer.integer(ms);
   }
-  context.end(slot);
+  context.end(position);
 }
 
-function resetEvents(context: CommandContext, args: Arguments, slot: number): void {
+function resetEvents(context: CommandContext, args: Arguments, position: number): void {
   const { times } = context.server;
   const names = args.length > 2 ? args.slice(2).map(fromUtf8) : [...times.events.keys()];
-  replyInteger(context, slot, names.filter((name) => times.resetEvent(name)).length);
+  replyInteger(context, position, names.filter((name) => times.resetEvent(name)).length);
 }
 
 /** As Redis, returns for a command with subcommands the histograms of those. */
-function histogram(context: CommandContext, args: Arguments, slot: number): void {
+function histogram(context: CommandContext, args: Arguments, position: number): void {
   const names = args.slice(2).map((name) => fromUtf8(name).toLowerCase());
   const found = context.server.times.counts.filter(
     ([name, { calls }]) =>
       calls > 0 && (names.length === 0 || names.some((one) => name === one || name.startsWith(`${one}|`))),
   );
-  const writer = context.begin(slot);
+  const writer = context.begin(position);
   writer.mapHeader(found.length);
   for (const [name, { calls, histogram: counts }] of found) {
     const used = [...counts.keys()].filter((exponent) => counts[exponent]! > 0);
@@ -242,25 +242,25 @@ function histogram(context: CommandContext, args: Arguments, slot: number): void
       writer.integer(sum);
     }
   }
-  context.end(slot);
+  context.end(position);
 }
 
-function usage(context: CommandContext, args: Arguments, slot: number): void {
+function usage(context: CommandContext, args: Arguments, position: number): void {
   const key = args[2]!;
   if (args.length > 3) {
     const samples = args.length === 5 && optionName(args[3]!) === "SAMPLES" ? parseCount(args[4]!) : -1;
     if (samples === undefined || samples < 0) {
-      context.error(slot, samples === undefined ? NOT_AN_INTEGER : SYNTAX_ERROR);
+      context.error(position, samples === undefined ? NOT_AN_INTEGER : SYNTAX_ERROR);
       return;
     }
   }
   const reply = (_requestId: number, found: Parameters<typeof errorText>[0]): void => {
     const response = withoutSiblings(found);
-    const writer = context.begin(slot);
+    const writer = context.begin(position);
     if (response.kind !== "value") writer.error(errorText(response));
     else if (response.value === undefined) writer.nullBulk();
     else writer.integer(key.length + response.value.length);
-    context.end(slot);
+    context.end(position);
   };
   context.execute({ kind: "get", key, consistency: "linearizable" }, { reply }, 0);
 }

@@ -55,13 +55,13 @@ export const SERVER_COMMANDS: readonly CommandRow[] = [
   },
 ];
 
-function role(context: CommandContext, _args: Arguments, slot: number): void {
-  const writer = context.begin(slot);
+function role(context: CommandContext, _args: Arguments, position: number): void {
+  const writer = context.begin(position);
   writer.arrayHeader(3);
   writer.text("master");
   writer.integer(0);
   writer.arrayHeader(0);
-  context.end(slot);
+  context.end(position);
 }
 
 function time(_args: Arguments, { node }: Scope): Translation {
@@ -86,22 +86,22 @@ export function currentInfo(server: ServerContext, sections: Arguments): string 
   return infoText(status, server, server.keyCounts.cached, sections.map(sectionName));
 }
 
-async function info(context: CommandContext, args: Arguments, slot: number): Promise<void> {
+async function info(context: CommandContext, args: Arguments, position: number): Promise<void> {
   const sections = args.slice(1).map(sectionName);
   const { server } = context;
   if (server.isLoading) {
-    context.begin(slot).verbatim(infoText(undefined, server, [], sections));
-    context.end(slot);
+    context.begin(position).verbatim(infoText(undefined, server, [], sections));
+    context.end(position);
     return;
   }
   const databases = await server.keyCounts.latest();
-  replyWithStatus(context, slot, "node", (response) =>
+  replyWithStatus(context, position, "node", (response) =>
     response.kind === "nodeStatus" ? infoText(response.status, server, databases, sections) : undefined,
   );
 }
 
-function status(context: CommandContext, _args: Arguments, slot: number): void {
-  replyWithStatus(context, slot, "cluster", (response) =>
+function status(context: CommandContext, _args: Arguments, position: number): void {
+  replyWithStatus(context, position, "cluster", (response) =>
     response.kind === "clusterStatus" ? statusText(response.status) : undefined,
   );
 }
@@ -109,17 +109,17 @@ function status(context: CommandContext, _args: Arguments, slot: number): void {
 /** Asks for a status and replies with the text that `render` makes of it. `undefined`: the response was not a status. */
 function replyWithStatus(
   context: CommandContext,
-  slot: number,
+  position: number,
   scope: "node" | "cluster",
   render: (response: ClientResponse) => string | undefined,
 ): void {
   const sink: ReplySink = {
     reply: (_requestId, response) => {
       const text = render(response);
-      const writer = context.begin(slot);
+      const writer = context.begin(position);
       if (text === undefined) writer.error(errorText(response));
       else writer.verbatim(text);
-      context.end(slot);
+      context.end(position);
     },
   };
   context.server.handler.execute({ kind: "status", scope }, sink, 0, "forward");

@@ -81,10 +81,10 @@ export const PUBSUB_COMMANDS: readonly CommandRow[] = [
         flags: ["pubsub", "loading", "stale"],
         group: "pubsub",
         summary: "Returns the number of patterns that have subscribers.",
-        run: (context, _args, slot) =>
+        run: (context, _args, position) =>
           countSubscribers(context, "patterns", ALL, (counts) => {
-            context.begin(slot).integer(counts.size);
-            context.end(slot);
+            context.begin(position).integer(counts.size);
+            context.end(position);
           }),
       },
       listCommand("shardchannels", "shardChannels", "Returns the shard channels that have subscribers."),
@@ -110,7 +110,7 @@ function subscribeCommand(name: string, topic: Topic, syntax: string, summary: s
     group: "pubsub",
     summary,
     syntax: `${syntax} ...`,
-    run: (context, args, slot) => {
+    run: (context, args, position) => {
       const { subscriptions, keyNotifications } = context.server;
       const names = args.slice(1);
       const counts = names.map((one) => {
@@ -118,10 +118,10 @@ function subscribeCommand(name: string, topic: Topic, syntax: string, summary: s
         return countOf(context, topic);
       });
       const confirm = (): void => {
-        const writer = context.begin(slot);
+        const writer = context.begin(position);
         for (const [i, one] of names.entries()) writeChange(writer, name, one, counts[i]!);
         context.isSubscribed = true;
-        context.end(slot);
+        context.end(position);
       };
       // Once the events of keys are confirmed, the client may count on them.
       if (topic !== "shardChannels" && names.some(isAboutKeys)) keyNotifications.follow(confirm);
@@ -139,17 +139,17 @@ function unsubscribeCommand(name: string, topic: Topic, syntax: string, summary:
     group: "pubsub",
     summary,
     syntax: `[${syntax} ...]`,
-    run: (context, args, slot) => {
+    run: (context, args, position) => {
       const { subscriptions, keyNotifications } = context.server;
       const names = args.length > 1 ? args.slice(1) : subscriptions.namesOf(topic, context);
-      const writer = context.begin(slot);
+      const writer = context.begin(position);
       for (const one of names) {
         subscriptions.remove(topic, one, context);
         writeChange(writer, name, one, countOf(context, topic));
       }
       if (names.length === 0) writeChange(writer, name, undefined, countOf(context, topic));
       context.isSubscribed = subscriptions.has(context);
-      context.end(slot);
+      context.end(position);
       if (names.some(isAboutKeys)) keyNotifications.follow();
     },
   };
@@ -181,12 +181,12 @@ function publishCommand(name: string, topic: Channels, syntax: string, summary: 
     group: "pubsub",
     summary,
     syntax: `${syntax} message`,
-    run: (context, args, slot) =>
+    run: (context, args, position) =>
       publishToAll(context.server, topic, args[1]!, args[2]!, (count) => {
-        const writer = context.begin(slot);
+        const writer = context.begin(position);
         if (typeof count === "number") writer.integer(count);
         else writer.error(errorText(count));
-        context.end(slot);
+        context.end(position);
       }),
     execute: (_transaction, args, reply, environment) =>
       reply.integer(environment.publish({ topic, channel: args[1]!, content: args[2]! })),
@@ -201,13 +201,13 @@ function listCommand(name: string, topic: Topic, summary: string): CommandRow {
     group: "pubsub",
     summary,
     syntax: "[pattern:pattern]",
-    run: (context, args, slot) => {
+    run: (context, args, position) => {
       if (args.length > 3) {
-        context.error(slot, wrongSubcommand("PUBSUB", shownText(args[1]!)));
+        context.error(position, wrongSubcommand("PUBSUB", shownText(args[1]!)));
         return;
       }
       countSubscribers(context, topic, args[2] ?? ALL, (counts) => {
-        context.list(slot, Array.from(counts.keys(), bytesOfName), 0);
+        context.list(position, Array.from(counts.keys(), bytesOfName), 0);
       });
     },
   };
@@ -221,11 +221,11 @@ function countCommand(name: string, topic: Topic, argument: string, summary: str
     group: "pubsub",
     summary,
     syntax: `[${argument} ...]`,
-    run: (context, args, slot) => countEach(context, args, slot, topic),
+    run: (context, args, position) => countEach(context, args, position, topic),
   };
 }
 
-function countEach(context: CommandContext, args: Arguments, slot: number, topic: Topic): void {
+function countEach(context: CommandContext, args: Arguments, position: number, topic: Topic): void {
   const channels = args.slice(2);
   const counts: number[] = [];
   // One more than the channels, until all were asked about.
@@ -233,13 +233,13 @@ function countEach(context: CommandContext, args: Arguments, slot: number, topic
   const arrived = (): void => {
     missing--;
     if (missing > 0) return;
-    const writer = context.begin(slot);
+    const writer = context.begin(position);
     writer.arrayHeader(2 * channels.length);
     for (const [i, channel] of channels.entries()) {
       writer.bulk(channel);
       writer.integer(counts[i]!);
     }
-    context.end(slot);
+    context.end(position);
   };
   for (const [i, channel] of channels.entries()) {
     countSubscribers(context, topic, escapeGlob(channel), (found) => {

@@ -1,0 +1,131 @@
+import { authorize, isAllowedInMulti, permissionError, validate } from "../../../redis/admission.ts";
+import type { Arguments } from "../../../redis/arguments.ts";
+import { commandIn, keysIn, subcommandError } from "../../../redis/command.ts";
+import { LOADING } from "../../../redis/errors.ts";
+import type { Permissions } from "../../../security/permissions.ts";
+import type { Command } from "../commands/server-command.ts";
+import { TOPICS } from "../pubsub/subscriptions.ts";
+import type { Client } from "./client.ts";
+import { PendingCommand } from "./pending-command.ts";
+import type { QueuedCommands } from "./queued-commands.ts";
+import type { ReplyQueue } from "./reply-queue.ts";
+
+/** What a RESP2 client with subscriptions may send: it would take any other reply for a message. */
+const WHILE_SUBSCRIBED = /^([ps]?(un)?subscribe|ping|quit|reset)$/;
+/** A script or MULTI block without keys runs on the shard of the empty key. */
+const NO_KEY = new Uint8Array(0);
+
+/** Decides whether a connection's command may run. Replies to commands that are rejected, redirected, or queued by MULTI. */
+export class Admission {
+  /** Whether to reply MOVED for keys that another node leads. */
+  redirects: boolean;
+  readonly #client: Client;
+  readonly #replies: ReplyQueue;
+  /** The permissions that the subscriptions were last checked against. */
+  #checkedPermissions: Permissions | undefined;
+
+  constructor(client: Client, replies: ReplyQueue) {
+    this.#client = client;
+    this.#replies = replies;
+    this.redirects = client.server.redirect === "moved";
+  }
+
+  /** Returns the command to run; `undefined`: it has got its reply. */
+  admit(container: Command, args: Arguments): PendingCommand | undefined {
+    const { server, transaction } = this.#client;
+    const command = commandIn(container, args);
+    const error = validate(container, args) ?? this.#validateState(command) ?? this.#authorize(command, args);
+    const redirect = error === undefined && this.redirects ? this.#redirectOf(command, args) : undefined;
+    if (error !== undefined) {
+      server.times.countOf(command.name).rejected++;
+      this.reject(command.name === "exec" && error.startsWith("ERR") ? this.#discard(error) : error);
+    } else if (redirect !== undefined) this.reject(redirect);
+    else if (transaction !== undefined && !command.row.runsInTransaction)
+      this.#queue(transaction, command, args);
+    else return this.#describe(command, args);
+    return undefined;
+  }
+
+  /** Replies with an error to the next command. After MULTI, that makes EXEC fail. */
+  reject(error: string): void {
+    const { transaction } = this.#client;
+    if (transaction !== undefined) transaction.isAborted = true;
+    this.#replies.error(this.#replies.add(), error);
+  }
+
+  /** The reason to close the connection if its user has lost the permission for a subscription, as in Redis. */
+  authorizeSubscriptions(): string | undefined {
+    const client = this.#client;
+    const { access, subscriptions } = client.server;
+    const { user } = client.identity;
+    if (!client.isSubscribed || access.isOpen || user === undefined) return undefined;
+    const permissions = access.permissionsOf(user);
+    if (permissions === this.#checkedPermissions) return undefined;
+    this.#checkedPermissions = permissions;
+    const isAllowed = TOPICS.every((topic) =>
+      subscriptions
+        .namesOf(topic, client)
+        .every((name) => permissions.mayUseChannel(name, topic === "patterns")),
+    );
+    return isAllowed ? undefined : "its user may not have its subscriptions any more";
+  }
+
+  #validateState({ name, row }: Command): string | undefined {
+    const client = this.#client;
+    // SELECT works while Redis loads, but here it has to look up the keyspace.
+    if (client.server.isLoading && (name === "select" || !row.flags.includes("loading"))) return LOADING;
+    if (!client.isSubscribed || client.protocolVersion === 3 || WHILE_SUBSCRIBED.test(name)) return undefined;
+    return `ERR Can't execute '${name}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context`;
+  }
+
+  #authorize(command: Command, args: Arguments): string | undefined {
+    const client = this.#client;
+    const { access } = client.server;
+    if (access.isOpen || command.row.flags.includes("no_auth")) return undefined;
+    const { user } = client.identity;
+    if (user === undefined) return "NOAUTH Authentication required.";
+    const missing = authorize(access.permissionsOf(user), command, args);
+    if (missing === undefined) return undefined;
+    const context = client.transaction === undefined ? {} : { context: "multi" as const };
+    access.note({ ...missing, user, client: client.remote, info: client.describe(), ...context });
+    return permissionError(missing, user);
+  }
+
+  #redirectOf(command: Command, args: Arguments): string | undefined {
+    const { database, readsStale, server } = this.#client;
+    // Hash slots do not locate the keys of a colocated database, so the node forwards its commands.
+    const redirect = database?.colocated ? undefined : server.cluster.redirectOf(command, args, readsStale);
+    if (redirect?.startsWith("MOVED")) server.moved++;
+    return redirect;
+  }
+
+  /** Ends the MULTI block after an invalid EXEC, and returns the reply. */
+  #discard(error: string): string {
+    this.#client.transaction = undefined;
+    this.#client.watched = [];
+    return error.replace("ERR", "EXECABORT Transaction discarded because of:");
+  }
+
+  #queue(transaction: QueuedCommands, command: Command, args: Arguments): void {
+    const { database, server } = this.#client;
+    const isAllowed = isAllowedInMulti(command, args, database?.name ?? "0", server.features);
+    const error =
+      subcommandError(command, args) ??
+      (isAllowed ? transaction.add(command, args) : "ERR Command not allowed inside a transaction");
+    if (error === undefined) this.#client.simple(this.#replies.add(), "QUEUED");
+    else this.reject(error);
+  }
+
+  /** A script or a MULTI block counts as a read or write of its whole group. */
+  #describe(command: Command, args: Arguments): PendingCommand {
+    const { transaction, watched } = this.#client;
+    const pending = new PendingCommand(command, args);
+    if (command.isScript) pending.homeKey = keysIn(command, args)[0] ?? NO_KEY;
+    else if (transaction !== undefined && command.name === "exec") {
+      pending.homeKey = transaction.keys[0] ?? watched[0]?.key ?? NO_KEY;
+      pending.isReadOnly = transaction.isReadOnly;
+    } else return pending;
+    pending.access = transaction?.followsWrites ? "barrier" : pending.isReadOnly ? "readKeys" : "writeKeys";
+    return pending;
+  }
+}

@@ -1,0 +1,17 @@
+/** What the parts of a connection need beyond what its commands may use. */
+import type { Log } from "../../../env/env.ts";
+import type { ClientIdentity } from "../../client-identity.ts";
+import type { ConnectedClient, ServerContext } from "../context.ts";
+import type { CommandGuard } from "./command-guard.ts";
+import type { ReplyQueueDependencies } from "./reply-queue.ts";
+
+export interface Client extends ConnectedClient {
+  readonly server: ClientServer;
+  readonly identity: ClientIdentity;
+}
+
+export interface ClientServer extends ServerContext, ReplyQueueDependencies {
+  readonly log: Log;
+  readonly guard: CommandGuard;
+  moved: number;
+}

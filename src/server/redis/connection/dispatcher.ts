@@ -1,0 +1,204 @@
+import { decodeResult, type Step } from "../../../../protocol/call-codec.ts";
+import { ERRORS } from "../../../../protocol/errors.ts";
+import type { ClientRequest, ClientResponse, ReadRequest } from "../../../../protocol/messages.ts";
+import type { ReplySink } from "../../../../protocol/request-handler.ts";
+import { withoutSiblings } from "../../../../protocol/siblings.ts";
+import { errorText } from "../../../redis/errors.ts";
+import type { Script } from "../../../redis/lua/script.ts";
+import { SHAPE, type Shape, writeResponse } from "../../../redis/reply-shapes.ts";
+import { failureResponse } from "../../request-failure.ts";
+import { publishToAll } from "../cluster/other-nodes.ts";
+import type { Client } from "./client.ts";
+import type { PendingCommand } from "./pending-command.ts";
+import { ReadOrder } from "./read-order.ts";
+import type { ReplyQueue } from "./reply-queue.ts";
+import { callOf, scoped } from "./requests.ts";
+import type { Scheduler } from "./scheduler.ts";
+
+/** Runs the admitted commands of a connection: sends their requests, and turns the responses into replies. */
+export class Dispatcher implements ReplySink {
+  readonly #client: Client;
+  readonly #replies: ReplyQueue;
+  readonly #scheduler: Scheduler;
+  readonly #readOrder = new ReadOrder(({ request, position }) =>
+    this.#client.server.guard.later(() => this.send(request, position)),
+  );
+  #isFlushScheduled = false;
+
+  constructor(client: Client, replies: ReplyQueue, scheduler: Scheduler) {
+    this.#client = client;
+    this.#replies = replies;
+    this.#scheduler = scheduler;
+  }
+
+  get ordersWrites(): boolean {
+    return this.#scheduler.usesQueues;
+  }
+
+  get isRepeatingReads(): boolean {
+    return this.#readOrder.isRepeating;
+  }
+
+  start(pending: PendingCommand, route: "direct" | "queued"): void {
+    pending.position = this.#replies.add(pending);
+    pending.startedMs = this.#client.server.times.startMs();
+    // Scripts and EXEC prepare their step now, because later commands change the script cache and the MULTI state.
+    if (pending.homeKey !== undefined) this.#run(pending);
+    if (pending.isDone) return;
+    if (route === "queued") {
+      this.#scheduler.enqueue(pending);
+      return;
+    }
+    this.#sendAlone(pending);
+    // A single node has answered most reads by now.
+    if (!pending.isDone) this.#scheduler.track(pending);
+  }
+
+  /** Sends the next batch of each group that has none in flight. */
+  readonly flush = (): void => {
+    this.#isFlushScheduled = false;
+    while (this.#scheduler.hasBatch) {
+      const batch = this.#scheduler.takeBatch();
+      if (batch.length > 1 && batch[0]!.writes) this.#sendCall(batch, false);
+      else for (const pending of batch) this.#sendAlone(pending);
+    }
+  };
+
+  /** Called when a command has written its reply. */
+  replied(pending: PendingCommand, hasFailed: boolean): void {
+    const { times, guard } = this.#client.server;
+    pending.isDone = true;
+    this.#scheduler.replied(pending);
+    if (pending.orderedRead !== undefined) this.#readOrder.remove(pending.orderedRead);
+    times.answered(pending.command, pending.args, this.#client, pending.startedMs, hasFailed);
+    if (!this.#scheduler.hasBatch || this.#isFlushScheduled) return;
+    // A shard must not get a request from within its own response.
+    this.#isFlushScheduled = true;
+    guard.later(this.flush);
+  }
+
+  /** See `CommandContext.request`. */
+  request(request: ClientRequest, position: number, shape: Shape): void {
+    const pending = this.#replies.pendingAt(position);
+    if (pending === undefined) return;
+    pending.shape = shape;
+    this.#request(pending, request, shape === SHAPE.value);
+  }
+
+  /** See `CommandContext.callStep`. */
+  callStep(step: Step, scripts: readonly Script[], position: number): void {
+    const pending = this.#replies.pendingAt(position);
+    if (pending === undefined) return;
+    pending.step = step;
+    pending.scripts = scripts;
+    if (pending.homeKey === undefined) this.#sendCall([pending], false);
+  }
+
+  readonly send = (request: ClientRequest, position: number): void => {
+    this.#client.server.handler.execute(request, this, position, "forward");
+  };
+
+  reply(position: number, received: ClientResponse): void {
+    const pending = this.#replies.pendingAt(position);
+    if (pending === undefined) return;
+    try {
+      const response = withoutSiblings(received);
+      const value = response.kind === "value" ? response.value : undefined;
+      if (pending.read !== undefined && this.#replies.defers(position, pending.read, value)) return;
+      if (pending.orderedRead !== undefined && !this.#readOrder.accepts(pending.orderedRead)) return;
+      if (response.kind === "error") this.#client.server.handler.countError?.(response.error);
+      if (pending.call === undefined) this.#writeResponse(pending, response);
+      else if (value === undefined) this.#failBatch(pending.call.batch, response);
+      else this.#writeResult(pending, value);
+    } catch (error) {
+      this.fail(position, error, pending.call?.batch);
+    }
+  }
+
+  /** Replies with an error for an exception. `batch`: the commands that share the request of the one at `position`. */
+  fail(
+    position: number,
+    error: unknown,
+    batch: readonly { readonly position: number }[] = [{ position }],
+  ): void {
+    const text = errorText(failureResponse(error, this.#client.server.log));
+    this.#replies.abort();
+    for (const failed of batch) this.#replies.error(failed.position, text);
+  }
+
+  #run({ command, args, position }: PendingCommand): void {
+    const client = this.#client;
+    client.server.guard.run({ client: this, position }, () => command.run(client, args, position));
+  }
+
+  #sendAlone(pending: PendingCommand): void {
+    if (pending.homeKey === undefined) this.#run(pending);
+    else this.#sendCall([pending], false);
+  }
+
+  #sendCall(batch: readonly PendingCommand[], withTexts: boolean): void {
+    const first = batch[0]!;
+    try {
+      const request = callOf(this.#client, batch, withTexts);
+      first.call = { batch, isPipeline: request.isPipeline === true };
+      this.#request(first, request, request.kind === "query");
+    } catch (error) {
+      this.fail(first.position, error, batch);
+    }
+  }
+
+  #request(pending: PendingCommand, request: ClientRequest, isDeferrable: boolean): void {
+    const complete = scoped(this.#client, request);
+    if (isDeferrable) pending.read = complete as ReadRequest;
+    if (pending.orderedRead !== undefined) pending.orderedRead.request = complete as ReadRequest;
+    else if (pending.access === "readKeys" && this.#client.database?.mode !== "quorum") {
+      pending.orderedRead = this.#readOrder.add(
+        complete as ReadRequest,
+        pending.position,
+        this.#scheduler.groupOf(pending),
+      );
+    }
+    this.send(complete, pending.position);
+  }
+
+  #writeResponse({ position, shape }: PendingCommand, response: ClientResponse): void {
+    if (response.kind === "value" && (shape === SHAPE.value || shape === SHAPE.length)) {
+      this.#client.server.times.lookedUp(response.value !== undefined);
+    }
+    writeResponse(this.#replies.begin(position), shape!, response);
+    this.#replies.end(position);
+  }
+
+  #writeResult(first: PendingCommand, result: Uint8Array): void {
+    const { server } = this.#client;
+    const { batch, isPipeline } = first.call!;
+    const { replies, messages } = decodeResult(result, isPipeline);
+    if (replies.length === 0) {
+      server.guard.later(() => this.#sendCall(batch, true));
+      return;
+    }
+    if (replies.length < batch.length) {
+      this.#scheduler.putBack(batch.slice(replies.length));
+      first.call = { batch: batch.slice(0, replies.length), isPipeline };
+    }
+    for (const { topic, channel, content } of messages) {
+      publishToAll(server, topic, new Uint8Array(channel), new Uint8Array(content), () => {});
+    }
+    for (let i = 0; i < replies.length; i++) {
+      const { position } = batch[i]!;
+      this.#replies.begin(position).raw(replies[i]!);
+      this.#replies.end(position);
+    }
+  }
+
+  #failBatch(batch: readonly PendingCommand[], response: ClientResponse): void {
+    // A node that rejects writes may still serve reads. After an unknown outcome, a read could see a later write of the batch.
+    const retriesReads =
+      batch.length > 1 && response.kind === "error" && ERRORS[response.error].outcome === "notDone";
+    const reads = retriesReads ? batch.filter(({ writes }) => !writes) : [];
+    if (reads.length > 0) this.#scheduler.putBack(reads);
+    for (const { writes, position } of batch) {
+      if (writes || !retriesReads) this.#replies.error(position, errorText(response));
+    }
+  }
+}

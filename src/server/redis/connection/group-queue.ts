@@ -1,0 +1,67 @@
+import type { Script } from "../../../redis/lua/script.ts";
+import type { PendingCommand } from "./pending-command.ts";
+
+/** The limits of a batch. A larger command is sent alone. */
+const BATCH_BYTES_MAX = 1024 * 1024;
+const BATCH_STEPS_MAX = 1024;
+/** After the leader has ended a batch early, the next one has at most this many times the executed steps. */
+const BATCH_GROWTH = 8;
+
+/**
+ * One connection's writes to one Raft group, and the reads that depend on them. Only one batch is in flight. So neither a failover nor
+ * a leader that ends a batch early can reorder the commands, and those that arrive meanwhile form the next batch.
+ */
+export class GroupQueue {
+  #waiting: PendingCommand[] = [];
+  #inFlight = 0;
+  #stepsMax = BATCH_STEPS_MAX;
+
+  get isReady(): boolean {
+    return this.#inFlight === 0 && this.#waiting.length > 0;
+  }
+
+  add(pending: PendingCommand): void {
+    this.#waiting.push(pending);
+  }
+
+  /** Takes the next batch: a write and what follows it, or else the reads before the first write, which need not enter the log. */
+  take(): readonly PendingCommand[] {
+    const waiting = this.#waiting;
+    this.#inFlight = waiting.length === 1 ? 1 : this.#batchLength();
+    if (this.#inFlight < waiting.length) return waiting.splice(0, this.#inFlight);
+    this.#waiting = [];
+    return waiting;
+  }
+
+  /** A command of the batch in flight has replied. */
+  replied(): void {
+    this.#inFlight--;
+    if (this.#stepsMax < BATCH_STEPS_MAX) this.#stepsMax++;
+  }
+
+  /** Puts back the commands of the batch in flight that the leader has not executed. Call it before the others reply. */
+  putBack(rest: readonly PendingCommand[]): void {
+    this.#inFlight -= rest.length;
+    this.#stepsMax = Math.min(BATCH_STEPS_MAX, BATCH_GROWTH * this.#inFlight);
+    this.#waiting = [...rest, ...this.#waiting];
+  }
+
+  #batchLength(): number {
+    const isRead = !this.#waiting[0]!.writes;
+    const named: Script[] = [];
+    let bytes = 0;
+    let length = 0;
+    for (const pending of this.#waiting) {
+      bytes += pending.bytes;
+      // The leader may ask for the texts.
+      for (const script of pending.scripts) {
+        if (named.includes(script)) continue;
+        named.push(script);
+        bytes += script.text.length;
+      }
+      if (bytes > BATCH_BYTES_MAX || length >= this.#stepsMax || (isRead && pending.writes)) break;
+      length++;
+    }
+    return Math.max(1, length);
+  }
+}

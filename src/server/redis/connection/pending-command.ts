@@ -1,0 +1,61 @@
+import type { Step } from "../../../../protocol/call-codec.ts";
+import type { ReadRequest } from "../../../../protocol/messages.ts";
+import type { Arguments } from "../../../redis/arguments.ts";
+import type { Access } from "../../../redis/command.ts";
+import type { Script } from "../../../redis/lua/script.ts";
+import type { Shape } from "../../../redis/reply-shapes.ts";
+import type { Command } from "../commands/server-command.ts";
+import type { OrderedRead } from "./read-order.ts";
+
+/** In place of a group: the command's keys may lie in several. */
+export const SEVERAL_GROUPS = -1;
+
+const NO_SCRIPTS: readonly Script[] = [];
+
+/** A command from its admission to its reply. */
+export class PendingCommand {
+  /** The subcommand, if the arguments name one. */
+  readonly command: Command;
+  readonly args: Arguments;
+  /** The position in the connection's `ReplyQueue`. It is also the id of the command's request. */
+  position = 0;
+  startedMs = 0;
+  isDone = false;
+
+  /** These two follow from `command`, except for scripts and EXEC. */
+  isReadOnly: boolean;
+  access: Access;
+  /** Set for scripts and EXEC, which may use any key in the group of this one. */
+  homeKey: Uint8Array | undefined = undefined;
+  /** The Raft group of the keys, once it was needed. */
+  group: number | undefined = undefined;
+  /** `queued`: through the connection's `GroupQueue`. `undefined`: the command takes no part in conflicts. */
+  route: "direct" | "queued" | undefined = undefined;
+  /** The hash of the first key. The key itself has left the CPU's cache when the command ends. */
+  bucket = 0;
+
+  /** What a leader executes for this command, its encoded size, and the scripts that it names by hash. */
+  step: Step;
+  bytes = 0;
+  scripts = NO_SCRIPTS;
+
+  /** How the response to a native request becomes the reply. */
+  shape: Shape | undefined = undefined;
+  /** The call or query in flight, if this command is its first step. */
+  call: { readonly batch: readonly PendingCommand[]; readonly isPipeline: boolean } | undefined = undefined;
+  /** A request that is repeated later if its value does not fit into the output. */
+  read: ReadRequest | undefined = undefined;
+  orderedRead: OrderedRead | undefined = undefined;
+
+  constructor(command: Command, args: Arguments) {
+    this.command = command;
+    this.args = args;
+    this.step = args;
+    this.access = command.access;
+    this.isReadOnly = command.isRead;
+  }
+
+  get writes(): boolean {
+    return this.access === "writeKeys" || this.access === "updateKeys";
+  }
+}

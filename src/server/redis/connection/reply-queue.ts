@@ -1,0 +1,296 @@
+import type { ByteWriter } from "../../../../protocol/cbor.ts";
+import type { ReadRequest } from "../../../../protocol/messages.ts";
+import { RespWriter } from "../../../../protocol/resp.ts";
+import { assert } from "../../../lib/assert.ts";
+import type { BufferedConnection } from "../../buffered-connection.ts";
+import { DeferredReads } from "../../deferred-reads.ts";
+import type { ServerLimits } from "../../limits.ts";
+import type { ListReply } from "./list-reply.ts";
+import type { PendingCommand } from "./pending-command.ts";
+
+export interface ReplyQueueDependencies {
+  readonly limits: ServerLimits;
+  /** Shared by all connections, and empty between uses. Replies are written here before their turn. */
+  readonly scratch: ByteWriter;
+  scratchWriter(protocolVersion: 2 | 3): RespWriter;
+}
+
+interface Entry {
+  /** `undefined` for a command that is not run, or has replied. */
+  pending: PendingCommand | undefined;
+  isSuppressed: boolean;
+  /** A reply that is complete before its turn. */
+  early: Uint8Array | undefined;
+  /** A long list that is not completely written. */
+  list: ListReply | undefined;
+}
+
+/** Positions wrap around, so that they stay small integers. */
+const POSITION_MASK = 2 ** 30 - 1;
+const NO_BYTES = new Uint8Array(0);
+
+/**
+ * Sends a connection's replies in the order of its commands, whatever order they complete in. Each command has a position. The reply
+ * at the oldest position is written straight to the output, and a later one is buffered until its turn.
+ */
+export class ReplyQueue {
+  /** Writes to the connection's output. */
+  readonly writer: RespWriter;
+  readonly #connection: BufferedConnection;
+  readonly #deps: ReplyQueueDependencies;
+  readonly #ended: (pending: PendingCommand, hasFailed: boolean) => void;
+  readonly #deferred = new DeferredReads();
+  /** A ring that doubles when it is full. Its entries are reused. */
+  #ring: Entry[] = [newEntry()];
+  /** The oldest position, and the number of positions in use. */
+  #head = 0;
+  #length = 0;
+  /** Set by CLIENT REPLY. */
+  #mode: "on" | "off" | "skip" = "on";
+
+  #earlyBytes = 0;
+  /** Most replies to a pipeline of writes are equal, and share their bytes. */
+  #lastEarly: Uint8Array | undefined;
+  /** What commands hold for replies that they have not written yet. */
+  #reservedBytes = 0;
+
+  /** The writer between `begin` and `end`, and its state at `begin`. */
+  #current: RespWriter | undefined;
+  #errorsBefore = 0;
+  #lengthBefore = 0;
+
+  /** A list is partly written, so pushed messages wait in `#pushes`. */
+  #isListOpen = false;
+  #pushes: Uint8Array[] = [];
+  #pushedBytes = 0;
+
+  /** `ended` is called when a command has written its reply. */
+  constructor(
+    connection: BufferedConnection,
+    deps: ReplyQueueDependencies,
+    ended: (pending: PendingCommand, hasFailed: boolean) => void,
+  ) {
+    this.#connection = connection;
+    this.#deps = deps;
+    this.#ended = ended;
+    this.writer = new RespWriter(connection.output);
+  }
+
+  get isEmpty(): boolean {
+    return this.#length === 0;
+  }
+
+  /** Whether the next command may use `writer` without taking a position. */
+  get isPassThrough(): boolean {
+    return this.#length === 0 && this.#mode === "on";
+  }
+
+  get isFull(): boolean {
+    const { requestsInFlightMax, replyBytesPause } = this.#deps.limits;
+    return (
+      this.#length >= requestsInFlightMax ||
+      this.#connection.output.length + this.#earlyBytes > replyBytesPause ||
+      !this.#deferred.isEmpty
+    );
+  }
+
+  get nextPosition(): number {
+    return (this.#head + this.#length) & POSITION_MASK;
+  }
+
+  /** Takes the next position. */
+  add(pending?: PendingCommand): number {
+    if (this.#length === this.#ring.length) this.#grow();
+    const position = this.nextPosition;
+    this.#length++;
+    const entry = this.#entry(position);
+    entry.pending = pending;
+    entry.isSuppressed = this.#mode !== "on";
+    if (this.#mode === "skip") this.#mode = "on";
+    return position;
+  }
+
+  /** `undefined`: the command has replied. */
+  pendingAt(position: number): PendingCommand | undefined {
+    return this.#awaitsReply(position) ? this.#entry(position).pending : undefined;
+  }
+
+  /** Tests the commands that have not replied, newest first. */
+  some(matches: (pending: PendingCommand) => boolean): boolean {
+    for (let i = this.#length - 1; i >= 0; i--) {
+      const { pending } = this.#entry(this.#head + i);
+      if (pending !== undefined && matches(pending)) return true;
+    }
+    return false;
+  }
+
+  setMode(mode: "on" | "off" | "skip", position: number): void {
+    this.#mode = mode;
+    this.#entry(position).isSuppressed = mode !== "on";
+  }
+
+  begin(position: number): RespWriter {
+    if (this.#current !== undefined) assert(false, "a reply is begun while another one is being written");
+    const isNext = position === this.#head && this.#isWanted(position);
+    const writer = isNext ? this.writer : this.#deps.scratchWriter(this.writer.protocolVersion);
+    this.#current = writer;
+    this.#errorsBefore = writer.errors;
+    this.#lengthBefore = writer.length;
+    return writer;
+  }
+
+  /** A second reply at one position is dropped: a command that has failed may still get responses. */
+  end(position: number): void {
+    const writer = this.#current;
+    if (writer === undefined) assert(false, "a reply is ended that is not being written");
+    if (!this.#awaitsReply(position)) {
+      this.abort();
+      return;
+    }
+    this.#current = undefined;
+    const entry = this.#entry(position);
+    const { pending } = entry;
+    entry.pending = undefined;
+    entry.early = NO_BYTES;
+    if (writer !== this.writer) {
+      const { scratch } = this.#deps;
+      if (this.#isWanted(position)) {
+        this.#lastEarly = scratch.copy(this.#lastEarly);
+        entry.early = this.#lastEarly;
+        this.#earlyBytes += scratch.length;
+      }
+      scratch.reset();
+    }
+    if (position === this.#head) this.#advance();
+    if (pending !== undefined) this.#ended(pending, writer.errors > this.#errorsBefore);
+    if (!this.#connection.isClosed) this.#connection.written();
+  }
+
+  /** Discards the reply that is being written, if any. */
+  abort(): void {
+    this.#current?.truncate(this.#lengthBefore);
+    this.#current = undefined;
+    this.#deps.scratch.reset();
+  }
+
+  error(position: number, message: string): void {
+    this.begin(position).error(message);
+    this.end(position);
+  }
+
+  /** Replies with a list. A long one is written in steps, by `continueList`. */
+  list(position: number, list: ListReply): void {
+    if (list.isShort || !this.#awaitsReply(position) || !this.#isWanted(position)) {
+      this.reserve(-list.reservedBytes);
+      list.write(this.begin(position));
+      this.end(position);
+    } else {
+      this.#entry(position).list = list;
+      this.#connection.queueFlush();
+    }
+  }
+
+  /** Writes a step of the oldest reply, if that is a long list and the client has read enough. */
+  continueList(): void {
+    const entry = this.#entry(this.#head);
+    const { list } = entry;
+    if (list === undefined || this.#connection.unreadBytes > this.#deps.limits.replyBytesPause) return;
+    this.#isListOpen = !list.write(this.writer);
+    if (this.#isListOpen) {
+      this.#connection.written();
+      return;
+    }
+    for (const message of this.#pushes) this.#connection.output.append(message);
+    this.#pushes = [];
+    this.#pushedBytes = 0;
+    entry.list = undefined;
+    this.reserve(-list.reservedBytes);
+    this.begin(this.#head);
+    this.end(this.#head);
+  }
+
+  /** See `CommandContext.reserve`. */
+  reserve(bytes: number): boolean {
+    this.#reservedBytes += bytes;
+    const unreadBytes = this.#connection.unreadBytes + this.#earlyBytes;
+    return bytes <= 0 || this.#reservedBytes + unreadBytes <= this.#deps.limits.gatherBytesMax;
+  }
+
+  /** Sends a message between two replies. */
+  push(message: Uint8Array): void {
+    const connection = this.#connection;
+    if (connection.isClosed) return;
+    const { pushBytesMax } = this.#deps.limits;
+    if (connection.unreadBytes + this.#pushedBytes + message.length > pushBytesMax) {
+      connection.disconnect(`it has not read ${pushBytesMax} bytes of messages that it subscribed to`);
+    } else if (this.#isListOpen) {
+      this.#pushes.push(message);
+      this.#pushedBytes += message.length;
+    } else {
+      connection.output.append(message);
+      connection.written();
+    }
+  }
+
+  /** Called with each response to `read`. Returns whether its value does not fit now, so that `repeatReads` will send it again. */
+  defers(position: number, read: ReadRequest, value: Uint8Array | undefined): boolean {
+    this.#deferred.answered(position);
+    if (value === undefined || this.#hasRoom(position) || !this.#isWanted(position)) return false;
+    this.#deferred.defer(position, read, value.length);
+    this.#connection.queueFlush();
+    return true;
+  }
+
+  /** Sends the deferred reads whose values fit now. */
+  repeatReads(send: (read: ReadRequest, position: number) => void): void {
+    while (!this.#deferred.isEmpty) {
+      const position = this.#deferred.first(this.#head, POSITION_MASK);
+      if (!this.#hasRoom(position)) return;
+      send(this.#deferred.take(position), position);
+    }
+  }
+
+  /** Early replies do not count against the oldest command, because they wait for it. */
+  #hasRoom(position: number): boolean {
+    const ahead = this.#connection.unreadBytes + this.#deferred.expectedBytes;
+    return ahead + (position === this.#head ? 0 : this.#earlyBytes) <= this.#deps.limits.replyBytesPause;
+  }
+
+  #entry(position: number): Entry {
+    return this.#ring[position & (this.#ring.length - 1)]!;
+  }
+
+  #awaitsReply(position: number): boolean {
+    return (
+      ((position - this.#head) & POSITION_MASK) < this.#length && this.#entry(position).early === undefined
+    );
+  }
+
+  #isWanted(position: number): boolean {
+    return !this.#entry(position).isSuppressed && !this.#connection.isClosed;
+  }
+
+  #grow(): void {
+    const length = 2 * this.#length;
+    const isInUse = (index: number): boolean => ((index - this.#head) & (length - 1)) < this.#length;
+    this.#ring = Array.from({ length }, (_, index) => (isInUse(index) ? this.#entry(index) : newEntry()));
+  }
+
+  /** Moves the complete replies at the head to the output. */
+  #advance(): void {
+    for (; this.#length > 0; this.#length--) {
+      const entry = this.#entry(this.#head);
+      const { early } = entry;
+      if (early === undefined) return;
+      if (early !== NO_BYTES) this.#connection.output.append(early);
+      this.#earlyBytes -= early.length;
+      entry.early = undefined;
+      this.#head = (this.#head + 1) & POSITION_MASK;
+    }
+    this.#lastEarly = undefined;
+  }
+}
+
+function newEntry(): Entry {
+  return { pending: undefined, isSuppressed: false, early: undefined, list: undefined };
+}

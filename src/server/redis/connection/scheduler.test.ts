@@ -1,0 +1,187 @@
+/** Which requests a pipeline becomes, and which commands wait for which. With two shards, `a` is in one and `b`, `c` and `f` are in the other. */
+import { describe, expect, spyOn, test } from "bun:test";
+import { decodePipeline } from "../../../../protocol/call-codec.ts";
+import { errorResponse } from "../../../../protocol/errors.ts";
+import { THIS_PROGRAM } from "../../../../protocol/features.ts";
+import type { ClientRequest } from "../../../../protocol/messages.ts";
+import { testSeed } from "../../../../test/support/seed.ts";
+import type { MemoryNode } from "../../../../test/support/server/memory-node.ts";
+import { RespClient } from "../../../../test/support/server/resp-client.ts";
+import { answerInAnyOrder } from "../../../../test/support/server/slow-store.ts";
+import { serverPerTest } from "../../../../test/support/server/test-server.ts";
+import { turnClock } from "../../../../test/support/server/turn-clock.ts";
+import { waitFor } from "../../../../test/support/server/wait-for.ts";
+import { seededRandom } from "../../../lib/prng.ts";
+import { SENT_AT_ONCE } from "../commands/scatter-gather.ts";
+import { Scheduler } from "./scheduler.ts";
+
+const start = serverPerTest();
+const LEVEL_2 = { version: "0.2.0", featureLevel: 2 };
+const LONG = "x".repeat(20_000);
+const MANY_KEYS = Array.from({ length: SENT_AT_ONCE + 1 }, (_, i) => `k${i}`).join(" ");
+/** Writes a key that it does not declare. */
+const SCRIPT = "return(redis.call('incr','{'..KEYS[1]..'}z'))";
+
+const parse = (text: string): string[][] => text.split("; ").map((command) => command.split(" "));
+const bulk = (text: string): string => `$${text.length}\r\n${text}`;
+
+function nameOf(request: ClientRequest): string {
+  return request.kind === "call" && request.isPipeline
+    ? `call(${decodePipeline(request).steps.length})`
+    : request.kind;
+}
+
+/** The kinds of requests that are in flight together, round by round. */
+async function roundsOf({ port, handler }: MemoryNode, pipeline: string): Promise<string> {
+  using client = await RespClient.connect(port);
+  handler.held = [];
+  let isDone = false;
+  void client.pipeline(parse(pipeline)).then(() => {
+    isDone = true;
+  });
+  const rounds: string[] = [];
+  for (;;) {
+    await waitFor(() => isDone || handler.held!.length > 0);
+    if (isDone) return rounds.join(", ");
+    const held = handler.held.splice(0);
+    const round = [...new Set(held.map(({ request }) => nameOf(request)))].sort().join("+");
+    if (round !== rounds.at(-1)) rounds.push(round);
+    for (const request of held) handler.release(request);
+  }
+}
+
+test.each([
+  [3, "SET a 1; INCR b", "increment+put"],
+  [3, "SET a 1; INCR b; GET a; GET b; SET c 1", "call(2)+call(3)"],
+  [3, "SET b 1; GET c", "get+put"],
+  [3, "GET a; SET a 1; GET a", "get, call(2)"],
+  [3, "SET a 1; MSET a 2 b 2; GET b", "put, batch, get"],
+  [3, "SET c 1; MSET a 2 b 2; INCR a", "batch+increment+put"],
+  [3, "SET a 1; DBSIZE; SET b 1", "put, scan, put"],
+  [3, "GET a; EVAL return 1 b; GET c; EXISTS a", "call(2)+exists+get"],
+  [3, "SETRANGE a 20000 x; GET a; SET a 1; GET a", "call(4), get, call(2)"],
+  [3, `DEL ${MANY_KEYS}; SET k5 1`, "delete, put"],
+  [2, "SET a 1; INCR a; EXISTS b; GET a", "exists+increment+put, get"],
+  [2, "SET b 1; EVAL return 1 b; EXISTS a; GET c", "call+exists+put, get"],
+  [2, "SET a 1; GETEX a; SET a 2", "put, get, put"],
+])("requests at feature level %d: case %#", async (level, pipeline, rounds) => {
+  const node = await start(
+    {},
+    { shards: 2, clock: turnClock(), program: level === 2 ? LEVEL_2 : THIS_PROGRAM },
+  );
+  expect(await roundsOf(node, pipeline)).toBe(rounds);
+});
+
+describe.each([THIS_PROGRAM, LEVEL_2])("at feature level $featureLevel", (program) => {
+  test("a random pipeline has the replies of its commands sent one by one", async () => {
+    const random = seededRandom(testSeed("pipelines"));
+    const pick = <Item>(items: readonly Item[]): Item => items[random.below(items.length)]!;
+    const templates = [
+      ...[
+        "INCR ?",
+        "GET ?",
+        "GETSET ? 5",
+        "APPEND ? 1",
+        "DEL ? ?",
+        "MGET ? ?",
+        "MSET ? 1 ? 2",
+        "SET ? 1 NONSENSE",
+      ],
+      ...[
+        `SET ? ${LONG}`,
+        `EVAL ${SCRIPT} 1 a`,
+        "MULTI; INCR ?; GET ?; EXEC",
+        "WATCH a; INCR ?; MULTI; GET a; EXEC",
+      ],
+      ...["RENAME ? ?", "DBSIZE", "SELECT 1; INCR ?; GET ?; SELECT 0", "READONLY; INCR ?; GET ?; READWRITE"],
+    ];
+    const commands = Array.from({ length: 300 }, () =>
+      parse(pick(templates).replaceAll("?", () => pick(["a", "{a}z", "b", "c"]))),
+    ).flat();
+    const { port, handler } = await start({}, { shards: 2, program });
+    using client = await RespClient.connect(port);
+    const expected: string[] = [];
+    for (const command of commands) expected.push(await client.call(...command));
+    await client.call("FLUSHALL");
+    answerInAnyOrder(handler, random);
+    expect(await client.pipeline(commands)).toEqual(expected);
+  });
+
+  test("a read follows a script that writes an undeclared key, also if the script is flushed meanwhile", async () => {
+    using client = await RespClient.connect((await start({}, { shards: 2, program })).port);
+    const run = `EVALSHA ${(await client.call("SCRIPT", "LOAD", SCRIPT)).slice(-40)} 1 a`;
+    const replies = await client.pipeline(parse(`${run}; GET {a}z; ${run}; SCRIPT FLUSH; ${run}`));
+    expect(replies).toEqual([":1", bulk("1"), ":2", "+OK", expect.stringMatching(/^-NOSCRIPT/)]);
+  });
+});
+
+test("a batch runs with the permissions of its user", async () => {
+  using client = await RespClient.connect((await start()).port);
+  await client.call("ACL", "SETUSER", "app", "on", "nopass", "~a", "+@all");
+  const replies = await client.pipeline(
+    parse(
+      `INCR b; INCR b; AUTH app x; INCR a; INCR b; EVAL ${SCRIPT} 1 a; GET a; AUTH default x; MULTI; INCR b; EXEC`,
+    ),
+  );
+  const denied = expect.stringMatching(/^-.*permissions to access a key/);
+  expect(replies).toEqual([
+    ":1",
+    ":2",
+    "+OK",
+    ":1",
+    denied,
+    denied,
+    bulk("1"),
+    "+OK",
+    "+OK",
+    "+QUEUED",
+    "*1\r\n:3",
+  ]);
+});
+
+test("CLIENT REPLY suppresses single replies of a batch", async () => {
+  using client = await RespClient.connect((await start()).port);
+  client.raw.write(
+    "INCR a\r\nCLIENT REPLY SKIP\r\nINCR a\r\nINCR a\r\nCLIENT REPLY OFF\r\nINCR a\r\nCLIENT REPLY ON\r\nINCR a\r\n",
+  );
+  const expected = ":1\r\n:3\r\n+OK\r\n:5\r\n";
+  expect(await client.raw.expect(expected)).toBe(expected);
+});
+
+test("with --redirect moved, a batch may span hash slots but a command may not", async () => {
+  using client = await RespClient.connect((await start({}, { redirect: "moved" })).port);
+  const replies = await client.pipeline(parse("INCR a; MSET a 5 b 5; INCR b; GET a"));
+  expect(replies).toEqual([":1", expect.stringMatching(/^-CROSSSLOT/), ":1", bulk("1")]);
+});
+
+test.each([
+  ["READ_ONLY", ["-MISCONF why", "$-1", "-MISCONF why"]],
+  ["TIMEOUT", ["-TIMEOUT why", "-TIMEOUT why", "-TIMEOUT why"]],
+] as const)("the reads of a failed batch are served only if it did nothing: %s", async (error, replies) => {
+  const { port, handler } = await start();
+  using client = await RespClient.connect(port);
+  const execute = handler.execute.bind(handler);
+  handler.execute = (request, sink, id, routing) =>
+    request.kind === "call"
+      ? sink.reply(id, errorResponse(error, "why"))
+      : execute(request, sink, id, routing);
+  expect(await client.pipeline(parse("INCR a; GET a; INCR a"))).toEqual([...replies]);
+});
+
+test("a connection stops admitting large writes while its group does not respond", async () => {
+  const { port, handler } = await start();
+  using client = await RespClient.connect(port);
+  const enqueue = spyOn(Scheduler.prototype, "enqueue");
+  handler.held = [];
+  const replies = client.pipeline(Array(20).fill(["SET", "a", "x".repeat(400_000)]));
+  await waitFor(() => enqueue.mock.calls.length >= 6);
+  using witness = await RespClient.connect(port);
+  for (let i = 0; i < 50; i++) await witness.call("PING");
+  expect(enqueue.mock.calls.length).toBeLessThan(10);
+  enqueue.mockRestore();
+  const { held } = handler;
+  handler.held = undefined;
+  expect(held).toHaveLength(1);
+  handler.release(held[0]!);
+  expect(await replies).toEqual(Array(20).fill("+OK"));
+});

@@ -1,0 +1,144 @@
+import { shardOfSlot, slotOf } from "../../../../protocol/slots.ts";
+import { lastKeyIn } from "../../../redis/arguments.ts";
+import type { CommandContext } from "../context.ts";
+import { ConflictTracker } from "./conflicts.ts";
+import { GroupQueue } from "./group-queue.ts";
+import { type PendingCommand, SEVERAL_GROUPS } from "./pending-command.ts";
+import type { ReplyQueue } from "./reply-queue.ts";
+import { sizeOfStep } from "./step-size.ts";
+
+/** A connection reads no further command while this many bytes wait in its queues. */
+const WAITING_BYTES_MAX = 2 * 1024 * 1024;
+
+/**
+ * Decides when the commands of one connection are sent, so that they take effect on each key in their order.
+ *
+ * From feature level 3, a write to one Raft group goes through a `GroupQueue`, and so does a read that depends on a queued write. Every
+ * other command is sent directly, once no pending command conflicts with it.
+ */
+export class Scheduler {
+  /** Changes only while no command is pending. */
+  usesQueues = false;
+  readonly #client: Pick<CommandContext, "database" | "server">;
+  readonly #replies: ReplyQueue;
+  readonly #direct: ConflictTracker;
+  readonly #queued: ConflictTracker;
+  readonly #queues = new Map<number, GroupQueue>();
+  readonly #ready: GroupQueue[] = [];
+  #waitingBytes = 0;
+  /** The command that all later ones wait for. */
+  #barrier: PendingCommand | undefined;
+
+  constructor(client: Pick<CommandContext, "database" | "server">, replies: ReplyQueue) {
+    this.#client = client;
+    this.#replies = replies;
+    const deps = { some: replies.some.bind(replies), groupOf: this.groupOf.bind(this) };
+    this.#direct = new ConflictTracker("direct", deps);
+    this.#queued = new ConflictTracker("queued", deps);
+  }
+
+  get isFull(): boolean {
+    return this.#waitingBytes > WAITING_BYTES_MAX;
+  }
+
+  get hasBarrier(): boolean {
+    return this.#barrier !== undefined;
+  }
+
+  get hasBatch(): boolean {
+    return this.#ready.length > 0;
+  }
+
+  /** How to send the connection's next command; `undefined`: it must wait. There must be no barrier. */
+  routeOf(next: PendingCommand): PendingCommand["route"] {
+    const isAlone = this.#replies.isEmpty;
+    if (isAlone) {
+      const { database, server } = this.#client;
+      this.usesQueues = database?.mode !== "quorum" && server.sendsPipelines;
+    }
+    switch (next.access) {
+      case "none":
+        return "direct";
+      case "afterWrites":
+        return this.#direct.hasWrites || this.#queued.hasWrites ? undefined : "direct";
+      case "barrier":
+        return isAlone ? "direct" : undefined;
+      default:
+        if (this.#direct.conflictsWith(next)) return undefined;
+        if (next.writes && this.#canQueue(next)) return "queued";
+        if (!this.#queued.sharesKeyWith(next)) return "direct";
+        return this.#canQueue(next) && !this.#direct.sharesKeyWith(next) ? "queued" : undefined;
+    }
+  }
+
+  /** Tracks a command that was sent directly and has not replied yet. */
+  track(pending: PendingCommand): void {
+    if (pending.access === "barrier") this.#barrier = pending;
+    else if (pending.access !== "none" && pending.access !== "afterWrites") this.#direct.add(pending);
+  }
+
+  enqueue(pending: PendingCommand): void {
+    let queue = this.#queues.get(pending.group!);
+    if (queue === undefined) {
+      queue = new GroupQueue();
+      this.#queues.set(pending.group!, queue);
+    }
+    const wasReady = queue.isReady;
+    queue.add(pending);
+    if (!wasReady && queue.isReady) this.#ready.push(queue);
+    this.#queued.add(pending);
+    pending.bytes = sizeOfStep(pending.step);
+    this.#waitingBytes += pending.bytes;
+  }
+
+  /** See `GroupQueue.take`. */
+  takeBatch(): readonly PendingCommand[] {
+    const batch = this.#ready.pop()!.take();
+    for (const { bytes } of batch) this.#waitingBytes -= bytes;
+    return batch;
+  }
+
+  /** See `GroupQueue.putBack`. */
+  putBack(rest: readonly PendingCommand[]): void {
+    for (const { bytes } of rest) this.#waitingBytes += bytes;
+    this.#queues.get(rest[0]!.group!)!.putBack(rest);
+  }
+
+  replied(pending: PendingCommand): void {
+    if (pending === this.#barrier) this.#barrier = undefined;
+    else if (pending.route === "direct") this.#direct.remove(pending);
+    else if (pending.route === "queued") {
+      this.#queued.remove(pending);
+      const queue = this.#queues.get(pending.group!)!;
+      queue.replied();
+      if (queue.isReady) this.#ready.push(queue);
+    }
+  }
+
+  #canQueue(pending: PendingCommand): boolean {
+    const isStep = pending.command.isBatchable || pending.homeKey !== undefined;
+    return this.usesQueues && isStep && this.groupOf(pending) !== SEVERAL_GROUPS;
+  }
+
+  groupOf(pending: PendingCommand): number {
+    pending.group ??= this.#findGroup(pending);
+    return pending.group;
+  }
+
+  #findGroup({ command, args, homeKey }: PendingCommand): number {
+    if (homeKey !== undefined) return this.#groupOfKey(homeKey);
+    if (command.firstKey === 0) return SEVERAL_GROUPS;
+    const group = this.#groupOfKey(args[command.firstKey]!);
+    const last = lastKeyIn(args, command);
+    for (let i = command.firstKey + command.keyStep; i <= last; i += command.keyStep) {
+      if (this.#groupOfKey(args[i]!) !== group) return SEVERAL_GROUPS;
+    }
+    return group;
+  }
+
+  /** A number that is equal for the keys of one Raft group within the connection's keyspace. Each shard has its own group. */
+  #groupOfKey(key: Uint8Array): number {
+    const { database, server } = this.#client;
+    return server.shards === 1 || database?.colocated ? 0 : shardOfSlot(slotOf(key), server.shards);
+  }
+}

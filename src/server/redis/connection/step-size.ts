@@ -1,0 +1,13 @@
+import { isMultiBlock, type Step } from "../../../../protocol/call-codec.ts";
+
+/** The encoded size of a command, or of the commands of a MULTI block. */
+export function sizeOfStep(step: Step): number {
+  if (isMultiBlock(step)) return step.commands.reduce((sum, args) => sum + sizeOfStep(args), 0);
+  let bytes = headerBytes(step.length);
+  for (const { length } of step) bytes += headerBytes(length) + length;
+  return bytes;
+}
+
+function headerBytes(length: number): number {
+  return length < 24 ? 1 : length < 0x100 ? 2 : length < 0x1_0000 ? 3 : 5;
+}
