@@ -113,6 +113,24 @@ test(
 );
 
 test(
+  "--require-auth applies to the HTTP port",
+  () =>
+    withCluster(ONE_NODE, async (cluster) => {
+      const node = cluster.node("n1");
+      const http = await HttpClient.connect(node);
+      await http.command(["ACL", "SETUSER", "root", "on", ">secret", "allkeys", "allchannels", "+@all"]);
+      expect(await http.status("PUT /v1/keys/a")).toBe(204);
+      await node.kill("SIGTERM");
+      await cluster.withFlags("n1", "--require-auth", "--http-port", String(node.httpPort)).start();
+      await eventually("the node is ready", WAIT_MS, async () => (await http.status("GET /readyz")) === 200);
+      expect(await http.status("PUT /v1/keys/a")).toBe(401);
+      expect(await http.as("default").status("PUT /v1/keys/a")).toBe(401);
+      expect(await http.as("root", "secret").status("PUT /v1/keys/a")).toBe(204);
+    }),
+  TEST_MS,
+);
+
+test(
   "repeated wrong passwords are throttled, but a connection that has logged in keeps working",
   () =>
     withCluster(ONE_NODE, async (cluster) => {

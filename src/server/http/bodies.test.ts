@@ -19,6 +19,13 @@ test("an unread response holds the budget until it is read or its client leaves"
   expect(await send().bytes()).toEqual(LARGE);
 });
 
+test("results that are copied in one callback share the budget", async () => {
+  const bodies = new Bodies(LARGE.length);
+  expect([LARGE.length, LARGE.length, 1].map((bytes) => bodies.mayCopy(bytes))).toEqual([true, false, true]);
+  await Promise.resolve();
+  expect(bodies.mayCopy(LARGE.length)).toBe(true);
+});
+
 test("an unfinished upload holds the budget until it fails", async () => {
   const bodies = new Bodies(LARGE.length);
   const receive = (body: ReadableStream | Uint8Array) =>

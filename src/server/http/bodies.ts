@@ -1,9 +1,15 @@
+import { type ErrorResponse, errorResponse } from "../../../protocol/errors.ts";
 import { concatBytes } from "../../lib/bytes.ts";
 import { Problem } from "./problem.ts";
 
 /** Bodies up to this size count as the memory of their connection. Larger responses are sent in chunks of this size. */
 const CHUNK_BYTES = 64 * 1024;
 const EMPTY: Uint8Array = new Uint8Array(0);
+
+export const NO_ROOM: ErrorResponse = errorResponse(
+  "OVERLOADED",
+  "too many large HTTP bodies are in transit; try again",
+);
 
 /** Fetches the next part of a response, or `undefined` at its end. A rejection aborts the connection. */
 export type NextPart = () => Promise<Uint8Array | undefined>;
@@ -70,11 +76,23 @@ export class Bodies {
     );
   }
 
+  /**
+   * Whether there is room to copy a result that will be passed to `send`. Many reads can complete in one callback, before
+   * any of their routes continues, so the copy counts against the budget until then.
+   */
+  mayCopy(bytes: number): boolean {
+    if (bytes <= CHUNK_BYTES) return true;
+    if (this.#freeBytes <= 0) return false;
+    this.#freeBytes -= bytes;
+    queueMicrotask(() => {
+      this.#freeBytes += bytes;
+    });
+    return true;
+  }
+
   /** The last reservation may exceed the budget, so that a body of any size can be sent eventually. */
   #reserve(bytes: number): number {
-    if (bytes > 0 && this.#freeBytes <= 0) {
-      throw new Problem("OVERLOADED", "too many large HTTP bodies are in transit; try again");
-    }
+    if (bytes > 0 && this.#freeBytes <= 0) throw new Problem(NO_ROOM.error, NO_ROOM.message);
     this.#freeBytes -= bytes;
     return bytes;
   }

@@ -82,16 +82,22 @@ async function runCommand(exchange: Exchange): Promise<Response> {
     database,
     readsStale: consistency === "stale",
   });
-  if (reply.length === 0)
-    throw new Problem("TIMEOUT", "the command was interrupted; it may have been applied");
+  if (reply.length === 0) return noReply();
   if (reply[0] === MINUS)
     return errorResponse(fromUtf8(reply.subarray(1, -2)), MAY_FAIL_HALFWAY.test(firstWords));
   try {
     return exchange.json({ result: replyAsJson(reply) });
   } catch (error) {
     if (!(error instanceof Problem)) throw error;
-    return problemResponse(error.code, "the command ran, but the node has no memory for its reply now", true);
+    return noReply();
   }
+}
+
+function noReply(): Response {
+  return problemResponse(
+    "TIMEOUT",
+    "the command may have run, but it was interrupted or too many large HTTP bodies are in transit",
+  );
 }
 
 function errorResponse(error: string, isScript: boolean): Response {
@@ -118,7 +124,7 @@ function encodeCommand(args: readonly Uint8Array[]): Uint8Array {
 
 /** Sends one command and half-closes the connection. Resolves with the reply, which is empty if either side aborted. */
 async function roundTrip(
-  { node, request, remote }: Exchange,
+  { node, request, remote, bodies }: Exchange,
   command: Uint8Array,
   preset: RedisPreset,
 ): Promise<Uint8Array> {
@@ -128,7 +134,7 @@ async function roundTrip(
     remote: remote(),
     state: undefined,
     queuedBytes: 0,
-    send: (bytes) => output.append(bytes),
+    send: (bytes) => (bodies.mayCopy(bytes.length) ? output.append(bytes) : connection.destroy()),
     pause() {},
     resume() {},
     finish: () => resolve(output.view()),

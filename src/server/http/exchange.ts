@@ -7,7 +7,7 @@ import { withoutSiblings } from "../../../protocol/siblings.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import type { Permissions } from "../../security/permissions.ts";
 import { type RequestRefusal, refusalOfKeyspace } from "../../security/request-rules.ts";
-import type { Bodies } from "./bodies.ts";
+import { type Bodies, NO_ROOM } from "./bodies.ts";
 import type { HttpDependencies } from "./dependencies.ts";
 import type { Query } from "./parameters.ts";
 import { contentHeaders, Problem, Redirect } from "./problem.ts";
@@ -102,7 +102,10 @@ export class Exchange {
     return new Promise((resolve) => {
       this.node.handler.execute(
         request,
-        { ordersWrites: true, reply: (_, response) => resolve(owned(withoutSiblings(response))) },
+        {
+          ordersWrites: true,
+          reply: (_, response) => resolve(owned(withoutSiblings(response), this.bodies)),
+        },
         0,
         routing,
       );
@@ -111,10 +114,15 @@ export class Exchange {
 }
 
 /** Copies the bytes that a sink only borrows. */
-function owned(response: ClientResponse): ClientResponse {
-  if (response.kind === "value")
-    return { ...response, value: response.value && new Uint8Array(response.value) };
+function owned(response: ClientResponse, bodies: Bodies): ClientResponse {
+  if (response.kind === "value" && response.value !== undefined) {
+    return bodies.mayCopy(response.value.length)
+      ? { ...response, value: new Uint8Array(response.value) }
+      : NO_ROOM;
+  }
   if (response.kind !== "entries") return response;
+  if (!bodies.mayCopy(response.entries.reduce((sum, { key, value }) => sum + key.length + value.length, 0)))
+    return NO_ROOM;
   const entries = response.entries.map(({ key, value }) => ({
     key: new Uint8Array(key),
     value: new Uint8Array(value),
