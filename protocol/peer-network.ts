@@ -10,6 +10,8 @@ export interface PeerNetwork {
   send(group: GroupId, message: GroupMessage): void;
   /** Sends the queued messages, with one frame and one system call for each peer. Called once per turn of the event loop. */
   flush(): void;
+  /** Sends the queued messages and a ping to every peer, so that none of them finds this node silent. */
+  keepAlive(): void;
   /**
    * Sends a request to `node`. If the connection breaks or the deadline passes, the answer is TIMEOUT (writes) or UNAVAILABLE.
    * `isRelayed`: if `node` can't execute it, it passes the request on to the leader that it knows.

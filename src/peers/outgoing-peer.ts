@@ -314,6 +314,10 @@ export class OutgoingPeer implements ConnectionHandler, Flushable {
     this.#writer.reset();
   }
 
+  keepAlive(): void {
+    if (this.isConnected) this.#ping(this.#deps.env.clock.nowMs());
+  }
+
   drained(connection: Connection): void {
     if (connection === this.#connection && !this.#long.isEmpty) this.#mark();
   }

@@ -148,6 +148,10 @@ class PeerSet implements Peers {
     for (const peer of this.#outgoing.values()) peer.flush();
   }
 
+  keepAlive(): void {
+    for (const peer of this.#outgoing.values()) peer.keepAlive();
+  }
+
   forward(node: NodeId, request: ClientRequest, sink: ReplySink, requestId: number, isRelayed = false): void {
     const peer = this.#outgoing.get(node);
     if (peer === undefined) {

@@ -119,6 +119,8 @@ export class ShardHost implements Omit<PeerListener, "reported"> {
   #lastMaintenanceMs = 0;
   /** When `#keepAlive` must send messages, unless a tick comes first. */
   #keepAliveAtMs = 0;
+  /** The time spent on Redis commands since the last tick. */
+  #busyMs = 0;
   /** When this node last began to hand over its leaderships because its disk was full. */
   #handedOverMs = Number.NEGATIVE_INFINITY;
 
@@ -364,7 +366,7 @@ export class ShardHost implements Omit<PeerListener, "reported"> {
       this.#flusher.advanced(shard);
       if (this.budget.isSpent && shard.hasQueuedWrites) this.#overBudget.add(shard);
     }
-    this.#flusher.wasBusy(this.budget.renew());
+    this.#renewBudget();
     // The network and the disk work while this node applies entries.
     network.flush();
     this.#flusher.flush();
@@ -374,10 +376,17 @@ export class ShardHost implements Omit<PeerListener, "reported"> {
     buffer.commit();
     this.#isApplying = false;
     this.#serveReads(advanced, env.clock.nowMs());
-    this.#flusher.wasBusy(this.budget.renew());
+    this.#renewBudget();
     advanced.clear();
     // Only here does the memtable hold exactly what the groups report as applied.
     engine.sealIfFull();
+  }
+
+  /** While commands ran, this node could hear neither its disk nor its peers. That time must not count against them. */
+  #renewBudget(): void {
+    const spentMs = this.budget.renew();
+    this.#flusher.wasBusy(spentMs);
+    this.#busyMs += spentMs;
   }
 
   /** Shards take turns, so that a queue of scripts in one of them cannot starve the others. */
@@ -397,7 +406,7 @@ export class ShardHost implements Omit<PeerListener, "reported"> {
     if (nowMs < this.#keepAliveAtMs || !mayTakePart()) return;
     this.#keepAliveAtMs = nowMs + timings.tickMs;
     for (const shard of this.#shards) shard.keepAlive();
-    network.flush();
+    network.keepAlive();
   }
 
   /** Answers short reads at once. Long ones share the turn's bytes, so that they do not delay other clients for long. */
@@ -445,6 +454,7 @@ export class ShardHost implements Omit<PeerListener, "reported"> {
       // Asking about a node makes the network ping it, so only leaders of resting replicas are asked about.
       if (shards.size > 0 && this.#isSilent(leader)) for (const shard of shards) shard.unreachable(leader);
     }
+    this.#busyMs = 0;
     this.#deps.stats.tick(nowMs);
     this.#flusher.tick(nowMs);
     for (const shard of this.#changingMembers) this.#followMembersOf(shard);
@@ -470,7 +480,7 @@ export class ShardHost implements Omit<PeerListener, "reported"> {
   #isSilent(leader: NodeId | undefined): boolean {
     const { network, self, timings } = this.#deps;
     if (leader === undefined || leader === self) return false;
-    return network.silentMs(leader) >= timings.silentLeaderMs;
+    return network.silentMs(leader) - this.#busyMs >= timings.silentLeaderMs;
   }
 
   #maintain(nowMs: number): void {

@@ -135,7 +135,10 @@ export class WriteQueue {
     const stamp = session === 0 ? NO_SESSION : { session, sequence, acknowledgedBelow };
     const bytes = bytesOfRequest(request);
     this.#queuedBytes += bytes;
-    this.#queue.push({ sink, requestId, startedMs, response: undefined, request, stamp, bytes });
+    const write: QueuedWrite = { sink, requestId, startedMs, response: undefined, request, stamp, bytes };
+    // A node's first writes wait for their session, and must not pass through the queue twice.
+    if (request.kind === "openSession") this.#queue.unshift(write);
+    else this.#queue.push(write);
   }
 
   /** Executes and proposes queued writes until the turn's budget is spent. Refuses them if this node does not lead or is handing over. */
@@ -146,7 +149,7 @@ export class WriteQueue {
     }
     this.#followTerm();
     const executor = this.#deps.executor ?? broken("the system group takes no writes");
-    while (this.hasQueued && !this.#deps.budget.isSpent) {
+    while (this.#fitsBudget(this.#queue[0])) {
       const { timeMs, wallMs } = this;
       this.#isBlocked =
         this.#state.index < this.#barrier || !executor.beginEntry(this.#queue, timeMs, wallMs);
@@ -211,14 +214,24 @@ export class WriteQueue {
 
   /** Executes the writes of one entry. Returns their number. */
   #execute(executor: Executor): number {
-    const { budget, limits } = this.#deps;
+    const { limits } = this.#deps;
     let count = 0;
     for (const write of this.#queue) {
       write.response = executor.execute(write.request, write.stamp, this.#batch);
       count++;
-      if (this.#batch.byteLength >= limits.entryBytesMax || executor.isFull || budget.isSpent) break;
+      if (
+        this.#batch.byteLength >= limits.entryBytesMax ||
+        executor.isFull ||
+        !this.#fitsBudget(this.#queue[count])
+      )
+        break;
     }
     return count;
+  }
+
+  /** Native writes are short, so they do not wait for the scripts of other shards. */
+  #fitsBudget(write: QueuedWrite | undefined): boolean {
+    return write !== undefined && (write.request.kind !== "call" || !this.#deps.budget.isSpent);
   }
 
   #proposeBatch(timeMs: number): LogIndex {

@@ -167,6 +167,7 @@ export class Member {
       network: {
         send: (group, message) => hosts.send(group, message),
         flush: silent,
+        keepAlive: silent,
         forward: silent,
         sendToReplica: silent,
         report: silent,
