@@ -125,9 +125,9 @@ export class NodeConnection implements ConnectionHandler {
     return this.#quiet || (this.#state !== "ready" && this.#failedMs !== Number.NEGATIVE_INFINITY);
   }
 
-  /** Whether the address is down and has never answered this client, which may have no route to it. */
-  get isOutOfReach(): boolean {
-    return this.isDown && !this.#wasReady;
+  /** Whether the address has ever accepted this client. */
+  get wasReady(): boolean {
+    return this.#wasReady;
   }
 
   /** Set if the last attempt found that nothing listens at the address, or that the TLS settings of the two sides do not match. */

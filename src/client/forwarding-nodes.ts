@@ -11,6 +11,10 @@ export class ForwardingNodes {
     this.#setForwarding = setForwarding;
   }
 
+  get isActive(): boolean {
+    return this.#asked.size > 0;
+  }
+
   enable(address: string): void {
     if (this.#asked.has(address)) return;
     this.#asked.add(address);

@@ -70,10 +70,14 @@ const BACKOFF_FIRST_MS = 5;
 const BACKOFF_MAX_MS = 250;
 /** After this many redirects in a row the client waits before it follows the next one, since the hints may be outdated too. */
 const REDIRECTS_AT_ONCE = 3;
+/** More redirects to a lost leader than a failover explains mean that only this client has lost it. */
+const REDIRECTS_BEFORE_FORWARDING = 8;
 /** Failures cause a fetch of the topology, but no more often than this. */
 const REFRESH_EVERY_MS = 50;
 /** While other nodes serve the client, it tries this often to reach the nodes that are down. */
 const REVIVE_EVERY_MS = 500;
+/** While a node forwards, the interval doubles up to this limit: the other addresses may never become reachable. */
+const REVIVE_EVERY_MS_MAX = 30_000;
 
 export class RequestRunner implements ConnectionOwner, SessionOwner {
   readonly #env: ClientEnv;
@@ -91,6 +95,7 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
   /** Whether a connection was lost since all nodes were last reached. */
   #hasDownNodes = false;
   #revivedMs = Number.NEGATIVE_INFINITY;
+  #reviveEveryMs = REVIVE_EVERY_MS;
   #closed = false;
   readonly #search: LeaderSearch;
   readonly #forwarding = new ForwardingNodes((address, forward) => this.#setForwarding(address, forward));
@@ -386,7 +391,11 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
    */
   #reviveNodes(isUrgent: boolean): void {
     const nowMs = this.#env.clock.nowMs();
-    if (!isUrgent && nowMs - this.#revivedMs < REVIVE_EVERY_MS) return;
+    if (!this.#forwarding.isActive) this.#reviveEveryMs = REVIVE_EVERY_MS;
+    if (!isUrgent) {
+      if (nowMs - this.#revivedMs < this.#reviveEveryMs) return;
+      this.#reviveEveryMs = Math.min(2 * this.#reviveEveryMs, REVIVE_EVERY_MS_MAX);
+    }
     this.#revivedMs = nowMs;
     this.#hasDownNodes = false;
     for (const address of this.#topology.addresses) {
@@ -444,6 +453,12 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
       this.#redirected(call, address, response.leader?.address);
       return;
     }
+    const first = this.#subscribedAt ?? address;
+    if (error === "UNAUTHENTICATED" && call.slot < 0 && call.address === undefined && first !== address) {
+      // Only the node on the client's own machine accepts the first user. That node has served the topology.
+      this.#connectionTo(first).send(call);
+      return;
+    }
     if (error === "TOO_LATE") {
       // The answer has told the time.
       if (call.lateAttempts++ === 0) this.#dispatch(call);
@@ -478,7 +493,8 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
       return;
     }
     if (call.redirects++ === 0) this.#misrouted++;
-    if (to !== undefined && this.#connections.get(to)?.isOutOfReach === true) {
+    const leader = to === undefined ? undefined : this.#connections.get(to);
+    if (leader?.isDown === true && (!leader.wasReady || call.redirects > REDIRECTS_BEFORE_FORWARDING)) {
       this.#hasDownNodes = true;
       this.#forwarding.enable(from);
     }

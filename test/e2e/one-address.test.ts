@@ -62,7 +62,7 @@ test.each([false, true])("a scan reads all shards (snapshot: %p)", async (snapsh
   expect(entries.map(({ key }) => fromUtf8(key))).toEqual(keys);
 });
 
-test("the client returns to direct connections once it reaches the nodes", async () => {
+test("the client uses direct connections while they work", async () => {
   const { client, forwarded, firewalls } = await connectThroughOnePort();
   await client.getMany(keysOf("direct"));
   for (const firewall of firewalls) firewall.heal();
@@ -71,4 +71,6 @@ test("the client returns to direct connections once it reaches the nodes", async
     await client.getMany(keysOf("direct"));
     return forwarded.bytes === before;
   });
+  for (const firewall of firewalls) firewall.cut();
+  expect(await client.getMany(keysOf("direct"))).toHaveLength(40);
 });
