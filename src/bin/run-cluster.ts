@@ -19,6 +19,7 @@ import { ownCommand } from "../lib/own-command.ts";
 import { adviceOn } from "../node/command-line/advice.ts";
 import { Stop } from "../node/command-line/command-line.ts";
 import { howToConnect } from "../node/command-line/how-to-connect.ts";
+import { isSettingVariable } from "../node/command-line/settings-variables.ts";
 import { EXIT_CODES } from "../node/exit-codes.ts";
 import { type HttpNode, withHttpPorts } from "./cluster-http.ts";
 import { type ClusterOptions, parseClusterOptions } from "./cluster-options.ts";
@@ -60,6 +61,11 @@ let isNewCluster = false;
 /** Returns a function that kills the nodes. */
 export function runCluster(argv: readonly string[], requests: StopRequests): () => void {
   options = readOptions(argv);
+  // These variables describe one node. Inherited, they could make all nodes advertise one address or join another cluster.
+  for (const name of Object.keys(process.env).filter(isSettingVariable)) {
+    errors.write(`warning: ignoring ${name}: a local cluster takes its settings from flags\n`);
+    delete process.env[name];
+  }
   void requests.first.then(stop);
   if (options.stopWithStdin) requests.followStandardInput();
   for (const node of prepareNodes()) nodes.push(startNode(node));
@@ -107,6 +113,7 @@ function readOptions(argv: readonly string[]): ClusterOptions {
 
 function startNode({ id, address, httpAddress, directory, args }: HttpNode): RunningNode {
   const child = Bun.spawn([...selfCommand("node"), ...args, "--stop-with-stdin"], {
+    env: process.env,
     stdin: "pipe",
     stdout: "pipe",
     stderr: "pipe",

@@ -1,0 +1,35 @@
+/** Which processes take node settings from the environment. */
+import { afterAll, expect, test } from "bun:test";
+import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { scripts } from "../../package.json";
+import { ROOT } from "../house/source-files.ts";
+import { CommandProcess } from "../support/command-process.ts";
+import { freePorts } from "../support/free-port.ts";
+
+const directory = mkdtempSync(join(tmpdir(), "flotilla-variables-"));
+afterAll(() => rmSync(directory, { recursive: true }));
+
+test("bun run node reads the environment, but no .env file", async () => {
+  writeFileSync(join(directory, "package.json"), JSON.stringify({ scripts }));
+  writeFileSync(join(directory, ".env"), "FLOTILLA_NODE_REQUIRE_AUTH=invalid");
+  symlinkSync(join(ROOT, "src"), join(directory, "src"));
+  const node = new CommandProcess(["env", "FLOTILLA_NODE_ID=/", process.execPath, "run", "node"], directory);
+  expect(await node.exitCode()).toBe(2);
+  expect(node.err).toContain("FLOTILLA_NODE_ID must be");
+});
+
+test("the nodes of flotilla start do not inherit node settings", async () => {
+  const start = [
+    join(ROOT, "src/bin/cluster.ts"),
+    ...`--nodes 1 --shards 1 --port ${freePorts(1)[0]} --stop-with-stdin`.split(" "),
+  ];
+  const cluster = new CommandProcess(
+    ["env", "FLOTILLA_NODE_JOIN=invalid", process.execPath, "--no-env-file", ...start],
+    directory,
+  );
+  await cluster.says(/1 node serves/).finally(() => cluster.process.stdin.end());
+  expect(await cluster.exitCode()).toBe(0);
+  expect(cluster.err).toContain("ignoring FLOTILLA_NODE_JOIN");
+});
