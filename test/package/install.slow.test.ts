@@ -16,6 +16,7 @@ import { dirname, join } from "node:path";
 import { ROOT } from "../house/source-files.ts";
 import { CommandProcess } from "../support/command-process.ts";
 import { freePorts } from "../support/free-port.ts";
+import { Monitor } from "../support/monitored-cluster.ts";
 import { RUNTIMES } from "./runtimes.ts";
 
 const PACKAGE_BYTES_MAX = 5_000_000;
@@ -116,7 +117,17 @@ test("the package is small, and has neither data nor dependencies", () => {
     "flotilla",
   ]);
   const installed = join(project, "node_modules/flotilla");
-  expect(readdirSync(installed).sort()).toEqual(["LICENSE", "README.md", "bin", "dist", "package.json"]);
+  expect(readdirSync(installed).sort()).toEqual([
+    "LICENSE",
+    "README.md",
+    "SECURITY.md",
+    "bin",
+    "deploy",
+    "dist",
+    "docs",
+    "package.json",
+    "protocol",
+  ]);
   const bytes = filesIn(installed).reduce((sum, name) => sum + statSync(join(installed, name)).size, 0);
   expect(bytes).toBeLessThan(PACKAGE_BYTES_MAX);
   // Packing has changed it for a moment.
@@ -131,9 +142,21 @@ test("the package has the license of the compiled Lua interpreter", () => {
 
 test("its command runs a cluster, and its client works on it", async () => {
   const command = join(project, "node_modules/.bin/flotilla");
-  const [port] = freePorts(1);
+  const [port, httpPort] = freePorts(2);
   const cluster = new CommandProcess(
-    [command, "start", "--nodes", "1", "--port", `${port}`, "--shards", "2", "--json"],
+    [
+      command,
+      "start",
+      "--nodes",
+      "1",
+      "--port",
+      `${port}`,
+      "--http-port",
+      `${httpPort}`,
+      "--shards",
+      "2",
+      "--json",
+    ],
     project,
   );
   running.push(cluster);
@@ -150,6 +173,10 @@ test("its command runs a cluster, and its client works on it", async () => {
     expect(run(project, runtime, ...flags, "client.cjs", address)).toBe("hello 12739\n");
   }
   expect(run(project, command, "--addr", address, "get", "greeting")).toBe('"hello"\n');
+  expect(await new Monitor(httpPort!).samples()).toMatchObject({ nodes: 1 });
+  expect(run(project, command, "--addr", address, "bench", "--seconds", "0.1", "--warmup", "0")).toContain(
+    " 0 errors",
+  );
   cluster.process.kill("SIGTERM");
   expect(await cluster.exitCode()).toBe(0);
   // The command of the first release.

@@ -1,0 +1,261 @@
+/** Runs the commands, variables and probes of the files in `deploy/` with the real executable, in network namespaces. */
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { cpSync, mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { basename, join } from "node:path";
+import type { CommandProcess } from "../support/command-process.ts";
+import {
+  type Container,
+  ContainerNetwork,
+  canRunContainers,
+  type Variables,
+} from "../support/deploy/containers.ts";
+import { buildExecutable, deployFile, documented, FEW_SHARDS, IMAGE } from "../support/deploy/image.ts";
+import { type Pod, probe, startPod } from "../support/deploy/pods.ts";
+import { eventually } from "../support/eventually.ts";
+
+const WAIT_MS = 25_000;
+const TEST_MS = 180_000;
+const CREATE_ADMIN = "echo secret | flotilla user set admin --new-password allkeys allchannels +@all";
+const ADMIN = { FLOTILLA_USER: "admin", FLOTILLA_PASSWORD: "secret", REDISCLI_AUTH: "secret" };
+const PAIRS = "a 1 b 2 c 3 d 4 e 5 f 6";
+
+interface ComposeService {
+  entrypoint?: string[];
+  command?: string[];
+  environment?: Variables;
+  ports?: string[];
+  volumes: string[];
+}
+
+describe.skipIf(!canRunContainers())("deployments", () => {
+  let source: string;
+  let programs: string;
+  beforeAll(async () => {
+    source = mkdtempSync(join(tmpdir(), "flotilla-image-"));
+    programs = await buildExecutable(source);
+  }, TEST_MS);
+  afterAll(() => rmSync(source, { recursive: true }));
+
+  const scenario = (name: string, body: (network: ContainerNetwork) => Promise<void>): void =>
+    test(
+      name,
+      async () => {
+        await using network = new ContainerNetwork(programs);
+        await body(network).catch((error: unknown) => {
+          console.error(network.logs);
+          throw error;
+        });
+      },
+      TEST_MS,
+    );
+
+  /** Runs the documented commands that create certificates, and returns their directory. */
+  async function certificates(network: ContainerNetwork, text: string): Promise<string> {
+    const directory = network.volume("workstation");
+    await Bun.$`sh -ec ${documented(text)}`
+      .cwd(directory)
+      .env({ PATH: `${programs}:${process.env.PATH}` })
+      .quiet();
+    return join(directory, "certs");
+  }
+
+  scenario(
+    "Compose: clients use one published port, and the data survives new containers",
+    async (network) => {
+      const { services } = Bun.YAML.parse(deployFile("compose.yaml")) as {
+        services: Record<string, ComposeService>;
+      };
+      const start = async (name: string) => {
+        const {
+          entrypoint = IMAGE.entrypoint,
+          command = IMAGE.command,
+          environment,
+          volumes,
+        } = services[name]!;
+        const mounts = volumes
+          .map((text) => text.split(":"))
+          .map(([volume, path]) => [path, network.volume(volume!)]);
+        const container = await network.create({
+          mounts: Object.fromEntries(mounts),
+          variables: { ...IMAGE.variables, ...FEW_SHARDS, ...environment },
+        });
+        network.publish(name, container);
+        return { container, main: container.start([...entrypoint, ...command]) };
+      };
+      const up = async (): Promise<Container[]> => {
+        expect(await (await start("secret")).main.exitCode()).toBe(0);
+        const nodes = await Promise.all(["n1", "n2", "n3"].map(start));
+        for (const { container } of nodes) await succeeds(container, IMAGE.healthCheck);
+        route(network, [nodes[0]!.container]);
+        return nodes.map(({ container }) => container);
+      };
+      const nodes = await up();
+      const host = await outsideClient(
+        network,
+        ADMIN,
+        services.n1!.ports!.map((text) => text.replace("127.0.0.1:", "")),
+      );
+      expect(await host.run("unset REDISCLI_AUTH; redis-cli -p 7001 acl setuser early")).toContain("NOAUTH");
+      await nodes[0]!.run(CREATE_ADMIN);
+      await succeeds(host, `flotilla mput ${PAIRS}`);
+      expect(await host.run("redis-cli -p 7001 --user admin mget a b c d e f")).toBe("1\n2\n3\n4\n5\n6");
+      expect(await host.run("curl -fsS -u admin:secret http://127.0.0.1:8001/v1/keys/c")).toBe("3");
+      const measured = await host.run(
+        "flotilla bench --workload a --keys 100 --seconds 0.2 --warmup 0 --json",
+      );
+      expect(JSON.parse(measured)).toMatchObject({ errors: 0, redirects: 0 });
+
+      await Promise.all(nodes.map((node) => node.remove()));
+      await up();
+      expect(await host.run("flotilla --raw get f")).toBe("6");
+    },
+  );
+
+  scenario("Kubernetes: bootstrap, rolling restart, a fourth pod and a lost volume", async (network) => {
+    const tls = network.volume("tls");
+    cpSync(await certificates(network, "certs client joiner"), tls, { recursive: true });
+    const pods = await Promise.all([0, 1, 2].map((ordinal) => startPod(network, ordinal)));
+    const passes = (pod: Pod, name: Parameters<typeof probe>[1]) =>
+      eventually(`${name} of ${pod.host}`, WAIT_MS, async () => (await probe(pod, name)) === 200);
+    const routeTo = (targets: readonly Pod[]) =>
+      route(
+        network,
+        targets.map(({ container }) => container),
+      );
+    /** The name follows the pod's new address only after the node has started. */
+    const recreate = async (ordinal: number): Promise<void> => {
+      const pod = await startPod(network, ordinal);
+      pods[ordinal] = pod;
+      await passes(pod, "startupProbe");
+      network.publish(pod.host, pod.container);
+      await passes(pod, "readinessProbe");
+      routeTo(pods);
+    };
+
+    // No name resolves yet.
+    for (const pod of pods) await passes(pod, "livenessProbe");
+    await pods[0]!.node.says(/waiting for all initial members/);
+    expect(await probe(pods[0]!, "readinessProbe")).toBe(503);
+    for (const pod of pods) network.publish(pod.host, pod.container);
+    for (const pod of pods) await passes(pod, "readinessProbe");
+    await pods[0]!.container.run(IMAGE.healthCheck);
+    await pods[0]!.container.run(CREATE_ADMIN);
+    routeTo(pods);
+
+    const login = { ...ADMIN, FLOTILLA_TLS_CA: join(tls, "ca.crt") };
+    const inside = await network.create({ variables: { ...login, FLOTILLA_ADDR: `${pods[0]!.host}:7001` } });
+    const outside = await outsideClient(network, login, ["7001:7001", "8001:8001"]);
+    await succeeds(inside, /flotilla --user admin user set joiner.*/.exec(documented("set joiner"))![0]);
+    await outside.run(`flotilla mput ${PAIRS}`);
+    const put =
+      'curl -fsS --cacert "$FLOTILLA_TLS_CA" -u admin:secret -X PUT -d 1 https://127.0.0.1:8001/v1/keys/http';
+    const http = outside.start(["sh", "-ec", `while :; do ${put}; printf .; done`]);
+    const counters = [inside, outside].map((client) => client.start(helper("counters.ts")));
+    await advance([http, ...counters]);
+
+    for (const ordinal of [2, 1, 0]) {
+      const { node, container } = pods[ordinal]!;
+      routeTo(pods.toSpliced(ordinal, 1));
+      // The preStop hook leaves time for this.
+      await advance([http, ...counters]);
+      node.process.kill("SIGTERM");
+      expect(await node.exitCode()).toBe(0);
+      await container.remove();
+      await recreate(ordinal);
+    }
+    await advance([http]);
+    await http.kill();
+
+    await recreate(3);
+    await eventually("the fourth pod leads a shard", WAIT_MS, async () =>
+      (await inside.run("flotilla --json topology")).includes('"leader":"flotilla-3"'),
+    );
+    await advance(counters);
+    for (const { process } of counters) await process.stdin.end();
+    for (const each of counters) await each.says(/all requests succeeded/);
+
+    await pods[1]!.container.remove();
+    rmSync(network.volume("data-flotilla-1"), { recursive: true });
+    cpSync(await certificates(network, "certs node flotilla-1b"), tls, { recursive: true });
+    writeFileSync(join(network.volume("ids"), "flotilla-1"), "flotilla-1b");
+    await recreate(1);
+    await inside.run("flotilla replace flotilla-1 flotilla-1b");
+    await eventually("the replacement leads a shard", WAIT_MS, async () =>
+      (await inside.run("flotilla --json topology")).includes('"leader":"flotilla-1b"'),
+    );
+    routeTo([pods[1]!]);
+    expect(
+      await outside.run('redis-cli --tls --cacert "$FLOTILLA_TLS_CA" -p 7001 --user admin mget a b c d e f'),
+    ).toBe("1\n2\n3\n4\n5\n6");
+  });
+
+  scenario("systemd: the unit's command and configuration file run a cluster with TLS", async (network) => {
+    const certs = await certificates(network, "db$i.example");
+    const [program, ...args] = /^ExecStart=(.*)$/m
+      .exec(deployFile("systemd/flotilla.service"))![1]!
+      .split(" ");
+    const servers = await Promise.all(
+      [1, 2, 3].map(async (number) => {
+        const etc = network.volume(`etc-${number}`);
+        writeFileSync(
+          join(etc, "node.toml"),
+          deployFile("systemd/node.toml").replace('"n1"', `"n${number}"`),
+        );
+        cpSync(join(certs, "ca.crt"), join(etc, "ca.crt"));
+        for (const type of ["crt", "key"])
+          cpSync(join(certs, `n${number}.${type}`), join(etc, `node.${type}`));
+        const mounts = { "/etc/flotilla": etc, "/var/lib/flotilla": network.volume(`data-${number}`) };
+        const server = await network.create({
+          mounts,
+          variables: { ...FEW_SHARDS, FLOTILLA_TLS_CA: "/etc/flotilla/ca.crt" },
+        });
+        network.publish(`db${number}.example`, server);
+        server.start([basename(program!), ...args]);
+        return server;
+      }),
+    );
+    const curl = 'curl -sS --cacert "$FLOTILLA_TLS_CA" https://db2.example:8001';
+    for (const server of servers) await server.run(documented("until curl").split("\n")[1]!);
+    await servers[0]!.run(CREATE_ADMIN);
+    await succeeds(servers[0]!, `${curl}/v1/keys/a -f -u admin:secret -X PUT -d 1`);
+    expect(await servers[0]!.run(`${curl}/v1/keys/a`)).toContain("UNAUTHENTICATED");
+    expect(await servers[0]!.run("redis-cli -h db2.example -p 7001 get a")).toContain("use TLS");
+  });
+});
+
+function succeeds(container: Container, script: string): Promise<string> {
+  return eventually(script, WAIT_MS, () => container.run(script));
+}
+
+function helper(name: string, ...args: string[]): string[] {
+  return [process.execPath, join(import.meta.dir, "../support/deploy", name), ...args];
+}
+
+/** A machine whose clients reach the cluster only through forwarded ports on 127.0.0.1. */
+async function outsideClient(
+  network: ContainerNetwork,
+  variables: Variables,
+  ports: string[],
+): Promise<Container> {
+  const client = await network.create({
+    variables: { ...variables, FLOTILLA_ADDR: "127.0.0.1:7001" },
+    isOutside: true,
+  });
+  await client
+    .start(helper("load-balancer.ts", join(network.volume("service"), "targets"), ...ports))
+    .says(/listening/);
+  return client;
+}
+
+/** Sets the targets of the forwarded ports. */
+function route(network: ContainerNetwork, targets: readonly Container[]): void {
+  const path = join(network.volume("service"), "targets");
+  writeFileSync(`${path}.new`, targets.map(({ ip }) => ip).join());
+  renameSync(`${path}.new`, path);
+}
+
+/** Waits until each client has completed a round that began after this call. */
+async function advance(clients: readonly CommandProcess[]): Promise<void> {
+  await Promise.all(clients.map((client) => client.says(new RegExp(`^\\.{${client.out.length + 2}}`))));
+}

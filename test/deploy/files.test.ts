@@ -1,0 +1,34 @@
+/** The files in `deploy/` agree with the rest of the repository. */
+import { expect, test } from "bun:test";
+import { devDependencies, version } from "../../package.json";
+import { EXIT_CODES } from "../../src/node/exit-codes.ts";
+import { DEFAULT_TIMING_OPTIONS, timingsOf } from "../../src/settings/timings.ts";
+import { deployFile, instructions } from "../support/deploy/image.ts";
+
+test("the image has the versions of package.json", () => {
+  expect(instructions("FROM")[0]).toStartWith(`oven/bun:${devDependencies.bun} `);
+  expect(deployFile("kubernetes/kustomization.yaml")).toContain(`newTag: ${version}\n`);
+});
+
+test("the build context has exactly the files that the Dockerfile copies", () => {
+  const copied = instructions("COPY")
+    .slice(0, -1)
+    .flatMap((line) => line.split(" ").slice(0, -1));
+  expect([...deployFile("Dockerfile.dockerignore").match(/(?<=^!).*/gm)!]).toEqual(copied);
+});
+
+test("systemd does not restart a removed node or one with a failing disk", () => {
+  expect(deployFile("systemd/flotilla.service")).toContain(
+    `RestartPreventExitStatus=2 ${EXIT_CODES.removed} ${EXIT_CODES.disk}\n`,
+  );
+});
+
+test.each([
+  ["systemd/flotilla.service", /TimeoutStopSec=(\d+)/],
+  ["compose.yaml", /stop_grace_period: (\d+)s/],
+  ["kubernetes/statefulset.yaml", /terminationGracePeriodSeconds: (\d+)/],
+])("%s leaves a node enough time to stop", (path, seconds) => {
+  expect(Number(seconds.exec(deployFile(path))![1]) * 1000).toBeGreaterThan(
+    timingsOf(DEFAULT_TIMING_OPTIONS).stopMsMax,
+  );
+});
