@@ -23,6 +23,8 @@ import { STARTING } from "./peer-events.ts";
 import { Services } from "./services.ts";
 
 export interface FlotillaNode extends RequestHandler {
+  /** The parts that exist once the node has recovered its data. The simulator compares replicas through them. */
+  readonly components: Components | undefined;
   /** Resolves when the node has recovered its data and listens. Rejects with `StartError`; then nothing was changed. */
   start(): Promise<void>;
   /** Resolves when every shard has a leader that this node knows. Rejects with `StartError` if the cluster refuses this node. */
@@ -49,6 +51,10 @@ class Node implements FlotillaNode {
 
   constructor(env: Env, config: NodeConfig, options: NodeOptions) {
     this.#services = new Services(env, config, options, this);
+  }
+
+  get components(): Components | undefined {
+    return this.#services.components;
   }
 
   start(): Promise<void> {

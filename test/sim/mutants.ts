@@ -28,12 +28,13 @@ function parseTasks(): readonly Task[] {
     )
     .option("--seeds <n>", "most seeds to try for each bug", atLeast(1), 2000)
     .option("--first <seed>", "the first seed", atLeast(0), 1)
+    .option("--workers <n>", "processes that share the runs", atLeast(1), navigator.hardwareConcurrency)
     .option("--mutants <list>", "names of bugs, separated by commas", mutantsOf)
     .option("--regressions", "run only the bugs in regressions.txt, each with its own run", false);
   command.exitOverride().parse();
-  const { seeds, first, mutants, regressions } = command.opts();
+  const { seeds, first, workers, mutants, regressions } = command.opts();
   const chosen: readonly Mutant[] = mutants ?? MUTANTS;
-  const many = ["--seed", `${first}`, "--runs", `${seeds}`, "--bail"];
+  const many = ["--seed", `${first}`, "--runs", `${seeds}`, "--workers", `${workers}`, "--bail"];
   if (!regressions) {
     return chosen.map((mutant) => {
       const flags = [...many];

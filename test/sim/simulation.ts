@@ -208,7 +208,7 @@ class Simulation {
       random: streamOf(seed, "transactions"),
       networkOf: (host) => this.#networkOf(host),
       transactionsMax: options.operationsMax,
-      isUpgrade: profile.scenario === "upgrade",
+      isUpgraded: this.#isUpgraded,
       observe: (transaction) => this.#observe("transaction", transaction),
       fail: (problem) => this.#problems.push(problem),
     });
@@ -389,9 +389,11 @@ class Simulation {
     await this.#until(() => this.#members.isDone, ANSWERS_MS, "nodes with lost disks are removed");
     await this.#until(() => this.#members.areSettled(), FOLLOW_MS, "every shard is on the right nodes");
     if (this.#upgrade !== undefined) {
-      const isUpgraded = () =>
-        this.healthy.every((machine) => machine.status()?.featureLevel === THIS_PROGRAM.featureLevel);
-      await this.#until(isUpgraded, EQUAL_MS, "all nodes know that the cluster has the newest feature level");
+      await this.#until(
+        this.#isUpgraded,
+        EQUAL_MS,
+        "all nodes know that the cluster has the newest feature level",
+      );
     }
     if (kinds.includes("members")) await this.#drainWithoutWrites();
     // Otherwise the node that is cut off would be replaced.
@@ -547,6 +549,9 @@ class Simulation {
     return this.#members.machines.filter((machine) => !machine.hasBadDisk && !this.#off.includes(machine));
   }
 
+  readonly #isUpgraded = (): boolean =>
+    this.healthy.every((machine) => machine.status()?.featureLevel === THIS_PROGRAM.featureLevel);
+
   #areUp(): boolean {
     return this.#machines.every(
       (machine) =>
@@ -633,23 +638,22 @@ class Simulation {
   }
 
   /**
-   * Compares replicas that have applied the same entries, until the clients are done. Later it would keep groups from
-   * quiescence.
+   * Compares replicas that have applied the same entries, until the clients are done.
    */
   async #compareContents(): Promise<void> {
     const random = streamOf(this.#options.seed, "contents");
     while (!this.#clients.isDone) {
       await this.#sleep(random.float() * 2 * CONTENT_MS);
       const shard = shardId(random.below(this.#profile.shards));
-      for (const machine of this.#machines) {
-        const before = machine.describe(shard, 0);
-        if (before === undefined || machine.hasBadDisk) continue;
-        const content = await this.#contentOf(machine, shard);
-        const after = machine.describe(shard, 0);
-        if (content === undefined || after?.appliedIndex !== before.appliedIndex) continue;
-        this.#checks.sawContent(machine.name, shard, before.appliedIndex, content);
-      }
+      for (const machine of this.#machines) this.#checkContent(machine, shard);
     }
+  }
+
+  /** Returns the digest of a node's replica, or `undefined` if it can't be read now. */
+  #checkContent(machine: SimulatedMachine, shard: number): string | undefined {
+    const found = machine.digest(shardId(shard));
+    if (found !== undefined) this.#checks.sawContent(machine.name, shard, found.appliedIndex, found.digest);
+    return found?.digest;
   }
 
   async #openUntilServed(machine: SimulatedMachine, shard: number): Promise<void> {
@@ -680,8 +684,7 @@ class Simulation {
     const compare = async (): Promise<void> => {
       while (!areEqual) {
         const shards = Array.from({ length: this.#profile.shards }, (_, shard) => shard);
-        const equal = await Promise.all(shards.map((shard) => this.#isEqual(shard, members)));
-        areEqual = equal.every(Boolean);
+        areEqual = shards.every((shard) => this.#isEqual(shard, members));
         await this.#sleep(100);
       }
     };
@@ -702,7 +705,7 @@ class Simulation {
         );
         for (const keyspace of clients.keyspaces) {
           const contents = await Promise.all(
-            holders.map((machine) => this.#keysOf(machine, shard, keyspace, "one", counts)),
+            holders.map((machine) => this.#keysOf(machine, shard, keyspace, counts)),
           );
           if (contents.some((content) => content === undefined || content !== contents[0])) return false;
         }
@@ -729,29 +732,20 @@ class Simulation {
   }
 
   /** Whether all nodes that hold a shard have the same data for it. */
-  async #isEqual(shard: number, members: readonly SimulatedMachine[]): Promise<boolean> {
+  #isEqual(shard: number, members: readonly SimulatedMachine[]): boolean {
     const holders = members.filter((machine) => machine.describe(shardId(shard), 0) !== undefined);
-    const contents = await Promise.all(holders.map((machine) => this.#contentOf(machine, shard)));
+    const contents = holders.map((machine) => this.#checkContent(machine, shard));
     return (
       contents.length > 0 && contents.every((content) => content !== undefined && content === contents[0])
     );
   }
 
-  /** A digest of a node's data of a shard, or `undefined` if it can't be read now. */
-  async #contentOf(machine: SimulatedMachine, shard: number): Promise<string | undefined> {
-    const { other } = this.#keyspaces;
-    const first = await this.#keysOf(machine, shard, undefined);
-    // Until the second keyspace exists, it counts as empty.
-    const second = other === undefined ? digestOf([]) : await this.#keysOf(machine, shard, other);
-    return first === undefined || second === undefined ? undefined : `${first}; ${second}`;
-  }
-
+  /** A digest of a node's data of a leaderless keyspace, or `undefined` if it can't be read now. */
   async #keysOf(
     machine: SimulatedMachine,
     shard: number,
     keyspace: KeyspaceId | undefined,
-    consistency: "stale" | "one" = "stale",
-    counts: (key: Uint8Array) => boolean = () => true,
+    counts: (key: Uint8Array) => boolean,
   ): Promise<string | undefined> {
     const request: ClientRequest = {
       kind: "scan",
@@ -759,7 +753,7 @@ class Simulation {
       end: undefined,
       limit: SCAN_LIMIT,
       keysOnly: false,
-      consistency,
+      consistency: "one",
       shard: shardId(shard),
       keyspace,
     };

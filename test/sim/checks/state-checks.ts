@@ -158,7 +158,7 @@ export class StateChecks {
     if (known === undefined) this.#contents.set(key, { machine, digest });
     else if (known.digest !== digest) {
       this.problems.push(
-        `the data of shard ${shard} differ between ${machine} and ${known.machine} after ${appliedIndex} applied entries`,
+        `the data of shard ${shard} differ between ${machine} and ${known.machine} after ${appliedIndex} applied entries:\n${digest}\n${known.digest}`,
       );
     }
   }

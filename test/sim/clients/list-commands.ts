@@ -78,7 +78,7 @@ export class ListCommands {
     return { key: this.keys.at(-1)!, elements: 0 };
   }
 
-  /** After a long element, the log holds appends to the key as splices. */
+  /** A long element makes values span blocks and snapshot parts, and makes sessions store replies in the engine. */
   #newElement(isLong: boolean): string {
     const name = String(this.#serial++);
     return `${name.padEnd(isLong ? LONG_ELEMENT_BYTES : 0, `.${name}`)};`;

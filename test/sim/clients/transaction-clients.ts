@@ -20,8 +20,8 @@ export interface TransactionClientsOptions {
   readonly random: Random;
   readonly networkOf: (host: string) => NetworkClientOptions;
   readonly transactionsMax: number;
-  /** Whether the cluster begins at an earlier feature level. */
-  readonly isUpgrade: boolean;
+  /** Whether the nodes use the newest feature level. Earlier levels may lose a long reply. */
+  readonly isUpgraded: () => boolean;
   readonly observe: (transaction: string) => void;
   readonly fail: (problem: string) => void;
 }
@@ -40,6 +40,7 @@ export class TransactionClients {
   readonly #database: number;
   #running = 0;
   #isStopped = false;
+  #isUpgraded = false;
 
   constructor(options: TransactionClientsOptions) {
     this.#options = options;
@@ -156,11 +157,14 @@ export class TransactionClients {
     const sent = { connection: connection.name, form: request.form, invokedAtMs: clock.nowMs() };
     const position =
       this.#history.push({ ...sent, returnedAtMs: 0, outcome: "unknown", operations: request.writes }) - 1;
+    this.#isUpgraded ||= this.#options.isUpgraded();
+    const mayLoseReply = !this.#isUpgraded;
     const replies = await connection.send(request.commands);
     // The error of a queued command explains the EXECABORT that follows it.
     const error = replies.find((each) => each instanceof ErrorReply);
     const reply = error ?? replies.at(-1);
-    const outcome = watched !== undefined && reply === undefined ? "aborted" : this.#outcomeOf(reply);
+    const outcome =
+      watched !== undefined && reply === undefined ? "aborted" : this.#outcomeOf(reply, mayLoseReply);
     const own = outcome === "committed" ? request.operationsOf(reply as Reply) : request.writes;
     const transaction = {
       ...sent,
@@ -174,11 +178,12 @@ export class TransactionClients {
   }
 
   /** Throws for an error that no fault explains. */
-  #outcomeOf(reply: Reply | typeof NO_REPLY): ListTransaction["outcome"] {
+  #outcomeOf(reply: Reply | typeof NO_REPLY, mayLoseReply = false): ListTransaction["outcome"] {
     if (reply === NO_REPLY) return "unknown";
     if (!(reply instanceof ErrorReply)) return "committed";
     if (reply.code !== "INTERNAL") return reply.code === "TIMEOUT" ? "unknown" : "aborted";
-    if (reply.message.includes("its reply was lost")) return "unknown";
+    if (mayLoseReply && reply.message.includes("its reply was lost")) return "unknown";
+    // A new cluster, too, begins at the first feature level.
     if (reply.message.includes("needs feature level")) return "aborted";
     throw reply;
   }

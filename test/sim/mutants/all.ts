@@ -2,7 +2,6 @@
 
 import { AVAILABILITY_MUTANTS } from "./availability.ts";
 import { BOOTSTRAP_MUTANTS } from "./bootstrap.ts";
-import { CALL_MUTANTS } from "./calls.ts";
 import { CLIENT_MUTANTS } from "./client.ts";
 import { CORE_MUTANTS } from "./core.ts";
 import { DISK_DAMAGE_MUTANTS } from "./disk-damage.ts";
@@ -21,6 +20,7 @@ import { REPLICA_MUTANTS } from "./replicas.ts";
 import { SESSION_MUTANTS } from "./sessions.ts";
 import { SNAPSHOT_MUTANTS } from "./snapshots.ts";
 import { WAITING_MUTANTS } from "./waiting.ts";
+import { WRITE_PATH_MUTANTS } from "./write-path.ts";
 
 export const MUTANTS: readonly Mutant[] = [
   ...CORE_MUTANTS,
@@ -28,7 +28,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...LOG_STORE_MUTANTS,
   ...ENGINE_MUTANTS,
   ...SESSION_MUTANTS,
-  ...CALL_MUTANTS,
+  ...WRITE_PATH_MUTANTS,
   ...EXPIRY_MUTANTS,
   ...KEYSPACE_MUTANTS,
   ...LEADERLESS_MUTANTS,

@@ -5,14 +5,14 @@ export const EXPIRY_MUTANTS: readonly Mutant[] = [
   mutant(
     "snapshot-without-deadlines",
     "src/shard/snapshot/snapshot-sender.ts",
-    "iterator.value, iterator.expiresAt)",
-    "iterator.value, 0)",
+    "DATA_PREFIX_BYTES), iterator)",
+    "DATA_PREFIX_BYTES), { value: iterator.value, expiresAt: 0, revision: iterator.revision, isCollection: false })",
   ),
   mutant(
     "reads-expire-by-the-leaders-clock",
     "src/shard/read/read-path.ts",
-    "time.heedsClock = heedsClock && time.clockMs > time.logMs;",
-    "time.heedsClock = false;\n      time.logMs = Math.max(time.logMs, time.clockMs);",
+    "time.checksClockExpiry = checksClockExpiry && time.clockMs > time.logMs;",
+    "time.checksClockExpiry = false;\n      time.logMs = Math.max(time.logMs, time.clockMs);",
   ),
   mutant(
     "engine-drops-by-the-latest-log",
@@ -22,16 +22,11 @@ export const EXPIRY_MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     "keys-expire-early",
-    "src/shard/state/expiry.ts",
-    'expiry === "after" ? nowMs + expiryMs :',
-    'expiry === "after" ? nowMs + Math.ceil(expiryMs / 2) :',
+    "src/data/deadlines.ts",
+    "lifetimeInLog(ms,",
+    "lifetimeInLog(Math.ceil(ms / 2),",
   ),
-  mutant(
-    "keys-expire-late",
-    "src/shard/state/expiry.ts",
-    'expiry === "after" ? nowMs + expiryMs :',
-    'expiry === "after" ? nowMs + expiryMs + 3000 :',
-  ),
+  mutant("keys-expire-late", "src/data/deadlines.ts", "lifetimeInLog(ms,", "lifetimeInLog(ms + 3000,"),
   {
     ...mutant(
       "leader-stamps-entries-with-its-own-clock",

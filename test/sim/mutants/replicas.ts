@@ -29,9 +29,9 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     "uncommitted-configuration-is-reported",
-    "src/shard/shard.ts",
-    "if (!this.isLeader || isJoint(configuration) || index > this.#state.index) return undefined;",
-    "if (!this.isLeader || isJoint(configuration)) return undefined;",
+    "src/shard/member-changes.ts",
+    " || index > appliedIndex",
+    "",
   ),
   mutant(
     "requested-learner-gets-a-vote",

@@ -2,15 +2,14 @@
 import { type Mutant, mutant } from "./mutant.ts";
 
 const SESSIONS = "src/shard/state/sessions.ts";
-const STRINGS = "src/shard/state/commands/string-commands.ts";
 
 export const SESSION_MUTANTS: readonly Mutant[] = [
-  mutant("retried-write-happens-again", SESSIONS, "    session.answers.set(stamp.sequence, kept);\n", ""),
+  mutant("retried-write-happens-again", SESSIONS, "    session.responses.set(stamp.sequence, kept);\n", ""),
   mutant(
     "sessions-are-not-in-the-tables",
     "src/shard/applied-state.ts",
-    "      dump: this.#deps.machine.dump(),\n      half:",
-    "      dump: null,\n      half:",
+    "      dump: this.#deps.machine.dump(),\n      generation:",
+    "      dump: null,\n      generation:",
   ),
   mutant(
     "sessions-are-not-in-the-snapshot",
@@ -50,20 +49,20 @@ export const SESSION_MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     "compare-and-set-ignores-a-mismatch",
-    STRINGS,
+    "src/data/string.ts",
     "if (!matches) return FALSE;",
     "if (!matches && current === undefined) return FALSE;",
   ),
   mutant(
     "batch-is-not-atomic",
-    STRINGS,
-    "for (const entry of command.entries) ",
-    "for (const entry of command.entries.slice(command.entries.length > 2 && data.nowMs % 2 === 0 ? 1 : 0)) ",
+    "src/data/requests.ts",
+    "of request.entries) ",
+    "of request.entries.slice(request.entries.length > 2 && transaction.nowMs % 2 === 0 ? 1 : 0)) ",
   ),
   mutant(
     "command-misses-the-previous-write",
     "src/shard/state/apply-buffer.ts",
-    "    this.commit();\n    return this.engine.getSync(key, undefined, now);",
-    "    return this.engine.getSync(key, undefined, now);",
+    "    this.commit();\n    return this.#engine;",
+    "    return this.#engine;",
   ),
 ];

@@ -60,10 +60,10 @@ export const SNAPSHOT_MUTANTS: readonly Mutant[] = [
     "if (base.index < 0) {",
   ),
   mutant(
-    "active-half-is-not-persisted",
+    "active-generation-is-not-persisted",
     "src/shard/applied-state.ts",
-    "half: this.#deps.space?.half ?? 0,",
-    "half: 0,",
+    "generation: this.#deps.space?.generation ?? 0,",
+    "generation: 0,",
   ),
   mutant(
     "snapshot-refuses-the-longest-key",

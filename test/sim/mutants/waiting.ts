@@ -7,7 +7,7 @@ export const WAITING_MUTANTS: readonly Mutant[] = [
   mutant(
     "write-queue-is-unbounded",
     "src/shard/shard.ts",
-    "if (writes.waiting >= this.#deps.limits.waitingRequestsMax) {",
+    "if (writes.isFull) {",
     "if (writes.waiting < 0) {",
   ),
   mutant(

@@ -23,6 +23,7 @@ import { DEFAULT_TIMING_OPTIONS } from "../../../src/settings/timings.ts";
 import { inlineBackground } from "../../support/inline-background.ts";
 import { MemoryFileSystem } from "../../support/memory-fs.ts";
 import { DurableLog } from "../checks/durable-log.ts";
+import { digestOfReplica, type ReplicaDigest } from "../checks/replica-digest.ts";
 import { type Damage, damageDisk, mustRefuse } from "./disk-damage.ts";
 import type { MemoryNetwork } from "./network.ts";
 import { SimulatedProcess } from "./process.ts";
@@ -466,6 +467,12 @@ export class SimulatedMachine implements ReplySink {
       if (response.kind === "groupLog") log = response.log;
     });
     return log;
+  }
+
+  /** The state of the node's replica, if the node can answer now and its disk is intact. */
+  digest(shard: ShardId): ReplicaDigest | undefined {
+    if (this.hasBadDisk || this.describe(shard, 0) === undefined) return undefined;
+    return digestOfReplica(this.#node!.components!, shard);
   }
 
   /** Sends a request that is answered at once, if the node is running. */

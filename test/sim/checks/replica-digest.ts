@@ -1,0 +1,43 @@
+import type { ShardId } from "../../../protocol/ids.ts";
+import type { Components } from "../../../src/node/components.ts";
+import { decodeMeta } from "../../../src/shard/shard-meta.ts";
+import { DATA_PREFIX_BYTES, EngineKeys } from "../../../src/shard/state/engine-keys.ts";
+
+/** Replicas with the same applied index must have the same digest. */
+export interface ReplicaDigest {
+  readonly appliedIndex: number;
+  readonly digest: string;
+}
+
+const KEYS = new EngineKeys();
+
+/**
+ * Hashes the replicated state of a shard, including what clients cannot read: deadlines, revisions, sessions and their stored replies.
+ * `undefined`: the node has no replica of the shard.
+ */
+export function digestOfReplica({ host, engine }: Components, shard: ShardId): ReplicaDigest | undefined {
+  const replica = host.shard(shard);
+  if (replica === undefined) return undefined;
+  const { applied, generation, logTimeMs, dump } = decodeMeta(replica.metaForSeal(), replica.members);
+  const [gte, lt] = KEYS.span(shard, generation);
+  const { xxHash32 } = Bun.hash;
+  const hashes = {
+    keys: 0,
+    values: 0,
+    deadlines: 0,
+    revisions: 0,
+    state: xxHash32(JSON.stringify(dump, withBigInts)),
+  };
+  using entry = engine.iterate({ gte, lt, now: logTimeMs });
+  while (entry.next()) {
+    hashes.keys = xxHash32(entry.key.subarray(DATA_PREFIX_BYTES), hashes.keys);
+    hashes.values = xxHash32(entry.value, hashes.values + Number(entry.isCollection));
+    hashes.deadlines = xxHash32(String(entry.expiresAt), hashes.deadlines);
+    hashes.revisions = xxHash32(String(entry.revision), hashes.revisions);
+  }
+  return { appliedIndex: applied, digest: JSON.stringify(hashes) };
+}
+
+function withBigInts(_name: string, value: unknown): unknown {
+  return typeof value === "bigint" ? String(value) : value;
+}

@@ -1,0 +1,114 @@
+/** Bugs of the leader's executor and overlay, and of the effects that it logs. */
+import { type Mutant, mutant } from "./mutant.ts";
+
+const QUEUE = "src/shard/write/write-queue.ts";
+const EXECUTOR = "src/shard/write/executor.ts";
+const OVERLAY = "src/shard/write/overlay.ts";
+const TRANSACTION = "src/shard/write/write-transaction.ts";
+const DATA = "src/shard/state/shard-data.ts";
+const SENDER = "src/shard/snapshot/snapshot-sender.ts";
+
+const UPGRADE_MUTANTS: readonly Mutant[] = [
+  mutant(
+    "effects-are-logged-below-level-3",
+    EXECUTOR,
+    'machine.data.revision > 0 || features.isActive("effects")',
+    'machine.data.revision > 0 || features.isActive("calls")',
+  ),
+  mutant(
+    "legacy-commands-run-before-the-log-is-applied",
+    EXECUTOR,
+    ' || (format !== "legacyWrites" && !isOverlayComplete)',
+    "",
+  ),
+  mutant(
+    "legacy-commands-miss-native-writes",
+    EXECUTOR,
+    'if (format === "legacyMixed") executeWrite(transaction, request);',
+    "",
+  ),
+];
+
+export const WRITE_PATH_MUTANTS: readonly Mutant[] = [
+  mutant("overlay-survives-a-step-down", QUEUE, "this.#deps.executor?.reset();", ""),
+  mutant(
+    "new-leader-executes-before-its-first-entry-is-applied",
+    QUEUE,
+    "this.#barrier = this.#core.lastIndex;",
+    "",
+  ),
+  mutant(
+    "reply-is-sent-before-its-commit",
+    QUEUE,
+    "executor.endEntry(index);",
+    `executor.endEntry(index);
+    for (const write of writes.filter(({ response }) => response?.kind === "value")) {
+      const { sink, requestId, response } = write;
+      write.sink = { reply() {} };
+      this.#deps.clock.endOfTurn(() => sink.reply(requestId, response));
+    }`,
+  ),
+  mutant("retry-is-not-found-among-pending-entries", EXECUTOR, "this.#completions.lookup(stamp) ?? ", ""),
+  mutant(
+    "overlay-is-dropped-with-the-first-applied-entry",
+    OVERLAY,
+    "if (count === revisions.length) {",
+    "if (count > 0) {",
+  ),
+  mutant(
+    "overlay-ignores-a-pending-delete",
+    OVERLAY,
+    "else entries.set(name, { value: undefined, revision });",
+    "else entries.delete(name);",
+  ),
+  mutant("overlay-ignores-a-pending-flush", OVERLAY, "clearedAt: revision }", "clearedAt: undefined }"),
+  mutant(
+    "watch-ignores-pending-writes",
+    TRANSACTION,
+    "if (this.#overlay.changes(this.keyspace, key)) return false;",
+    "",
+  ),
+  mutant(
+    "watch-ignores-applied-splices",
+    DATA,
+    "this.watched.changed(engineKey);\n    const name",
+    "const name",
+  ),
+  mutant(
+    "watched-keys-never-change",
+    TRANSACTION,
+    "return this.#data.watched.isUnchanged(",
+    "return true || this.#data.watched.isUnchanged(",
+  ),
+  mutant(
+    "splice-edits-an-expired-value",
+    TRANSACTION,
+    "if (entry === undefined) this.put(",
+    "if (this.#overlay.get(keyspace, key) === undefined) this.put(",
+  ),
+  mutant(
+    "splice-overwrites-a-later-put-of-its-entry",
+    DATA,
+    "if (this.#edited.size > 0) this.#edited.delete(nameOfBytes(engineKey));",
+    "",
+  ),
+  mutant(
+    "snapshot-without-revisions",
+    "src/shard/snapshot/snapshot-format.ts",
+    "if (revision !== 0) {",
+    "if (false) {",
+  ),
+  mutant(
+    "snapshot-without-long-replies",
+    SENDER,
+    "this.#entries.add(",
+    "if (iterator.key[DATA_PREFIX_BYTES] !== 0xf3) this.#entries.add(",
+  ),
+  mutant(
+    "revision-counter-is-not-restored",
+    "src/shard/state/key-value-machine.ts",
+    "this.data.revision = revision;",
+    "",
+  ),
+  ...UPGRADE_MUTANTS.map((each): Mutant => ({ ...each, scenario: "upgrade" })),
+];
