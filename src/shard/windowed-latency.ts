@@ -1,37 +1,60 @@
-import { createHistogram, type RecordableHistogram } from "node:perf_hooks";
 import type { LatencyStatus } from "../../protocol/messages.ts";
 import { DurationHistogram } from "../lib/duration-histogram.ts";
 
-/** Latencies of the last minute or less: two histograms in microseconds that take turns. */
+/** Each power of two has 2^7 buckets, so a percentile is less than 1% too high. */
+const PRECISION_BITS = 7;
+const MICROSECONDS_MAX = 2 ** 30;
+
+interface Window {
+  readonly counts: Uint32Array;
+  max: number;
+}
+
+/** Latencies of the last minute or less, in two alternating histograms. Recording in those of `node:perf_hooks` costs a native call. */
 export class WindowedLatency {
   /** All latencies since the start. */
   readonly total = new DurationHistogram();
-  #current: RecordableHistogram = createHistogram();
-  #previous: RecordableHistogram = createHistogram();
-  #both: RecordableHistogram | undefined;
+  #current = emptyWindow();
+  #previous = emptyWindow();
 
   record(latencyMs: number): void {
-    const microseconds = Math.max(1, Math.round(latencyMs * 1000));
-    this.#current.record(microseconds);
+    const microseconds = Math.min(Math.max(1, Math.round(latencyMs * 1000)), MICROSECONDS_MAX) | 0;
+    const window = this.#current;
+    window.counts[bucketOf(microseconds)]!++;
+    if (microseconds > window.max) window.max = microseconds;
     this.total.record(microseconds);
   }
 
   /** Begins a new window. Figures cover it and the one before it. */
   rotate(): void {
-    const oldest = this.#previous;
-    oldest.reset();
     this.#previous = this.#current;
-    this.#current = oldest;
+    this.#current = emptyWindow();
   }
 
   status(): LatencyStatus | null {
-    if (this.#current.count === 0 && this.#previous.count === 0) return null;
-    // A histogram is large, and `status` is called often while an operator watches a node.
-    this.#both ??= createHistogram();
-    const both = this.#both;
-    both.reset();
-    both.add(this.#previous);
-    both.add(this.#current);
-    return { p50: both.percentile(50) / 1000, p99: both.percentile(99) / 1000, max: both.max / 1000 };
+    const max = Math.max(this.#current.max, this.#previous.max);
+    if (max === 0) return null;
+    let count = 0;
+    const cumulative = this.#current.counts.subarray(0, bucketOf(max) + 1).map((inCurrent, bucket) => {
+      count += inCurrent + this.#previous.counts[bucket]!;
+      return count;
+    });
+    const percentileMs = (percent: number): number =>
+      Math.min(max, highestIn(cumulative.findIndex((sum) => sum * 100 >= percent * count))) / 1000;
+    return { p50: percentileMs(50), p99: percentileMs(99), max: max / 1000 };
   }
+}
+
+function emptyWindow(): Window {
+  return { counts: new Uint32Array(bucketOf(MICROSECONDS_MAX) + 1), max: 0 };
+}
+
+function bucketOf(microseconds: number): number {
+  const shift = Math.max(0, 31 - Math.clz32(microseconds) - PRECISION_BITS);
+  return (shift << PRECISION_BITS) + (microseconds >> shift);
+}
+
+function highestIn(bucket: number): number {
+  const shift = Math.max(0, (bucket >> PRECISION_BITS) - 1);
+  return ((bucket - (shift << PRECISION_BITS) + 1) << shift) - 1;
 }
