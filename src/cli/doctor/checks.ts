@@ -51,19 +51,24 @@ function unreported({ id, version }: NodeStatus, subject: string): Finding {
   );
 }
 
-function* checkNodes({ nodes }: ClusterStatus): Iterable<Finding> {
+function* checkNodes({ available, nodes }: ClusterStatus): Iterable<Finding> {
   const responding = new Set(
     nodes.filter(({ status, standing }) => status !== null && standing !== "removed").map(({ id }) => id),
   );
   for (const { address, id, lastSeenMs, standing, state, status } of nodes) {
     if (standing === "removed") continue;
     if (status === null) {
+      // A replacement needs a majority.
+      const replace =
+        available < 1
+          ? ""
+          : ` If its disk is lost, join a new node and run: flotilla replace ${id} <new node>`;
       const seen = lastSeenMs === null ? "" : `, last seen ${ago(lastSeenMs)}`;
       yield finding(
         "warning",
         id,
         `${state === "left" ? "was stopped" : "does not respond"} (${address}${seen}), and was not checked`,
-        `Start ${id}, or check its log and network. If its disk is lost, join a new node and run: flotilla replace ${id} <new node>`,
+        `Start ${id}, or check its log and network.${replace}`,
       );
       continue;
     }
