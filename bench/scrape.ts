@@ -4,8 +4,11 @@
  * The CPU time is that of all threads, minus that of periods without scrapes before and after. A second client pings the node
  * throughout some further scrapes: its longest wait is an upper bound for their turns of the event loop. Needs Linux and a quiet machine.
  */
+
 import { Command } from "commander";
-import { withMonitoredCluster } from "../test/support/monitored-cluster.ts";
+import { TestCluster } from "../test/support/cluster.ts";
+import { eventually } from "../test/support/eventually.ts";
+import { Monitor } from "../test/support/monitored-cluster.ts";
 
 const given = new Command("bench/scrape.ts")
   .option("--shards <n>", "number of shards", "1024")
@@ -17,6 +20,8 @@ const seconds = Number(given.seconds);
 /** By then the groups are quiescent, and the garbage of the start is collected. */
 const SETTLE_MS = 15_000;
 
+const SETTLE_ROUNDS_MAX = 16;
+const START_MS_MAX = 120_000;
 const PINGED_SCRAPES = 20;
 
 const spread = (values: readonly number[]) => ({
@@ -25,14 +30,26 @@ const spread = (values: readonly number[]) => ({
 });
 const rounded = (value: number): number => Number(value.toFixed(2));
 
-await withMonitoredCluster({ shards }, async (cluster, [monitor]) => {
+const cluster = await TestCluster.prepare({ shards, http: true });
+try {
+  await Promise.all(cluster.nodes.map((each) => each.start()));
   const node = cluster.node("n1");
+  const monitor = new Monitor(node.httpPort);
+  await eventually("the node is ready", START_MS_MAX, async () =>
+    (await monitor.probe("/readyz")).startsWith("200"),
+  );
   const corePercent = async (length: number, eachSecond?: () => Promise<void>): Promise<number> => {
     const [cpuSeconds, startedMs] = [node.cpuSeconds(), performance.now()];
     for (let second = 0; second < length; second++) await Promise.all([eachSecond?.(), Bun.sleep(1000)]);
     return (100_000 * (node.cpuSeconds() - cpuSeconds)) / (performance.now() - startedMs);
   };
-  await Bun.sleep(SETTLE_MS);
+  // A new cluster balances its leaders for a while, which would cost more than the scrapes.
+  for (let round = 0, last = -1; round < SETTLE_ROUNDS_MAX; round++) {
+    const elections = (await monitor.samples()).raft_elections_total!;
+    if (elections === last) break;
+    last = elections;
+    await Bun.sleep(SETTLE_MS);
+  }
   const roundTripsMs: number[] = [];
   const before = await corePercent(seconds / 2);
   const scraped = await corePercent(seconds, async () => {
@@ -63,4 +80,6 @@ await withMonitoredCluster({ shards }, async (cluster, [monitor]) => {
       longestPingMs: spread(pingsMs),
     }),
   );
-});
+} finally {
+  await cluster.close();
+}
