@@ -26,7 +26,13 @@ export function lastKeyIn(args: Arguments, { lastKey }: KeyPositions): number {
 
 /** An option's name in upper case. Only the first 64 bytes count: no option is that long. */
 export function optionName(bytes: Uint8Array): string {
-  return fromUtf8(bytes.length > 64 ? bytes.subarray(0, 64) : bytes).toUpperCase();
+  // Faster than a decoder for short words. As in Redis, only ASCII letters have a case.
+  let name = "";
+  for (let i = 0; i < bytes.length && i < 64; i++) {
+    const byte = bytes[i]!;
+    name += String.fromCharCode(byte >= 0x61 && byte <= 0x7a ? byte - 0x20 : byte);
+  }
+  return name;
 }
 
 /** An argument as Redis shows it in an error: the first `length` bytes up to a zero, which ends a string in C. */

@@ -148,7 +148,7 @@ function ttlCommand(name: string, form: "left" | "at", shape: Shape, summary: st
 function expire(args: Arguments, scope: Scope, name: string, unit: Unit): Translation {
   const condition = parseCondition(args);
   if (typeof condition === "string") throw new CommandError(condition);
-  const time = parseTime(unit, args[2]!, "any", name, scope.node.clock.wallMs());
+  const time = parseTime(unit, args[2]!, "any", name, scope.node.clock);
   if ("error" in time) throw new CommandError(time.error);
   return changeExpiry(args, time, condition, SHAPE.flag);
 }
@@ -192,7 +192,7 @@ function parseCondition(args: Arguments): DeadlineCondition | string {
 }
 
 function setWithExpiry(args: Arguments, scope: Scope, name: string, unit: Unit): Translation {
-  const time = parseTime(unit, args[2]!, "positive", name, scope.node.clock.wallMs());
+  const time = parseTime(unit, args[2]!, "positive", name, scope.node.clock);
   if ("error" in time) throw new CommandError(time.error);
   return {
     request: {
@@ -223,8 +223,7 @@ function getAndExpire(args: Arguments, scope: Scope): Translation {
   if (unit === undefined) {
     return { request: { kind: "get", key: args[1]!, consistency: "linearizable" }, shape: SHAPE.value };
   }
-  const change =
-    unit === "PERSIST" ? CLEAR : parseTime(unit, time!, "positive", "getex", scope.node.clock.wallMs());
+  const change = unit === "PERSIST" ? CLEAR : parseTime(unit, time!, "positive", "getex", scope.node.clock);
   if ("error" in change) return failIfPresent(args, change.error);
   const condition = unit === "PERSIST" ? ANY_EXPIRY : ANY_DEADLINE;
   return changeExpiry(args, change, condition, SHAPE.oldValue);

@@ -1,4 +1,5 @@
 import type { PutCondition } from "../../../protocol/messages.ts";
+import type { Clock } from "../../env/env.ts";
 import { type Arguments, optionName } from "../arguments.ts";
 import { SYNTAX_ERROR } from "../errors.ts";
 import { CLEAR, type ExpiryChange, isUnit, KEEP, parseTime, type Unit } from "./expiry-options.ts";
@@ -9,8 +10,11 @@ export interface SetOptions extends ExpiryChange {
   readonly returnsOld: boolean;
 }
 
-/** Reads the options of `SET key value`. Like Redis, it checks the syntax before the time. `nowMs`: since the Unix epoch. */
-export function parseSetOptions(args: Arguments, nowMs: number): SetOptions | { readonly error: string } {
+/** Reads the options of `SET key value`. Like Redis, it checks the syntax before the time. */
+export function parseSetOptions(
+  args: Arguments,
+  clock: Pick<Clock, "wallMs">,
+): SetOptions | { readonly error: string } {
   let condition: PutCondition = "always";
   let returnsOld = false;
   let expiry: Unit | "KEEPTTL" | undefined;
@@ -39,6 +43,8 @@ export function parseSetOptions(args: Arguments, nowMs: number): SetOptions | { 
       ? CLEAR
       : expiry === "KEEPTTL"
         ? KEEP
-        : parseTime(expiry, time!, "positive", "set", nowMs);
-  return "error" in change ? change : { condition, returnsOld, ...change };
+        : parseTime(expiry, time!, "positive", "set", clock);
+  return "error" in change
+    ? change
+    : { condition, returnsOld, expiry: change.expiry, expiryMs: change.expiryMs };
 }

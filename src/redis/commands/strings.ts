@@ -200,7 +200,7 @@ function set(args: Arguments, scope: Scope): Translation {
   if (args.length === 3) {
     return put(args, "always", SHAPE.okOrNull);
   }
-  const options = parseSetOptions(args, scope.node.clock.wallMs());
+  const options = parseSetOptions(args, scope.node.clock);
   if ("error" in options) throw new CommandError(options.error);
   const { condition, expiry, expiryMs, returnsOld } = options;
   if (expiry === "clear" && !returnsOld) {

@@ -21,6 +21,8 @@ export class LuaInstance {
   view: DataView;
   /** The Lua thread that is running, which is the main thread or a coroutine. */
   runningThread = 0;
+  /** Caches the function table, which is slow to read. Its entries never change. */
+  readonly #functions: ((...args: number[]) => number)[] = [];
 
   /** `refuseWrite` raises the error for a write to a read-only table. */
   constructor(timer: ScriptTimer, refuseWrite: () => void) {
@@ -65,7 +67,8 @@ export class LuaInstance {
   }
 
   functionAt(pointer: number): (...args: number[]) => number {
-    return this.module.__indirect_function_table.get(pointer);
+    this.#functions[pointer] ??= this.module.__indirect_function_table.get(pointer);
+    return this.#functions[pointer]!;
   }
 
   /** Emscripten's `setjmp`. Lua uses it for each protected call, and each time that it resumes a coroutine. */

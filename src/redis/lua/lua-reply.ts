@@ -99,7 +99,8 @@ export class LuaReply implements Reply {
 
   #line(type: string, text: string): void {
     this.#beginTyped(type);
-    this.#stack.pushText(text);
+    if (text === "OK") this.#stack.pushName(text);
+    else this.#stack.pushText(text);
     this.#stack.setPushed();
     this.#pushed();
   }

@@ -20,6 +20,9 @@ const TYPE_NAMES = [
   "thread",
 ] as const;
 
+/** Up to this length a loop copies faster than `slice` or `set`. */
+const LOOPED_BYTES_MAX = 48;
+
 export class LuaStack {
   readonly module: LuaModule;
   readonly instance: LuaInstance;
@@ -87,8 +90,11 @@ export class LuaStack {
       this.#bufferBytes = bytes.length + 1024;
       this.#buffer = module.malloc(this.#bufferBytes);
     }
-    this.instance.heap.set(bytes, this.#buffer);
-    return this.#buffer;
+    const { heap } = this.instance;
+    const at = this.#buffer;
+    if (bytes.length > LOOPED_BYTES_MAX) heap.set(bytes, at);
+    else for (let i = 0; i < bytes.length; i++) heap[at + i] = bytes[i]!;
+    return at;
   }
 
   /**
@@ -229,8 +235,8 @@ export class LuaStack {
   pushList(items: readonly Uint8Array[]): void {
     const { module, state } = this;
     module.lua_createtable(state, items.length, 0);
-    for (const [i, item] of items.entries()) {
-      this.pushBytes(item);
+    for (let i = 0; i < items.length; i++) {
+      this.pushBytes(items[i]!);
       module.lua_rawseti(state, -2, i + 1);
     }
   }
@@ -284,7 +290,11 @@ export class LuaStack {
     const at = module.lua_tolstring(this.state, index, this.#length);
     const length = this.instance.view.getUint32(this.#length, true);
     this.timer.charge(length);
-    return this.instance.heap.slice(at, at + length);
+    const { heap } = this.instance;
+    if (length > LOOPED_BYTES_MAX) return heap.slice(at, at + length);
+    const copy = new Uint8Array(length);
+    for (let i = 0; i < length; i++) copy[i] = heap[at + i]!;
+    return copy;
   }
 
   /** A string with one character for each byte. */

@@ -15,9 +15,11 @@ export function writeResult(stack: LuaStack, writer: RespWriter, scriptVersion: 
     case LUA_TYPE.string:
       writer.bulk(stack.bytes(-1));
       break;
-    case LUA_TYPE.number:
-      writer.integer(BigInt(toLong(stack.number(-1))));
+    case LUA_TYPE.number: {
+      const value = toLong(stack.number(-1));
+      writer.integer(Number.isSafeInteger(value) ? value : BigInt(value));
       break;
+    }
     case LUA_TYPE.boolean:
       if (scriptVersion === 3) writer.boolean(stack.boolean(-1));
       else if (stack.boolean(-1)) writer.integer(1);

@@ -25,6 +25,7 @@ export class ScriptTimer {
   readonly #runMsMax: number;
   #deadlineMs = Number.POSITIVE_INFINITY;
   #bytes = 0;
+  #keptAliveMs = 0;
   #keepAlive: (() => void) | undefined;
 
   constructor(nowMs: () => number, runMsMax: number) {
@@ -32,10 +33,11 @@ export class ScriptTimer {
     this.#runMsMax = runMsMax;
   }
 
-  /** Each check of the time also calls `keepAlive`. */
+  /** Checks of the time call `keepAlive`, at most once a millisecond. */
   start(keepAlive: (() => void) | undefined): void {
     this.#keepAlive = keepAlive;
-    this.#deadlineMs = this.#nowMs() + this.#runMsMax;
+    this.#keptAliveMs = this.#nowMs();
+    this.#deadlineMs = this.#keptAliveMs + this.#runMsMax;
   }
 
   stop(): void {
@@ -51,8 +53,12 @@ export class ScriptTimer {
 
   check(): void {
     this.#bytes = 0;
-    this.#keepAlive?.();
-    if (this.#nowMs() > this.#deadlineMs) {
+    const nowMs = this.#nowMs();
+    if (nowMs >= this.#keptAliveMs + 1) {
+      this.#keptAliveMs = nowMs;
+      this.#keepAlive?.();
+    }
+    if (nowMs > this.#deadlineMs) {
       throw new ScriptStopped(`the script ran for more than ${this.#runMsMax} ms; nothing was changed`);
     }
   }

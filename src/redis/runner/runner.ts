@@ -60,7 +60,7 @@ export class RedisRunner implements CommandRunner {
       scripts,
     });
     const { clock } = this.#node;
-    const endMs = clock.nowMs() + PIPELINE_MS_MAX;
+    const endMs = steps.length > 1 ? clock.nowMs() + PIPELINE_MS_MAX : 0;
     const replies: Uint8Array[] = [];
     let replyBytes = 0;
     for (const step of steps) {
@@ -79,6 +79,7 @@ export class RedisRunner implements CommandRunner {
         this.#writer.error(errorText(response));
       }
       replies.push(this.#reply.copy(replies.at(-1)));
+      if (replies.length === steps.length) break;
       replyBytes += this.#reply.length;
       if (replyBytes >= PIPELINE_REPLY_BYTES || transaction.isFull || clock.nowMs() >= endMs) break;
     }
