@@ -88,7 +88,7 @@ test.each<[string, string[], Parameters<typeof plantBug>]>([
   ["in one of several requests", ["MGET", "a", "b"], [Forwarder, "execute"]],
   ["in the middle of a log entry", ["SET", "a", "1"], [ByteWriter, "bytes"]],
   ["while a response is written", ["INCR", "n"], [RespWriter, "integer", true]],
-  ["in a callback", ["MGET", "a", "b"], [ScatterGather, "reply"]],
+  ["in a callback", ["MGET", "a"], [ScatterGather, "reply"]],
   ["in the promise of INFO", ["INFO"], [KeyCounts, "latest"]],
   ["in the promise of AUTH", ["AUTH", "user", "password"], [AccessControl, "authenticate"]],
   ["in the promise of a user change", ["ACL", "SETUSER", "user", ">password"], [PasswordChecks, "hash"]],

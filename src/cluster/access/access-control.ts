@@ -1,6 +1,6 @@
 /**
  * Decides what clients may do. Each request with a caller is checked here on the node that received it and on the node that carries it
- * out, so a forwarded one is checked with the rules that hold there. Redis commands are checked as commands first (`denial.ts`).
+ * out, so a forwarded one is checked with the rules that hold there. Redis commands are checked as commands first (`admission.ts`).
  */
 import { callerOf } from "../../../protocol/caller.ts";
 import { errorResponse } from "../../../protocol/errors.ts";

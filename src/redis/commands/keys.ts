@@ -17,7 +17,7 @@ export const KEY_COMMANDS: readonly CommandRow[] = [
     group: "generic",
     categories: ["keyspace"],
     tips: COUNT_TIPS,
-    summary: "Deletes keys, one by one, and returns how many existed.",
+    summary: "Deletes keys, and returns how many existed.",
     syntax: "key ...",
     translate: deleteKeys,
   },

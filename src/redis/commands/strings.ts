@@ -84,7 +84,7 @@ export const STRING_COMMANDS: readonly CommandRow[] = [
     group: "string",
     categories: ["string"],
     tips: ["request_policy:multi_shard"],
-    summary: "Returns the values of keys. Each is read on its own.",
+    summary: "Returns the values of keys.",
     syntax: "key ...",
     translate: getMany,
   },

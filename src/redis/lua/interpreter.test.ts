@@ -33,7 +33,9 @@ describe("the time limit stops", () => {
     "local t = {} t[1] = t t[2] = t return t",
     "local t = {} t.map = {[t] = t} return t",
   ])("%s", (script) => {
-    expect(() => run(script)).toThrow("ran for more than 30 ms");
+    let heartbeats = 0;
+    expect(() => run(script, () => heartbeats++)).toThrow("ran for more than 30 ms");
+    expect(heartbeats).toBeGreaterThanOrEqual(30);
     expect(run("return 1")).toBe(":1");
   });
 });

@@ -39,6 +39,8 @@ const NOT_ALLOWED = "ERR This Redis command is not allowed from script";
 const READ_ONLY = "ERR Write commands are not allowed from read-only scripts.";
 /** An upper bound of what a result needs for a message besides its channel and content. */
 const MESSAGE_HEADER_BYTES = 20;
+/** Beyond this, the client's node reads the keys of a single MGET one by one, and writes the reply as the client reads it. */
+const ATOMIC_READ_BYTES_MAX = 4 * 1024 * 1024;
 
 /** Checks and executes the commands of one request, including those that its scripts call. */
 export class Execution implements Environment, ScriptCaller {
@@ -222,11 +224,14 @@ export class Execution implements Environment, ScriptCaller {
   }
 
   #runSeries(series: RequestSeries, reply: Reply, nesting: Nesting | undefined): void {
+    const { replyBytesMax } = this.node;
+    const isAlone = nesting === undefined && !this.isPipeline;
     let bytes = 0;
     for (let index = 0, request = series.next(); request !== undefined; request = series.next()) {
       bytes += series.collect(index++, this.#request(request, nesting));
-      if (bytes > this.node.replyBytesMax)
-        throw new CommandError("ERR the replies of the transaction are too large");
+      if (isAlone && bytes > Math.min(ATOMIC_READ_BYTES_MAX, replyBytesMax))
+        throw new TransactionAborted("TOO_LARGE", "the reply is too large for one request");
+      if (bytes > replyBytesMax) throw new CommandError("ERR the replies of the transaction are too large");
       this.keepAlive();
     }
     if (typeof series.reply === "function") series.reply(reply);

@@ -117,6 +117,14 @@ export const anyRequest: fc.Arbitrary<ClientRequest> = fc.oneof(
     value: optional(bytes),
     ttlMs: fc.maxSafeNat(),
   }),
+  fc.record({
+    kind: fc.constant("call" as const),
+    stamp,
+    keyspace,
+    ...commands,
+    isTransaction: fc.constant(false),
+    isPipeline: fc.constant(true as const),
+  }),
   fc.record({ kind: fc.constant("query" as const), keyspace, ...commands, consistency }),
   fc.record({
     kind: fc.constantFrom("get" as const, "getWithRevision" as const, "exists" as const, "explain" as const),

@@ -14,15 +14,15 @@ import { SCRIPT_LIMITS, type ScriptLimits } from "../../../src/redis/lua/script-
 export function scriptHost(
   limits: Partial<ScriptLimits> = {},
   call: ScriptCaller["call"] = (args, reply) => void reply.bulk(args[1]!),
-): (text: string) => string {
+): (text: string, keepAlive?: () => void) => string {
   let nowMs = 0;
   const host = new LuaHost(() => nowMs++, seededRandom(1), {
     ...SCRIPT_LIMITS,
     runMsMax: Number.POSITIVE_INFINITY,
     ...limits,
   });
-  const caller: ScriptCaller = { call, mayRun: () => true, keepAlive: () => {} };
-  return (text) => {
+  return (text, keepAlive = () => {}) => {
+    const caller: ScriptCaller = { call, mayRun: () => true, keepAlive };
     const output = new ByteWriter();
     const run = { script: scriptOf(utf8(text)), keys: [], argv: [], isRead: false, caller };
     host.run(run, new RespWriter(output));

@@ -170,12 +170,8 @@ describe("--redirect moved", () => {
       "+OK\r\n",
       "-MOVED 15495 127.0.0.1:7002\r\n",
     ]);
-    const reads = asked.filter(({ kind }) => kind === "get");
-    expect(reads.map((read) => "consistency" in read && read.consistency)).toEqual([
-      "stale",
-      "stale",
-      "stale",
-    ]);
+    const reads = asked.filter(({ kind }) => kind === "get" || kind === "query");
+    expect(reads.map((read) => "consistency" in read && read.consistency)).toEqual(["stale", "stale"]);
   });
 
   test("a command for a shard without a leader is forwarded, not refused", async () => {

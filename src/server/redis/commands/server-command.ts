@@ -7,6 +7,7 @@ import {
   subcommandError,
 } from "../../../redis/command.ts";
 import type { CommandContext } from "../context.ts";
+import { readAtomically } from "./atomic-read.ts";
 import { callLeader, sendTranslation } from "./dispatch.ts";
 
 /** Replies under `position`, now or later, exactly once. The command has passed the checks of `admission.ts`. */
@@ -32,10 +33,11 @@ export function defineServerCommand(row: CommandRow, container?: string): Comman
   const subcommands = new Map(
     row.subcommands?.map((sub) => [sub.name.toUpperCase(), defineServerCommand(sub, name)] as const),
   );
-  const send: RunCommand =
-    translate === undefined
-      ? (context, args, position) => callLeader(context, command, args, position)
-      : (context, args, position) => sendTranslation(context, translate, args, position);
+  const send: RunCommand = (context, args, position) => {
+    if (translate === undefined) callLeader(context, command, args, position);
+    else if (command.isRead && command.hasSeveralKeys) readAtomically(context, command, args, position);
+    else sendTranslation(context, translate, args, position);
+  };
   const command: Command = {
     ...defineCommand(row, name),
     row,

@@ -39,7 +39,7 @@ test("replies have the order of the commands, whatever the order of the response
     } else if (kind === 2) {
       sent += `EXISTS k${i} nothing k${i}\r\n`;
       expected += ":2\r\n";
-      asked += 3;
+      asked += 1;
     } else {
       sent += `GET k${i}\r\n`;
       expected += `$${`v${i}`.length}\r\nv${i}\r\n`;
@@ -292,11 +292,11 @@ test("a command whose reply would be too large is answered with an error", async
 });
 
 test("the limit of gathered bytes applies to all commands of a connection together", async () => {
-  const server = await start({ replyBytesPause: 50_000, gatherBytesMax: 100_000 });
+  const server = await start({ replyBytesPause: 50_000, gatherBytesMax: 100_000 }, { shards: 2 });
   await server.handler.put("a", new Uint8Array(60_000));
   const held = hold(server);
   const client = await RawClient.connect(server.port);
-  client.write("MGET a none\r\n".repeat(3));
+  client.write("MGET a {b}none\r\n".repeat(3));
   await waitFor(() => held.length === 6);
   for (const executed of held) {
     if (executed.request.kind === "get" && executed.request.key.length === 1)

@@ -1,0 +1,107 @@
+import { afterAll, beforeAll, expect, test } from "bun:test";
+import {
+  decodeResult,
+  encodePipeline,
+  encodeStep,
+  type Pipeline,
+  type Step,
+} from "../../../protocol/call-codec.ts";
+import { ByteWriter } from "../../../protocol/cbor.ts";
+import { NO_SESSION } from "../../../protocol/messages.ts";
+import { type MemoryNode, startMemoryNodes } from "../../../test/support/server/memory-node.ts";
+import { fromUtf8, utf8 } from "../../lib/bytes.ts";
+import { scriptOf } from "../lua/script.ts";
+
+let server: MemoryNode;
+beforeAll(async () => {
+  server = (await startMemoryNodes(1))[0]!;
+});
+afterAll(() => server.node.stop());
+
+const CALL = { kind: "call", stamp: NO_SESSION, key: utf8(""), protocolVersion: 2 } as const;
+const command = (text: string): Uint8Array[] => text.split(" ").map(utf8);
+const script = (text: string): Uint8Array[] => ["EVAL", text, "0"].map(utf8);
+
+interface Result {
+  readonly replies: string[];
+  readonly messages: string[];
+}
+
+async function send(steps: readonly Step[], scripts: Pipeline["scripts"] = []): Promise<Result> {
+  const encoded = encodePipeline(new ByteWriter(), { database: "0", scripts, steps });
+  const { value } = await server.handler.send({ ...CALL, ...encoded }, "value");
+  const { replies, messages } = decodeResult(value!, true);
+  return {
+    replies: replies.map((reply) => fromUtf8(reply).trimEnd()),
+    messages: messages.map(({ content }) => fromUtf8(content)),
+  };
+}
+
+/** On a busy machine a pipeline may end after any step. */
+async function sendAll(steps: readonly Step[]): Promise<Result> {
+  const all: Result = { replies: [], messages: [] };
+  while (all.replies.length < steps.length) {
+    const { replies, messages } = await send(steps.slice(all.replies.length));
+    all.replies.push(...replies);
+    all.messages.push(...messages);
+  }
+  return all;
+}
+
+test("an aborted step loses its writes and messages, and the other steps keep theirs", async () => {
+  const block = (...texts: string[]): Step => ({ watched: [], commands: texts.map(command) });
+  const result = await sendAll([
+    block("INCR n", "PUBLISH c kept"),
+    block("INCR n", "PUBLISH c lost", "NOTYET"),
+    script("redis.call('incr', 'n') redis.call('publish', 'c', 'lost') return ('x'):rep(1e9)"),
+    command("INCR n"),
+  ]);
+  expect(result).toEqual({
+    replies: [
+      "*2\r\n:1\r\n:0",
+      expect.stringContaining("earlier version"),
+      expect.stringContaining("nothing was changed"),
+      ":2",
+    ],
+    messages: ["kept"],
+  });
+});
+
+test("a pipeline ends before a read with a long reply, unless that is its first step", async () => {
+  await server.handler.put("long", utf8("x".repeat(20_000)));
+  expect((await send(["INCR a", "GET long", "INCR a"].map(command))).replies).toEqual([":1"]);
+  expect((await sendAll(["GET long", "INCR a"].map(command))).replies).toEqual([
+    `$20000\r\n${"x".repeat(20_000)}`,
+    ":2",
+  ]);
+});
+
+test.each([
+  [
+    "slow",
+    script(
+      "local function us() local t = redis.call('time') return t[1] * 1e6 + t[2] end local s = us() while us() < s + 8000 do end",
+    ),
+  ],
+  ["large", command(`SET large ${"x".repeat(600_000)}`)],
+])("a pipeline ends after a %s step", async (_name, step) => {
+  expect((await send([step, command("INCR later")])).replies).toHaveLength(1);
+  expect(await server.handler.keys()).not.toContain("later");
+});
+
+test("the leader asks once for the text of a script, before it executes anything", async () => {
+  const { sha, text } = scriptOf(utf8("return redis.call('incr', 's')"));
+  const call = command(`EVALSHA ${sha.toUpperCase()} 0`);
+  expect((await send([command("INCR s"), call], [{ sha, text: undefined }])).replies).toEqual([]);
+  expect((await send([call], [{ sha, text }])).replies).toEqual([":1"]);
+  expect((await send([call], [{ sha, text: undefined }])).replies).toEqual([":2"]);
+  expect((await send([call])).replies[0]).toStartWith("-NOSCRIPT");
+});
+
+test.each([
+  [command("SCRIPT LOAD return"), "+OK\r\n"],
+  [command("PUBLISH c m"), "\x83\x47publish\x41c\x41m:0\r\n"],
+])("the single-step form has the results that version 0.2.0 expects", async (step, expected) => {
+  const { value } = await server.handler.send({ ...CALL, ...encodeStep(new ByteWriter(), step) }, "value");
+  expect(Buffer.from(value!).toString("latin1")).toBe(expected);
+});

@@ -1,0 +1,55 @@
+import { decodeResult, encodeStep } from "../../../../protocol/call-codec.ts";
+import { ByteWriter } from "../../../../protocol/cbor.ts";
+import type { ClientResponse } from "../../../../protocol/messages.ts";
+import type { Arguments } from "../../../redis/arguments.ts";
+import { type Command, keysIn } from "../../../redis/command.ts";
+import { errorText } from "../../../redis/errors.ts";
+import { sizeOfStep } from "../connection/step-size.ts";
+import type { CommandContext } from "../context.ts";
+import { sendTranslation, validateShard } from "./dispatch.ts";
+
+/** A larger command reads its keys one by one, so that other clients are served meanwhile. */
+const KEYS_MAX = 1000;
+const COMMAND_BYTES_MAX = 1024 * 1024;
+/** Room for the longest CBOR header, which the writer reserves before each item. */
+const HEADER_BYTES_MAX = 9;
+
+/** Sends a read such as MGET as one query if its keys are in one Raft shard, so that it never sees part of a transaction. */
+export function readAtomically(
+  context: CommandContext,
+  command: Command,
+  args: Arguments,
+  position: number,
+): void {
+  const { server, database, protocolVersion } = context;
+  const readEach = (): void => sendTranslation(context, command.translate!, args, position);
+  const keys = keysIn(command, args);
+  const bytes = sizeOfStep(args);
+  const fits = keys.length > 1 && keys.length <= KEYS_MAX && bytes <= COMMAND_BYTES_MAX;
+  if (
+    !fits ||
+    database?.mode === "quorum" ||
+    !server.features.isActive("calls") ||
+    validateShard(context, keys) !== undefined
+  ) {
+    readEach();
+    return;
+  }
+  const reply = (_requestId: number, response: ClientResponse): void => {
+    if (response.kind === "value" && response.value !== undefined) {
+      const hasRoom = context.reserve(response.value.length);
+      context.reserve(-response.value.length);
+      const writer = context.begin(position);
+      if (hasRoom) writer.raw(decodeResult(response.value).replies[0]!);
+      else writer.error(context.tooManyBytes);
+      context.end(position);
+    } else if (response.kind === "error" && response.error === "TOO_LARGE") server.clock.endOfTurn(readEach);
+    else context.error(position, errorText(response));
+  };
+  const step = encodeStep(new ByteWriter(bytes + HEADER_BYTES_MAX), args);
+  context.execute(
+    { kind: "query", key: keys[0]!, ...step, protocolVersion, consistency: "linearizable" },
+    { reply },
+    0,
+  );
+}
