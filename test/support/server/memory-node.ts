@@ -31,6 +31,9 @@ export interface MemoryNodeOptions
   readonly transport?: Transport;
 }
 
+/** The file system copies a whole file at each sync. */
+const SMALL_SEGMENTS = { segmentBytes: 64 * 1024, cacheBytes: 1024 * 1024 };
+
 /** Starts a cluster of the nodes n1, n2 and so on, with one shard by default. The caller stops them. */
 export async function startMemoryNodes(
   count: number,
@@ -64,7 +67,7 @@ async function startNode(config: NodeConfig, options: MemoryNodeOptions): Promis
   const onFatal = (error: Error): never => {
     throw error;
   };
-  const node = createNode(env, config, { ...options, onFatal });
+  const node = createNode(env, config, { ...options, log: SMALL_SEGMENTS, onFatal });
   const handler = new Interceptor({
     execute: node.execute.bind(node),
     answerAtOnce: node.answerAtOnce!.bind(node),
