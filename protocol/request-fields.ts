@@ -10,6 +10,7 @@ import {
   SHARDS_MAX,
   VALUE_BYTES_MAX,
 } from "./limits.ts";
+import { encodedCommandsOf } from "./local-pipeline.ts";
 import {
   ANY_DEADLINE,
   type Call,
@@ -127,8 +128,9 @@ export function decodeValueOrNil(reader: CborReader): Uint8Array | undefined {
 /** The fields that calls and queries have in common. */
 export function encodeCommands(writer: ByteWriter, request: Call | Query): void {
   encodeKey(writer, request.key);
-  checkLength("list of commands", request.commands.length, CALL_BYTES_MAX);
-  writer.bytes(request.commands);
+  const commands = encodedCommandsOf(request);
+  checkLength("list of commands", commands.length, CALL_BYTES_MAX);
+  writer.bytes(commands);
   if (request.isPipeline) writer.nil();
   else writer.bool(request.isTransaction);
   writer.uint(request.protocolVersion);

@@ -1,5 +1,6 @@
 /** How much memory requests take while they wait. */
 
+import type { LocalCall } from "./local-pipeline.ts";
 import type { ClientRequest } from "./messages.ts";
 import { REQUEST_KINDS } from "./request-kinds.ts";
 
@@ -21,6 +22,8 @@ export function bytesOfRequest(request: ClientRequest): number {
     for (const { key, value } of request.entries) bytes += key.length + value.length;
     return bytes;
   }
+  if (request.kind === "call" || request.kind === "query")
+    bytes += (request as LocalCall).pipeline?.bytes ?? 0;
   const fields = request as unknown as ByteFields;
   for (const name in REQUEST_KINDS[request.kind].byteFields) bytes += fields[name]?.length ?? 0;
   return bytes;
@@ -31,6 +34,8 @@ export function bytesOfRequest(request: ClientRequest): number {
  * requests that wait longer than the others that arrived with them.
  */
 export function unpinned<Request extends ClientRequest>(request: Request): Request {
+  // The connection holds the arguments of a local pipeline anyway.
+  if ((request as LocalCall).pipeline !== undefined) return request;
   const bytes = bytesOfRequest(request);
   let pinned = 0;
   withBytes(request, (view) => {

@@ -1,13 +1,8 @@
 /** Executes the steps of a `call` or `query` on a shard's transaction. Each step is atomic: one that aborts leaves the others intact. */
-import {
-  decodePipeline,
-  encodeResult,
-  isMultiBlock,
-  type Pipeline,
-  type Step,
-} from "../../../protocol/call-codec.ts";
+import { encodeResult, isMultiBlock, type Pipeline, type Step } from "../../../protocol/call-codec.ts";
 import { ByteWriter } from "../../../protocol/cbor.ts";
 import { errorResponse } from "../../../protocol/errors.ts";
+import { pipelineOf } from "../../../protocol/local-pipeline.ts";
 import type { Call, ErrorResponse, Query } from "../../../protocol/messages.ts";
 import { RespWriter } from "../../../protocol/resp.ts";
 import type { CommandRunner } from "../../data/command-runner.ts";
@@ -43,7 +38,7 @@ export class RedisRunner implements CommandRunner {
   }
 
   run(request: Call | Query, transaction: Transaction, keepAlive: () => void): Uint8Array | ErrorResponse {
-    const pipeline = decodePipeline(request);
+    const pipeline = pipelineOf(request);
     const scripts = this.#findScripts(pipeline);
     this.#result.reset();
     if (scripts === undefined) {

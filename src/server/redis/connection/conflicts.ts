@@ -102,9 +102,12 @@ export class ConflictTracker {
       return;
     }
     const { command, args } = pending;
+    this.#readsOf[pending.bucket]! += reads;
+    this.#writesOf[pending.bucket]! += writes;
+    if (!command.hasSeveralKeys) return;
     const last = lastKeyIn(args, command);
-    for (let i = command.firstKey; i <= last; i += command.keyStep) {
-      const bucket = i === command.firstKey ? pending.bucket : bucketOf(args[i]!);
+    for (let i = command.firstKey + command.keyStep; i <= last; i += command.keyStep) {
+      const bucket = bucketOf(args[i]!);
       this.#readsOf[bucket]! += reads;
       this.#writesOf[bucket]! += writes;
     }
@@ -131,7 +134,7 @@ function useOf(pending: PendingCommand): number {
   if (!pending.writes) return READS;
   // Later writes of the same keys must not overtake requests that are still to be sent.
   const sendsLater =
-    args.length > SENT_AT_ONCE && namesKeys(pending) && (args.length - 1) / command.keyStep > SENT_AT_ONCE;
+    command.hasSeveralKeys && namesKeys(pending) && (args.length - 1) / command.keyStep > SENT_AT_ONCE;
   return access === "updateKeys" || sendsLater ? READS | WRITES : WRITES;
 }
 

@@ -12,9 +12,17 @@ const BATCH_GROWTH = 8;
  * a leader that ends a batch early can reorder the commands, and those that arrive meanwhile form the next batch.
  */
 export class GroupQueue {
-  #waiting: PendingCommand[] = [];
+  #waiting: PendingCommand[];
   #inFlight = 0;
   #stepsMax = BATCH_STEPS_MAX;
+
+  constructor(first: PendingCommand) {
+    this.#waiting = [first];
+  }
+
+  get isEmpty(): boolean {
+    return this.#inFlight + this.#waiting.length === 0;
+  }
 
   get isReady(): boolean {
     return this.#inFlight === 0 && this.#waiting.length > 0;

@@ -1,41 +1,64 @@
 /** Builds the requests of a connection. */
-import { encodePipeline, encodeStep, isMultiBlock } from "../../../../protocol/call-codec.ts";
+import { encodeStep, isMultiBlock, type Step } from "../../../../protocol/call-codec.ts";
 import { withCaller } from "../../../../protocol/caller.ts";
 import { CALL_BYTES_MAX } from "../../../../protocol/limits.ts";
-import { type Call, type ClientRequest, NO_SESSION, type Query } from "../../../../protocol/messages.ts";
+import type { LocalCall, LocalPipeline } from "../../../../protocol/local-pipeline.ts";
+import { type ClientRequest, NO_SESSION } from "../../../../protocol/messages.ts";
 import { REQUEST_KINDS } from "../../../../protocol/request-kinds.ts";
 import { keysIn } from "../../../redis/command.ts";
 import type { Client } from "./client.ts";
 import type { PendingCommand } from "./pending-command.ts";
+import { sizeOfStep } from "./step-size.ts";
+
+const UNENCODED = { commands: new Uint8Array(0), isTransaction: false, isPipeline: true } as const;
+/** An upper bound of what the encoding adds for a pipeline or a script. */
+const HEADER_BYTES = 256;
 
 /** The call or query that executes the commands of one group. `withTexts`: the leader does not know all of their scripts. */
-export function callOf(client: Client, batch: readonly PendingCommand[], withTexts: boolean): Call | Query {
+export function callOf(client: Client, batch: readonly PendingCommand[], withTexts: boolean): LocalCall {
   const { server, protocolVersion } = client;
-  const { command, args, step, homeKey, isReadOnly, scripts: ownScripts } = batch[0]!;
-  const scripts: { sha: string; text: Uint8Array | undefined }[] = [];
-  for (const pending of batch) {
-    for (const { sha, text } of pending.scripts) {
-      if (!scripts.some((listed) => listed.sha === sha))
-        scripts.push({ sha, text: withTexts ? text : undefined });
-    }
-  }
-  const pipeline = {
-    database: client.database?.name ?? "0",
-    scripts,
-    steps: batch.map((pending) => pending.step),
-  };
-  let encoded = server.sendsPipelines ? encodePipeline(server.scratch, pipeline) : undefined;
+  const { command, args, step, homeKey, isReadOnly, scripts } = batch[0]!;
+  let pipeline = server.sendsPipelines ? buildPipeline(client, batch, withTexts) : undefined;
   // The largest MULTI block fits only without the header of a pipeline.
-  if (encoded === undefined || encoded.commands.length > CALL_BYTES_MAX) {
-    encoded = encodeStep(server.scratch, step, ownScripts);
-  }
-  const { commands, isTransaction, isPipeline } = encoded;
+  if (pipeline !== undefined && batch.length === 1 && pipeline.bytes > CALL_BYTES_MAX) pipeline = undefined;
+  const { commands, isTransaction, isPipeline } =
+    pipeline === undefined ? encodeStep(server.scratch, step, scripts) : UNENCODED;
   const key = homeKey ?? keysIn(command, args)[0]!;
-  if (!isReadOnly)
-    return { kind: "call", stamp: NO_SESSION, key, commands, isTransaction, isPipeline, protocolVersion };
+  if (!isReadOnly) {
+    return {
+      kind: "call",
+      stamp: NO_SESSION,
+      key,
+      commands,
+      isTransaction,
+      isPipeline,
+      protocolVersion,
+      pipeline,
+    };
+  }
   // Only the leader knows whether a watched key has changed, also after READONLY.
   const consistency = isMultiBlock(step) && step.watched.length > 0 ? "lease" : "linearizable";
-  return { kind: "query", consistency, key, commands, isTransaction, isPipeline, protocolVersion };
+  return { kind: "query", consistency, key, commands, isTransaction, isPipeline, protocolVersion, pipeline };
+}
+
+function buildPipeline(
+  { database }: Client,
+  batch: readonly PendingCommand[],
+  withTexts: boolean,
+): LocalPipeline {
+  const scripts: { sha: string; text: Uint8Array | undefined }[] = [];
+  const steps: Step[] = [];
+  let bytes = HEADER_BYTES;
+  for (const pending of batch) {
+    steps.push(pending.step);
+    bytes += pending.bytes || sizeOfStep(pending.step);
+    for (const { sha, text } of pending.scripts) {
+      if (scripts.some((listed) => listed.sha === sha)) continue;
+      scripts.push({ sha, text: withTexts ? text : undefined });
+      bytes += HEADER_BYTES + (withTexts ? text.length : 0);
+    }
+  }
+  return { database: database?.name ?? "0", scripts, steps, bytes };
 }
 
 /** `request` with the connection's keyspace, user and read consistency. */

@@ -1,8 +1,8 @@
 /** Which requests a pipeline becomes, and which commands wait for which. With two shards, `a` is in one and `b`, `c` and `f` are in the other. */
 import { describe, expect, spyOn, test } from "bun:test";
-import { decodePipeline } from "../../../../protocol/call-codec.ts";
 import { errorResponse } from "../../../../protocol/errors.ts";
 import { THIS_PROGRAM } from "../../../../protocol/features.ts";
+import { pipelineOf } from "../../../../protocol/local-pipeline.ts";
 import type { ClientRequest } from "../../../../protocol/messages.ts";
 import { testSeed } from "../../../../test/support/seed.ts";
 import type { MemoryNode } from "../../../../test/support/server/memory-node.ts";
@@ -27,7 +27,7 @@ const bulk = (text: string): string => `$${text.length}\r\n${text}`;
 
 function nameOf(request: ClientRequest): string {
   return request.kind === "call" && request.isPipeline
-    ? `call(${decodePipeline(request).steps.length})`
+    ? `call(${pipelineOf(request).steps.length})`
     : request.kind;
 }
 

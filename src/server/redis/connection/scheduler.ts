@@ -23,7 +23,8 @@ export class Scheduler {
   readonly #replies: ReplyQueue;
   readonly #direct: ConflictTracker;
   readonly #queued: ConflictTracker;
-  readonly #queues = new Map<number, GroupQueue>();
+  /** By group. A queue exists while it has commands. */
+  readonly #queues: (GroupQueue | undefined)[] = [];
   readonly #ready: GroupQueue[] = [];
   #waitingBytes = 0;
   /** The command that all later ones wait for. */
@@ -78,14 +79,13 @@ export class Scheduler {
   }
 
   enqueue(pending: PendingCommand): void {
-    let queue = this.#queues.get(pending.group!);
-    if (queue === undefined) {
-      queue = new GroupQueue();
-      this.#queues.set(pending.group!, queue);
-    }
-    const wasReady = queue.isReady;
-    queue.add(pending);
-    if (!wasReady && queue.isReady) this.#ready.push(queue);
+    const queues = this.#queues;
+    const group = pending.group!;
+    while (queues.length <= group) queues.push(undefined);
+    if (queues[group] === undefined) {
+      queues[group] = new GroupQueue(pending);
+      this.#ready.push(queues[group]);
+    } else queues[group].add(pending);
     this.#queued.add(pending);
     pending.bytes = sizeOfStep(pending.step);
     this.#waitingBytes += pending.bytes;
@@ -101,7 +101,7 @@ export class Scheduler {
   /** See `GroupQueue.putBack`. */
   putBack(rest: readonly PendingCommand[]): void {
     for (const { bytes } of rest) this.#waitingBytes += bytes;
-    this.#queues.get(rest[0]!.group!)!.putBack(rest);
+    this.#queues[rest[0]!.group!]!.putBack(rest);
   }
 
   replied(pending: PendingCommand): void {
@@ -109,9 +109,10 @@ export class Scheduler {
     else if (pending.route === "direct") this.#direct.remove(pending);
     else if (pending.route === "queued") {
       this.#queued.remove(pending);
-      const queue = this.#queues.get(pending.group!)!;
+      const queue = this.#queues[pending.group!]!;
       queue.replied();
       if (queue.isReady) this.#ready.push(queue);
+      else if (queue.isEmpty) this.#queues[pending.group!] = undefined;
     }
   }
 

@@ -1,8 +1,11 @@
 import { isMultiBlock, type Step } from "../../../../protocol/call-codec.ts";
 
-/** The encoded size of a command, or of the commands of a MULTI block. */
+/** The encoded size of a command, or of the commands and watched keys of a MULTI block. */
 export function sizeOfStep(step: Step): number {
-  if (isMultiBlock(step)) return step.commands.reduce((sum, args) => sum + sizeOfStep(args), 0);
+  if (isMultiBlock(step)) {
+    const watched = sizeOfStep(step.watched.flatMap(({ key, token }) => [key, token]));
+    return step.commands.reduce((sum, args) => sum + sizeOfStep(args), watched);
+  }
   let bytes = headerBytes(step.length);
   for (const { length } of step) bytes += headerBytes(length) + length;
   return bytes;
