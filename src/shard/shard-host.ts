@@ -85,6 +85,8 @@ const GATHERED_BYTES_MAX = 64 * 1024 * 1024;
 const READ_BYTES_PER_TURN = 512 * 1024;
 /** A tick counts as late after this many tick intervals. */
 const LATE_TICKS = 1.5;
+/** A blocked node wakes its quiescent replicas after this fraction of `silentLeaderMs`, well within an election timeout. */
+const WAKE_AT_SILENCE = 0.25;
 /** How often a node with a full disk tries to hand over the shards that it still leads. */
 const HANDOVER_RETRY_MS = 200;
 
@@ -119,6 +121,7 @@ export class ShardHost implements Omit<PeerListener, "reported"> {
   #lastMaintenanceMs = 0;
   /** When `#keepAlive` must send messages, unless a tick comes first. */
   #keepAliveAtMs = 0;
+  #tickedAtMs = 0;
   /** The time spent on Redis commands since the last tick. */
   #busyMs = 0;
   /** When this node last began to hand over its leaderships because its disk was full. */
@@ -405,7 +408,8 @@ export class ShardHost implements Omit<PeerListener, "reported"> {
     const nowMs = env.clock.nowMs();
     if (nowMs < this.#keepAliveAtMs || !mayTakePart()) return;
     this.#keepAliveAtMs = nowMs + timings.tickMs;
-    for (const shard of this.#shards) shard.keepAlive();
+    const wakes = nowMs - this.#tickedAtMs >= timings.silentLeaderMs * WAKE_AT_SILENCE;
+    for (const shard of this.#shards) shard.keepAlive(wakes);
     network.keepAlive();
   }
 
@@ -441,6 +445,7 @@ export class ShardHost implements Omit<PeerListener, "reported"> {
   #tick(): void {
     const nowMs = this.#deps.env.clock.nowMs();
     this.#keepAliveAtMs = nowMs + LATE_TICKS * this.#deps.timings.tickMs;
+    this.#tickedAtMs = nowMs;
     const expireBeforeMs = nowMs - this.#deps.timings.requestTimeoutMs;
     const mayTakePart = this.#deps.mayTakePart();
     for (const shard of this.#active) {

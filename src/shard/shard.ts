@@ -307,8 +307,15 @@ export class Shard {
     if (this.#core.hasOutput || this.#unapplied.length > 0) this.#deps.wake(this);
   }
 
-  /** Tells the other members that this one is alive, while a long transaction blocks the event loop. */
-  keepAlive(): void {
+  /**
+   * Tells the other members that this one is alive, while a long transaction blocks the event loop. `wakes`: a quiescent replica does so too,
+   * because its leader may have woken up meanwhile, and would step down without a reply.
+   */
+  keepAlive(wakes: boolean): void {
+    if (wakes && this.isQuiescent) {
+      this.#core.wake();
+      this.#deps.wake(this);
+    }
     for (const message of this.#core.keepAlive()) this.#send(message);
   }
 

@@ -5,6 +5,7 @@ import type { Configuration, GroupMessage } from "../../../protocol/peer-message
 import type { ReplySink } from "../../../protocol/request-handler.ts";
 import { SystemMachine } from "../../../src/cluster/system/system-machine.ts";
 import { SYSTEM_READER } from "../../../src/cluster/system/system-requests.ts";
+import type { CommandRunner } from "../../../src/data/command-runner.ts";
 import { utf8 } from "../../../src/lib/bytes.ts";
 import { seededRandom } from "../../../src/lib/prng.ts";
 import { initialConfiguration, type Members } from "../../../src/raft/configuration.ts";
@@ -54,6 +55,8 @@ export class Hosts {
   readonly members: ReadonlyMap<NodeId, Member>;
   /** Messages for which this returns false are lost. */
   passes: (message: GroupMessage) => boolean = () => true;
+  /** Executes the Redis commands of all shards. */
+  run: CommandRunner["run"] = ({ commands }) => commands;
   readonly logBytesMax: number;
   readonly prepare: (member: Member) => void;
   /** The members that all groups should have. */
@@ -217,7 +220,10 @@ export class Member {
                 executor: undefined,
                 budget: host.budget,
               }
-            : dataPathOf(new KeyValueMachine(shardOfGroup(group), buffer, keys), { budget: host.budget })),
+            : dataPathOf(new KeyValueMachine(shardOfGroup(group), buffer, keys), {
+                budget: host.budget,
+                runner: hosts,
+              })),
           send: (of, message) => hosts.send(of, message),
           wake: (shard) => host.wake(shard),
         },
