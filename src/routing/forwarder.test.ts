@@ -504,6 +504,19 @@ test("a retry outlasts an overloaded leader, and returns the error that the sess
   expect(answers).toMatchObject([[1, { error: "TOO_LARGE" }]]);
 });
 
+test("a write that a busy leader rejects late still waits for the next leader", () => {
+  const { sent, answers, put, elect, wait } = setUpWithSession();
+  put(1, "k");
+  wait(1200);
+  elect("");
+  answer(sent[0]!, errorResponse("NOT_LEADER", "lost its term"));
+  wait(400);
+  elect("n3");
+  wait(20);
+  answer(sent[1]!, DONE);
+  expect(answers).toEqual([[1, DONE]]);
+});
+
 test("the time in which this node was busy does not count as the leader's silence", () => {
   const { answers, silent, put, elect, wait } = setUp();
   elect("n2");

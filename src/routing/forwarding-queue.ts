@@ -210,6 +210,7 @@ export class ForwardingQueue {
     if (response.kind === "error" && this.#shouldRetry(pending, response.error)) {
       this.#mode.refused(this.#shard, this.#target!, response.leader?.node);
       this.#leaveRelay();
+      this.#allowForElection(pending);
       const isExpired = pending !== this.#opening && clock.nowMs() >= pending.startedMs + limits.waitMs;
       if (isExpired) this.#finish(pending, response);
       else this.#requeue(pending);
@@ -250,6 +251,15 @@ export class ForwardingQueue {
       default:
         return false;
     }
+  }
+
+  /** A first attempt at a busy leader may have used up the waiting time. Leaves half of it, but at most doubles the total. */
+  #allowForElection(pending: PendingRequest): void {
+    if (pending.hasFailedBefore) return;
+    pending.hasFailedBefore = true;
+    const { waitMs } = this.#deps.limits;
+    const excessMs = this.#deps.clock.nowMs() - pending.startedMs - waitMs / 2;
+    pending.startedMs += Math.min(Math.max(excessMs, 0), waitMs);
   }
 
   #finish(pending: PendingRequest, response: ClientResponse): void {
@@ -319,6 +329,7 @@ export class ForwardingQueue {
     for (const pending of this.#inFlight.abandon()) {
       pending.mayHaveHappened = isWrite(pending.request);
       this.#mode.answered(pending.limit, UNKNOWN_OUTCOME);
+      this.#allowForElection(pending);
       if (pending.isRepeatable) this.#requeue(pending);
       else this.#finish(pending, UNKNOWN_OUTCOME);
     }

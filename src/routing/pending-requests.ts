@@ -10,7 +10,8 @@ export class PendingRequest {
   readonly requestId: number;
   /** The memory that the request takes until it is answered. */
   readonly bytes: number;
-  readonly startedMs: number;
+  /** The start of the time for which the request may wait. */
+  startedMs: number;
   /** The arrival order within its queue. */
   order = 0;
   /** This node's session and the sequence number in it; 0: none. */
@@ -20,6 +21,7 @@ export class PendingRequest {
   limit: number | undefined = undefined;
   /** The request is a write, and an earlier attempt has an unknown outcome. */
   mayHaveHappened = false;
+  hasFailedBefore = false;
 
   constructor(request: ShardRequest, sink: ReplySink, requestId: number, bytes: number, startedMs: number) {
     this.request = request;

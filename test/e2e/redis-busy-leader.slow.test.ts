@@ -4,8 +4,13 @@ import { RespClient } from "../support/server/resp-client.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
 
 const cluster = sharedCluster({ shards: 1 });
-/** Takes a few dozen milliseconds. */
-const SLOW = ["EVAL", "for i = 1, 2e6 do end return redis.call('incr', KEYS[1])", "1", "n"];
+/** Takes 25 ms on any machine. */
+const SCRIPT = `
+local function now() local time = redis.call('time') return time[1] * 1000 + time[2] / 1000 end
+local deadline = now() + 25
+while now() < deadline do for i = 1, 1e4 do end end
+return redis.call('incr', KEYS[1])`;
+const SLOW = ["EVAL", SCRIPT, "1", "n"];
 const counts = (length: number): string[] => Array.from({ length }, (_, i) => `:${i + 1}`);
 
 describe.each(["the leader", "a follower"])("through %s", (role) => {
