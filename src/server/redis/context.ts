@@ -2,7 +2,7 @@
 
 import type { Step } from "../../../protocol/call-codec.ts";
 import type { Features } from "../../../protocol/features.ts";
-import type { ClientRequest, Keyspace } from "../../../protocol/messages.ts";
+import type { ClientRequest, ClientResponse, Keyspace } from "../../../protocol/messages.ts";
 import type { ReplySink, RequestHandler } from "../../../protocol/request-handler.ts";
 import type { RespWriter } from "../../../protocol/resp.ts";
 import type { Clock, Random } from "../../env/env.ts";
@@ -26,6 +26,9 @@ import type { Monitors } from "./diagnostics/monitors.ts";
 import type { Settings } from "./diagnostics/settings.ts";
 import type { KeyNotifications } from "./pubsub/key-notifications.ts";
 import type { Subscriber, Subscriptions } from "./pubsub/subscriptions.ts";
+
+/** How a response becomes a reply: in a fixed shape, or through a function that replies itself. */
+export type ReplyFormat = Shape | ((response: ClientResponse) => void);
 
 /** One connection. Each command has a position in the order of replies, at which it replies exactly once, now or later. */
 export interface CommandContext extends Subscriber {
@@ -52,10 +55,10 @@ export interface CommandContext extends Subscriber {
 
   /**
    * Sends `request` to the store, in the connection's keyspace unless it names one, and with the consistency that READONLY asks for. The response,
-   * written in `shape`, is the reply of `position`.
+   * written in `format`, is the reply of `position`.
    */
-  request(request: ClientRequest, position: number, shape: Shape): void;
-  /** Sends `request` in the same way, but `sink` gets the response. */
+  request(request: ClientRequest, position: number, format: ReplyFormat): void;
+  /** Sends `request` in the same way, but `sink` gets the response. Pipelined reads that are sent this way may overtake each other. */
   execute(request: ClientRequest, sink: ReplySink, requestId: number): void;
 
   /** Has the leader of the command's keys execute it, and answers `position` with the reply. */

@@ -35,7 +35,7 @@ export function readAtomically(
     readEach();
     return;
   }
-  const reply = (_requestId: number, response: ClientResponse): void => {
+  const reply = (response: ClientResponse): void => {
     if (response.kind === "value" && response.value !== undefined) {
       const hasRoom = context.reserve(response.value.length);
       context.reserve(-response.value.length);
@@ -47,9 +47,9 @@ export function readAtomically(
     else context.error(position, errorText(response));
   };
   const step = encodeStep(new ByteWriter(bytes + HEADER_BYTES_MAX), args);
-  context.execute(
+  context.request(
     { kind: "query", key: keys[0]!, ...step, protocolVersion, consistency: "linearizable" },
-    { reply },
-    0,
+    position,
+    reply,
   );
 }

@@ -5,9 +5,10 @@ import type { ReplySink } from "../../../../protocol/request-handler.ts";
 import { withoutSiblings } from "../../../../protocol/siblings.ts";
 import { errorText } from "../../../redis/errors.ts";
 import type { Script } from "../../../redis/lua/script.ts";
-import { SHAPE, type Shape, writeResponse } from "../../../redis/reply-shapes.ts";
+import { SHAPE, writeResponse } from "../../../redis/reply-shapes.ts";
 import { failureResponse } from "../../request-failure.ts";
 import { publishToAll } from "../cluster/other-nodes.ts";
+import type { ReplyFormat } from "../context.ts";
 import type { Client } from "./client.ts";
 import type { PendingCommand } from "./pending-command.ts";
 import { ReadOrder } from "./read-order.ts";
@@ -78,11 +79,11 @@ export class Dispatcher implements ReplySink {
   }
 
   /** See `CommandContext.request`. */
-  request(request: ClientRequest, position: number, shape: Shape): void {
+  request(request: ClientRequest, position: number, format: ReplyFormat): void {
     const pending = this.#replies.pendingAt(position);
     if (pending === undefined) return;
-    pending.shape = shape;
-    this.#request(pending, request, shape === SHAPE.value);
+    pending.format = format;
+    this.#request(pending, request, format === SHAPE.value);
   }
 
   /** See `CommandContext.callStep`. */
@@ -161,11 +162,15 @@ export class Dispatcher implements ReplySink {
     this.send(complete, pending.position);
   }
 
-  #writeResponse({ position, shape }: PendingCommand, response: ClientResponse): void {
-    if (response.kind === "value" && (shape === SHAPE.value || shape === SHAPE.length)) {
+  #writeResponse({ position, format }: PendingCommand, response: ClientResponse): void {
+    if (typeof format === "function") {
+      format(response);
+      return;
+    }
+    if (response.kind === "value" && (format === SHAPE.value || format === SHAPE.length)) {
       this.#client.server.times.lookedUp(response.value !== undefined);
     }
-    writeResponse(this.#replies.begin(position), shape!, response);
+    writeResponse(this.#replies.begin(position), format!, response);
     this.#replies.end(position);
   }
 

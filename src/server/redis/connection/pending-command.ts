@@ -3,8 +3,8 @@ import type { ReadRequest } from "../../../../protocol/messages.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
 import type { Access } from "../../../redis/command.ts";
 import type { Script } from "../../../redis/lua/script.ts";
-import type { Shape } from "../../../redis/reply-shapes.ts";
 import type { Command } from "../commands/server-command.ts";
+import type { ReplyFormat } from "../context.ts";
 import type { OrderedRead } from "./read-order.ts";
 
 /** In place of a group: the command's keys may lie in several. */
@@ -40,7 +40,7 @@ export class PendingCommand {
   scripts = NO_SCRIPTS;
 
   /** How the response to a native request becomes the reply. */
-  shape: Shape | undefined = undefined;
+  format: ReplyFormat | undefined = undefined;
   /** The call or query in flight, if this command is its first step. */
   call: { readonly batch: readonly PendingCommand[]; readonly isPipeline: boolean } | undefined = undefined;
   /** A request that is repeated later if its value does not fit into the output. */

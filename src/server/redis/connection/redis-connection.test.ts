@@ -68,19 +68,25 @@ test("a reply waits for those of earlier commands", async () => {
   expect(await client.expect("$-1\r\n+PONG\r\n")).toBe("$-1\r\n+PONG\r\n");
 });
 
-test("a read that overtakes an earlier one is repeated, so values do not go back in time", async () => {
-  const server = await start();
-  const held = hold(server);
-  const client = await RawClient.connect(server.port);
-  client.write("GET a\r\n".repeat(3));
-  await waitFor(() => held.length === 3);
-  server.handler.held = undefined;
-  for (const later of held.slice(1)) server.handler.release(later);
-  await server.handler.put("a", utf8("1"));
-  server.handler.release(held[0]!);
-  const expected = "$1\r\n1\r\n".repeat(3);
-  expect(await client.expect(expected)).toBe(expected);
-});
+test.each([
+  ["GET a", "$1\r\n1\r\n"],
+  ["EXISTS a b", ":1\r\n"],
+])(
+  "%s is repeated if it overtakes an earlier read, so values do not go back in time",
+  async (command, reply) => {
+    const server = await start();
+    const held = hold(server);
+    const client = await RawClient.connect(server.port);
+    client.write(`${command}\r\n`.repeat(3));
+    await waitFor(() => held.length === 3);
+    server.handler.held = undefined;
+    for (const later of held.slice(1)) server.handler.release(later);
+    await server.handler.put("a", utf8("1"));
+    server.handler.release(held[0]!);
+    const expected = reply.repeat(3);
+    expect(await client.expect(expected)).toBe(expected);
+  },
+);
 
 test("HELLO changes the protocol after the replies of earlier commands", async () => {
   const server = await start();

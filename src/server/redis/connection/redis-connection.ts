@@ -9,7 +9,6 @@ import type { Command } from "../../../redis/command.ts";
 import { errorText } from "../../../redis/errors.ts";
 import type { Script } from "../../../redis/lua/script.ts";
 import type { ListItems } from "../../../redis/reply.ts";
-import type { Shape } from "../../../redis/reply-shapes.ts";
 import { DEFAULT_USER_NAME } from "../../../security/user.ts";
 import { BufferedConnection, type ConnectionProtocol } from "../../buffered-connection.ts";
 import { ClientIdentity } from "../../client-identity.ts";
@@ -17,6 +16,7 @@ import type { FlushQueue } from "../../flush-queue.ts";
 import { failureResponse } from "../../request-failure.ts";
 import { findCommand, isHttp, unknownCommand } from "../commands/command-table.ts";
 import { resolveScript } from "../commands/scripts.ts";
+import type { ReplyFormat } from "../context.ts";
 import { Admission } from "./admission.ts";
 import type { Client, ClientServer } from "./client.ts";
 import { Dispatcher } from "./dispatcher.ts";
@@ -206,8 +206,8 @@ export class RedisConnection implements ConnectionProtocol, Client {
     this.#replies.writer.protocolVersion = version;
   }
 
-  request(request: ClientRequest, position: number, shape: Shape): void {
-    this.#dispatcher.request(request, position, shape);
+  request(request: ClientRequest, position: number, format: ReplyFormat): void {
+    this.#dispatcher.request(request, position, format);
   }
 
   execute(request: ClientRequest, sink: ReplySink, requestId: number): void {
