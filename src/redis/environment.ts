@@ -17,8 +17,8 @@ export interface Environment extends Scope {
   readonly output: RespWriter;
   /** Publishes a message after the commit. Returns how many clients of this node will receive it. */
   publish(message: PublishedMessage): number;
-  /** A script that the client's node has cached. */
-  findScript(sha: string): Script | undefined;
+  /** A script that the client's node has cached, by its hash in either case. */
+  findScript(hash: Uint8Array): Script | undefined;
   /** The error for a script that does not compile. */
   validateScript(script: Script): string | undefined;
   /** Runs a script on the transaction, and writes its result to `output`. */

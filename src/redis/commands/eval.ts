@@ -1,5 +1,4 @@
 /** EVAL and its variants. */
-import { fromUtf8 } from "../../lib/bytes.ts";
 import type { Arguments } from "../arguments.ts";
 import { parseCount } from "../arguments.ts";
 import type { CommandRow } from "../command.ts";
@@ -33,7 +32,7 @@ function evalCommand(name: string, source: "script" | "sha1", summary: string): 
     execute: (_transaction, args, _reply, environment) => {
       const count = parseKeyCount(args, isHash);
       if (typeof count === "string") throw new CommandError(count);
-      const script = isHash ? environment.findScript(fromUtf8(args[1]!).toLowerCase()) : scriptOf(args[1]!);
+      const script = isHash ? environment.findScript(args[1]!) : scriptOf(args[1]!);
       if (script === undefined) throw new CommandError(NO_SCRIPT);
       environment.runScript(script, args.slice(3, 3 + count), args.slice(3 + count), isRead);
     },

@@ -38,7 +38,7 @@ export class ScriptCache {
 
   /** `sha`: in any case. */
   find(sha: string): Script | undefined {
-    return this.#scripts.get(sha.toLowerCase());
+    return this.#scripts.get(sha) ?? this.#scripts.get(sha.toLowerCase());
   }
 
   clear(): void {

@@ -137,8 +137,8 @@ export class Execution implements Environment, ScriptCaller {
     return this.node.receiversOf(message);
   }
 
-  findScript(sha: string): Script | undefined {
-    return this.#scripts.find((script) => script.sha === sha);
+  findScript(hash: Uint8Array): Script | undefined {
+    return this.#scripts.find(({ sha }) => isSameHash(sha, hash));
   }
 
   validateScript(script: Script): string | undefined {
@@ -273,4 +273,13 @@ export class Execution implements Environment, ScriptCaller {
 /** As in Redis, PUBLISH counts as a write. */
 function changesState({ isWrite, access }: Command): boolean {
   return isWrite || access === "afterWrites";
+}
+
+/** Compares without decoding. `sha` is in lower case. */
+function isSameHash(sha: string, hash: Uint8Array): boolean {
+  for (let i = 0; i < hash.length; i++) {
+    const byte = hash[i]!;
+    if ((byte >= 0x41 ? byte | 0x20 : byte) !== sha.charCodeAt(i)) return false;
+  }
+  return hash.length === sha.length;
 }
