@@ -3,6 +3,7 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { cpSync, mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
+import { createUserCertificate } from "../../src/env/certificate-authority.ts";
 import type { CommandProcess } from "../support/command-process.ts";
 import {
   type Container,
@@ -151,7 +152,8 @@ describe.skipIf(!canRunContainers())("deployments", () => {
     const put =
       'curl -fsS --cacert "$FLOTILLA_TLS_CA" -u admin:secret -X PUT -d 1 https://127.0.0.1:8001/v1/keys/http';
     const http = outside.start(["sh", "-ec", `while :; do ${put}; printf .; done`]);
-    const counters = [inside, outside].map((client) => client.start(helper("counters.ts")));
+    createUserCertificate(tls, "admin");
+    const counters = [inside, outside].map((client) => client.start(helper("counters.ts", tls)));
     await advance([http, ...counters]);
 
     for (const ordinal of [2, 1, 0]) {

@@ -6,8 +6,9 @@ import { equal } from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { connect } from "../../../src/client/client.ts";
 
-const { FLOTILLA_USER: user, FLOTILLA_PASSWORD: password, FLOTILLA_TLS_CA: ca } = process.env;
-const client = await connect({ user: user!, password: password!, tls: { ca: readFileSync(ca!, "utf8") } });
+// A certificate from the directory in the argument avoids password hashing, which takes seconds on a busy machine.
+const pem = (name: string): string => readFileSync(`${process.argv[2]}/${name}`, "utf8");
+const client = await connect({ tls: { ca: pem("ca.crt"), cert: pem("admin.crt"), key: pem("admin.key") } });
 const keys = Array.from({ length: 16 }, (_, index) => `counter:${process.pid}:${index}`);
 let isRunning = true;
 void Bun.stdin.text().then(() => {
@@ -21,7 +22,7 @@ for (let round = 1n; isRunning; round++) {
     }),
   );
   process.stdout.write(".");
-  await Bun.sleep(20);
+  await Bun.sleep(50);
 }
 client.close();
 console.log("all requests succeeded");
