@@ -1,4 +1,5 @@
 import type { ReadRequest } from "../../../../protocol/messages.ts";
+import { isBefore } from "./reply-queue.ts";
 
 /** A read in flight, linked to its neighbors among the connection's reads of the same group. */
 export interface OrderedRead {
@@ -10,6 +11,12 @@ export interface OrderedRead {
   /** The response came before that of `previous`, and was dropped. */
   mustRepeat: boolean;
 }
+
+/**
+ * Repeated reads may overtake each other again, so repeating all of them at once could take quadratic time. With this limit, the number
+ * in flight doubles with each round trip while they stay in order.
+ */
+const REPEATS_PER_REPLY = 2;
 
 /**
  * Keeps the pipelined reads of one connection from going back in time. A group usually executes them in order, so they are sent without
@@ -30,11 +37,18 @@ export class ReadOrder {
     return this.#dropped > 0;
   }
 
+  /** A queued read may be sent after later ones. It must not wait for them, because their replies wait for its own. */
   add(request: ReadRequest, position: number, group: number): OrderedRead {
-    const previous = this.#newest[group];
-    const read = { request, position, group, previous, next: undefined, mustRepeat: false };
+    let previous = this.#newest[group];
+    let next: OrderedRead | undefined;
+    while (previous !== undefined && isBefore(position, previous.position)) {
+      next = previous;
+      previous = previous.previous;
+    }
+    const read = { request, position, group, previous, next, mustRepeat: false };
     if (previous !== undefined) previous.next = read;
-    this.#newest[group] = read;
+    if (next === undefined) this.#newest[group] = read;
+    else next.previous = read;
     return read;
   }
 
@@ -51,7 +65,10 @@ export class ReadOrder {
     if (next === undefined) this.#newest[group] = previous;
     else next.previous = previous;
     if (previous !== undefined) previous.next = next;
-    for (let read = next; read?.mustRepeat; read = read.next) {
+    let left = Math.min(REPEATS_PER_REPLY, this.#dropped);
+    for (let read = next; read !== undefined && left > 0; read = read.next) {
+      if (!read.mustRepeat) continue;
+      left--;
       read.mustRepeat = false;
       this.#dropped--;
       this.#repeat(read);

@@ -235,10 +235,11 @@ export class ReplyQueue {
   /** Called with each response to `read`. Returns whether its value does not fit now, so that `repeatReads` will send it again. */
   defers(position: number, read: ReadRequest, value: Uint8Array | undefined): boolean {
     this.#deferred.answered(position);
-    if (value === undefined || this.#hasRoom(position) || !this.#isWanted(position)) return false;
-    this.#deferred.defer(position, read, value.length);
-    this.#connection.queueFlush();
-    return true;
+    const mustWait = value !== undefined && !this.#hasRoom(position) && this.#isWanted(position);
+    if (mustWait) this.#deferred.defer(position, read, value.length);
+    // Even a response that writes no reply frees the room that was reserved for it.
+    if (!this.#deferred.isEmpty) this.#connection.queueFlush();
+    return mustWait;
   }
 
   /** Sends the deferred reads whose values fit now. */
@@ -289,6 +290,11 @@ export class ReplyQueue {
     }
     this.#lastEarly = undefined;
   }
+}
+
+/** Compares two positions that are in use. */
+export function isBefore(a: number, b: number): boolean {
+  return ((a - b) & POSITION_MASK) > POSITION_MASK >> 1;
 }
 
 function newEntry(): Entry {

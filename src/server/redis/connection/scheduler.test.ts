@@ -185,3 +185,45 @@ test("a connection stops admitting large writes while its group does not respond
   handler.release(held[0]!);
   expect(await replies).toEqual(Array(20).fill("+OK"));
 });
+
+test("a queued read does not wait for later reads whose values wait for room in the output", async () => {
+  using client = await RespClient.connect((await start({ replyBytesPause: 1024 })).port);
+  // A single node answers reads of shorter values at once.
+  const value = LONG.repeat(4);
+  await client.call("MSET", "a", value, "b", value);
+  const replies = await client.pipeline(parse("APPEND a x; GET a; GET b; GET b"));
+  expect(replies).toEqual([`:${value.length + 1}`, bulk(`${value}x`), bulk(value), bulk(value)]);
+});
+
+test("reads that keep overtaking each other take a linear number of requests", async () => {
+  const { port, handler } = await start();
+  using client = await RespClient.connect(port);
+  await client.call("SET", "a", "1");
+  // All reads are in flight before the first GET overtakes one.
+  handler.held = [];
+  const before = handler.executed;
+  const commands = Array.from({ length: 50 }, () => parse("GETRANGE a 0 0; GET a")).flat();
+  const replies = client.pipeline(commands);
+  const { held } = handler;
+  await waitFor(() => held.length === commands.length);
+  handler.held = undefined;
+  for (const request of held) handler.release(request);
+  expect(await replies).toEqual(commands.map(() => bulk("1")));
+  expect(handler.executed - before).toBeLessThanOrEqual(3 * commands.length);
+});
+
+test("pipelines of long values complete, in whatever order their reads are answered", async () => {
+  const random = seededRandom(testSeed("long values"));
+  const { port, handler } = await start({ replyBytesPause: 1024 }, { shards: 2 });
+  using client = await RespClient.connect(port);
+  await client.call("MSET", "a", LONG, "b", LONG, "c", LONG);
+  answerInAnyOrder(handler, random);
+  for (let round = 0; round < 60; round++) {
+    const commands = Array.from({ length: 12 }, () => [
+      random.below(5) === 0 ? "PERSIST" : "GET",
+      "abc"[random.below(3)]!,
+    ]);
+    const expected = commands.map(([name]) => (name === "GET" ? bulk(LONG) : ":0"));
+    expect(await client.pipeline(commands)).toEqual(expected);
+  }
+});
