@@ -64,7 +64,7 @@ export class AppliedState {
     }
     if (entry.kind === "commands") {
       const { reader } = buffers;
-      reader.open(entry.data);
+      reader.open(entry.data, proposal?.commands);
       // A new leader's clock may be behind, and it may have stamped entries before it had applied the old leader's
       // last ones.
       this.#logTimeMs = Math.max(this.#logTimeMs, reader.timeMs);

@@ -37,6 +37,7 @@ export class CommandBatch {
   #writer: ByteWriter | undefined;
   /** The feature level that the batch says it needs. */
   #level = 1;
+  #commands: LogCommand[] | undefined = [];
 
   constructor(buffers: BufferPool) {
     this.#buffers = buffers;
@@ -44,6 +45,11 @@ export class CommandBatch {
 
   get byteLength(): number {
     return this.#writer?.length ?? HEADER_BYTES;
+  }
+
+  /** The commands of the batch, so that the leader need not decode its own entry. `undefined`: one of them had borrowed bytes. */
+  get commands(): readonly LogCommand[] | undefined {
+    return this.#commands;
   }
 
   /** Returns `false` if the entry would be too large. Then, and if it throws, the batch is unchanged. */
@@ -63,6 +69,8 @@ export class CommandBatch {
       return false;
     }
     this.#level = Math.max(this.#level, required?.level ?? 1);
+    if (request.kind === "legacyEffects") this.#commands = undefined;
+    else this.#commands?.push(request);
     return true;
   }
 
@@ -87,6 +95,7 @@ export class CommandBatch {
     this.#buffers.giveBack(this.#writer);
     this.#writer = undefined;
     this.#level = 1;
+    this.#commands = [];
   }
 
   #begun(): ByteWriter {
@@ -104,6 +113,8 @@ export class CommandBatchReader {
   readonly program: Program;
   readonly #reader = new CborReader(new Uint8Array(0));
   #data: Uint8Array = new Uint8Array(0);
+  #decoded: readonly LogCommand[] | undefined;
+  #position = 0;
   /**
    * The leader's time, in milliseconds since the epoch. It may be earlier than that of the entry before, if another
    * leader's clock is behind; `AppliedState` corrects that.
@@ -116,7 +127,10 @@ export class CommandBatchReader {
     this.program = program;
   }
 
-  open(data: Uint8Array): void {
+  /** `decoded`: the commands in `data`, if the caller has them. */
+  open(data: Uint8Array, decoded?: readonly LogCommand[]): void {
+    this.#decoded = decoded;
+    this.#position = 0;
     this.timeMs = readU64(data, 0);
     this.replicatedIndex = logIndex(readU64(data, 8));
     this.#data = data;
@@ -130,6 +144,7 @@ export class CommandBatchReader {
 
   /** The next command; `undefined` at the end. Its bytes may be views of the data. */
   next(): LogCommand | undefined {
+    if (this.#decoded !== undefined) return this.#decoded[this.#position++];
     return this.#reader.remaining === 0 ? undefined : decodeLogCommand(this.#reader, this.program);
   }
 }

@@ -1,5 +1,6 @@
 import { errorResponse } from "../../../protocol/errors.ts";
 import type { LogIndex, Term } from "../../../protocol/ids.ts";
+import type { LogCommand } from "../../../protocol/log-command.ts";
 import type { ClientResponse, ErrorResponse } from "../../../protocol/messages.ts";
 import type { ReplySink } from "../../../protocol/request-handler.ts";
 import type { RequestStats } from "../request-stats.ts";
@@ -17,11 +18,20 @@ export interface WaitingWrite {
 export class Proposal implements ResponseReceiver {
   readonly index: LogIndex;
   readonly term: Term;
+  /** See `CommandBatch.commands`. */
+  readonly commands: readonly LogCommand[] | undefined;
   readonly #stats: RequestStats;
   readonly #writes: readonly WaitingWrite[];
   #resolved = 0;
 
-  constructor(stats: RequestStats, index: LogIndex, term: Term, writes: readonly WaitingWrite[]) {
+  constructor(
+    stats: RequestStats,
+    index: LogIndex,
+    term: Term,
+    writes: readonly WaitingWrite[],
+    commands?: readonly LogCommand[],
+  ) {
+    this.commands = commands;
     this.#stats = stats;
     this.index = index;
     this.term = term;

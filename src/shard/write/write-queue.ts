@@ -155,9 +155,10 @@ export class WriteQueue {
         this.#state.index < this.#barrier || !executor.beginEntry(this.#queue, timeMs, wallMs);
       if (this.#isBlocked) return;
       const writes = this.#take(this.#execute(executor));
+      const { commands } = this.#batch;
       const index = this.#proposeBatch(timeMs);
       executor.endEntry(index);
-      this.#proposals.push(new Proposal(this.#deps.stats, index, this.#core.term, writes));
+      this.#proposals.push(new Proposal(this.#deps.stats, index, this.#core.term, writes, commands));
     }
   }
 
