@@ -89,7 +89,7 @@ async function listen(
 }
 
 /** Explains why Bun could not open a port. */
-export function listenError(host: string, port: number, cause: unknown): ListenError {
+function listenError(host: string, port: number, cause: unknown): ListenError {
   const code = (cause as { code?: string }).code ?? "EINVAL";
   const message = `cannot listen on ${formatAddress({ host, port })}: ${listenFailure(code, cause)}`;
   return new ListenError(code, message, { cause });

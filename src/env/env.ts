@@ -12,8 +12,6 @@ export interface Env {
   readonly random: Random;
   readonly fs: FileSystem;
   readonly transport: Transport;
-  /** Absent in simulations, whose nodes open no HTTP port. */
-  readonly http?: HttpTransport;
   readonly background: Background;
   readonly log: Log;
   readonly memoryUse: () => MemoryUse;
@@ -194,22 +192,6 @@ export interface Listener {
   readonly port: number;
   /** Stops accepting connections. Open ones stay open. */
   close(): void;
-}
-
-export interface HttpTransport {
-  /**
-   * Serves HTTP/1.1, or only HTTPS if the process has a certificate. Closes a connection that transfers nothing for
-   * `idleMsMax`. Throws `ListenError`.
-   */
-  listen(host: string, port: number, handler: HttpHandler, idleMsMax: number): HttpListener;
-}
-
-/** `remote` returns the client's `host:port`. A rejection ends the process. */
-export type HttpHandler = (request: Request, remote: () => string) => Promise<Response>;
-
-export interface HttpListener {
-  /** Stops accepting connections, and resolves when all are closed. Responses in flight get `graceMs` to finish. */
-  close(graceMs: number): Promise<void>;
 }
 
 export interface ConnectionHandler {

@@ -1,42 +1,39 @@
 import { featuresAt } from "../../protocol/features.ts";
 import type { RequestHandler } from "../../protocol/request-handler.ts";
-import { ListenError } from "../env/env.ts";
+import { ListenError, type Listener } from "../env/env.ts";
 import { parseAddress } from "../lib/address.ts";
-import { assert } from "../lib/assert.ts";
-import { createHttpHandler } from "../server/http/http.ts";
 import { DEFAULT_SERVER_LIMITS } from "../server/limits.ts";
-import { addressOf } from "../settings/config.ts";
+import { addressOf, type HttpConfig } from "../settings/config.ts";
 import { StartError } from "../settings/start-error.ts";
 import { httpOriginOf } from "./http-origin.ts";
 import type { Services } from "./services.ts";
-
-export interface HttpPort {
-  /** Answers the requests in flight, then closes all connections. */
-  close(): Promise<void>;
-}
 
 const STARTING = {
   isReady: false,
   reason: "the node is starting: it is joining its cluster or recovering its data",
 };
 
-/** Opens the HTTP port of a node, if it has one. Throws `StartError`. */
-export function openHttpPort(services: Services, node: RequestHandler): HttpPort | undefined {
+/** Opens the HTTP port of a node. Rejects with `StartError`. */
+export async function openHttpPort(
+  http: HttpConfig,
+  services: Services,
+  node: RequestHandler,
+): Promise<Listener> {
   const { env, config, options, access, peers, program, server } = services;
-  const { http } = config;
-  if (http === undefined) return undefined;
-  assert(env.http !== undefined, "an HTTP port needs an HTTP transport");
   const limits = { ...DEFAULT_SERVER_LIMITS, ...options.server };
   const ownOrigin = httpOriginOf(config);
   const advertised = [addressOf(config), http.address ?? ""].flatMap(
     (address) => parseAddress(address)?.host ?? [],
   );
-  // A node without an HTTP port never loads the metrics.
+  // A node without an HTTP port never loads these modules.
+  const { httpProtocol } = await import("../server/http/http.ts");
   const metrics = import("./metrics/metrics.ts").then(({ Metrics }) => new Metrics());
-  const handler = createHttpHandler({
+  const protocol = httpProtocol({
+    clock: env.clock,
     log: env.log,
     handler: access.forClients(node),
     access,
+    requiresTls: () => services.enforcement.has("tls"),
     limits,
     // A node that has not recovered its data yet answers every request with a retryable error.
     features: featuresAt(
@@ -47,16 +44,14 @@ export function openHttpPort(services: Services, node: RequestHandler): HttpPort
     redirects: config.redirect === "moved",
     originOf(peer) {
       const origin = peers.isConnected(peer) ? peers.helloOf(peer)?.httpOrigin : undefined;
-      const losesTls = config.tls !== undefined && origin?.startsWith("https:") === false;
-      return origin === ownOrigin || losesTls ? undefined : origin;
+      return origin === ownOrigin ? undefined : origin;
     },
     readiness: () => services.components?.readiness.check() ?? STARTING,
     metrics: async () => services.components && (await metrics).scrape(services, services.components),
     serveRedis: (connection, preset) => server.serveRedis(connection, preset),
   });
   try {
-    const listener = env.http.listen(http.host, http.port, handler, limits.stalledRequestMsMax);
-    return { close: () => listener.close(limits.stopMsMax) };
+    return await server.listenFor(protocol, http.host, http.port);
   } catch (error) {
     if (!(error instanceof ListenError)) throw error;
     throw new StartError(`${error.message}; check --http-port and --http-bind`);

@@ -16,7 +16,7 @@ import { makeDurableDirectory } from "../storage/files/durable-directory.ts";
 import { StorageError } from "../storage/storage-error.ts";
 import { buildComponents } from "./build-components.ts";
 import type { Components } from "./components.ts";
-import { type HttpPort, openHttpPort } from "./http-port.ts";
+import { openHttpPort } from "./http-port.ts";
 import type { NodeOptions } from "./node-options.ts";
 import { openIdentity } from "./open-identity.ts";
 import { STARTING } from "./peer-events.ts";
@@ -44,7 +44,7 @@ const STOPPED = errorResponse("SHUTTING_DOWN", "this node has closed its connect
 class Node implements FlotillaNode {
   readonly #services: Services;
   #started: Promise<void> = Promise.resolve();
-  #http: HttpPort | undefined;
+  #http: Listener | undefined;
   #isStopping = false;
   /** No request comes any more: the engine is about to be closed. */
   #isDisconnected = false;
@@ -68,11 +68,12 @@ class Node implements FlotillaNode {
     const listener = await this.#listen();
     try {
       // Before the recovery, so that the liveness probe succeeds during a long one.
-      this.#http = openHttpPort(this.#services, this);
+      const { http } = this.#services.config;
+      if (http !== undefined) this.#http = await openHttpPort(http, this.#services, this);
       this.#services.components = await this.#recover();
     } catch (error) {
       listener.close();
-      await this.#http?.close();
+      this.#http?.close();
       throw error;
     }
     this.#services.audit.start();
@@ -124,7 +125,7 @@ class Node implements FlotillaNode {
     if (components === undefined) return;
     components.readiness.stop();
     await components.host.handOver();
-    if (this.#http !== undefined) await this.#http.close();
+    this.#http?.close();
     await this.#services.server.stop();
     this.#services.gossip.stop();
     this.#services.peers.stop();

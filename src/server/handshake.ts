@@ -26,6 +26,7 @@ export const ONLY_TLS = "this node takes only encrypted connections: use TLS";
 
 /** A new connection whose protocol is not known yet. It has until a deadline to send its preamble or first command. */
 export class Handshake implements ServerConnection {
+  readonly enforcesTls = true;
   readonly #connection: Connection;
   readonly #log: Log;
   readonly #deadlineMs: number;

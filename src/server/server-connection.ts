@@ -1,7 +1,11 @@
+import type { Connection } from "../env/env.ts";
+
 /** An accepted connection as the server sees it, whatever protocol it speaks. */
 export interface ServerConnection {
   /** Bytes of a request that has not arrived completely. */
   readonly unfinishedBytes: number;
+  /** It refuses unencrypted input itself, so the server leaves it open during its TLS handshake. */
+  readonly enforcesTls?: true;
   /** `bytes` belongs to the receiver. */
   received(bytes: Uint8Array): void;
   /** The operating system has taken all queued bytes. */
@@ -14,4 +18,12 @@ export interface ServerConnection {
   sweep(nowMs: number): void;
   /** Takes no more requests, answers those in flight, then closes. */
   stop(): void;
+}
+
+/** A protocol for clients that has a port of its own. */
+export interface ClientProtocol {
+  /** `isOverLimit`: the node already has `connectionsMax` clients, so this connection must close after one request. */
+  accept(connection: Connection, isOverLimit: boolean): ServerConnection;
+  /** Tells a client that too many connections are open. */
+  refusal(): Uint8Array;
 }

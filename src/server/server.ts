@@ -24,12 +24,14 @@ import type { RedisPreset } from "./redis/connection/redis-preset.ts";
 import type { CommandTimes } from "./redis/diagnostics/command-times.ts";
 import type { KeyNotifications } from "./redis/pubsub/key-notifications.ts";
 import { RedisServer } from "./redis/redis.ts";
-import type { ServerConnection } from "./server-connection.ts";
+import type { ClientProtocol, ServerConnection } from "./server-connection.ts";
 import { TopologyFeed } from "./topology-feed.ts";
 
 export interface Server {
   /** Rejects with a `ListenError`. Called once. */
   listen(host: string, port: number): Promise<Listener>;
+  /** Opens a further port, whose clients share the limits of the main port. Rejects with a `ListenError`. */
+  listenFor(protocol: ClientProtocol, host: string, port: number): Promise<Listener>;
   /** Open connections of clients and peers. */
   readonly connections: number;
   /** Answers a request of a client or of another node about the Redis clients of this node. */
@@ -120,6 +122,16 @@ class PortServer implements Server, ConnectionHandler, ProtocolAcceptor {
     if (this.#phase !== "serving") listener.close();
     else this.#scheduleSweep();
     return listener;
+  }
+
+  listenFor(protocol: ClientProtocol, host: string, port: number): Promise<Listener> {
+    return this.#parts.env.transport.listen(host, port, {
+      opened: (connection) => this.#acceptFor(protocol, connection),
+      received: (connection, bytes) => this.received(connection, bytes),
+      drained: (connection) => this.drained(connection),
+      ended: (connection) => this.ended(connection),
+      closed: (connection, error) => this.closed(connection, error),
+    });
   }
 
   get connections(): number {
@@ -253,6 +265,22 @@ class PortServer implements Server, ConnectionHandler, ProtocolAcceptor {
     return this.#add(connection, this.#parts.peers.accept(connection));
   }
 
+  #acceptFor(protocol: ClientProtocol, connection: Connection): void {
+    const { connectionsMax, handshakesMax } = this.#parts.limits;
+    if (this.#phase !== "serving") connection.finish();
+    // The other half of the reserve is left for peers.
+    else if (
+      this.#clients.size >= connectionsMax + handshakesMax / 2 ||
+      this.#connections.size >= connectionsMax + handshakesMax
+    ) {
+      this.#refuse(connection, protocol.refusal());
+    } else {
+      if (this.#isFull()) this.#logRefusal(connection);
+      this.#add(connection, protocol.accept(connection, this.#isFull()));
+      this.#clients.add(connection);
+    }
+  }
+
   #isFull(): boolean {
     return this.#clients.size >= this.#parts.limits.connectionsMax;
   }
@@ -307,7 +335,7 @@ class PortServer implements Server, ConnectionHandler, ProtocolAcceptor {
     const requiresTls = this.#parts.requiresTls?.() === true;
     for (const [connection, owner] of this.#connections) {
       if (isLate && (this.#phase === "leaving" || !this.#isPeer(connection))) connection.destroy();
-      else if (requiresTls && connection.encryption === undefined && !(owner instanceof Handshake)) {
+      else if (requiresTls && connection.encryption === undefined && !owner.enforcesTls) {
         connection.destroy();
       } else owner.sweep(nowMs);
     }

@@ -1,6 +1,7 @@
 /** The HTTP port under redirects, failover, TLS, slow clients and shutdown. */
 import { afterAll, expect, test } from "bun:test";
 import { X509Certificate } from "node:crypto";
+import { readdirSync } from "node:fs";
 import { connect as connectTls } from "node:tls";
 import { VALUE_BYTES_MAX } from "../../protocol/limits.ts";
 import { createNodeCertificate } from "../../src/env/certificate-authority.ts";
@@ -86,12 +87,12 @@ test(
 );
 
 test(
-  "with a certificate the port serves only HTTPS, and follows a renewal",
+  "with a certificate the port serves HTTPS too, and follows a renewal",
   () =>
     withCluster({ ...ONE_NODE, flags: tlsFlags(certificates, "n1") }, async (cluster) => {
       const port = cluster.node("n1").httpPort;
       const { ca } = certificates.texts();
-      await expect(fetch(`http://127.0.0.1:${port}/livez`)).rejects.toThrow();
+      expect((await fetch(`http://127.0.0.1:${port}/livez`)).status).toBe(200);
       createNodeCertificate(certificates.directory, "n1");
       const renewed = new X509Certificate(certificates.texts("n1").cert!).fingerprint256;
       await eventually(
@@ -208,23 +209,66 @@ test(
 );
 
 test(
-  "leaked connections do not keep the node's file descriptors",
+  "connections beyond the limit are refused, while admitted clients and probes keep working",
   () =>
     withCluster(
       { ...ONE_NODE, wrappers: { n1: ["sh", "-c", 'ulimit -n 256 && exec "$@"', "sh"] } },
       async (cluster) => {
         const node = cluster.node("n1");
-        const leaked = await Promise.allSettled(
-          Array.from({ length: 300 }, () => RawClient.connect(node.httpPort)),
+        const open: RawClient[] = [];
+        const connect = async (port = node.httpPort) => open[open.push(await RawClient.connect(port)) - 1]!;
+        const get = async (raw: RawClient, path: string): Promise<string> => {
+          raw.write(`GET ${path} HTTP/1.1\r\nHost: localhost\r\n\r\n`);
+          await raw.until(() => raw.over || /\r\n\r\n.*\n/.test(raw.received.toString()));
+          return (await raw.take(raw.received.length)).toString();
+        };
+        let response: string;
+        do response = await get(await connect(), "/v1/keys/a");
+        while (response.includes("NO_KEY") && open.length < 256);
+        expect(response).toMatch(/^HTTP\/1.1 503.*too many clients/s);
+        for (const path of ["/livez", "/metrics"])
+          expect(await get(await connect(), path)).toMatch(/^HTTP\/1.1 200.*Connection: close/s);
+        const redis = await connect(node.port);
+        redis.write("PING\r\n");
+        expect(await redis.end()).toContain("max number of clients");
+
+        await Promise.allSettled(Array.from({ length: 300 }, () => connect()));
+        expect(await get(open[0]!, "/v1/keys/a")).toContain("NO_KEY");
+        if (process.platform === "linux")
+          expect(readdirSync(`/proc/${node.pid}/fd`).length).toBeLessThan(200);
+        for (const raw of open) raw.close();
+        await eventually("new clients are admitted", WAIT_MS, () =>
+          HttpClient.connect(node).then(({ description }) => description.paths),
         );
-        await eventually("the node closes them", WAIT_MS, () =>
-          node.lines.some((line) => line.includes("closing all HTTP")),
-        );
-        await (await cluster.connect()).put("a", "1");
-        expect((await (await HttpClient.connect(node)).send("GET /v1/keys/a")).text).toBe("1");
-        for (const result of leaked) if (result.status === "fulfilled") result.value.close();
       },
     ),
+  TEST_MS,
+);
+
+test(
+  "--require-tls refuses plain HTTP, and a client certificate authenticates its user",
+  () =>
+    withCluster(ONE_NODE, async (cluster) => {
+      const node = cluster.node("n1");
+      const http = await HttpClient.connect(node);
+      await http.command(["ACL", "SETUSER", "root", "on", ">secret", "allkeys", "allchannels", "+@all"]);
+      await http.command(["ACL", "SETUSER", "app", "on", "~app:*", "+set"]);
+      await node.kill("SIGTERM");
+      const flags = ["--require-auth", "--require-tls", "--http-port", String(node.httpPort)];
+      await cluster.withFlags("n1", ...flags, ...tlsFlags(certificates, "n1")).start();
+      certificates.user("app");
+      const put = async (key: string, name?: string): Promise<number> => {
+        const tls = certificates.texts(name) as Bun.TLSOptions;
+        return (await fetch(`https://127.0.0.1:${node.httpPort}/v1/keys/${key}`, { method: "PUT", tls }))
+          .status;
+      };
+      await eventually("the node knows its users", WAIT_MS, async () => (await put("app:1")) === 401);
+      expect([await put("app:1", "app"), await put("other", "app")]).toEqual([204, 403]);
+      expect((await http.as("root", "secret").send("PUT /v1/keys/a")).json).toMatchObject({
+        status: 400,
+        detail: expect.stringContaining("https://"),
+      });
+    }),
   TEST_MS,
 );
 

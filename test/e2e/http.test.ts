@@ -100,6 +100,66 @@ describe("keys", () => {
   });
 });
 
+describe("connections", () => {
+  const request = (line: string, fields = "", body = ""): string =>
+    `${line} /v1/keys/wire HTTP/1.1\r\nHost: localhost\r\n${fields}\r\n${body}`;
+  const CHUNKED = "Transfer-Encoding: chunked\r\n";
+  const UPGRADE = "Connection: Upgrade\r\nUpgrade: h2c\r\n";
+
+  /** Sends `input`, half-closes the connection, and returns all output. */
+  async function converse(input: string): Promise<string> {
+    const raw = await RawClient.connect(node.httpPort);
+    raw.write(input);
+    raw.shutdown();
+    return await raw.end();
+  }
+  const statusesIn = (output: string): string => output.match(/(?<=HTTP\/1.1 )\d+/g)!.join(" ");
+
+  test.each([
+    ["a plain body", "Content-Length: 3\r\n", "abc"],
+    ["chunks and trailers", CHUNKED, '1\r\na\r\n2;x=y\r\nbc\r\n0\r\nIf-Match: "0"\r\n\r\n'],
+    ["many headers", `${"X: y\r\n".repeat(100)}Content-Length: 3\r\n`, "abc"],
+    ["an offer to upgrade", `${UPGRADE}Content-Length: 3\r\n`, "abc"],
+  ])("pipelined requests run in order after a write with %s", async (_, fields, body) => {
+    const reads = request("GET", UPGRADE) + request("HEAD").repeat(400);
+    const output = await converse(request("PUT", fields, body) + reads + request("DELETE") + request("GET"));
+    expect(statusesIn(output)).toBe(`204 ${"200 ".repeat(401)}204 404`);
+    expect(output.match(/abc/g)).toHaveLength(1);
+  });
+
+  test.each([
+    ["two lengths", "Content-Length: 1\r\nContent-Length: 2\r\n", "ab", "400"],
+    ["a length and chunks", `Content-Length: 5\r\n${CHUNKED}`, "0\r\n\r\n", "400"],
+    ["a malformed chunk", CHUNKED, "1\r\na\r\nzz\r\n", "400"],
+    ["a malformed chunk after an offer to upgrade", UPGRADE + CHUNKED, "1\r\na\r\nzz\r\n", "400"],
+    ["oversized headers", `X: ${"y".repeat(20_000)}\r\n`, "", "431"],
+    ["an oversized body", "Content-Length: 99999999\r\n", "", "413"],
+  ])("a write with %s is refused, and ends its connection", async (_, fields, body, status) => {
+    const output = await converse(request("GET") + request("PUT", fields, body) + request("PUT"));
+    expect(statusesIn(output)).toBe(`404 ${status}`);
+    expect(await client.exists("wire")).toBe(false);
+  });
+
+  test("the error for a URL that is not ASCII names the remedy", async () => {
+    expect(await converse("GET /v1/keys?key=é HTTP/1.1\r\n\r\n")).toMatch(/^HTTP\/1.1 400.*percent-encode/s);
+  });
+
+  test("an HTTP/1.0 client gets a long scan without chunks", async () => {
+    const keys = Array.from({ length: 1001 }, (_, i) => `old${1000 + i}`);
+    await Promise.all(keys.map((key) => client.put(key, "")));
+    const output = await converse("GET /v1/keys?prefix=old&keysOnly=1 HTTP/1.0\r\n\r\n");
+    expect(output).toEndWith(`close\r\n\r\n${keys.map((key) => `{"key":"${key}"}\n`).join("")}`);
+  });
+
+  test.each([
+    ["/v1/keys/dots/../x", "dots/../x"],
+    ["http://localhost/v1/keys/proxied", "proxied"],
+  ])("the unencoded target %s names the key %s", async (target, key) => {
+    expect(await converse(`PUT ${target} HTTP/1.1\r\nHost: localhost\r\n\r\n`)).toStartWith("HTTP/1.1 204");
+    expect(await client.delete(key)).toBe(true);
+  });
+});
+
 describe("entity tags", () => {
   const PATH = "/v1/keys/tagged";
   async function write(): Promise<string> {

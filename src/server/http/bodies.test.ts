@@ -1,22 +1,18 @@
 import { expect, test } from "bun:test";
 import { Bodies } from "./bodies.ts";
+import { HttpRequest } from "./connection/request.ts";
+import type { BodyStream } from "./connection/response.ts";
 
 const LARGE = new Uint8Array(100_000);
-const requestWith = (init: RequestInit = {}): Request => new Request("http://localhost/", init);
 
-test("an unread response holds the budget until it is read or its client leaves", async () => {
+test("a large response holds the budget until it is released", () => {
   const bodies = new Bodies(LARGE.length);
-  const send = (init?: RequestInit) => new Response(bodies.send(requestWith(init), LARGE));
+  const send = () => bodies.send(LARGE) as BodyStream;
   const unread = send();
   expect(send).toThrow("too many large");
-  expect(bodies.send(requestWith(), Uint8Array.of(1))).toEqual(Uint8Array.of(1));
-  await unread.bytes();
-  const client = new AbortController();
-  send({ signal: client.signal });
-  expect(send).toThrow("too many large");
-  client.abort();
-  send({ signal: client.signal });
-  expect(await send().bytes()).toEqual(LARGE);
+  expect(bodies.send(Uint8Array.of(1))).toEqual(Uint8Array.of(1));
+  unread.release();
+  expect(send().length).toBe(LARGE.length);
 });
 
 test("results that are copied in one callback share the budget", async () => {
@@ -28,14 +24,22 @@ test("results that are copied in one callback share the budget", async () => {
 
 test("an unfinished upload holds the budget until it fails", async () => {
   const bodies = new Bodies(LARGE.length);
-  const receive = (body: ReadableStream | Uint8Array) =>
-    bodies.receive(requestWith({ method: "PUT", body }), 1e6);
-  const { readable, writable } = new TransformStream();
-  const writer = writable.getWriter();
-  const unfinished = receive(readable).catch((error: Error) => error.message);
-  await writer.write(LARGE);
-  await expect(receive(LARGE)).rejects.toThrow("too many large");
-  await writer.abort();
-  expect(await unfinished).toContain("incomplete");
-  expect(await receive(LARGE)).toEqual(LARGE);
+  const upload = (body: Uint8Array, isComplete = true) => {
+    const request = new HttpRequest({
+      method: "PUT",
+      target: "/",
+      headers: new Map(),
+      isHttp11: true,
+      keepsAlive: true,
+    });
+    request.pushBody(body);
+    if (isComplete) request.endBody();
+    return { request, result: bodies.receive(request, 1e6).catch((error: Error) => error.message) };
+  };
+  const unfinished = upload(LARGE, false);
+  expect(await upload(LARGE).result).toContain("too many large");
+  expect(await upload(Uint8Array.of(1)).result).toEqual(Uint8Array.of(1));
+  unfinished.request.endBody("truncated");
+  expect(await unfinished.result).toContain("incomplete");
+  expect(await upload(LARGE).result).toEqual(LARGE);
 });

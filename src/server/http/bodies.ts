@@ -1,5 +1,6 @@
 import { type ErrorResponse, errorResponse } from "../../../protocol/errors.ts";
-import { concatBytes } from "../../lib/bytes.ts";
+import type { HttpRequest } from "./connection/request.ts";
+import type { BodyStream } from "./connection/response.ts";
 import { Problem } from "./problem.ts";
 
 /** Bodies up to this size count as the memory of their connection. Larger responses are sent in chunks of this size. */
@@ -23,57 +24,55 @@ export class Bodies {
   }
 
   /** The body of a request. Rejects with `Problem`. */
-  async receive(request: Request, bytesMax: number): Promise<Uint8Array> {
-    const declared = Number(request.headers.get("content-length") ?? Number.NaN);
+  async receive(request: HttpRequest, bytesMax: number): Promise<Uint8Array> {
+    const declared = Number(request.headers.get("content-length") ?? bytesMax);
     if (declared > bytesMax) throw tooLarge(bytesMax);
+    let body = EMPTY;
+    let length = 0;
     let reserved = 0;
     try {
-      if (declared <= CHUNK_BYTES) return await request.bytes();
-      const chunks: Uint8Array[] = [];
-      for await (const chunk of request.body ?? []) {
-        if (reserved + chunk.length > bytesMax) throw tooLarge(bytesMax);
-        reserved += this.#reserve(chunk.length);
-        chunks.push(chunk);
-      }
-      return concatBytes(chunks);
-    } catch (error) {
-      throw error instanceof Problem ? error : new Problem("BAD_REQUEST", "the request body is incomplete");
+      await request.readBody((chunk) => {
+        const needed = length + chunk.length;
+        if (needed > bytesMax) throw tooLarge(bytesMax);
+        // One growing buffer, because a list of tiny chunks would take far more memory than their bytes.
+        if (needed > body.length) {
+          const capacity = Math.min(declared, Math.max(needed, 2 * length));
+          if (needed > CHUNK_BYTES) reserved += this.#reserve(capacity - reserved);
+          const larger = new Uint8Array(capacity);
+          larger.set(body);
+          body = larger;
+        }
+        body.set(chunk, length);
+        length = needed;
+      });
+      return length === body.length ? body : body.slice(0, length);
     } finally {
       this.#freeBytes += reserved;
     }
   }
 
   /** A response body that begins with `first`, and fetches each further part when the client has read the last. Throws `Problem`. */
-  send(request: Request, first: Uint8Array, next?: NextPart): Uint8Array | ReadableStream<Uint8Array> {
-    if (request.method === "HEAD" || (next === undefined && first.length <= CHUNK_BYTES)) return first;
-    const { signal } = request;
-    let rest = EMPTY;
-    let reserved = 0;
-    const hold = (part: Uint8Array): void => {
+  send(first: Uint8Array, nextPart?: NextPart): Uint8Array | BodyStream {
+    if (nextPart === undefined && first.length <= CHUNK_BYTES) return first;
+    let rest = first;
+    let reserved = this.#reserve(first.length);
+    const release = (): void => {
       this.#freeBytes += reserved;
       reserved = 0;
-      rest = EMPTY;
-      if (signal.aborted) return;
-      reserved = this.#reserve(part.length);
-      rest = part;
     };
-    hold(first);
-    signal.addEventListener("abort", () => hold(EMPTY));
-    const pull = async (stream: ReadableStreamDefaultController<Uint8Array>): Promise<void> => {
+    const next = async (): Promise<Uint8Array | undefined> => {
       while (rest.length === 0) {
-        hold(EMPTY);
-        const part = signal.aborted ? undefined : await next?.();
-        if (part === undefined) return stream.close();
-        hold(part);
+        release();
+        const part = await nextPart?.();
+        if (part === undefined) return undefined;
+        reserved = this.#reserve(part.length);
+        rest = part;
       }
-      stream.enqueue(rest.subarray(0, CHUNK_BYTES));
+      const chunk = rest.subarray(0, CHUNK_BYTES);
       rest = rest.subarray(CHUNK_BYTES);
+      return chunk;
     };
-    // Bun would print the reason of an error to standard error.
-    return new ReadableStream(
-      { pull: (stream) => pull(stream).catch(() => stream.error()) },
-      { highWaterMark: 0 },
-    );
+    return { length: nextPart === undefined ? first.length : undefined, next, release };
   }
 
   /**

@@ -1,4 +1,5 @@
 /** Runs a Redis command on a real Redis connection, which exists in memory for the duration of the request. */
+
 import { ByteWriter } from "../../../protocol/cbor.ts";
 import { RESP_LIMITS, RespWriter } from "../../../protocol/resp.ts";
 import type { Connection } from "../../env/env.ts";
@@ -8,6 +9,7 @@ import { DEFAULT_USER_NAME } from "../../security/user.ts";
 import type { RedisPreset } from "../redis/connection/redis-preset.ts";
 import { INTERNAL } from "../request-failure.ts";
 import { parseCommand, replyAsJson } from "./command-json.ts";
+import type { HttpResponse } from "./connection/response.ts";
 import type { Exchange } from "./exchange.ts";
 import { Problem, type ProblemCode, problemResponse } from "./problem.ts";
 import { BYTES_SCHEMA, type Route } from "./route.ts";
@@ -55,7 +57,7 @@ const ERROR_CODES: ReadonlyMap<string, ProblemCode> = new Map([
 const MINUS = 0x2d;
 const ERROR_LENGTH_MAX = 4096;
 
-async function runCommand(exchange: Exchange): Promise<Response> {
+async function runCommand(exchange: Exchange): Promise<HttpResponse> {
   const { request, query, bodies, caller, node } = exchange;
   const { consistency = "linearizable" } = query;
   if (consistency !== "linearizable" && consistency !== "stale") {
@@ -93,14 +95,14 @@ async function runCommand(exchange: Exchange): Promise<Response> {
   }
 }
 
-function noReply(): Response {
+function noReply(): HttpResponse {
   return problemResponse(
     "TIMEOUT",
     "the command may have run, but it was interrupted or too many large HTTP bodies are in transit",
   );
 }
 
-function errorResponse(error: string, isScript: boolean): Response {
+function errorResponse(error: string, isScript: boolean): HttpResponse {
   const code = error.endsWith(INTERNAL.message)
     ? "INTERNAL"
     : (ERROR_CODES.get(error.split(" ", 1)[0]!) ?? "COMMAND_FAILED");
@@ -124,14 +126,14 @@ function encodeCommand(args: readonly Uint8Array[]): Uint8Array {
 
 /** Sends one command and half-closes the connection. Resolves with the reply, which is empty if either side aborted. */
 async function roundTrip(
-  { node, request, remote, bodies }: Exchange,
+  { node, request, client, bodies }: Exchange,
   command: Uint8Array,
   preset: RedisPreset,
 ): Promise<Uint8Array> {
   const output = new ByteWriter();
   const { promise: reply, resolve } = Promise.withResolvers<Uint8Array>();
   const connection: Connection = {
-    remote: remote(),
+    remote: client.remote,
     state: undefined,
     queuedBytes: 0,
     send: (bytes) => (bodies.mayCopy(bytes.length) ? output.append(bytes) : connection.destroy()),
@@ -140,7 +142,7 @@ async function roundTrip(
     finish: () => resolve(output.view()),
     destroy: () => resolve(new Uint8Array(0)),
   };
-  request.signal.addEventListener("abort", connection.destroy);
+  request.onAbort = connection.destroy;
   const server = node.serveRedis(connection, preset);
   server.received(command);
   server.ended();

@@ -1,7 +1,7 @@
 import type { Features } from "../../../protocol/features.ts";
 import type { NodeId } from "../../../protocol/ids.ts";
 import type { RequestHandler } from "../../../protocol/request-handler.ts";
-import type { Connection, Log } from "../../env/env.ts";
+import type { Clock, Connection, Log } from "../../env/env.ts";
 import type { Access } from "../access.ts";
 import type { ServerLimits } from "../limits.ts";
 import type { RedisPreset } from "../redis/connection/redis-preset.ts";
@@ -9,9 +9,11 @@ import type { ServerConnection } from "../server-connection.ts";
 
 /** What the HTTP API needs from its node. */
 export interface HttpDependencies {
+  readonly clock: Clock;
   readonly log: Log;
   readonly handler: RequestHandler;
   readonly access: Access;
+  readonly requiresTls: () => boolean;
   readonly limits: ServerLimits;
   readonly features: Features;
   readonly version: string;

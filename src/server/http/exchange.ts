@@ -4,41 +4,44 @@ import type { ClientRequest, ClientResponse, Keyspace } from "../../../protocol/
 import type { Routing } from "../../../protocol/request-handler.ts";
 import { REQUEST_KINDS } from "../../../protocol/request-kinds.ts";
 import { withoutSiblings } from "../../../protocol/siblings.ts";
+import type { Connection } from "../../env/env.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import type { Permissions } from "../../security/permissions.ts";
 import { type RequestRefusal, refusalOfKeyspace } from "../../security/request-rules.ts";
 import { type Bodies, NO_ROOM } from "./bodies.ts";
+import type { HttpRequest } from "./connection/request.ts";
+import type { HttpResponse } from "./connection/response.ts";
 import type { HttpDependencies } from "./dependencies.ts";
 import type { Query } from "./parameters.ts";
 import { contentHeaders, Problem, Redirect } from "./problem.ts";
 
+type Client = Pick<Connection, "remote" | "encryption">;
 type ResponseOf<Kind> = Extract<ClientResponse, { readonly kind: Kind }>;
 
 /** One admitted HTTP request. Its route uses this object to send native requests as the client's user. */
 export class Exchange {
   readonly node: HttpDependencies;
   readonly bodies: Bodies;
-  readonly request: Request;
+  readonly request: HttpRequest;
   readonly query: Query;
   /** `undefined`: no login was needed. */
   readonly caller: Caller | undefined;
-  /** Returns `host:port` of the client. */
-  readonly remote: () => string;
+  readonly client: Client;
 
   constructor(
     node: HttpDependencies,
     bodies: Bodies,
-    request: Request,
+    request: HttpRequest,
     query: Query,
     caller: Caller | undefined,
-    remote: () => string,
+    client: Client,
   ) {
     this.node = node;
     this.bodies = bodies;
     this.request = request;
     this.query = query;
     this.caller = caller;
-    this.remote = remote;
+    this.client = client;
   }
 
   /** Executes a native request, which must not be shared. Rejects with `Problem` or `Redirect`. */
@@ -52,7 +55,9 @@ export class Exchange {
     let response = await this.#send(request, redirects ? "redirect" : "forward");
     if (redirects && response.kind === "error" && response.error === "NOT_LEADER") {
       const origin = response.leader && this.node.originOf(response.leader.node);
-      if (origin !== undefined) throw new Redirect(origin);
+      // A client must not lose its encryption, and one without it may not trust the leader's certificate.
+      if (origin?.startsWith(this.client.encryption === undefined ? "http:" : "https:"))
+        throw new Redirect(origin);
       response = await this.#send(request, "forward");
     }
     if (response.kind === "error") {
@@ -89,13 +94,13 @@ export class Exchange {
     const { user } = this.caller;
     const denial = check(this.node.access.permissionsOf(user));
     if (denial === undefined) return;
-    this.node.access.note({ reason: denial.reason, object: denial.object, user, client: this.remote() });
+    this.node.access.note({ reason: denial.reason, object: denial.object, user, client: this.client.remote });
     throw new Problem("DENIED", denial.message);
   }
 
-  json(value: unknown): Response {
-    const body = this.bodies.send(this.request, utf8(`${JSON.stringify(value)}\n`));
-    return new Response(body, { headers: contentHeaders("application/json") });
+  json(value: unknown): HttpResponse {
+    const body = this.bodies.send(utf8(`${JSON.stringify(value)}\n`));
+    return { status: 200, headers: contentHeaders("application/json"), body };
   }
 
   #send(request: ClientRequest, routing: Routing): Promise<ClientResponse> {

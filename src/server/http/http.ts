@@ -3,12 +3,17 @@
  * the native requests that the binary protocol carries, so routing, permissions and sessions are those of the main port.
  */
 import type { Caller } from "../../../protocol/caller.ts";
-import type { HttpHandler } from "../../env/env.ts";
+import type { Connection } from "../../env/env.ts";
 import { failureResponse } from "../request-failure.ts";
+import type { ClientProtocol } from "../server-connection.ts";
 import { Bodies } from "./bodies.ts";
+import { HttpConnection, type HttpSession } from "./connection/connection.ts";
+import type { HttpRequest } from "./connection/request.ts";
+import { encodeResponse, type HttpResponse } from "./connection/response.ts";
 import type { HttpDependencies } from "./dependencies.ts";
 import { Exchange } from "./exchange.ts";
-import { Logins } from "./logins.ts";
+import { Login } from "./login.ts";
+import { MONITORING_ROUTES } from "./monitoring-routes.ts";
 import { parseQuery } from "./parameters.ts";
 import { Problem, problemResponse, Redirect } from "./problem.ts";
 import type { Route } from "./route.ts";
@@ -16,40 +21,85 @@ import { matchRoutes } from "./routes.ts";
 import { requireSameOrigin } from "./same-origin.ts";
 import { parseTarget } from "./target.ts";
 
-export function createHttpHandler(node: HttpDependencies): HttpHandler {
-  const logins = new Logins(node.access);
-  const bodies = new Bodies(node.limits.unfinishedBytesMax);
-  return async (request, remote) => {
+const TOO_MANY_CLIENTS = problemResponse("OVERLOADED", "this node has too many clients; try again");
+const ONLY_HTTPS = problemResponse("BAD_REQUEST", "this node requires TLS: use https://");
+
+export function httpProtocol(node: HttpDependencies): ClientProtocol {
+  const { clock, limits } = node;
+  const bodies = new Bodies(limits.unfinishedBytesMax);
+  return {
+    accept: (connection, isOverLimit) =>
+      new HttpConnection(connection, new Session(node, bodies, connection, isOverLimit), clock, limits),
+    refusal: () => encodeResponse(TOO_MANY_CLIENTS, clock.wallMs(), { keepsAlive: false }),
+  };
+}
+
+class Session implements HttpSession {
+  readonly #node: HttpDependencies;
+  readonly #bodies: Bodies;
+  readonly #connection: Connection;
+  /** Such a connection gets one request, and only for monitoring: an orchestrator must not kill a node because it is full. */
+  readonly #isOverLimit: boolean;
+  readonly #login: Login;
+  /** `undefined`: the client has logged in, or needs no login. */
+  #loginDeadlineMs: number | undefined;
+
+  constructor(node: HttpDependencies, bodies: Bodies, connection: Connection, isOverLimit: boolean) {
+    this.#node = node;
+    this.#bodies = bodies;
+    this.#connection = connection;
+    this.#isOverLimit = isOverLimit;
+    this.#login = new Login(node.access, connection);
+    this.#loginDeadlineMs = node.clock.nowMs() + node.limits.loginMsMax;
+  }
+
+  mayContinue(): boolean {
+    const isLoginOverdue =
+      this.#loginDeadlineMs !== undefined && this.#node.clock.nowMs() >= this.#loginDeadlineMs;
+    return !this.#isOverLimit && !isLoginOverdue && !this.#lacksTls();
+  }
+
+  async respond(request: HttpRequest): Promise<HttpResponse> {
+    const node = this.#node;
+    if (this.#lacksTls()) return ONLY_HTTPS;
     try {
-      const { routes, parameters } = matchRoutes(parseTarget(request.url));
+      const { routes, parameters } = matchRoutes(parseTarget(request.target));
       const method = request.method === "HEAD" ? "GET" : request.method;
       const route = routes.find((candidate) => candidate.method === method);
       if (route === undefined) return methodNotAllowed(routes);
+      if (this.#isOverLimit && !MONITORING_ROUTES.includes(route)) return TOO_MANY_CLIENTS;
       let caller: Caller | undefined;
       if (!route.isProbe) {
         requireSameOrigin(request.headers, node.hostNames);
         const authorization = request.headers.get("authorization");
-        if (authorization !== null || !node.access.isOpen) {
-          const client = remote();
-          caller = { user: await logins.userOf(authorization, client), isCommand: false, client };
+        if (authorization !== undefined || !node.access.isOpen) {
+          caller = {
+            user: await this.#login.userOf(authorization),
+            isCommand: false,
+            client: this.#connection.remote,
+          };
         }
+        this.#loginDeadlineMs = undefined;
       }
       const query = parseQuery(parameters, route.parameters);
-      return await route.serve(new Exchange(node, bodies, request, query, caller, remote));
+      return await route.serve(new Exchange(node, this.#bodies, request, query, caller, this.#connection));
     } catch (error) {
       if (error instanceof Problem) return problemResponse(error.code, error.message);
       if (error instanceof Redirect) {
-        const { path, search } = parseTarget(request.url);
-        return new Response(null, { status: 307, headers: { location: error.origin + path + search } });
+        const { path, search } = parseTarget(request.target);
+        return { status: 307, headers: { location: error.origin + path + search } };
       }
       return problemResponse("INTERNAL", failureResponse(error, node.log).message);
     }
-  };
+  }
+
+  #lacksTls(): boolean {
+    return this.#connection.encryption === undefined && this.#node.requiresTls();
+  }
 }
 
-function methodNotAllowed(routes: readonly Route[]): Response {
-  const allowed = routes.map(({ method }) => (method === "GET" ? "GET, HEAD" : method)).join(", ");
-  const response = problemResponse("METHOD_NOT_ALLOWED", `${routes[0]!.path} allows only ${allowed}`);
-  response.headers.set("allow", allowed);
-  return response;
+function methodNotAllowed(routes: readonly Route[]): HttpResponse {
+  const allow = routes.map(({ method }) => (method === "GET" ? "GET, HEAD" : method)).join(", ");
+  const response = problemResponse("METHOD_NOT_ALLOWED", `${routes[0]!.path} allows only ${allow}`);
+  return { ...response, headers: { ...response.headers, allow } };
 }

@@ -1,4 +1,5 @@
 /** Reads, writes and deletes one key. */
+
 import { levelOf } from "../../../protocol/features.ts";
 import { VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
 import {
@@ -9,6 +10,7 @@ import {
   type QuorumWrite,
   type WriteRequest,
 } from "../../../protocol/messages.ts";
+import type { HttpResponse } from "./connection/response.ts";
 import type { Exchange } from "./exchange.ts";
 import type { Query } from "./parameters.ts";
 import { entityTag, matches, parseTags, type Tags } from "./preconditions.ts";
@@ -67,7 +69,7 @@ export const KEY_ROUTES: readonly Route[] = [
   },
 ];
 
-async function getKey(exchange: Exchange): Promise<Response> {
+async function getKey(exchange: Exchange): Promise<HttpResponse> {
   const { request, query, bodies } = exchange;
   const keyspace = await exchange.keyspace();
   const ifMatch = ifMatchOf(exchange, keyspace);
@@ -83,11 +85,11 @@ async function getKey(exchange: Exchange): Promise<Response> {
   const isUnchanged = matches(ifNoneMatch, revision);
   const headers = isUnchanged ? {} : contentHeaders(VALUE.type);
   if (revision !== 0) headers.etag = entityTag(revision);
-  if (isUnchanged) return new Response(null, { status: 304, headers });
-  return new Response(bodies.send(request, value), { headers });
+  if (isUnchanged) return { status: 304, headers };
+  return { status: 200, headers, body: bodies.send(value) };
 }
 
-async function putKey(exchange: Exchange): Promise<Response> {
+async function putKey(exchange: Exchange): Promise<HttpResponse> {
   const { request, query, bodies } = exchange;
   const keyspace = await exchange.keyspace();
   const condition = conditionOf(exchange, keyspace);
@@ -120,7 +122,7 @@ function putRequest(
   };
 }
 
-async function deleteKey(exchange: Exchange): Promise<Response> {
+async function deleteKey(exchange: Exchange): Promise<HttpResponse> {
   const keyspace = await exchange.keyspace();
   const condition = conditionOf(exchange, keyspace);
   const target = targetOf(exchange.query, keyspace);
@@ -178,14 +180,14 @@ function quorumOf({ consistency: level }: Query, keyspace: Keyspace | undefined)
   return { level, context: undefined };
 }
 
-function noContent(): Response {
-  return new Response(null, { status: 204 });
+function noContent(): HttpResponse {
+  return { status: 204 };
 }
 
-function preconditionFailed(): Response {
+function preconditionFailed(): HttpResponse {
   return problemResponse("PRECONDITION_FAILED", "the key does not satisfy If-Match or If-None-Match");
 }
 
-function noKey(): Response {
+function noKey(): HttpResponse {
   return problemResponse("NO_KEY", "the key does not exist");
 }

@@ -1,5 +1,8 @@
 /** Probes for orchestrators and load balancers, and metrics for Prometheus. */
+
+import { utf8 } from "../../lib/bytes.ts";
 import { refusalOf } from "../../security/request-rules.ts";
+import type { HttpResponse } from "./connection/response.ts";
 import { contentHeaders, Problem } from "./problem.ts";
 import type { Route } from "./route.ts";
 
@@ -48,11 +51,11 @@ export const MONITORING_ROUTES: readonly Route[] = [
       const metrics = await exchange.node.metrics();
       if (metrics === undefined) throw new Problem("UNAVAILABLE", "this node is starting");
       // Outside the budget for bodies, because an overloaded node must remain observable.
-      return new Response(metrics.text, { headers: contentHeaders(metrics.contentType) });
+      return { status: 200, headers: contentHeaders(metrics.contentType), body: utf8(metrics.text) };
     },
   },
 ];
 
-function textResponse(status: number, line: string): Response {
-  return new Response(`${line}\n`, { status, headers: contentHeaders(`${TEXT}; charset=utf-8`) });
+function textResponse(status: 200 | 503, line: string): HttpResponse {
+  return { status, headers: contentHeaders(`${TEXT}; charset=utf-8`), body: utf8(`${line}\n`) };
 }

@@ -1,6 +1,7 @@
 /** Describes the routes in OpenAPI 3.1. */
+import { STATUS_TEXTS } from "./connection/response.ts";
 import { PARAMETERS } from "./parameters.ts";
-import { PROBLEM_JSON, type ProblemStatus, TITLES } from "./problem.ts";
+import { PROBLEM_JSON, type ProblemStatus } from "./problem.ts";
 import type { Content, Route } from "./route.ts";
 
 const COMMON_PROBLEMS: readonly ProblemStatus[] = [400, 401, 403, 500, 503, 504];
@@ -57,7 +58,7 @@ function describeRoute(route: Route): object {
   const problems = route.isProbe ? ([400] as const) : [...COMMON_PROBLEMS, ...(route.problems ?? [])];
   for (const status of problems) {
     responses[status] = {
-      description: TITLES[status],
+      description: STATUS_TEXTS[status],
       type: PROBLEM_JSON,
       schema: { $ref: "#/components/schemas/Problem" },
     };

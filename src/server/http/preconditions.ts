@@ -1,5 +1,7 @@
 /** Conditional requests (RFC 9110 §13). The entity tag of a key is its revision. */
+
 import { REVISIONS_MAX } from "../../../protocol/limits.ts";
+import type { RequestHeaders } from "./connection/request.ts";
 import { Problem } from "./problem.ts";
 
 /** `*` matches any existing key. `undefined`: the request lacks the header. */
@@ -12,9 +14,9 @@ export function entityTag(revision: number): string {
 }
 
 /** The revisions that a header lists. Tags that cannot match a revision are left out. Throws `Problem`. */
-export function parseTags(headers: Headers, name: "If-Match" | "If-None-Match"): Tags {
-  const text = headers.get(name);
-  if (text === null) return undefined;
+export function parseTags(headers: RequestHeaders, name: "If-Match" | "If-None-Match"): Tags {
+  const text = headers.get(name.toLowerCase());
+  if (text === undefined) return undefined;
   if (text === "*") return text;
   const tags = [...text.matchAll(/(W\/)?"([^"]*)"/g)];
   if (tags.length > REVISIONS_MAX || !TAG_LIST.test(text)) {

@@ -1,5 +1,8 @@
 /** Errors of the HTTP API, as problem details (RFC 9457). */
+
 import { ERRORS, type ErrorName } from "../../../protocol/errors.ts";
+import { utf8 } from "../../lib/bytes.ts";
+import { type HttpResponse, STATUS_TEXTS } from "./connection/response.ts";
 
 /** The errors that only HTTP has, with their status. None is retryable. */
 const HTTP_ERRORS = {
@@ -9,6 +12,7 @@ const HTTP_ERRORS = {
   METHOD_NOT_ALLOWED: 405,
   WRONG_TYPE: 409,
   PRECONDITION_FAILED: 412,
+  HEADERS_TOO_LARGE: 431,
 } as const;
 
 export type ProblemCode = ErrorName | keyof typeof HTTP_ERRORS;
@@ -23,25 +27,11 @@ const STATUSES: Partial<Record<ProblemCode, ProblemStatus>> = {
   INTERNAL: 500,
 };
 
-export const TITLES = {
-  400: "Bad Request",
-  401: "Unauthorized",
-  403: "Forbidden",
-  404: "Not Found",
-  405: "Method Not Allowed",
-  409: "Conflict",
-  412: "Precondition Failed",
-  413: "Content Too Large",
-  500: "Internal Server Error",
-  503: "Service Unavailable",
-  504: "Gateway Timeout",
-} as const;
-
-export type ProblemStatus = keyof typeof TITLES;
+export type ProblemStatus = Exclude<HttpResponse["status"], 200 | 204 | 304 | 307>;
 export const PROBLEM_JSON = "application/problem+json";
 
 /** `mayBeApplied`: the outcome is unknown, whatever `code` usually means. */
-export function problemResponse(code: ProblemCode, detail: string, mayBeApplied = false): Response {
+export function problemResponse(code: ProblemCode, detail: string, mayBeApplied = false): HttpResponse {
   const usual = code in ERRORS ? ERRORS[code as ErrorName] : { retryable: false, outcome: "notDone" };
   const { retryable } = usual;
   const outcome = mayBeApplied ? "unknown" : usual.outcome;
@@ -49,8 +39,8 @@ export function problemResponse(code: ProblemCode, detail: string, mayBeApplied 
   const headers = contentHeaders(PROBLEM_JSON);
   if (status === 401) headers["www-authenticate"] = 'Basic realm="Flotilla", charset="UTF-8"';
   if (status === 503) headers["retry-after"] = "1";
-  const problem = { title: TITLES[status], status, detail, code, retryable, outcome };
-  return new Response(`${JSON.stringify(problem)}\n`, { status, headers });
+  const problem = { title: STATUS_TEXTS[status], status, detail, code, retryable, outcome };
+  return { status, headers, body: utf8(`${JSON.stringify(problem)}\n`) };
 }
 
 /** A browser must not interpret content as another type, and a cache must not reuse it without asking. */

@@ -1,3 +1,4 @@
+import type { HttpResponse } from "./connection/response.ts";
 import type { Exchange } from "./exchange.ts";
 import type { ParameterName } from "./parameters.ts";
 import type { ProblemStatus } from "./problem.ts";
@@ -22,7 +23,7 @@ export interface Route {
   /** Error statuses besides those that every route can have. */
   readonly problems?: readonly ProblemStatus[];
   /** Throws `Problem` or `Redirect`. */
-  serve(exchange: Exchange): Response | Promise<Response>;
+  serve(exchange: Exchange): HttpResponse | Promise<HttpResponse>;
 }
 
 export interface Content {

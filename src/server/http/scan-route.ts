@@ -1,10 +1,12 @@
 /** Streams a range of keys as JSON lines, one page of a native scan at a time. */
+
 import { type KeyRange, keyAfter, legalRange } from "../../../protocol/key-after.ts";
 import { SCAN_ENTRIES_MAX } from "../../../protocol/limits.ts";
 import type { KeyValue } from "../../../protocol/messages.ts";
 import { compareBytes, concatBytes, prefixEnd, utf8 } from "../../lib/bytes.ts";
 import { bytesAsJson } from "../../lib/json-bytes.ts";
 import { failureResponse } from "../request-failure.ts";
+import type { HttpResponse } from "./connection/response.ts";
 import type { Exchange } from "./exchange.ts";
 import type { Query } from "./parameters.ts";
 import { contentHeaders, Problem } from "./problem.ts";
@@ -30,8 +32,8 @@ export const SCAN_ROUTE: Route = {
   serve: scanKeys,
 };
 
-async function scanKeys(exchange: Exchange): Promise<Response> {
-  const { query, request, bodies, node } = exchange;
+async function scanKeys(exchange: Exchange): Promise<HttpResponse> {
+  const { query, bodies, node } = exchange;
   const { keysOnly = false, consistency = "linearizable" } = query;
   const keyspace = (await exchange.keyspace())?.id;
   const { start: first, end } = rangeOf(query);
@@ -52,13 +54,13 @@ async function scanKeys(exchange: Exchange): Promise<Response> {
       return next && (await readPage(next));
     } catch (error) {
       const { message: reason } = error instanceof Problem ? error : failureResponse(error, node.log);
-      node.log.warn("aborted an HTTP scan", { remote: exchange.remote(), reason });
+      node.log.warn("aborted an HTTP scan", { remote: exchange.client.remote, reason });
       throw error;
     }
   };
   // The first page decides the status.
   const page = await readPage(first);
-  return new Response(bodies.send(request, page, next && nextPage), { headers: contentHeaders(JSON_LINES) });
+  return { status: 200, headers: contentHeaders(JSON_LINES), body: bodies.send(page, next && nextPage) };
 }
 
 /** The intersection of all bounds. */

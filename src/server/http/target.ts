@@ -14,7 +14,7 @@ export interface Target {
 const NO_QUERY: Target["query"] = new Map();
 const PERCENT = 0x25;
 
-/** `url` has no scheme and host if the request had no valid `Host` header. Throws `Problem`. */
+/** Only proxies send a `url` with a scheme and a host. Throws `Problem`. */
 export function parseTarget(url: string): Target {
   const start = url.startsWith("/") ? 0 : url.indexOf("/", "https://".length);
   const mark = url.indexOf("?");

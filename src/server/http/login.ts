@@ -1,3 +1,4 @@
+import type { Connection } from "../../env/env.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
 import type { Permissions } from "../../security/permissions.ts";
 import { DEFAULT_USER_NAME } from "../../security/user.ts";
@@ -11,39 +12,38 @@ interface VerifiedLogin {
   readonly permissions: Permissions;
 }
 
-const REMEMBERED_MAX = 4096;
-
 /**
  * Basic authentication (RFC 7617). As on the main port, a connection logs in once: its credentials are verified again
  * only if they or the users have changed.
  */
-export class Logins {
+export class Login {
   readonly #access: Access;
-  /** By `host:port` of the client, the oldest first. */
-  readonly #verified = new Map<string, VerifiedLogin>();
+  readonly #connection: Connection;
+  #verified: VerifiedLogin | undefined;
 
-  constructor(access: Access) {
+  constructor(access: Access, connection: Connection) {
     this.#access = access;
+    this.#connection = connection;
   }
 
   /** The user of a request with this `Authorization` header. Rejects with `Problem`. */
-  async userOf(authorization: string | null, client: string): Promise<string> {
+  async userOf(authorization: string | undefined): Promise<string> {
     const access = this.#access;
-    if (authorization === null) return this.#anonymousUser(client);
-    const known = this.#verified.get(client);
+    if (authorization === undefined) return this.#userOfConnection();
+    const known = this.#verified;
     if (known?.authorization === authorization && known.permissions === access.permissionsOf(known.user)) {
       return known.user;
     }
     // Clients of a proxy share connections. An entry that survived a mismatch would let them guess without throttling.
-    this.#verified.delete(client);
-    const user = await this.#verify(authorization, client);
-    if (this.#verified.size >= REMEMBERED_MAX) this.#verified.delete(this.#verified.keys().next().value!);
-    this.#verified.set(client, { authorization, user, permissions: access.permissionsOf(user) });
+    this.#verified = undefined;
+    const user = await this.#verify(authorization, this.#connection.remote);
+    this.#verified = { authorization, user, permissions: access.permissionsOf(user) };
     return user;
   }
 
-  #anonymousUser(client: string): string {
-    const user = this.#access.userOf({ remote: client });
+  /** The user of the client certificate, or the default user. */
+  #userOfConnection(): string {
+    const user = this.#access.userOf(this.#connection);
     if (user !== undefined) return user;
     this.#requireKnownUsers();
     throw new Problem(

@@ -1,0 +1,181 @@
+/**
+ * HTTP/1.1 on a connection of the node's own transport, so that limits, deadlines and certificates are those of the main port.
+ * `Bun.serve` cannot limit its connections, and a process that runs out of file descriptors ends.
+ */
+import type { Clock, Connection } from "../../../env/env.ts";
+import { concatBytes, utf8 } from "../../../lib/bytes.ts";
+import type { ServerLimits } from "../../limits.ts";
+import type { ServerConnection } from "../../server-connection.ts";
+import { type Problem, problemResponse } from "../problem.ts";
+import type { HttpRequest } from "./request.ts";
+import { RequestParser } from "./request-parser.ts";
+import { type BodyStream, encodeChunk, encodeResponse, type HttpResponse } from "./response.ts";
+
+/** Answers the requests of one connection. */
+export interface HttpSession {
+  /** Never rejects. */
+  respond(request: HttpRequest): Promise<HttpResponse>;
+  /** Whether the connection may stay open after the current response. */
+  mayContinue(): boolean;
+}
+
+/** Bounds how far the parser runs ahead of the request that is being served. */
+const PARSE_BYTES = 16 * 1024;
+const EMPTY: Uint8Array = new Uint8Array(0);
+const CONTINUE = utf8("HTTP/1.1 100 Continue\r\n\r\n");
+
+/** Serves one request at a time, and stops reading while further input waits. */
+export class HttpConnection implements ServerConnection {
+  readonly enforcesTls = true;
+  readonly #connection: Connection;
+  readonly #session: HttpSession;
+  readonly #clock: Clock;
+  readonly #limits: ServerLimits;
+  /** The first one is being served. */
+  readonly #requests: HttpRequest[] = [];
+  readonly #parser = new RequestParser((request) => this.#requests.push(request));
+  #input = EMPTY;
+  #malformed: Problem | undefined;
+  #hasInputEnded = false;
+  #isStopping = false;
+  #phase: "idle" | "serving" | "closed" = "idle";
+  /** Applies while the node waits for the client. */
+  #deadlineMs: number;
+  #onDrained: (() => void) | undefined;
+
+  constructor(connection: Connection, session: HttpSession, clock: Clock, limits: ServerLimits) {
+    this.#connection = connection;
+    this.#session = session;
+    this.#clock = clock;
+    this.#limits = limits;
+    this.#deadlineMs = clock.nowMs() + limits.handshakeMsMax;
+  }
+
+  get unfinishedBytes(): number {
+    return this.#input.length;
+  }
+
+  received(bytes: Uint8Array): void {
+    this.#input = this.#input.length === 0 ? bytes : concatBytes([this.#input, bytes]);
+    this.#advance();
+  }
+
+  drained(): void {
+    this.#onDrained?.();
+    this.#onDrained = undefined;
+  }
+
+  ended(): void {
+    this.#hasInputEnded = true;
+    this.#advance();
+  }
+
+  closed(): void {
+    this.#phase = "closed";
+    this.#parser.close();
+    this.#requests[0]?.endBody("truncated");
+    this.#requests[0]?.onAbort?.();
+    this.drained();
+  }
+
+  sweep(nowMs: number): void {
+    if (nowMs < this.#deadlineMs) return;
+    if (this.#phase === "idle") this.#finish();
+    else if (this.#onDrained !== undefined || this.#requests[0]?.awaitsBody) this.#connection.destroy();
+  }
+
+  stop(): void {
+    this.#isStopping = true;
+    if (this.#phase === "idle") this.#finish();
+  }
+
+  /** Parses the input that is needed now, and starts the next request. */
+  #advance(): void {
+    if (this.#phase === "closed") return;
+    const requests = this.#requests;
+    while (this.#input.length > 0 && this.#malformed === undefined && (requests[0]?.awaitsBody ?? true)) {
+      const input = this.#input;
+      const fits = input.length <= PARSE_BYTES;
+      this.#input = fits ? EMPTY : input.subarray(PARSE_BYTES);
+      this.#malformed = this.#parser.parse(fits ? input : input.subarray(0, PARSE_BYTES));
+    }
+    if (this.#input.length > 0) this.#connection.pause();
+    else this.#connection.resume();
+    const isExhausted = this.#malformed !== undefined || (this.#hasInputEnded && this.#input.length === 0);
+    if (isExhausted) requests.at(-1)?.endBody("truncated");
+    if (requests[0]?.awaitsBody) this.#allow(this.#limits.stalledRequestMsMax);
+    if (this.#phase === "serving") return;
+    if (requests[0] !== undefined) void this.#serve(requests[0]);
+    else if (isExhausted) this.#finish(this.#malformed);
+  }
+
+  async #serve(request: HttpRequest): Promise<void> {
+    this.#phase = "serving";
+    request.onAwaitsBody = () => {
+      if (request.isHttp11 && request.headers.has("expect")) this.#connection.send(CONTINUE);
+      this.#advance();
+    };
+    const response = await this.#session.respond(request);
+    const stream = response.body instanceof Uint8Array ? undefined : response.body;
+    const hasLength = stream === undefined || stream.length !== undefined;
+    const isChunked = !hasLength && request.isHttp11;
+    const omitsBody = request.method === "HEAD";
+    const keepsAlive =
+      request.keepsAlive &&
+      request.isComplete &&
+      (hasLength || isChunked) &&
+      !this.#isStopping &&
+      this.#session.mayContinue();
+    this.#connection.send(
+      encodeResponse(response, this.#clock.wallMs(), { keepsAlive, isChunked, omitsBody }),
+    );
+    if (stream !== undefined && !omitsBody) await this.#sendStream(stream, isChunked);
+    stream?.release();
+    if (this.#connection.queuedBytes > 0 || this.#requests.length > 1 || this.#input.length > 0)
+      await this.#untilWritable();
+    if (this.#phase !== "serving") return;
+    if (!keepsAlive || this.#isStopping) return this.#finish();
+    this.#requests.shift();
+    this.#phase = "idle";
+    this.#allow(this.#limits.stalledRequestMsMax);
+    this.#advance();
+  }
+
+  async #sendStream(stream: BodyStream, isChunked: boolean): Promise<void> {
+    try {
+      while (this.#phase === "serving") {
+        const chunk = (await stream.next()) ?? EMPTY;
+        this.#connection.send(isChunked ? encodeChunk(chunk) : chunk);
+        if (chunk.length === 0) return;
+        await this.#untilWritable();
+      }
+    } catch {
+      // The status has been sent, so only a reset can tell the client that the body is incomplete.
+      this.#phase = "closed";
+      this.#connection.destroy();
+    }
+  }
+
+  /** Yields even if the client reads fast, so that a long scan or pipeline does not block other connections. */
+  #untilWritable(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#allow(this.#limits.unreadReplyMsMax);
+      if (this.#connection.queuedBytes > 0) this.#onDrained = resolve;
+      else this.#clock.endOfTurn(resolve);
+    });
+  }
+
+  #allow(ms: number): void {
+    this.#deadlineMs = this.#clock.nowMs() + ms;
+  }
+
+  #finish(problem?: Problem): void {
+    if (problem !== undefined) {
+      const response = problemResponse(problem.code, problem.message);
+      this.#connection.send(encodeResponse(response, this.#clock.wallMs(), { keepsAlive: false }));
+    }
+    this.#phase = "closed";
+    this.#input = EMPTY;
+    this.#connection.finish();
+  }
+}
