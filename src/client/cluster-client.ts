@@ -21,6 +21,7 @@ import {
   type Topology,
   type Ttl,
 } from "../../protocol/messages.ts";
+import { slotOfKeyspace } from "../../protocol/slots.ts";
 import { warnOnce } from "../lib/warn-once.ts";
 import {
   BOOLEAN,
@@ -76,6 +77,8 @@ export class Client {
   readonly #keys: KeyRunner;
   /** The keyspace of this client's keys. */
   readonly keyspaceName: string;
+  /** The hash slot of all keys, if the keyspace is colocated. */
+  readonly keyspaceSlot: number | undefined;
   /** The settings of a leaderless keyspace. */
   readonly #quorum: Keyspace["quorum"];
 
@@ -83,6 +86,7 @@ export class Client {
     this.#runner = runner;
     this.#keys = keyspace === undefined ? runner : new KeyspaceRunner(runner, keyspace);
     this.keyspaceName = keyspace?.name ?? DEFAULT_KEYSPACE;
+    this.keyspaceSlot = keyspace?.colocated ? slotOfKeyspace(keyspace.id) : undefined;
     this.#quorum = keyspace?.quorum;
   }
 

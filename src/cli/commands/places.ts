@@ -1,7 +1,9 @@
 /** The commands that show where keys are: in which shard, on which nodes, and where in a node's engine. */
+
 import type { KeyExplanation, Topology } from "../../../protocol/messages.ts";
 import { locateSlot, type SlotLocation } from "../../../protocol/slot-location.ts";
 import { slotOf } from "../../../protocol/slots.ts";
+import type { Client } from "../../client/client.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
 import { counted } from "../../lib/counted.ts";
 import { type Command, UsageError } from "../command.ts";
@@ -28,10 +30,8 @@ export const PLACE_COMMANDS: readonly Command[] = [
       if (what !== undefined && (fromUtf8(what) !== "key" || key === undefined)) {
         throw new UsageError("ring takes no arguments, or the word key and a key: see help ring.");
       }
-      return async ({ client }) => {
-        const topology = await client.topology();
-        return key === undefined ? ringReply(topology) : placeReply(placeOf(topology, key));
-      };
+      return async ({ client }) =>
+        key === undefined ? ringReply(await client.topology()) : placeReply(await placeOf(client, key));
     },
   },
   {
@@ -50,7 +50,7 @@ export const PLACE_COMMANDS: readonly Command[] = [
       async ({ client }) => {
         const explanation = await client.explain(key!);
         // The request may have found a new leader, so the topology is read after it.
-        return explanationReply(placeOf(await client.topology(), key!), explanation);
+        return explanationReply(await placeOf(client, key!), explanation);
       },
   },
 ];
@@ -61,8 +61,9 @@ interface Place extends SlotLocation {
   readonly shards: number;
 }
 
-function placeOf(topology: Topology, key: Uint8Array): Place {
-  return { key, shards: topology.shards.length, ...locateSlot(topology, slotOf(key)) };
+async function placeOf(client: Client, key: Uint8Array): Promise<Place> {
+  const topology = await client.topology();
+  return { key, shards: topology.shards.length, ...locateSlot(topology, client.keyspaceSlot ?? slotOf(key)) };
 }
 
 function placeReply(place: Place): Reply {
