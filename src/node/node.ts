@@ -105,10 +105,10 @@ class Node implements FlotillaNode {
         "the cluster has users, but this node gives unauthenticated clients full access: restart it with --require-auth",
       );
     } else if (isOpen && isExposed) {
-      const { host } = this.#services.config;
+      const { host, http } = this.#services.config;
       this.#services.env.log.warn(
         "every client that reaches this node may do everything: create users to prevent that",
-        { host },
+        { host, httpBind: http?.host },
       );
     }
   }

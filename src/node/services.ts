@@ -153,10 +153,11 @@ export class Services {
 
   get accessStatus(): AccessStatus {
     const { isOpenToAll, users } = this.access;
+    const { host, http } = this.config;
     return {
       users: users.length,
       isOpen: isOpenToAll,
-      isExposed: !isLoopback(this.config.host),
+      isExposed: !isLoopback(host) || !isLoopback(http?.host ?? host),
       requires: this.enforcement.names,
     };
   }
