@@ -1,11 +1,13 @@
 /** The HTTP port under redirects, failover, TLS, slow clients and shutdown. */
+
 import { afterAll, expect, test } from "bun:test";
 import { X509Certificate } from "node:crypto";
-import { readdirSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { connect as connectTls } from "node:tls";
 import { VALUE_BYTES_MAX } from "../../protocol/limits.ts";
 import { createNodeCertificate } from "../../src/env/certificate-authority.ts";
 import { TestCertificates } from "../support/certificates.ts";
+import { cli } from "../support/cli.ts";
 import { withCluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
 import { HttpClient } from "../support/http-client.ts";
@@ -184,6 +186,38 @@ test(
         WAIT_MS,
         async () => (await http.status("GET /v1/keys/large")) === 200,
       );
+    }),
+  TEST_MS,
+);
+
+test.skipIf(process.platform !== "linux").each([
+  ["nested arrays", 400, () => "[".repeat(16e6)],
+  ["a reply that grows sixfold as JSON", 200, () => JSON.stringify(["MGET", ...Array(7).fill("zeros")])],
+])(
+  "one command with %s takes bounded memory",
+  (_, status, body) =>
+    withCluster(ONE_NODE, async (cluster) => {
+      const { httpPort, pid } = cluster.node("n1");
+      await (await cluster.connect()).put("zeros", new Uint8Array(VALUE_BYTES_MAX));
+      const response = await fetch(`http://127.0.0.1:${httpPort}/v1/command`, {
+        method: "POST",
+        body: body(),
+      });
+      await response.body!.cancel();
+      expect(response.status).toBe(status);
+      const peakKib = Number(/VmHWM:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, "utf8"))![1]);
+      expect(peakKib / 1024).toBeLessThan(800);
+    }),
+  TEST_MS,
+);
+
+test(
+  "a node whose HTTP port alone is exposed counts as open to the network",
+  () =>
+    withCluster({ ...ONE_NODE, flags: ["--http-bind", "0.0.0.0"] }, async (cluster) => {
+      const node = cluster.node("n1");
+      expect((await cli([node.address], "doctor")).output).toContain("open to the network");
+      expect(node.lines.join("\n")).toMatch(/may do everything.*httpBind=0.0.0.0/);
     }),
   TEST_MS,
 );

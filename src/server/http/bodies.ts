@@ -12,8 +12,11 @@ export const NO_ROOM: ErrorResponse = errorResponse(
   "too many large HTTP bodies are in transit; try again",
 );
 
+/** Bytes of a response, or chunks that are produced on demand from `byteLength` bytes of data. */
+export type Part = Uint8Array | { readonly byteLength: number; readonly chunks: Iterable<Uint8Array> };
+
 /** Fetches the next part of a response, or `undefined` at its end. A rejection aborts the connection. */
-export type NextPart = () => Promise<Uint8Array | undefined>;
+export type NextPart = () => Promise<Part | undefined>;
 
 /** Receives and sends bodies within one memory budget, so that slow clients cannot exhaust the node's memory. */
 export class Bodies {
@@ -25,7 +28,18 @@ export class Bodies {
 
   /** The body of a request. Rejects with `Problem`. */
   async receive(request: HttpRequest, bytesMax: number): Promise<Uint8Array> {
-    const declared = Number(request.headers.get("content-length") ?? bytesMax);
+    const { headers } = request;
+    // Either would store something else than the value that the client means (RFC 9110 §14.5, RFC 9112 §6.1).
+    if (
+      headers.has("content-range") ||
+      (headers.get("transfer-encoding") ?? "chunked").toLowerCase() !== "chunked"
+    ) {
+      throw new Problem(
+        "BAD_REQUEST",
+        "send the whole body, without Content-Range or a Transfer-Encoding other than chunked",
+      );
+    }
+    const declared = Number(headers.get("content-length") ?? bytesMax);
     if (declared > bytesMax) throw tooLarge(bytesMax);
     let body = EMPTY;
     let length = 0;
@@ -52,27 +66,27 @@ export class Bodies {
   }
 
   /** A response body that begins with `first`, and fetches each further part when the client has read the last. Throws `Problem`. */
-  send(first: Uint8Array, nextPart?: NextPart): Uint8Array | BodyStream {
-    if (nextPart === undefined && first.length <= CHUNK_BYTES) return first;
-    let rest = first;
-    let reserved = this.#reserve(first.length);
+  send(first: Part, nextPart?: NextPart): Uint8Array | BodyStream {
+    const isWhole = nextPart === undefined && first instanceof Uint8Array;
+    if (isWhole && first.length <= CHUNK_BYTES) return first;
+    let chunks = chunksOf(first);
+    let reserved = this.#reserve(first.byteLength);
     const release = (): void => {
       this.#freeBytes += reserved;
       reserved = 0;
     };
     const next = async (): Promise<Uint8Array | undefined> => {
-      while (rest.length === 0) {
+      for (;;) {
+        const { done, value } = chunks.next();
+        if (!done) return value;
         release();
         const part = await nextPart?.();
         if (part === undefined) return undefined;
-        reserved = this.#reserve(part.length);
-        rest = part;
+        reserved = this.#reserve(part.byteLength);
+        chunks = chunksOf(part);
       }
-      const chunk = rest.subarray(0, CHUNK_BYTES);
-      rest = rest.subarray(CHUNK_BYTES);
-      return chunk;
     };
-    return { length: nextPart === undefined ? first.length : undefined, next, release };
+    return { length: isWhole ? first.length : undefined, next, release };
   }
 
   /**
@@ -95,6 +109,11 @@ export class Bodies {
     this.#freeBytes -= bytes;
     return bytes;
   }
+}
+
+function* chunksOf(part: Part): Generator<Uint8Array> {
+  if (!(part instanceof Uint8Array)) yield* part.chunks;
+  else for (let at = 0; at < part.length; at += CHUNK_BYTES) yield part.subarray(at, at + CHUNK_BYTES);
 }
 
 function tooLarge(bytesMax: number): Problem {

@@ -88,7 +88,7 @@ async function runCommand(exchange: Exchange): Promise<HttpResponse> {
   if (reply[0] === MINUS)
     return errorResponse(fromUtf8(reply.subarray(1, -2)), MAY_FAIL_HALFWAY.test(firstWords));
   try {
-    return exchange.json({ result: replyAsJson(reply) });
+    return exchange.json({ result: replyAsJson(reply) }, reply.length);
   } catch (error) {
     if (!(error instanceof Problem)) throw error;
     return noReply();

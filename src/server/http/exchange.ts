@@ -5,13 +5,13 @@ import type { Routing } from "../../../protocol/request-handler.ts";
 import { REQUEST_KINDS } from "../../../protocol/request-kinds.ts";
 import { withoutSiblings } from "../../../protocol/siblings.ts";
 import type { Connection } from "../../env/env.ts";
-import { utf8 } from "../../lib/bytes.ts";
 import type { Permissions } from "../../security/permissions.ts";
 import { type RequestRefusal, refusalOfKeyspace } from "../../security/request-rules.ts";
 import { type Bodies, NO_ROOM } from "./bodies.ts";
 import type { HttpRequest } from "./connection/request.ts";
 import type { HttpResponse } from "./connection/response.ts";
 import type { HttpDependencies } from "./dependencies.ts";
+import { jsonLines } from "./json-lines.ts";
 import type { Query } from "./parameters.ts";
 import { contentHeaders, Problem, Redirect } from "./problem.ts";
 
@@ -98,8 +98,9 @@ export class Exchange {
     throw new Problem("DENIED", denial.message);
   }
 
-  json(value: unknown): HttpResponse {
-    const body = this.bodies.send(utf8(`${JSON.stringify(value)}\n`));
+  /** `dataBytes`: the size of the clients' data in `value`. */
+  json(value: unknown, dataBytes = 0): HttpResponse {
+    const body = this.bodies.send(jsonLines([value], dataBytes));
     return { status: 200, headers: contentHeaders("application/json"), body };
   }
 

@@ -3,11 +3,13 @@
 import { type KeyRange, keyAfter, legalRange } from "../../../protocol/key-after.ts";
 import { SCAN_ENTRIES_MAX } from "../../../protocol/limits.ts";
 import type { KeyValue } from "../../../protocol/messages.ts";
-import { compareBytes, concatBytes, prefixEnd, utf8 } from "../../lib/bytes.ts";
+import { compareBytes, concatBytes, prefixEnd } from "../../lib/bytes.ts";
 import { bytesAsJson } from "../../lib/json-bytes.ts";
 import { failureResponse } from "../request-failure.ts";
+import type { Part } from "./bodies.ts";
 import type { HttpResponse } from "./connection/response.ts";
 import type { Exchange } from "./exchange.ts";
+import { jsonLines } from "./json-lines.ts";
 import type { Query } from "./parameters.ts";
 import { contentHeaders, Problem } from "./problem.ts";
 import { BYTES_SCHEMA, type Route } from "./route.ts";
@@ -39,7 +41,7 @@ async function scanKeys(exchange: Exchange): Promise<HttpResponse> {
   const { start: first, end } = rangeOf(query);
   let remaining = query.limit ?? Number.POSITIVE_INFINITY;
   let next: Uint8Array | undefined;
-  const readPage = async (start: Uint8Array): Promise<Uint8Array> => {
+  const readPage = async (start: Uint8Array): Promise<Part> => {
     const limit = Math.min(remaining, SCAN_ENTRIES_MAX);
     const { entries, more } = await exchange.execute(
       { kind: "scan", start, end, limit, keysOnly, consistency, shard: undefined, keyspace },
@@ -47,9 +49,12 @@ async function scanKeys(exchange: Exchange): Promise<HttpResponse> {
     );
     remaining -= entries.length;
     next = more && remaining > 0 ? keyAfter(entries.at(-1)!.key) : undefined;
-    return utf8(entries.map((entry) => lineOf(entry, keysOnly)).join(""));
+    return jsonLines(
+      entries.map((entry) => lineOf(entry, keysOnly)),
+      entries.reduce((sum, { key, value }) => sum + key.length + value.length, 0),
+    );
   };
-  const nextPage = async (): Promise<Uint8Array | undefined> => {
+  const nextPage = async (): Promise<Part | undefined> => {
     try {
       return next && (await readPage(next));
     } catch (error) {
@@ -76,6 +81,6 @@ function rangeOf({ prefix = new Uint8Array(0), start, after, end }: Query): KeyR
   });
 }
 
-function lineOf({ key, value }: KeyValue, keysOnly: boolean): string {
-  return `${JSON.stringify({ key: bytesAsJson(key), value: keysOnly ? undefined : bytesAsJson(value) })}\n`;
+function lineOf({ key, value }: KeyValue, keysOnly: boolean): object {
+  return keysOnly ? { key: bytesAsJson(key) } : { key: bytesAsJson(key), value: bytesAsJson(value) };
 }
