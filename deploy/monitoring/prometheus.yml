@@ -9,7 +9,7 @@ rule_files:
 scrape_configs:
   - job_name: flotilla
     static_configs:
-      - targets: ["127.0.0.1:8001", "127.0.0.1:8002", "127.0.0.1:8003"]
+      - targets: ["127.0.0.1:17001", "127.0.0.1:17002", "127.0.0.1:17003"]
     # For a cluster with certificates and users:
     # scheme: https
     # tls_config: { ca_file: /etc/prometheus/flotilla-ca.pem }

@@ -4,7 +4,8 @@ import { DEFAULT_HOST } from "../settings/config.ts";
 import type { PlannedNode } from "./cluster-plan.ts";
 import { isFree } from "./free-ports.ts";
 
-const PORT_OFFSET = 1000;
+/** Users start further clusters at ports such as 8001 and 9001, which must stay free. */
+const PORT_OFFSET = 10_000;
 const PORT_MAX = 65_535;
 
 export interface HttpNode extends PlannedNode {

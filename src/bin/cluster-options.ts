@@ -1,6 +1,6 @@
 import { existsSync } from "node:fs";
 import type { Command } from "commander";
-import { LOG_LEVELS } from "../env/env.ts";
+import { LOG_LEVELS, type LogFormat } from "../env/env.ts";
 import { commandPrefix, ownCommand } from "../lib/own-command.ts";
 import { newCommand, numberOption, parseOptions, Stop } from "../node/command-line/command-line.ts";
 import { addSettingFlags, allSettings, Settings } from "../node/command-line/setting-flags.ts";
@@ -23,6 +23,7 @@ export interface ClusterOptions {
   readonly stopWithStdin: boolean;
   /** Print JSON to standard output. */
   readonly asJson: boolean;
+  readonly logFormat: LogFormat;
   /** A directory with certificates as `bun run certs` makes them. */
   readonly certs: string | undefined;
   /** The flags that every node gets. */
@@ -35,7 +36,7 @@ const examples = (name: string): string => `
 Examples:
   ${name}
       three nodes on ports ${DEFAULT_PORT}-${DEFAULT_PORT + 2}, data in ./data/n1, ./data/n2, ./data/n3
-  ${name} --nodes 5 --port 7101 --data /tmp/five
+  ${name} --nodes 5 --port 8001 --data /tmp/five
 `;
 
 /** These settings differ between the nodes, or `bun run cluster` has a flag of its own for them. */
@@ -74,7 +75,7 @@ export function clusterCommand(name: string): Command {
       )
       .option(
         "--http-port <port>",
-        "HTTP port of the first node (default: each node's port + 1000 or the next free one, on loopback only)",
+        "HTTP port of the first node (default: each node's port + 10000 or the next free one, on loopback only)",
       )
       .option("--data <directory>", "parent of the nodes' data directories", "./data")
       .option(
@@ -117,6 +118,7 @@ export function parseClusterOptions(argv: readonly string[]): ClusterOptions {
     data: flags.data,
     stopWithStdin: flags.stopWithStdin === true,
     asJson: flags.json === true,
+    logFormat: settings.getOrDefault("logFormat"),
     certs: flags.certs,
     nodeFlags: passedOn.flatMap((key) => flagsFor(key, flags[key])),
     stopMsMax: timingsOf(settings.timings()).stopMsMax + 3_000,

@@ -5,6 +5,7 @@
  * starts it again is printed, and the others go on. To stop the nodes, this process closes their standard input. The operating system
  * does the same if this process is killed, so no node outlives it.
  */
+
 import { mkdirSync } from "node:fs";
 import type { Subprocess } from "bun";
 import { localClusterIn } from "../cluster/local-cluster.ts";
@@ -13,6 +14,7 @@ import { bunFileSystem } from "../env/bun-fs.ts";
 import { FileError } from "../env/env.ts";
 import { attempt } from "../env/file-errors.ts";
 import { LineOutput } from "../env/line-output.ts";
+import { logLine } from "../env/log-line.ts";
 import type { StopRequests } from "../env/stop-requests.ts";
 import { formatAddress, parseAddress } from "../lib/address.ts";
 import { ownCommand } from "../lib/own-command.ts";
@@ -63,7 +65,7 @@ export function runCluster(argv: readonly string[], requests: StopRequests): () 
   options = readOptions(argv);
   // These variables describe one node. Inherited, they could make all nodes advertise one address or join another cluster.
   for (const name of Object.keys(process.env).filter(isSettingVariable)) {
-    errors.write(`warning: ignoring ${name}: a local cluster takes its settings from flags\n`);
+    complain(`warning: ignoring ${name}: a local cluster takes its settings from flags`);
     delete process.env[name];
   }
   void requests.first.then(stop);
@@ -93,11 +95,19 @@ function prepareNodes(): readonly HttpNode[] {
 }
 
 function say(line: string): void {
-  output.write(`${line}\n`);
+  output.write(options.logFormat === "json" && !options.asJson ? logLine("json", "info", line) : `${line}\n`);
 }
 
 function complain(line: string): void {
-  errors.write(`${line}\n`);
+  errors.write(options.logFormat === "json" ? logLine("json", "warn", line) : `${line}\n`);
+}
+
+/** Prints a log line of a node with the node's id. */
+function relay(id: string, line: string): void {
+  // While all nodes stop, warnings about lost peers are noise.
+  if (stopping && /^\S+( warn |"level":"warn")/.test(line)) return;
+  if (line.startsWith('{"time"')) errors.write(`{"source":${JSON.stringify(id)},${line.slice(1)}\n`);
+  else complain(`${id} | ${line}`);
 }
 
 function readOptions(argv: readonly string[]): ClusterOptions {
@@ -105,8 +115,7 @@ function readOptions(argv: readonly string[]): ClusterOptions {
     return parseClusterOptions(argv);
   } catch (error) {
     if (!(error instanceof Stop)) throw error;
-    if (error.exitCode === 0) say(error.message);
-    else complain(error.message);
+    (error.exitCode === 0 ? output : errors).write(`${error.message}\n`);
     process.exit(error.exitCode);
   }
 }
@@ -134,14 +143,11 @@ function startNode({ id, address, httpAddress, directory, args }: HttpNode): Run
   };
   void eachLine(child.stdout, (line) => {
     node.serves = true;
-    if (!line.startsWith("ready")) return;
+    if (!/^ready|"event":"ready"/.test(line)) return;
     node.ready = true;
     announceWhenReady();
   });
-  const logDone = eachLine(child.stderr, (line) => {
-    // While all nodes stop, warnings about lost peers are noise.
-    if (!stopping || !/^\S+ warn /.test(line)) complain(`${id} | ${line}`);
-  });
+  const logDone = eachLine(child.stderr, (line) => relay(id, line));
   // The last log lines of a node come before the message about its end.
   void Promise.all([child.exited, logDone]).then(() => onEnd(node));
   return node;

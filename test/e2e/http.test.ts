@@ -1,8 +1,10 @@
 /** The HTTP API of one real node. */
+
 import { beforeAll, describe, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { VALUE_BYTES_MAX } from "../../protocol/limits.ts";
+import { slotOfKeyspace } from "../../protocol/slots.ts";
 import type { Client } from "../../src/client/client.ts";
 import { cli } from "../support/cli.ts";
 import { eventually } from "../support/eventually.ts";
@@ -144,6 +146,13 @@ describe("connections", () => {
     expect(await converse("GET /v1/keys?key=é HTTP/1.1\r\n\r\n")).toMatch(/^HTTP\/1.1 400.*percent-encode/s);
   });
 
+  test.each([
+    ["Content-Range: bytes 5-5/6\r\nContent-Length: 1\r\n", "a"],
+    ["Transfer-Encoding: gzip, chunked\r\n", "1\r\na\r\n0\r\n\r\n"],
+  ])("a body with %j is not stored as the value", async (fields, body) => {
+    expect(statusesIn(await converse(request("PUT", fields, body) + request("DELETE")))).toBe("400 404");
+  });
+
   test("an HTTP/1.0 client gets a long scan without chunks", async () => {
     const keys = Array.from({ length: 1001 }, (_, i) => `old${1000 + i}`);
     await Promise.all(keys.map((key) => client.put(key, "")));
@@ -217,6 +226,7 @@ describe("scans", () => {
 describe("commands", () => {
   test.each([
     [["INCRBY", "n", 5], 5],
+    [["ECHO", '"[[{{\\'], '"[[{{\\'],
     [["INCRBY", "big", "9007199254740993"], "9007199254740993"],
     [["ECHO", { base64: "/w0K" }], { base64: "/w0K" }],
     [
@@ -250,6 +260,16 @@ describe("commands", () => {
     });
   });
 
+  test("large results arrive unchanged in replies and scans", async () => {
+    const value = '\0"😀é'.repeat(100_000);
+    await client.put("wide", value);
+    const script = "local v = redis.call('get', KEYS[1]) return {{}, 1, false, {map={[v]=v}}, '\\255' .. v}";
+    const base64 = Buffer.concat([Buffer.of(255), Buffer.from(value)]).toString("base64");
+    const { result } = (await http.command(["EVAL", script, "1", "wide"])).json;
+    expect(Bun.deepEquals(result, [[], 1, null, { [value]: value }, { base64 }])).toBe(true);
+    expect(JSON.parse((await http.send("GET /v1/keys?prefix=wide")).text).value === value).toBe(true);
+  });
+
   test("errors tell whether the command may have written", async () => {
     expect((await http.command(["NOPE"])).json).toMatchObject({ code: "COMMAND_FAILED", outcome: "notDone" });
     const script = "redis.call('set', KEYS[1], 1) error('late')";
@@ -278,6 +298,15 @@ test("status, keyspaces and explain match the JSON of the command line", async (
   expect((await http.send("GET /v1/keyspaces")).json).toEqual(keyspaces);
   expect((await http.send("GET /v1/explain/a/b")).json).toEqual(explanation);
   expect(Object.keys((await http.send("GET /v1/status")).json).sort()).toEqual(Object.keys(status).sort());
+});
+
+test("explain and ring key show the slot of a colocated keyspace", async () => {
+  const { id } = await client.createKeyspace("together", { colocated: true });
+  const printed = async (...args: string[]) =>
+    JSON.parse((await cli([node.address], "--json", "--keyspace", "together", ...args)).output);
+  const places = await Promise.all([printed("explain", "a"), printed("ring", "key", "b")]);
+  places.push((await http.send("GET /v1/explain/c?keyspace=together")).json);
+  expect(places.map(({ slot }) => slot)).toEqual(Array(3).fill(slotOfKeyspace(id)));
 });
 
 test("OpenAPI lists exactly the methods and parameters that each path accepts", async () => {
@@ -356,7 +385,7 @@ test.skipIf(Bun.which("curl") === null)(
     const script = commands!
       .map((line) => `${line.slice(2)}; echo`)
       .join("\n")
-      .replaceAll(":8001/", `:${node.httpPort}/`);
+      .replaceAll(":17001/", `:${node.httpPort}/`);
     const shell = Bun.spawn(["sh", "-ec", script], { env: { PATH: process.env.PATH }, stderr: "ignore" });
     expect((await shell.stdout.text()).split("\n").filter(Boolean)).toEqual(output!);
     for (const path of Object.keys(http.description.paths)) expect(page).toContain(`${path}\``);

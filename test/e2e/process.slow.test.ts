@@ -237,6 +237,25 @@ describe("bun run cluster", () => {
     expect(nodes.filter(isAlive)).toEqual([]);
   });
 
+  test("with --log-format json it becomes ready, and every line is an object", async () => {
+    const flags = ["--nodes", "1", "--shards", "1", "--log-format", "json", "--log-level", "info"];
+    const cluster = start("cluster.ts", [
+      ...flags,
+      "--port",
+      String(portsInARow(1)),
+      "--data",
+      join(directory, "json"),
+    ]);
+    await cluster.says(/HTTP API: /);
+    cluster.process.kill("SIGINT");
+    expect(await cluster.exitCode()).toBe(0);
+    const lines = (cluster.out + cluster.err)
+      .trimEnd()
+      .split("\n")
+      .map((line) => JSON.parse(line));
+    expect(lines).toContainEqual(expect.objectContaining({ source: "n1", msg: "stopping" }));
+  });
+
   test("a killed node is reported with the command that restarts it, and the others go on", async () => {
     const { cluster, port, data } = startCluster("wounded");
     await cluster.says(/serve on/);
