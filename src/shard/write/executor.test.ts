@@ -186,6 +186,19 @@ test.each<[string, (transaction: Transaction, key: Uint8Array) => void]>([
   expect(machine.data.get(undefined, KEY)).toBeUndefined();
 });
 
+test("the error for small edits of large values names their length", () => {
+  const { run, apply } = setUp();
+  const keys = [utf8("a"), utf8("b")];
+  for (const key of keys) {
+    run((transaction) => transaction.put(key, new Uint8Array(7 * MIB), 0, "set"));
+    apply();
+  }
+  const response = run((transaction) => {
+    for (const key of keys) transaction.setDeadline(key, transaction.nowMs + 1000, "expire");
+  });
+  expect(response).toMatchObject({ error: "TOO_LARGE", message: expect.stringContaining("full length") });
+});
+
 test("a retry gets a long reply while it is pending, after apply and after a restart, until it is acknowledged", () => {
   const { run, apply, machine, buffer } = setUp();
   const stamp = { session: machine.sessions.open(0), sequence: 1, acknowledgedBelow: 1 };

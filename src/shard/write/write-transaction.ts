@@ -188,7 +188,11 @@ export class WriteTransaction implements Transaction {
   #countEdit(entry: KeyEntry | undefined, lengthAfter: number): void {
     const counted = entry?.revision === this.#revision ? entry.value.length : 0;
     this.#editedBytes += Math.max(0, lengthAfter - counted);
-    if (this.#editedBytes > this.#bytesMax) throw tooLarge(this.#bytesMax);
+    if (this.#editedBytes <= this.#bytesMax) return;
+    throw new TransactionAborted(
+      "TOO_LARGE",
+      `the edited values of a transaction may have at most ${this.#bytesMax} bytes, and each counts with its full length; nothing was changed`,
+    );
   }
 
   /** Reduces each mutation that a later one overwrites to its event. Aborts the transaction if it still exceeds the limit. */
