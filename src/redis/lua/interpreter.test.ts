@@ -40,6 +40,12 @@ describe("the time limit stops", () => {
   });
 });
 
+test("starting the interpreter sends heartbeats, and does not count towards the time limit", () => {
+  let heartbeats = 0;
+  expect(scriptHost({ runMsMax: 5 })("return 1", () => heartbeats++)).toBe(":1");
+  expect(heartbeats).toBeGreaterThan(5);
+});
+
 describe("the memory limit", () => {
   const run = scriptHost({ bytesMax: 2 * MIB });
   const copies = "local s, t = ('x'):rep(1e5), {} for i = 1, 400 do t[i] = s end";

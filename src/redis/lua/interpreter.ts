@@ -58,8 +58,15 @@ export class LuaInterpreter {
   /** The interpreter must not be used again: a script was stopped in the middle, or it holds too much memory. */
   needsReset = false;
 
-  constructor(nowMs: () => number, random: Random, limits: ScriptLimits) {
+  /** The first interpreter of a process takes about 100 ms of CPU time to start, so it calls `keepAlive` meanwhile. */
+  constructor(
+    nowMs: () => number,
+    random: Random,
+    limits: ScriptLimits,
+    keepAlive: (() => void) | undefined,
+  ) {
     const timer = new ScriptTimer(nowMs, limits.runMsMax);
+    timer.start(keepAlive, Number.POSITIVE_INFINITY);
     const instance = new LuaInstance(timer, () => this.#stack.raise(READ_ONLY_TABLE, 0));
     this.#limits = limits;
     this.#heap = new LuaHeap(instance, limits.bytesMax);
@@ -71,6 +78,7 @@ export class LuaInterpreter {
     this.#runPrelude();
     this.#compile = instance.module.luaL_ref(this.#stack.state, REGISTRY);
     this.#run = instance.module.luaL_ref(this.#stack.state, REGISTRY);
+    timer.stop();
   }
 
   /** Runs a script and writes its result or its error. Throws `ScriptStopped` if it exceeds a limit. */

@@ -26,8 +26,12 @@ export class LuaInstance {
 
   /** `refuseWrite` raises the error for a write to a read-only table. */
   constructor(timer: ScriptTimer, refuseWrite: () => void) {
+    const checkTime = (): void => timer.check();
     // In a bundle the path is relative to this module.
-    compiled ??= new WebAssembly.Module(patchLua(readFileSync(new URL(wasmFile, import.meta.url))));
+    compiled ??= new WebAssembly.Module(
+      patchLua(readFileSync(new URL(wasmFile, import.meta.url)), checkTime),
+    );
+    checkTime();
     const imports = {
       ...unavailableImports(compiled),
       invoke_vii: (pointer: number, thread: number, data: number) =>
@@ -48,7 +52,6 @@ export class LuaInstance {
     this.module = module;
     this.heap = new Uint8Array(module.memory.buffer);
     this.view = new DataView(module.memory.buffer);
-    const checkTime = (): void => timer.check();
     const toInteger = (thread: number, index: number): number => toInt(module.lua_tonumber(thread, index));
     const table = module.__indirect_function_table;
     table.grow(Object.keys(CALLBACKS).length);

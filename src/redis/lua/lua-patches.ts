@@ -78,14 +78,17 @@ const ENTRY_CODE: ReadonlyMap<number, Code> = new Map([
   [FUNCTIONS.lua_tointeger, CONVERT_LARGE_INTEGER],
 ]);
 
-/** Returns the patched binary. Throws if `binary` is not the expected build. */
-export function patchLua(binary: Uint8Array): Uint8Array {
+/** Returns the patched binary, and calls `onProgress` for each function. Throws if `binary` is not the expected build. */
+export function patchLua(binary: Uint8Array, onProgress: () => void): Uint8Array {
   const found = createHash("sha256").update(binary).digest("hex");
   if (found !== SHA256) {
     throw new Error(`cannot load the Lua interpreter: its SHA-256 hash is ${found}, expected ${SHA256}`);
   }
   return insertCode(binary, {
-    atEntry: (index) => ENTRY_CODE.get(IMPORTED_FUNCTIONS + index) ?? [],
+    atEntry: (index) => {
+      onProgress();
+      return ENTRY_CODE.get(IMPORTED_FUNCTIONS + index) ?? [];
+    },
     after: ({ opcode, offset }) => {
       if (opcode === LOOP) return COUNT_ITERATION;
       return offset === FRAME_SIZE_OFFSET ? RESERVE_TWO_FRAMES : undefined;

@@ -34,10 +34,10 @@ export class ScriptTimer {
   }
 
   /** Checks of the time call `keepAlive`, at most once a millisecond. */
-  start(keepAlive: (() => void) | undefined): void {
+  start(keepAlive: (() => void) | undefined, runMsMax: number = this.#runMsMax): void {
     this.#keepAlive = keepAlive;
     this.#keptAliveMs = this.#nowMs();
-    this.#deadlineMs = this.#keptAliveMs + this.#runMsMax;
+    this.#deadlineMs = this.#keptAliveMs + runMsMax;
   }
 
   stop(): void {
