@@ -25,7 +25,7 @@ export interface Mode {
   refused(shard: ShardId, node: NodeId, hint: NodeId | undefined): void;
   /** The answer, if this node has it at hand and needs to ask no other node. Borrowed until the next call into the engine. */
   answerAtOnce(shard: ShardId, request: ShardRequest): ClientResponse | undefined;
-  /** Whether this node can answer the request from its own data, whichever node `nodeFor` names. */
+  /** Whether this node can complete the request by itself, so that it never has to be sent to another node. */
   canAnswerHere(shard: ShardId, request: ShardRequest): boolean;
   /**
    * Executes the request on this node. If another node must do that, the answer is NOT_LEADER. After NOT_LEADER, UNAVAILABLE and

@@ -96,9 +96,7 @@ export class RaftMode implements Mode {
   needsSession(shardId: ShardId, request: ShardRequest): boolean {
     if (!("stamp" in request) || request.stamp.session !== 0) return false;
     const { host, features } = this.#deps;
-    const shard = host.shard(shardId);
-    // The only member of a group cannot fail over.
-    if (shard?.isLeader === true && hasOneMember(shard.members)) return false;
+    if (leadsAlone(host.shard(shardId))) return false;
     // Earlier versions reject a stamp on a write that returns the old value.
     return !("answersOld" in request && request.answersOld) || features.isActive("effects");
   }
@@ -119,7 +117,8 @@ export class RaftMode implements Mode {
   }
 
   canAnswerHere(shardId: ShardId, request: ShardRequest): boolean {
-    return canReadStale(this.#deps.host.shard(shardId), request);
+    const shard = this.#deps.host.shard(shardId);
+    return leadsAlone(shard) || canReadStale(shard, request);
   }
 
   execute(shardId: ShardId, request: ShardRequest, sink: ReplySink, requestId: number): void {
@@ -180,7 +179,10 @@ function canReadStale(shard: Shard | undefined, request: ShardRequest): shard is
   return "consistency" in request && request.consistency === "stale" && shard?.hasJoined === true;
 }
 
-function hasOneMember({ voters, outgoing, learners }: Shard["members"]): boolean {
+/** The only member of a group cannot fail over, so its requests need neither a session nor a retry. */
+function leadsAlone(shard: Shard | undefined): boolean {
+  if (shard?.isLeader !== true) return false;
+  const { voters, outgoing, learners } = shard.members;
   return voters.length + outgoing.length + learners.length === 1;
 }
 
