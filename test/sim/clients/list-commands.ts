@@ -23,6 +23,8 @@ const TTL_MS_MAX = 300;
 export class ListCommands {
   /** All keys so far. They share a hash tag, and sort before the ranges that other clients scan. */
   readonly keys: string[] = [];
+  /** Whether reads may use MGET, which is not atomic at the first feature level. */
+  readsSeveralKeys = false;
   readonly #random: Random;
   readonly #active: { readonly key: string; elements: number }[];
   #serial = 0;
@@ -33,7 +35,7 @@ export class ListCommands {
   }
 
   read(): ListCommand {
-    const count = this.#random.below(3) === 0 ? 2 : 1;
+    const count = this.#random.below(3) === 0 && this.readsSeveralKeys ? 2 : 1;
     return readOf(Array.from({ length: count }, () => this.#active[this.#random.below(ACTIVE_KEYS)]!.key));
   }
 

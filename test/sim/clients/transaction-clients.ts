@@ -145,7 +145,11 @@ export class TransactionClients {
       isReadOnly ? this.#commands.read() : this.#commands.readOrWrite(),
     );
     if (random.below(2) === 0) return multi(commands);
-    return script(commands, random.below(2) === 0, random.below(12) === 0 ? LONG_REPLY_BYTES : 0);
+    return script(
+      commands,
+      random.below(2) === 0,
+      random.below(isReadOnly ? 2 : 12) === 0 ? LONG_REPLY_BYTES : 0,
+    );
   }
 
   async #execute(
@@ -158,6 +162,7 @@ export class TransactionClients {
     const position =
       this.#history.push({ ...sent, returnedAtMs: 0, outcome: "unknown", operations: request.writes }) - 1;
     this.#isUpgraded ||= this.#options.isUpgraded();
+    this.#commands.readsSeveralKeys = this.#isUpgraded;
     const mayLoseReply = !this.#isUpgraded;
     const replies = await connection.send(request.commands);
     // The error of a queued command explains the EXECABORT that follows it.

@@ -61,4 +61,22 @@ export const FOUND_MUTANTS: readonly Mutant[] = [
     "    for (const { sink, requestId } of reads) sink.reply(requestId, notLeader());\n",
     "    this.#serve(reads, false, this.#deps.clock.nowMs(), { bytesLeft: 1 << 20 });\n",
   ),
+  mutant(
+    "mget-sees-half-of-a-transaction",
+    "src/server/redis/commands/atomic-read.ts",
+    "const KEYS_MAX = 1000;",
+    "const KEYS_MAX = 1;",
+  ),
+  mutant(
+    "pipelined-reads-go-back-in-time",
+    "src/server/redis/connection/read-order.ts",
+    "if (read.previous === undefined) return true;",
+    "return true;",
+  ),
+  mutant(
+    "client-fails-on-an-unlisted-leader",
+    "src/client/topology-cache.ts",
+    "forgotten !== undefined && address === forgotten.address",
+    "address === forgotten?.address",
+  ),
 ];

@@ -110,5 +110,11 @@ export const WRITE_PATH_MUTANTS: readonly Mutant[] = [
     "this.data.revision = revision;",
     "",
   ),
+  mutant(
+    "rest-of-a-batch-loses-its-place",
+    "src/server/redis/connection/group-queue.ts",
+    "[...rest, ...this.#waiting]",
+    "[...this.#waiting, ...rest]",
+  ),
   ...UPGRADE_MUTANTS.map((each): Mutant => ({ ...each, scenario: "upgrade" })),
 ];
