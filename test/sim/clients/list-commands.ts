@@ -17,7 +17,7 @@ const ACTIVE_KEYS = 4;
 /** A new key replaces one that has had this many elements, so that values stay short. */
 const ELEMENTS_MAX = 40;
 const LONG_ELEMENT_BYTES = 1100;
-const TTL_MS_MAX = 300;
+const TTL_MS_MAX = 100;
 
 /** Every second key is only appended to, which leaves complete evidence. The others are also set, deleted and expired. */
 export class ListCommands {
@@ -55,8 +55,8 @@ export class ListCommands {
     switch (at % 2 === 0 ? undefined : random.below(16)) {
       case 0:
       case 1:
-      case 2:
         return blindWrite(["SET", key, element], set);
+      case 2:
       case 3:
         return blindWrite(["SET", key, element, "PX", ttlMs], set, { kind: "expire", key });
       case 4:

@@ -26,8 +26,8 @@ export interface TransactionClientsOptions {
   readonly fail: (problem: string) => void;
 }
 
-const PAUSE_MS_MAX = 100;
-const PIPELINE_MAX = 5;
+const PAUSE_MS_MAX = 130;
+const PIPELINE_MAX = 10;
 const COMMANDS_MAX = 4;
 /** Longest wait between two transactions of a pipeline. */
 const GAP_MS_MAX = 10;
@@ -118,10 +118,12 @@ export class TransactionClients {
 
   async #pipeline(connection: RedisConnection): Promise<void> {
     const { random } = this.#options;
+    // Reads that follow a write join its batch. Without writes, each read is a request of its own.
+    const draw = random.below(3) === 0 ? () => single(this.#commands.read()) : () => this.#draw();
     const send = async (left: number): Promise<void> => {
       if (left === 0) return;
       if (random.below(3) === 0) await this.#pause(GAP_MS_MAX);
-      if (connection.isOpen) await Promise.all([this.#execute(connection, this.#draw()), send(left - 1)]);
+      if (connection.isOpen) await Promise.all([this.#execute(connection, draw()), send(left - 1)]);
     };
     await send(1 + random.below(PIPELINE_MAX));
   }
