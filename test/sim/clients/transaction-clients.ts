@@ -73,13 +73,19 @@ export class TransactionClients {
 
   /** Starts a client that reads all keys through one of `nodes`, which reveals lost writes. */
   readAll(nodes: readonly string[]): void {
-    let isRead = this.#history.length === 0;
+    const unread = new Set(this.#history.length === 0 ? [] : this.#commands.keys);
+    const read = async (connection: RedisConnection, keys: readonly string[]): Promise<void> => {
+      const request = keys.length === 1 ? single(readOf(keys)) : multi([readOf(keys)]);
+      const { outcome } = await this.#execute(connection, request);
+      if (outcome === "committed") for (const key of keys) unread.delete(key);
+    };
     void this.#repeat(
       { ...this.#options.networkOf("t-final"), nodes },
-      () => isRead,
+      () => unread.size === 0,
       async (connection) => {
-        isRead =
-          (await this.#execute(connection, multi([readOf(this.#commands.keys)]))).outcome === "committed";
+        // A cluster that loses a founder early stays at the first feature level, which has no MULTI.
+        if (this.#isUpgraded) await read(connection, [...unread]);
+        else await Promise.all([...unread].map((key) => read(connection, [key])));
       },
     );
   }
