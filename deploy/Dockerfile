@@ -26,7 +26,7 @@ ENV FLOTILLA_NODE_DATA=/var/lib/flotilla \
 USER 10001:10001
 VOLUME /var/lib/flotilla
 EXPOSE 7001 8001
-# A node with a certificate serves only HTTPS.
+# A node that requires TLS serves only HTTPS.
 HEALTHCHECK --interval=5s --timeout=5s --start-period=5m \
   CMD url=127.0.0.1:$FLOTILLA_NODE_HTTP_PORT/readyz; curl -fsS --noproxy '*' http://$url || curl -fsk --noproxy '*' https://$url
 ENTRYPOINT ["flotilla"]

@@ -87,6 +87,7 @@ describe("keys", () => {
     ["PUT /v1/keys/k?consistency=stale", 400, "only to reads"],
     ["PUT /v1/keys/k?key=k", 400, "name one key"],
     ["PUT /v1/keys/", 400, "name one key"],
+    ["GET /v1/keys/?prefix=a", 400, "/v1/keys?prefix="],
     ["PUT /v1/keys/k%", 400, "%25"],
     ["GET /v1/keys/k?consistency=17", 400, "from 1 to 16"],
     ["GET /v1/keys?limit=0", 400, "positive integer"],
@@ -148,6 +149,7 @@ describe("connections", () => {
 
   test.each([
     ["Content-Range: bytes 5-5/6\r\nContent-Length: 1\r\n", "a"],
+    ["Content-Encoding: gzip\r\nContent-Length: 1\r\n", "a"],
     ["Transfer-Encoding: gzip, chunked\r\n", "1\r\na\r\n0\r\n\r\n"],
   ])("a body with %j is not stored as the value", async (fields, body) => {
     expect(statusesIn(await converse(request("PUT", fields, body) + request("DELETE")))).toBe("400 404");

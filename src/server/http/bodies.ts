@@ -1,11 +1,17 @@
 import { type ErrorResponse, errorResponse } from "../../../protocol/errors.ts";
-import type { HttpRequest } from "./connection/request.ts";
+import type { HttpRequest, RequestHeaders } from "./connection/request.ts";
 import type { BodyStream } from "./connection/response.ts";
 import { Problem } from "./problem.ts";
 
 /** Bodies up to this size count as the memory of their connection. Larger responses are sent in chunks of this size. */
 const CHUNK_BYTES = 64 * 1024;
 const EMPTY: Uint8Array = new Uint8Array(0);
+/** Headers that change the meaning of a body, each with its only supported value. */
+const BODY_HEADERS = [
+  ["content-range", undefined],
+  ["content-encoding", "identity"],
+  ["transfer-encoding", "chunked"],
+] as const;
 
 export const NO_ROOM: ErrorResponse = errorResponse(
   "OVERLOADED",
@@ -29,16 +35,7 @@ export class Bodies {
   /** The body of a request. Rejects with `Problem`. */
   async receive(request: HttpRequest, bytesMax: number): Promise<Uint8Array> {
     const { headers } = request;
-    // Either would store something else than the value that the client means (RFC 9110 §14.5, RFC 9112 §6.1).
-    if (
-      headers.has("content-range") ||
-      (headers.get("transfer-encoding") ?? "chunked").toLowerCase() !== "chunked"
-    ) {
-      throw new Problem(
-        "BAD_REQUEST",
-        "send the whole body, without Content-Range or a Transfer-Encoding other than chunked",
-      );
-    }
+    requirePlainBody(headers);
     const declared = Number(headers.get("content-length") ?? bytesMax);
     if (declared > bytesMax) throw tooLarge(bytesMax);
     let body = EMPTY;
@@ -108,6 +105,14 @@ export class Bodies {
     if (bytes > 0 && this.#freeBytes <= 0) throw new Problem(NO_ROOM.error, NO_ROOM.message);
     this.#freeBytes -= bytes;
     return bytes;
+  }
+}
+
+/** A fragment or a compressed body must not be stored as if it were the value. */
+function requirePlainBody(headers: RequestHeaders): void {
+  for (const [name, allowed] of BODY_HEADERS) {
+    if (headers.has(name) && headers.get(name)!.toLowerCase() !== allowed)
+      throw new Problem("BAD_REQUEST", `unsupported ${name}: send the whole body, uncompressed`);
   }
 }
 

@@ -37,7 +37,10 @@ export function matchRoutes({ path, query }: Target): Match {
     if (query.has("key") && (path === prefix || `${path}/` === prefix)) return { routes, parameters: query };
     if (!path.startsWith(prefix)) continue;
     if (query.has("key") || path === prefix) {
-      throw new Problem("BAD_REQUEST", `name one key, either as ${prefix}{key} or with ?key=`);
+      throw new Problem(
+        "BAD_REQUEST",
+        `name one key, either as ${prefix}{key} or with ?key=; to list keys, use /v1/keys?prefix=`,
+      );
     }
     return { routes, parameters: new Map(query).set("key", percentDecode(path.slice(prefix.length))) };
   }

@@ -8,6 +8,7 @@ import { HttpConnection, type HttpSession } from "./connection.ts";
 const SESSION: HttpSession = {
   mayContinue: () => true,
   async respond(request) {
+    if (request.target === "/denied") return { status: 401 };
     await (request.target === "/slow" ? new Promise(() => {}) : request.readBody(() => {}));
     return { status: 204 };
   },
@@ -21,6 +22,8 @@ test.each([
   ["trickles a later head", 30, `${GET}GET /`, "a", 0],
   ["stalls in a body", 30, PUT, "", 0],
   ["sends requests but reads no response", 30, GET, GET, 1],
+  ["goes on with a refused upload", 30, PUT.replace("/", "/denied"), "a", 0],
+  ["gives up a refused upload", 2, PUT.replace("/", "/denied"), "", 0],
   ["trickles a body", undefined, PUT, "a", 0],
   ["waits for the node", undefined, "GET /slow HTTP/1.1\r\n\r\n", "", 0],
 ])("a client that %s is closed after %p seconds", async (_, expected, first, eachSecond, queuedBytes) => {

@@ -21,6 +21,8 @@ export interface HttpSession {
 
 /** Bounds how far the parser runs ahead of the request that is being served. */
 const PARSE_BYTES = 16 * 1024;
+/** A client that pauses for this long has stopped sending a refused body. */
+const LINGER_MS = 2_000;
 const EMPTY: Uint8Array = new Uint8Array(0);
 const CONTINUE = utf8("HTTP/1.1 100 Continue\r\n\r\n");
 
@@ -38,9 +40,10 @@ export class HttpConnection implements ServerConnection {
   #malformed: Problem | undefined;
   #hasInputEnded = false;
   #isStopping = false;
-  #phase: "idle" | "serving" | "closed" = "idle";
+  #phase: "idle" | "serving" | "lingering" | "closed" = "idle";
   /** Applies while the node waits for the client. */
   #deadlineMs: number;
+  #lingerUntilMs = 0;
   #onDrained: (() => void) | undefined;
 
   constructor(connection: Connection, session: HttpSession, clock: Clock, limits: ServerLimits) {
@@ -80,18 +83,22 @@ export class HttpConnection implements ServerConnection {
 
   sweep(nowMs: number): void {
     if (nowMs < this.#deadlineMs) return;
-    if (this.#phase === "idle") this.#finish();
+    if (this.#phase === "idle" || this.#phase === "lingering") this.#finish();
     else if (this.#onDrained !== undefined || this.#requests[0]?.awaitsBody) this.#connection.destroy();
   }
 
   stop(): void {
     this.#isStopping = true;
-    if (this.#phase === "idle") this.#finish();
+    if (this.#phase === "idle" || this.#phase === "lingering") this.#finish();
   }
 
   /** Parses the input that is needed now, and starts the next request. */
   #advance(): void {
     if (this.#phase === "closed") return;
+    if (this.#phase === "lingering") {
+      this.#linger();
+      return;
+    }
     const requests = this.#requests;
     while (this.#input.length > 0 && this.#malformed === undefined && (requests[0]?.awaitsBody ?? true)) {
       const input = this.#input;
@@ -134,6 +141,10 @@ export class HttpConnection implements ServerConnection {
     if (this.#connection.queuedBytes > 0 || this.#requests.length > 1 || this.#input.length > 0)
       await this.#untilWritable();
     if (this.#phase !== "serving") return;
+    if (!request.isComplete) {
+      this.#lingerUntilMs = this.#clock.nowMs() + this.#limits.stalledRequestMsMax;
+      return this.#linger();
+    }
     if (!keepsAlive || this.#isStopping) return this.#finish();
     this.#requests.shift();
     this.#phase = "idle";
@@ -163,6 +174,15 @@ export class HttpConnection implements ServerConnection {
       if (this.#connection.queuedBytes > 0) this.#onDrained = resolve;
       else this.#clock.endOfTurn(resolve);
     });
+  }
+
+  /** Discards the rest of a refused body, because many clients read the response only after they have sent everything. */
+  #linger(): void {
+    this.#phase = "lingering";
+    this.#input = EMPTY;
+    this.#deadlineMs = Math.min(this.#lingerUntilMs, this.#clock.nowMs() + LINGER_MS);
+    this.#connection.resume();
+    if (this.#hasInputEnded) this.#finish();
   }
 
   #allow(ms: number): void {
