@@ -125,6 +125,7 @@ function newHistogram() {
 
 function percentiles(histogram: ReturnType<typeof newHistogram>): Percentiles {
   if (histogram.count === 0) return { p50: 0, p99: 0, p999: 0, max: 0 };
-  const at = (percent: number): number => histogram.percentile(percent) / NS_PER_MS;
+  // A percentile is the upper bound of its bucket, which can exceed the maximum.
+  const at = (percent: number): number => Math.min(histogram.percentile(percent), histogram.max) / NS_PER_MS;
   return { p50: at(50), p99: at(99), p999: at(99.9), max: histogram.max / NS_PER_MS };
 }
