@@ -42,11 +42,23 @@ test.each(["true", "TRUE", "1", "yes", "on"])("%s turns a switch on", (value) =>
   expect(parse({ FLOTILLA_NODE_REQUIRE_AUTH: value })).toMatchObject({ config: { requireAuth: true } });
 });
 
+test("white space around a value is ignored, such as the line ending of a file", () => {
+  expect(
+    parse({
+      FLOTILLA_NODE_DATA: " my data\r",
+      FLOTILLA_NODE_REQUIRE_AUTH: "true\n",
+      FLOTILLA_NODE_JOIN: "\r",
+    }),
+  ).toMatchObject({ config: { dataDirectory: "my data", requireAuth: true } });
+});
+
 test.each<[Variables, string]>([
   [{ FLOTILLA_NODE_PORT: "x" }, 'FLOTILLA_NODE_PORT must be a number from 1 to 65535, found "x"'],
   [{ FLOTILLA_NODE_PORT: "--help" }, "FLOTILLA_NODE_PORT must be a number"],
   [{ FLOTILLA_NODE_JOIN: "tcp://a" }, "FLOTILLA_NODE_JOIN must look like host:port"],
   [{ FLOTILLA_NODE_REQUIRE_AUTH: "ture" }, "FLOTILLA_NODE_REQUIRE_AUTH must be true or false"],
+  [{ FLOTILLA_NODE_DATA: '"/data"' }, "FLOTILLA_NODE_DATA has quotes around its value"],
+  [{ FLOTILLA_NODE_DATA: "'/data'\r" }, "FLOTILLA_NODE_DATA has quotes around its value"],
   [{ FLOTILLA_NODE_REQUIRES_AUTH: "1" }, "did you mean FLOTILLA_NODE_REQUIRE_AUTH?"],
   [{ FLOTILLA_NODE_HEARTBEAT_MS: "75" }, "FLOTILLA_NODE_HEARTBEAT_MS (75) must be a multiple of --tick-ms"],
   [

@@ -12,6 +12,8 @@ const SERVICE_URL = /^(tcp|udp|sctp):\/\//;
 
 /** Variables of the client commands that share a name with a setting. */
 const CLIENT_VARIABLE = /^FLOTILLA_TLS_(CA|CERT|KEY)$/;
+/** `docker run --env-file` keeps quotes, which would turn an absolute path into a relative one. */
+const QUOTED = /^(["']).*\1$/;
 
 /**
  * Parses the variables as if they were flags of `command`. An empty variable counts as unset. Throws `Stop` for a misspelled name.
@@ -23,7 +25,8 @@ export function readSettingsVariables<Options extends object>(
 ): { readonly options: Options; readonly warnings: readonly string[] } {
   const args: string[] = [];
   const warnings: string[] = [];
-  for (const [name, value = ""] of Object.entries(variables)) {
+  for (const [name, text = ""] of Object.entries(variables)) {
+    const value = text.trim();
     const flag = /^FLOTILLA_(?:NODE_)?(\w+)$/.exec(name)?.[1]?.toLowerCase().replaceAll("_", "-");
     if (flag === undefined || value === "" || isServiceLink(name, value) || CLIENT_VARIABLE.test(name))
       continue;
@@ -34,7 +37,8 @@ export function readSettingsVariables<Options extends object>(
     } else if (option === undefined) {
       rejectMisspelling(name, flag, command);
       warnings.push(`ignoring the unknown variable ${name}`);
-    } else if (option.required) args.push(`--${flag}`, value);
+    } else if (QUOTED.test(value)) throw new Stop(`${name} has quotes around its value; remove them`);
+    else if (option.required) args.push(`--${flag}`, value);
     else if (parseSwitch(name, value)) args.push(`--${flag}`);
     else if (optionOf(command, `no-${flag}`) !== undefined) args.push(`--no-${flag}`);
   }
