@@ -81,6 +81,7 @@ describe("doctor", () => {
     ["refuses writes", 2, { readOnly: true }, {}],
     ["30.0 s behind", 1, { clock: { aheadMs: -30_000, isWrong: true, jumps: 0 } }, {}],
     ["open to the network", 1, { access: { users: 0, isOpen: true, isExposed: true } }, {}],
+    ["has no users", 1, { access: { users: 0, isOpen: false, isExposed: true, requires: ["auth"] } }, {}],
     ["unencrypted", 0, { access: { users: 1, isOpen: false, isExposed: true } }, {}],
     ["not ready: \\u001b", 1, { readiness: { isReady: false, reason: "\u001b" } }, {}],
   ])("reports %p with exit code %d", async (cause, exitCode, change, storage) => {

@@ -239,6 +239,13 @@ function* checkAccess(status: NodeStatus): Iterable<Finding> {
       "open to the network: clients have full access without a password",
       "Create an administrator (flotilla user --help), then restart the node with --require-auth.",
     );
+  } else if (access.users === 0 && access.requires?.includes("auth") === true) {
+    yield finding(
+      "warning",
+      id,
+      "requires a login but has no users: any client on its machine can create the first one",
+      "On a node's machine, run: flotilla user set admin --new-password allkeys allchannels +@all",
+    );
   } else if (access.isExposed && tls?.isRequired !== true) {
     yield finding(
       "note",
