@@ -580,6 +580,19 @@ describe("deadlines", () => {
     expect(cluster.executions.get("put b")).toBe(1);
   });
 
+  test("a change of a user is sent again only after its connection is lost", async () => {
+    const { world, cluster, client } = await connected(3, 1);
+    for (const node of cluster.nodes) node.behave(() => "ignore");
+    const change = client.setUser("admin", ["on"]);
+    await world.pass(1000);
+    expect(cluster.nodes.flatMap((node) => kinds(node, "changeUser"))).toHaveLength(1);
+    for (const node of cluster.nodes) {
+      if (kinds(node, "changeUser").length > 0) continue;
+      node.behave(({ kind }) => (kind === "changeUser" ? { kind: "boolean", value: true } : "serve"));
+    }
+    await world.until(change);
+  });
+
   test("stale reads do not wait for a silent node, and later ones avoid it", async () => {
     const { world, cluster, client } = await connected(3, 1);
     cluster.set("a", "1");

@@ -247,7 +247,10 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
 
   quiet(call: Call, address: string): void {
     if (call.settled || call.address !== undefined) return;
-    const mayHaveHappened = call.isWrite && call.connection!.has(call);
+    const isSent = call.connection!.has(call);
+    // The change may revoke the caller's own permission, as creating the first user does. A second attempt would then be denied.
+    if (isSent && call.request.kind === "changeUser") return;
+    const mayHaveHappened = call.isWrite && isSent;
     if (mayHaveHappened && call.session === undefined && !call.canRepeat) return;
     const others = this.#topology.addresses.some((other) => other !== address && this.#isUsable(other));
     if (!others) return;
