@@ -60,6 +60,7 @@ export async function runNode(argv: readonly string[], requests: StopRequests): 
   // The data directory has the clients' data and hashes of passwords: other users of the machine can't read it.
   process.umask(process.umask() | 0o027);
   const { config } = parsed;
+  for (const warning of parsed.warnings) log.warn(warning);
   process.on("uncaughtException", (error) => die(log, error));
   process.on("unhandledRejection", (reason) => die(log, reason));
   if (parsed.stopWithStdin) requests.followStandardInput();

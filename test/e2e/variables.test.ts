@@ -33,3 +33,21 @@ test("the nodes of flotilla start do not inherit node settings", async () => {
   expect(await cluster.exitCode()).toBe(0);
   expect(cluster.err).toContain("ignoring FLOTILLA_NODE_JOIN");
 });
+
+test("a node logs the variables that it ignores", async () => {
+  const flags = `--id n1 --data ignoring --shards 1 --port ${freePorts(1)[0]} --stop-with-stdin`.split(" ");
+  const node = new CommandProcess(
+    [
+      "env",
+      "FLOTILLA_REQUIRE_AUTH=true",
+      process.execPath,
+      "--no-env-file",
+      join(ROOT, "src/bin/node.ts"),
+      ...flags,
+    ],
+    directory,
+  );
+  node.process.stdin.end();
+  expect(await node.exitCode()).toBe(0);
+  expect(node.err).toContain("ignoring the variable FLOTILLA_REQUIRE_AUTH");
+});
