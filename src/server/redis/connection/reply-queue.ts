@@ -7,6 +7,7 @@ import { DeferredReads } from "../../deferred-reads.ts";
 import type { ServerLimits } from "../../limits.ts";
 import type { ListReply } from "./list-reply.ts";
 import type { PendingCommand } from "./pending-command.ts";
+import { POSITION_MASK } from "./reply-position.ts";
 
 export interface ReplyQueueDependencies {
   readonly limits: ServerLimits;
@@ -25,8 +26,6 @@ interface Entry {
   list: ListReply | undefined;
 }
 
-/** Positions wrap around, so that they stay small integers. */
-const POSITION_MASK = 2 ** 30 - 1;
 const NO_BYTES = new Uint8Array(0);
 
 /**
@@ -290,11 +289,6 @@ export class ReplyQueue {
     }
     this.#lastEarly = undefined;
   }
-}
-
-/** Compares two positions that are in use. */
-export function isBefore(a: number, b: number): boolean {
-  return ((a - b) & POSITION_MASK) > POSITION_MASK >> 1;
 }
 
 function newEntry(): Entry {
