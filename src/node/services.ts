@@ -146,6 +146,7 @@ export class Services {
       peers: this.peers,
       info,
       redirect: config.redirect ?? "forward",
+      keepAlive: () => this.components?.host.keepAlive(),
       requiresTls: () => this.enforcement.has("tls"),
       limits: serverLimits,
     });

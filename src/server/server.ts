@@ -67,6 +67,8 @@ export interface ServerParts {
   readonly redirect?: RedirectMode;
   /** Whether to refuse connections without TLS. When this becomes true, the next sweep closes the open ones. */
   readonly requiresTls?: () => boolean;
+  /** Sends the node's overdue heartbeats. Called while compiling a script blocks the event loop. */
+  readonly keepAlive?: () => void;
 }
 
 /** Takes over the connections of peers. */

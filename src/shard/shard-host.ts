@@ -119,7 +119,7 @@ export class ShardHost implements Omit<PeerListener, "reported"> {
   #stopped = false;
   #timers: Timer[] = [];
   #lastMaintenanceMs = 0;
-  /** When `#keepAlive` must send messages, unless a tick comes first. */
+  /** When `keepAlive` must send messages, unless a tick comes first. */
   #keepAliveAtMs = 0;
   #tickedAtMs = 0;
   /** The time spent on Redis commands since the last tick. */
@@ -130,7 +130,7 @@ export class ShardHost implements Omit<PeerListener, "reported"> {
   constructor(deps: HostDependencies) {
     this.#deps = deps;
     const { engine, env, logStore, self, timings } = deps;
-    this.budget = new TurnBudget(env.clock, () => this.#keepAlive());
+    this.budget = new TurnBudget(env.clock, () => this.keepAlive());
     this.#balancer = new LeaderBalancer(self, timings.settleMs, deps.leaderPreference);
     this.#removals = new ReplicaRemovals({ engine, logStore, fail: (error) => this.#fail(error) });
     this.#flusher = new LogFlusher(
@@ -402,11 +402,11 @@ export class ShardHost implements Omit<PeerListener, "reported"> {
     }
   }
 
-  /** Sends heartbeats from within a transaction that delays a tick, so that no group on this node loses its leader. */
-  #keepAlive(): void {
+  /** Sends heartbeats from within long work that delays a tick, so that no group on this node loses its leader. */
+  keepAlive(): void {
     const { env, network, timings, mayTakePart } = this.#deps;
     const nowMs = env.clock.nowMs();
-    if (nowMs < this.#keepAliveAtMs || !mayTakePart()) return;
+    if (nowMs < this.#keepAliveAtMs || this.#stopped || !mayTakePart()) return;
     this.#keepAliveAtMs = nowMs + timings.tickMs;
     const wakes = nowMs - this.#tickedAtMs >= timings.silentLeaderMs * WAKE_AT_SILENCE;
     for (const shard of this.#shards) shard.keepAlive(wakes);

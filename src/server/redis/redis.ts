@@ -35,6 +35,7 @@ export interface RedisServerParts {
   readonly info: NodeInfo;
   readonly limits: ServerLimits;
   readonly redirect?: RedirectMode;
+  readonly keepAlive?: () => void;
 }
 
 const NO_TRAFFIC: Traffic = { receivedBytes: 0, sentBytes: 0 };
@@ -91,7 +92,7 @@ export class RedisServer implements RedisConnectionServer {
     this.cluster = new ClusterMap(parts.info.node, parts.handler, parts.env.clock);
     this.cursors = new ScanCursors(parts.limits.scanCursorsMax);
     const compiler = new LuaHost(() => this.clock.nowMs(), this.random);
-    this.scripts = new ScriptCache((script) => compiler.check(script));
+    this.scripts = new ScriptCache((script) => compiler.check(script, parts.keepAlive));
     this.subscriptions = new Subscriptions();
     this.redirect = parts.redirect ?? "forward";
     this.monitors = new Monitors(this);
