@@ -106,7 +106,9 @@ test.each<[string, string[], Parameters<typeof plantBug>]>([
 test("a command that fails with requests in flight gets only one reply", async () => {
   using client = await RespClient.connect(port);
   plantBug(ScatterGather, "reply");
-  expect(await client.call("DEL", "a", "b", "c")).toBe(INTERNAL);
+  // These keys are too long for one request.
+  const keys = Array<string>(20).fill("k".repeat(60_000));
+  expect(await client.call("DEL", ...keys)).toBe(INTERNAL);
   expect(await client.call("SET", "a", "1")).toBe("+OK");
 });
 

@@ -7,8 +7,8 @@ import {
   subcommandError,
 } from "../../../redis/command.ts";
 import type { CommandContext } from "../context.ts";
-import { readAtomically } from "./atomic-read.ts";
 import { callLeader, sendTranslation } from "./dispatch.ts";
+import { sendForSeveralKeys } from "./several-keys.ts";
 
 /** Replies under `position`, now or later, exactly once. The command has passed the checks of `admission.ts`. */
 export type RunCommand = (context: CommandContext, args: Arguments, position: number) => void | Promise<void>;
@@ -35,7 +35,7 @@ export function defineServerCommand(row: CommandRow, container?: string): Comman
   );
   const send: RunCommand = (context, args, position) => {
     if (translate === undefined) callLeader(context, command, args, position);
-    else if (command.isRead && command.hasSeveralKeys) readAtomically(context, command, args, position);
+    else if (command.hasSeveralKeys) sendForSeveralKeys(context, command, args, position);
     else sendTranslation(context, translate, args, position);
   };
   const command: Command = {

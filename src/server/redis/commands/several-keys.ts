@@ -8,31 +8,35 @@ import { sizeOfStep } from "../connection/step-size.ts";
 import type { CommandContext } from "../context.ts";
 import { sendTranslation, validateShard } from "./dispatch.ts";
 
-/** A larger command reads its keys one by one, so that other clients are served meanwhile. */
+/** A larger command is split into several requests, so that other clients are served meanwhile. */
 const KEYS_MAX = 1000;
 const COMMAND_BYTES_MAX = 1024 * 1024;
 /** Room for the longest CBOR header, which the writer reserves before each item. */
 const HEADER_BYTES_MAX = 9;
 
-/** Sends a read such as MGET as one query if its keys are in one Raft shard, so that it never sees part of a transaction. */
-export function readAtomically(
+/** Sends a command such as MGET or DEL as one request if its keys are in one Raft shard, which makes it atomic. */
+export function sendForSeveralKeys(
   context: CommandContext,
   command: Command,
   args: Arguments,
   position: number,
 ): void {
   const { server, database, protocolVersion } = context;
-  const readEach = (): void => sendTranslation(context, command.translate!, args, position);
+  const sendEach = (): void => sendTranslation(context, command.translate!, args, position);
   const keys = keysIn(command, args);
   const bytes = sizeOfStep(args);
   const fits = keys.length > 1 && keys.length <= KEYS_MAX && bytes <= COMMAND_BYTES_MAX;
   if (
     !fits ||
     database?.mode === "quorum" ||
-    !server.features.isActive("calls") ||
+    !server.features.isActive(command.isWrite ? "effects" : "calls") ||
     validateShard(context, keys) !== undefined
   ) {
-    readEach();
+    sendEach();
+    return;
+  }
+  if (command.isWrite) {
+    context.call(command, args, position);
     return;
   }
   const reply = (response: ClientResponse): void => {
@@ -43,7 +47,7 @@ export function readAtomically(
       if (hasRoom) writer.raw(decodeResult(response.value).replies[0]!);
       else writer.error(context.tooManyBytes);
       context.end(position);
-    } else if (response.kind === "error" && response.error === "TOO_LARGE") server.clock.endOfTurn(readEach);
+    } else if (response.kind === "error" && response.error === "TOO_LARGE") server.clock.endOfTurn(sendEach);
     else context.error(position, errorText(response));
   };
   const step = encodeStep(new ByteWriter(bytes + HEADER_BYTES_MAX), args);
