@@ -127,7 +127,7 @@ export type CommandCategory = (typeof CATEGORIES)[number];
  * for all of them. A `barrier` waits for all earlier commands, and
  * all later ones wait for it.
  *
- * Writes of one key may be in flight together: the store executes them in the order in which it got them.
+ * The connection's `Scheduler` decides whether two writes of one key may be in flight together.
  */
 export type Access = "none" | "afterWrites" | "readKeys" | "writeKeys" | "updateKeys" | "readAll" | "barrier";
 

@@ -50,7 +50,7 @@ export class ConflictTracker {
     this.#count(pending, -1);
   }
 
-  /** Whether `next` reads what a tracked command writes, or the reverse. The forwarder orders two writes, and `ReadOrder` two reads. */
+  /** Whether `next` reads what a tracked command writes, or the reverse. `Scheduler` orders two writes, and `ReadOrder` two reads. */
   conflictsWith(next: PendingCommand): boolean {
     const use = useOf(next);
     const followsWrites = this.#writers > 0 && (use & READS) !== 0;

@@ -56,13 +56,14 @@ test.each([
   [3, "SET b 1; GET c", "get+put"],
   [3, "GET a; SET a 1; GET a", "get, call(2)"],
   [3, "SET a 1; MSET a 2 b 2; GET b", "put, batch, get"],
-  [3, "SET c 1; MSET a 2 b 2; INCR a", "batch+increment+put"],
+  [3, "SET c 1; MSET a 2 b 2; INCR a", "batch+put, increment"],
   [3, "SET a 1; DBSIZE; SET b 1", "put, scan, put"],
   [3, "GET a; EVAL return 1 b; GET c; EXISTS a", "call(2)+exists+get"],
   [3, "SETRANGE a 20000 x; GET a; SET a 1; GET a", "call(4), get, call(2)"],
   [3, `DEL ${MANY_KEYS}; SET k5 1`, "delete, put"],
-  [2, "SET a 1; INCR a; EXISTS b; GET a", "exists+increment+put, get"],
-  [2, "SET b 1; EVAL return 1 b; EXISTS a; GET c", "call+exists+put, get"],
+  [2, "SET a 1; INCR a; EXISTS b; GET a", "put, exists+increment, get"],
+  [2, "SET b 1; INCR c", "increment+put"],
+  [2, "SET b 1; EVAL return 1 b; EXISTS a; GET c", "put, call+exists, get"],
   [2, "SET a 1; GETEX a; SET a 2", "put, get, put"],
 ])("requests at feature level %d: case %#", async (level, pipeline, rounds) => {
   const node = await start(

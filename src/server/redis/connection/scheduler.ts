@@ -65,7 +65,7 @@ export class Scheduler {
       case "barrier":
         return isAlone ? "direct" : undefined;
       default:
-        if (this.#direct.conflictsWith(next)) return undefined;
+        if (this.#direct.conflictsWith(next) || this.#mayOvertakeWrite(next)) return undefined;
         if (next.writes && this.#canQueue(next)) return "queued";
         if (!this.#queued.sharesKeyWith(next)) return "direct";
         return this.#canQueue(next) && !this.#direct.sharesKeyWith(next) ? "queued" : undefined;
@@ -114,6 +114,15 @@ export class Scheduler {
       if (queue.isReady) this.#ready.push(queue);
       else if (queue.isEmpty) this.#queues[pending.group!] = undefined;
     }
+  }
+
+  /**
+   * A leader may reject one request and accept the next. If the responses are lost, the forwarder's retries reverse the two writes.
+   * Writes to several groups do not wait, because comparing their keys takes quadratic time in a bulk load.
+   */
+  #mayOvertakeWrite(next: PendingCommand): boolean {
+    if (!next.writes || !this.#direct.hasWrites || this.#client.database?.mode === "quorum") return false;
+    return this.groupOf(next) !== SEVERAL_GROUPS && this.#direct.sharesKeyWith(next);
   }
 
   #canQueue(pending: PendingCommand): boolean {
