@@ -1,7 +1,7 @@
 /**
  * `bun run bench:placement` computes how replicas are placed in clusters that exist only as a list of nodes. It reports
  * how many replicas move for a join, a drain and a crash compared with the ideal, how evenly replicas and leaders are
- * distributed, how long planning takes, and how large the cluster's metadata is.
+ * distributed, how long planning takes, and how large the cluster metadata is.
  */
 import { Command, InvalidArgumentError } from "commander";
 import { ByteWriter } from "../protocol/cbor.ts";
@@ -93,7 +93,7 @@ function weigh(sets: Sets, leaders: readonly (NodeId | undefined)[], nodes: read
   };
   const writer = new ByteWriter();
   encodeResponse(writer, { kind: "topology", topology }, 1);
-  const facts = {
+  const metadata = {
     nodes: nodes.map(({ id, host, zone }) => ({
       id,
       address: `${id}.example.org:7001`,
@@ -105,7 +105,7 @@ function weigh(sets: Sets, leaders: readonly (NodeId | undefined)[], nodes: read
       version: 1,
     })),
   };
-  return { topology: writer.length, facts: encodeObject(facts).length };
+  return { topology: writer.length, metadata: encodeObject(metadata).length };
 }
 
 console.log(`${shards} shards, ${replicas} replicas, ${zones} zones, ${VIRTUAL_NODES} virtual nodes`);
@@ -130,7 +130,7 @@ for (const size of options.nodes) {
       `join ${neededMoves(larger).length} copies (ideal ${((shards * members) / (size + 1)).toFixed(1)})`,
       `drain ${neededMoves(without({ isLeaving: true })).length}, death ${neededMoves(without({ health: "lost" })).length} (it held ${held})`,
       `ms: first sets ${timed(() => placeShards(shards, nodes, ring)).toFixed(1)}, nothing to do ${timed(() => neededMoves(view)).toFixed(1)}, join ${timed(() => neededMoves(larger)).toFixed(1)}`,
-      `bytes: topology ${bytes.topology}, facts ${bytes.facts}`,
+      `bytes: topology ${bytes.topology}, metadata ${bytes.metadata}`,
     ].join("; "),
   );
 }

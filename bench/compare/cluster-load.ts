@@ -20,7 +20,7 @@ export interface ClusterLoad {
   readonly workload: WorkloadName;
   readonly clients: number;
   readonly seconds: number;
-  /** Binary protocol: see `BinaryDriverParts`. */
+  /** Binary protocol: see `BinaryDriverDependencies`. */
   readonly keyspace?: string;
   readonly level?: QuorumLevel;
 }
@@ -33,11 +33,11 @@ export async function loadCluster(
   const clock = systemClock();
   const addresses = servers.ports.map((port) => ({ host: "127.0.0.1", port }));
   const values = makeValues(VALUE_BYTES, seededRandom(1).below);
-  const parts = { transport: bunTransport(), clock, addresses, clients, values };
+  const deps = { transport: bunTransport(), clock, addresses, clients, values };
   const driver: Driver =
     protocol === "etcd"
-      ? new EtcdDriver({ ...parts, connections: 8 })
-      : new BinaryDriver({ ...parts, connectionsPerNode: 1, keyspace, level });
+      ? new EtcdDriver({ ...deps, connections: 8 })
+      : new BinaryDriver({ ...deps, connectionsPerNode: 1, keyspace, level });
   const runner = new Runner({ driver, clock, clients });
   await driver.open(runner);
   const recorder = new Recorder();

@@ -1,12 +1,12 @@
 import { ByteWriter } from "../../protocol/cbor.ts";
 import {
   ConnectionsDriver,
-  type ConnectionsDriverParts,
+  type ConnectionsDriverDependencies,
   type DriverConnection,
 } from "../../src/bench/connections-driver.ts";
 import {
+  type DriverDependencies,
   type DriverListener,
-  type DriverParts,
   RECONNECT_MS,
   type RequestKind,
 } from "../../src/bench/driver.ts";
@@ -27,8 +27,8 @@ import {
 
 /** Sends puts and gets to etcd over gRPC. */
 export class EtcdDriver extends ConnectionsDriver {
-  constructor(parts: ConnectionsDriverParts) {
-    super(parts, (address) => new EtcdConnection(parts, address));
+  constructor(deps: ConnectionsDriverDependencies) {
+    super(deps, (address) => new EtcdConnection(deps, address));
   }
 }
 
@@ -92,7 +92,7 @@ class EtcdConnection implements DriverConnection, ConnectionHandler, FrameListen
   #nowMs = 0;
   #flushing = false;
 
-  constructor({ transport, clock, values }: DriverParts, address: Address) {
+  constructor({ transport, clock, values }: DriverDependencies, address: Address) {
     this.#transport = transport;
     this.#clock = clock;
     this.#address = address;

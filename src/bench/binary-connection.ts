@@ -7,7 +7,7 @@ import { encodeRequest } from "../../protocol/request-codec.ts";
 import { decodeResponse } from "../../protocol/response-codec.ts";
 import type { Clock, Connection, ConnectionHandler, Transport } from "../env/env.ts";
 import type { Address } from "../lib/address.ts";
-import { type DriverParts, RECONNECT_MS } from "./driver.ts";
+import { type DriverDependencies, RECONNECT_MS } from "./driver.ts";
 
 /** The events of a connection. */
 export interface BinaryConnectionOwner {
@@ -25,7 +25,7 @@ export interface BinaryConnectionOwner {
 export class BinaryConnection implements ConnectionHandler {
   readonly #transport: Transport;
   readonly #clock: Clock;
-  readonly #login: DriverParts["login"];
+  readonly #login: DriverDependencies["login"];
   readonly #address: Address;
   readonly #owner: BinaryConnectionOwner;
   readonly #writer = new ByteWriter(64 * 1024);
@@ -38,7 +38,11 @@ export class BinaryConnection implements ConnectionHandler {
   #stopped = false;
   #flushing = false;
 
-  constructor({ transport, clock, login }: DriverParts, address: Address, owner: BinaryConnectionOwner) {
+  constructor(
+    { transport, clock, login }: DriverDependencies,
+    address: Address,
+    owner: BinaryConnectionOwner,
+  ) {
     this.#transport = transport;
     this.#clock = clock;
     this.#login = login;

@@ -17,15 +17,15 @@ import { BinaryConnection, type BinaryConnectionOwner } from "./binary-connectio
 import { askAny } from "./bootstrap.ts";
 import {
   type Driver,
+  type DriverDependencies,
   type DriverListener,
-  type DriverParts,
   REQUEST_TIMEOUT_MS,
   type RequestKind,
 } from "./driver.ts";
 import { KEY_BYTES, KEYS_END, writeKey } from "./keys.ts";
 
 /** `addresses` are nodes to ask for the topology. The driver then uses all nodes in it. */
-export interface BinaryDriverParts extends DriverParts {
+export interface BinaryDriverDependencies extends DriverDependencies {
   readonly connectionsPerNode: number;
   /** The name of a keyspace; `undefined`: the default one. */
   readonly keyspace?: string | undefined;
@@ -56,7 +56,7 @@ const CLIENT_MASK = 0xffff;
 export class BinaryDriver implements Driver, BinaryConnectionOwner {
   redirects = 0;
   retries = 0;
-  readonly #parts: BinaryDriverParts;
+  readonly #deps: BinaryDriverDependencies;
   readonly #clock: Clock;
   readonly #timeoutMs: number;
   #listener!: DriverListener;
@@ -90,11 +90,11 @@ export class BinaryDriver implements Driver, BinaryConnectionOwner {
   readonly #scan: Outgoing<Scan>;
   #nextPut = 0;
 
-  constructor(parts: BinaryDriverParts) {
-    const { clients } = parts;
-    this.#parts = parts;
-    this.#clock = parts.clock;
-    this.#timeoutMs = parts.requestTimeoutMs ?? REQUEST_TIMEOUT_MS;
+  constructor(deps: BinaryDriverDependencies) {
+    const { clients } = deps;
+    this.#deps = deps;
+    this.#clock = deps.clock;
+    this.#timeoutMs = deps.requestTimeoutMs ?? REQUEST_TIMEOUT_MS;
     this.#kind = new Array<RequestKind>(clients).fill("get");
     this.#key = new Float64Array(clients);
     this.#scanLimit = new Int32Array(clients);
@@ -102,7 +102,7 @@ export class BinaryDriver implements Driver, BinaryConnectionOwner {
     this.#sends = new Uint16Array(clients);
     this.#redirectsInARow = new Uint8Array(clients);
     this.#waitsOn = new Array<BinaryConnection | undefined>(clients).fill(undefined);
-    const { level, keyPrefix = new Uint8Array() } = parts;
+    const { level, keyPrefix = new Uint8Array() } = deps;
     this.#keyBytes = new Uint8Array(keyPrefix.length + KEY_BYTES);
     this.#keyBytes.set(keyPrefix);
     this.#scan = {
@@ -116,7 +116,7 @@ export class BinaryDriver implements Driver, BinaryConnectionOwner {
     };
     this.#get = { kind: "get", key: this.#keyBytes, consistency: level ?? "linearizable" };
     this.#staleGet = { kind: "get", key: this.#keyBytes, consistency: "stale" };
-    this.#puts = parts.values.map((value) => ({
+    this.#puts = deps.values.map((value) => ({
       kind: "put",
       stamp: NO_SESSION,
       key: this.#keyBytes,
@@ -129,7 +129,7 @@ export class BinaryDriver implements Driver, BinaryConnectionOwner {
   async open(listener: DriverListener): Promise<void> {
     this.#listener = listener;
     await this.#useKeyspace();
-    const { topology } = await askAny(this.#parts, ASK_TOPOLOGY, "topology");
+    const { topology } = await askAny(this.#deps, ASK_TOPOLOGY, "topology");
     const advertised = topology.nodes.map(({ id, address: text }) => {
       const address = parseAddress(text);
       if (address === undefined)
@@ -143,7 +143,7 @@ export class BinaryDriver implements Driver, BinaryConnectionOwner {
       for (const connection of this.#connections) if (connection.isOpen) this.opened(connection);
     }
     reached ||= await this.#connect(
-      this.#parts.addresses.map((address) => ({ id: formatAddress(address), address })),
+      this.#deps.addresses.map((address) => ({ id: formatAddress(address), address })),
     );
     if (reached === 0) {
       const tried = topology.nodes.map(({ address }) => address).join(", ");
@@ -163,8 +163,8 @@ export class BinaryDriver implements Driver, BinaryConnectionOwner {
     this.#nodes = targets.map(({ id, address }) => ({
       id,
       connections: Array.from(
-        { length: this.#parts.connectionsPerNode },
-        () => new BinaryConnection(this.#parts, address, this),
+        { length: this.#deps.connectionsPerNode },
+        () => new BinaryConnection(this.#deps, address, this),
       ),
     }));
     const { promise, resolve } = Promise.withResolvers<void>();
@@ -177,10 +177,10 @@ export class BinaryDriver implements Driver, BinaryConnectionOwner {
   }
 
   async #useKeyspace(): Promise<void> {
-    const { keyspace } = this.#parts;
+    const { keyspace } = this.#deps;
     if (keyspace === undefined) return;
     const request = { kind: "listKeyspaces", consistency: "linearizable", forwarded: false } as const;
-    const { keyspaces } = await askAny(this.#parts, request, "keyspaces");
+    const { keyspaces } = await askAny(this.#deps, request, "keyspaces");
     const found = keyspaces.find(({ name }) => name === keyspace);
     if (found === undefined) throw new Error(`there is no keyspace ${keyspace}`);
     for (const each of [this.#get, this.#staleGet, this.#scan, ...this.#puts]) each.keyspace = found.id;

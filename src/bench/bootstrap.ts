@@ -1,7 +1,7 @@
 import type { ClientRequest, ClientResponse } from "../../protocol/messages.ts";
 import type { Address } from "../lib/address.ts";
 import { BinaryConnection } from "./binary-connection.ts";
-import { type DriverParts, REQUEST_TIMEOUT_MS } from "./driver.ts";
+import { type DriverDependencies, REQUEST_TIMEOUT_MS } from "./driver.ts";
 
 type Response<Kind extends ClientResponse["kind"]> = Extract<ClientResponse, { readonly kind: Kind }>;
 
@@ -10,14 +10,14 @@ type Response<Kind extends ClientResponse["kind"]> = Extract<ClientResponse, { r
  * has the answer of each.
  */
 export async function askAny<Kind extends ClientResponse["kind"]>(
-  parts: DriverParts,
+  deps: DriverDependencies,
   request: ClientRequest,
   kind: Kind,
 ): Promise<Response<Kind>> {
   const failures: string[] = [];
-  for (const address of parts.addresses) {
+  for (const address of deps.addresses) {
     try {
-      const response = await askOne(parts, address, request);
+      const response = await askOne(deps, address, request);
       if (response.kind === kind) return response as Response<Kind>;
       const found = response.kind === "error" ? `${response.error}: ${response.message}` : response.kind;
       failures.push(`${address.host}:${address.port} answered with ${found}`);
@@ -28,14 +28,18 @@ export async function askAny<Kind extends ClientResponse["kind"]>(
   throw new Error(`no node returned the ${kind}: ${failures.join("; ")}`);
 }
 
-async function askOne(parts: DriverParts, address: Address, request: ClientRequest): Promise<ClientResponse> {
+async function askOne(
+  deps: DriverDependencies,
+  address: Address,
+  request: ClientRequest,
+): Promise<ClientResponse> {
   const { promise, resolve, reject } = Promise.withResolvers<ClientResponse>();
-  const connection = new BinaryConnection(parts, address, {
+  const connection = new BinaryConnection(deps, address, {
     opened: (opened) => opened.send(request, 0),
     answered: (_requestId, response) => resolve(response),
     lost: (_connection, error, message) => reject(new Error(`${error}: ${message}`)),
   });
-  const timer = parts.clock.timer(REQUEST_TIMEOUT_MS, () =>
+  const timer = deps.clock.timer(REQUEST_TIMEOUT_MS, () =>
     reject(new Error(`${connection.remote} did not answer in ${REQUEST_TIMEOUT_MS} ms`)),
   );
   try {

@@ -2,14 +2,14 @@ import type { Clock } from "../env/env.ts";
 import type { Address } from "../lib/address.ts";
 import {
   type Driver,
+  type DriverDependencies,
   type DriverListener,
-  type DriverParts,
   REQUEST_TIMEOUT_MS,
   type RequestKind,
 } from "./driver.ts";
 
 /** The connections are distributed over the addresses. */
-export interface ConnectionsDriverParts extends DriverParts {
+export interface ConnectionsDriverDependencies extends DriverDependencies {
   readonly connections: number;
 }
 
@@ -30,11 +30,11 @@ export class ConnectionsDriver implements Driver {
   readonly #timeoutMs: number;
   #closed = false;
 
-  constructor(parts: ConnectionsDriverParts, connectionTo: (address: Address) => DriverConnection) {
-    this.#clock = parts.clock;
-    this.#timeoutMs = parts.requestTimeoutMs ?? REQUEST_TIMEOUT_MS;
-    this.#connections = Array.from({ length: parts.connections }, (_, i) =>
-      connectionTo(parts.addresses[i % parts.addresses.length]!),
+  constructor(deps: ConnectionsDriverDependencies, connectionTo: (address: Address) => DriverConnection) {
+    this.#clock = deps.clock;
+    this.#timeoutMs = deps.requestTimeoutMs ?? REQUEST_TIMEOUT_MS;
+    this.#connections = Array.from({ length: deps.connections }, (_, i) =>
+      connectionTo(deps.addresses[i % deps.addresses.length]!),
     );
   }
 

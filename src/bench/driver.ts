@@ -31,7 +31,7 @@ export interface ResendCounts {
 }
 
 /** The options of every driver. */
-export interface DriverParts {
+export interface DriverDependencies {
   readonly transport: Transport;
   readonly clock: Clock;
   readonly addresses: readonly Address[];

@@ -1,6 +1,6 @@
 import type { QuorumLevel } from "../../protocol/messages.ts";
 import { BinaryDriver } from "./binary-driver.ts";
-import type { Driver, DriverParts } from "./driver.ts";
+import type { Driver, DriverDependencies } from "./driver.ts";
 import { RespDriver } from "./resp-driver.ts";
 
 /** A command that runs the load generator. */
@@ -11,7 +11,7 @@ export interface LoadProgram {
   /** Whether `--json` prints the text report too. */
   readonly alwaysPrintsText: boolean;
   /** The drivers, by the value of `--protocol`. */
-  readonly drivers: Readonly<Record<string, (parts: DriverParts, options: DriverOptions) => Driver>>;
+  readonly drivers: Readonly<Record<string, (deps: DriverDependencies, options: DriverOptions) => Driver>>;
 }
 
 export interface DriverOptions {
@@ -27,8 +27,8 @@ export const BENCH: LoadProgram = {
   keyPrefix: "flotilla-bench:",
   alwaysPrintsText: false,
   drivers: {
-    binary: (parts, { connections, keyspace, level }) =>
-      new BinaryDriver({ ...parts, connectionsPerNode: connections, keyspace, level }),
-    resp: (parts, { connections }) => new RespDriver({ ...parts, connections }),
+    binary: (deps, { connections, keyspace, level }) =>
+      new BinaryDriver({ ...deps, connectionsPerNode: connections, keyspace, level }),
+    resp: (deps, { connections }) => new RespDriver({ ...deps, connections }),
   },
 };

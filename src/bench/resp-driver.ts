@@ -4,12 +4,12 @@ import type { Address } from "../lib/address.ts";
 import { utf8 } from "../lib/bytes.ts";
 import {
   ConnectionsDriver,
-  type ConnectionsDriverParts,
+  type ConnectionsDriverDependencies,
   type DriverConnection,
 } from "./connections-driver.ts";
 import {
+  type DriverDependencies,
   type DriverListener,
-  type DriverParts,
   RECONNECT_MS,
   REQUEST_TIMEOUT_MS,
   type RequestKind,
@@ -19,15 +19,15 @@ import { RespParser, type RespReplies } from "./resp-parser.ts";
 
 /** Sends GET and SET over RESP. Replies arrive in the order of the requests, so each connection has a queue of client numbers. */
 export class RespDriver extends ConnectionsDriver {
-  constructor(parts: ConnectionsDriverParts) {
-    const { keyPrefix = new Uint8Array(), login, values } = parts;
+  constructor(deps: ConnectionsDriverDependencies) {
+    const { keyPrefix = new Uint8Array(), login, values } = deps;
     const key = Buffer.concat([keyPrefix, new Uint8Array(KEY_BYTES)]);
     const templates = {
       auth: login && encode("AUTH", utf8(login.user), login.password),
       get: template("GET", key),
       sets: values.map((value) => template("SET", key, value)),
     };
-    super(parts, (address) => new RespConnection(parts, address, templates));
+    super(deps, (address) => new RespConnection(deps, address, templates));
   }
 }
 
@@ -81,14 +81,14 @@ class RespConnection implements DriverConnection, ConnectionHandler, RespReplies
   #nowMs = 0;
   #flushing = false;
 
-  constructor(parts: DriverParts, address: Address, templates: Templates) {
-    this.#transport = parts.transport;
-    this.#clock = parts.clock;
+  constructor(deps: DriverDependencies, address: Address, templates: Templates) {
+    this.#transport = deps.transport;
+    this.#clock = deps.clock;
     this.#address = address;
     this.#templates = templates;
-    this.#timeoutMs = parts.requestTimeoutMs ?? REQUEST_TIMEOUT_MS;
-    this.#waiting = new Int32Array(parts.clients);
-    this.#sinceMs = new Float64Array(parts.clients);
+    this.#timeoutMs = deps.requestTimeoutMs ?? REQUEST_TIMEOUT_MS;
+    this.#waiting = new Int32Array(deps.clients);
+    this.#sinceMs = new Float64Array(deps.clients);
   }
 
   open(listener: DriverListener): Promise<void> {

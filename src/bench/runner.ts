@@ -21,7 +21,7 @@ const TICK_LATENESS_MS_MAX = 2;
 /** How long operations may still be answered after the end. Later ones count as errors. */
 const DRAIN_MS_MAX = 6000;
 
-export interface RunnerParts {
+export interface RunnerDependencies {
   readonly driver: Driver;
   readonly clock: Clock;
   readonly clients: number;
@@ -49,7 +49,7 @@ export class Runner implements DriverListener {
   #resting: number[] = [];
   #phase: Phase | undefined;
 
-  constructor({ driver, clock, clients }: RunnerParts) {
+  constructor({ driver, clock, clients }: RunnerDependencies) {
     this.#driver = driver;
     this.#clock = clock;
     this.#startMs = new Float64Array(clients);

@@ -1,7 +1,7 @@
 /** Runs the load generator in this process, for `flotilla bench` and `bun run load`. */
 import { CommanderError } from "commander";
 import { bench } from "../bench/bench.ts";
-import type { DriverParts } from "../bench/driver.ts";
+import type { DriverDependencies } from "../bench/driver.ts";
 import { makeValues } from "../bench/keys.ts";
 import { type LoadOptions, parseOptions } from "../bench/options.ts";
 import type { LoadProgram } from "../bench/program.ts";
@@ -32,10 +32,10 @@ export async function runBench(
 ): Promise<number> {
   try {
     const options = parseOptions(args, program);
-    const parts = driverParts(options, await connectionOptions(options, variables));
+    const deps = driverDependencies(options, await connectionOptions(options, variables));
     const { summary, resends, seconds } = await bench(options, {
-      driver: program.drivers[options.protocol]!(parts, options),
-      clock: parts.clock,
+      driver: program.drivers[options.protocol]!(deps, options),
+      clock: deps.clock,
       progress: createProgress(process.stderr),
       interrupted: new StopRequests((exitCode) => process.exit(exitCode)).first,
     });
@@ -69,7 +69,7 @@ async function connectionOptions(
   return accepted;
 }
 
-function driverParts(options: LoadOptions, connection: ClientOptions): DriverParts {
+function driverDependencies(options: LoadOptions, connection: ClientOptions): DriverDependencies {
   const { addresses, tls, user = "default", password, requestTimeoutMs } = connection;
   return {
     transport: bunTransport(undefined, tls ? { texts: tls === true ? {} : tls, isDefault: true } : undefined),

@@ -6,8 +6,13 @@ import type { ReplySink } from "../../protocol/request-handler.ts";
 import { VirtualClock } from "../../test/support/virtual-clock.ts";
 import { Administration, type AdministrationDependencies } from "./administration.ts";
 import type { PlacementInput } from "./placement/placement-driver.ts";
+import {
+  type ClusterMetadata,
+  NO_METADATA,
+  type ReplicaSet,
+  type SystemCommand,
+} from "./system/cluster-metadata.ts";
 import { decodeSystemCommand } from "./system/system-encoding.ts";
-import { NO_FACTS, type ReplicaSet, type SystemCommand, type SystemFacts } from "./system/system-facts.ts";
 import { applied } from "./system/system-machine.ts";
 import { SYSTEM_READER } from "./system/system-requests.ts";
 
@@ -41,7 +46,7 @@ function setUp() {
     version: 7,
     current: members([n1, n2, n3], []),
   };
-  let facts: SystemFacts = { ...NO_FACTS, version: 9, clusterId: "c", nodes, shards: [set] };
+  let metadata: ClusterMetadata = { ...NO_METADATA, version: 9, clusterId: "c", nodes, shards: [set] };
   let isDone = false;
   let silent: NodeId | undefined;
   const proposed: SystemCommand[] = [];
@@ -55,7 +60,7 @@ function setUp() {
       isLeaving: false,
       health: id === silent ? "down" : "up",
     })),
-    shards: facts.shards.map((row) => ({ ...row, bytes: 1 })),
+    shards: metadata.shards.map((row) => ({ ...row, bytes: 1 })),
     ring: { virtualNodes: 10, replicas: 3 },
   });
   const administration = new Administration({
@@ -75,8 +80,8 @@ function setUp() {
       },
     },
     membership: {
-      get facts() {
-        return facts;
+      get metadata() {
+        return metadata;
       },
       isDone: () => isDone,
       change: () => ({ kind: "changeState", node: n2, state: "draining", successor: "" }),
@@ -99,7 +104,7 @@ function setUp() {
         { reply: (_, response) => void answers.push(response) },
         1,
       ),
-    factsChanged: () => administration.factsChanged(),
+    metadataChanged: () => administration.metadataChanged(),
     finishDrain: () => {
       isDone = true;
     },
@@ -107,11 +112,11 @@ function setUp() {
       silent = id;
     },
     change: (changes: Partial<ReplicaSet>) => {
-      facts = { ...facts, shards: [{ ...facts.shards[0]!, ...changes }] };
+      metadata = { ...metadata, shards: [{ ...metadata.shards[0]!, ...changes }] };
     },
     /** Applies the last proposal. */
     apply: () => {
-      facts = { ...applied(facts, proposed.at(-1)!), version: facts.version + 1 };
+      metadata = { ...applied(metadata, proposed.at(-1)!), version: metadata.version + 1 };
     },
   };
 }
@@ -189,18 +194,18 @@ describe("a replica change", () => {
   });
 
   test("counts as done once it was visible, even if placement changes the shard again", () => {
-    const { answers, apply, change, changeReplica, factsChanged } = setUp();
+    const { answers, apply, change, changeReplica, metadataChanged } = setUp();
     changeReplica("add", n4);
     apply();
     change({ current: members([n1, n2, n3], [n4]) });
-    factsChanged();
+    metadataChanged();
     expect(answers.splice(0)).toEqual([DONE as never]);
     changeReplica("promote", n4);
     apply();
     change({ current: members([n1, n2, n4], []), desiredLearners: [] });
-    factsChanged();
+    metadataChanged();
     change({ desiredVoters: [n1, n2, n3], version: 30 });
-    factsChanged();
+    metadataChanged();
     expect(answers).toEqual([DONE as never]);
   });
 

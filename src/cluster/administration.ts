@@ -42,7 +42,7 @@ import type { Membership } from "./membership/membership.ts";
 import type { Recovery } from "./membership/recovery.ts";
 import { PendingAnswers } from "./pending-answers.ts";
 import type { Placement } from "./placement/placement.ts";
-import { faultOf, type ReplicaChange, type SystemCommand } from "./system/system-facts.ts";
+import { faultOf, type ReplicaChange, type SystemCommand } from "./system/cluster-metadata.ts";
 import {
   type Proposal,
   type SystemRequest,
@@ -124,7 +124,7 @@ export class Administration {
       sink.reply(requestId, prepared);
       return;
     }
-    const current = () => membership.facts.users.find(({ name }) => name === request.user);
+    const current = () => membership.metadata.users.find(({ name }) => name === request.user);
     const before = current();
     const handler = this.#handlers.changeUser;
     const whenDone: ReplySink = {
@@ -140,7 +140,7 @@ export class Administration {
   #changeRequirement(request: ChangeRequirement, sink: ReplySink, requestId: number): void {
     const { membership } = this.#deps;
     const isApplied = () =>
-      (membership.facts.requirements[request.name] === "required") === request.isRequired;
+      (membership.metadata.requirements[request.name] === "required") === request.isRequired;
     const whenDone: ReplySink = {
       reply: (_id, response) => {
         if (response.kind === "error") sink.reply(requestId, response);
@@ -150,8 +150,8 @@ export class Administration {
     this.#systemRequests.execute(request, this.#handlers.changeRequirement, whenDone, 0);
   }
 
-  /** The cluster's facts have changed: requests may wait for that. */
-  factsChanged(): void {
+  /** The cluster metadata has changed: requests may wait for that. */
+  metadataChanged(): void {
     this.#pending.check();
   }
 
@@ -170,7 +170,7 @@ export class Administration {
     const { host, membership, self } = this.#deps;
     const replica = host.group(shard === undefined ? SYSTEM_GROUP : groupOfShard(shard));
     if (replica === undefined) {
-      const exists = shard !== undefined && shard < membership.facts.settings.shards;
+      const exists = shard !== undefined && shard < membership.metadata.settings.shards;
       const message = exists ? `${self} has no replica of shard ${shard}` : `there is no shard ${shard}`;
       return errorResponse("BAD_REQUEST", message);
     }
@@ -243,7 +243,7 @@ function join(membership: Membership, request: Join, requires: readonly string[]
   if ("error" in admission) return errorResponse(admission.error, admission.message);
   const token = tokenOf(request);
   const command: SystemCommand = token === undefined ? admission : { ...admission, token };
-  const faultOfToken = faultOf(membership.facts, command);
+  const faultOfToken = faultOf(membership.metadata, command);
   if (faultOfToken !== undefined) return errorResponse("DENIED", faultOfToken);
   const fault = (): ErrorResponse | undefined => {
     const found = membership.admission(request);
@@ -253,7 +253,7 @@ function join(membership: Membership, request: Join, requires: readonly string[]
 }
 
 function dryRun(membership: Membership, placement: Placement): ClientResponse {
-  if (membership.facts.clusterId === "") {
+  if (membership.metadata.clusterId === "") {
     return errorResponse("UNAVAILABLE", "the cluster is not bootstrapped yet; try again");
   }
   return { kind: "placement", placement: placement.status() };
@@ -267,15 +267,15 @@ function changeReplica(
   const plan = planRequest(placement.view(), request);
   if (plan.kind === "refused") return errorResponse("BAD_REQUEST", plan.message);
   if (plan.kind === "later") return errorResponse("UNAVAILABLE", plan.message);
-  const { facts } = membership;
+  const { metadata } = membership;
   const changes = plan.changes.map((change) => ({
     ...change,
-    version: facts.shards[change.shard]!.version,
+    version: metadata.shards[change.shard]!.version,
   }));
   const command: SystemCommand = { kind: "changeReplicas", changes };
-  const fault = faultOf(facts, command);
+  const fault = faultOf(metadata, command);
   if (fault !== undefined) return errorResponse("BAD_REQUEST", fault);
-  const pendingShards = new Set(shardsOf(request, facts.shards));
+  const pendingShards = new Set(shardsOf(request, metadata.shards));
   return {
     kind: "proposal",
     command: changes.length === 0 ? undefined : command,
@@ -288,7 +288,7 @@ function changeReplica(
  * `pendingShards`: placement may change it again before the last shard has followed.
  */
 function replicaAnswer(
-  { facts: { shards } }: Membership,
+  { metadata: { shards } }: Membership,
   request: ReplicaRequest,
   pendingShards: Set<number>,
   changes: readonly ReplicaChange[],

@@ -21,11 +21,11 @@ function setUp() {
   const keyspaces = new Keyspaces({
     host: { systemShard: shards[0]!, shards },
     machineOf: (group) => ({
-      keyspaceCommand: (facts) => (facts.drops > drops.get(group)! ? keepCommand(facts) : undefined),
+      keyspaceCommand: (metadata) => (metadata.drops > drops.get(group)! ? keepCommand(metadata) : undefined),
     }),
     onQuorumChange: (live) => void changes.push([...live]),
   });
-  let facts = NO_KEYSPACES;
+  let metadata = NO_KEYSPACES;
   return {
     changes,
     drops,
@@ -33,9 +33,9 @@ function setUp() {
     handlers: keyspaceHandlers(keyspaces),
     proposedTo,
     apply: (command: KeyspaceCommand) => {
-      facts = afterCommand(facts, command);
-      keyspaces.learn(facts);
-      return facts;
+      metadata = afterCommand(metadata, command);
+      keyspaces.learn(metadata);
+      return metadata;
     },
   };
 }
@@ -120,7 +120,7 @@ test("drops are proposed to the shards that this node leads until they have appl
   expect(proposedTo).toEqual([]);
 });
 
-test("older facts, which come while a log is replayed, are ignored", () => {
+test("older metadata, which come while a log is replayed, are ignored", () => {
   const { apply, keyspaces } = setUp();
   const before = apply(CREATE_A);
   apply({ kind: "dropKeyspace", id: keyspaceId(1) });

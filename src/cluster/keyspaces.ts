@@ -16,7 +16,7 @@ import type {
 import { slotOfKeyspace } from "../../protocol/slots.ts";
 import type { ShardHost } from "../shard/shard-host.ts";
 import type { KeyValueMachine } from "../shard/state/key-value-machine.ts";
-import { faultOfKeyspace, type KeyspaceFacts, NO_KEYSPACES } from "../shard/state/keyspaces.ts";
+import { faultOfKeyspace, type KeyspaceMetadata, NO_KEYSPACES } from "../shard/state/keyspaces.ts";
 import type { Proposal, SystemRequestHandler } from "./system/system-requests.ts";
 
 /** As Dynamo and Cassandra have it where a client wants to read its own writes. */
@@ -40,7 +40,7 @@ export interface KeyspacesDependencies {
 
 export class Keyspaces {
   readonly #deps: KeyspacesDependencies;
-  #facts: KeyspaceFacts = NO_KEYSPACES;
+  #metadata: KeyspaceMetadata = NO_KEYSPACES;
   #ids: ReadonlySet<KeyspaceId> = new Set();
   /** The leaderless ones. */
   #quorum: ReadonlyMap<KeyspaceId, QuorumSettings> = new Map();
@@ -51,8 +51,8 @@ export class Keyspaces {
     this.#deps = deps;
   }
 
-  get facts(): KeyspaceFacts {
-    return this.#facts;
+  get metadata(): KeyspaceMetadata {
+    return this.#metadata;
   }
 
   has(id: KeyspaceId): boolean {
@@ -61,23 +61,23 @@ export class Keyspaces {
 
   /** The name of a live keyspace. */
   nameOf(id: KeyspaceId): string {
-    return this.#facts.live.find((keyspace) => keyspace.id === id)?.name ?? "";
+    return this.#metadata.live.find((keyspace) => keyspace.id === id)?.name ?? "";
   }
 
-  /** Takes over the facts of the system group. Older ones are ignored: they come while a node replays its log. */
-  learn(facts: KeyspaceFacts): void {
-    if (facts.version <= this.#facts.version) return;
-    this.#facts = facts;
-    this.#ids = new Set(facts.live.map(({ id }) => id));
+  /** Takes over the metadata of the system group. An older version is ignored: it arrives while a node replays its log. */
+  learn(metadata: KeyspaceMetadata): void {
+    if (metadata.version <= this.#metadata.version) return;
+    this.#metadata = metadata;
+    this.#ids = new Set(metadata.live.map(({ id }) => id));
     const before = this.#quorum;
     this.#quorum = new Map(
-      facts.live.flatMap(({ id, quorum }) => (quorum === undefined ? [] : [[id, quorum] as const])),
+      metadata.live.flatMap(({ id, quorum }) => (quorum === undefined ? [] : [[id, quorum] as const])),
     );
     this.#slots = new Map(
-      facts.live.flatMap(({ id, colocated }) => (colocated ? [[id, slotOfKeyspace(id)] as const] : [])),
+      metadata.live.flatMap(({ id, colocated }) => (colocated ? [[id, slotOfKeyspace(id)] as const] : [])),
     );
     if (before.size + this.#quorum.size > 0) {
-      this.#deps.onQuorumChange(new Set(this.#quorum.keys()), facts.next);
+      this.#deps.onQuorumChange(new Set(this.#quorum.keys()), metadata.next);
     }
   }
 
@@ -94,7 +94,7 @@ export class Keyspaces {
   /** Why a request cannot use a keyspace, or `undefined`. */
   refusal(id: KeyspaceId): ErrorResponse | undefined {
     if (this.has(id)) return undefined;
-    return id >= this.#facts.next
+    return id >= this.#metadata.next
       ? errorResponse("UNAVAILABLE", `this node has not heard of keyspace ${id} yet; try again`)
       : errorResponse("NO_KEYSPACE", `keyspace ${id} was dropped`);
   }
@@ -104,7 +104,7 @@ export class Keyspaces {
     const { host, machineOf } = this.#deps;
     for (const shard of host.shards) {
       if (!shard.isLeader || shard === host.systemShard) continue;
-      const missing = machineOf(shard.group)?.keyspaceCommand(this.#facts);
+      const missing = machineOf(shard.group)?.keyspaceCommand(this.#metadata);
       if (missing !== undefined) shard.proposeRaw(missing);
     }
   }
@@ -128,8 +128,8 @@ export function keyspaceHandlers(keyspaces: Keyspaces): {
   };
 }
 
-function list({ facts }: Keyspaces): ClientResponse {
-  return { kind: "keyspaces", keyspaces: facts.live.map(({ token: _, ...keyspace }) => keyspace) };
+function list({ metadata }: Keyspaces): ClientResponse {
+  return { kind: "keyspaces", keyspaces: metadata.live.map(({ token: _, ...keyspace }) => keyspace) };
 }
 
 function create(
@@ -137,7 +137,7 @@ function create(
   { name, mode, quorum, colocated, token }: CreateKeyspace,
 ): ClientResponse | Proposal {
   const answer = (): ClientResponse | undefined => {
-    const created = keyspaces.facts.live.find(
+    const created = keyspaces.metadata.live.find(
       (keyspace) => keyspace.name === name && keyspace.token === token,
     );
     return created === undefined ? undefined : { kind: "integer", value: BigInt(created.id) };
@@ -146,7 +146,7 @@ function create(
   const known = answer();
   if (known !== undefined) return known;
   const fault = (): ErrorResponse | undefined => {
-    const message = faultOfKeyspace(keyspaces.facts, name);
+    const message = faultOfKeyspace(keyspaces.metadata, name);
     return message === undefined ? undefined : errorResponse("BAD_REQUEST", message);
   };
   const raft = { kind: "createKeyspace", name, token, ...(colocated ? { colocated } : {}) } as const;
@@ -182,7 +182,7 @@ function change(keyspaces: Keyspaces, { id, read, write }: ChangeKeyspace): Clie
 }
 
 function drop(keyspaces: Keyspaces, { id }: DropKeyspace): ClientResponse | Proposal {
-  if (id >= keyspaces.facts.next) {
+  if (id >= keyspaces.metadata.next) {
     return errorResponse("NO_KEYSPACE", `there is no keyspace ${id}`);
   }
   const dropped: ClientResponse = { kind: "integer", value: BigInt(id) };

@@ -9,7 +9,7 @@ export interface Hint {
 export interface LeaderSources {
   readonly self: NodeId;
   readonly host: Pick<ShardHost, "shard">;
-  /** The voters of a shard according to the facts; empty for an unknown shard. */
+  /** The voters of a shard according to the metadata; empty for an unknown shard. */
   readonly holdersOf: (shard: ShardId) => readonly NodeId[];
   readonly isConnected: (node: NodeId) => boolean;
   /** The leader of the latest term that gossip knows. */

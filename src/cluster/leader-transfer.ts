@@ -12,7 +12,7 @@ import type { PendingAnswers } from "./pending-answers.ts";
 export interface LeaderTransferDependencies {
   readonly self: NodeId;
   readonly host: ShardHost;
-  readonly membership: Pick<Membership, "facts" | "nodes">;
+  readonly membership: Pick<Membership, "metadata" | "nodes">;
   readonly leaders: Pick<LeaderHints, "leaderOf">;
   readonly network: Pick<PeerNetwork, "forward">;
   readonly pending: PendingAnswers;
@@ -32,7 +32,7 @@ export class LeaderTransfer {
     const { host, membership, pending, self } = this.#deps;
     const { shard, to } = request;
     const refuse = (message: string) => sink.reply(requestId, errorResponse("BAD_REQUEST", message));
-    if (shard !== undefined && shard >= membership.facts.settings.shards) {
+    if (shard !== undefined && shard >= membership.metadata.settings.shards) {
       refuse(`there is no shard ${shard}`);
       return;
     }

@@ -40,7 +40,7 @@ function knowing(
   );
   return {
     ...identity,
-    facts: { ...identity.facts, version, clusterId: "aa", settings: identity.settings, nodes },
+    metadata: { ...identity.metadata, version, clusterId: "aa", settings: identity.settings, nodes },
   };
 }
 

@@ -29,7 +29,7 @@ export function localClusterIn(fs: FileSystem, directory: string): LocalCluster 
   }
   const newest = newestOfLargest([...found.keys()]);
   if (newest === undefined) return undefined;
-  const { clusterId, incarnations, nodes } = newest.facts;
+  const { clusterId, incarnations, nodes } = newest.metadata;
   const own = [...found.keys()].filter((one) =>
     clusterId === "" ? nameOf(one) === nameOf(newest) : isIn(one, clusterId, incarnations),
   );
@@ -58,8 +58,8 @@ function readable(fs: FileSystem, directory: string): Identity | undefined {
 }
 
 /** What the nodes of one cluster have in common. */
-function nameOf({ facts, initialMembers }: Identity): string {
-  return facts.clusterId === "" ? initialMembers.map(({ id }) => id).join() : facts.clusterId;
+function nameOf({ metadata, initialMembers }: Identity): string {
+  return metadata.clusterId === "" ? initialMembers.map(({ id }) => id).join() : metadata.clusterId;
 }
 
 function newestOfLargest(identities: readonly Identity[]): Identity | undefined {
@@ -67,16 +67,16 @@ function newestOfLargest(identities: readonly Identity[]): Identity | undefined 
     identities.filter((other) => nameOf(other) === nameOf(one)).length;
   return [...identities]
     .filter((one) => nameOf(one) !== "")
-    .sort((a, b) => sizeOf(b) - sizeOf(a) || b.facts.version - a.facts.version)[0];
+    .sort((a, b) => sizeOf(b) - sizeOf(a) || b.metadata.version - a.metadata.version)[0];
 }
 
 /** Also a node that was stopped before it knew that the cluster was created. */
 function isIn(one: Identity, clusterId: string, incarnations: Readonly<Record<string, string>>): boolean {
-  return one.facts.clusterId === clusterId || incarnations[one.node] === one.incarnation;
+  return one.metadata.clusterId === clusterId || incarnations[one.node] === one.incarnation;
 }
 
 /** A removed node may still be needed to pass on its shards. Once it is not, it has noted so. */
-function membersOf(nodes: Identity["facts"]["nodes"], own: readonly Identity[]) {
+function membersOf(nodes: Identity["metadata"]["nodes"], own: readonly Identity[]) {
   return Object.entries(nodes)
     .filter(([id, { state }]) => {
       return state !== "removed" || own.some((one) => one.node === id && !one.isRemoved);

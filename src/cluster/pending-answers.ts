@@ -36,7 +36,7 @@ export class PendingAnswers {
   }
 
   /**
-   * Asks each request for its answer. Call it whenever the cluster's facts change: a later change may undo the effect before the
+   * Asks each request for its answer. Call it whenever the cluster metadata changes: a later change may undo the effect before the
    * next poll.
    */
   check(): void {

@@ -14,17 +14,17 @@ import type { Shard } from "../shard/shard.ts";
 import { DEFAULT_SNAPSHOT_SIZES } from "../shard/snapshot/snapshot-format.ts";
 import { ApplyBuffer } from "../shard/state/apply-buffer.ts";
 import { Replicas, type ReplicasDependencies } from "./replicas.ts";
-import type { ReplicaSet } from "./system/system-facts.ts";
+import type { ReplicaSet } from "./system/cluster-metadata.ts";
 
 const [N1, N2, N3] = ["n1", "n2", "n3"].map(nodeId) as [NodeId, NodeId, NodeId];
 const G1 = groupId(1);
 const NO_LEADERLESS_DATA = { hasMerged: () => true, isSynced: () => true, prepareShard: () => true };
 
-/** n1, whose facts are these, has a replica of shard 0 that its group can do without, or not. Whether it destroys it. */
+/** n1, whose metadata is these, has a replica of shard 0 that its group can do without, or not. Whether it destroys it. */
 function destroys(
   desiredVoters: readonly NodeId[],
   current: Partial<CommittedMembers>,
-  { isLeftBehind = true, areFactsSaved = true } = {},
+  { isLeftBehind = true, isMetadataSaved = true } = {},
 ): boolean {
   const NO_VOTERS = { voters: [], outgoing: [], learners: [] };
   const set: ReplicaSet = {
@@ -48,11 +48,11 @@ function destroys(
     env: { clock: { nowMs: () => 0 }, random: seededRandom(1), log: { info: () => {} } },
     self: N1,
     address: "host:1",
-    areFactsSaved: () => areFactsSaved,
+    isMetadataSaved: () => isMetadataSaved,
     leaderless: NO_LEADERLESS_DATA,
     engine: {},
     timings: timingsOf(DEFAULT_TIMING_OPTIONS),
-    membership: { appliedFacts: { shards: [set] } },
+    membership: { appliedMetadata: { shards: [set] } },
     host: {
       group: (group: number) => (group === G1 ? replica : undefined),
       canTake: () => false,
@@ -64,11 +64,11 @@ function destroys(
   return removed.length > 0;
 }
 
-test("a replica is destroyed once the facts no longer name its node and its group has removed it", () => {
+test("a replica is destroyed once the metadata no longer names its node and its group has removed it", () => {
   const others = { voters: [N2, N3] };
   expect(destroys([N2, N3], others)).toBe(true);
   expect(destroys([N2, N3], others, { isLeftBehind: false })).toBe(false);
-  expect(destroys([N2, N3], others, { areFactsSaved: false })).toBe(false);
+  expect(destroys([N2, N3], others, { isMetadataSaved: false })).toBe(false);
   expect(destroys([N1, N2], others)).toBe(false);
   expect(destroys([N2, N3], { voters: [N1, N2] })).toBe(false);
   expect(destroys([N2, N3], { ...others, outgoing: [N1] })).toBe(false);
@@ -113,7 +113,7 @@ async function votesFor(dropped: boolean): Promise<boolean> {
     },
     self: N1,
     address: "host:1",
-    areFactsSaved: () => true,
+    isMetadataSaved: () => true,
     leaderless: NO_LEADERLESS_DATA,
     engine,
     logStore,
@@ -125,8 +125,8 @@ async function votesFor(dropped: boolean): Promise<boolean> {
     timings: timingsOf(DEFAULT_TIMING_OPTIONS),
     replication: { appendBytesMax: 1000, inflightAppendsMax: 1, inflightBytesMax: 1000 },
     membership: {
-      appliedFacts: { shards: [{ ...set, current }] },
-      savedFacts: { initialVoters: [set.initialVoters] },
+      appliedMetadata: { shards: [{ ...set, current }] },
+      savedMetadata: { initialVoters: [set.initialVoters] },
     },
     host: {
       group: () => undefined,
@@ -186,7 +186,7 @@ test("a leader reports changed members at once, and others once per term", () =>
     engine: {},
     snapshots: DEFAULT_SNAPSHOT_SIZES,
     timings: timingsOf(DEFAULT_TIMING_OPTIONS),
-    membership: { facts: { shards: [known] } },
+    membership: { metadata: { shards: [known] } },
     // A quiescent group is checked once a second.
     host: { shards: [replica], active: [] as unknown[] },
   };
@@ -211,7 +211,7 @@ test("a leader reports changed members at once, and others once per term", () =>
   expect(told(40_500)).toEqual([]);
   known.current = { ...current, index: 8, term: 3 };
   expect(told(60_000)).toEqual([]);
-  // An old leader knows less than the facts.
+  // An old leader knows less than the metadata.
   replica.membersIndex = 7;
   replica.term = 4;
   expect([told(70_000), told(90_000)]).toEqual([[], []]);

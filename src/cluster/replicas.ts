@@ -42,7 +42,7 @@ import { Executor } from "../shard/write/executor.ts";
 import type { Engine } from "../storage/engine.ts";
 import type { ClusterClock } from "./cluster-clock.ts";
 import { firstVoters, type Membership } from "./membership/membership.ts";
-import { isReplicaNode } from "./system/system-facts.ts";
+import { isReplicaNode } from "./system/cluster-metadata.ts";
 import type { SystemMachine } from "./system/system-machine.ts";
 import { SYSTEM_READER } from "./system/system-requests.ts";
 
@@ -79,8 +79,8 @@ export interface ReplicasDependencies {
   readonly slotOfKeyspace: (keyspace: KeyspaceId) => number | undefined;
   /** The same shards' data of leaderless keyspaces. */
   readonly leaderless: Pick<QuorumService, "hasMerged" | "isSynced" | "prepareShard">;
-  /** Whether the facts are durable on this node. A replica can't be recovered without them. */
-  readonly areFactsSaved: () => boolean;
+  /** Whether the metadata is durable on this node. A replica can't be recovered without it. */
+  readonly isMetadataSaved: () => boolean;
   /** What runs on this node. */
   readonly program: Program;
   readonly send: (group: GroupId, message: GroupMessage) => void;
@@ -96,8 +96,8 @@ const BURST_TICKS = 2;
 const LATER_TERM_MS = 10_000;
 
 /**
- * The replicas on this node: one of the system group, and those of the shards that the facts assign to this node. A replica is created as
- * soon as the facts name this node. It is destroyed when they no longer do, and a committed entry has removed it from its group. Until
+ * The replicas on this node: one of the system group, and those of the shards that the metadata assigns to this node. A replica is created as
+ * soon as the metadata names this node. It is destroyed when it no longer does, and a committed entry has removed it from its group. Until
  * then the group may need its vote or its data.
  *
  * The replicas of a new cluster know the initial members of their groups. A later replica starts empty and without members, and gets
@@ -155,7 +155,7 @@ export class Replicas {
   recover(): void {
     const { host, logStore, membership, engine } = this.#deps;
     host.add(this.#build(SYSTEM_GROUP));
-    const { shards } = membership.savedFacts.settings;
+    const { shards } = membership.savedMetadata.settings;
     const logged = new Set(logStore.known);
     for (let shard = 0; shard < shards; shard++) {
       const group = groupOfShard(shardId(shard));
@@ -175,12 +175,12 @@ export class Replicas {
     return this.#machines.get(group);
   }
 
-  /** Creates and destroys replicas as the facts demand. Call it between turns. */
+  /** Creates and destroys replicas as the metadata demands. Call it between turns. */
   follow(): void {
-    const { host, leaderless, membership, self, areFactsSaved, env } = this.#deps;
-    const facts = membership.appliedFacts;
-    if (facts === undefined || !areFactsSaved()) return;
-    for (const [shard, set] of facts.shards.entries()) {
+    const { host, leaderless, membership, self, isMetadataSaved, env } = this.#deps;
+    const metadata = membership.appliedMetadata;
+    if (metadata === undefined || !isMetadataSaved()) return;
+    for (const [shard, set] of metadata.shards.entries()) {
       const group = groupOfShard(shardId(shard));
       const replica = host.group(group);
       const isOurs = isReplicaNode(set, self);
@@ -204,14 +204,14 @@ export class Replicas {
   }
 
   /**
-   * The members of the shards that this node leads, where the facts differ. A report that was lost is repeated after a while.
+   * The members of the shards that this node leads, where the metadata differs. A report that was lost is repeated after a while.
    *
    * Unchanged members are reported once per term, after some time. A change that was never committed may have left a replica on a node
    * that takes itself for a member. Only a report of a newer term tells that node that it never became one.
    */
   takeReports(nowMs: number): readonly ConfigurationReport[] {
     const { host, membership } = this.#deps;
-    const { shards } = membership.facts;
+    const { shards } = membership.metadata;
     const reports: ConfigurationReport[] = [];
     for (const replica of this.#mustCheckAll(nowMs) ? host.shards : host.active) {
       if (!replica.isLeader || replica.group === SYSTEM_GROUP) continue;
@@ -263,7 +263,7 @@ export class Replicas {
   }
 
   #initialVotersOf(group: GroupId): readonly NodeId[] {
-    return this.#deps.membership.savedFacts.initialVoters[shardOfGroup(group)] ?? [];
+    return this.#deps.membership.savedMetadata.initialVoters[shardOfGroup(group)] ?? [];
   }
 
   #ownershipOf(shard: ShardId): KeyOwnership {
@@ -281,7 +281,7 @@ export class Replicas {
 
   #dataPathOf(shard: ShardId): Pick<ShardDependencies, "machine" | "reader" | "executor" | "space"> {
     const { engine, buffer, host, env, self, keyEvents, membership } = this.#deps;
-    const features = featuresAt(() => membership.facts.featureLevel.level);
+    const features = featuresAt(() => membership.metadata.featureLevel.level);
     const machine = new KeyValueMachine(shard, buffer, this.#keys, {
       replicaId: `${self}-${env.clock.wallMs()}`,
       effectsReader: keyEventReader(keyEvents, this.#expiring),

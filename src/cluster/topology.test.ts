@@ -11,7 +11,7 @@ const NODES = [topologyNode(n1, "127.0.0.1:7001"), topologyNode(n2, "127.0.0.1:7
 
 /** A cluster of two shards that a test may change. */
 function cluster() {
-  const facts = { version: 3, clusterId: "aa", nodes: NODES };
+  const metadata = { version: 3, clusterId: "aa", nodes: NODES };
   const shards: ShardPlace[] = [
     { leader: n1, term: 4, replicas: [n1, n2], copies: [] },
     { leader: null, term: 5, replicas: [n1, n2], copies: [] },
@@ -19,14 +19,14 @@ function cluster() {
   let built = 0;
   const source = new TopologySource({
     shards: () => shards.length,
-    facts: () => facts,
+    metadata: () => metadata,
     place: (shard) => {
       built++;
       return shards[shard]!;
     },
     marksOf: (shard) => [shards[shard]!.leader, shards[shard]!.replicas],
   });
-  return { facts, shards, source, built: () => built };
+  return { metadata, shards, source, built: () => built };
 }
 
 const current = (source: TopologySource): Topology => source.current();
@@ -62,7 +62,7 @@ test("a client with the current topology gets `unchanged`", () => {
 });
 
 test("a new leader, new replicas and a new node each change the view", () => {
-  const { source, shards, facts } = cluster();
+  const { source, shards, metadata } = cluster();
   const views = [current(source).view];
   shards[1] = { leader: n2, term: 5, replicas: [n1, n2], copies: [] };
   views.push(current(source).view);
@@ -74,14 +74,14 @@ test("a new leader, new replicas and a new node each change the view", () => {
     { standing: "draining" as const },
     { isUp: false },
   ]) {
-    facts.nodes = [{ ...NODES[0]!, ...other }, NODES[1]!];
+    metadata.nodes = [{ ...NODES[0]!, ...other }, NODES[1]!];
     views.push(current(source).view);
   }
   expect(new Set(views).size).toBe(7);
   expect(views.every(Number.isSafeInteger)).toBe(true);
 });
 
-test("two nodes with the same facts have the same view", () => {
+test("two nodes with the same metadata has the same view", () => {
   expect(current(cluster().source).view).toBe(current(cluster().source).view);
 });
 
@@ -89,7 +89,7 @@ test("nodes have their state and their health", () => {
   const n3 = nodeId("n3");
   const fact = { labels: { zone: "x" } };
   const membership = {
-    facts: { version: 3, clusterId: "aa", nodes: { n1: fact, n2: fact }, shards: [] },
+    metadata: { version: 3, clusterId: "aa", nodes: { n1: fact, n2: fact }, shards: [] },
     replicaSets: [],
     connected: [
       { id: n1, address: "a:1", state: "member" },
@@ -119,7 +119,7 @@ test("desired learners are listed before they have a replica", () => {
     current: { term: 1, index: 1, voters: [n1], outgoing: [], learners: [n2] },
   };
   const membership = {
-    facts: { version: 3, clusterId: "aa", nodes: {}, shards: [set] },
+    metadata: { version: 3, clusterId: "aa", nodes: {}, shards: [set] },
     replicaSets: [set],
     connected: [],
   } as unknown as Membership;

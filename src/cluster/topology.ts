@@ -12,29 +12,29 @@ import { xxh64 } from "../lib/hash.ts";
 import type { ShardHost } from "../shard/shard-host.ts";
 import type { LeaderHints } from "./leader-hints.ts";
 import type { Membership } from "./membership/membership.ts";
-import { learnersOf } from "./system/system-facts.ts";
+import { learnersOf } from "./system/cluster-metadata.ts";
 
 export interface TopologySources {
   /** 0: the cluster is not bootstrapped yet. */
   shards(): number;
-  /** From the facts of the system group. */
-  facts(): Pick<Topology, "version" | "clusterId" | "nodes">;
+  /** From the metadata of the system group. */
+  metadata(): Pick<Topology, "version" | "clusterId" | "nodes">;
   place(shard: ShardId): ShardPlace;
   /** Two values that differ (by `===`) from the last ones whenever the leader or the replicas may have changed. */
   marksOf(shard: ShardId): readonly [leader: unknown, replicas: unknown];
 }
 
-/** The topology of a running node: from the facts, from gossip, and from its own replicas. */
+/** The topology of a running node: from the metadata, from gossip, and from its own replicas. */
 export function topologyOf(
   host: Pick<ShardHost, "shard">,
-  membership: Pick<Membership, "facts" | "connected" | "replicaSets">,
+  membership: Pick<Membership, "metadata" | "connected" | "replicaSets">,
   leaders: Pick<LeaderHints, "claimOf">,
   heard: Pick<GossipView, "stateOf">,
 ): TopologySource {
   return new TopologySource({
     shards: () => membership.replicaSets.length,
-    facts: () => {
-      const { version, clusterId, nodes } = membership.facts;
+    metadata: () => {
+      const { version, clusterId, nodes } = membership.metadata;
       const known = membership.connected.map(({ id, address, state }) => ({
         id,
         address,
@@ -92,16 +92,16 @@ export class TopologySource {
 
   /** The current topology: the same object as long as nothing has changed. */
   current(): Topology {
-    const facts = this.#sources.facts();
+    const metadata = this.#sources.metadata();
     const known = this.#topology;
-    const areFactsKnown =
+    const isMetadataKnown =
       known !== undefined &&
-      facts.version === known.version &&
-      facts.clusterId === known.clusterId &&
-      sameNodes(facts.nodes, this.#nodes);
-    if (!this.#haveMarksChanged() && areFactsKnown) return known;
-    this.#nodes = facts.nodes;
-    this.#topology = this.#build(facts);
+      metadata.version === known.version &&
+      metadata.clusterId === known.clusterId &&
+      sameNodes(metadata.nodes, this.#nodes);
+    if (!this.#haveMarksChanged() && isMetadataKnown) return known;
+    this.#nodes = metadata.nodes;
+    this.#topology = this.#build(metadata);
     return this.#topology;
   }
 

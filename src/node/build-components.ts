@@ -71,21 +71,21 @@ export async function buildComponents(
     bootstrap,
     listed: members,
     settings: identity.settings,
-    facts: identity.facts,
+    metadata: identity.metadata,
     lost: identity.lost,
     place: initialReplicaSets,
     lease: { leaseMs, promiseMs },
     isInGroup: (node) => host.shards.some((shard) => shard.hasMember(node)),
     program: services.program,
   });
-  services.access.learn(membership.facts.users, membership.knowsUsers);
-  const systemMachine = new SystemMachine((facts) => {
-    keyspaces.learn(facts.keyspaces);
-    if (membership.learn(facts)) identityFile.saveFacts(membership.savedFacts);
-    if (membership.knowsUsers && services.inherit(requiredIn(membership.facts.requirements))) {
+  services.access.learn(membership.metadata.users, membership.knowsUsers);
+  const systemMachine = new SystemMachine((metadata) => {
+    keyspaces.learn(metadata.keyspaces);
+    if (membership.learn(metadata)) identityFile.saveMetadata(membership.savedMetadata);
+    if (membership.knowsUsers && services.inherit(requiredIn(membership.metadata.requirements))) {
       identityFile.saveLastStart(services.lastStart);
     }
-    const haveUsersChanged = services.access.learn(membership.facts.users, membership.knowsUsers);
+    const haveUsersChanged = services.access.learn(membership.metadata.users, membership.knowsUsers);
     if (haveUsersChanged) env.clock.endOfTurn(() => services.server.sweep());
   });
   const eventLoop = new EventLoopMonitor(tickMs);
@@ -125,7 +125,7 @@ export async function buildComponents(
     engineOptions,
     stats: services.stats,
     repair: services.options.repair ?? DEFAULT_REPAIR,
-    features: featuresAt(() => membership.facts.featureLevel.level),
+    features: featuresAt(() => membership.metadata.featureLevel.level),
     host,
     keyspaces: () => keyspaces,
     network: services.peers,
@@ -156,7 +156,7 @@ export async function buildComponents(
     keyEvents: observeKeys(services),
     slotOfKeyspace: (keyspace) => keyspaces.slotOf(keyspace),
     leaderless,
-    areFactsSaved: () => identityFile.facts === membership.savedFacts,
+    isMetadataSaved: () => identityFile.metadata === membership.savedMetadata,
     program: services.program,
     send: (group, message) => services.peers.send(group, message),
     fail: onFatal,
@@ -164,7 +164,7 @@ export async function buildComponents(
   const keyspaces: Keyspaces = new Keyspaces({
     host,
     machineOf: (group) => replicas.machineOf(group),
-    onQuorumChange: (live, next) => leaderless.keepKeyspaces(live, next, encodeObject(keyspaces.facts)),
+    onQuorumChange: (live, next) => leaderless.keepKeyspaces(live, next, encodeObject(keyspaces.metadata)),
   });
   const placement = createPlacement({
     host,
@@ -190,15 +190,15 @@ export async function buildComponents(
     log: env.log,
     isConnected: (node) => services.peers.isConnected(node),
     save: (lost) => identityFile.saveLost(lost),
-    shutOut: () => reconciler.followFacts(),
+    shutOut: () => reconciler.followMetadata(),
   });
   const administrators = new Administrators(
-    () => membership.facts.users,
+    () => membership.metadata.users,
     services.access.known,
     env.transport.certificate !== undefined,
   );
   const requirements = new Requirements({
-    facts: () => membership.facts,
+    metadata: () => membership.metadata,
     enforcedBy: (node) => (node === id ? services.enforcement.names : services.peers.helloOf(node)?.requires),
     hasAdministrator: () => administrators.exist,
   });
@@ -241,7 +241,7 @@ export async function buildComponents(
     directory: services.directory,
     peers: services.peers,
     gossip: services.gossip,
-    onFactsChanged: () => router.factsChanged(),
+    onMetadataChanged: () => router.metadataChanged(),
   });
 
   replicas.recover();

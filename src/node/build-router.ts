@@ -47,7 +47,7 @@ export function buildRouter(
     isConnected: (node) => services.peers.isConnected(node),
     heardOf: (shard) => view.leaderHintOf(shard),
   });
-  const features = featuresAt(() => membership.facts.featureLevel.level);
+  const features = featuresAt(() => membership.metadata.featureLevel.level);
   const raftMode = new RaftMode({
     self: id,
     features,
@@ -115,7 +115,7 @@ export function buildRouter(
       users: new Users({
         clock,
         access: services.access,
-        facts: () => membership.facts,
+        metadata: () => membership.metadata,
         faultOfPeers: () => validatePeers(services, membership),
         randomText: () => `${randomId(services.env.random)}${randomId(services.env.random)}`,
       }),

@@ -37,7 +37,7 @@ export async function openHttpPort(
     limits,
     // A node that has not recovered its data yet answers every request with a retryable error.
     features: featuresAt(
-      () => services.components?.membership.facts.featureLevel.level ?? program.featureLevel,
+      () => services.components?.membership.metadata.featureLevel.level ?? program.featureLevel,
     ),
     version: program.version,
     hostNames: [...http.hostNames, ...advertised, http.host],

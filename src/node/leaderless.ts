@@ -20,7 +20,7 @@ import { QuorumMode } from "../routing/quorum-mode.ts";
 import { failureResponse } from "../server/request-failure.ts";
 import type { RequestStats } from "../shard/request-stats.ts";
 import type { ShardHost } from "../shard/shard-host.ts";
-import { keyspaceFactsSchema } from "../shard/state/keyspaces.ts";
+import { keyspaceMetadataSchema } from "../shard/state/keyspaces.ts";
 import { openLsm } from "../storage/lsm.ts";
 import type { LsmOptions } from "../storage/lsm-options.ts";
 
@@ -78,7 +78,7 @@ export function createQuorumService(deps: LeaderlessDependencies): QuorumService
         onFatal,
       }),
     // Leaderless keyspaces serve before the system group has a leader that tells which ones there are.
-    onNotes: (notes) => deps.keyspaces().learn(keyspaceFactsSchema(decodeObject(notes), "keyspaces")),
+    onNotes: (notes) => deps.keyspaces().learn(keyspaceMetadataSchema(decodeObject(notes), "keyspaces")),
     onFatal,
   });
 }

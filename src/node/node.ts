@@ -77,7 +77,7 @@ class Node implements FlotillaNode {
       throw error;
     }
     this.#services.audit.start();
-    this.#services.components.reconciler.followFacts();
+    this.#services.components.reconciler.followMetadata();
     this.#services.clock.start();
     this.#services.peers.start();
     this.#services.gossip.start();
@@ -86,9 +86,9 @@ class Node implements FlotillaNode {
   async ready(): Promise<void> {
     const { host, membership, starts } = this.#services.components!;
     const isReady = () =>
-      membership.appliedFacts !== undefined &&
+      membership.appliedMetadata !== undefined &&
       membership.knowsUsers &&
-      upgradeOf(membership.facts, membership.programs)?.waitsFor.length !== 0 &&
+      upgradeOf(membership.metadata, membership.programs)?.waitsFor.length !== 0 &&
       host.shards.every((shard) => shard.leader !== undefined);
     while (!isReady()) {
       if (this.#services.peerEvents.rejection !== undefined) {
@@ -100,7 +100,7 @@ class Node implements FlotillaNode {
       );
     }
     const { isOpen, isExposed } = this.#services.accessStatus;
-    if (isOpen && membership.facts.users.length > 0) {
+    if (isOpen && membership.metadata.users.length > 0) {
       this.#services.env.log.warn(
         "the cluster has users, but this node gives unauthenticated clients full access: restart it with --require-auth",
       );

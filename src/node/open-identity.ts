@@ -1,6 +1,6 @@
 import { requiredIn } from "../../protocol/requirements.ts";
 import { type Identity, readIdentity, writeIdentity } from "../cluster/membership/identity.ts";
-import { factsOfJoined, findCluster, joinCluster } from "../cluster/membership/joining.ts";
+import { findCluster, joinCluster, metadataOfJoined } from "../cluster/membership/joining.ts";
 import { addressOf } from "../settings/config.ts";
 import { StartError } from "../settings/start-error.ts";
 import { isShortage } from "../storage/storage-error.ts";
@@ -13,8 +13,8 @@ export async function openIdentity(services: Services, isStopping: () => boolean
   const { identity: known, isNew, newSeeds } = readIdentity(services.env, services.config, services.program);
   const { promiseMs } = services.timings;
   // The port is open already, so the saved protection must apply before the first `await`.
-  services.inherit(requiredIn(known.facts.requirements));
-  services.access.learn(known.facts.users, false);
+  services.inherit(requiredIn(known.metadata.requirements));
+  services.access.learn(known.metadata.users, false);
   await refuseOtherCluster(services, known, newSeeds);
   const identity = { ...known, promiseMs, lastStart: services.lastStart };
   if (known.promiseMs > promiseMs) await waitOutPromise(services, known.promiseMs);
@@ -41,16 +41,16 @@ function saveLastStart(services: Services, identity: Identity): void {
 /** `--join` with an address that this node does not know must lead to its own cluster. Nodes that do not answer may be down. */
 async function refuseOtherCluster(
   services: Services,
-  { facts }: Identity,
+  { metadata }: Identity,
   newSeeds: readonly string[],
 ): Promise<void> {
-  const known = Object.values(facts.nodes).map(({ address }) => address);
+  const known = Object.values(metadata.nodes).map(({ address }) => address);
   const unknown = newSeeds.filter((seed) => !known.includes(seed));
-  if (facts.clusterId === "" || unknown.length === 0) return;
+  if (metadata.clusterId === "" || unknown.length === 0) return;
   const found = await findCluster(services.env, unknown);
-  if (found === undefined || found.clusterId === "" || found.clusterId === facts.clusterId) return;
+  if (found === undefined || found.clusterId === "" || found.clusterId === metadata.clusterId) return;
   throw new StartError(
-    `the data directory ${services.config.dataDirectory} belongs to cluster ${facts.clusterId}, but --join ${unknown.join(",")} leads to cluster ` +
+    `the data directory ${services.config.dataDirectory} belongs to cluster ${metadata.clusterId}, but --join ${unknown.join(",")} leads to cluster ` +
       `${found.clusterId}; nothing was changed. Omit --join, or name another directory with --data`,
   );
 }
@@ -62,8 +62,8 @@ async function waitOutPromise(services: Services, promiseMs: number): Promise<vo
 
 /** Asks a cluster to admit this node, if it neither belongs to one nor bootstraps one. */
 async function join(services: Services, identity: Identity, isStopping: () => boolean): Promise<Identity> {
-  const { node, incarnation, seeds, initialMembers, facts } = identity;
-  if (initialMembers.length > 0 || facts.clusterId !== "") return identity;
+  const { node, incarnation, seeds, initialMembers, metadata } = identity;
+  if (initialMembers.length > 0 || metadata.clusterId !== "") return identity;
   const hasProof = services.env.transport.certificate !== undefined || services.options.secrets !== undefined;
   if (services.config.joinToken !== undefined && !hasProof) {
     throw new StartError(
@@ -81,7 +81,7 @@ async function join(services: Services, identity: Identity, isStopping: () => bo
   const cluster = await joinCluster(services.env, seeds, request, isStopping, services.config.joinToken);
   if (cluster === undefined) throw new StartError(`${node} was stopped before it could join`);
   services.inherit(cluster.requires ?? []);
-  const joined = { ...identity, facts: factsOfJoined(cluster), lastStart: services.lastStart };
+  const joined = { ...identity, metadata: metadataOfJoined(cluster), lastStart: services.lastStart };
   writeIdentity(services.env.fs, services.config.dataDirectory, joined);
   return joined;
 }

@@ -77,7 +77,7 @@ export class Services {
       secrets: options.secrets,
       requiresProof: () =>
         this.access.areUsersKnown
-          ? (this.components?.membership.facts.users.length ?? 0) > 0
+          ? (this.components?.membership.metadata.users.length ?? 0) > 0
           : config.joinToken !== undefined,
       admit: (hello) => this.peerEvents.admit(hello),
       refusalOfUnknown: (hello) => {
@@ -136,10 +136,10 @@ export class Services {
       expectsUsers: config.joinToken !== undefined,
       ownHosts: [config.host, parseAddress(addressOf(config))?.host ?? config.host],
       nameOf,
-      tokens: () => this.components?.membership.facts.tokens ?? [],
+      tokens: () => this.components?.membership.metadata.tokens ?? [],
     });
     this.server = createServer({
-      features: featuresAt(() => this.components?.membership.facts.featureLevel.level ?? 1),
+      features: featuresAt(() => this.components?.membership.metadata.featureLevel.level ?? 1),
       env,
       access: this.access,
       handler: this.access.forClients(handler),

@@ -4,7 +4,7 @@ import type { ClientRequest } from "../../protocol/messages.ts";
 import type { RequestHandler } from "../../protocol/request-handler.ts";
 import { VirtualClock } from "../../test/support/virtual-clock.ts";
 import { utf8 } from "../lib/bytes.ts";
-import { Router, type RouterParts } from "./router.ts";
+import { Router, type RouterDependencies } from "./router.ts";
 
 test("requests that another node passes on wait for a keyspace that is new here, and keep their order", () => {
   const clock = new VirtualClock();
@@ -12,9 +12,9 @@ test("requests that another node passes on wait for a keyspace that is new here,
   const refused: number[] = [];
   let isKnown = false;
   const limits = { activeMax: 1, waitingMax: 1, waitMsMax: 1 };
-  const parts: Partial<Record<keyof RouterParts, unknown>> = {
+  const deps: Partial<Record<keyof RouterDependencies, unknown>> = {
     shards: () => 8,
-    access: { refusalOf: () => undefined },
+    access: { authorize: () => undefined },
     clock,
     newKeyspaceWaitMs: 1_000,
     forwarder: {
@@ -27,7 +27,7 @@ test("requests that another node passes on wait for a keyspace that is new here,
       slotOf: () => undefined,
     },
   };
-  const router = new Router(parts as unknown as RouterParts);
+  const router = new Router(deps as unknown as RouterDependencies);
   const sink = { reply: (requestId: number) => refused.push(requestId) };
   const request: ClientRequest = {
     kind: "get",

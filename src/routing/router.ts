@@ -27,7 +27,7 @@ import { GatherScan, partLimit } from "./gather-scan.ts";
 import { NewKeyspaces } from "./new-keyspaces.ts";
 import { ScanLimiter, type ScanLimits } from "./scan-limiter.ts";
 
-export interface RouterParts {
+export interface RouterDependencies {
   /** The number of shards; 0 until this node knows of any. */
   readonly shards: () => number;
   readonly clock: Pick<Clock, "nowMs" | "timer">;
@@ -41,14 +41,14 @@ export interface RouterParts {
   readonly snapshots: Pick<ScanSnapshots, "scan" | "close">;
   readonly keyspaces: Pick<Keyspaces, "refusal" | "slotOf">;
   readonly features: Features;
-  readonly access: Pick<AccessControl, "refusalOf">;
+  readonly access: Pick<AccessControl, "authorize">;
   readonly redisClients: (request: RedisClients, sink: ReplySink, requestId: number) => void;
   /** Asks the other nodes, and replies when they have answered or a deadline has passed. */
   readonly clusterStatus: (sink: ReplySink, requestId: number) => void;
 }
 
 const PONG: ClientResponse = { kind: "pong" };
-const FOUNDING = errorResponse(
+const BOOTSTRAPPING = errorResponse(
   "UNAVAILABLE",
   "this node knows of no shards yet: it has just joined, or the cluster is bootstrapping",
 );
@@ -66,7 +66,7 @@ function remembersOldValue(request: ClientRequest): boolean {
 }
 
 export class Router implements RequestHandler {
-  readonly #parts: RouterParts;
+  readonly #deps: RouterDependencies;
 
   /** Scans of all shards. */
   readonly #gathers: ScanLimiter;
@@ -75,26 +75,26 @@ export class Router implements RequestHandler {
 
   readonly #newKeyspaces: NewKeyspaces;
 
-  constructor(parts: RouterParts) {
-    this.#parts = parts;
+  constructor(deps: RouterDependencies) {
+    this.#deps = deps;
     this.#newKeyspaces = new NewKeyspaces(
-      parts.clock,
-      (keyspace) => parts.keyspaces.refusal(keyspace)?.error !== "UNAVAILABLE",
-      parts.newKeyspaceWaitMs,
+      deps.clock,
+      (keyspace) => deps.keyspaces.refusal(keyspace)?.error !== "UNAVAILABLE",
+      deps.newKeyspaceWaitMs,
       (request, sink, requestId, routing) => {
         const { keyspace } = request as InKeyspace;
-        const refusal = keyspace === undefined ? undefined : parts.keyspaces.refusal(keyspace);
+        const refusal = keyspace === undefined ? undefined : deps.keyspaces.refusal(keyspace);
         if (refusal === undefined) this.#execute(request, sink, requestId, routing);
         else sink.reply(requestId, refusal);
       },
     );
-    const { gathers, shardScans } = parts.scanLimits;
-    this.#gathers = new ScanLimiter(gathers, parts.clock, (scan, sink, requestId) =>
+    const { gathers, shardScans } = deps.scanLimits;
+    this.#gathers = new ScanLimiter(gathers, deps.clock, (scan, sink, requestId) =>
       this.#gather(scan, sink, requestId),
     );
-    this.#shardScans = new ScanLimiter(shardScans, parts.clock, (scan, sink, requestId, routing) => {
+    this.#shardScans = new ScanLimiter(shardScans, deps.clock, (scan, sink, requestId, routing) => {
       if (scan.snapshot !== undefined) this.#scanSnapshot(scan, sink, requestId, routing);
-      else parts.forwarder.execute(scan.shard!, scan, sink, requestId, routing);
+      else deps.forwarder.execute(scan.shard!, scan, sink, requestId, routing);
     });
   }
 
@@ -105,14 +105,14 @@ export class Router implements RequestHandler {
 
   execute(request: ClientRequest, sink: ReplySink, requestId: number, routing: Routing): void {
     const feature = remembersOldValue(request) ? "effects" : featureOf(request);
-    if (this.#isFounding(request) || feature === undefined || this.#parts.features.isActive(feature)) {
+    if (this.#isBootstrapping(request) || feature === undefined || this.#deps.features.isActive(feature)) {
       this.#admit(request, sink, requestId, routing, routing === "forward");
     } else sink.reply(requestId, notYet(request.kind, feature));
   }
 
   answerAtOnce(request: Get): ClientResponse | undefined {
-    if (this.#isFounding(request)) return undefined;
-    return this.#parts.forwarder.answerAtOnce(this.#shardOf(request.key, request.keyspace), request);
+    if (this.#isBootstrapping(request)) return undefined;
+    return this.#deps.forwarder.answerAtOnce(this.#shardOf(request.key, request.keyspace), request);
   }
 
   /**
@@ -130,13 +130,13 @@ export class Router implements RequestHandler {
     routing: Routing,
     mayWait: boolean,
   ): void {
-    if (this.#isFounding(request)) {
-      sink.reply(requestId, FOUNDING);
+    if (this.#isBootstrapping(request)) {
+      sink.reply(requestId, BOOTSTRAPPING);
       return;
     }
     const { keyspace } = request as InKeyspace;
     if (keyspace !== undefined) {
-      const refusal = this.#parts.keyspaces.refusal(keyspace);
+      const refusal = this.#deps.keyspaces.refusal(keyspace);
       if (mayWait && (refusal?.error === "UNAVAILABLE" || this.#newKeyspaces.hasWaiting(keyspace))) {
         this.#newKeyspaces.add(keyspace, request, sink, requestId, routing);
         return;
@@ -149,17 +149,17 @@ export class Router implements RequestHandler {
     this.#execute(request, sink, requestId, routing);
   }
 
-  #isFounding(request: ClientRequest): boolean {
-    return this.#parts.shards() === 0 && REQUEST_KINDS[request.kind].needsShards;
+  #isBootstrapping(request: ClientRequest): boolean {
+    return this.#deps.shards() === 0 && REQUEST_KINDS[request.kind].needsShards;
   }
 
   #execute(request: ClientRequest, sink: ReplySink, requestId: number, routing: Routing): void {
-    const { access, forwarder } = this.#parts;
-    const denial = access.refusalOf(request);
+    const { access, forwarder } = this.#deps;
+    const denial = access.authorize(request);
     if (denial !== undefined) {
       // Rules name keyspaces, so they deny an id that this node does not know yet. The client must retry in that case.
       const hasId = request.kind === "dropKeyspace" || request.kind === "changeKeyspace";
-      sink.reply(requestId, (hasId ? this.#parts.keyspaces.refusal(request.id) : undefined) ?? denial);
+      sink.reply(requestId, (hasId ? this.#deps.keyspaces.refusal(request.id) : undefined) ?? denial);
       return;
     }
     // The casts are safe: `RequestTo` is computed from the targets in the table.
@@ -183,7 +183,7 @@ export class Router implements RequestHandler {
       }
       case "keyspaces":
       case "administration":
-        this.#parts.administration.execute(
+        this.#deps.administration.execute(
           request as RequestTo<"keyspaces" | "administration">,
           sink,
           requestId,
@@ -194,9 +194,9 @@ export class Router implements RequestHandler {
     }
   }
 
-  /** To be called when the cluster's facts have changed: administration requests may wait for that. */
-  factsChanged(): void {
-    this.#parts.administration.factsChanged();
+  /** To be called when the cluster metadata has changed: administration requests may wait for that. */
+  metadataChanged(): void {
+    this.#deps.administration.metadataChanged();
   }
 
   #answerHere(request: RequestTo<"node">, sink: ReplySink, requestId: number): void {
@@ -205,17 +205,17 @@ export class Router implements RequestHandler {
         sink.reply(requestId, PONG);
         break;
       case "topology":
-        sink.reply(requestId, this.#parts.topology(request));
+        sink.reply(requestId, this.#deps.topology(request));
         break;
       case "status":
-        if (request.scope === "node") sink.reply(requestId, this.#parts.nodeStatus());
-        else this.#parts.clusterStatus(sink, requestId);
+        if (request.scope === "node") sink.reply(requestId, this.#deps.nodeStatus());
+        else this.#deps.clusterStatus(sink, requestId);
         break;
       case "closeSnapshot":
-        sink.reply(requestId, { kind: "boolean", value: this.#parts.snapshots.close(request.snapshot) });
+        sink.reply(requestId, { kind: "boolean", value: this.#deps.snapshots.close(request.snapshot) });
         break;
       case "redisClients":
-        this.#parts.redisClients(request, sink, requestId);
+        this.#deps.redisClients(request, sink, requestId);
         break;
       case "authenticate":
         sink.reply(
@@ -229,7 +229,7 @@ export class Router implements RequestHandler {
   }
 
   #shardOf(key: Uint8Array, keyspace: KeyspaceId | undefined): ShardId {
-    const { keyspaces, shards } = this.#parts;
+    const { keyspaces, shards } = this.#deps;
     const slot = keyspace === undefined ? undefined : keyspaces.slotOf(keyspace);
     return shardOfSlot(slot ?? slotOf(key), shards());
   }
@@ -252,7 +252,7 @@ export class Router implements RequestHandler {
       );
       return;
     }
-    this.#parts.forwarder.execute(shard, request, sink, requestId, routing);
+    this.#deps.forwarder.execute(shard, request, sink, requestId, routing);
   }
 
   #scan(request: Scan, sink: ReplySink, requestId: number, routing: Routing): void {
@@ -269,7 +269,7 @@ export class Router implements RequestHandler {
 
   /** This node may hold the snapshot without leading the shard. A forwarded `openSnapshot` leaves it on the leader. */
   #scanSnapshot(scan: Scan, sink: ReplySink, requestId: number, routing: Routing): void {
-    const { forwarder, snapshots } = this.#parts;
+    const { forwarder, snapshots } = this.#deps;
     const reply = (id: number, response: ClientResponse): void => {
       const isMissing = response.kind === "error" && response.error === "SNAPSHOT_GONE";
       if (isMissing && routing === "forward") forwarder.execute(scan.shard!, scan, sink, id, routing);
@@ -280,8 +280,8 @@ export class Router implements RequestHandler {
 
   /** Fetches each shard's part from its leader. It never redirects, since no single node leads all shards. */
   #gather(request: Scan, sink: ReplySink, requestId: number): void {
-    const { forwarder } = this.#parts;
-    const shards = this.#parts.shards();
+    const { forwarder } = this.#deps;
+    const shards = this.#deps.shards();
     const gather = new GatherScan(request, shards, sink, requestId);
     const limit = partLimit(request.limit, shards);
     for (let shard = 0; shard < shards; shard++) {
@@ -296,12 +296,12 @@ export class Router implements RequestHandler {
   }
 
   #refusesShard(shard: ShardId, sink: ReplySink, requestId: number): boolean {
-    if (shard < this.#parts.shards()) return false;
+    if (shard < this.#deps.shards()) return false;
     sink.reply(
       requestId,
       errorResponse(
         "BAD_REQUEST",
-        `there is no shard ${shard}: the cluster has ${this.#parts.shards()}, numbered from 0`,
+        `there is no shard ${shard}: the cluster has ${this.#deps.shards()}, numbered from 0`,
       ),
     );
     return true;

@@ -1,6 +1,6 @@
 /**
  * Users, and the rules that change them: those of Redis' ACL SETUSER, and rules about keyspaces. A user is a part of the system group's
- * facts, so every node must get the same user from the same rules. Passwords come hashed.
+ * metadata, so every node must get the same user from the same rules. Passwords come hashed.
  */
 
 export interface User {

@@ -27,7 +27,7 @@ import {
 import { FailedLogins } from "./failed-logins.ts";
 import { PasswordChecks } from "./password-checks.ts";
 
-export interface AccessControlParts {
+export interface AccessControlDependencies {
   readonly clock: Clock;
   readonly log: Pick<Log, "warn">;
   /** The commands of the Redis clients. */
@@ -52,7 +52,7 @@ const OWN_CONNECTION = ["+@connection", "-client|kill", "-client|list"];
 const JOINING_PREFIX = `${JOINING_USER} `;
 const JOINING = userWith(JOINING_USER, ["+info", "+manage|join"]);
 /** While there are no users, a client on the same machine can create the first one. */
-const FOUNDING = userWith(DEFAULT_USER_NAME, [...OWN_CONNECTION, "+acl", "+info"]);
+const BOOTSTRAPPING = userWith(DEFAULT_USER_NAME, [...OWN_CONNECTION, "+acl", "+info"]);
 const SERVER_USER = userWith(SERVER.user, ["allkeys", "+@read"]);
 const POWERLESS = userWith("powerless", []);
 /** The requests that the server sends for itself, or for a command that was checked. They touch no keys, and change nothing. */
@@ -73,7 +73,7 @@ export class AccessControl implements Access {
   isOpen: boolean;
   areUsersKnown = false;
   readonly audit: Audit;
-  readonly #parts: AccessControlParts;
+  readonly #deps: AccessControlDependencies;
   readonly #known: readonly NamedCommand[];
   readonly passwords: PasswordChecks;
   readonly #failedLogins: FailedLogins;
@@ -86,14 +86,14 @@ export class AccessControl implements Access {
   /** What was logged of them in this minute. */
   #reports = { sinceMs: Number.NEGATIVE_INFINITY, count: 0 };
 
-  constructor(parts: AccessControlParts) {
-    this.#parts = parts;
-    this.audit = parts.audit;
-    this.#known = [...parts.commands, ...OPERATIONS];
-    this.passwords = parts.passwords ?? new PasswordChecks();
-    this.#failedLogins = new FailedLogins(parts.clock);
-    this.#requiresAuth = parts.requiresAuth;
-    this.isOpen = !parts.requiresAuth && parts.expectsUsers !== true;
+  constructor(deps: AccessControlDependencies) {
+    this.#deps = deps;
+    this.audit = deps.audit;
+    this.#known = [...deps.commands, ...OPERATIONS];
+    this.passwords = deps.passwords ?? new PasswordChecks();
+    this.#failedLogins = new FailedLogins(deps.clock);
+    this.#requiresAuth = deps.requiresAuth;
+    this.isOpen = !deps.requiresAuth && deps.expectsUsers !== true;
   }
 
   /** Requires authentication from now on. */
@@ -105,7 +105,7 @@ export class AccessControl implements Access {
 
   /** The cluster has users, or may have, but this node does not know them yet. */
   get #awaitsUsers(): boolean {
-    return !this.areUsersKnown && (this.#requiresAuth || this.#parts.expectsUsers === true);
+    return !this.areUsersKnown && (this.#requiresAuth || this.#deps.expectsUsers === true);
   }
 
   /**
@@ -163,7 +163,7 @@ export class AccessControl implements Access {
 
   #isLocal(remote: string): boolean {
     const host = hostOf(remote);
-    return isLoopback(host) || this.#parts.ownHosts.includes(host.replace("::ffff:", ""));
+    return isLoopback(host) || this.#deps.ownHosts.includes(host.replace("::ffff:", ""));
   }
 
   async authenticate(remote: string, name: string, borrowed: Uint8Array): Promise<Login> {
@@ -193,12 +193,12 @@ export class AccessControl implements Access {
   }
 
   /** Why a request is not carried out; `undefined`: the caller may do it, or it comes from a node. */
-  refusalOf(request: ClientRequest): ErrorResponse | undefined {
+  authorize(request: ClientRequest): ErrorResponse | undefined {
     if (this.isOpen) return undefined;
     const caller = callerOf(request);
     if (caller === undefined) return undefined;
     const permissions = this.permissionsOf(caller.user);
-    const refusal = refusalOf(permissions, request, caller.isCommand, this.#parts.nameOf);
+    const refusal = refusalOf(permissions, request, caller.isCommand, this.#deps.nameOf);
     if (refusal === undefined) return undefined;
     const { reason, object, message } = refusal;
     this.note({ reason, object, user: caller.user, client: caller.client ?? "" });
@@ -223,7 +223,7 @@ export class AccessControl implements Access {
   note(full: Denial): void {
     const info = full.info === undefined ? {} : { info: shorten(full.info, 1024) };
     const denial = { ...full, object: shorten(full.object), user: shorten(full.user), ...info };
-    const nowMs = this.#parts.clock.wallMs();
+    const nowMs = this.#deps.clock.wallMs();
     const { reason, object, user } = denial;
     const at = this.#denials.findIndex(
       (known) =>
@@ -258,7 +258,7 @@ export class AccessControl implements Access {
     // Some people type their password in place of the name.
     const isUser = reason !== "auth" || userNamed(this.#users, user) !== undefined;
     const name = isUser ? user : undefined;
-    this.#parts.log.warn("refused a client", { reason, object, user: name, client, count });
+    this.#deps.log.warn("refused a client", { reason, object, user: name, client, count });
     this.audit.record({ event: "refused", user: name, client, details: { reason, object, count } });
   }
 
@@ -274,7 +274,7 @@ export class AccessControl implements Access {
     if (name.startsWith(JOINING_PREFIX)) return JOINING;
     if (name === SERVER.user) return SERVER_USER;
     if (name === DEFAULT_USER_NAME && this.#requiresAuth) {
-      if (this.#users.length === 0) return FOUNDING;
+      if (this.#users.length === 0) return BOOTSTRAPPING;
       const listed = this.#users.find((user) => user.name === name);
       return listed?.needsPassword === true ? listed : POWERLESS;
     }
@@ -295,8 +295,8 @@ export class AccessControl implements Access {
 
   #isToken(password: Uint8Array): boolean {
     const hash = sha256(password);
-    const nowMs = this.#parts.clock.wallMs();
-    return this.#parts.tokens().some((token) => token.hash === hash && token.expiresAtMs > nowMs);
+    const nowMs = this.#deps.clock.wallMs();
+    return this.#deps.tokens().some((token) => token.hash === hash && token.expiresAtMs > nowMs);
   }
 }
 

@@ -41,7 +41,7 @@ const IS_CHANGE: Readonly<Record<AdminRequest["kind"], boolean>> = {
   transferLeader: true,
 };
 
-export interface AuditLogParts {
+export interface AuditLogDependencies {
   readonly fs: FileSystem;
   readonly clock: Pick<Clock, "wallMs">;
   readonly log: Pick<Log, "warn">;
@@ -52,15 +52,15 @@ export interface AuditLogParts {
 }
 
 export class AuditLog implements Audit {
-  readonly #parts: AuditLogParts;
+  readonly #deps: AuditLogDependencies;
   #file: FileHandle | undefined;
   #size = 0;
   #failures = { minute: 0, count: 0 };
   #hasFailed = false;
   #isStarted = false;
 
-  constructor(parts: AuditLogParts) {
-    this.#parts = parts;
+  constructor(deps: AuditLogDependencies) {
+    this.#deps = deps;
   }
 
   watch(request: ClientRequest, client: AuditedClient, sink: ReplySink): ReplySink {
@@ -88,17 +88,17 @@ export class AuditLog implements Audit {
 
   record(event: AuditEvent): void {
     if (!this.#isStarted) return;
-    const time = new Date(this.#parts.clock.wallMs()).toISOString();
+    const time = new Date(this.#deps.clock.wallMs()).toISOString();
     const line = utf8(auditLine(time, event));
     try {
       if (this.#file === undefined) this.#open();
-      else if (this.#size + line.length > (this.#parts.fileBytesMax ?? FILE_BYTES_MAX)) this.#rotate();
+      else if (this.#size + line.length > (this.#deps.fileBytesMax ?? FILE_BYTES_MAX)) this.#rotate();
       this.#file!.write(line, 0, line.length, this.#size);
       this.#size += line.length;
       this.#hasFailed = false;
     } catch (error) {
       if (!(error instanceof FileError)) throw error;
-      if (!this.#hasFailed) this.#parts.log.warn("cannot write the audit log", { error });
+      if (!this.#hasFailed) this.#deps.log.warn("cannot write the audit log", { error });
       this.#hasFailed = true;
     }
   }
@@ -110,7 +110,7 @@ export class AuditLog implements Audit {
 
   /** Limits the rate of failed changes, with which any user could otherwise rotate the history away. */
   #admitFailure(): boolean {
-    const minute = Math.floor(this.#parts.clock.wallMs() / 60_000);
+    const minute = Math.floor(this.#deps.clock.wallMs() / 60_000);
     if (minute !== this.#failures.minute) this.#failures = { minute, count: 0 };
     return ++this.#failures.count <= FAILURES_PER_MINUTE_MAX;
   }
@@ -128,20 +128,20 @@ export class AuditLog implements Audit {
     delete details.caller;
     delete details.token;
     if (request.kind === "changeKeyspace" || request.kind === "dropKeyspace") {
-      details.name = this.#parts.nameOf(request.id);
+      details.name = this.#deps.nameOf(request.id);
     }
     return details;
   }
 
   #open(): void {
-    const { directory, fs } = this.#parts;
+    const { directory, fs } = this.#deps;
     const path = `${directory}/${AUDIT_FILE}`;
     this.#file = fs.open(path, fs.exists(path) ? "write" : "create");
     this.#size = this.#file.size();
   }
 
   #rotate(): void {
-    const { directory, fs } = this.#parts;
+    const { directory, fs } = this.#deps;
     const path = `${directory}/${AUDIT_FILE}`;
     this.#close();
     for (let age = OLD_FILES; age > 0; age--) {

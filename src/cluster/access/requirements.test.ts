@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { featureLevel } from "../../../protocol/features.ts";
-import { dumpFacts, restoreFacts, storedFactsSchema } from "../system/system-encoding.ts";
-import { NO_FACTS, type SystemFacts } from "../system/system-facts.ts";
+import { type ClusterMetadata, NO_METADATA } from "../system/cluster-metadata.ts";
+import { dumpMetadata, restoreMetadata, storedMetadataSchema } from "../system/system-encoding.ts";
 import { applied } from "../system/system-machine.ts";
 import { Requirements } from "./requirements.ts";
 
@@ -11,17 +11,24 @@ const BOTH = ["auth", "tls"];
 /** n1 enforces both requirements, and n3 was removed. */
 function setUp({ level = 3, n2 = BOTH as string[] | null, hasAdministrator = true } = {}) {
   const nodes = { n1: MEMBER, n2: MEMBER, n3: { ...MEMBER, state: "removed" } } as const;
-  let facts: SystemFacts = { ...NO_FACTS, clusterId: "c", nodes, featureLevel: featureLevel(level) };
+  let metadata: ClusterMetadata = {
+    ...NO_METADATA,
+    clusterId: "c",
+    nodes,
+    featureLevel: featureLevel(level),
+  };
   const enforced: Record<string, string[] | null> = { n1: BOTH, n2, n3: [] };
   const requirements = new Requirements({
-    facts: () => facts,
+    metadata: () => metadata,
     enforcedBy: (node) => enforced[node] ?? undefined,
     hasAdministrator: () => hasAdministrator,
   });
   /** Applies the commands, and passes the result through a snapshot. */
   const apply = (commands = requirements.commands()) => {
-    facts = restoreFacts(storedFactsSchema(dumpFacts(commands.reduce(applied, facts)), "facts"));
-    return facts.requirements;
+    metadata = restoreMetadata(
+      storedMetadataSchema(dumpMetadata(commands.reduce(applied, metadata)), "metadata"),
+    );
+    return metadata.requirements;
   };
   return { apply, enforced, requirements };
 }

@@ -8,11 +8,11 @@ import { featuresAt } from "../../../protocol/features.ts";
 import { type NodeId, nodeId } from "../../../protocol/ids.ts";
 import type { ChangeRequirement, ClientResponse } from "../../../protocol/messages.ts";
 import { REQUIREMENTS, type Requirement, type RequirementState } from "../../../protocol/requirements.ts";
-import type { SystemCommand, SystemFacts } from "../system/system-facts.ts";
+import type { ClusterMetadata, SystemCommand } from "../system/cluster-metadata.ts";
 import type { Proposal } from "../system/system-requests.ts";
 
 export interface RequirementsDependencies {
-  readonly facts: () => SystemFacts;
+  readonly metadata: () => ClusterMetadata;
   /** What a member enforces; `undefined`: it is not connected, or its version does not say. */
   readonly enforcedBy: (node: NodeId) => readonly string[] | undefined;
   readonly hasAdministrator: () => boolean;
@@ -30,7 +30,7 @@ export class Requirements {
 
   /** What a joining node must enforce: the recorded requirements, and those that every member with a known setting enforces. */
   get inherited(): readonly Requirement[] {
-    const { requirements } = this.#deps.facts();
+    const { requirements } = this.#deps.metadata();
     return REQUIREMENTS.filter(
       (name) => requirements[name] === "required" || (this.isEnforcedByAny(name) && !this.#isOffOnAny(name)),
     );
@@ -42,7 +42,7 @@ export class Requirements {
 
   /** The commands that bring the record up to date with the members. The leader of the system group proposes them. */
   commands(): readonly SystemCommand[] {
-    const { featureLevel, requirements } = this.#deps.facts();
+    const { featureLevel, requirements } = this.#deps.metadata();
     if (!featuresAt(() => featureLevel.level).isActive("requirements")) return [];
     return REQUIREMENTS.flatMap((name): SystemCommand[] => {
       const [from, to] = [requirements[name], this.#nextState(name)];
@@ -52,7 +52,7 @@ export class Requirements {
 
   /** Handles an administrator's request on the leader of the system group. */
   decide({ name, isRequired }: ChangeRequirement): ClientResponse | Proposal {
-    const state = () => this.#deps.facts().requirements[name];
+    const state = () => this.#deps.metadata().requirements[name];
     const to = isRequired ? "required" : "lifted";
     if (state() === to) return DONE;
     const error = isRequired ? this.#validate(name) : undefined;
@@ -67,7 +67,7 @@ export class Requirements {
   }
 
   #nextState(name: Requirement): RequirementState {
-    const state = this.#deps.facts().requirements[name];
+    const state = this.#deps.metadata().requirements[name];
     if (state === "off" && this.#validate(name) === undefined) return "required";
     return state === "lifted" && this.#isOffOnAny(name) ? "off" : state;
   }
@@ -86,7 +86,7 @@ export class Requirements {
   }
 
   get #members(): readonly NodeId[] {
-    const { nodes } = this.#deps.facts();
+    const { nodes } = this.#deps.metadata();
     return Object.keys(nodes)
       .filter((node) => nodes[node]!.state !== "removed")
       .map(nodeId);

@@ -9,15 +9,15 @@ import { utf8 } from "../../lib/bytes.ts";
 import { sha256 } from "../../lib/sha256.ts";
 import { faultOfUser, userNamed } from "../../security/user-facts.ts";
 import { lineOf } from "../../security/user-text.ts";
-import type { SystemFacts } from "../system/system-facts.ts";
+import type { ClusterMetadata } from "../system/cluster-metadata.ts";
 import type { Proposal, SystemRequestHandler } from "../system/system-requests.ts";
 import type { AccessControl } from "./access-control.ts";
 import { prepareUserChange } from "./user-change.ts";
 
-export interface UsersParts {
+export interface UsersDependencies {
   readonly clock: Pick<Clock, "wallMs">;
   readonly access: AccessControl;
-  readonly facts: () => SystemFacts;
+  readonly metadata: () => ClusterMetadata;
   /** Why other processes could pass themselves off as a member of the cluster, or `undefined`. */
   readonly faultOfPeers: () => string | undefined;
   /** A random text that can't be guessed. */
@@ -29,14 +29,14 @@ const DONE: ClientResponse = { kind: "boolean", value: true };
 const OVERTAKEN = errorResponse("UNAVAILABLE", "another change of the users came first; try again");
 
 export class Users {
-  readonly #parts: UsersParts;
+  readonly #deps: UsersDependencies;
   readonly handlers: {
     readonly changeUser: SystemRequestHandler<ChangeUser>;
     readonly createToken: SystemRequestHandler<CreateToken>;
   };
 
-  constructor(parts: UsersParts) {
-    this.#parts = parts;
+  constructor(deps: UsersDependencies) {
+    this.#deps = deps;
     this.handlers = {
       changeUser: { decide: (request) => this.#change(request) },
       createToken: { decide: () => this.#createToken() },
@@ -44,19 +44,19 @@ export class Users {
   }
 
   list(): ClientResponse {
-    const lines = this.#parts.access.users.map((user) => `${lineOf(user)}\n`);
+    const lines = this.#deps.access.users.map((user) => `${lineOf(user)}\n`);
     return { kind: "value", value: utf8(lines.join("")), ageMs: 0 };
   }
 
   /** The request with hashes instead of passwords, or why one of its rules is refused. */
   prepare(request: ChangeUser): Promise<ChangeUser | ErrorResponse> {
-    const { access, facts } = this.#parts;
-    return prepareUserChange(request, userNamed(facts().users, request.user), access);
+    const { access, metadata } = this.#deps;
+    return prepareUserChange(request, userNamed(metadata().users, request.user), access);
   }
 
   #change({ user, rules }: ChangeUser): ClientResponse | Proposal {
-    const { facts, faultOfPeers } = this.#parts;
-    const { users } = facts();
+    const { metadata, faultOfPeers } = this.#deps;
+    const { users } = metadata();
     const message = faultOfUser(users, user, rules);
     if (message !== undefined) return errorResponse("BAD_REQUEST", message);
     const before = users.find(({ name }) => name === user);
@@ -70,13 +70,13 @@ export class Users {
       command: { kind: "changeUser", user, ...(rules === undefined ? {} : { rules }) },
       answer: () => undefined,
       // Every change makes a new object.
-      fault: () => (facts().users.find(({ name }) => name === user) === before ? OVERTAKEN : undefined),
+      fault: () => (metadata().users.find(({ name }) => name === user) === before ? OVERTAKEN : undefined),
       whenApplied: DONE,
     };
   }
 
   #createToken(): Proposal {
-    const { clock, facts, randomText } = this.#parts;
+    const { clock, metadata, randomText } = this.#deps;
     const token = randomText();
     const hash = sha256(token);
     const nowMs = Math.round(clock.wallMs());
@@ -84,7 +84,7 @@ export class Users {
       kind: "proposal",
       command: { kind: "addToken", token: { hash, expiresAtMs: nowMs + TOKEN_MS }, nowMs },
       answer: () =>
-        facts().tokens.some((known) => known.hash === hash)
+        metadata().tokens.some((known) => known.hash === hash)
           ? { kind: "value", value: utf8(token), ageMs: 0 }
           : undefined,
     };

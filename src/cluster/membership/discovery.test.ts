@@ -47,7 +47,7 @@ function setUp() {
       },
     },
     membership: {
-      facts: { clusterId: "aa" },
+      metadata: { clusterId: "aa" },
       nodes: [n1, n2].map((id) => ({ id, address: `${id}:7001`, state: "member" })),
       addressesOf: (id: string) => [`${id}:7001`],
       hearOf: (clusterId: string) => void heard.push(clusterId),

@@ -46,7 +46,7 @@ export class Discovery {
     if (this.#metUnknownNode || this.#isGuessing) this.#askPeers();
     const isAlone = peers.length > 0 && !peers.some(({ connected }) => connected);
     this.#aloneTurns = isAlone ? this.#aloneTurns + 1 : 0;
-    const isLost = this.#aloneTurns >= ALONE_TURNS_MAX && this.#deps.membership.facts.clusterId !== "";
+    const isLost = this.#aloneTurns >= ALONE_TURNS_MAX && this.#deps.membership.metadata.clusterId !== "";
     if (isLost && !this.#isAsking) this.#askAround();
   }
 
@@ -81,7 +81,7 @@ export class Discovery {
     for (const address of seeds) {
       this.#isGuessing = true;
       membership.hearOf(
-        membership.facts.clusterId,
+        membership.metadata.clusterId,
         membership.nodes.map(({ id }) => ({ id, address })),
       );
     }

@@ -3,7 +3,7 @@ import type { Env } from "../../env/env.ts";
 import { isShortage } from "../../storage/storage-error.ts";
 import type { BootstrapState } from "./bootstrap.ts";
 import { type Identity, type LastStart, writeIdentity } from "./identity.ts";
-import type { SavedFacts } from "./membership.ts";
+import type { SavedMetadata } from "./membership.ts";
 
 /** The identity file of a running node. */
 export class IdentityFile {
@@ -25,14 +25,14 @@ export class IdentityFile {
     this.#onFatal = onFatal;
   }
 
-  /** The facts that are durable. */
-  get facts(): SavedFacts {
-    return this.#identity.facts;
+  /** The metadata that is durable. */
+  get metadata(): SavedMetadata {
+    return this.#identity.metadata;
   }
 
-  /** Saves the facts if they are new. After a full disk, the next call tries again. */
-  saveFacts(facts: SavedFacts): void {
-    if (facts !== this.facts) this.#write({ ...this.#identity, facts });
+  /** Saves the metadata if it is new. After a full disk, the next call tries again. */
+  saveMetadata(metadata: SavedMetadata): void {
+    if (metadata !== this.metadata) this.#write({ ...this.#identity, metadata });
   }
 
   /** After a full disk, the next successful write includes the settings. */

@@ -99,7 +99,10 @@ test("the data directory of another node or cluster is refused with advice", () 
   );
   // Once the node knows the settings of the cluster, these count.
   const settings = { shards: 16, replicas: 3, virtualNodes: 150 };
-  writeIdentity(env.fs, DIRECTORY, { ...identity, facts: { ...identity.facts, clusterId: "aa", settings } });
+  writeIdentity(env.fs, DIRECTORY, {
+    ...identity,
+    metadata: { ...identity.metadata, clusterId: "aa", settings },
+  });
   expect(refusal({ shards: 8 })).toThrow("a cluster with --shards 16, which can't be changed to 8");
 });
 
@@ -112,7 +115,10 @@ test("--join and --peers that contradict the directory are refused with both val
   const fact = { address: "db:1", labels: {}, state: "member", successor: "" } as const;
   const among = (identity: Identity, ...ids: string[]): Identity => {
     const nodes = Object.fromEntries(ids.map((id) => [id, fact]));
-    return { ...identity, facts: { ...identity.facts, clusterId: "aa", settings: identity.settings, nodes } };
+    return {
+      ...identity,
+      metadata: { ...identity.metadata, clusterId: "aa", settings: identity.settings, nodes },
+    };
   };
   const alone = readIdentity(env, config({ members: [] })).identity;
   const joins = { seeds: ["db2:7001"] };
@@ -271,7 +277,7 @@ test("an identity of the first release opens, and is written as the same bytes",
       { id: "n2", address: "127.0.0.1:7002" },
     ],
     bootstrap: { incarnations: { n2: "i2" }, isRecordedByAll: true },
-    facts: {
+    metadata: {
       clusterId: "c1",
       initialVoters: [
         ["n1", "n2"],
@@ -288,9 +294,12 @@ test("above the first feature level, older versions refuse the file, and this on
   const env = directory();
   const { identity } = readIdentity(env, config());
   const write = (level: FeatureLevel) =>
-    writeIdentity(env.fs, DIRECTORY, { ...identity, facts: { ...identity.facts, featureLevel: level } });
+    writeIdentity(env.fs, DIRECTORY, {
+      ...identity,
+      metadata: { ...identity.metadata, featureLevel: level },
+    });
   write(featureLevel(2));
-  expect(readIdentity(env, config()).identity.facts.featureLevel).toEqual({ level: 2, since: "0.2.0" });
+  expect(readIdentity(env, config()).identity.metadata.featureLevel).toEqual({ level: 2, since: "0.2.0" });
   // The first release checks this number before all else.
   expect(JSON.parse(fromUtf8(env.fs.readFile(`${DIRECTORY}/identity.json`))).format).toBe(3);
   expect(() => readIdentity(env, config(), FIRST_RELEASE)).toThrow(

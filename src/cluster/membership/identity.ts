@@ -28,7 +28,7 @@ import { StartError } from "../../settings/start-error.ts";
 
 import { type BootstrapState, NOTHING_RECORDED } from "./bootstrap.ts";
 import { readJson, writeJson } from "./checked-json.ts";
-import type { SavedFacts } from "./membership.ts";
+import type { SavedMetadata } from "./membership.ts";
 
 /**
  * The format while the cluster is at feature level 1, and above it. The first release reads only the first one, so it refuses a data
@@ -53,8 +53,8 @@ export interface Identity {
   readonly lost: readonly NodeId[];
   /** `NodeTimings.promiseMs` of the last run: leaders may still rely on it for a moment. */
   readonly promiseMs: number;
-  /** The facts of the system group that this node has applied. */
-  readonly facts: SavedFacts;
+  /** The metadata of the system group that this node has applied. */
+  readonly metadata: SavedMetadata;
   /** `undefined`: the file was written by the first release. */
   readonly lastStart: LastStart | undefined;
   /** The cluster has removed this node and no longer needs it. */
@@ -78,7 +78,7 @@ export interface SavedSecurity extends Pick<NodeConfig, "tls" | "clusterSecretFi
   readonly requires: readonly Requirement[];
 }
 
-const NOTHING_SAVED: SavedFacts = {
+const NOTHING_SAVED: SavedMetadata = {
   version: 0,
   clusterId: "",
   settings: { shards: 0, replicas: 0, virtualNodes: 0 },
@@ -105,21 +105,21 @@ interface StoredIdentity {
   readonly promiseMs: number;
   /** Missing if there are none, as in the first release. */
   readonly lost?: readonly NodeId[];
-  readonly facts: Omit<SavedFacts, "initialVoters" | "featureLevel" | "users" | "requirements"> & {
-    readonly first: SavedFacts["initialVoters"];
+  readonly facts: Omit<SavedMetadata, "initialVoters" | "featureLevel" | "users" | "requirements"> & {
+    readonly first: SavedMetadata["initialVoters"];
     /** In format 3. */
     readonly featureLevel?: FeatureLevel;
     /** Missing if there are none. */
-    readonly users?: SavedFacts["users"];
-    readonly requirements?: SavedFacts["requirements"];
+    readonly users?: SavedMetadata["users"];
+    readonly requirements?: SavedMetadata["requirements"];
   };
   /** Earlier versions do not have these two. They accept them, and drop them when they write. */
   readonly lastStart?: LastStart;
   readonly removed?: true;
 }
 
-function toStored({ initialMembers, bootstrap, facts, ...identity }: Identity): StoredIdentity {
-  const { initialVoters, featureLevel, users, requirements, ...rest } = facts;
+function toStored({ initialMembers, bootstrap, metadata, ...identity }: Identity): StoredIdentity {
+  const { initialVoters, featureLevel, users, requirements, ...rest } = metadata;
   const isFirst = featureLevel.level === FIRST_LEVEL.level;
   return {
     format: isFirst ? FIRST_FORMAT : FORMAT,
@@ -143,8 +143,8 @@ function toStored({ initialMembers, bootstrap, facts, ...identity }: Identity): 
   };
 }
 
-function fromStored({ founders, founding, facts, ...stored }: StoredIdentity): Identity {
-  const { first, featureLevel = FIRST_LEVEL, users = [], requirements = NO_REQUIREMENTS, ...rest } = facts;
+function fromStored({ founders, founding, facts: metadata, ...stored }: StoredIdentity): Identity {
+  const { first, featureLevel = FIRST_LEVEL, users = [], requirements = NO_REQUIREMENTS, ...rest } = metadata;
   return {
     node: stored.node,
     incarnation: stored.incarnation,
@@ -154,7 +154,7 @@ function fromStored({ founders, founding, facts, ...stored }: StoredIdentity): I
     bootstrap: { incarnations: founding.noted, isRecordedByAll: founding.isNotedByAll },
     promiseMs: stored.promiseMs,
     lost: stored.lost ?? [],
-    facts: { ...rest, featureLevel, users, requirements, initialVoters: first },
+    metadata: { ...rest, featureLevel, users, requirements, initialVoters: first },
     lastStart: stored.lastStart,
     isRemoved: stored.removed === true,
   };
@@ -197,9 +197,9 @@ export interface FoundIdentity {
 export function knownNodeIn(fs: FileSystem, directory: string): KnownNode | undefined {
   const identity = identityIn(fs, directory);
   if (identity === undefined) return undefined;
-  const { node: id, lastStart, initialMembers, facts } = identity;
+  const { node: id, lastStart, initialMembers, metadata } = identity;
   if (lastStart !== undefined) return { id, ...lastStart, isDerived: false };
-  const fact = facts.nodes[id];
+  const fact = metadata.nodes[id];
   const address = fact?.address ?? initialMembers.find((member) => member.id === id)?.address;
   const listens = address === undefined ? undefined : parseAddress(address);
   if (address === undefined || listens === undefined) return undefined;
@@ -258,7 +258,7 @@ function newIdentity(env: Pick<Env, "random">, config: NodeConfig): Identity {
     bootstrap: NOTHING_RECORDED,
     promiseMs: 0,
     lost: [],
-    facts: NOTHING_SAVED,
+    metadata: NOTHING_SAVED,
     lastStart: lastStartOf(config, []),
     isRemoved: false,
   };
@@ -285,7 +285,7 @@ export function lastStartOf(config: NodeConfig, requires: readonly Requirement[]
 /** Throws `StartError` if the configuration contradicts the identity. */
 function check(identity: Identity, config: NodeConfig): void {
   const { dataDirectory: directory, members, seeds } = config;
-  const { nodes, clusterId } = identity.facts;
+  const { nodes, clusterId } = identity.metadata;
   const refuse = (problem: string, remedy: string): never => {
     throw new StartError(
       `the data directory ${directory} ${problem}; nothing was changed. ${remedy}, or name another directory with --data`,
@@ -320,7 +320,7 @@ function check(identity: Identity, config: NodeConfig): void {
       "To serve its data, omit --join",
     );
   }
-  const { settings } = clusterId === "" ? identity : identity.facts;
+  const { settings } = clusterId === "" ? identity : identity.metadata;
   const flags = { shards: "--shards", replicas: "--replicas", virtualNodes: "--virtual-nodes" } as const;
   for (const key of ["shards", "replicas", "virtualNodes"] as const) {
     if (config[key] === undefined || config[key] === settings[key]) continue;
@@ -357,11 +357,11 @@ function validate(found: Partial<StoredIdentity>, program: Program): void {
     settings,
     founding,
     promiseMs,
-    facts,
+    facts: metadata,
     lost = [],
   } = found;
   // Read before all else, because a later version may change the rest.
-  const { level, since } = facts?.featureLevel ?? FIRST_LEVEL;
+  const { level, since } = metadata?.featureLevel ?? FIRST_LEVEL;
   if (level > program.featureLevel) {
     throw new Error(
       `its cluster uses feature level ${level}, but this is ${nameOf(program)}; start Flotilla ${since} or later`,
@@ -390,11 +390,11 @@ function validate(found: Partial<StoredIdentity>, program: Program): void {
     typeof promiseMs === "number" &&
     Array.isArray(lost) &&
     lost.every(isText) &&
-    Number.isInteger(facts?.version) &&
-    typeof facts?.clusterId === "string" &&
-    areSettings(facts.settings) &&
-    isObject(facts.incarnations) &&
-    isObject(facts.nodes) &&
-    Array.isArray(facts.first);
+    Number.isInteger(metadata?.version) &&
+    typeof metadata?.clusterId === "string" &&
+    areSettings(metadata.settings) &&
+    isObject(metadata.incarnations) &&
+    isObject(metadata.nodes) &&
+    Array.isArray(metadata.first);
   if (!isWhole) throw new Error("it is incomplete");
 }

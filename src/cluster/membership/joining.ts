@@ -9,8 +9,8 @@ import { formatAddress, parseAddress } from "../../lib/address.ts";
 import { ONLY_TLS } from "../../server/handshake.ts";
 import { StartError } from "../../settings/start-error.ts";
 import { JOINING_USER } from "../access/access-control.ts";
-import type { NodeFact } from "../system/system-facts.ts";
-import type { SavedFacts } from "./membership.ts";
+import type { NodeFact } from "../system/cluster-metadata.ts";
+import type { SavedMetadata } from "./membership.ts";
 
 const ATTEMPT_MS = 3_000;
 const PAUSE_MS = 250;
@@ -159,15 +159,15 @@ export async function resolveSeeds(
   return [...addresses];
 }
 
-/** The facts of a node that has just joined, until it receives those of the system group. */
-export function factsOfJoined({
+/** The metadata of a node that has just joined, until it receives that of the system group. */
+export function metadataOfJoined({
   clusterId,
   nodes,
   shards,
   replicas,
   virtualNodes,
   requires = [],
-}: JoinedCluster): SavedFacts {
+}: JoinedCluster): SavedMetadata {
   const stateOf = (name: Requirement) => (requires.includes(name) ? "required" : "off");
   const known = nodes.map(({ id, address }): [string, NodeFact] => [
     id,

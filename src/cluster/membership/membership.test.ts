@@ -3,10 +3,10 @@ import { FIRST_RELEASE, featureLevel, THIS_PROGRAM } from "../../../protocol/fea
 import { groupId, type NodeId, nodeId, SYSTEM_GROUP } from "../../../protocol/ids.ts";
 import type { ChangeMember } from "../../../protocol/messages.ts";
 import type { PeerHello } from "../../../protocol/peer-messages.ts";
-import { NO_FACTS, type NodeState, type SystemFacts } from "../system/system-facts.ts";
+import { type ClusterMetadata, NO_METADATA, type NodeState } from "../system/cluster-metadata.ts";
 import { applied } from "../system/system-machine.ts";
 import { Bootstrap } from "./bootstrap.ts";
-import { firstVoters, Membership, type MembershipDependencies, type SavedFacts } from "./membership.ts";
+import { firstVoters, Membership, type MembershipDependencies, type SavedMetadata } from "./membership.ts";
 
 const [n1, n2, n3, n4] = ["n1", "n2", "n3", "n4"].map(nodeId) as [NodeId, NodeId, NodeId, NodeId];
 const members = [n1, n2, n3];
@@ -26,9 +26,9 @@ const hello = (changes: Partial<PeerHello> = {}): PeerHello => ({
 const listed = members.map((id) => ({ id, address: `${id}:7001` }));
 const fact = (id: string, state: NodeState = "member") =>
   ({ address: `${id}:7001`, labels: {}, state, successor: "" }) as const;
-const NODES: SystemFacts["nodes"] = Object.fromEntries(members.map((id) => [id, fact(id)]));
-const { shards: _, ...WITHOUT_SHARDS } = NO_FACTS;
-const NOTHING: SavedFacts = { ...WITHOUT_SHARDS, initialVoters: [] };
+const NODES: ClusterMetadata["nodes"] = Object.fromEntries(members.map((id) => [id, fact(id)]));
+const { shards: _, ...WITHOUT_SHARDS } = NO_METADATA;
+const NOTHING: SavedMetadata = { ...WITHOUT_SHARDS, initialVoters: [] };
 
 const foundingOf = (
   self: NodeId,
@@ -44,7 +44,7 @@ const foundingOf = (
   });
 
 const membership = (
-  kept: Partial<SavedFacts> = {},
+  kept: Partial<SavedMetadata> = {},
   inGroup?: NodeId,
   self = n1,
   bootstrap?: Bootstrap,
@@ -59,7 +59,7 @@ const membership = (
     settings,
     listed: listing,
     initialMembers: self === n1 ? listed : [],
-    facts: { ...NOTHING, ...(kept.clusterId === undefined ? {} : { settings }), ...kept },
+    metadata: { ...NOTHING, ...(kept.clusterId === undefined ? {} : { settings }), ...kept },
     lost: [],
     place: (nodes, { shards }) => Array.from({ length: shards }, () => nodes.map(({ id }) => id)),
     lease: NO_LEASES,
@@ -67,8 +67,8 @@ const membership = (
     program: THIS_PROGRAM,
   });
 
-const bootstrapped = (changes: Partial<SystemFacts> = {}): SystemFacts => ({
-  ...NO_FACTS,
+const bootstrapped = (changes: Partial<ClusterMetadata> = {}): ClusterMetadata => ({
+  ...NO_METADATA,
   version: 5,
   clusterId: "aa",
   settings,
@@ -135,7 +135,7 @@ test("the binding survives a restart, and a node that can't be recorded is not a
   expect(restarted.admit(hello({ incarnation: "other" }))?.error).toBe("WRONG_INCARNATION");
   expect(restarted.admit(hello())).toBeUndefined();
   expect(restarted.admit(hello({ node: n3 }))?.error).toBe("UNAVAILABLE");
-  // The facts of the system group override what this node saw.
+  // The metadata of the system group overrides what this node saw.
   restarted.learn(bootstrapped({ incarnations: { n2: "other" } }));
   expect(restarted.mayTakePart).toBe(true);
   expect(restarted.admit(hello({ incarnation: "other" }))).toBeUndefined();
@@ -147,44 +147,44 @@ test("a joined node does not trust the users and requirements in log entries fro
   const joined = membership({ clusterId: "aa", nodes: NODES, requirements });
   joined.learn(bootstrapped({ version: 1, nodes: { n2: fact("n2") } }));
   expect(joined.knowsUsers).toBe(false);
-  expect(joined.savedFacts.requirements).toEqual(requirements);
+  expect(joined.savedMetadata.requirements).toEqual(requirements);
   joined.learn(bootstrapped({ version: 9 }));
   expect(joined.knowsUsers).toBe(true);
 });
 
-test("saved facts stay valid while the state machine replays its log", () => {
+test("saved metadata stays valid while the state machine replays its log", () => {
   const nodes = { ...NODES, n4: fact("n4") };
   const restarted = membership({ version: 9, clusterId: "aa", incarnations: { n2: "two" }, nodes });
-  const saved = restarted.savedFacts;
-  expect(restarted.learn(NO_FACTS)).toBe(false);
-  expect(restarted.appliedFacts).toBeUndefined();
+  const saved = restarted.savedMetadata;
+  expect(restarted.learn(NO_METADATA)).toBe(false);
+  expect(restarted.appliedMetadata).toBeUndefined();
   const old = bootstrapped({ version: 5 });
   expect(restarted.learn(old)).toBe(true);
-  expect(restarted.facts).toMatchObject({ version: 9, incarnations: { n2: "two" }, nodes });
-  expect(restarted.facts.shards).toBe(old.shards);
-  expect(restarted.appliedFacts).toBe(old);
-  expect(restarted.savedFacts).toBe(saved);
+  expect(restarted.metadata).toMatchObject({ version: 9, incarnations: { n2: "two" }, nodes });
+  expect(restarted.metadata.shards).toBe(old.shards);
+  expect(restarted.appliedMetadata).toBe(old);
+  expect(restarted.savedMetadata).toBe(saved);
   restarted.learn(bootstrapped({ version: 10, incarnations: { n1: "one" } }));
-  expect(restarted.facts).toMatchObject({ version: 10, incarnations: { n1: "one" }, nodes: NODES });
-  expect(restarted.savedFacts).toMatchObject({ version: 10, nodes: NODES });
+  expect(restarted.metadata).toMatchObject({ version: 10, incarnations: { n1: "one" }, nodes: NODES });
+  expect(restarted.savedMetadata).toMatchObject({ version: 10, nodes: NODES });
 });
 
-test("the saved facts change with the nodes, not with the shards", () => {
+test("the saved metadata changes with the nodes, not with the shards", () => {
   const known = membership();
-  const facts = bootstrapped();
-  known.learn(facts);
-  const saved = known.savedFacts;
-  expect(saved.initialVoters).toEqual(facts.shards.map(({ initialVoters }) => initialVoters));
-  known.learn({ ...facts, version: 6, shards: [...facts.shards] });
-  expect(known.savedFacts).toBe(saved);
-  known.learn({ ...facts, version: 7, nodes: { ...NODES, n4: fact("n4") } });
-  expect(known.savedFacts).not.toBe(saved);
+  const metadata = bootstrapped();
+  known.learn(metadata);
+  const saved = known.savedMetadata;
+  expect(saved.initialVoters).toEqual(metadata.shards.map(({ initialVoters }) => initialVoters));
+  known.learn({ ...metadata, version: 6, shards: [...metadata.shards] });
+  expect(known.savedMetadata).toBe(saved);
+  known.learn({ ...metadata, version: 7, nodes: { ...NODES, n4: fact("n4") } });
+  expect(known.savedMetadata).not.toBe(saved);
 });
 
-test("the leader bootstraps the cluster with the nodes it knows, and adds missing facts later", () => {
+test("the leader bootstraps the cluster with the nodes it knows, and adds missing metadata later", () => {
   const fresh = membership();
   fresh.admit(hello({ labels: { zone: "b" } }));
-  const [found, ...more] = fresh.missingFacts(() => "id");
+  const [found, ...more] = fresh.missingMetadata(() => "id");
   expect(more).toEqual([]);
   expect(found).toMatchObject({
     kind: "bootstrap",
@@ -194,15 +194,15 @@ test("the leader bootstraps the cluster with the nodes it knows, and adds missin
     nodes: { n1: { labels: { zone: "a" } }, n2: { labels: { zone: "b" } }, n3: { labels: {} } },
     systemVoters: members,
   });
-  const facts = { ...applied(NO_FACTS, found!), version: 1 };
-  fresh.learn(facts);
-  expect(fresh.missingFacts(() => "id")).toEqual([]);
+  const metadata = { ...applied(NO_METADATA, found!), version: 1 };
+  fresh.learn(metadata);
+  expect(fresh.missingMetadata(() => "id")).toEqual([]);
   const third = { node: n3, incarnation: "three", address: "n3:7001", labels: {} };
   fresh.admit(hello(third));
-  expect(fresh.missingFacts(() => "id")).toEqual([{ kind: "admit", ...third }]);
-  fresh.learn({ ...applied(facts, { kind: "admit", ...third }), version: 2 });
+  expect(fresh.missingMetadata(() => "id")).toEqual([{ kind: "admit", ...third }]);
+  fresh.learn({ ...applied(metadata, { kind: "admit", ...third }), version: 2 });
   fresh.admit(hello({ ...third, address: "elsewhere:1" }));
-  expect(fresh.missingFacts(() => "id")).toEqual([{ kind: "admit", ...third, address: "elsewhere:1" }]);
+  expect(fresh.missingMetadata(() => "id")).toEqual([{ kind: "admit", ...third, address: "elsewhere:1" }]);
 });
 
 test("a refusal is final once the other members are no majority", () => {
@@ -253,7 +253,7 @@ test("a removed node stays a learner of the system group until it holds no shard
   expect(needs.admit(hello())).toBeUndefined();
 });
 
-test("after a start a removed node counts as needed until the facts are current", () => {
+test("after a start a removed node counts as needed until the metadata is current", () => {
   const nodes = { ...NODES, n2: fact("n2", "removed") };
   const restarted = membership({ version: 6, clusterId: "aa", nodes });
   const without = bootstrapped().shards.map((set) => ({
@@ -292,7 +292,7 @@ test("a joining node is admitted once, and its name is bound to its data directo
   expect(known.joined(join)).toBeUndefined();
   const command = known.admission(join);
   expect(command).toMatchObject({ kind: "admit", node: n4 });
-  known.learn({ ...applied(known.facts, command as never), version: 6 });
+  known.learn({ ...applied(known.metadata, command as never), version: 6 });
   expect(known.joined(join)).toMatchObject({ clusterId: "aa", shards: 8, replicas: 3 });
   expect(known.joined(join)?.nodes.map(({ id }) => id)).toEqual([n1, n2, n4]);
   expect(known.joined({ ...join, address: "elsewhere:1" })).toBeUndefined();
@@ -308,7 +308,7 @@ test("a node that has joined does not bootstrap a cluster", () => {
   expect(joiner.admit(hello({ clusterId: "aa" }))).toBeUndefined();
 });
 
-test("member changes become commands, and are done when the facts have them", () => {
+test("member changes become commands, and are done when the metadata has them", () => {
   const known = membership();
   known.learn(bootstrapped());
   const change = { kind: "changeMember", node: n2, successor: "", forwarded: false } as const;
@@ -317,20 +317,20 @@ test("member changes become commands, and are done when the facts have them", ()
     expect(known.isDone(request)).toBe(false);
     const command = known.change(request);
     if (typeof command === "string") return command;
-    known.learn({ ...applied(known.facts, command), version: known.facts.version + 1 });
+    known.learn({ ...applied(known.metadata, command), version: known.metadata.version + 1 });
     expect(known.isDone(request)).toBe(true);
-    return known.facts.nodes.n2!.state;
+    return known.metadata.nodes.n2!.state;
   };
   expect([after("drain"), after("undrain")]).toEqual(["draining", "member"]);
   expect(after("replace")).toContain("needs the name of the node that takes over");
   expect(after("replace", n4)).toContain("there is no node n4 to replace n2");
   expect(after("replace", n3)).toBe("removed");
-  expect(known.facts.nodes.n2!.successor).toBe(n3);
+  expect(known.metadata.nodes.n2!.successor).toBe(n3);
   expect(after("remove")).toContain("n2 is already removed");
   expect(known.isRemoved).toBe(false);
 });
 
-test("a node that only other nodes know is connected, but is no member before the facts say so", () => {
+test("a node that only other nodes know is connected, but is no member before the metadata says so", () => {
   const behind = membership({ clusterId: "aa", nodes: NODES });
   const told = { id: n4, address: "n4:7001" };
   behind.hearOf("bb", [told]);
@@ -353,7 +353,7 @@ test("an address from the command line is used until the node has another one", 
   expect(listing.addressesOf(n2)[0]).toBe("n2:7001");
 });
 
-test("a node that announces a new address is found there, before the facts have it", () => {
+test("a node that announces a new address is found there, before the metadata has it", () => {
   const known = membership();
   known.learn(bootstrapped({ incarnations: { n2: "two" } }));
   expect(known.addressOf(n2)).toBe("n2:7001");
@@ -409,7 +409,7 @@ test("a node that a recovery has shut out is no peer, no member of a group, and 
     forwarded: false,
   } as const;
   expect(known.admission(join)).toMatchObject({ error: "REMOVED" });
-  expect(known.missingFacts(() => "id")).toContainEqual({
+  expect(known.missingMetadata(() => "id")).toContainEqual({
     kind: "changeState",
     node: n3,
     state: "removed",
@@ -456,9 +456,9 @@ test("the level waits for a removed node that still holds shards, since it reads
   const nodes = { ...NODES, n4: fact("n4", "removed") };
   const programs = (holders: readonly NodeId[]) => {
     const leader = membership();
-    const facts = bootstrapped({ nodes });
-    const shards = facts.shards.map((set) => ({ ...set, current: { ...set.current, voters: holders } }));
-    leader.learn({ ...facts, shards });
+    const metadata = bootstrapped({ nodes });
+    const shards = metadata.shards.map((set) => ({ ...set, current: { ...set.current, voters: holders } }));
+    leader.learn({ ...metadata, shards });
     return [...leader.programs.keys()];
   };
   expect(programs([n1, n4])).toEqual([n1, n2, n3, n4]);

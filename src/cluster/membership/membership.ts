@@ -13,17 +13,17 @@ import type { PeerHello } from "../../../protocol/peer-messages.ts";
 import type { Members } from "../../raft/configuration.ts";
 import type { ClusterSettings } from "../../settings/cluster-settings.ts";
 import {
+  type ClusterMetadata,
   faultOf,
   learnersOf,
-  NO_FACTS,
+  NO_METADATA,
   type NodeFact,
   type NodeState,
   type ReplicaSet,
   replicaNodesOf,
   SYSTEM_VOTERS_MAX,
   type SystemCommand,
-  type SystemFacts,
-} from "../system/system-facts.ts";
+} from "../system/cluster-metadata.ts";
 import type { Bootstrap } from "./bootstrap.ts";
 import { type KnownPrograms, levelCommand } from "./feature-levels.ts";
 
@@ -33,10 +33,10 @@ export interface KnownNode {
   readonly state: NodeState;
 }
 
-/** The facts in the identity file. A node needs them before it can read its logs. */
-export interface SavedFacts
+/** The metadata in the identity file. A node needs it before it can read its logs. */
+export interface SavedMetadata
   extends Pick<
-    SystemFacts,
+    ClusterMetadata,
     | "version"
     | "clusterId"
     | "settings"
@@ -59,11 +59,11 @@ export interface MembershipDependencies {
   /** This node included. Empty if it joined the cluster. */
   readonly initialMembers: readonly { readonly id: NodeId; readonly address: string }[];
   readonly bootstrap: Bootstrap;
-  /** Addresses from the command line. Each is used until the node announces another one, or the facts change its address. */
+  /** Addresses from the command line. Each is used until the node announces another one, or the metadata changes its address. */
   readonly listed: readonly { readonly id: NodeId; readonly address: string }[];
   /** The settings for a new cluster. */
   readonly settings: ClusterSettings;
-  readonly facts: SavedFacts;
+  readonly metadata: SavedMetadata;
   /** The nodes that a recovery without a majority has shut out. */
   readonly lost: readonly NodeId[];
   /** From `NodeTimings`. All nodes must have the same, or a leader could rely on a promise that its voters do not keep. */
@@ -87,7 +87,7 @@ const ALTERNATIVES_MAX = 4;
 type Seen = Pick<PeerHello, "incarnation" | "address" | "labels"> & { readonly program: Program };
 
 /**
- * The nodes of the cluster, and which connections may speak for them. The command line lists the initial members; later the facts of the
+ * The nodes of the cluster, and which connections may speak for them. The command line lists the initial members; later the metadata of the
  * system group do. They bind each name to a data directory. So a node that has lost its disk, and with it its votes and acknowledged
  * entries, can't return under its old name.
  */
@@ -98,36 +98,36 @@ export class Membership {
   readonly #seen = new Map<NodeId, Seen>();
   /** By member that refuses this node: the reason. */
   readonly #refusals = new Map<NodeId, string>();
-  /** Addresses that nodes announced, or that changed in the facts. */
+  /** Addresses that nodes announced, or that changed in the metadata. */
   readonly #movedTo = new Map<NodeId, string>();
-  /** Former addresses, and addresses that other nodes sent, the latest first. Also of nodes that the facts do not have yet. */
+  /** Former addresses, and addresses that other nodes sent, the latest first. Also of nodes that the metadata does not have yet. */
   readonly #alternatives = new Map<NodeId, readonly string[]>();
   /** Sorted by id; `undefined` after a change. */
   #knownNodes: readonly KnownNode[] | undefined;
-  #saved: SavedFacts;
-  /** The facts of the state machine. They are old while it replays its log. */
-  #appliedFacts: SystemFacts | undefined;
-  #facts: SystemFacts;
+  #saved: SavedMetadata;
+  /** The metadata of the state machine. It is old while it replays its log. */
+  #appliedMetadata: ClusterMetadata | undefined;
+  #metadata: ClusterMetadata;
   /** Removed nodes that still hold shards. `undefined`: not known since the start. */
   #leaving: ReadonlySet<string> | undefined;
-  /** Shut out for good, whatever the facts say yet. */
+  /** Shut out for good, whatever the metadata says yet. */
   #lost: ReadonlySet<NodeId>;
   /** The feature level that this node has proposed, and that may be committed at any moment. */
   #proposedLevel: FeatureLevel | undefined;
 
   constructor(deps: MembershipDependencies) {
     this.#deps = deps;
-    this.#saved = deps.facts;
+    this.#saved = deps.metadata;
     this.#lost = new Set(deps.lost);
-    this.#facts = { ...NO_FACTS, ...deps.facts };
-    this.#firstSets = deps.facts.initialVoters.map(firstSet);
+    this.#metadata = { ...NO_METADATA, ...deps.metadata };
+    this.#firstSets = deps.metadata.initialVoters.map(firstSet);
     const { incarnation, address, labels, program } = deps;
     this.#seen.set(deps.self, { incarnation, address, labels, program });
   }
 
-  /** The newest known facts. After a restart the nodes come from the identity file, and may be newer than the shards. */
-  get facts(): SystemFacts {
-    return this.#facts;
+  /** The newest known metadata. After a restart the nodes come from the identity file, and may be newer than the shards. */
+  get metadata(): ClusterMetadata {
+    return this.#metadata;
   }
 
   /**
@@ -135,16 +135,16 @@ export class Membership {
    * voters in the identity file, so that it can show its shards and serve stale reads. Empty if the cluster is new to this node.
    */
   get replicaSets(): readonly ReplicaSet[] {
-    return this.#facts.shards.length > 0 ? this.#facts.shards : this.#firstSets;
+    return this.#metadata.shards.length > 0 ? this.#metadata.shards : this.#firstSets;
   }
 
   /** The nodes to ask for a shard: its voters, or all members while a restarted node does not know the voters. Any member can redirect. */
   contactsFor(shard: ShardId): readonly NodeId[] {
-    return this.#facts.shards[shard]?.current.voters ?? this.nodes.map(({ id }) => id);
+    return this.#metadata.shards[shard]?.current.voters ?? this.nodes.map(({ id }) => id);
   }
 
-  /** The facts to save in the identity file: a new object after each change. */
-  get savedFacts(): SavedFacts {
+  /** The metadata to save in the identity file: a new object after each change. */
+  get savedMetadata(): SavedMetadata {
     return this.#saved;
   }
 
@@ -161,7 +161,7 @@ export class Membership {
     const known = this.#known.filter(
       ({ id, state }) => !this.#lost.has(id) && (state !== "removed" || this.#isHeld(id)),
     );
-    const { nodes } = this.#facts;
+    const { nodes } = this.#metadata;
     for (const [id, addresses] of this.#alternatives) {
       if (nodes[id] === undefined && !this.#lost.has(id) && !known.some((node) => node.id === id)) {
         known.push({ id, address: addresses[0]!, state: "member" });
@@ -172,7 +172,7 @@ export class Membership {
 
   /** Whether this node may vote and acknowledge entries (see `Bootstrap`). */
   get mayTakePart(): boolean {
-    return this.#facts.clusterId !== "" || this.#deps.bootstrap.mayTakePart;
+    return this.#metadata.clusterId !== "" || this.#deps.bootstrap.mayTakePart;
   }
 
   /** The most likely `host:port` of a node. */
@@ -181,7 +181,7 @@ export class Membership {
     const moved = this.#movedTo.get(node);
     if (moved !== undefined) return moved;
     const own = this.#deps.listed.find(({ id }) => id === node)?.address;
-    return own ?? this.#facts.nodes[node]?.address ?? this.#alternatives.get(node)?.[0];
+    return own ?? this.#metadata.nodes[node]?.address ?? this.#alternatives.get(node)?.[0];
   }
 
   /** All addresses of a node, the most likely one first. */
@@ -194,8 +194,8 @@ export class Membership {
   }
 
   /**
-   * Takes over a new address. An announced one counts before the facts have it: the group may need a connection to this very node for a
-   * majority that can change the facts.
+   * Takes over a new address. An announced one counts before the metadata has it: the group may need a connection to this very node for a
+   * majority that can change the metadata.
    */
   #moved(node: NodeId, address: string): void {
     const before = this.addressOf(node);
@@ -205,9 +205,9 @@ export class Membership {
     this.#knownNodes = undefined;
   }
 
-  /** A node that announces the address in the facts is reached at the one from the command line, which may be a private route. */
+  /** A node that announces the address in the metadata is reached at the one from the command line, which may be a private route. */
   #noteAnnounced(node: NodeId, address: string): void {
-    const fact = this.#facts.nodes[node];
+    const fact = this.#metadata.nodes[node];
     const isAsAgreed = fact?.address === address && !this.#movedTo.has(node);
     if (fact !== undefined && !isAsAgreed) this.#moved(node, address);
   }
@@ -228,15 +228,15 @@ export class Membership {
   }
 
   get isRemoved(): boolean {
-    return this.#facts.nodes[this.#deps.self]?.state === "removed";
+    return this.#metadata.nodes[this.#deps.self]?.state === "removed";
   }
 
   /**
    * Takes over the nodes that another member knows. The leader of the system group may have joined while this node was down. Without its
-   * address this node would never receive the new facts.
+   * address this node would never receive the new metadata.
    */
   hearOf(clusterId: string, nodes: readonly { readonly id: NodeId; readonly address: string }[]): void {
-    if (this.#facts.clusterId !== "" && clusterId !== this.#facts.clusterId) return;
+    if (this.#metadata.clusterId !== "" && clusterId !== this.#metadata.clusterId) return;
     for (const { id, address } of nodes) {
       if (id !== this.#deps.self) this.#noteAlternative(id, address);
     }
@@ -248,7 +248,7 @@ export class Membership {
   }
 
   #listKnown(): readonly KnownNode[] {
-    const { nodes } = this.#facts;
+    const { nodes } = this.#metadata;
     const rows: KnownNode[] = Object.keys(nodes).map((id) => {
       return { id: nodeId(id), address: this.addressOf(nodeId(id))!, state: nodes[id]!.state };
     });
@@ -269,11 +269,11 @@ export class Membership {
   }
 
   /**
-   * The desired members of a group; `undefined` if the facts do not say. In the system group all nodes that are no voters are learners.
+   * The desired members of a group; `undefined` if the metadata does not say. In the system group all nodes that are no voters are learners.
    * Removed nodes stay learners until they hold no shard: this is how they learn of their removal.
    */
   desiredMembers(group: GroupId): Members | undefined {
-    const { shards, systemVoters } = this.#facts;
+    const { shards, systemVoters } = this.#metadata;
     if (group !== SYSTEM_GROUP) {
       const set = shards[shardOfGroup(group)];
       if (set === undefined) return undefined;
@@ -296,33 +296,33 @@ export class Membership {
 
   /** The voters that may lead a group, the preferred one first. */
   leaderPreference(group: GroupId): readonly NodeId[] {
-    const { shards, systemVoters, nodes } = this.#facts;
+    const { shards, systemVoters, nodes } = this.#metadata;
     const desiredVoters =
       group === SYSTEM_GROUP ? systemVoters : (shards[shardOfGroup(group)]?.desiredVoters ?? []);
     return desiredVoters.filter((id) => nodes[id]?.state === "member");
   }
 
-  /** Takes over the facts of the state machine, which are old while it replays its log. Returns whether there are any. */
-  learn(facts: SystemFacts): boolean {
-    if (facts.clusterId === "") return false;
-    this.#appliedFacts = facts;
-    const before = this.#facts.nodes;
-    if (facts.version >= this.#saved.version) this.#keep(facts);
+  /** Takes over the metadata of the state machine, which is old while it replays its log. Returns whether there is any. */
+  learn(metadata: ClusterMetadata): boolean {
+    if (metadata.clusterId === "") return false;
+    this.#appliedMetadata = metadata;
+    const before = this.#metadata.nodes;
+    if (metadata.version >= this.#saved.version) this.#keep(metadata);
     const { initialVoters: _, ...saved } = this.#saved;
     const { version, nodes } = saved;
-    this.#facts = facts.version >= version ? facts : { ...facts, ...saved };
+    this.#metadata = metadata.version >= version ? metadata : { ...metadata, ...saved };
     for (const [id, { address: was }] of Object.entries(before)) {
       const address = nodes[id]?.address;
       if (address === was || id === this.#deps.self) continue;
       // With --peers, a restored backup must not fall back to the addresses of its originals.
       if (address !== undefined && address === this.addressOf(nodeId(id)) && this.#isListed(id)) continue;
-      // A node that has joined replays old facts. Those may not have a node yet, and then its former address.
+      // A node that has joined replays old metadata, which may not have a node yet, and then its former address.
       this.#noteAlternative(nodeId(id), was);
       if (address !== undefined) this.#moved(nodeId(id), address);
     }
-    const holders = new Set(facts.shards.flatMap(replicaNodesOf));
-    // Old facts do not tell which nodes hold shards now.
-    const isCurrent = facts.version >= version;
+    const holders = new Set(metadata.shards.flatMap(replicaNodesOf));
+    // Old metadata does not tell which nodes hold shards now.
+    const isCurrent = metadata.version >= version;
     this.#leaving = isCurrent
       ? new Set([...holders].filter((id) => nodes[id]?.state === "removed"))
       : undefined;
@@ -332,20 +332,20 @@ export class Membership {
 
   /** `false` on a node that has joined, until it has replayed the system log up to its own admission: earlier users are outdated. */
   get knowsUsers(): boolean {
-    const { clusterId, nodes, version } = this.#facts;
+    const { clusterId, nodes, version } = this.#metadata;
     return clusterId === "" || (version > 0 && nodes[this.#deps.self] !== undefined);
   }
 
-  /** The facts of the state machine; `undefined` before there are any. */
-  get appliedFacts(): SystemFacts | undefined {
-    return this.#appliedFacts;
+  /** The metadata of the state machine; `undefined` before there is any. */
+  get appliedMetadata(): ClusterMetadata | undefined {
+    return this.#appliedMetadata;
   }
 
-  #keep(facts: SystemFacts): void {
-    const { version, clusterId, settings, incarnations, nodes, featureLevel, users, shards } = facts;
+  #keep(metadata: ClusterMetadata): void {
+    const { version, clusterId, settings, incarnations, nodes, featureLevel, users, shards } = metadata;
     const known = this.#saved;
     // The response to a join is newer than the log entries before the admission.
-    const { requirements } = nodes[this.#deps.self] === undefined ? known : facts;
+    const { requirements } = nodes[this.#deps.self] === undefined ? known : metadata;
     const isSame =
       clusterId === known.clusterId &&
       incarnations === known.incarnations &&
@@ -371,7 +371,7 @@ export class Membership {
 
   hello(): PeerHello {
     const { self, incarnation, initialMembers, address, labels, lease, program } = this.#deps;
-    const { clusterId } = this.#facts;
+    const { clusterId } = this.#metadata;
     return {
       node: self,
       clusterId,
@@ -387,7 +387,7 @@ export class Membership {
 
   /** What runs on the nodes that receive the log of the system group: members, and removed nodes that still hold shards. */
   get programs(): KnownPrograms {
-    const { nodes, programs } = this.#facts;
+    const { nodes, programs } = this.#metadata;
     return new Map(
       this.connected
         .filter(({ id }) => nodes[id] !== undefined)
@@ -400,7 +400,7 @@ export class Membership {
    * group calls this when it has applied its whole log, and proposes the command.
    */
   levelCommand(): SystemCommand | undefined {
-    const command = levelCommand(this.#facts, this.programs);
+    const command = levelCommand(this.#metadata, this.programs);
     this.#proposedLevel = command?.kind === "raiseLevel" ? command.to : undefined;
     return command;
   }
@@ -412,7 +412,7 @@ export class Membership {
 
   /** Why the cluster can't work with a node that runs `program`, or `undefined`. */
   #faultOfProgram(node: NodeId, program = FIRST_RELEASE): string | undefined {
-    const { level, since } = this.#proposedLevel ?? this.#facts.featureLevel;
+    const { level, since } = this.#proposedLevel ?? this.#metadata.featureLevel;
     if (program.featureLevel >= level) return undefined;
     return (
       `${node} runs ${nameOf(program)}, but the cluster uses feature level ${level}: ` +
@@ -422,12 +422,12 @@ export class Membership {
 
   /** The settings of the cluster, or those for a new one. */
   get #settings(): ClusterSettings {
-    return this.#facts.clusterId === "" ? this.#deps.settings : this.#facts.settings;
+    return this.#metadata.clusterId === "" ? this.#deps.settings : this.#metadata.settings;
   }
 
   /** Why a peer with this hello is refused, or `undefined` to admit it. */
   admit(hello: PeerHello): { readonly error: ErrorName; readonly message: string } | undefined {
-    const { clusterId, incarnations, nodes } = this.#facts;
+    const { clusterId, incarnations, nodes } = this.#metadata;
     const { self, lease } = this.#deps;
     const wrongCluster = (message: string) => ({ error: "WRONG_CLUSTER", message }) as const;
     if (this.#isRemoved(hello) && (this.#lost.has(hello.node) || !this.#isHeld(hello.node))) {
@@ -459,7 +459,7 @@ export class Membership {
         `the data directory of ${hello.node} belongs to cluster ${hello.clusterId}, that of ${self} to cluster ${clusterId}`,
       );
     }
-    // Before the facts bind the node to a data directory, the first admitted hello does.
+    // Before the metadata binds the node to a data directory, the first admitted hello does.
     const { bootstrap } = this.#deps;
     const known =
       incarnations[hello.node] ??
@@ -485,11 +485,11 @@ export class Membership {
     return undefined;
   }
 
-  /** Why a node that is not in the facts can't connect. If it may belong to the cluster, it can try again. */
+  /** Why a node that is not in the metadata can't connect. If it may belong to the cluster, it can try again. */
   refusalOf(hello: PeerHello): { readonly error: ErrorName; readonly message: string } {
     const { node, clusterId } = hello;
     const { self } = this.#deps;
-    const { clusterId: own } = this.#facts;
+    const { clusterId: own } = this.#metadata;
     if (this.#isRemoved(hello)) return removed(node);
     const isForeign = own !== "" && clusterId !== own;
     return isForeign
@@ -499,7 +499,7 @@ export class Membership {
 
   /** Whether the node was removed. A node of another cluster may have the same name. */
   #isRemoved({ node, clusterId }: PeerHello): boolean {
-    const { nodes, clusterId: own } = this.#facts;
+    const { nodes, clusterId: own } = this.#metadata;
     return (
       (nodes[node]?.state === "removed" || this.#lost.has(node)) && (clusterId === "" || clusterId === own)
     );
@@ -513,21 +513,21 @@ export class Membership {
     if (error === "REMOVED") return `this node was removed from the cluster, as ${by} reports`;
     if (error !== "WRONG_CLUSTER" && error !== "WRONG_INCARNATION") return undefined;
     // A copy must not wait for a chance to take the place of its original.
-    if (error === "WRONG_INCARNATION" && this.#facts.clusterId !== "")
+    if (error === "WRONG_INCARNATION" && this.#metadata.clusterId !== "")
       return `${by} refuses this node: ${message}`;
     this.#refusals.set(by, message);
     const { length } = this.nodes;
     return length - this.#refusals.size > length / 2 ? undefined : `${by} refuses this node: ${message}`;
   }
 
-  /** The commands that complete the facts with what this node knows from hellos. The leader of the system group proposes them. */
-  missingFacts(newClusterId: () => string): readonly SystemCommand[] {
-    const { clusterId, nodes, incarnations } = this.#facts;
+  /** The commands that complete the metadata with what this node knows from hellos. The leader of the system group proposes them. */
+  missingMetadata(newClusterId: () => string): readonly SystemCommand[] {
+    const { clusterId, nodes, incarnations } = this.#metadata;
     if (clusterId === "") return [this.#bootstrapCommand(newClusterId())];
     const missing: SystemCommand[] = [];
     for (const node of this.#lost) {
       const command: SystemCommand = { kind: "changeState", node, state: "removed", successor: "" };
-      if (faultOf(this.#facts, command) === undefined) missing.push(command);
+      if (faultOf(this.#metadata, command) === undefined) missing.push(command);
     }
     for (const [node, { incarnation, address, labels }] of this.#seen) {
       const fact = nodes[node];
@@ -535,7 +535,7 @@ export class Membership {
       const isKnown = fact.address === address && JSON.stringify(fact.labels) === JSON.stringify(labels);
       if (isKnown && incarnations[node] !== undefined) continue;
       const command: SystemCommand = { kind: "admit", node, incarnation, address, labels };
-      if (faultOf(this.#facts, command) === undefined) missing.push(command);
+      if (faultOf(this.#metadata, command) === undefined) missing.push(command);
     }
     return missing;
   }
@@ -577,18 +577,18 @@ export class Membership {
     const tooOld = this.#faultOfProgram(node, program);
     if (tooOld !== undefined) return { error: "UNSUPPORTED_VERSION", message: tooOld };
     const command = { kind: "admit", node, incarnation, address, labels } as const;
-    const message = faultOf(this.#facts, command);
+    const message = faultOf(this.#metadata, command);
     if (message === undefined) return command;
-    if (this.#facts.nodes[node]?.state === "removed") return { error: "REMOVED", message };
-    const bound = this.#facts.incarnations[node];
+    if (this.#metadata.nodes[node]?.state === "removed") return { error: "REMOVED", message };
+    const bound = this.#metadata.incarnations[node];
     return bound === undefined || bound === incarnation
       ? { error: "BAD_REQUEST", message }
       : { error: "WRONG_INCARNATION", message: wipedMessage(node, incarnation, bound) };
   }
 
-  /** The answer to a node that has joined; `undefined` until the facts have it. */
+  /** The answer to a node that has joined; `undefined` until the metadata has it. */
   joined({ node, incarnation, address }: Join): JoinedCluster | undefined {
-    const { clusterId, settings, nodes, incarnations } = this.#facts;
+    const { clusterId, settings, nodes, incarnations } = this.#metadata;
     const fact = nodes[node];
     if (incarnations[node] !== incarnation || fact?.address !== address || fact.state === "removed") {
       return undefined;
@@ -602,12 +602,12 @@ export class Membership {
     const command: SystemCommand = { kind: "changeState", node, state: stateAfter(request), successor };
     if (request.action === "replace" && successor === "")
       return "replace needs the name of the node that takes over";
-    return faultOf(this.#facts, command) ?? command;
+    return faultOf(this.#metadata, command) ?? command;
   }
 
-  /** Whether the facts have the requested change. */
+  /** Whether the metadata has the requested change. */
   isDone(request: ChangeMember): boolean {
-    const fact = this.#facts.nodes[request.node];
+    const fact = this.#metadata.nodes[request.node];
     return fact?.state === stateAfter(request) && fact.successor === request.successor;
   }
 }

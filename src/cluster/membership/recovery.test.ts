@@ -2,8 +2,8 @@ import { expect, test } from "bun:test";
 import { groupId, type LogIndex, type NodeId, nodeId, SYSTEM_GROUP } from "../../../protocol/ids.ts";
 import type { Configuration } from "../../../protocol/peer-messages.ts";
 import type { Shard } from "../../shard/shard.ts";
+import { type ClusterMetadata, NO_METADATA, type ReplicaSet } from "../system/cluster-metadata.ts";
 import { decodeSystemCommand } from "../system/system-encoding.ts";
-import { NO_FACTS, type ReplicaSet, type SystemFacts } from "../system/system-facts.ts";
 import { Recovery } from "./recovery.ts";
 
 const [n1, n2, n3] = ["n1", "n2", "n3"].map(nodeId) as [NodeId, NodeId, NodeId];
@@ -18,8 +18,8 @@ function setUp() {
   let isDiskFull = false;
   const fact = { address: "", labels: {}, state: "member", successor: "" } as const;
   const set = { current: { term: 1, index: 40, voters: [n1, n2, n3], outgoing: [], learners: [] } };
-  const facts: SystemFacts = {
-    ...NO_FACTS,
+  const metadata: ClusterMetadata = {
+    ...NO_METADATA,
     clusterId: "c",
     nodes: { n1: fact, n2: fact, n3: fact },
     shards: [set as unknown as ReplicaSet],
@@ -40,7 +40,7 @@ function setUp() {
   };
   const replicas = new Map([SYSTEM_GROUP, GROUP].map((group) => [group, replicaOf(`group ${group}`)]));
   const membership = {
-    facts,
+    metadata,
     lost,
     shutOut: (nodes: readonly NodeId[]) => {
       for (const node of nodes) lost.add(node);
@@ -87,13 +87,16 @@ test("lost nodes are shut out durably before a group goes on, and a repeated req
   expect(events).toHaveLength(3);
 });
 
-test("the system group is recovered once its facts say that the lost nodes are removed", () => {
+test("the system group is recovered once its metadata says that the lost nodes are removed", () => {
   const { begin, membership, replicas } = setUp();
   const answer = begin([n2, n3], SYSTEM_GROUP);
   replicas.get(SYSTEM_GROUP)!.committedMembers = {};
   expect(answer()).toBeUndefined();
-  const removed = { ...membership.facts.nodes.n2!, state: "removed" as const };
-  membership.facts = { ...membership.facts, nodes: { ...membership.facts.nodes, n2: removed, n3: removed } };
+  const removed = { ...membership.metadata.nodes.n2!, state: "removed" as const };
+  membership.metadata = {
+    ...membership.metadata,
+    nodes: { ...membership.metadata.nodes, n2: removed, n3: removed },
+  };
   expect(answer()).toEqual(DONE as never);
 });
 
@@ -122,15 +125,15 @@ test("a shard of which nothing is left starts again on this node, unless another
   replicas.delete(GROUP);
   expect(begin([n2, n3], GROUP)()).toMatchObject({ error: "BAD_REQUEST" });
   const current = { term: 1, index: 40, voters: [n2, n3], outgoing: [], learners: [] };
-  membership.facts = {
-    ...membership.facts,
-    shards: [{ ...membership.facts.shards[0]!, version: 7, current }],
+  membership.metadata = {
+    ...membership.metadata,
+    shards: [{ ...membership.metadata.shards[0]!, version: 7, current }],
   };
   const answer = begin([n2, n3], GROUP);
   const change = { shard: 0, version: 7, desiredVoters: ["n1"] };
   expect(JSON.parse(events.at(-1)!)).toEqual({ kind: "changeReplicas", changes: [change] });
   expect(answer()).toBeUndefined();
-  // The node has created the replica that the facts assign to it.
+  // The node has created the replica that the metadata assigns to it.
   replica.members = { voters: [], outgoing: [], learners: [] };
   replicas.set(GROUP, replica);
   expect(answer()).toBeUndefined();

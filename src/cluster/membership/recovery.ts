@@ -6,7 +6,7 @@
  *    and could otherwise vote for, or lead, a group that has gone on without it.
  * 2. The survivor with the newest log of a group continues it alone (`RaftCore.continueAlone`).
  * 3. A shard of which no replica is left starts again, without its data, on the leader of the system group.
- * 4. The leader of the system group removes the lost nodes from the cluster (`Membership.missingFacts`), and placement gives the groups new
+ * 4. The leader of the system group removes the lost nodes from the cluster (`Membership.missingMetadata`), and placement gives the groups new
  *    members, as after any removal.
  *
  * Every step can be repeated, and a crash between two of them loses nothing.
@@ -31,7 +31,7 @@ import type { Membership } from "./membership.ts";
 export interface RecoveryDependencies {
   readonly self: NodeId;
   readonly host: Pick<ShardHost, "group" | "systemShard">;
-  readonly membership: Pick<Membership, "facts" | "lost" | "shutOut">;
+  readonly membership: Pick<Membership, "metadata" | "lost" | "shutOut">;
   readonly log: Pick<Log, "warn">;
   readonly isConnected: (node: NodeId) => boolean;
   /** Saves all lost nodes durably. Returns `false` if the disk is full. */
@@ -55,10 +55,10 @@ export class Recovery {
     for (const group of groups) refusal ??= this.#continueAlone(group);
     if (refusal !== undefined) return () => refusal;
     const { host, membership } = this.#deps;
-    const isRemoved = (node: NodeId) => membership.facts.nodes[node]?.state === "removed";
+    const isRemoved = (node: NodeId) => membership.metadata.nodes[node]?.state === "removed";
     const isDone = (group: GroupId) => {
       const replica = host.group(group);
-      // The facts may have created it just now, for a shard that starts again.
+      // The metadata may have created it just now, for a shard that starts again.
       if (replica?.members.voters.length === 0) this.#continueAlone(group);
       return replica?.committedMembers !== undefined;
     };
@@ -71,7 +71,7 @@ export class Recovery {
 
   #refusalOf(lost: readonly NodeId[]): ClientResponse | undefined {
     const { self, membership, isConnected } = this.#deps;
-    const { clusterId, nodes } = membership.facts;
+    const { clusterId, nodes } = membership.metadata;
     if (clusterId === "") {
       return errorResponse(
         "BAD_REQUEST",
@@ -120,9 +120,9 @@ export class Recovery {
     } else if (!hasLostMajority(replica.members, membership.lost)) {
       return errorResponse("BAD_REQUEST", `a majority of ${name} is not lost`);
     }
-    // The facts may know a later change of members than this replica. The leader's reports only count if they are newer.
+    // The metadata may know a later change of members than this replica. The leader's reports only count if it is newer.
     const known =
-      group === SYSTEM_GROUP ? 0 : (membership.facts.shards[shardOfGroup(group)]?.current.index ?? 0);
+      group === SYSTEM_GROUP ? 0 : (membership.metadata.shards[shardOfGroup(group)]?.current.index ?? 0);
     if (!replica.continueAlone(logIndex(known))) {
       return errorResponse("UNAVAILABLE", `the replica of ${name} on ${self} is incomplete`);
     }
@@ -133,10 +133,10 @@ export class Recovery {
     return undefined;
   }
 
-  /** A node that is not lost and has the group, as far as the facts tell. */
+  /** A node that is not lost and has the group, as far as the metadata tells. */
   #holderOf(group: GroupId): NodeId | undefined {
     const { membership } = this.#deps;
-    const { nodes, shards } = membership.facts;
+    const { nodes, shards } = membership.metadata;
     const current = group === SYSTEM_GROUP ? undefined : shards[shardOfGroup(group)]?.current;
     const members = current === undefined ? Object.keys(nodes).map(nodeId) : membersOf(current);
     return members.find((node) => !membership.lost.has(node));
@@ -145,7 +145,7 @@ export class Recovery {
   /** Assigns a shard without any replica to this node, which then creates an empty one. */
   #createEmpty(shard: ShardId): ClientResponse | undefined {
     const { self, host, membership, log } = this.#deps;
-    const { version } = membership.facts.shards[shard]!;
+    const { version } = membership.metadata.shards[shard]!;
     const command = { kind: "changeReplicas", changes: [{ shard, version, desiredVoters: [self] }] } as const;
     if (host.systemShard.proposeRaw(encodeSystemCommand(command)) === undefined) {
       return errorResponse(

@@ -12,8 +12,8 @@ import {
 const LIMITS = { movesPerNode: 2, bytesPerNode: 1000, moves: 4, bytesPerSecond: 300, moveSeconds: 1 };
 const RING: RingOptions = { virtualNodes: 20, replicas: 3 };
 
-/** The facts in memory. A test decides when proposals are applied. */
-class Facts {
+/** The metadata in memory. A test decides when proposals are applied. */
+class Metadata {
   nowMs = 1_000_000;
   isLeader = true;
   ring: RingOptions = RING;
@@ -23,7 +23,7 @@ class Facts {
   voters: readonly NodeId[] = [];
   members: readonly NodeId[] = [];
   readonly proposals: VoterChange[] = [];
-  /** The version of the facts. */
+  /** The version of the metadata. */
   changes = 0;
   /** By withdrawn move: the shard, the voter that stays, and the new voter. */
   readonly takenBack: (string | number | undefined)[][] = [];
@@ -45,7 +45,7 @@ class Facts {
     return new PlacementDriver({
       limits: LIMITS,
       nowMs: () => this.nowMs,
-      facts: () => (this.isLeader ? this.facts : undefined),
+      metadata: () => (this.isLeader ? this.metadata : undefined),
       proposeReplicas: (changes) => void this.proposals.push(...changes),
       proposeSystemVoters: (voters) => {
         this.voters = voters;
@@ -54,7 +54,7 @@ class Facts {
     });
   }
 
-  get facts(): PlacementInput {
+  get metadata(): PlacementInput {
     const systemMembers = { voters: this.members, outgoing: [] };
     const version = this.shards.reduce((sum, row) => sum + row.version, 0) + this.changes;
     return { ...this, version, systemVoters: this.voters, systemMembers };
@@ -105,18 +105,18 @@ const nodeOf = (id: string): PlanNode => {
 
 describe("replicas", () => {
   test("a new node gets its share, a few replicas at a time", () => {
-    const facts = new Facts(4);
-    expect(facts.turn()).toEqual([]);
-    facts.nodes.push(nodeOf("n5"));
-    for (let turns = 0; facts.held("n5") < 7; turns++) {
+    const metadata = new Metadata(4);
+    expect(metadata.turn()).toEqual([]);
+    metadata.nodes.push(nodeOf("n5"));
+    for (let turns = 0; metadata.held("n5") < 7; turns++) {
       expect(turns).toBeLessThan(20);
-      const proposals = facts.turn();
-      facts.apply(proposals);
-      expect(facts.shards.filter((row) => joiningNodesOf(row).length > 0).length).toBeLessThanOrEqual(2);
-      facts.follow();
+      const proposals = metadata.turn();
+      metadata.apply(proposals);
+      expect(metadata.shards.filter((row) => joiningNodesOf(row).length > 0).length).toBeLessThanOrEqual(2);
+      metadata.follow();
     }
-    expect(facts.turn()).toEqual([]);
-    expect(reportOf(facts.facts, LIMITS)).toEqual({
+    expect(metadata.turn()).toEqual([]);
+    expect(reportOf(metadata.metadata, LIMITS)).toEqual({
       underWay: [],
       toCome: [],
       estimate: { moves: 0, bytes: 0, seconds: 0 },
@@ -124,102 +124,102 @@ describe("replicas", () => {
   });
 
   test("a proposal counts against the limits, and is repeated if it is lost", () => {
-    const facts = new Facts(4);
-    facts.turn();
-    facts.nodes.push(nodeOf("n5"));
-    const first = facts.turn();
+    const metadata = new Metadata(4);
+    metadata.turn();
+    metadata.nodes.push(nodeOf("n5"));
+    const first = metadata.turn();
     expect(first).toHaveLength(LIMITS.movesPerNode);
-    expect(facts.turn()).toEqual([]);
-    expect(facts.turn(6).map(({ shard }) => shard)).toEqual(first.map(({ shard }) => shard));
+    expect(metadata.turn()).toEqual([]);
+    expect(metadata.turn(6).map(({ shard }) => shard)).toEqual(first.map(({ shard }) => shard));
     // Another change makes the proposal void, and the driver plans again.
-    facts.shards = facts.shards.map((row) => ({ ...row, version: row.version + 1 }));
-    expect(facts.turn()[0]!.version).toBe(2);
+    metadata.shards = metadata.shards.map((row) => ({ ...row, version: row.version + 1 }));
+    expect(metadata.turn()[0]!.version).toBe(2);
   });
 
   test("a withdrawn move is reported", () => {
-    const facts = new Facts(4);
-    facts.nodes.push(nodeOf("n5"));
-    facts.turn();
-    const begun = facts.turn();
+    const metadata = new Metadata(4);
+    metadata.nodes.push(nodeOf("n5"));
+    metadata.turn();
+    const begun = metadata.turn();
     const stays = begun.map(({ shard, desiredVoters }) => {
-      return [shard, facts.shards[shard]!.desiredVoters.find((id) => !desiredVoters.includes(id)), "n5"];
+      return [shard, metadata.shards[shard]!.desiredVoters.find((id) => !desiredVoters.includes(id)), "n5"];
     });
-    facts.apply(begun);
-    expect(facts.takenBack).toEqual([]);
-    facts.set("n5", { health: "down" });
-    facts.turn();
-    expect(facts.takenBack.length).toBeGreaterThan(0);
-    expect(facts.takenBack).toEqual(stays);
+    metadata.apply(begun);
+    expect(metadata.takenBack).toEqual([]);
+    metadata.set("n5", { health: "down" });
+    metadata.turn();
+    expect(metadata.takenBack.length).toBeGreaterThan(0);
+    expect(metadata.takenBack).toEqual(stays);
   });
 
   test("another driver continues where the first one ended", () => {
-    const facts = new Facts(4);
-    facts.turn();
-    facts.nodes.push(nodeOf("n5"));
-    facts.apply(facts.turn());
-    facts.replaceDriver();
-    facts.turn();
-    expect(facts.turn()).toEqual([]);
-    const underWay = reportOf(facts.facts, LIMITS).underWay;
+    const metadata = new Metadata(4);
+    metadata.turn();
+    metadata.nodes.push(nodeOf("n5"));
+    metadata.apply(metadata.turn());
+    metadata.replaceDriver();
+    metadata.turn();
+    expect(metadata.turn()).toEqual([]);
+    const underWay = reportOf(metadata.metadata, LIMITS).underWay;
     expect(underWay.map(({ add, bytes }) => [add, bytes])).toEqual([1, 2].map(() => [nodeId("n5"), 100]));
-    facts.follow();
-    expect(facts.turn()).toHaveLength(2);
+    metadata.follow();
+    expect(metadata.turn()).toHaveLength(2);
   });
 
   test("the moved bytes per second stay within the limit", () => {
-    const facts = new Facts(3);
-    facts.turn();
-    facts.shards = facts.shards.map((row) => ({ ...row, bytes: 450 }));
-    for (let i = 4; i <= 9; i++) facts.nodes.push(nodeOf(`n${i}`));
+    const metadata = new Metadata(3);
+    metadata.turn();
+    metadata.shards = metadata.shards.map((row) => ({ ...row, bytes: 450 }));
+    for (let i = 4; i <= 9; i++) metadata.nodes.push(nodeOf(`n${i}`));
     let begun = 0;
     for (let second = 1; second <= 20; second++) {
-      const proposals = facts.turn();
+      const proposals = metadata.turn();
       begun += 450 * proposals.length;
       expect(begun).toBeLessThanOrEqual(300 * second + 450);
-      facts.apply(proposals);
-      facts.follow();
+      metadata.apply(proposals);
+      metadata.follow();
     }
     expect(begun).toBeGreaterThan(300 * 18);
   });
 
   test("a lost node is replaced, and gets its share again when it returns", () => {
-    const facts = new Facts(5);
-    facts.turn();
-    facts.set("n2", { health: "down" });
-    expect(facts.turn()).toEqual([]);
-    facts.set("n2", { health: "lost" });
-    const proposals = facts.turn();
+    const metadata = new Metadata(5);
+    metadata.turn();
+    metadata.set("n2", { health: "down" });
+    expect(metadata.turn()).toEqual([]);
+    metadata.set("n2", { health: "lost" });
+    const proposals = metadata.turn();
     expect(proposals.length).toBeGreaterThan(0);
     for (const { shard, desiredVoters } of proposals) {
-      expect(facts.shards[shard]!.desiredVoters).toContain(nodeId("n2"));
+      expect(metadata.shards[shard]!.desiredVoters).toContain(nodeId("n2"));
       expect(desiredVoters).not.toContain(nodeId("n2"));
     }
-    facts.apply(proposals);
-    facts.follow();
-    facts.set("n2", { health: "up" });
-    const back = facts.turn();
+    metadata.apply(proposals);
+    metadata.follow();
+    metadata.set("n2", { health: "up" });
+    const back = metadata.turn();
     expect(back.every(({ desiredVoters }) => desiredVoters.includes(nodeId("n2")))).toBe(true);
   });
 
   test("only the leader of the system group proposes", () => {
-    const facts = new Facts(4);
-    facts.turn();
-    facts.nodes.push(nodeOf("n5"));
-    facts.isLeader = false;
-    expect(facts.turn()).toEqual([]);
-    facts.isLeader = true;
+    const metadata = new Metadata(4);
+    metadata.turn();
+    metadata.nodes.push(nodeOf("n5"));
+    metadata.isLeader = false;
+    expect(metadata.turn()).toEqual([]);
+    metadata.isLeader = true;
     // The first turn of a leader has no budget: its predecessor may have used it in the same second.
-    expect(facts.turn()).toEqual([]);
-    expect(facts.turn()).toHaveLength(2);
+    expect(metadata.turn()).toEqual([]);
+    expect(metadata.turn()).toHaveLength(2);
   });
 
   test("a drain is reported with its current and planned moves", () => {
-    const facts = new Facts(5);
-    facts.turn();
-    facts.set("n3", { isLeaving: true });
-    const held = facts.held("n3");
-    facts.apply(facts.turn());
-    const { underWay, toCome, estimate } = reportOf(facts.facts, LIMITS);
+    const metadata = new Metadata(5);
+    metadata.turn();
+    metadata.set("n3", { isLeaving: true });
+    const held = metadata.held("n3");
+    metadata.apply(metadata.turn());
+    const { underWay, toCome, estimate } = reportOf(metadata.metadata, LIMITS);
     expect(underWay.length).toBeGreaterThan(0);
     expect(underWay.length + toCome.length).toBeWithin(held, held + 3);
     const moves = underWay.length + toCome.length;
@@ -228,125 +228,125 @@ describe("replicas", () => {
 });
 
 describe("at rest", () => {
-  test("the driver does not plan again until the facts or the nodes change", () => {
-    const facts = new Facts(4);
-    facts.voters = facts.members = ["n1", "n2", "n3"].map(nodeId);
+  test("the driver does not plan again until the metadata or the nodes change", () => {
+    const metadata = new Metadata(4);
+    metadata.voters = metadata.members = ["n1", "n2", "n3"].map(nodeId);
     let looks = 0;
-    facts.ring = {
+    metadata.ring = {
       virtualNodes: 20,
       get replicas() {
         looks++;
         return 3;
       },
     };
-    facts.turn();
+    metadata.turn();
     expect(looks).toBeGreaterThan(0);
     const before = looks;
-    for (let i = 0; i < 5; i++) facts.turn();
+    for (let i = 0; i < 5; i++) metadata.turn();
     expect(looks).toBe(before);
-    facts.set("n2", { health: "down" });
-    facts.turn();
+    metadata.set("n2", { health: "down" });
+    metadata.turn();
     expect(looks).toBeGreaterThan(before);
     const then = looks;
-    facts.driver.reconsider();
-    facts.turn();
+    metadata.driver.reconsider();
+    metadata.turn();
     expect(looks).toBeGreaterThan(then);
     const last = looks;
-    facts.follow();
-    facts.turn();
+    metadata.follow();
+    metadata.turn();
     expect(looks).toBeGreaterThan(last);
   });
 });
 
 describe("leaders", () => {
-  const led = (facts: Facts, id: string) =>
-    facts.shards.filter(({ desiredVoters }) => desiredVoters[0] === id).length;
+  const led = (metadata: Metadata, id: string) =>
+    metadata.shards.filter(({ desiredVoters }) => desiredVoters[0] === id).length;
 
   test("a leaving node gives up its leaderships at once", () => {
-    const facts = new Facts(6);
-    facts.turn();
-    facts.set("n3", { isLeaving: true });
-    expect(led(facts, "n3")).toBe(2);
-    const moves = facts.turn();
-    const orders = facts.proposals.filter(({ desiredVoters }) => desiredVoters.includes(nodeId("n3")));
-    expect(new Set(facts.proposals.map(({ shard }) => shard)).size).toBe(facts.proposals.length);
-    facts.apply([...moves, ...orders]);
-    expect(led(facts, "n3")).toBe(0);
+    const metadata = new Metadata(6);
+    metadata.turn();
+    metadata.set("n3", { isLeaving: true });
+    expect(led(metadata, "n3")).toBe(2);
+    const moves = metadata.turn();
+    const orders = metadata.proposals.filter(({ desiredVoters }) => desiredVoters.includes(nodeId("n3")));
+    expect(new Set(metadata.proposals.map(({ shard }) => shard)).size).toBe(metadata.proposals.length);
+    metadata.apply([...moves, ...orders]);
+    expect(led(metadata, "n3")).toBe(0);
   });
 
   test("are balanced once the replicas are where they belong, and then stay", () => {
-    const facts = new Facts(4);
-    expect(facts.turn(1, true)).toEqual([]);
-    const lopsided = facts.shards.map((row) => ({ ...row, desiredVoters: row.desiredVoters.toSorted() }));
-    facts.shards = lopsided;
-    const count = (id: string) => led(facts, id);
+    const metadata = new Metadata(4);
+    expect(metadata.turn(1, true)).toEqual([]);
+    const lopsided = metadata.shards.map((row) => ({ ...row, desiredVoters: row.desiredVoters.toSorted() }));
+    metadata.shards = lopsided;
+    const count = (id: string) => led(metadata, id);
     expect(Math.max(...["n1", "n2", "n3", "n4"].map(count))).toBeGreaterThan(3);
-    facts.nodes.push(nodeOf("n5"));
-    expect(facts.turn(1, true)).toEqual([]);
-    facts.nodes.pop();
-    facts.shards = lopsided.map((row) => ({ ...row, version: 7 }));
-    facts.apply(facts.turn(1, true));
+    metadata.nodes.push(nodeOf("n5"));
+    expect(metadata.turn(1, true)).toEqual([]);
+    metadata.nodes.pop();
+    metadata.shards = lopsided.map((row) => ({ ...row, version: 7 }));
+    metadata.apply(metadata.turn(1, true));
     expect(["n1", "n2", "n3", "n4"].map(count)).toEqual([3, 3, 3, 3]);
-    expect(facts.turn(1, true)).toEqual([]);
+    expect(metadata.turn(1, true)).toEqual([]);
   });
 
   test("are changed a few at a time", () => {
-    const facts = new Facts(3, 90);
-    facts.turn();
-    facts.shards = facts.shards.map((row) => ({ ...row, desiredVoters: row.desiredVoters.toSorted() }));
-    expect(facts.turn(1, true)).toHaveLength(16);
+    const metadata = new Metadata(3, 90);
+    metadata.turn();
+    metadata.shards = metadata.shards.map((row) => ({ ...row, desiredVoters: row.desiredVoters.toSorted() }));
+    expect(metadata.turn(1, true)).toHaveLength(16);
   });
 });
 
 describe("the system group's votes", () => {
   const ids = (...names: string[]) => names.map(nodeId);
 
-  function voting(nodes: number, ...voters: string[]): Facts {
-    const facts = new Facts(nodes);
-    facts.voters = ids(...voters);
-    facts.members = facts.voters;
-    return facts;
+  function voting(nodes: number, ...voters: string[]): Metadata {
+    const metadata = new Metadata(nodes);
+    metadata.voters = ids(...voters);
+    metadata.members = metadata.voters;
+    return metadata;
   }
 
   test("follow the nodes, one change after the other", () => {
-    const facts = voting(5, "n1", "n2", "n3");
-    facts.turn();
-    expect(facts.voters).toEqual(ids("n1", "n2", "n3", "n4", "n5"));
-    facts.set("n1", { isLeaving: true });
-    facts.turn();
-    expect(facts.voters).toHaveLength(5);
-    facts.members = facts.voters;
-    facts.turn();
-    expect(facts.voters).toHaveLength(3);
-    expect(facts.voters).not.toContain(nodeId("n1"));
+    const metadata = voting(5, "n1", "n2", "n3");
+    metadata.turn();
+    expect(metadata.voters).toEqual(ids("n1", "n2", "n3", "n4", "n5"));
+    metadata.set("n1", { isLeaving: true });
+    metadata.turn();
+    expect(metadata.voters).toHaveLength(5);
+    metadata.members = metadata.voters;
+    metadata.turn();
+    expect(metadata.voters).toHaveLength(3);
+    expect(metadata.voters).not.toContain(nodeId("n1"));
   });
 
   test("are changed again if a new voter is down", () => {
-    const facts = voting(4, "n1", "n2", "n3");
-    facts.set("n2", { isLeaving: true });
-    facts.turn();
-    expect(facts.voters).toEqual(ids("n1", "n3", "n4"));
-    facts.set("n4", { health: "down" });
-    facts.nodes.push(nodeOf("n5"));
-    facts.turn();
-    expect(facts.voters).toEqual(ids("n1", "n3", "n5"));
-    facts.set("n5", { isLeaving: true });
-    facts.turn();
-    expect(facts.voters).toEqual(ids("n1", "n2", "n3"));
+    const metadata = voting(4, "n1", "n2", "n3");
+    metadata.set("n2", { isLeaving: true });
+    metadata.turn();
+    expect(metadata.voters).toEqual(ids("n1", "n3", "n4"));
+    metadata.set("n4", { health: "down" });
+    metadata.nodes.push(nodeOf("n5"));
+    metadata.turn();
+    expect(metadata.voters).toEqual(ids("n1", "n3", "n5"));
+    metadata.set("n5", { isLeaving: true });
+    metadata.turn();
+    expect(metadata.voters).toEqual(ids("n1", "n2", "n3"));
   });
 
   test("are given to another node if the last voter is down", () => {
-    const facts = voting(4, "n1", "n2", "n3");
-    for (const id of ["n2", "n3"]) facts.set(id, { isLeaving: true });
-    facts.turn();
-    expect(facts.voters).toEqual(ids("n1"));
-    facts.turn();
-    expect(facts.voters).toEqual(ids("n1"));
+    const metadata = voting(4, "n1", "n2", "n3");
+    for (const id of ["n2", "n3"]) metadata.set(id, { isLeaving: true });
+    metadata.turn();
+    expect(metadata.voters).toEqual(ids("n1"));
+    metadata.turn();
+    expect(metadata.voters).toEqual(ids("n1"));
     // The change never happened, and n1 alone is no majority.
-    facts.set("n1", { health: "down" });
-    facts.set("n2", { isLeaving: false });
-    facts.turn();
-    expect(facts.voters).not.toEqual(ids("n1"));
-    expect(facts.voters).toContain(nodeId("n2"));
+    metadata.set("n1", { health: "down" });
+    metadata.set("n2", { isLeaving: false });
+    metadata.turn();
+    expect(metadata.voters).not.toEqual(ids("n1"));
+    expect(metadata.voters).toContain(nodeId("n2"));
   });
 });

@@ -1,8 +1,8 @@
 /**
- * Moves replicas to the nodes where they belong. It runs on the leader of the system group. When the facts change, and once a second, it
+ * Moves replicas to the nodes where they belong. It runs on the leader of the system group. When the metadata changes, and once a second, it
  * compares the desired replicas with the plan (`placement/plan.ts`), and proposes changes. The leaders of the shards carry them out.
  *
- * All state that matters is in the facts, so another node can continue at any moment. The state here only avoids work: repeated proposals
+ * All state that matters is in the metadata, so another node can continue at any moment. The state here only avoids work: repeated proposals
  * before the first one is applied, more bytes per second than the limit, and planning again while the nodes stay the same.
  */
 import type { NodeId } from "../../../protocol/ids.ts";
@@ -29,7 +29,7 @@ export interface PlacementInputShard extends PlanShard {
 
 /** The input of placement. */
 export interface PlacementInput extends PlacementView {
-  /** Grows with every change of the facts. The health of nodes is not part of them. */
+  /** Grows with every change of the metadata. The health of nodes is not part of it. */
   readonly version: number;
   readonly shards: readonly PlacementInputShard[];
   /** The desired voters of the system group, and its current members. */
@@ -41,7 +41,7 @@ export interface PlacementDriverDependencies {
   readonly limits: MoveLimits;
   readonly nowMs: () => number;
   /** `undefined` unless this node leads the system group. */
-  readonly facts: () => PlacementInput | undefined;
+  readonly metadata: () => PlacementInput | undefined;
   /** Proposes changes. Each of them may fail. */
   readonly proposeReplicas: (changes: readonly VoterChange[]) => void;
   readonly proposeSystemVoters: (voters: readonly NodeId[]) => void;
@@ -79,11 +79,11 @@ export class PlacementDriver {
     this.#deps = deps;
   }
 
-  /** Proposes the next changes. Call it when the facts have changed, and about once a second. */
+  /** Proposes the next changes. Call it when the metadata has changed, and about once a second. */
   turn(): void {
     const nowMs = this.#deps.nowMs();
-    const facts = this.#deps.facts();
-    if (facts === undefined) {
+    const metadata = this.#deps.metadata();
+    if (metadata === undefined) {
       this.#forget();
       return;
     }
@@ -93,15 +93,15 @@ export class PlacementDriver {
     this.#budgetBytes = Math.min(limits.bytesPerSecond, this.#budgetBytes + seconds * limits.bytesPerSecond);
     this.#turnMs = nowMs;
     // Usually nothing has changed.
-    const state = JSON.stringify([facts.version, facts.nodes, facts.systemMembers]);
+    const state = JSON.stringify([metadata.version, metadata.nodes, metadata.systemMembers]);
     if (state === this.#restingState) return;
-    const view = this.#foreseen(facts, nowMs);
+    const view = this.#foreseen(metadata, nowMs);
     const moved = this.#moveReplicas(view);
     const changes = [...moved, ...this.#moveLeaders(view, new Set(moved.map(({ shard }) => shard)))];
     for (const change of changes) this.#proposed.set(change.shard, { ...change, atMs: nowMs });
     if (changes.length > 0) this.#deps.proposeReplicas(changes);
     const isAtRest = changes.length === 0 && this.#proposed.size === 0 && this.#isAtRest(view);
-    this.#restingState = !this.#moveVotes(facts) && isAtRest ? state : undefined;
+    this.#restingState = !this.#moveVotes(metadata) && isAtRest ? state : undefined;
   }
 
   /** Whether every replica is where it belongs. */
@@ -157,7 +157,7 @@ export class PlacementDriver {
 
   /**
    * Changes the voters of the system group, one change at a time. A change is withdrawn if it needs a node that is down: a new voter, or
-   * the majority of the new set. Returns whether a change is under way.
+   * the majority of the new set. Returns whether a change is in progress.
    */
   #moveVotes({ systemVoters: desiredVoters, systemMembers, nodes }: PlacementInput): boolean {
     const { voters, outgoing } = systemMembers;
@@ -188,9 +188,9 @@ export class PlacementDriver {
     return moves;
   }
 
-  /** The facts as they will be once the proposals are applied. */
-  #foreseen(facts: PlacementInput, nowMs: number): PlacementInput {
-    const shards = facts.shards.map((row, shard) => {
+  /** The metadata as it will be once the proposals are applied. */
+  #foreseen(metadata: PlacementInput, nowMs: number): PlacementInput {
+    const shards = metadata.shards.map((row, shard) => {
       const proposed = this.#proposed.get(shard);
       if (proposed === undefined) return row;
       if (proposed.version === row.version && nowMs < proposed.atMs + PROPOSAL_MS) {
@@ -199,7 +199,7 @@ export class PlacementDriver {
       this.#proposed.delete(shard);
       return row;
     });
-    return { ...facts, shards };
+    return { ...metadata, shards };
   }
 
   #forget(): void {

@@ -4,7 +4,12 @@ import { type NodeId, nodeId } from "../../../protocol/ids.ts";
 import { MOVE_LIMITS, reportOf } from "../../placement/plan.ts";
 import { faultOfLabels } from "../../settings/cluster-settings.ts";
 import type { Shard } from "../../shard/shard.ts";
-import { NO_FACTS, type NodeFact, type NodeState, type SystemFacts } from "../system/system-facts.ts";
+import {
+  type ClusterMetadata,
+  NO_METADATA,
+  type NodeFact,
+  type NodeState,
+} from "../system/cluster-metadata.ts";
 import {
   createPlacement,
   type FactSources,
@@ -23,7 +28,7 @@ const fact = (host: string, state: NodeState = "member", labels = {}): NodeFact 
   return { address: `${host}:7001`, labels, state, successor: "" };
 };
 
-function factsOf(nodes: Readonly<Record<string, NodeFact>>): SystemFacts {
+function metadataOf(nodes: Readonly<Record<string, NodeFact>>): ClusterMetadata {
   const initialMembers = ["n1", "n2", "n3"].map((id) => ({ id: nodeId(id), ...nodes[id]! }));
   const sets = initialReplicaSets(initialMembers, SETTINGS);
   const shards = sets.map((desiredVoters) => {
@@ -37,7 +42,7 @@ function factsOf(nodes: Readonly<Record<string, NodeFact>>): SystemFacts {
       current,
     };
   });
-  return { ...NO_FACTS, clusterId: "aa", settings: SETTINGS, nodes, shards, systemVoters: [n1, n2, n3] };
+  return { ...NO_METADATA, clusterId: "aa", settings: SETTINGS, nodes, shards, systemVoters: [n1, n2, n3] };
 }
 
 const NODES = { n1: fact("a"), n2: fact("b"), n3: fact("c"), n4: fact("d") };
@@ -55,12 +60,12 @@ function sources(
   return { heard, nowMs: NOW_MS, lostAfterMs: 5000 };
 }
 
-const healthOf = (facts: SystemFacts, given: FactSources) =>
-  Object.fromEntries(placementInput(facts, SYSTEM, given).nodes.map(({ id, health }) => [id, health]));
+const healthOf = (metadata: ClusterMetadata, given: FactSources) =>
+  Object.fromEntries(placementInput(metadata, SYSTEM, given).nodes.map(({ id, health }) => [id, health]));
 
 test("the labels of a node say where it is, or else its address", () => {
   const labelled = { ...NODES, n2: fact("b", "member", { host: "rack1", zone: "z" }) };
-  const nodes = placementInput(factsOf(labelled), SYSTEM, sources()).nodes;
+  const nodes = placementInput(metadataOf(labelled), SYSTEM, sources()).nodes;
   expect(nodes.map(({ host, zone }) => [host, zone])).toEqual([
     ["a", ""],
     ["rack1", "z"],
@@ -71,7 +76,7 @@ test("the labels of a node say where it is, or else its address", () => {
 
 test("the label weight sets the capacity of a node", () => {
   const heavy = { ...NODES, n2: fact("b", "member", { weight: "2.5" }) };
-  expect(placementInput(factsOf(heavy), SYSTEM, sources()).nodes.map(({ weight }) => weight)).toEqual([
+  expect(placementInput(metadataOf(heavy), SYSTEM, sources()).nodes.map(({ weight }) => weight)).toEqual([
     1, 2.5, 1, 1,
   ]);
   for (const weight of ["0", "-1", "101", "heavy", "1e1", ""]) {
@@ -82,18 +87,21 @@ test("the label weight sets the capacity of a node", () => {
 
 test("a suspected node is up, and a dead one is down and later lost", () => {
   const states = { n2: "suspect", n3: "dead", n4: "left" } as const;
-  expect(healthOf(factsOf(NODES), sources(states, NOW_MS - 4999))).toEqual({
+  expect(healthOf(metadataOf(NODES), sources(states, NOW_MS - 4999))).toEqual({
     n1: "up",
     n2: "up",
     n3: "down",
     n4: "down",
   });
-  expect(healthOf(factsOf(NODES), sources(states, NOW_MS - 5000))).toMatchObject({ n3: "lost", n4: "lost" });
+  expect(healthOf(metadataOf(NODES), sources(states, NOW_MS - 5000))).toMatchObject({
+    n3: "lost",
+    n4: "lost",
+  });
 });
 
 test("a removed node matters to placement while it holds shards or votes", () => {
   const nodes = { ...NODES, n3: fact("c", "removed"), n4: fact("d", "removed"), n5: fact("e", "draining") };
-  const driven = placementInput(factsOf(nodes), SYSTEM, sources());
+  const driven = placementInput(metadataOf(nodes), SYSTEM, sources());
   expect(driven.nodes.map(({ id, isLeaving }) => [id, isLeaving])).toEqual([
     [n1, false],
     [n2, false],
@@ -104,14 +112,14 @@ test("a removed node matters to placement while it holds shards or votes", () =>
 
 test("the size of a replica is the average of its nodes, or 0 if unknown", () => {
   const loads = { n1: { shards: 4, dataBytes: 400 }, n2: { shards: 4, dataBytes: 4000 } };
-  const facts = factsOf(NODES);
-  expect(placementInput(facts, SYSTEM, sources({}, undefined, loads)).shards[0]!.bytes).toBe(1000);
-  expect(placementInput(facts, SYSTEM, sources()).shards[0]!.bytes).toBe(0);
+  const metadata = metadataOf(NODES);
+  expect(placementInput(metadata, SYSTEM, sources({}, undefined, loads)).shards[0]!.bytes).toBe(1000);
+  expect(placementInput(metadata, SYSTEM, sources()).shards[0]!.bytes).toBe(0);
 });
 
 test("the successor of a node is its replacement", () => {
   const nodes = { ...NODES, n2: { ...fact("b", "removed"), successor: n4 } };
-  const driven = placementInput(factsOf(nodes), SYSTEM, sources());
+  const driven = placementInput(metadataOf(nodes), SYSTEM, sources());
   const { toCome } = reportOf(driven, {
     movesPerNode: 1,
     bytesPerNode: 1,
@@ -123,11 +131,11 @@ test("the successor of a node is its replacement", () => {
 });
 
 test("the moves are listed with their totals", () => {
-  const facts = factsOf({ ...NODES, n3: fact("c", "draining") });
+  const metadata = metadataOf({ ...NODES, n3: fact("c", "draining") });
   const given = sources({}, undefined, { n1: { shards: 4, dataBytes: 400 } });
-  expect(moveOutlook(facts, given, MOVE_LIMITS)).toMatchObject({ underWay: 0, toCome: 4, bytes: 400 });
-  const { underWay, toCome, bytes, seconds } = placementStatus(facts, given, MOVE_LIMITS);
-  expect(moveOutlook(facts, given, MOVE_LIMITS)).toEqual({
+  expect(moveOutlook(metadata, given, MOVE_LIMITS)).toMatchObject({ underWay: 0, toCome: 4, bytes: 400 });
+  const { underWay, toCome, bytes, seconds } = placementStatus(metadata, given, MOVE_LIMITS);
+  expect(moveOutlook(metadata, given, MOVE_LIMITS)).toEqual({
     underWay: underWay.length,
     toCome: toCome.length,
     bytes,
@@ -137,12 +145,16 @@ test("the moves are listed with their totals", () => {
   const { outlook } = createPlacement({
     ...given,
     host: { systemShard: {} as Shard },
-    membership: { facts, lost: new Set() },
+    membership: { metadata, lost: new Set() },
     clock: { nowMs: () => NOW_MS },
     log: { info: () => {} },
     limits: MOVE_LIMITS,
   });
   expect(outlook(() => undefined)).toMatchObject({ toCome: 4, bytes: 400 });
   expect(outlook((node) => (node === n2 ? { shards: 2, dataBytes: 600 } : undefined)).bytes).toBe(1200);
-  expect(moveOutlook(NO_FACTS, sources(), MOVE_LIMITS)).toMatchObject({ underWay: 0, toCome: 0, seconds: 0 });
+  expect(moveOutlook(NO_METADATA, sources(), MOVE_LIMITS)).toMatchObject({
+    underWay: 0,
+    toCome: 0,
+    seconds: 0,
+  });
 });

@@ -1,4 +1,4 @@
-/** Combines the facts of the system group with what gossip knows of the nodes: the input of placement. */
+/** Combines the metadata of the system group with what gossip knows of the nodes: the input of placement. */
 
 import type { NodeLoad } from "../../../protocol/gossip-messages.ts";
 import type { GossipView } from "../../../protocol/gossip-view.ts";
@@ -14,8 +14,8 @@ import { NO_MEMBERS } from "../../raft/configuration.ts";
 import { type ClusterSettings, weightOf } from "../../settings/cluster-settings.ts";
 import type { ShardHost } from "../../shard/shard-host.ts";
 import type { Membership, PlacedNode } from "../membership/membership.ts";
+import { type ClusterMetadata, isReplicaNode, type SystemCommand } from "../system/cluster-metadata.ts";
 import { encodeSystemCommand } from "../system/system-encoding.ts";
-import { isReplicaNode, type SystemCommand, type SystemFacts } from "../system/system-facts.ts";
 import { PlacementDriver, type PlacementInput } from "./placement-driver.ts";
 
 export interface FactSources {
@@ -45,7 +45,7 @@ export interface Placement {
 export function createPlacement(
   deps: {
     readonly host: Pick<ShardHost, "systemShard">;
-    readonly membership: Pick<Membership, "facts" | "lost">;
+    readonly membership: Pick<Membership, "metadata" | "lost">;
     readonly clock: Pick<Clock, "nowMs">;
     readonly log: Pick<Log, "info">;
     readonly limits: MoveLimits;
@@ -57,10 +57,10 @@ export function createPlacement(
   const driver = new PlacementDriver({
     limits,
     nowMs: () => clock.nowMs(),
-    facts: () => {
+    metadata: () => {
       const { systemShard } = host;
-      if (!systemShard.isLeader || membership.facts.clusterId === "") return undefined;
-      return placementInput(membership.facts, systemShard.members, sources());
+      if (!systemShard.isLeader || membership.metadata.clusterId === "") return undefined;
+      return placementInput(membership.metadata, systemShard.members, sources());
     },
     proposeReplicas: (changes) => propose({ kind: "changeReplicas", changes }),
     proposeSystemVoters: (voters) => propose({ kind: "systemVoters", voters }),
@@ -70,8 +70,8 @@ export function createPlacement(
   });
   return {
     driver,
-    view: () => placementInput(membership.facts, NO_MEMBERS, sources()),
-    status: () => placementStatus(membership.facts, sources(), limits),
+    view: () => placementInput(membership.metadata, NO_MEMBERS, sources()),
+    status: () => placementStatus(membership.metadata, sources(), limits),
     outlook: (loadOf) => {
       const { heard } = deps;
       const known = {
@@ -79,26 +79,26 @@ export function createPlacement(
         deadSinceMs: (node: NodeId) => heard.deadSinceMs(node),
         loadOf: (node: NodeId) => loadOf(node) ?? heard.loadOf(node),
       };
-      return moveOutlook(membership.facts, { ...sources(), heard: known }, limits);
+      return moveOutlook(membership.metadata, { ...sources(), heard: known }, limits);
     },
   };
 }
 
-/** The current and the planned moves. They follow from the facts, so any node can list them. */
+/** The current and the planned moves. They follow from the metadata, so any node can list them. */
 export function placementStatus(
-  facts: SystemFacts,
+  metadata: ClusterMetadata,
   sources: FactSources,
   limits: MoveLimits,
 ): PlacementStatus {
-  const driven = placementInput(facts, NO_MEMBERS, sources);
+  const driven = placementInput(metadata, NO_MEMBERS, sources);
   const { underWay, toCome, estimate } = reportOf(driven, limits);
   const members = driven.nodes.filter(({ isLeaving }) => !isLeaving);
-  const owned = ringOwnership(members, facts.settings.virtualNodes);
+  const owned = ringOwnership(members, metadata.settings.virtualNodes);
   const told = ({ shard, add, remove, bytes }: ActiveMove, reason: string | null) => {
     return { shard, add: add ?? null, remove: remove ?? null, bytes, reason };
   };
   return {
-    nodes: driven.nodes.map(({ id }) => ({ id, state: facts.nodes[id]!.state, ring: owned.get(id) ?? 0 })),
+    nodes: driven.nodes.map(({ id }) => ({ id, state: metadata.nodes[id]!.state, ring: owned.get(id) ?? 0 })),
     underWay: underWay.map((move) => told(move, null)),
     toCome: toCome.map((move) => told(move, move.reason)),
     bytes: estimate.bytes,
@@ -107,8 +107,12 @@ export function placementStatus(
 }
 
 /** The totals of all moves. */
-export function moveOutlook(facts: SystemFacts, sources: FactSources, limits: MoveLimits): MoveOutlook {
-  const { underWay, toCome, estimate } = reportOf(placementInput(facts, NO_MEMBERS, sources), limits);
+export function moveOutlook(
+  metadata: ClusterMetadata,
+  sources: FactSources,
+  limits: MoveLimits,
+): MoveOutlook {
+  const { underWay, toCome, estimate } = reportOf(placementInput(metadata, NO_MEMBERS, sources), limits);
   return {
     underWay: underWay.length,
     toCome: toCome.length,
@@ -133,7 +137,7 @@ export function initialReplicaSets(
 
 /** The input of placement. `system` are the members of the system group. */
 export function placementInput(
-  { version, nodes, shards, settings, systemVoters }: SystemFacts,
+  { version, nodes, shards, settings, systemVoters }: ClusterMetadata,
   system: Configuration,
   sources: FactSources,
 ): PlacementInput {

@@ -4,8 +4,8 @@ import { type NodeId, nodeId } from "../../../protocol/ids.ts";
 import type { ConfigurationReport } from "../../../protocol/peer-messages.ts";
 import { VirtualClock } from "../../../test/support/virtual-clock.ts";
 import { seededRandom } from "../../lib/prng.ts";
+import { type ClusterMetadata, NO_METADATA, type SystemCommand } from "../system/cluster-metadata.ts";
 import { decodeSystemCommand } from "../system/system-encoding.ts";
-import { NO_FACTS, type SystemCommand, type SystemFacts } from "../system/system-facts.ts";
 import { Reconciler, type ReconcilerDependencies } from "./reconciler.ts";
 
 const [n1, n2] = [nodeId("n1"), nodeId("n2")];
@@ -33,11 +33,11 @@ function setUp(clusterId: string) {
     proposeRaw: (bytes: Uint8Array) => proposed.push(decodeSystemCommand(bytes.slice())),
   };
   const membership = {
-    appliedFacts: undefined as SystemFacts | undefined,
-    facts: { ...NO_FACTS, clusterId },
+    appliedMetadata: undefined as ClusterMetadata | undefined,
+    metadata: { ...NO_METADATA, clusterId },
     connected: [],
     mayTakePart: true,
-    missingFacts: () => (clusterId === "" ? [BOOTSTRAP] : []),
+    missingMetadata: () => (clusterId === "" ? [BOOTSTRAP] : []),
     levelCommand: () => undefined as SystemCommand | undefined,
     forgetProposedLevel: () => {},
   };
@@ -48,7 +48,7 @@ function setUp(clusterId: string) {
     host: { systemShard, followMembers: note("members") },
     membership,
     bootstrap: { logMissing: note("missing") },
-    identityFile: { saveFacts: note("save") },
+    identityFile: { saveMetadata: note("save") },
     replicas: { follow: note("replicas"), takeReports: () => reports },
     keyspaces: { propagateDrops: note("drops") },
     placement: { driver: { turn: note("placement") } },
@@ -60,7 +60,7 @@ function setUp(clusterId: string) {
       report: (to: NodeId, news: readonly ConfigurationReport[]) => void sent.push([to, news]),
     },
     gossip: { membersChanged: note("gossip") },
-    onFactsChanged: note("pending requests"),
+    onMetadataChanged: note("pending requests"),
   } as unknown as ReconcilerDependencies);
   return {
     done,
@@ -76,9 +76,9 @@ function setUp(clusterId: string) {
   };
 }
 
-test("a tick follows new facts once, connections before replicas", () => {
+test("a tick follows new metadata once, connections before replicas", () => {
   const { done, membership, reconciler } = setUp("c");
-  membership.appliedFacts = membership.facts;
+  membership.appliedMetadata = membership.metadata;
   reconciler.tick();
   reconciler.tick();
   expect(done).toEqual([
@@ -123,7 +123,7 @@ test("a new leader bootstraps the cluster at once, and again with each maintenan
   expect(proposed).toEqual([BOOTSTRAP, BOOTSTRAP]);
 });
 
-test("maintenance repeats what can fail without a change of the facts", () => {
+test("maintenance repeats what can fail without a change of the metadata", () => {
   const { done, membership, reconciler } = setUp("c");
   membership.mayTakePart = false;
   reconciler.maintain();
@@ -159,7 +159,7 @@ test("a new cluster's feature level is raised at once", () => {
   const command: SystemCommand = { kind: "raiseLevel", to: featureLevel(2), programs: {} };
   membership.levelCommand = () => command;
   lead();
-  membership.appliedFacts = membership.facts;
+  membership.appliedMetadata = membership.metadata;
   reconciler.tick();
   expect(proposed).toEqual([command]);
 });

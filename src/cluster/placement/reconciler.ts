@@ -13,8 +13,8 @@ import type { IdentityFile } from "../membership/identity-file.ts";
 import type { Membership } from "../membership/membership.ts";
 import type { PeerDirectory } from "../membership/peer-directory.ts";
 import type { Replicas } from "../replicas.ts";
+import type { ClusterMetadata, SystemCommand } from "../system/cluster-metadata.ts";
 import { encodeSystemCommand } from "../system/system-encoding.ts";
-import type { SystemCommand, SystemFacts } from "../system/system-facts.ts";
 import type { Placement } from "./placement.ts";
 
 export interface ReconcilerDependencies {
@@ -23,7 +23,7 @@ export interface ReconcilerDependencies {
   readonly host: Pick<ShardHost, "systemShard" | "followMembers">;
   readonly membership: Membership;
   readonly bootstrap: Pick<Bootstrap, "logMissing">;
-  readonly identityFile: Pick<IdentityFile, "saveFacts">;
+  readonly identityFile: Pick<IdentityFile, "saveMetadata">;
   readonly replicas: Pick<Replicas, "follow" | "takeReports">;
   readonly keyspaces: Pick<Keyspaces, "propagateDrops">;
   readonly placement: Pick<Placement, "driver">;
@@ -32,40 +32,40 @@ export interface ReconcilerDependencies {
   readonly directory: PeerDirectory;
   readonly peers: Pick<Peers, "membersChanged" | "report">;
   readonly gossip: Pick<ClusterGossip, "membersChanged">;
-  /** The cluster's facts have changed, and this node follows them now. */
-  readonly onFactsChanged: () => void;
+  /** The cluster metadata has changed, and this node follows it now. */
+  readonly onMetadataChanged: () => void;
 }
 
 /**
- * The reconcile loop of one node. It compares the cluster's desired state, the facts of the system group, with the current state of this
+ * The reconcile loop of one node. It compares the cluster's desired state, the metadata of the system group, with the current state of this
  * node, and closes the gap: connections, replicas, members of the groups that it leads. Then it reports the current state to the leader
  * of the system group.
  */
 export class Reconciler {
   readonly #deps: ReconcilerDependencies;
-  /** The facts that this node follows already. */
-  #followed: SystemFacts | undefined;
+  /** The metadata that this node follows already. */
+  #followed: ClusterMetadata | undefined;
   #ledSystemGroup = false;
 
   constructor(deps: ReconcilerDependencies) {
     this.#deps = deps;
   }
 
-  /** Runs with every tick: follows new facts, and reports changed members. */
+  /** Runs with every tick: follows new metadata, and reports changed members. */
   tick(): void {
-    const { env, host, membership, onFactsChanged, peers, placement, replicas, self } = this.#deps;
-    if (membership.appliedFacts !== this.#followed) {
-      this.followFacts();
+    const { env, host, membership, onMetadataChanged, peers, placement, replicas, self } = this.#deps;
+    if (membership.appliedMetadata !== this.#followed) {
+      this.followMetadata();
       host.followMembers();
-      onFactsChanged();
+      onMetadataChanged();
       placement.driver.turn();
       // A new cluster has its features from the start.
       this.#proposeLevel();
       this.#proposeRequirements();
     }
-    if (membership.facts.clusterId === "") {
+    if (membership.metadata.clusterId === "") {
       // A new leader bootstraps the cluster at once. `maintain` repeats the proposal, which fails without a majority.
-      if (host.systemShard.isLeader && !this.#ledSystemGroup) this.#proposeMissingFacts();
+      if (host.systemShard.isLeader && !this.#ledSystemGroup) this.#proposeMissingMetadata();
       this.#ledSystemGroup = host.systemShard.isLeader;
       return;
     }
@@ -76,24 +76,24 @@ export class Reconciler {
     else if (leader !== undefined) peers.report(leader, reports);
   }
 
-  /** Runs about once a second: repeats what may have failed, and follows changes that are not in the facts. */
+  /** Runs about once a second: repeats what may have failed, and follows changes that are not in the metadata. */
   maintain(): void {
     const { bootstrap, discovery, host, identityFile, keyspaces, membership, placement } = this.#deps;
     if (!membership.mayTakePart) bootstrap.logMissing();
-    this.followFacts();
-    identityFile.saveFacts(membership.savedFacts);
+    this.followMetadata();
+    identityFile.saveMetadata(membership.savedMetadata);
     discovery.turn();
     keyspaces.propagateDrops();
     this.#proposeLevel();
     this.#proposeRequirements();
-    if (host.systemShard.isLeader) this.#proposeMissingFacts();
+    if (host.systemShard.isLeader) this.#proposeMissingMetadata();
     placement.driver.turn();
   }
 
   /** Connects to the nodes of the cluster, and creates and destroys replicas. */
-  followFacts(): void {
+  followMetadata(): void {
     const { directory, gossip, membership, peers, replicas } = this.#deps;
-    this.#followed = membership.appliedFacts;
+    this.#followed = membership.appliedMetadata;
     directory.update(membership);
     peers.membersChanged();
     // Gossip also watches removed nodes that still hold data: placement must know whether they can pass it on.
@@ -113,7 +113,7 @@ export class Reconciler {
     const { host, membership } = this.#deps;
     const { isLeader } = host.systemShard;
     if (!isLeader) membership.forgetProposedLevel();
-    if (!isLeader || membership.facts.clusterId === "") return;
+    if (!isLeader || membership.metadata.clusterId === "") return;
     const { appliedIndex, lastIndex } = host.systemShard.status();
     const command = appliedIndex === lastIndex ? membership.levelCommand() : undefined;
     if (command !== undefined) this.#propose(command);
@@ -124,9 +124,9 @@ export class Reconciler {
     if (host.systemShard.isLeader) for (const command of requirements.commands()) this.#propose(command);
   }
 
-  #proposeMissingFacts(): void {
+  #proposeMissingMetadata(): void {
     const { env, membership } = this.#deps;
-    for (const command of membership.missingFacts(() => randomId(env.random))) this.#propose(command);
+    for (const command of membership.missingMetadata(() => randomId(env.random))) this.#propose(command);
   }
 
   #propose(command: SystemCommand): void {

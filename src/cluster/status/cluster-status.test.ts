@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { nodeId } from "../../../protocol/ids.ts";
 import type { NodeStatus, ShardStatus } from "../../../protocol/messages.ts";
 import type { ShardReplicas } from "../../placement/plan.ts";
-import { NO_FACTS } from "../system/system-facts.ts";
+import { NO_METADATA } from "../system/cluster-metadata.ts";
 import { clusterStatus, listedMembers } from "./cluster-status.ts";
 
 const members = ["n1", "n2", "n3"].map((id) => ({
@@ -179,12 +179,12 @@ test("a removed node is listed as long as it holds shards", () => {
       promoted: [],
       current: { voters, outgoing: [], learners: [] },
     };
-    const facts = {
-      ...NO_FACTS,
+    const metadata = {
+      ...NO_METADATA,
       nodes: { n3: { address: "n3:7001", labels: {}, state: "removed" as const, successor: "" as const } },
       shards: [{ ...set, current: { ...set.current, term: 1, index: 1 } }],
     };
-    return listedMembers({ facts, nodes: known.slice(0, 2), connected: [...known, unknown] }).map(
+    return listedMembers({ metadata, nodes: known.slice(0, 2), connected: [...known, unknown] }).map(
       ({ id }) => id,
     );
   };

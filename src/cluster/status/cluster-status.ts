@@ -14,7 +14,7 @@ import type { Clock, Timer } from "../../env/env.ts";
 import type { ShardReplicas } from "../../placement/plan.ts";
 import type { KnownNode, Membership } from "../membership/membership.ts";
 import { type Held, heldBy, movesOf } from "../placement/shard-moves.ts";
-import { isReplicaNode, learnersOf } from "../system/system-facts.ts";
+import { isReplicaNode, learnersOf } from "../system/cluster-metadata.ts";
 import { type GroupView, hasMajority, redundancyOf } from "./redundancy.ts";
 
 /** The number of the system group in the status of a node. */
@@ -33,10 +33,10 @@ export interface ClusterMember {
 export function listedMembers({
   nodes,
   connected,
-  facts,
-}: Pick<Membership, "nodes" | "connected" | "facts">): readonly KnownNode[] {
+  metadata,
+}: Pick<Membership, "nodes" | "connected" | "metadata">): readonly KnownNode[] {
   const isLeaving = (id: NodeId): boolean =>
-    facts.nodes[id]?.state === "removed" && facts.shards.some((set) => isReplicaNode(set, id));
+    metadata.nodes[id]?.state === "removed" && metadata.shards.some((set) => isReplicaNode(set, id));
   return connected.filter(({ id }) => nodes.some((node) => node.id === id) || isLeaving(id));
 }
 

@@ -60,10 +60,10 @@ export class ReadinessCheck {
 
   #obstacle(): string | undefined {
     const { host, membership, self, waitsFor } = this.#deps;
-    const { facts } = membership;
+    const { metadata } = membership;
     if (this.#isStopping) return "the node is stopping";
-    if (facts.clusterId === "") return "the cluster is bootstrapping, which needs all nodes of --peers";
-    if (facts.nodes[self]?.state === "removed") return "the node was removed from its cluster";
+    if (metadata.clusterId === "") return "the cluster is bootstrapping, which needs all nodes of --peers";
+    if (metadata.nodes[self]?.state === "removed") return "the node was removed from its cluster";
     if (host.readOnlyReason !== undefined)
       return "the node accepts no writes: it is out of disk space or file descriptors";
     const lag = this.#lag();
@@ -72,7 +72,7 @@ export class ReadinessCheck {
       return waitsFor() === undefined ? lag : "the node reaches no majority of the cluster";
     if (this.#deps.isOpeningLeaderless() && !this.#wasReady)
       return "the node is opening its leaderless keyspaces";
-    const isLevelDue = !this.#wasReady && upgradeOf(facts, membership.programs)?.waitsFor.length === 0;
+    const isLevelDue = !this.#wasReady && upgradeOf(metadata, membership.programs)?.waitsFor.length === 0;
     return isLevelDue ? "the cluster is raising its feature level" : undefined;
   }
 

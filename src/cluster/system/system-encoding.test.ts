@@ -2,14 +2,14 @@ import { expect, test } from "bun:test";
 import { decodeObject, encodeObject } from "../../../protocol/cbor-object.ts";
 import { FIRST_RELEASE, featureLevel } from "../../../protocol/features.ts";
 import { keyspaceId, nodeId } from "../../../protocol/ids.ts";
+import { NO_METADATA, type NodeFact, type SystemCommand } from "./cluster-metadata.ts";
 import {
   decodeSystemCommand,
-  dumpFacts,
+  dumpMetadata,
   encodeSystemCommand,
-  restoreFacts,
-  storedFactsSchema,
+  restoreMetadata,
+  storedMetadataSchema,
 } from "./system-encoding.ts";
-import { NO_FACTS, type NodeFact, type SystemCommand } from "./system-facts.ts";
 import { applied } from "./system-machine.ts";
 
 const [n1, n2, n3, n4] = ["n1", "n2", "n3", "n4"].map(nodeId) as [never, never, never, never];
@@ -84,7 +84,7 @@ const COMMANDS: readonly (readonly [SystemCommand, string])[] = [
   [{ kind: "dropKeyspace", id: keyspaceId(1) }, "a2646b696e646c64726f704b6579737061636562696401"],
 ];
 
-/** The snapshot of the facts that these commands make, as the first release wrote it. */
+/** The snapshot of the metadata that these commands make, as the first release wrote it. */
 const DUMP =
   "a86776657273696f6e0969636c757374657249646263316873657474696e6773a36673686172647302687265706c" +
   "69636173026c7669727475616c4e6f64657318966c696e6361726e6174696f6e73a4626e31626931626e32626932" +
@@ -111,19 +111,20 @@ test("commands are written as the first release wrote them, and read back", () =
   }
 });
 
-test("a snapshot of the first release restores the facts, which are dumped as the same bytes", () => {
-  let facts = NO_FACTS;
-  for (const [command] of COMMANDS) facts = { ...applied(facts, command), version: facts.version + 1 };
-  const dump = storedFactsSchema(decodeObject(bytesOf(DUMP)), "facts");
-  expect(restoreFacts(dump)).toEqual(facts);
-  expect(hexOf(encodeObject(dumpFacts(facts)))).toBe(DUMP);
+test("a snapshot of the first release restores the metadata, which are dumped as the same bytes", () => {
+  let metadata = NO_METADATA;
+  for (const [command] of COMMANDS)
+    metadata = { ...applied(metadata, command), version: metadata.version + 1 };
+  const dump = storedMetadataSchema(decodeObject(bytesOf(DUMP)), "metadata");
+  expect(restoreMetadata(dump)).toEqual(metadata);
+  expect(hexOf(encodeObject(dumpMetadata(metadata)))).toBe(DUMP);
 });
 
 test("above the first level, a snapshot has the level and the programs", () => {
   const programs = { n1: { version: "0.2.0", featureLevel: 2 } };
-  const facts = { ...NO_FACTS, featureLevel: featureLevel(2), programs };
-  const dump = storedFactsSchema(decodeObject(encodeObject(dumpFacts(facts))), "facts");
-  expect(restoreFacts(dump)).toEqual(facts);
+  const metadata = { ...NO_METADATA, featureLevel: featureLevel(2), programs };
+  const dump = storedMetadataSchema(decodeObject(encodeObject(dumpMetadata(metadata))), "metadata");
+  expect(restoreMetadata(dump)).toEqual(metadata);
 });
 
 test("a node that is too old for a command stops, and names the version that it needs", () => {

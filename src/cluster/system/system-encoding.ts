@@ -1,5 +1,5 @@
 /**
- * The system group's commands and facts as its log, its snapshots and the engine hold them: CBOR maps, with the property names
+ * The system group's commands and metadata as its log, its snapshots and the engine hold them: CBOR maps, with the property names
  * of the first release. These names are a format. A name in the code may change, and the mapping here changes with it.
  */
 
@@ -29,8 +29,14 @@ import {
 import type { CommittedMembers } from "../../raft/configuration.ts";
 import { tokensSchema, type UserCommand, usersSchema } from "../../security/user-facts.ts";
 import type { ClusterSettings } from "../../settings/cluster-settings.ts";
-import { type KeyspaceCommand, keyspaceFactsSchema } from "../../shard/state/keyspaces.ts";
-import type { NodeFact, ReplicaChange, ReplicaSet, SystemCommand, SystemFacts } from "./system-facts.ts";
+import { type KeyspaceCommand, keyspaceMetadataSchema } from "../../shard/state/keyspaces.ts";
+import type {
+  ClusterMetadata,
+  NodeFact,
+  ReplicaChange,
+  ReplicaSet,
+  SystemCommand,
+} from "./cluster-metadata.ts";
 
 type Command<Kind extends SystemCommand["kind"]> = Extract<SystemCommand, { kind: Kind }>;
 
@@ -73,15 +79,18 @@ interface StoredSet {
   readonly actual: CommittedMembers;
 }
 
-export interface StoredFacts
-  extends Omit<SystemFacts, "shards" | "featureLevel" | "programs" | "users" | "tokens" | "requirements"> {
+export interface StoredMetadata
+  extends Omit<
+    ClusterMetadata,
+    "shards" | "featureLevel" | "programs" | "users" | "tokens" | "requirements"
+  > {
   readonly shards: readonly StoredSet[];
   /** Above level 1. */
   readonly featureLevel?: FeatureLevel;
-  readonly programs?: SystemFacts["programs"];
-  readonly users?: SystemFacts["users"];
-  readonly tokens?: SystemFacts["tokens"];
-  readonly requirements?: SystemFacts["requirements"];
+  readonly programs?: ClusterMetadata["programs"];
+  readonly users?: ClusterMetadata["users"];
+  readonly tokens?: ClusterMetadata["tokens"];
+  readonly requirements?: ClusterMetadata["requirements"];
 }
 
 /** What `SystemMachine` applies. Borrowed until the next call of `encodeObject`. */
@@ -162,20 +171,20 @@ function fromStoredChange({ shard, version, wanted, copies, promoted }: StoredCh
   };
 }
 
-/** The facts as plain data for a snapshot. */
-export function dumpFacts({
+/** The metadata as plain data for a snapshot. */
+export function dumpMetadata({
   featureLevel,
   programs,
   users,
   tokens,
   requirements,
-  ...facts
-}: SystemFacts): StoredFacts {
-  const dump = { ...facts, shards: facts.shards.map(toStoredSet), ...storedRequirements(requirements) };
+  ...metadata
+}: ClusterMetadata): StoredMetadata {
+  const dump = { ...metadata, shards: metadata.shards.map(toStoredSet), ...storedRequirements(requirements) };
   return featureLevel.level === FIRST_LEVEL.level ? dump : { ...dump, featureLevel, programs, users, tokens };
 }
 
-export function restoreFacts(dump: StoredFacts): SystemFacts {
+export function restoreMetadata(dump: StoredMetadata): ClusterMetadata {
   const {
     featureLevel = FIRST_LEVEL,
     programs = {},
@@ -220,7 +229,7 @@ const nodes = list(node);
 const count = whole(0, Number.MAX_SAFE_INTEGER);
 
 /** Checks a dump that another node sent. */
-export const storedFactsSchema: Schema<StoredFacts> = record<StoredFacts>({
+export const storedMetadataSchema: Schema<StoredMetadata> = record<StoredMetadata>({
   version: count,
   clusterId: text,
   settings: record<ClusterSettings>({ shards: count, replicas: count, virtualNodes: count }),
@@ -251,7 +260,7 @@ export const storedFactsSchema: Schema<StoredFacts> = record<StoredFacts>({
     }),
   ),
   systemVoters: nodes,
-  keyspaces: keyspaceFactsSchema,
+  keyspaces: keyspaceMetadataSchema,
   featureLevel: optional(featureLevelSchema),
   programs: optional(dictionary(node, programSchema)),
   users: optional(usersSchema),

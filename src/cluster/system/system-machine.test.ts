@@ -5,20 +5,20 @@ import { keyspaceId, logIndex, type NodeId, nodeId } from "../../../protocol/ids
 import { REPLICAS_MAX } from "../../../protocol/limits.ts";
 import { EntryBuffers } from "../../shard/log/entry-buffers.ts";
 import { CommandBatch, CommandBatchReader } from "../../shard/state/command-batch.ts";
-import { encodeSystemCommand } from "./system-encoding.ts";
 import {
+  type ClusterMetadata,
   faultOf,
   isReplicaNode,
   NAMES_MAX,
-  NO_FACTS,
+  NO_METADATA,
   type SystemCommand,
-  type SystemFacts,
-} from "./system-facts.ts";
+} from "./cluster-metadata.ts";
+import { encodeSystemCommand } from "./system-encoding.ts";
 import { applied, SystemMachine } from "./system-machine.ts";
 
 function setUp() {
-  const changes: SystemFacts[] = [];
-  const machine = new SystemMachine((facts) => void changes.push(facts));
+  const changes: ClusterMetadata[] = [];
+  const machine = new SystemMachine((metadata) => void changes.push(metadata));
   const apply = (command: SystemCommand | undefined) => {
     const batch = new CommandBatch(new EntryBuffers(1024));
     if (command !== undefined) batch.addRaw(encodeSystemCommand(command));
@@ -62,14 +62,14 @@ const report = (shard: number, index: number, voters: readonly (typeof n1)[], te
   reports: [{ shard, term, index, voters, outgoing: [], learners: [] }],
 });
 
-/** The facts after `commands`. Each command must have an effect. */
-function after(...commands: readonly SystemCommand[]): SystemFacts {
-  return commands.reduce((facts, command) => {
-    expect(faultOf(facts, command)).toBeUndefined();
-    const next = applied(facts, command);
-    expect(next).not.toBe(facts);
-    return { ...next, version: facts.version + 1 };
-  }, NO_FACTS);
+/** The metadata after `commands`. Each command must have an effect. */
+function after(...commands: readonly SystemCommand[]): ClusterMetadata {
+  return commands.reduce((metadata, command) => {
+    expect(faultOf(metadata, command)).toBeUndefined();
+    const next = applied(metadata, command);
+    expect(next).not.toBe(metadata);
+    return { ...next, version: metadata.version + 1 };
+  }, NO_METADATA);
 }
 
 test("only the first bootstrap command counts, and each change increments the version", () => {
@@ -78,9 +78,9 @@ test("only the first bootstrap command counts, and each change increments the ve
   apply(FOUND);
   apply({ ...FOUND, clusterId: "bb" });
   apply(undefined);
-  expect(machine.facts).toMatchObject({ version: 1, clusterId: "aa", incarnations: { n1: "one" } });
+  expect(machine.metadata).toMatchObject({ version: 1, clusterId: "aa", incarnations: { n1: "one" } });
   const current = { term: 0, index: 0, voters: [n1, n2], outgoing: [], learners: [] };
-  expect(machine.facts.shards[0]).toEqual({
+  expect(machine.metadata.shards[0]).toEqual({
     initialVoters: [n1, n2],
     desiredVoters: [n2, n1],
     desiredLearners: [],
@@ -90,37 +90,37 @@ test("only the first bootstrap command counts, and each change increments the ve
   });
   apply(admit(n4, "four"));
   apply(admit(n4, "four"));
-  expect(machine.facts.version).toBe(2);
+  expect(machine.metadata.version).toBe(2);
   expect(changes).toHaveLength(2);
 });
 
-test("restoring a dump restores the facts and reports the change", () => {
+test("restoring a dump restores the metadata and reports the change", () => {
   const { machine, apply } = setUp();
   apply(FOUND);
   const { machine: other, changes } = setUp();
   other.restore(machine.dump());
-  expect(other.facts).toEqual(machine.facts);
-  expect(changes).toEqual([machine.facts]);
+  expect(other.metadata).toEqual(machine.metadata);
+  expect(changes).toEqual([machine.metadata]);
 });
 
 test("a node's name belongs to one data directory, which can move to another address", () => {
-  const facts = after(FOUND, admit(n4, "four"));
-  expect(faultOf(facts, admit(n4, "other"))).toContain(
+  const metadata = after(FOUND, admit(n4, "four"));
+  expect(faultOf(metadata, admit(n4, "other"))).toContain(
     "n4 is already a member, at n4:1, with another data directory",
   );
-  expect(faultOf(facts, admit(n1, "other"))).toContain("n1 is already a member");
+  expect(faultOf(metadata, admit(n1, "other"))).toContain("n1 is already a member");
   // A founder that was not connected yet when the cluster was created.
-  expect(applied(facts, admit(n2, "two")).incarnations).toEqual({ n1: "one", n2: "two", n4: "four" });
-  const moved = applied(facts, admit(n4, "four", "elsewhere:9", { zone: "b" }));
+  expect(applied(metadata, admit(n2, "two")).incarnations).toEqual({ n1: "one", n2: "two", n4: "four" });
+  const moved = applied(metadata, admit(n4, "four", "elsewhere:9", { zone: "b" }));
   expect(moved.nodes.n4).toEqual({ ...fact("elsewhere:9"), labels: { zone: "b" } });
-  expect(faultOf(facts, admit(n4, "four", "n4:1", { "Not a name": "x" }))).toContain("Not a name");
-  expect(faultOf(facts, admit(n4, "four", "n4:1", { zone: "a b" }))).toContain("no spaces");
-  expect(faultOf(facts, admit(n4, "four", ""))).toContain("the address of n4");
+  expect(faultOf(metadata, admit(n4, "four", "n4:1", { "Not a name": "x" }))).toContain("Not a name");
+  expect(faultOf(metadata, admit(n4, "four", "n4:1", { zone: "a b" }))).toContain("no spaces");
+  expect(faultOf(metadata, admit(n4, "four", ""))).toContain("the address of n4");
 });
 
 test("a draining node can come back, a removed one cannot", () => {
-  const facts = after(FOUND, admit(n4, "four"), state(n4, "draining"), state(n4, "member"));
-  expect(faultOf(facts, state(n4, "member"))).toBe("n4 is already a member");
+  const metadata = after(FOUND, admit(n4, "four"), state(n4, "draining"), state(n4, "member"));
+  expect(faultOf(metadata, state(n4, "member"))).toBe("n4 is already a member");
   const gone = after(FOUND, admit(n4, "four"), state(n4, "draining"), state(n4, "removed"));
   expect(faultOf(gone, state(n4, "member"))).toBe("n4 is already removed");
   expect(faultOf(gone, admit(n4, "four"))).toContain("its name can't be used again");
@@ -128,12 +128,12 @@ test("a draining node can come back, a removed one cannot", () => {
 });
 
 test("the last member cannot leave, and a successor must be a member", () => {
-  const facts = after(FOUND, state(n1, "removed"), state(n2, "draining"));
-  expect(faultOf(facts, state(n3, "draining"))).toContain("n3 is the last member");
-  expect(faultOf(facts, state(n3, "removed"))).toContain("n3 is the last member");
-  expect(faultOf(facts, state(n2, "removed", n1))).toContain("n1 can't replace n2");
-  expect(faultOf(facts, state(n2, "removed", n2))).toContain("n2 can't replace n2");
-  expect(applied(facts, state(n2, "removed", n3)).nodes.n2).toMatchObject({
+  const metadata = after(FOUND, state(n1, "removed"), state(n2, "draining"));
+  expect(faultOf(metadata, state(n3, "draining"))).toContain("n3 is the last member");
+  expect(faultOf(metadata, state(n3, "removed"))).toContain("n3 is the last member");
+  expect(faultOf(metadata, state(n2, "removed", n1))).toContain("n1 can't replace n2");
+  expect(faultOf(metadata, state(n2, "removed", n2))).toContain("n2 can't replace n2");
+  expect(applied(metadata, state(n2, "removed", n3)).nodes.n2).toMatchObject({
     state: "removed",
     successor: n3,
   });
@@ -143,23 +143,25 @@ test("the numbers of names and nodes are limited", () => {
   const nodes = Object.fromEntries(
     Array.from({ length: CONFIGURATION_NODES_MAX }, (_, i) => [`m${i}`, fact(`m${i}:1`)]),
   );
-  const facts = { ...after(FOUND), nodes };
-  expect(faultOf(facts, admit(n4, "four"))).toContain(`a cluster can have ${CONFIGURATION_NODES_MAX} nodes`);
+  const metadata = { ...after(FOUND), nodes };
+  expect(faultOf(metadata, admit(n4, "four"))).toContain(
+    `a cluster can have ${CONFIGURATION_NODES_MAX} nodes`,
+  );
   expect(
-    faultOf({ ...facts, nodes: { ...nodes, m0: { ...nodes.m0!, state: "removed" } } }, admit(n4, "4")),
+    faultOf({ ...metadata, nodes: { ...nodes, m0: { ...nodes.m0!, state: "removed" } } }, admit(n4, "4")),
   ).toBe(undefined);
   const former = Array.from({ length: NAMES_MAX }, (_, i) => [`o${i}`, { ...fact("x:1"), state: "removed" }]);
-  expect(faultOf({ ...facts, nodes: Object.fromEntries(former) }, admit(n4, "four"))).toContain(
+  expect(faultOf({ ...metadata, nodes: Object.fromEntries(former) }, admit(n4, "four"))).toContain(
     "node names, including those of removed nodes",
   );
 });
 
 test("a change of replicas counts only if it is based on the latest version", () => {
-  const facts = after(FOUND, {
+  const metadata = after(FOUND, {
     kind: "changeReplicas",
     changes: [{ shard: 1, version: 1, desiredVoters: [n2, n3] }],
   });
-  expect(facts.shards.map(({ desiredVoters, version }) => [desiredVoters, version])).toEqual([
+  expect(metadata.shards.map(({ desiredVoters, version }) => [desiredVoters, version])).toEqual([
     [[n2, n1], 1],
     [[n2, n3], 2],
   ]);
@@ -167,14 +169,14 @@ test("a change of replicas counts only if it is based on the latest version", ()
     kind: "changeReplicas",
     changes: [{ shard: 1, version: 1, desiredVoters: [n1] }],
   };
-  expect(applied(facts, late)).toBe(facts);
+  expect(applied(metadata, late)).toBe(metadata);
   const desiredVoters = (shard: number, list: readonly (typeof n1)[]) =>
-    faultOf(facts, { kind: "changeReplicas", changes: [{ shard, version: 1, desiredVoters: list }] });
+    faultOf(metadata, { kind: "changeReplicas", changes: [{ shard, version: 1, desiredVoters: list }] });
   expect(desiredVoters(2, [n1])).toBe("there is no shard 2");
   expect(desiredVoters(0, [])).toContain("found 0");
   expect(desiredVoters(0, [n1, n1])).toContain("n1 is listed twice");
   expect(desiredVoters(0, [n4])).toContain("there is no node n4");
-  expect(faultOf(facts, { kind: "systemVoters", voters: [n1, n2, n3, n4, n1, n2] })).toContain("found 6");
+  expect(faultOf(metadata, { kind: "systemVoters", voters: [n1, n2, n3, n4, n1, n2] })).toContain("found 6");
 });
 
 describe("learners", () => {
@@ -269,19 +271,22 @@ describe("learners", () => {
 });
 
 test("the newest report of a shard's members counts, in whatever order reports arrive", () => {
-  const facts = after(FOUND, report(0, 7, [n1, n3], 2));
-  expect(facts.shards[0]!.current).toEqual({
+  const metadata = after(FOUND, report(0, 7, [n1, n3], 2));
+  expect(metadata.shards[0]!.current).toEqual({
     term: 2,
     index: 7,
     voters: [n1, n3],
     outgoing: [],
     learners: [],
   });
-  expect(applied(facts, report(0, 6, [n2], 3))).toBe(facts);
-  expect(applied(facts, report(0, 7, [n1, n3], 2))).toBe(facts);
+  expect(applied(metadata, report(0, 6, [n2], 3))).toBe(metadata);
+  expect(applied(metadata, report(0, 7, [n1, n3], 2))).toBe(metadata);
   // A later leader confirms the members: changes that an earlier leader began have failed.
-  expect(applied(facts, report(0, 7, [n1, n3], 3)).shards[0]!.current).toMatchObject({ index: 7, term: 3 });
-  expect([n1, n2, n3, n4].map((node) => isReplicaNode(facts.shards[0]!, node))).toEqual([
+  expect(applied(metadata, report(0, 7, [n1, n3], 3)).shards[0]!.current).toMatchObject({
+    index: 7,
+    term: 3,
+  });
+  expect([n1, n2, n3, n4].map((node) => isReplicaNode(metadata.shards[0]!, node))).toEqual([
     true,
     true,
     true,
@@ -289,13 +294,13 @@ test("the newest report of a shard's members counts, in whatever order reports a
   ]);
 });
 
-test("keyspaces are part of the facts", () => {
-  const facts = after(FOUND, { kind: "createKeyspace", name: "a", token: 1 });
-  expect(facts.keyspaces.live).toMatchObject([{ id: 1, name: "a" }]);
-  expect(faultOf(facts, { kind: "createKeyspace", name: "a", token: 2 })).toContain(
+test("keyspaces are part of the metadata", () => {
+  const metadata = after(FOUND, { kind: "createKeyspace", name: "a", token: 1 });
+  expect(metadata.keyspaces.live).toMatchObject([{ id: 1, name: "a" }]);
+  expect(faultOf(metadata, { kind: "createKeyspace", name: "a", token: 2 })).toContain(
     "keyspace a exists already",
   );
-  const dropped = applied(facts, { kind: "dropKeyspace", id: keyspaceId(1) });
+  const dropped = applied(metadata, { kind: "dropKeyspace", id: keyspaceId(1) });
   expect(dropped.keyspaces.live).toEqual([]);
   expect(applied(dropped, { kind: "dropKeyspace", id: keyspaceId(1) })).toBe(dropped);
 });
@@ -308,16 +313,16 @@ test.each([
   [{ sets: [[n1], [n4]] }, "there is no node n4"],
   [{ systemVoters: [] }, "the number of voters"],
 ])("a cluster cannot be created with %p", (change, fault) => {
-  expect(faultOf(NO_FACTS, { ...FOUND, ...change } as SystemCommand)).toContain(fault);
+  expect(faultOf(NO_METADATA, { ...FOUND, ...change } as SystemCommand)).toContain(fault);
 });
 
 test("the level never falls, and rises only if every member supports it", () => {
   const program = { version: "0.2.0", featureLevel: 2 };
   const programs = { n1: program, n2: program, n3: program };
   const raise = { kind: "raiseLevel", to: featureLevel(2), programs } as const;
-  const facts = after(FOUND, raise);
-  expect(facts).toMatchObject({ featureLevel: { level: 2, since: "0.2.0" }, programs });
-  expect(faultOf(facts, raise)).toBe("the feature level is already 2");
+  const metadata = after(FOUND, raise);
+  expect(metadata).toMatchObject({ featureLevel: { level: 2, since: "0.2.0" }, programs });
+  expect(faultOf(metadata, raise)).toBe("the feature level is already 2");
   // n4 was admitted after the leader had made the command.
   expect(faultOf(after(FOUND, admit(n4, "four")), raise)).toBe("n4 is not known to support feature level 2");
   const patched = { ...program, version: "0.2.1" };

@@ -4,73 +4,73 @@ import type { CommandBatchReader } from "../../shard/state/command-batch.ts";
 import { afterCommand } from "../../shard/state/keyspaces.ts";
 import type { ResponseReceiver, StateMachine } from "../../shard/state/state-machine.ts";
 import {
-  decodeSystemCommand,
-  dumpFacts,
-  restoreFacts,
-  type StoredFacts,
-  storedFactsSchema,
-} from "./system-encoding.ts";
-import {
+  type ClusterMetadata,
   faultOf,
-  NO_FACTS,
+  NO_METADATA,
   type ReplicaChange,
   type ReplicaSet,
   type Report,
   type SystemCommand,
-  type SystemFacts,
-} from "./system-facts.ts";
+} from "./cluster-metadata.ts";
+import {
+  decodeSystemCommand,
+  dumpMetadata,
+  restoreMetadata,
+  type StoredMetadata,
+  storedMetadataSchema,
+} from "./system-encoding.ts";
 
-/** The state machine of the system group. Its state is the facts (`system-facts.ts`). */
+/** The state machine of the system group. Its state is the metadata (`cluster-metadata.ts`). */
 export class SystemMachine implements StateMachine {
-  /** The facts do not expire. */
+  /** The metadata does not expire. */
   readonly latestDeadlineMs = 0;
-  #facts: SystemFacts = NO_FACTS;
-  readonly #changed: (facts: SystemFacts) => void;
+  #metadata: ClusterMetadata = NO_METADATA;
+  readonly #changed: (metadata: ClusterMetadata) => void;
 
-  /** Calls `changed` after each change of the facts, also after `restore`. */
-  constructor(changed: (facts: SystemFacts) => void) {
+  /** Calls `changed` after each change of the metadata, also after `restore`. */
+  constructor(changed: (metadata: ClusterMetadata) => void) {
     this.#changed = changed;
   }
 
-  get facts(): SystemFacts {
-    return this.#facts;
+  get metadata(): ClusterMetadata {
+    return this.#metadata;
   }
 
   apply(commands: CommandBatchReader, _receiver: ResponseReceiver | undefined): void {
     const bytes = commands.rest();
     if (bytes.length === 0) return;
-    const next = applied(this.#facts, decodeSystemCommand(bytes, commands.program));
-    if (next !== this.#facts) this.#set({ ...next, version: this.#facts.version + 1 });
+    const next = applied(this.#metadata, decodeSystemCommand(bytes, commands.program));
+    if (next !== this.#metadata) this.#set({ ...next, version: this.#metadata.version + 1 });
   }
 
   dump(): unknown {
-    return dumpFacts(this.#facts);
+    return dumpMetadata(this.#metadata);
   }
 
   checkDump(dump: unknown): void {
-    storedFactsSchema(dump, "facts");
+    storedMetadataSchema(dump, "metadata");
   }
 
   restore(dump: unknown): void {
-    this.#set(restoreFacts(dump as StoredFacts));
+    this.#set(restoreMetadata(dump as StoredMetadata));
   }
 
-  #set(facts: SystemFacts): void {
-    this.#facts = facts;
-    this.#changed(facts);
+  #set(metadata: ClusterMetadata): void {
+    this.#metadata = metadata;
+    this.#changed(metadata);
   }
 }
 
-/** The facts after `command`: the same object if it changes nothing. The caller increments their version. */
-export function applied(facts: SystemFacts, command: SystemCommand): SystemFacts {
-  if (faultOf(facts, command) !== undefined) return facts;
-  const { nodes, incarnations } = facts;
+/** The metadata after `command`: the same object if it changes nothing. The caller increments its version. */
+export function applied(metadata: ClusterMetadata, command: SystemCommand): ClusterMetadata {
+  if (faultOf(metadata, command) !== undefined) return metadata;
+  const { nodes, incarnations } = metadata;
   switch (command.kind) {
     case "bootstrap": {
       const { clusterId, settings, systemVoters } = command;
-      const shards = command.sets.map((set) => firstSet(set, facts.version + 1));
+      const shards = command.sets.map((set) => firstSet(set, metadata.version + 1));
       return {
-        ...facts,
+        ...metadata,
         clusterId,
         settings,
         systemVoters,
@@ -84,51 +84,55 @@ export function applied(facts: SystemFacts, command: SystemCommand): SystemFacts
       const known = nodes[node];
       const isBound = incarnations[node] !== undefined;
       if (known !== undefined && isBound && known.address === address && sameLabels(known.labels, labels)) {
-        return facts;
+        return metadata;
       }
       const fact = { ...(known ?? { state: "member" as const, successor: "" as const }), address, labels };
       return {
-        ...facts,
+        ...metadata,
         nodes: { ...nodes, [node]: fact },
         incarnations: { ...incarnations, [node]: incarnation },
-        tokens: token === undefined ? facts.tokens : facts.tokens.filter(({ hash }) => hash !== token),
+        tokens: token === undefined ? metadata.tokens : metadata.tokens.filter(({ hash }) => hash !== token),
       };
     }
     case "changeState": {
       const { node, state, successor } = command;
-      const after = { ...facts, nodes: { ...nodes, [node]: { ...nodes[node]!, state, successor } } };
+      const after = { ...metadata, nodes: { ...nodes, [node]: { ...nodes[node]!, state, successor } } };
       return state === "member" ? after : withoutLearner(after, node, successor);
     }
     case "changeReplicas":
-      return withShards(facts, command.changes, (set, change, version) =>
-        changedReplicas(set, membersOnly(facts, change), version),
+      return withShards(metadata, command.changes, (set, change, version) =>
+        changedReplicas(set, membersOnly(metadata, change), version),
       );
     case "systemVoters":
-      return sameList(facts.systemVoters, command.voters)
-        ? facts
-        : { ...facts, systemVoters: command.voters };
+      return sameList(metadata.systemVoters, command.voters)
+        ? metadata
+        : { ...metadata, systemVoters: command.voters };
     case "reportMembers":
-      return withShards(facts, command.reports, reportedMembers);
+      return withShards(metadata, command.reports, reportedMembers);
     case "raiseLevel":
-      return { ...facts, featureLevel: command.to, programs: { ...facts.programs, ...command.programs } };
+      return {
+        ...metadata,
+        featureLevel: command.to,
+        programs: { ...metadata.programs, ...command.programs },
+      };
     case "notePrograms":
-      return { ...facts, programs: { ...facts.programs, ...command.programs } };
+      return { ...metadata, programs: { ...metadata.programs, ...command.programs } };
     case "changeUser": {
-      const users = afterChange(facts.users, command.user, command.rules);
-      return users === facts.users ? facts : { ...facts, users };
+      const users = afterChange(metadata.users, command.user, command.rules);
+      return users === metadata.users ? metadata : { ...metadata, users };
     }
     case "changeRequirement": {
       const { name, from, to } = command;
-      if (facts.requirements[name] !== from) return facts;
-      return { ...facts, requirements: { ...facts.requirements, [name]: to } };
+      if (metadata.requirements[name] !== from) return metadata;
+      return { ...metadata, requirements: { ...metadata.requirements, [name]: to } };
     }
     case "addToken":
-      return { ...facts, tokens: afterToken(facts.tokens, command) };
+      return { ...metadata, tokens: afterToken(metadata.tokens, command) };
     case "createKeyspace":
     case "changeKeyspace":
     case "dropKeyspace": {
-      const keyspaces = afterCommand(facts.keyspaces, command);
-      return keyspaces === facts.keyspaces ? facts : { ...facts, keyspaces };
+      const keyspaces = afterCommand(metadata.keyspaces, command);
+      return keyspaces === metadata.keyspaces ? metadata : { ...metadata, keyspaces };
     }
   }
 }
@@ -140,20 +144,20 @@ function firstSet(nodes: readonly NodeId[], version: number): ReplicaSet {
 }
 
 function withShards<Change extends { readonly shard: number }>(
-  facts: SystemFacts,
+  metadata: ClusterMetadata,
   changes: readonly Change[],
   change: (set: ReplicaSet, change: Change, version: number) => ReplicaSet,
-): SystemFacts {
-  const shards = [...facts.shards];
+): ClusterMetadata {
+  const shards = [...metadata.shards];
   let hasChanged = false;
   for (const each of changes) {
     const set = shards[each.shard]!;
-    const next = change(set, each, facts.version + 1);
+    const next = change(set, each, metadata.version + 1);
     if (next === set) continue;
     shards[each.shard] = next;
     hasChanged = true;
   }
-  return hasChanged ? { ...facts, shards } : facts;
+  return hasChanged ? { ...metadata, shards } : metadata;
 }
 
 function changedReplicas(
@@ -178,7 +182,7 @@ function changedReplicas(
 }
 
 /** Since the change was proposed, a desired learner may have been drained or removed. */
-function membersOnly({ nodes }: SystemFacts, change: ReplicaChange): ReplicaChange {
+function membersOnly({ nodes }: ClusterMetadata, change: ReplicaChange): ReplicaChange {
   const { desiredLearners } = change;
   if (desiredLearners === undefined) return change;
   return { ...change, desiredLearners: desiredLearners.filter((node) => nodes[node]?.state === "member") };
@@ -203,9 +207,9 @@ function withoutPromoted(set: ReplicaSet): ReplicaSet {
 }
 
 /** A node that leaves is no desired learner any more. Its successor takes over, unless it holds the shard already. */
-function withoutLearner(facts: SystemFacts, node: NodeId, successor: NodeId | ""): SystemFacts {
-  const version = facts.version + 1;
-  const shards = facts.shards.map((set) => {
+function withoutLearner(metadata: ClusterMetadata, node: NodeId, successor: NodeId | ""): ClusterMetadata {
+  const version = metadata.version + 1;
+  const shards = metadata.shards.map((set) => {
     if (!set.desiredLearners.includes(node)) return set;
     const { desiredVoters, desiredLearners } = set;
     const isNew =
@@ -213,7 +217,7 @@ function withoutLearner(facts: SystemFacts, node: NodeId, successor: NodeId | ""
     const next = desiredLearners.flatMap((id) => (id !== node ? [id] : isNew ? [successor] : []));
     return withoutPromoted({ ...set, desiredLearners: next, version });
   });
-  return shards.every((set, at) => set === facts.shards[at]) ? facts : { ...facts, shards };
+  return shards.every((set, at) => set === metadata.shards[at]) ? metadata : { ...metadata, shards };
 }
 
 /** A report counts if its entry is newer, or if a later leader reports the same entry. */

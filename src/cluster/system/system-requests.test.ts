@@ -5,8 +5,8 @@ import type { ChangeMember, ClientRequest, ClientResponse, Get } from "../../../
 import type { ReplySink } from "../../../protocol/request-handler.ts";
 import { VirtualClock } from "../../../test/support/virtual-clock.ts";
 import { PendingAnswers } from "../pending-answers.ts";
+import type { SystemCommand } from "./cluster-metadata.ts";
 import { decodeSystemCommand } from "./system-encoding.ts";
-import type { SystemCommand } from "./system-facts.ts";
 import {
   type Proposal,
   SYSTEM_READER,
@@ -53,7 +53,7 @@ function setUp({ leader = n1 as NodeId | undefined, clusterId = "c", handsOver =
         },
       },
     },
-    membership: { facts: { clusterId } },
+    membership: { metadata: { clusterId } },
     network: { forward: (to: NodeId, request: ClientRequest) => void forwarded.push([to, request]) },
   } as unknown as SystemRequestsDependencies);
   return {

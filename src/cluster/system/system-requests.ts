@@ -2,9 +2,9 @@
  * The one path of all requests that the system group decides:
  *
  * 1. A node that does not lead the system group forwards the request to the leader, once.
- * 2. The leader confirms with a majority that it still leads (ReadIndex, Raft thesis §6.4). Until then its facts may be old: a new
+ * 2. The leader confirms with a majority that it still leads (ReadIndex, Raft thesis §6.4). Until then its metadata may be old: a new
  *    leader has not applied everything that its predecessor acknowledged, and a deposed one never will.
- * 3. The handler of the request looks at the facts. It answers, or proposes a command.
+ * 3. The handler of the request looks at the metadata. It answers, or proposes a command.
  * 4. A proposal is answered when its effect is visible.
  *
  * `administration.ts` has the handlers.
@@ -20,8 +20,8 @@ import type { ShardReader } from "../../shard/read/shard-reader.ts";
 import type { ShardHost } from "../../shard/shard-host.ts";
 import type { Membership } from "../membership/membership.ts";
 import type { PendingAnswers } from "../pending-answers.ts";
+import type { SystemCommand } from "./cluster-metadata.ts";
 import { encodeSystemCommand } from "./system-encoding.ts";
-import type { SystemCommand } from "./system-facts.ts";
 
 /** The administrative requests that the system group decides; the others concern the group of a shard. */
 export type SystemRequest = Exclude<
@@ -79,7 +79,7 @@ export interface SystemRequestsDependencies {
   readonly self: NodeId;
   readonly clock: Clock;
   readonly host: Pick<ShardHost, "systemShard">;
-  readonly membership: Pick<Membership, "facts">;
+  readonly membership: Pick<Membership, "metadata">;
   readonly network: Pick<PeerNetwork, "forward">;
   readonly pending: PendingAnswers;
 }
@@ -101,7 +101,7 @@ export class SystemRequests {
     const response = handler.answerLocally?.(request);
     if (response !== undefined) sink.reply(requestId, response);
     else if (!host.systemShard.isLeader) this.#forward(request, sink, requestId);
-    else if (membership.facts.clusterId === "") sink.reply(requestId, NOT_BOOTSTRAPPED);
+    else if (membership.metadata.clusterId === "") sink.reply(requestId, NOT_BOOTSTRAPPED);
     else this.#confirmLeadership(sink, requestId, () => this.#decide(request, handler, sink, requestId));
   }
 

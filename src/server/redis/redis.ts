@@ -27,7 +27,7 @@ import { Settings } from "./diagnostics/settings.ts";
 import { KeyNotifications } from "./pubsub/key-notifications.ts";
 import { Subscriptions } from "./pubsub/subscriptions.ts";
 
-export interface RedisServerParts {
+export interface RedisServerDependencies {
   readonly env: Pick<Env, "clock" | "log">;
   readonly handler: RequestHandler;
   readonly access: Access;
@@ -79,22 +79,22 @@ export class RedisServer implements RedisConnectionServer {
   /** The last rates, and what they were computed from. */
   #rated: { readonly atMs: number; readonly traffic: Traffic; readonly rates: Traffic };
 
-  constructor(parts: RedisServerParts, flushQueue: FlushQueue, port: () => number) {
-    this.guard = new CommandGuard(parts.handler, parts.env);
+  constructor(deps: RedisServerDependencies, flushQueue: FlushQueue, port: () => number) {
+    this.guard = new CommandGuard(deps.handler, deps.env);
     this.clock = this.guard.clock;
-    this.random = seededRandom(parts.env.clock.wallMs());
-    this.log = parts.env.log;
+    this.random = seededRandom(deps.env.clock.wallMs());
+    this.log = deps.env.log;
     this.handler = this.guard.handler;
-    this.access = parts.access;
-    this.features = parts.features;
-    this.info = parts.info;
-    this.limits = parts.limits;
-    this.cluster = new ClusterMap(parts.info.node, parts.handler, parts.env.clock);
-    this.cursors = new ScanCursors(parts.limits.scanCursorsMax);
+    this.access = deps.access;
+    this.features = deps.features;
+    this.info = deps.info;
+    this.limits = deps.limits;
+    this.cluster = new ClusterMap(deps.info.node, deps.handler, deps.env.clock);
+    this.cursors = new ScanCursors(deps.limits.scanCursorsMax);
     const compiler = new LuaHost(() => this.clock.nowMs(), this.random);
-    this.scripts = new ScriptCache((script) => compiler.check(script, parts.keepAlive));
+    this.scripts = new ScriptCache((script) => compiler.check(script, deps.keepAlive));
     this.subscriptions = new Subscriptions();
-    this.redirect = parts.redirect ?? "forward";
+    this.redirect = deps.redirect ?? "forward";
     this.monitors = new Monitors(this);
     this.settings = new Settings(this);
     this.keyNotifications = new KeyNotifications(this);

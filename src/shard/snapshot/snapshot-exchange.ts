@@ -149,7 +149,7 @@ export class SnapshotExchange {
     for (const sender of [...this.#senders]) this.#end(sender);
   }
 
-  /** Whether streams are under way or waiting, so that `tick` must be called. */
+  /** Whether streams are in progress or waiting, so that `tick` must be called. */
   get isSending(): boolean {
     return this.#senders.length > 0 || this.#waiting.length > 0;
   }

@@ -66,7 +66,7 @@ test("a head that this leader cannot have sent is refused", () => {
 test("a damaged head is refused, or describes a possible replica", () => {
   const random = seededRandom(testSeed("snapshot-head"));
   const actual = { term: 1, index: 4, voters: ["n1"], outgoing: [], learners: [] };
-  const facts = {
+  const metadata = {
     version: 7,
     clusterId: "c",
     settings: { shards: 1, replicas: 3, virtualNodes: 150 },
@@ -80,7 +80,7 @@ test("a damaged head is refused, or describes a possible replica", () => {
   for (let round = 0; round < 4000; round++) {
     const isSystem = random.below(2) === 0;
     const machine = isSystem ? new SystemMachine(() => {}) : keyValueMachine();
-    const bytes = encodeHead(isSystem ? { ...HEAD, dump: facts } : HEAD);
+    const bytes = encodeHead(isSystem ? { ...HEAD, dump: metadata } : HEAD);
     for (let changes = 1 + random.below(3); changes > 0; changes--) {
       bytes[random.below(bytes.length)] = random.below(256);
     }

@@ -25,7 +25,7 @@ export class SnapshotInstaller {
   readonly #exchange: SnapshotExchange;
   /** The received snapshot, until the core has decided about it. */
   #arrived: WholeSnapshot | undefined;
-  /** The installation under way: the Output that asked for it waits until the snapshot is durable. */
+  /** The installation in progress: the Output that asked for it waits until the snapshot is durable. */
   #installing: { readonly output: Output; isDurable: boolean } | undefined;
 
   constructor(deps: Dependencies, core: RaftCore, exchange: SnapshotExchange) {

@@ -15,7 +15,7 @@ import { ApplyBuffer } from "./apply-buffer.ts";
 import { CommandBatch, CommandBatchReader } from "./command-batch.ts";
 import { EngineKeys } from "./engine-keys.ts";
 import { KeyValueMachine } from "./key-value-machine.ts";
-import type { KeyspaceFacts } from "./keyspaces.ts";
+import type { KeyspaceMetadata } from "./keyspaces.ts";
 
 const LIMITS = { idleMs: 1000, sessionsMax: 3, responsesMax: 1e6 };
 
@@ -177,10 +177,10 @@ test("keyspaces do not see each other's keys, and a dropped one leaves no data",
   ]);
   expect([undefined, first, second].map(read)).toEqual(["0", undefined, "7"]);
 
-  const facts: KeyspaceFacts = { version: 3, next: keyspaceId(3), drops: 1, live: [] };
-  expect(machine.keyspaceCommand({ ...facts, drops: 0 })).toBeUndefined();
-  apply(3, machine.keyspaceCommand(facts)!);
-  expect(machine.keyspaceCommand(facts)).toBeUndefined();
+  const metadata: KeyspaceMetadata = { version: 3, next: keyspaceId(3), drops: 1, live: [] };
+  expect(machine.keyspaceCommand({ ...metadata, drops: 0 })).toBeUndefined();
+  apply(3, machine.keyspaceCommand(metadata)!);
+  expect(machine.keyspaceCommand(metadata)).toBeUndefined();
   expect(apply(4, { ...put("a", "3"), keyspace: second })).toEqual(["NO_KEYSPACE"]);
   expect([undefined, second].map(read)).toEqual(["0", undefined]);
   expect(apply(5, { ...put("a", "4"), keyspace: keyspaceId(3) })).toEqual([true]);

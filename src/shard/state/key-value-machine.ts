@@ -22,7 +22,7 @@ import type { ApplyBuffer } from "./apply-buffer.ts";
 import type { CommandBatchReader } from "./command-batch.ts";
 import type { EngineKeys } from "./engine-keys.ts";
 import { KeyspaceGate } from "./keyspace-gate.ts";
-import { type KeyspaceFacts, keepCommand } from "./keyspaces.ts";
+import { type KeyspaceMetadata, keepCommand } from "./keyspaces.ts";
 import { LegacyReplay } from "./legacy-replay.ts";
 import { type SessionLimits, SessionTable } from "./sessions.ts";
 import { FIRST_REVISION, ShardData } from "./shard-data.ts";
@@ -85,7 +85,7 @@ export class KeyValueMachine implements StateMachine {
   }
 
   /** The command that tells this shard about keyspaces dropped since its last such command; `undefined`: there are none. */
-  keyspaceCommand(keyspaces: KeyspaceFacts): KeepKeyspaces | undefined {
+  keyspaceCommand(keyspaces: KeyspaceMetadata): KeepKeyspaces | undefined {
     return keyspaces.drops > this.gate.drops ? keepCommand(keyspaces) : undefined;
   }
 

@@ -1,9 +1,9 @@
 /**
- * The keyspaces, which are a part of the system group's facts. A keyspace has an id, which prefixes its keys in every shard and is never
+ * The keyspaces, which are a part of the system group's metadata. A keyspace has an id, which prefixes its keys in every shard and is never
  * used again, and a name, which can be reused after a drop.
  *
  * A drop takes effect when the system group commits it: requests with the id fail from then on. The shards delete the keys later. The
- * leader of each shard notices that the facts count more drops than its shard has applied, and proposes the list of live keyspaces to
+ * leader of each shard notices that the metadata counts more drops than its shard has applied, and proposes the list of live keyspaces to
  * its log (`keyspace-gate.ts`).
  */
 import { DEFAULT_KEYSPACE, isKeyspaceName, type KeyspaceId, keyspaceId } from "../../../protocol/ids.ts";
@@ -27,7 +27,7 @@ export interface KeyspaceFact extends Keyspace {
   readonly token: number;
 }
 
-export interface KeyspaceFacts {
+export interface KeyspaceMetadata {
   /** Grows by one with every change. */
   readonly version: number;
   /** The id of the next keyspace. */
@@ -58,11 +58,11 @@ export type KeyspaceCommand =
       readonly write: QuorumLevel;
     };
 
-export const NO_KEYSPACES: KeyspaceFacts = { version: 0, next: keyspaceId(1), drops: 0, live: [] };
+export const NO_KEYSPACES: KeyspaceMetadata = { version: 0, next: keyspaceId(1), drops: 0, live: [] };
 
 const count = whole(0, Number.MAX_SAFE_INTEGER);
 /** Checks the part of a dump that another node sent. */
-export const keyspaceFactsSchema: Schema<KeyspaceFacts> = record<KeyspaceFacts>({
+export const keyspaceMetadataSchema: Schema<KeyspaceMetadata> = record<KeyspaceMetadata>({
   version: count,
   next: keyspaceIdSchema,
   drops: count,
@@ -79,7 +79,7 @@ export const keyspaceFactsSchema: Schema<KeyspaceFacts> = record<KeyspaceFacts>(
 });
 
 /** Why a keyspace with this name can't be created, or `undefined`. */
-export function faultOfKeyspace({ live }: KeyspaceFacts, name: string): string | undefined {
+export function faultOfKeyspace({ live }: KeyspaceMetadata, name: string): string | undefined {
   if (!isKeyspaceName(name)) {
     return `a keyspace name must start with a letter or a digit and have 1 to 64 of A-Z a-z 0-9 . _ -, found "${name}"`;
   }
@@ -92,12 +92,12 @@ export function faultOfKeyspace({ live }: KeyspaceFacts, name: string): string |
     : undefined;
 }
 
-/** The facts after `command`: the same object if it has no effect. */
-export function afterCommand(facts: KeyspaceFacts, command: KeyspaceCommand): KeyspaceFacts {
-  const { version, next, drops, live } = facts;
+/** The metadata after `command`: the same object if it has no effect. */
+export function afterCommand(metadata: KeyspaceMetadata, command: KeyspaceCommand): KeyspaceMetadata {
+  const { version, next, drops, live } = metadata;
   if (command.kind === "createKeyspace") {
     const { name, quorum, colocated, token } = command;
-    if (faultOfKeyspace(facts, name) !== undefined) return facts;
+    if (faultOfKeyspace(metadata, name) !== undefined) return metadata;
     const fact: KeyspaceFact =
       quorum === undefined
         ? { id: next, name, mode: "raft", token, ...(colocated ? { colocated } : {}) }
@@ -108,15 +108,17 @@ export function afterCommand(facts: KeyspaceFacts, command: KeyspaceCommand): Ke
     const { id, read, write } = command;
     const at = live.findIndex((keyspace) => keyspace.id === id);
     const { quorum } = live[at] ?? {};
-    if (quorum === undefined || (quorum.read === read && quorum.write === write)) return facts;
+    if (quorum === undefined || (quorum.read === read && quorum.write === write)) return metadata;
     const changed = live.with(at, { ...live[at]!, quorum: { ...quorum, read, write } });
     return { version: version + 1, next, drops, live: changed };
   }
   const left = live.filter(({ id }) => id !== command.id);
-  return left.length === live.length ? facts : { version: version + 1, next, drops: drops + 1, live: left };
+  return left.length === live.length
+    ? metadata
+    : { version: version + 1, next, drops: drops + 1, live: left };
 }
 
 /** The command that tells a shard of all drops. */
-export function keepCommand({ drops, next, live }: KeyspaceFacts): KeepKeyspaces {
+export function keepCommand({ drops, next, live }: KeyspaceMetadata): KeepKeyspaces {
   return { kind: "keepKeyspaces", drops, next, live: live.map(({ id }) => id) };
 }

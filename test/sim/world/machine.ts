@@ -250,8 +250,8 @@ export class SimulatedMachine implements ReplySink {
   get mayVote(): boolean {
     if (!this.#disk.exists(IDENTITY)) return false;
     try {
-      const { facts, founding } = JSON.parse(fromUtf8(this.#disk.readFile(IDENTITY)));
-      return facts.clusterId !== "" || founding.isNotedByAll;
+      const { metadata, founding } = JSON.parse(fromUtf8(this.#disk.readFile(IDENTITY)));
+      return metadata.clusterId !== "" || founding.isNotedByAll;
     } catch {
       // The identity is damaged.
       return false;

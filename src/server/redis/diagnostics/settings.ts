@@ -72,7 +72,7 @@ const FREE: readonly (readonly [name: string, form: Form, value: string])[] = [
   ["zset-max-ziplist-value", "integer", "64"],
 ];
 
-export interface SettingsParts {
+export interface SettingsDependencies {
   readonly limits: ServerLimits;
   readonly port: number;
   readonly redirect: RedirectMode;
@@ -87,10 +87,10 @@ export class Settings {
   latencyThresholdMs = 0;
   /** The kinds of keyspace notifications that clients of this node get, as in Redis. */
   keyEvents = "AKE";
-  readonly #server: SettingsParts;
+  readonly #server: SettingsDependencies;
   readonly #free = new Map<string, Setting>(FREE.map(([name, form, value]) => [name, { form, value }]));
 
-  constructor(server: SettingsParts) {
+  constructor(server: SettingsDependencies) {
     this.#server = server;
   }
 

@@ -1,8 +1,8 @@
 /**
- * The facts that the system group agrees on: the cluster's id and settings, its nodes, and the replicas of each shard. Every node has
+ * The metadata that the system group agrees on: the cluster's id and settings, its nodes, and the replicas of each shard. Every node has
  * them. They hold the desired replicas. The leaders of the shards create these, and report the current ones back.
  *
- * `version` grows by one with every change. All limits are checked here and depend on the facts alone, so every node accepts and refuses
+ * `version` grows by one with every change. All limits are checked here and depend on the metadata alone, so every node accepts and refuses
  * the same commands.
  */
 
@@ -23,7 +23,7 @@ import { type ClusterSettings, faultOfLabels, faultOfSettings } from "../../sett
 import {
   faultOfKeyspace,
   type KeyspaceCommand,
-  type KeyspaceFacts,
+  type KeyspaceMetadata,
   NO_KEYSPACES,
 } from "../../shard/state/keyspaces.ts";
 
@@ -55,12 +55,12 @@ export interface ReplicaSet {
   readonly desiredLearners: readonly NodeId[];
   /** The nodes in both lists that an operator promoted. Once such a node is a voter, it leaves `desiredLearners`. */
   readonly promoted: readonly NodeId[];
-  /** The version of the facts at the last change of the desired replicas. */
+  /** The version of the metadata at the last change of the desired replicas. */
   readonly version: number;
   readonly current: CommittedMembers;
 }
 
-export interface SystemFacts {
+export interface ClusterMetadata {
   /** 0: the cluster is not bootstrapped yet. */
   readonly version: number;
   /** Hexadecimal; empty until the cluster is bootstrapped. */
@@ -73,7 +73,7 @@ export interface SystemFacts {
   readonly shards: readonly ReplicaSet[];
   /** The voters that the system group should have. All other nodes are learners. */
   readonly systemVoters: readonly NodeId[];
-  readonly keyspaces: KeyspaceFacts;
+  readonly keyspaces: KeyspaceMetadata;
   /** What the cluster may use (`protocol/features.ts`). Every node that receives this group's log supports it. It never falls. */
   readonly featureLevel: FeatureLevel;
   /** By node: what last ran there, as far as it was noted. Empty at level 1. */
@@ -86,7 +86,7 @@ export interface SystemFacts {
 
 export type Programs = Readonly<Record<string, Program>>;
 
-export const NO_FACTS: SystemFacts = {
+export const NO_METADATA: ClusterMetadata = {
   version: 0,
   clusterId: "",
   settings: { shards: 0, replicas: 0, virtualNodes: 0 },
@@ -170,34 +170,34 @@ export const SYSTEM_VOTERS_MAX = 5;
 const ADDRESS_CHARACTERS_MAX = 262;
 
 /** Why a command is invalid, or `undefined`. Outdated parts of a command are ignored, and no fault. */
-export function faultOf(facts: SystemFacts, command: SystemCommand): string | undefined {
-  if (command.kind === "bootstrap") return faultOfBootstrap(facts, command);
-  if (facts.clusterId === "") return "the cluster is not bootstrapped yet";
+export function faultOf(metadata: ClusterMetadata, command: SystemCommand): string | undefined {
+  if (command.kind === "bootstrap") return faultOfBootstrap(metadata, command);
+  if (metadata.clusterId === "") return "the cluster is not bootstrapped yet";
   switch (command.kind) {
     case "admit":
-      return faultOfAdmission(facts, command);
+      return faultOfAdmission(metadata, command);
     case "changeState":
-      return faultOfState(facts, command);
+      return faultOfState(metadata, command);
     case "changeReplicas":
       for (const { shard, desiredVoters, desiredLearners = [] } of command.changes) {
-        if (facts.shards[shard] === undefined) return `there is no shard ${shard}`;
+        if (metadata.shards[shard] === undefined) return `there is no shard ${shard}`;
         const fault =
-          faultOfNodes(facts, desiredVoters, REPLICAS_MAX) ?? faultOfLearners(facts, desiredLearners);
+          faultOfNodes(metadata, desiredVoters, REPLICAS_MAX) ?? faultOfLearners(metadata, desiredLearners);
         if (fault !== undefined) return `shard ${shard}: ${fault}`;
       }
       return undefined;
     case "systemVoters":
-      return faultOfNodes(facts, command.voters, SYSTEM_VOTERS_MAX);
+      return faultOfNodes(metadata, command.voters, SYSTEM_VOTERS_MAX);
     case "reportMembers": {
-      const unknown = command.reports.find(({ shard }) => facts.shards[shard] === undefined);
+      const unknown = command.reports.find(({ shard }) => metadata.shards[shard] === undefined);
       return unknown === undefined ? undefined : `there is no shard ${unknown.shard}`;
     }
     case "createKeyspace":
-      return faultOfKeyspace(facts.keyspaces, command.name);
+      return faultOfKeyspace(metadata.keyspaces, command.name);
     case "raiseLevel":
-      return faultOfLevel(facts, command);
+      return faultOfLevel(metadata, command);
     case "changeUser":
-      return faultOfUser(facts.users, command.user, command.rules);
+      return faultOfUser(metadata.users, command.user, command.rules);
     case "changeKeyspace":
     case "dropKeyspace":
     case "notePrograms":
@@ -208,11 +208,11 @@ export function faultOf(facts: SystemFacts, command: SystemCommand): string | un
 }
 
 function faultOfBootstrap(
-  facts: SystemFacts,
+  metadata: ClusterMetadata,
   { settings, nodes, sets, systemVoters }: Extract<SystemCommand, { kind: "bootstrap" }>,
 ): string | undefined {
-  if (facts.clusterId !== "") return "the cluster is bootstrapped already";
-  const bootstrapped = { ...facts, nodes };
+  if (metadata.clusterId !== "") return "the cluster is bootstrapped already";
+  const bootstrapped = { ...metadata, nodes };
   const fault = faultOfSettings(settings) ?? faultOfNodes(bootstrapped, systemVoters, SYSTEM_VOTERS_MAX);
   if (fault !== undefined) return fault;
   if (sets.length !== settings.shards)
@@ -225,7 +225,7 @@ function faultOfBootstrap(
 }
 
 function faultOfAdmission(
-  { nodes, incarnations, tokens }: SystemFacts,
+  { nodes, incarnations, tokens }: ClusterMetadata,
   { node, incarnation, address, labels, token }: Extract<SystemCommand, { kind: "admit" }>,
 ): string | undefined {
   const isUsed = incarnations[node] !== incarnation && !tokens.some(({ hash }) => hash === token);
@@ -253,7 +253,7 @@ function faultOfAdmission(
 }
 
 function faultOfLevel(
-  { nodes, featureLevel }: SystemFacts,
+  { nodes, featureLevel }: ClusterMetadata,
   { to: { level }, programs }: Extract<SystemCommand, { kind: "raiseLevel" }>,
 ): string | undefined {
   if (level <= featureLevel.level) return `the feature level is already ${featureLevel.level}`;
@@ -264,7 +264,7 @@ function faultOfLevel(
 }
 
 function faultOfState(
-  { nodes }: SystemFacts,
+  { nodes }: ClusterMetadata,
   { node, state, successor }: Extract<SystemCommand, { kind: "changeState" }>,
 ): string | undefined {
   const known = Object.hasOwn(nodes, node) ? nodes[node] : undefined;
@@ -284,21 +284,21 @@ function faultOfState(
 }
 
 /** Why `list` can't be a set of voters, or `undefined`. */
-function faultOfNodes(facts: SystemFacts, list: readonly NodeId[], max: number): string | undefined {
+function faultOfNodes(metadata: ClusterMetadata, list: readonly NodeId[], max: number): string | undefined {
   if (list.length === 0 || list.length > max)
     return `the number of voters must be from 1 to ${max}, found ${list.length}`;
-  return faultOfNames(facts, list);
+  return faultOfNames(metadata, list);
 }
 
 /** Why `list` can't be the learners of a shard, or `undefined`. */
-function faultOfLearners(facts: SystemFacts, list: readonly NodeId[]): string | undefined {
+function faultOfLearners(metadata: ClusterMetadata, list: readonly NodeId[]): string | undefined {
   if (list.length > REPLICAS_MAX) {
     return `a shard can have ${REPLICAS_MAX} learners, found ${list.length}`;
   }
-  return faultOfNames(facts, list);
+  return faultOfNames(metadata, list);
 }
 
-function faultOfNames({ nodes }: SystemFacts, list: readonly NodeId[]): string | undefined {
+function faultOfNames({ nodes }: ClusterMetadata, list: readonly NodeId[]): string | undefined {
   for (const [at, node] of list.entries()) {
     if (!Object.hasOwn(nodes, node)) return `there is no node ${node}`;
     if (list.indexOf(node) !== at) return `${node} is listed twice`;
