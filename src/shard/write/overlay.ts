@@ -16,6 +16,8 @@ interface PendingKeyspace {
   readonly entries: Map<string, PendingEntry>;
   /** The revision of a pending `clear`, which hides all applied keys. */
   clearedAt: number | undefined;
+  /** The keys of `entries` in order, once a scan has needed them. May include keys that were discarded since. */
+  sortedNames?: readonly string[] | undefined;
 }
 
 const NO_BYTES = new Uint8Array(0);
@@ -134,12 +136,14 @@ export class Overlay {
 
   #addToIndex(mutation: KeyMutation, revision: number): void {
     const { keyspace, key } = mutation;
-    let entries = this.#index.get(keyspace)?.entries;
-    if (entries === undefined) {
-      entries = new Map();
-      this.#index.set(keyspace, { entries, clearedAt: undefined });
+    let pending = this.#index.get(keyspace);
+    if (pending === undefined) {
+      pending = { entries: new Map(), clearedAt: undefined };
+      this.#index.set(keyspace, pending);
     }
+    const { entries } = pending;
     const name = nameOfBytes(key);
+    if (pending.sortedNames !== undefined && !entries.has(name)) pending.sortedNames = undefined;
     if (mutation.kind === "put") {
       const { value, deadline, isCollection } = mutation;
       entries.set(name, { value, expiresAt: deadline, revision, isCollection });
@@ -155,22 +159,32 @@ export class Overlay {
 
 /** Copies of the first pending values in a range. The names of keys sort as their bytes do. */
 function liveEntries(
-  { entries }: PendingKeyspace,
+  pending: PendingKeyspace,
   { start, end, limit, keysOnly }: KeyRange,
   now: number,
 ): KeyValue[] {
-  const from = nameOfBytes(start);
-  const to = end && nameOfBytes(end);
-  const names: string[] = [];
-  for (const [name, entry] of entries) {
-    const isLive = entry.value !== undefined && !hasExpired(entry.expiresAt, now);
-    if (isLive && name >= from && (to === undefined || name < to)) names.push(name);
+  pending.sortedNames ??= [...pending.entries.keys()].sort();
+  const names = pending.sortedNames;
+  const stop = end === undefined ? names.length : lowerBound(names, nameOfBytes(end));
+  const found: KeyValue[] = [];
+  for (let at = lowerBound(names, nameOfBytes(start)); at < stop && found.length < limit; at++) {
+    const entry = pending.entries.get(names[at]!);
+    if (entry?.value === undefined || hasExpired(entry.expiresAt, now)) continue;
+    found.push({
+      key: new Uint8Array(bytesOfName(names[at]!)),
+      value: keysOnly ? NO_BYTES : new Uint8Array(entry.value),
+    });
   }
-  return names
-    .sort()
-    .slice(0, limit)
-    .map((name) => ({
-      key: new Uint8Array(bytesOfName(name)),
-      value: keysOnly ? NO_BYTES : new Uint8Array(entries.get(name)!.value!),
-    }));
+  return found;
+}
+
+/** The position of the first name that is not less than `name`. */
+function lowerBound(names: readonly string[], name: string): number {
+  let low = 0;
+  for (let high = names.length; low < high; ) {
+    const middle = (low + high) >>> 1;
+    if (names[middle]! < name) low = middle + 1;
+    else high = middle;
+  }
+  return low;
 }
