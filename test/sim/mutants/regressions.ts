@@ -63,9 +63,9 @@ export const FOUND_MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     "mget-sees-half-of-a-transaction",
-    "src/server/redis/commands/atomic-read.ts",
-    "const KEYS_MAX = 1000;",
-    "const KEYS_MAX = 1;",
+    "src/server/redis/commands/several-keys.ts",
+    "KEYS_MAX = 1000;",
+    "KEYS_MAX = 1;",
   ),
   mutant(
     "pipelined-reads-go-back-in-time",
