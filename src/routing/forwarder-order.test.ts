@@ -73,7 +73,10 @@ function forwardersOf(hosts: Hosts, random: Random): Map<NodeId, Forwarder> {
 }
 
 /** In this test a key begins with the number of its shard. */
-const shardOf = (request: ShardRequest) => request.kind === "openSession" ? request.shard : shardId(Number(fromUtf8((request as { key: Uint8Array }).key)[0]));
+const shardOf = (request: ShardRequest) =>
+  request.kind === "openSession"
+    ? request.shard
+    : shardId(Number(fromUtf8((request as { key: Uint8Array }).key)[0]));
 
 /** Writes 1, 2, 3, ... to its own key, and asks for the old value each time. */
 class Writer implements ReplySink {

@@ -20,7 +20,11 @@ export class WriteSession {
 
   /** The stamp for an attempt of a write. `session` may be an earlier session, which has expired. */
   stamp(session: number, sequence: number): SessionStamp {
-    return { session, sequence, acknowledgedBelow: session === this.#id ? this.#acknowledgedBelow : sequence };
+    return {
+      session,
+      sequence,
+      acknowledgedBelow: session === this.#id ? this.#acknowledgedBelow : sequence,
+    };
   }
 
   opened(id: number): void {
