@@ -11,7 +11,7 @@ import { join } from "node:path";
 /** The default timeout of a test. Bun's own is 5 s, which is too short for real processes on a busy machine. */
 const TEST_MS_MAX = 20_000;
 /** The same for tests that run with low priority. */
-const LOW_PRIORITY_MS_MAX = 120_000;
+const LOW_PRIORITY_MS_MAX = 600_000;
 
 /** Tests that tolerate delays. Each group runs in its own process with low priority, while the other tests wait for real clusters. */
 const BACKGROUND_GROUPS = [

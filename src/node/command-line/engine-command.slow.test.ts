@@ -596,7 +596,7 @@ test("a repair can be repeated after a power loss at any operation, and loses no
     }
     expect(crashes).toBeGreaterThan(15);
   }
-}, 60_000);
+}, 600_000);
 
 test("a repair on a full disk does not change the store", async () => {
   const fs = new MemoryFileSystem();

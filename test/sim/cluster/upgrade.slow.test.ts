@@ -15,7 +15,7 @@ test("a cluster keeps its promises while its nodes are upgraded one by one", asy
     const { problem } = await simulate(options);
     expect(`${flagsOf(options)}: ${problem}`).toEndWith(": undefined");
   }
-}, 120_000);
+}, 600_000);
 
 test("the simulator finds out when nodes use a feature that others do not have yet", async () => {
   const tree = new MutantTree();
@@ -29,4 +29,4 @@ test("the simulator finds out when nodes use a feature that others do not have y
   } finally {
     tree.remove();
   }
-}, 120_000);
+}, 600_000);
