@@ -26,6 +26,10 @@ const TRUE = 0xf5;
 const NIL = 0xf6;
 const BREAK = 0xff;
 
+/** Such text is in every log entry, and a loop converts it faster than a native call. */
+const SHORT_TEXT_MAX = 16;
+const SHORT_ASCII = new RegExp(`^[ -~]{0,${SHORT_TEXT_MAX}}$`);
+
 const U32_RANGE = 0x1_0000_0000;
 
 /** A growing buffer for raw bytes, big-endian integers and CBOR items. */
@@ -139,6 +143,11 @@ export class ByteWriter {
 
   /** CBOR: a text string. */
   text(value: string): void {
+    if (SHORT_ASCII.test(value)) {
+      this.#head(TEXT, value.length);
+      this.ascii(value);
+      return;
+    }
     const encoded = utf8(value);
     this.#head(TEXT, encoded.length);
     this.append(encoded);
@@ -336,6 +345,11 @@ export class CborReader {
   text(): string {
     const at = this.#at;
     const encoded = this.#slice(TEXT, "a text string");
+    if (encoded.length <= SHORT_TEXT_MAX) {
+      let text = "";
+      for (let i = 0; i < encoded.length && encoded[i]! < 0x80; i++) text += String.fromCharCode(encoded[i]!);
+      if (text.length === encoded.length) return text;
+    }
     try {
       return strictUtf8.decode(encoded);
     } catch {
