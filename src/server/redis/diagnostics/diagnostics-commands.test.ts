@@ -107,7 +107,7 @@ test("LATENCY and INFO count commands, and how long they took", async () => {
   await ask(client, "config resetstat");
   await ask(client, "config set latency-monitor-threshold 100");
   const held: HeldRequest[] = [];
-  for (const ms of [300, 140, 70]) {
+  for (const ms of [140, 300, 70]) {
     handler.held = held;
     client.write("get a\r\n");
     await waitFor(() => held.length === 1);
