@@ -14,6 +14,8 @@ const REDIS_LOADS: readonly RedisLoad[] = [
   { command: "rate limit", clients: 50, pipeline: 1, requests: 25_000 },
 ];
 const WARM_UP_ROUNDS = 2;
+/** Three nodes on few cores take this long until their code is compiled. */
+const CLUSTER_WARM_UP_ROUNDS = 10;
 const CLUSTER_SECONDS = 2;
 const ENGINE_KEYS = 300_000;
 
@@ -60,7 +62,7 @@ async function compareClusters(checkout: string, shards: number, effort: Effort)
   const set = (servers: Servers) =>
     measureRedis(servers, { ...PIPELINED_SETS, requests: 50_000 * effort.scale });
   return [
-    ...(await compare(`${name}: put, 64 clients`, { ours, baseline }, put, effort)),
+    ...(await compare(`${name}: put, 64 clients`, { ours, baseline }, put, effort, CLUSTER_WARM_UP_ROUNDS)),
     ...(await compare(`${name}: ${nameOfLoad(PIPELINED_SETS)}`, { ours, baseline }, set, effort)),
   ];
 }
