@@ -1,4 +1,4 @@
-/** Tests `seek`. `lsm-model.test.ts` covers the other methods. */
+/** Tests `seek`. `lsm-model.slow.test.ts` covers the other methods. */
 import { expect, test } from "bun:test";
 import { inlineBackground } from "../../../test/support/inline-background.ts";
 import { MemoryFileSystem } from "../../../test/support/memory-fs.ts";

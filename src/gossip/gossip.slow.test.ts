@@ -18,7 +18,7 @@ import {
 } from "../../test/support/gossip/scenarios.ts";
 import { testSeed } from "../../test/support/seed.ts";
 
-const SEED = testSeed("src/gossip/gossip.test.ts");
+const SEED = testSeed("src/gossip/gossip.slow.test.ts");
 const RUNS = Number(process.env.RUNS ?? 1);
 const HOURS = Number(process.env.GOSSIP_HOURS ?? 1);
 

@@ -1,6 +1,6 @@
 /**
  * Leaders that are cut off while clients write. The clients reach every node, and must be served by the majority soon.
- * `ROUNDS=5 bun test test/e2e/partitions.test.ts` measures: the tests print the median and the longest time.
+ * `ROUNDS=5 bun test test/e2e/partitions.slow.test.ts` measures: the tests print the median and the longest time.
  */
 import { expect, test } from "bun:test";
 import { utf8 } from "../../src/lib/bytes.ts";

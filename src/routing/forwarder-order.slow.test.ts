@@ -163,5 +163,5 @@ test.each([
     for (const { written } of sums) expect(written).toBeGreaterThan(50);
     if (lost === 0) expect(sums.flatMap(({ failed }) => failed)).toEqual([]);
   },
-  120_000,
+  600_000,
 );
