@@ -15,8 +15,8 @@ const LOW_PRIORITY_MS_MAX = 600_000;
 
 /** Tests that tolerate delays. Each group runs in its own process with low priority, while the other tests wait for real clusters. */
 const BACKGROUND_GROUPS = [
-  /^\.\/(protocol|src\/(cli|client|cluster|data|gossip|lib|node|placement|quorum|raft|routing|shard)|test\/(house|sim))\//,
-  /^\.\/(bench\/engine\/|src\/storage\/|test\/(node\/power-loss|soak|generated\/(?!.*\.slow\.)))/,
+  /^\.\/(protocol|src\/(cli|client|cluster|data|gossip|lib|node|placement|quorum|raft|routing|shard)|test\/(house|sim|generated(?!.*\.slow\.)))\//,
+  /^\.\/(bench\/engine\/|src\/storage\/|test\/(node\/power-loss|soak))/,
 ];
 
 const isSlow = (file: string): boolean => file.endsWith(".slow.test.ts");
