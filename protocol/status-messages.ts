@@ -275,7 +275,7 @@ export interface ClusterStatus {
   readonly redundancy?: Redundancy;
   /** The cluster's feature level. The first release does not send it. */
   readonly featureLevel?: number;
-  /** The next feature level, and the nodes that do not support it yet; `null`: no upgrade is under way. */
+  /** The next feature level, and the nodes that do not support it yet; `null`: no upgrade is in progress. */
   readonly upgrade?: { readonly featureLevel: number; readonly waitsFor: readonly NodeId[] } | null;
   /** The fraction of the key space (0 to 1) whose shard has a leader that can reach a majority. */
   readonly available: number;
