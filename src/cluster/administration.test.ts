@@ -71,7 +71,7 @@ function setUp() {
     requirements: { inherited: [] },
     placement: { view },
     host: {
-      systemShard: {
+      systemReplica: {
         isLeader: true,
         leader: n1,
         read: (request: Get, sink: ReplySink, requestId: number) =>

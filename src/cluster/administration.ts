@@ -30,7 +30,7 @@ import {
 } from "../placement/replica-requests.ts";
 import type { QuorumService } from "../quorum/quorum-service.ts";
 import { failureResponse } from "../server/request-failure.ts";
-import type { ShardHost } from "../shard/shard-host.ts";
+import type { ReplicaHost } from "../shard/replica-host.ts";
 import { tokenOf } from "./access/access-control.ts";
 import type { Administrators } from "./access/administrators.ts";
 import type { Requirements } from "./access/requirements.ts";
@@ -62,7 +62,7 @@ export interface AdministrationDependencies {
   readonly self: NodeId;
   readonly clock: Clock;
   readonly log: Log;
-  readonly host: ShardHost;
+  readonly host: ReplicaHost;
   readonly membership: Membership;
   readonly keyspaces: Keyspaces;
   readonly leaders: Pick<LeaderHints, "leaderOf">;
@@ -157,7 +157,7 @@ export class Administration {
 
   #repair({ shard, sinceMs }: RepairRequest): ClientResponse {
     const { host, leaderless, leaders, membership } = this.#deps;
-    if (host.shard(shard)?.isLeader === true) return leaderless.repair(shard, sinceMs);
+    if (host.replicaOf(shard)?.isLeader === true) return leaderless.repair(shard, sinceMs);
     const node = leaders.leaderOf(shard);
     const address = node === undefined ? undefined : membership.addressOf(node);
     if (node === undefined || address === undefined) {

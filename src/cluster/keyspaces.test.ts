@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { type GroupId, groupId, keyspaceId } from "../../protocol/ids.ts";
 import type { CreateKeyspace } from "../../protocol/messages.ts";
-import type { Shard } from "../shard/shard.ts";
+import type { Replica } from "../shard/replica.ts";
 import { afterCommand, type KeyspaceCommand, keepCommand, NO_KEYSPACES } from "../shard/state/keyspaces.ts";
 import { Keyspaces, keyspaceHandlers } from "./keyspaces.ts";
 
@@ -15,11 +15,11 @@ function setUp() {
     isLeader,
     proposeRaw: () => void proposedTo.push(groupId(group)),
   });
-  const shards = [shard(0, true), shard(1, true), shard(2, false)] as unknown as readonly Shard[];
+  const shards = [shard(0, true), shard(1, true), shard(2, false)] as unknown as readonly Replica[];
   /** By group: how many drops its state machine has applied. */
   const drops = new Map([1, 2].map((group) => [groupId(group), 0]));
   const keyspaces = new Keyspaces({
-    host: { systemShard: shards[0]!, shards },
+    host: { systemReplica: shards[0]!, replicas: shards },
     machineOf: (group) => ({
       keyspaceCommand: (metadata) => (metadata.drops > drops.get(group)! ? keepCommand(metadata) : undefined),
     }),

@@ -14,7 +14,7 @@ import type {
   QuorumSettings,
 } from "../../protocol/messages.ts";
 import { slotOfKeyspace } from "../../protocol/slots.ts";
-import type { ShardHost } from "../shard/shard-host.ts";
+import type { ReplicaHost } from "../shard/replica-host.ts";
 import type { KeyValueMachine } from "../shard/state/key-value-machine.ts";
 import { faultOfKeyspace, type KeyspaceMetadata, NO_KEYSPACES } from "../shard/state/keyspaces.ts";
 import type { Proposal, SystemRequestHandler } from "./system/system-requests.ts";
@@ -29,7 +29,7 @@ const SUPERSEDED = errorResponse(
 );
 
 export interface KeyspacesDependencies {
-  readonly host: Pick<ShardHost, "systemShard" | "shards">;
+  readonly host: Pick<ReplicaHost, "systemReplica" | "replicas">;
   /** The state machine of this node's replica of a group. */
   readonly machineOf: (group: GroupId) => Pick<KeyValueMachine, "keyspaceCommand"> | undefined;
   /**
@@ -102,8 +102,8 @@ export class Keyspaces {
   /** Proposes to the shards that this node leads the drops that they have not applied yet. Call it about once a second. */
   propagateDrops(): void {
     const { host, machineOf } = this.#deps;
-    for (const shard of host.shards) {
-      if (!shard.isLeader || shard === host.systemShard) continue;
+    for (const shard of host.replicas) {
+      if (!shard.isLeader || shard === host.systemReplica) continue;
       const missing = machineOf(shard.group)?.keyspaceCommand(this.#metadata);
       if (missing !== undefined) shard.proposeRaw(missing);
     }

@@ -10,7 +10,7 @@ function hints() {
   const heard: { hint: Hint | undefined } = { hint: undefined };
   const leaders = new LeaderHints({
     self: n1,
-    host: { shard: () => undefined },
+    host: { replicaOf: () => undefined },
     holdersOf: () => [n2, n3, n4],
     isConnected: () => true,
     heardOf: () => heard.hint,

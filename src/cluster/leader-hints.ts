@@ -1,5 +1,5 @@
 import type { NodeId, ShardId } from "../../protocol/ids.ts";
-import type { ShardHost } from "../shard/shard-host.ts";
+import type { ReplicaHost } from "../shard/replica-host.ts";
 
 export interface Hint {
   readonly term: number;
@@ -8,7 +8,7 @@ export interface Hint {
 
 export interface LeaderSources {
   readonly self: NodeId;
-  readonly host: Pick<ShardHost, "shard">;
+  readonly host: Pick<ReplicaHost, "replicaOf">;
   /** The voters of a shard according to the metadata; empty for an unknown shard. */
   readonly holdersOf: (shard: ShardId) => readonly NodeId[];
   readonly isConnected: (node: NodeId) => boolean;
@@ -35,7 +35,7 @@ export class LeaderHints {
   /** The known leader and its term (0: unknown term), without guesses. */
   claimOf(shard: ShardId): Hint | undefined {
     const { host, self } = this.#sources;
-    const replica = host.shard(shard);
+    const replica = host.replicaOf(shard);
     if (replica?.leader !== undefined) return { leader: replica.leader, term: replica.term };
     // A voter that knows no leader knows as much as any other node.
     if (replica?.members.voters.includes(self) === true) return undefined;
@@ -54,7 +54,7 @@ export class LeaderHints {
   /** The node to send a request for the leader to: the known leader, or a guess. `undefined`: there is no candidate. */
   leaderOf(shard: ShardId): NodeId | undefined {
     const { host, self } = this.#sources;
-    const replica = host.shard(shard);
+    const replica = host.replicaOf(shard);
     // The fast path: each forwarded request comes here.
     if (replica?.leader !== undefined) return replica.leader;
     const claim = this.claimOf(shard);

@@ -3,15 +3,15 @@ import { type NodeId, shardOfGroup } from "../../protocol/ids.ts";
 import type { TransferLeader } from "../../protocol/messages.ts";
 import type { PeerNetwork } from "../../protocol/peer-network.ts";
 import type { ReplySink } from "../../protocol/request-handler.ts";
-import type { Shard } from "../shard/shard.ts";
-import type { ShardHost } from "../shard/shard-host.ts";
+import type { Replica } from "../shard/replica.ts";
+import type { ReplicaHost } from "../shard/replica-host.ts";
 import type { LeaderHints } from "./leader-hints.ts";
 import type { Membership } from "./membership/membership.ts";
 import type { PendingAnswers } from "./pending-answers.ts";
 
 export interface LeaderTransferDependencies {
   readonly self: NodeId;
-  readonly host: ShardHost;
+  readonly host: ReplicaHost;
   readonly membership: Pick<Membership, "metadata" | "nodes">;
   readonly leaders: Pick<LeaderHints, "leaderOf">;
   readonly network: Pick<PeerNetwork, "forward">;
@@ -40,7 +40,7 @@ export class LeaderTransfer {
       refuse(`there is no node ${to}`);
       return;
     }
-    const replica = shard === undefined ? undefined : host.shard(shard);
+    const replica = shard === undefined ? undefined : host.replicaOf(shard);
     if (replica !== undefined && to === self) host.hold(replica);
     if (shard !== undefined && (replica === undefined || (!replica.isLeader && replica.leader !== to))) {
       this.#forward(request, this.#deps.leaders.leaderOf(shard), sink, requestId);
@@ -50,7 +50,7 @@ export class LeaderTransfer {
       refuse(`${to} cannot lead shard ${shard}: it is not a voter there`);
       return;
     }
-    const replicas = replica === undefined ? host.shards.slice(1) : [replica];
+    const replicas = replica === undefined ? host.replicas.slice(1) : [replica];
     // The balancer must neither redirect the transfer here nor undo it on the new leader.
     for (const each of replicas) if (each.isLeader && each.members.voters.includes(to)) host.hold(each);
     const transferred = replicas.filter(
@@ -66,7 +66,7 @@ export class LeaderTransfer {
   }
 
   /** Tells `to` that an operator chose it. Otherwise it would hand the shards back to the leaders that placement prefers. */
-  #requestHold(to: NodeId, transferred: readonly Shard[]): void {
+  #requestHold(to: NodeId, transferred: readonly Replica[]): void {
     for (const { group } of transferred) {
       const shard = shardOfGroup(group);
       this.#deps.network.forward(to, { kind: "transferLeader", to, shard, forwarded: true }, IGNORE, 0);
@@ -74,7 +74,7 @@ export class LeaderTransfer {
   }
 
   /** Requests the hold again after the transfer: nodes up to version 0.2.0 accept it only as leaders. */
-  #thenHold(to: NodeId, transferred: readonly Shard[], sink: ReplySink): ReplySink {
+  #thenHold(to: NodeId, transferred: readonly Replica[], sink: ReplySink): ReplySink {
     return {
       reply: (requestId, response) => {
         sink.reply(requestId, response);

@@ -9,8 +9,8 @@ import { seededRandom } from "../lib/prng.ts";
 import { type CommittedMembers, initialConfiguration } from "../raft/configuration.ts";
 import { DEFAULT_TIMING_OPTIONS, timingsOf } from "../settings/timings.ts";
 import { LogStore } from "../shard/log/log-store.ts";
+import type { Replica } from "../shard/replica.ts";
 import { RequestStats } from "../shard/request-stats.ts";
-import type { Shard } from "../shard/shard.ts";
 import { DEFAULT_SNAPSHOT_SIZES } from "../shard/snapshot/snapshot-format.ts";
 import { ApplyBuffer } from "../shard/state/apply-buffer.ts";
 import { Replicas, type ReplicasDependencies } from "./replicas.ts";
@@ -94,7 +94,7 @@ async function votesFor(dropped: boolean): Promise<boolean> {
   }
   const engine = new MemoryEngine();
   const sent: GroupMessage[] = [];
-  let replica: Shard | undefined;
+  let replica: Replica | undefined;
   const set = {
     initialVoters: [N2, N3],
     desiredVoters: [N1, N2, N3],
@@ -131,7 +131,7 @@ async function votesFor(dropped: boolean): Promise<boolean> {
     host: {
       group: () => undefined,
       canTake: () => true,
-      add: (shard: Shard) => {
+      add: (shard: Replica) => {
         replica = shard;
       },
       wake: silent,
@@ -188,7 +188,7 @@ test("a leader reports changed members at once, and others once per term", () =>
     timings: timingsOf(DEFAULT_TIMING_OPTIONS),
     membership: { metadata: { shards: [known] } },
     // A quiescent group is checked once a second.
-    host: { shards: [replica], active: [] as unknown[] },
+    host: { replicas: [replica], active: [] as unknown[] },
   };
   const replicas = new Replicas(parts as unknown as ReplicasDependencies);
   const told = (atMs: number) => replicas.takeReports(atMs).map(({ index, term }) => [index, Number(term)]);

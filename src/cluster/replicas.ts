@@ -25,14 +25,14 @@ import { ExpiringKeys } from "../shard/feed/expiring-keys.ts";
 import type { KeyOwnership } from "../shard/key-ownership.ts";
 import { EntryBuffers } from "../shard/log/entry-buffers.ts";
 import type { LogStore } from "../shard/log/log-store.ts";
+import { GroupReader } from "../shard/read/group-reader.ts";
 import type { PauseDetector } from "../shard/read/pause-detector.ts";
 import { ScanSnapshots } from "../shard/read/scan-snapshots.ts";
-import { ShardReader } from "../shard/read/shard-reader.ts";
+import { Replica } from "../shard/replica.ts";
+import type { ReplicaDependencies } from "../shard/replica-dependencies.ts";
+import type { ReplicaHost } from "../shard/replica-host.ts";
 import type { RequestStats } from "../shard/request-stats.ts";
-import { Shard } from "../shard/shard.ts";
-import type { ShardDependencies } from "../shard/shard-dependencies.ts";
-import type { ShardHost } from "../shard/shard-host.ts";
-import { ShardSpace } from "../shard/snapshot/shard-space.ts";
+import { GroupSpace } from "../shard/snapshot/group-space.ts";
 import type { SnapshotSizes } from "../shard/snapshot/snapshot-format.ts";
 import { StreamBudget } from "../shard/snapshot/stream-budget.ts";
 import type { ApplyBuffer } from "../shard/state/apply-buffer.ts";
@@ -66,7 +66,7 @@ export interface ReplicasDependencies {
   readonly pauses: PauseDetector | undefined;
   readonly engine: Engine;
   readonly logStore: LogStore;
-  readonly host: ShardHost;
+  readonly host: ReplicaHost;
   readonly membership: Membership;
   readonly systemMachine: SystemMachine;
   readonly buffer: ApplyBuffer;
@@ -131,7 +131,7 @@ export class Replicas {
       engine: deps.engine,
       keys: this.#keys,
       led: () =>
-        deps.host.shards
+        deps.host.replicas
           .filter(({ group, isLeader }) => isLeader && group !== SYSTEM_GROUP)
           .map(({ group }) => shardOfGroup(group)),
       isWanted: () => keyEvents.isWatching,
@@ -213,7 +213,7 @@ export class Replicas {
     const { host, membership } = this.#deps;
     const { shards } = membership.metadata;
     const reports: ConfigurationReport[] = [];
-    for (const replica of this.#mustCheckAll(nowMs) ? host.shards : host.active) {
+    for (const replica of this.#mustCheckAll(nowMs) ? host.replicas : host.active) {
       if (!replica.isLeader || replica.group === SYSTEM_GROUP) continue;
       const shard = shardOfGroup(replica.group);
       const known = shards[shard]?.current;
@@ -279,7 +279,7 @@ export class Replicas {
     };
   }
 
-  #dataPathOf(shard: ShardId): Pick<ShardDependencies, "machine" | "reader" | "executor" | "space"> {
+  #dataPathOf(shard: ShardId): Pick<ReplicaDependencies, "machine" | "reader" | "executor" | "space"> {
     const { engine, buffer, host, env, self, keyEvents, membership } = this.#deps;
     const features = featuresAt(() => membership.metadata.featureLevel.level);
     const machine = new KeyValueMachine(shard, buffer, this.#keys, {
@@ -290,18 +290,18 @@ export class Replicas {
     const commands = { runner: this.#deps.calls, ownership: this.#ownershipOf(shard), budget: host.budget };
     return {
       machine,
-      reader: new ShardReader({ ...commands, data: machine.data, snapshots: this.readings }),
+      reader: new GroupReader({ ...commands, data: machine.data, snapshots: this.readings }),
       executor: new Executor({ ...commands, machine, features, log: env.log }),
-      space: new ShardSpace(shard, engine, this.#keys),
+      space: new GroupSpace(shard, engine, this.#keys),
     };
   }
 
-  #build(group: GroupId): Shard {
+  #build(group: GroupId): Replica {
     const { engine, logStore, systemMachine, host, env, self, timings, stats, fail, leaderless } = this.#deps;
     const isSystem = group === SYSTEM_GROUP;
     const meta = engine.getSync(metaKey(group))?.slice();
     const { floor } = logStore.group(group);
-    return Shard.recover(
+    return Replica.recover(
       {
         self,
         group,

@@ -99,7 +99,12 @@ test("nodes have their state and their health", () => {
   } as unknown as Membership;
   const states = { n1: "suspect", n2: "dead", n3: undefined } as const;
   const heard = { stateOf: (node: NodeId) => states[node as "n1" | "n2" | "n3"] };
-  const { nodes } = topologyOf({ shard: () => undefined }, membership, {} as LeaderHints, heard).current();
+  const { nodes } = topologyOf(
+    { replicaOf: () => undefined },
+    membership,
+    {} as LeaderHints,
+    heard,
+  ).current();
   expect(nodes).toEqual([
     { id: n1, address: "a:1", ...fact, standing: "member", isUp: true },
     { id: n2, address: "b:1", ...fact, standing: "draining", isUp: false },
@@ -125,7 +130,7 @@ test("desired learners are listed before they have a replica", () => {
   } as unknown as Membership;
   const leaders = { claimOf: () => undefined } as unknown as LeaderHints;
   const heard = { stateOf: () => undefined };
-  const { shards } = topologyOf({ shard: () => undefined }, membership, leaders, heard).current();
+  const { shards } = topologyOf({ replicaOf: () => undefined }, membership, leaders, heard).current();
   // n2 is a learner that becomes a voter.
   expect(shards).toEqual([{ leader: null, term: 0, replicas: [n1, n2], copies: [n3] }]);
 });

@@ -9,7 +9,7 @@ import { type ShardId, shardId } from "../../protocol/ids.ts";
 import type { ClientResponse, ShardPlace, Topology, TopologyRequest } from "../../protocol/messages.ts";
 import { utf8 } from "../lib/bytes.ts";
 import { xxh64 } from "../lib/hash.ts";
-import type { ShardHost } from "../shard/shard-host.ts";
+import type { ReplicaHost } from "../shard/replica-host.ts";
 import type { LeaderHints } from "./leader-hints.ts";
 import type { Membership } from "./membership/membership.ts";
 import { learnersOf } from "./system/cluster-metadata.ts";
@@ -26,7 +26,7 @@ export interface TopologySources {
 
 /** The topology of a running node: from the metadata, from gossip, and from its own replicas. */
 export function topologyOf(
-  host: Pick<ShardHost, "shard">,
+  host: Pick<ReplicaHost, "replicaOf">,
   membership: Pick<Membership, "metadata" | "connected" | "replicaSets">,
   leaders: Pick<LeaderHints, "claimOf">,
   heard: Pick<GossipView, "stateOf">,
@@ -46,10 +46,10 @@ export function topologyOf(
     },
     marksOf: (shard) => [
       leaders.claimOf(shard)?.leader,
-      host.shard(shard)?.members ?? membership.replicaSets[shard],
+      host.replicaOf(shard)?.members ?? membership.replicaSets[shard],
     ],
     place: (shard) => {
-      const replica = host.shard(shard)?.status();
+      const replica = host.replicaOf(shard)?.status();
       const set = membership.replicaSets[shard]!;
       const { voters, learners } = replica ?? set.current;
       const claim = leaders.claimOf(shard);

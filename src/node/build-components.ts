@@ -21,8 +21,8 @@ import { DEFAULT_REPAIR } from "../quorum/repair.ts";
 import { addressOf, DEFAULT_LIMITS, moveLimitsOf } from "../settings/config.ts";
 import { LogStore } from "../shard/log/log-store.ts";
 import { PauseDetector } from "../shard/read/pause-detector.ts";
+import { ReplicaHost } from "../shard/replica-host.ts";
 import { SealTracker } from "../shard/seal-tracker.ts";
-import { ShardHost } from "../shard/shard-host.ts";
 import { DEFAULT_SNAPSHOT_SIZES } from "../shard/snapshot/snapshot-format.ts";
 import { ApplyBuffer } from "../shard/state/apply-buffer.ts";
 import { ENGINE_LIMITS } from "../shard/state/engine-keys.ts";
@@ -75,7 +75,7 @@ export async function buildComponents(
     lost: identity.lost,
     place: initialReplicaSets,
     lease: { leaseMs, promiseMs },
-    isInGroup: (node) => host.shards.some((shard) => shard.hasMember(node)),
+    isInGroup: (node) => host.replicas.some((shard) => shard.hasMember(node)),
     program: services.program,
   });
   services.access.learn(membership.metadata.users, membership.knowsUsers);
@@ -89,7 +89,7 @@ export async function buildComponents(
     if (haveUsersChanged) env.clock.endOfTurn(() => services.server.sweep());
   });
   const eventLoop = new EventLoopMonitor(tickMs);
-  const host: ShardHost = new ShardHost({
+  const host: ReplicaHost = new ReplicaHost({
     env,
     self: id,
     desiredMembers: (group) => membership.desiredMembers(group),

@@ -12,7 +12,7 @@ import type { FileLock } from "../env/env.ts";
 import type { QuorumService } from "../quorum/quorum-service.ts";
 import type { Router } from "../routing/router.ts";
 import type { LogStore } from "../shard/log/log-store.ts";
-import type { ShardHost } from "../shard/shard-host.ts";
+import type { ReplicaHost } from "../shard/replica-host.ts";
 import type { Engine } from "../storage/engine.ts";
 import type { EventLoopMonitor } from "./metrics/event-loop-monitor.ts";
 
@@ -21,7 +21,7 @@ export interface Components {
   readonly lock: FileLock;
   readonly engine: Engine;
   readonly logStore: LogStore;
-  readonly host: ShardHost;
+  readonly host: ReplicaHost;
   readonly bootstrap: Bootstrap;
   readonly identityFile: IdentityFile;
   readonly starts: StartHistory;

@@ -18,8 +18,8 @@ import type { RepairSettings } from "../quorum/repair.ts";
 import { isMember, isVoter } from "../raft/configuration.ts";
 import { QuorumMode } from "../routing/quorum-mode.ts";
 import { failureResponse } from "../server/request-failure.ts";
+import type { ReplicaHost } from "../shard/replica-host.ts";
 import type { RequestStats } from "../shard/request-stats.ts";
-import type { ShardHost } from "../shard/shard-host.ts";
 import { keyspaceMetadataSchema } from "../shard/state/keyspaces.ts";
 import { openLsm } from "../storage/lsm.ts";
 import type { LsmOptions } from "../storage/lsm-options.ts";
@@ -34,7 +34,7 @@ export interface LeaderlessDependencies {
   readonly engineOptions: Partial<LsmOptions>;
   readonly repair: RepairSettings;
   readonly features: Features;
-  readonly host: ShardHost;
+  readonly host: ReplicaHost;
   readonly keyspaces: () => Keyspaces;
   readonly network: PeerNetwork;
   /** Stamps changes. All nodes should agree on its `wallMs`. */
@@ -66,7 +66,7 @@ export function createQuorumService(deps: LeaderlessDependencies): QuorumService
         failureResponse: (error) => failureResponse(error, env.log),
         engine,
         setsOf,
-        memberSince: (shard) => host.shard(shard)!.memberSince,
+        memberSince: (shard) => host.replicaOf(shard)!.memberSince,
         settingsOf: (keyspace) => deps.keyspaces().quorumSettings(keyspace),
         ledShards: () => ledShards(host),
         heldShards: () => heldShards(host),
@@ -95,7 +95,7 @@ export function createQuorumMode(
     ...deps,
     host: () => service.host,
     isReplica: (shard) => {
-      const replica = host.shard(shard);
+      const replica = host.replicaOf(shard);
       return replica?.hasFormerLog === true && isVoter(replica.members, self);
     },
   });
@@ -105,10 +105,10 @@ export function createQuorumMode(
  * The members of a shard's group by this node's replica of it. They are computed anew only when they have changed. The latest ones in the log count, applied or
  * not: after a start, a replica applies nothing before it hears from a leader, and leaderless keyspaces need none.
  */
-function replicaSetsOf(host: ShardHost, self: NodeId): (shard: ShardId) => ReplicaSets | undefined {
+function replicaSetsOf(host: ReplicaHost, self: NodeId): (shard: ShardId) => ReplicaSets | undefined {
   const known: ({ readonly members: Configuration; readonly sets: ReplicaSets } | undefined)[] = [];
   return (shard) => {
-    const replica = host.shard(shard);
+    const replica = host.replicaOf(shard);
     if (replica?.hasFormerLog !== true || !isMember(replica.members, self)) return undefined;
     const { members } = replica;
     const last = known[shard];
@@ -119,11 +119,11 @@ function replicaSetsOf(host: ShardHost, self: NodeId): (shard: ShardId) => Repli
   };
 }
 
-function* heldShards(host: ShardHost): Iterable<ShardId> {
-  for (const { group } of host.shards) if (group !== SYSTEM_GROUP) yield shardOfGroup(group);
+function* heldShards(host: ReplicaHost): Iterable<ShardId> {
+  for (const { group } of host.replicas) if (group !== SYSTEM_GROUP) yield shardOfGroup(group);
 }
 
-function* ledShards(host: ShardHost): Iterable<ShardId> {
-  for (const { group, isLeader } of host.shards)
+function* ledShards(host: ReplicaHost): Iterable<ShardId> {
+  for (const { group, isLeader } of host.replicas)
     if (isLeader && group !== SYSTEM_GROUP) yield shardOfGroup(group);
 }

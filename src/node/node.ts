@@ -89,7 +89,7 @@ class Node implements FlotillaNode {
       membership.appliedMetadata !== undefined &&
       membership.knowsUsers &&
       upgradeOf(membership.metadata, membership.programs)?.waitsFor.length !== 0 &&
-      host.shards.every((shard) => shard.leader !== undefined);
+      host.replicas.every((shard) => shard.leader !== undefined);
     while (!isReady()) {
       if (this.#services.peerEvents.rejection !== undefined) {
         starts.markRefused();

@@ -113,7 +113,7 @@ export class Services {
         return nodeLoad({ engine, host, stats: this.stats, startedAtMs: this.startedAtMs, version });
       },
       led: (note) => {
-        for (const { group, isLeader, term } of this.components!.host.shards) {
+        for (const { group, isLeader, term } of this.components!.host.replicas) {
           if (isLeader && group !== SYSTEM_GROUP) note(shardOfGroup(group), term);
         }
       },

@@ -10,7 +10,7 @@ test("a leader with a full disk refuses writes for ever only if no other node ca
   const answers: ClientResponse[] = [];
   const mode = new RaftMode({
     host: {
-      shard: () => ({ isLeader: true }),
+      replicaOf: () => ({ isLeader: true }),
       readOnlyReason: "the disk is full",
       isHandingOver: () => isHandingOver,
     },
@@ -40,7 +40,7 @@ test("a replica answers stale reads once it has joined, and names the leader bef
   const mode = new RaftMode({
     self: nodeId("n1"),
     clock: { nowMs: () => 0 },
-    host: { shard: () => shard },
+    host: { replicaOf: () => shard },
     leaders: { leaderOf: () => n2, refused: () => {} },
     stats: { redirected: 0 },
     addressOf: () => "n2:1",

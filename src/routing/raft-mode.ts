@@ -7,8 +7,8 @@ import type { ReplySink } from "../../protocol/request-handler.ts";
 import { isRead } from "../../protocol/request-kinds.ts";
 import type { Clock } from "../env/env.ts";
 import { TurnClock } from "../lib/turn-clock.ts";
-import type { Shard } from "../shard/shard.ts";
-import type { ShardHost } from "../shard/shard-host.ts";
+import type { Replica } from "../shard/replica.ts";
+import type { ReplicaHost } from "../shard/replica-host.ts";
 import { SESSION_WINDOW_MAX } from "../shard/state/sessions.ts";
 import { type Mode, type ShardRequest, SNAPSHOT_GONE } from "./mode.ts";
 
@@ -26,7 +26,7 @@ export interface LeaderSource {
 export interface RaftModeDependencies {
   readonly self: NodeId;
   readonly clock: Pick<Clock, "nowMs" | "endOfTurn">;
-  readonly host: ShardHost;
+  readonly host: ReplicaHost;
   readonly features: Features;
   readonly leaders: LeaderSource;
   /** Counts the requests that were answered with NOT_LEADER. */
@@ -96,7 +96,7 @@ export class RaftMode implements Mode {
   needsSession(shardId: ShardId, request: ShardRequest): boolean {
     if (!("stamp" in request) || request.stamp.session !== 0) return false;
     const { host, features } = this.#deps;
-    if (leadsAlone(host.shard(shardId))) return false;
+    if (leadsAlone(host.replicaOf(shardId))) return false;
     // Earlier versions reject a stamp on a write that returns the old value.
     return !("answersOld" in request && request.answersOld) || features.isActive("effects");
   }
@@ -107,17 +107,17 @@ export class RaftMode implements Mode {
 
   answered(): void {}
 
-  /** Gets of a single node take this way: they need neither a turn of `ShardHost` nor the forwarder's memory of them. */
+  /** Gets of a single node take this way: they need neither a turn of `ReplicaHost` nor the forwarder's memory of them. */
   answerAtOnce(shardId: ShardId, request: ShardRequest): ClientResponse | undefined {
     if (request.kind !== "get" && request.kind !== "getWithRevision" && request.kind !== "exists")
       return undefined;
     const { host } = this.#deps;
     // A client may send the next request while it is told of a write that the engine does not have yet.
-    return host.isApplying ? undefined : host.shard(shardId)?.answerAtOnce(request);
+    return host.isApplying ? undefined : host.replicaOf(shardId)?.answerAtOnce(request);
   }
 
   canAnswerHere(shardId: ShardId, request: ShardRequest): boolean {
-    const shard = this.#deps.host.shard(shardId);
+    const shard = this.#deps.host.replicaOf(shardId);
     return leadsAlone(shard) || canReadStale(shard, request);
   }
 
@@ -127,7 +127,7 @@ export class RaftMode implements Mode {
       return;
     }
     const { host, clock, leaders } = this.#deps;
-    const shard = host.shard(shardId);
+    const shard = host.replicaOf(shardId);
     const reads = isRead(request);
     if (reads && canReadStale(shard, request)) {
       shard.readStale(request, sink, requestId, clock.nowMs());
@@ -140,7 +140,7 @@ export class RaftMode implements Mode {
     }
   }
 
-  #write(shard: Shard, request: WriteRequest, sink: ReplySink, requestId: number): void {
+  #write(shard: Replica, request: WriteRequest, sink: ReplySink, requestId: number): void {
     const { host } = this.#deps;
     const readOnly = host.readOnlyReason;
     if (readOnly !== undefined) {
@@ -175,12 +175,12 @@ export class RaftMode implements Mode {
 }
 
 /** A replica that still receives its first snapshot has not joined: it would answer that keys are missing. */
-function canReadStale(shard: Shard | undefined, request: ShardRequest): shard is Shard {
+function canReadStale(shard: Replica | undefined, request: ShardRequest): shard is Replica {
   return "consistency" in request && request.consistency === "stale" && shard?.hasJoined === true;
 }
 
 /** The only member of a group cannot fail over, so its requests need neither a session nor a retry. */
-function leadsAlone(shard: Shard | undefined): boolean {
+function leadsAlone(shard: Replica | undefined): boolean {
   if (shard?.isLeader !== true) return false;
   const { voters, outgoing, learners } = shard.members;
   return voters.length + outgoing.length + learners.length === 1;

@@ -1,44 +1,44 @@
 import type { NodeId } from "../../protocol/ids.ts";
-import type { Shard } from "./shard.ts";
+import type { Replica } from "./replica.ts";
 
 /**
  * Tells the replicas that need ticks from those at rest. A node can hold a thousand quiescent groups: ticking all of
  * them twenty times a second would cost more than serving requests.
  */
-export class ActiveReplicas implements Iterable<Shard> {
-  readonly #active = new Set<Shard>();
+export class ActiveReplicas implements Iterable<Replica> {
+  readonly #active = new Set<Replica>();
   /** Replicas at rest, by the leader that they rely on. */
-  readonly #resting = new Map<NodeId, Set<Shard>>();
+  readonly #resting = new Map<NodeId, Set<Replica>>();
 
-  [Symbol.iterator](): Iterator<Shard> {
+  [Symbol.iterator](): Iterator<Replica> {
     return this.#active[Symbol.iterator]();
   }
 
   /** The replicas at rest, by leader. */
-  get resting(): Iterable<readonly [leader: NodeId, replicas: ReadonlySet<Shard>]> {
+  get resting(): Iterable<readonly [leader: NodeId, replicas: ReadonlySet<Replica>]> {
     return this.#resting;
   }
 
   /** The replica needs no ticks until `activate` is called. */
-  rest(shard: Shard, leader: NodeId): void {
-    this.#active.delete(shard);
+  rest(replica: Replica, leader: NodeId): void {
+    this.#active.delete(replica);
     const others = this.#resting.get(leader);
-    if (others === undefined) this.#resting.set(leader, new Set([shard]));
-    else others.add(shard);
+    if (others === undefined) this.#resting.set(leader, new Set([replica]));
+    else others.add(replica);
   }
 
-  activate(shard: Shard): void {
-    if (this.#active.has(shard)) return;
-    this.#active.add(shard);
-    this.#forgetResting(shard);
+  activate(replica: Replica): void {
+    if (this.#active.has(replica)) return;
+    this.#active.add(replica);
+    this.#forgetResting(replica);
   }
 
-  remove(shard: Shard): void {
-    this.#active.delete(shard);
-    this.#forgetResting(shard);
+  remove(replica: Replica): void {
+    this.#active.delete(replica);
+    this.#forgetResting(replica);
   }
 
-  #forgetResting(shard: Shard): void {
-    for (const others of this.#resting.values()) if (others.delete(shard)) return;
+  #forgetResting(replica: Replica): void {
+    for (const others of this.#resting.values()) if (others.delete(replica)) return;
   }
 }

@@ -3,12 +3,12 @@ import type { LogIndex, Term } from "../../protocol/ids.ts";
 import type { Entry } from "../../protocol/peer-messages.ts";
 import { broken } from "../lib/assert.ts";
 import type { Membership } from "../raft/configuration.ts";
-import type { ShardDependencies } from "./shard-dependencies.ts";
-import { encodeMeta, type ShardMeta } from "./shard-meta.ts";
+import { encodeMeta, type GroupMeta } from "./group-meta.ts";
+import type { ReplicaDependencies } from "./replica-dependencies.ts";
 import type { SnapshotHead } from "./snapshot/snapshot-format.ts";
 import type { Proposal } from "./write/proposals.ts";
 
-type Dependencies = Pick<ShardDependencies, "group" | "buffers" | "machine" | "space">;
+type Dependencies = Pick<ReplicaDependencies, "group" | "buffers" | "machine" | "space">;
 
 /** The state of a replica after the entries that it has applied: its state machine, its members, and the log time. */
 export class AppliedState {
@@ -18,10 +18,10 @@ export class AppliedState {
   #replicatedIndex: LogIndex;
   #membership: Membership;
   /** The last entry of the last installed snapshot. */
-  #base: ShardMeta["base"];
+  #base: GroupMeta["base"];
 
   /** `meta`: what the engine holds of the group. Restores the state machine. */
-  constructor(deps: Dependencies, meta: ShardMeta) {
+  constructor(deps: Dependencies, meta: GroupMeta) {
     this.#deps = deps;
     this.#index = meta.applied;
     this.#logTimeMs = meta.logTimeMs;

@@ -36,7 +36,7 @@ describe("a group without work", () => {
     for (let group = 0; group < GROUPS; group++) await hosts.leaderOf(group);
     const members = [...hosts.members.values()];
     await hosts.clock.until(
-      () => members.every(({ host }) => host.shards.every((s) => s.isQuiescent)),
+      () => members.every(({ host }) => host.replicas.every((s) => s.isQuiescent)),
       10_000,
     );
     return hosts;
@@ -64,10 +64,10 @@ describe("a group without work", () => {
     const members = [...hosts.members.values()];
     hosts.watched.clear();
     await hosts.pass(4 * TIMINGS.tickMs);
-    expect(hosts.watched.size).toBe(new Set(members[0]!.host.shards.map(({ leader }) => leader)).size);
+    expect(hosts.watched.size).toBe(new Set(members[0]!.host.replicas.map(({ leader }) => leader)).size);
     for (const { host } of members) for (const id of hosts.members.keys()) host.connected(id);
     await hosts.clock.until(
-      () => members.every(({ host }) => host.shards.every((s) => !s.isQuiescent)),
+      () => members.every(({ host }) => host.replicas.every((s) => !s.isQuiescent)),
       1000,
     );
     await hosts.pass(TIMINGS.tickMs);
@@ -98,7 +98,7 @@ describe("a group without work", () => {
     hosts.passes = ({ from, to }) => from !== dead.id && to !== dead.id;
     hosts.diedAtMs.set(dead.id, hosts.clock.nowMs());
     const others = [...hosts.members.values()].filter((member) => member !== dead);
-    const leads = () => others.find(({ host }) => host.shards[1]!.isLeader);
+    const leads = () => others.find(({ host }) => host.replicas[1]!.isLeader);
     await hosts.clock.until(() => leads() !== undefined, 20 * TIMINGS.tickMs);
     const written = leads()!.put(1, "k", "v");
     await hosts.clock.until(() => written.answer !== undefined, 500);
@@ -108,7 +108,7 @@ describe("a group without work", () => {
   test("keeps its leader when followers lose the connection to each other", async () => {
     const hosts = await asleep();
     const ids = [...hosts.members.keys()];
-    const terms = () => hosts.of(ids[0]!).host.shards.map((shard) => shard.status().term);
+    const terms = () => hosts.of(ids[0]!).host.replicas.map((shard) => shard.status().term);
     const before = terms();
     for (let round = 0; round < 5; round++) {
       for (const one of ids) {
@@ -137,7 +137,7 @@ describe("a group without work", () => {
     const hosts = await asleep();
     const old = await hosts.leaderOf(1);
     cutOff(hosts, old);
-    const leads = () => membersOf(hosts).find((m) => m !== old && m.host.shards[1]!.isLeader);
+    const leads = () => membersOf(hosts).find((m) => m !== old && m.host.replicas[1]!.isLeader);
     await hosts.clock.until(() => leads() !== undefined, 2_000);
     const written = leads()!.put(1, "k", "v");
     await hosts.clock.until(() => written.answer !== undefined, 2_000);
@@ -156,9 +156,9 @@ describe("a group without work", () => {
       const dead = membersOf(hosts).find((member) => member !== leader)!;
       cutOff(hosts, dead);
       await hosts.pass(3_000);
-      const { isQuiescent, isLeader } = leader.host.shards[1]!;
+      const { isQuiescent, isLeader } = leader.host.replicas[1]!;
       expect({ isQuiescent, isLeader }).toEqual({ isQuiescent: false, isLeader: true });
-      expect(leader.host.shards[1]!.caughtUpMembers()).not.toContain(dead.id);
+      expect(leader.host.replicas[1]!.caughtUpMembers()).not.toContain(dead.id);
       letBack(hosts, dead);
       await atRest(hosts);
     }
@@ -170,7 +170,7 @@ describe("a group without work", () => {
     const [n1, n2, n3, n4] = [...hosts.members.keys()] as [NodeId, NodeId, NodeId, NodeId];
     hosts.desired = { voters: [n1, n2, n3], learners: [n4] };
     const has = () =>
-      membersOf(hosts).flatMap(({ host }) => host.shards.map((s) => s.members.learners.length));
+      membersOf(hosts).flatMap(({ host }) => host.replicas.map((s) => s.members.learners.length));
     await hosts.clock.until(() => has().every((learners) => learners === 1), 20_000);
     await atRest(hosts);
     return hosts;
@@ -185,7 +185,7 @@ describe("a group without work", () => {
     await hosts.pass(TIMINGS.tickMs);
     expect(rest()).toBe(false);
     await hosts.clock.until(rest, 10_000);
-    const leader = others.find(({ host }) => host.shards[1]!.isLeader)!;
+    const leader = others.find(({ host }) => host.replicas[1]!.isLeader)!;
     const written = leader.put(1, "k", "v");
     await hosts.clock.until(() => written.answer !== undefined, 2_000);
     await hosts.clock.until(rest, 10_000);
@@ -204,7 +204,7 @@ describe("a group without work", () => {
     const [n1, n2, n3, n4] = [...hosts.members.keys()] as [NodeId, NodeId, NodeId, NodeId];
     hosts.desired = { voters: [n1, n2, n3, n4], learners: [] };
     await hosts.clock.until(
-      () => membersOf(hosts).every(({ host }) => host.shards.every((s) => s.members.voters.length === 4)),
+      () => membersOf(hosts).every(({ host }) => host.replicas.every((s) => s.members.voters.length === 4)),
       TIMINGS.maintenanceMs + 1_000,
     );
     await atRest(hosts);

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { type NodeId, nodeId } from "../../protocol/ids.ts";
 import { HELD_MS, LeaderBalancer } from "./leader-balancer.ts";
-import type { Shard } from "./shard.ts";
+import type { Replica } from "./replica.ts";
 
 const [n1, n2, n3] = [nodeId("n1"), nodeId("n2"), nodeId("n3")];
 const MEMBERS = [n1, n2, n3];
@@ -9,34 +9,34 @@ const SETTLE_MS = 200;
 /** Longer than a member must be connected before leadership moves back to it. */
 const LONG_MS = 10_000;
 
-/** The part of a shard that the balancer reads. Group g prefers member g mod 3: n1, n2, n3, n1, ... */
-function shard(
+/** The part of a replica that the balancer reads. Group g prefers member g mod 3: n1, n2, n3, n1, ... */
+function replica(
   group: number,
   state: { leads?: boolean; leader?: NodeId; caughtUp?: readonly NodeId[]; voters?: readonly NodeId[] } = {},
 ) {
   const { leads = false, leader = leads ? n1 : undefined, caughtUp = [n2, n3], voters = MEMBERS } = state;
   const members = { voters, outgoing: [], learners: [] };
-  return { group, leader, members, isLeader: leads, caughtUpMembers: () => caughtUp } as unknown as Shard;
+  return { group, leader, members, isLeader: leads, caughtUpMembers: () => caughtUp } as unknown as Replica;
 }
 
-/** A balancer on n1, with shards that were added at time 0. */
-function planOf(...shards: readonly Shard[]): LeaderBalancer {
+/** A balancer on n1, with replicas that were added at time 0. */
+function planOf(...replicas: readonly Replica[]): LeaderBalancer {
   const plan = new LeaderBalancer(n1, SETTLE_MS, () => []);
-  for (const each of shards) plan.added(each, 0);
+  for (const each of replicas) plan.added(each, 0);
   return plan;
 }
 
-const groups = (shards: readonly Shard[]) => shards.map(({ group }) => Number(group));
+const groups = (replicas: readonly Replica[]) => replicas.map(({ group }) => Number(group));
 
 test("a node campaigns once for groups that prefer it, after a majority has settled", () => {
-  const plan = planOf(...[0, 1, 2, 3].map((group) => shard(group)));
+  const plan = planOf(...[0, 1, 2, 3].map((group) => replica(group)));
   expect(plan.toCampaign(1000)).toEqual([]);
   plan.connected(n2, 1000);
   expect(plan.toCampaign(1000 + SETTLE_MS - 1)).toEqual([]);
   expect(groups(plan.toCampaign(1000 + SETTLE_MS))).toEqual([0, 3]);
   expect(plan.toCampaign(5000)).toEqual([]);
   // A replica that is added later has its own time limit.
-  plan.added(shard(6), 6000);
+  plan.added(replica(6), 6000);
   expect(plan.toCampaign(6000 + SETTLE_MS - 1)).toEqual([]);
   expect(groups(plan.toCampaign(6000 + SETTLE_MS))).toEqual([6]);
 });
@@ -44,9 +44,9 @@ test("a node campaigns once for groups that prefer it, after a majority has sett
 test("each group has its own majority, and prefers one of its voters", () => {
   const n4 = nodeId("n4");
   const plan = planOf(
-    shard(0, { voters: [n1, n4] }),
-    shard(2, { voters: [n1, n2] }),
-    shard(1, { voters: [n2, n4] }),
+    replica(0, { voters: [n1, n4] }),
+    replica(2, { voters: [n1, n2] }),
+    replica(1, { voters: [n2, n4] }),
   );
   plan.connected(n2, 0);
   expect(groups(plan.toCampaign(1000))).toEqual([2]);
@@ -55,18 +55,18 @@ test("each group has its own majority, and prefers one of its voters", () => {
 });
 
 test("a group with a leader gets no campaign", () => {
-  const plan = planOf(shard(0, { leader: n2 }), shard(3));
+  const plan = planOf(replica(0, { leader: n2 }), replica(3));
   plan.connected(n2, 0);
   expect(groups(plan.toCampaign(1000))).toEqual([3]);
 });
 
 test("a single node campaigns for all groups at once, and for none without voters", () => {
-  const plan = planOf(shard(0, { voters: [n1] }), shard(1, { voters: [n1] }), shard(2, { voters: [] }));
+  const plan = planOf(replica(0, { voters: [n1] }), replica(1, { voters: [n1] }), replica(2, { voters: [] }));
   expect(groups(plan.toCampaign(0))).toEqual([0, 1]);
 });
 
 test("a removed replica neither campaigns nor is handed over", () => {
-  const gone = shard(0, { voters: [n1] });
+  const gone = replica(0, { voters: [n1] });
   const plan = planOf(gone);
   plan.removed(gone);
   expect(plan.toCampaign(0)).toEqual([]);
@@ -74,43 +74,43 @@ test("a removed replica neither campaigns nor is handed over", () => {
 
 test("leadership moves to the preferred member once it is steady and caught up", () => {
   const plan = new LeaderBalancer(n1, SETTLE_MS, () => []);
-  const shards = [
-    shard(0, { leads: true }),
-    shard(1, { leads: true }),
-    shard(2, { leads: true, caughtUp: [n2] }),
-    shard(4, { leader: n3 }),
+  const replicas = [
+    replica(0, { leads: true }),
+    replica(1, { leads: true }),
+    replica(2, { leads: true, caughtUp: [n2] }),
+    replica(4, { leader: n3 }),
   ];
-  expect(plan.toTransfer(shards, LONG_MS)).toEqual([]);
+  expect(plan.toTransfer(replicas, LONG_MS)).toEqual([]);
   plan.connected(n2, LONG_MS);
   plan.connected(n3, LONG_MS);
-  expect(plan.toTransfer(shards, LONG_MS + 1)).toEqual([]);
-  expect(plan.toTransfer(shards, 2 * LONG_MS).map(({ shard, to }) => [Number(shard.group), to])).toEqual([
-    [1, n2],
-  ]);
+  expect(plan.toTransfer(replicas, LONG_MS + 1)).toEqual([]);
+  expect(
+    plan.toTransfer(replicas, 2 * LONG_MS).map(({ replica, to }) => [Number(replica.group), to]),
+  ).toEqual([[1, n2]]);
 });
 
 test("a member that reconnects must be steady again first", () => {
   const plan = new LeaderBalancer(n1, SETTLE_MS, () => []);
-  const shards = [shard(1, { leads: true })];
+  const replicas = [replica(1, { leads: true })];
   plan.connected(n2, 0);
   plan.disconnected(n2);
-  expect(plan.toTransfer(shards, LONG_MS)).toEqual([]);
+  expect(plan.toTransfer(replicas, LONG_MS)).toEqual([]);
   plan.connected(n2, LONG_MS);
-  expect(plan.toTransfer(shards, LONG_MS + 100)).toEqual([]);
-  expect(plan.toTransfer(shards, 2 * LONG_MS)).toHaveLength(1);
+  expect(plan.toTransfer(replicas, LONG_MS + 100)).toEqual([]);
+  expect(plan.toTransfer(replicas, 2 * LONG_MS)).toHaveLength(1);
 });
 
 test("at most four leaderships move in a round", () => {
   const plan = new LeaderBalancer(n1, SETTLE_MS, () => []);
   plan.connected(n2, 0);
-  const shards = Array.from({ length: 20 }, (_, i) => shard(1 + 3 * i, { leads: true }));
-  expect(plan.toTransfer(shards, LONG_MS)).toHaveLength(4);
+  const replicas = Array.from({ length: 20 }, (_, i) => replica(1 + 3 * i, { leads: true }));
+  expect(plan.toTransfer(replicas, LONG_MS)).toHaveLength(4);
 });
 
 test("a leadership moved on demand stays for a while, unless the preferred member disconnects", () => {
   const plan = new LeaderBalancer(n1, SETTLE_MS, () => []);
   plan.connected(n2, 0);
-  const given = [shard(1, { leads: true })];
+  const given = [replica(1, { leads: true })];
   plan.hold(given[0]!, LONG_MS);
   expect(plan.toTransfer(given, LONG_MS + HELD_MS - 1)).toEqual([]);
   expect(plan.toTransfer(given, LONG_MS + HELD_MS)).toHaveLength(1);
@@ -124,15 +124,15 @@ test("the cluster's preference comes first, among the group's voters", () => {
   const n4 = nodeId("n4");
   const orders: Readonly<Record<number, readonly NodeId[]>> = { 1: [n3, n2], 2: [n4, n2], 4: [n1, n3] };
   const plan = new LeaderBalancer(n1, SETTLE_MS, (group) => orders[group] ?? []);
-  const shards = [1, 2, 4, 5].map((group) => shard(group, { leads: true }));
+  const replicas = [1, 2, 4, 5].map((group) => replica(group, { leads: true }));
   for (const node of [n2, n3, n4]) plan.connected(node, 0);
-  const transfers = plan.toTransfer(shards, LONG_MS);
-  expect(transfers.map(({ shard, to }) => [Number(shard.group), to])).toEqual([
+  const transfers = plan.toTransfer(replicas, LONG_MS);
+  expect(transfers.map(({ replica, to }) => [Number(replica.group), to])).toEqual([
     [1, n3],
     [2, n2],
     [5, n3],
   ]);
-  const young = [4, 1, 3].map((group) => shard(group));
+  const young = [4, 1, 3].map((group) => replica(group));
   for (const each of young) plan.added(each, LONG_MS);
   expect(groups(plan.toCampaign(2 * LONG_MS))).toEqual([4, 3]);
 });

@@ -1,5 +1,5 @@
 import type { GroupId, NodeId } from "../../protocol/ids.ts";
-import type { Shard } from "./shard.ts";
+import type { Replica } from "./replica.ts";
 
 /** A member must have been connected for this long before leadership moves back to it. */
 const STEADY_MS = 2000;
@@ -25,9 +25,9 @@ export class LeaderBalancer {
   readonly #connectedSinceMs = new Map<NodeId, number>();
   readonly #declining = new Set<NodeId>();
   /** New replicas that may still campaign, which each does once, with the time of their start. */
-  readonly #young = new Map<Shard, number>();
+  readonly #young = new Map<Replica, number>();
   /** Groups that were moved here on demand, and until when they stay. */
-  readonly #held = new Map<Shard, number>();
+  readonly #held = new Map<Replica, number>();
 
   /** `settleMs`: the preferred member campaigns this long after a majority of its group was connected. */
   constructor(self: NodeId, settleMs: number, preference: LeaderPreference) {
@@ -36,13 +36,13 @@ export class LeaderBalancer {
     this.#settleMs = settleMs;
   }
 
-  added(shard: Shard, nowMs: number): void {
-    this.#young.set(shard, nowMs);
+  added(replica: Replica, nowMs: number): void {
+    this.#young.set(replica, nowMs);
   }
 
-  removed(shard: Shard): void {
-    this.#young.delete(shard);
-    this.#held.delete(shard);
+  removed(replica: Replica): void {
+    this.#young.delete(replica);
+    this.#held.delete(replica);
   }
 
   connected(node: NodeId, nowMs: number): void {
@@ -52,7 +52,8 @@ export class LeaderBalancer {
   disconnected(node: NodeId): void {
     this.#connectedSinceMs.delete(node);
     this.#declining.delete(node);
-    for (const shard of this.#held.keys()) if (this.#preferred(shard) === node) this.#held.delete(shard);
+    for (const replica of this.#held.keys())
+      if (this.#preferred(replica) === node) this.#held.delete(replica);
   }
 
   /** `node` reported whether it declines to lead. */
@@ -64,39 +65,39 @@ export class LeaderBalancer {
   /**
    * An operator moved the group's leadership here: it stays for a while, or until the preferred member disconnects.
    */
-  hold(shard: Shard, nowMs: number): void {
-    this.#held.set(shard, nowMs + HELD_MS);
+  hold(replica: Replica, nowMs: number): void {
+    this.#held.set(replica, nowMs + HELD_MS);
   }
 
   /**
    * New groups that should campaign now: those that prefer this node and have found no leader. Each is returned once.
    */
-  toCampaign(nowMs: number): readonly Shard[] {
+  toCampaign(nowMs: number): readonly Replica[] {
     if (this.#young.size === 0) return [];
-    const campaigners: Shard[] = [];
-    for (const [shard, addedMs] of this.#young) {
-      const dueMs = this.#dueMs(shard, addedMs);
-      if (shard.leader === undefined && nowMs < dueMs) continue;
-      this.#young.delete(shard);
-      if (shard.leader === undefined && this.#preferred(shard) === this.#self) campaigners.push(shard);
+    const campaigners: Replica[] = [];
+    for (const [replica, addedMs] of this.#young) {
+      const dueMs = this.#dueMs(replica, addedMs);
+      if (replica.leader === undefined && nowMs < dueMs) continue;
+      this.#young.delete(replica);
+      if (replica.leader === undefined && this.#preferred(replica) === this.#self) campaigners.push(replica);
     }
     return campaigners;
   }
 
   /** The groups that this node leads and should hand to the member that they prefer. */
   toTransfer(
-    shards: readonly Shard[],
+    replicas: readonly Replica[],
     nowMs: number,
-  ): readonly { readonly shard: Shard; readonly to: NodeId }[] {
-    const transfers: { shard: Shard; to: NodeId }[] = [];
-    for (const shard of shards) {
-      if (!shard.isLeader || transfers.length === TRANSFERS_MAX) continue;
-      const to = this.#preferred(shard);
+  ): readonly { readonly replica: Replica; readonly to: NodeId }[] {
+    const transfers: { replica: Replica; to: NodeId }[] = [];
+    for (const replica of replicas) {
+      if (!replica.isLeader || transfers.length === TRANSFERS_MAX) continue;
+      const to = this.#preferred(replica);
       if (to === undefined || to === this.#self || this.#declining.has(to)) continue;
       const sinceMs = this.#connectedSinceMs.get(to);
       if (sinceMs === undefined || nowMs < sinceMs + STEADY_MS) continue;
-      if (nowMs < (this.#held.get(shard) ?? 0)) continue;
-      if (shard.caughtUpMembers().includes(to)) transfers.push({ shard, to });
+      if (nowMs < (this.#held.get(replica) ?? 0)) continue;
+      if (replica.caughtUpMembers().includes(to)) transfers.push({ replica, to });
     }
     return transfers;
   }
@@ -105,15 +106,15 @@ export class LeaderBalancer {
    * A member that can take over the group at once; `undefined`: this node does not lead it, or no member can. Returns
    * the same member each time it is asked: the one that was told first may be campaigning already.
    */
-  successor(shard: Shard): NodeId | undefined {
-    if (!shard.isLeader) return undefined;
-    const able = shard.caughtUpMembers().filter((node) => !this.#declining.has(node));
-    return able[shard.group % able.length];
+  successor(replica: Replica): NodeId | undefined {
+    if (!replica.isLeader) return undefined;
+    const able = replica.caughtUpMembers().filter((node) => !this.#declining.has(node));
+    return able[replica.group % able.length];
   }
 
   /** The time from which on a majority of the group, this node included, has been connected for `settleMs`. */
-  #dueMs(shard: Shard, addedMs: number): number {
-    const { voters } = shard.members;
+  #dueMs(replica: Replica, addedMs: number): number {
+    const { voters } = replica.members;
     if (voters.length <= 1) return addedMs;
     const others = voters.filter((voter) => voter !== this.#self);
     const sinceMs = others
@@ -124,9 +125,9 @@ export class LeaderBalancer {
   }
 
   /** The voter that should lead the group; `undefined` while it has no voters. */
-  #preferred(shard: Shard): NodeId | undefined {
-    const { voters } = shard.members;
-    const first = this.#preference(shard.group).find((node) => voters.includes(node));
-    return first ?? voters[shard.group % voters.length];
+  #preferred(replica: Replica): NodeId | undefined {
+    const { voters } = replica.members;
+    const first = this.#preference(replica.group).find((node) => voters.includes(node));
+    return first ?? voters[replica.group % voters.length];
   }
 }

@@ -7,10 +7,10 @@ import {
   stepTowards,
 } from "../raft/configuration.ts";
 import type { RaftCore } from "../raft/types.ts";
-import type { ShardDependencies } from "./shard-dependencies.ts";
-import { caughtUp } from "./shard-status.ts";
+import type { ReplicaDependencies } from "./replica-dependencies.ts";
+import { caughtUp } from "./replica-status.ts";
 
-type Dependencies = Pick<ShardDependencies, "self" | "group" | "log" | "limits" | "hasLeaderlessData">;
+type Dependencies = Pick<ReplicaDependencies, "self" | "group" | "log" | "limits" | "hasLeaderlessData">;
 
 /** How long a leader tries to transfer leadership before it removes its own vote, in election timeouts. */
 const YIELDING_TIMEOUTS = 2;

@@ -9,14 +9,14 @@ import { AssertionError } from "../lib/assert.ts";
 import { utf8 } from "../lib/bytes.ts";
 import type { SealListener } from "../storage/engine.ts";
 import { openLsm } from "../storage/lsm.ts";
+import type { Replica } from "./replica.ts";
 import { SealTracker } from "./seal-tracker.ts";
-import type { Shard } from "./shard.ts";
 import { metaKey } from "./state/engine-keys.ts";
 
 const [G0, G1] = [groupId(0), groupId(1)];
 
 /** The part of a shard that the tracker reads. */
-function shards(applied: { g0: number; g1: number; g2?: number }): readonly Shard[] {
+function shards(applied: { g0: number; g1: number; g2?: number }): readonly Replica[] {
   const view = (group: typeof G0, index: () => number) => ({
     group,
     get appliedIndex() {
@@ -29,7 +29,7 @@ function shards(applied: { g0: number; g1: number; g2?: number }): readonly Shar
   });
   const views = [view(G0, () => applied.g0), view(G1, () => applied.g1)];
   if (applied.g2 !== undefined) views.push(view(groupId(2), () => applied.g2!));
-  return views as unknown as readonly Shard[];
+  return views as unknown as readonly Replica[];
 }
 
 test("a sealed memtable holds the applied index of every group", async () => {

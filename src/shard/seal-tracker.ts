@@ -1,7 +1,7 @@
 import { type GroupId, INDEX_ZERO, type LogIndex, SYSTEM_GROUP } from "../../protocol/ids.ts";
 import { assert } from "../lib/assert.ts";
 import type { SealListener, WriteBatch } from "../storage/engine.ts";
-import type { Shard } from "./shard.ts";
+import type { Replica } from "./replica.ts";
 import { metaKey } from "./state/engine-keys.ts";
 
 /** The last applied entry of a group, and its log time. */
@@ -10,7 +10,7 @@ interface Applied {
   readonly timeMs: number;
 }
 
-const appliedOf = ({ appliedIndex, logTimeMs }: Shard): Applied => ({
+const appliedOf = ({ appliedIndex, logTimeMs }: Replica): Applied => ({
   index: appliedIndex,
   timeMs: logTimeMs,
 });
@@ -20,21 +20,21 @@ const appliedOf = ({ appliedIndex, logTimeMs }: Shard): Applied => ({
  * So data and applied index become durable together, and the log knows which entries it may drop.
  */
 export class SealTracker implements SealListener {
-  readonly #shards = new Set<Shard>();
-  /** The state of each attached shard that is in durable tables. */
+  readonly #replicas = new Set<Replica>();
+  /** The state of each attached replica that is in durable tables. */
   readonly #flushed = new Map<GroupId, Applied>();
-  readonly #sealed: { readonly seal: number; readonly applied: ReadonlyMap<Shard, Applied> }[] = [];
+  readonly #sealed: { readonly seal: number; readonly applied: ReadonlyMap<Replica, Applied> }[] = [];
 
-  /** To be called once the shard has restored its state from the engine. */
-  attach(shard: Shard): void {
-    this.#shards.add(shard);
-    this.#flushed.set(shard.group, appliedOf(shard));
+  /** To be called once the replica has restored its state from the engine. */
+  attach(replica: Replica): void {
+    this.#replicas.add(replica);
+    this.#flushed.set(replica.group, appliedOf(replica));
   }
 
   /** The replica is removed. */
-  detach(shard: Shard): void {
-    this.#shards.delete(shard);
-    this.#flushed.delete(shard.group);
+  detach(replica: Replica): void {
+    this.#replicas.delete(replica);
+    this.#flushed.delete(replica.group);
   }
 
   /** The engine's durable tables include a group's entries up to this index. */
@@ -43,7 +43,7 @@ export class SealTracker implements SealListener {
   }
 
   /**
-   * A log time that every shard has passed for good. Data in durable tables was applied at this time or later, so a
+   * A log time that every replica has passed for good. Data in durable tables was applied at this time or later, so a
    * restart, which applies the later entries again, does not go back behind it.
    */
   get flushedTimeMs(): number {
@@ -57,17 +57,17 @@ export class SealTracker implements SealListener {
   /** What `flushedTimeMs` would be after a flush. */
   get appliedTimeMs(): number {
     let earliest = Number.POSITIVE_INFINITY;
-    for (const { group, logTimeMs } of this.#shards) {
+    for (const { group, logTimeMs } of this.#replicas) {
       if (group !== SYSTEM_GROUP && logTimeMs < earliest) earliest = logTimeMs;
     }
     return earliest === Number.POSITIVE_INFINITY ? 0 : earliest;
   }
 
   beforeSeal(seal: number, batch: WriteBatch): void {
-    const applied = new Map<Shard, Applied>();
-    for (const shard of this.#shards) {
-      batch.put(metaKey(shard.group), shard.metaForSeal());
-      applied.set(shard, appliedOf(shard));
+    const applied = new Map<Replica, Applied>();
+    for (const replica of this.#replicas) {
+      batch.put(metaKey(replica.group), replica.metaForSeal());
+      applied.set(replica, appliedOf(replica));
     }
     this.#sealed.push({ seal, applied });
   }
@@ -75,9 +75,9 @@ export class SealTracker implements SealListener {
   flushed(seal: number): void {
     const done = this.#sealed.shift();
     assert(done?.seal === seal, `the engine flushed seal ${seal} where ${done?.seal} was next`);
-    for (const [shard, applied] of done.applied) {
+    for (const [replica, applied] of done.applied) {
       // The seal may be of a removed replica, and says nothing about its successor.
-      if (this.#shards.has(shard)) this.#flushed.set(shard.group, applied);
+      if (this.#replicas.has(replica)) this.#flushed.set(replica.group, applied);
     }
   }
 }

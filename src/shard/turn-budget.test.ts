@@ -39,8 +39,8 @@ test.each(["n1", "n2"])(
   "during a long script, %s proves to all of its groups that it is alive",
   async (id) => {
     const { hosts, runs } = await setUp(500);
-    const { shards } = hosts.of(id).host;
-    expect(shards.every(({ isQuiescent }) => isQuiescent)).toBe(true);
+    const { replicas } = hosts.of(id).host;
+    expect(replicas.every(({ isQuiescent }) => isQuiescent)).toBe(true);
     shards[1]!.readStale(READ, IGNORED, 1, hosts.clock.nowMs());
     await hosts.clock.until(() => runs.length === 1);
     for (const times of runs[0]!.sentAtMs) {
@@ -52,7 +52,7 @@ test.each(["n1", "n2"])(
 
 test.each(["writing", "reading"])("shards with queues of %s scripts take turns", async (kind) => {
   const { hosts, runs } = await setUp(10);
-  for (const shard of hosts.of("n1").host.shards.slice(1)) {
+  for (const shard of hosts.of("n1").host.replicas.slice(1)) {
     for (let n = 0; n < 10; n++) {
       if (kind === "writing") shard.write(WRITE, IGNORED, n, hosts.clock.nowMs());
       else shard.readStale(READ, IGNORED, n, hosts.clock.nowMs());

@@ -23,7 +23,7 @@ import { KeyCounts } from "../../src/server/redis/diagnostics/key-counts.ts";
 import { failureResponse } from "../../src/server/request-failure.ts";
 import { memberAt } from "../../src/settings/config.ts";
 import { LogSyncError } from "../../src/shard/log/log-errors.ts";
-import { ShardReader } from "../../src/shard/read/shard-reader.ts";
+import { GroupReader } from "../../src/shard/read/group-reader.ts";
 import { corrupt } from "../../src/storage/storage-error.ts";
 import { freePorts } from "../support/free-port.ts";
 import { inlineBackground } from "../support/inline-background.ts";
@@ -92,7 +92,7 @@ test.each<[string, string[], Parameters<typeof plantBug>]>([
   ["in the promise of INFO", ["INFO"], [KeyCounts, "latest"]],
   ["in the promise of AUTH", ["AUTH", "user", "password"], [AccessControl, "authenticate"]],
   ["in the promise of a user change", ["ACL", "SETUSER", "user", ">password"], [PasswordChecks, "hash"]],
-  ["in a read on the leader", ["KEYS", "*"], [ShardReader, "read"]],
+  ["in a read on the leader", ["KEYS", "*"], [GroupReader, "read"]],
 ])("an exception %s fails one Redis command", async (_where, command, bug) => {
   using client = await RespClient.connect(port);
   await client.call("SET", "k", "before");
@@ -147,7 +147,7 @@ test.each<[string, ClientRequest, Parameters<typeof plantBug>]>([
   [
     "in a read on the leader",
     { kind: "get", key: utf8("k"), consistency: "linearizable" },
-    [ShardReader, "read"],
+    [GroupReader, "read"],
   ],
   [
     "in a promise",

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { groupId, type LogIndex, type NodeId, nodeId, SYSTEM_GROUP } from "../../../protocol/ids.ts";
 import type { Configuration } from "../../../protocol/peer-messages.ts";
-import type { Shard } from "../../shard/shard.ts";
+import type { Replica } from "../../shard/replica.ts";
 import { type ClusterMetadata, NO_METADATA, type ReplicaSet } from "../system/cluster-metadata.ts";
 import { decodeSystemCommand } from "../system/system-encoding.ts";
 import { Recovery } from "./recovery.ts";
@@ -49,10 +49,10 @@ function setUp() {
   const recovery = new Recovery({
     self: n1,
     host: {
-      group: (group) => replicas.get(group) as unknown as Shard,
-      systemShard: {
+      group: (group) => replicas.get(group) as unknown as Replica,
+      systemReplica: {
         proposeRaw: (bytes: Uint8Array) => events.push(JSON.stringify(decodeSystemCommand(bytes.slice()))),
-      } as unknown as Shard,
+      } as unknown as Replica,
     },
     membership,
     log: { warn: () => {} },

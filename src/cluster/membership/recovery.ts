@@ -24,13 +24,13 @@ import {
 import type { ClientResponse, Recover } from "../../../protocol/messages.ts";
 import type { Log } from "../../env/env.ts";
 import { hasLostMajority, membersOf } from "../../raft/configuration.ts";
-import type { ShardHost } from "../../shard/shard-host.ts";
+import type { ReplicaHost } from "../../shard/replica-host.ts";
 import { encodeSystemCommand } from "../system/system-encoding.ts";
 import type { Membership } from "./membership.ts";
 
 export interface RecoveryDependencies {
   readonly self: NodeId;
-  readonly host: Pick<ShardHost, "group" | "systemShard">;
+  readonly host: Pick<ReplicaHost, "group" | "systemReplica">;
   readonly membership: Pick<Membership, "metadata" | "lost" | "shutOut">;
   readonly log: Pick<Log, "warn">;
   readonly isConnected: (node: NodeId) => boolean;
@@ -147,7 +147,7 @@ export class Recovery {
     const { self, host, membership, log } = this.#deps;
     const { version } = membership.metadata.shards[shard]!;
     const command = { kind: "changeReplicas", changes: [{ shard, version, desiredVoters: [self] }] } as const;
-    if (host.systemShard.proposeRaw(encodeSystemCommand(command)) === undefined) {
+    if (host.systemReplica.proposeRaw(encodeSystemCommand(command)) === undefined) {
       return errorResponse(
         "UNAVAILABLE",
         `${self} does not lead the system group, which has to place shard ${shard}; try again`,

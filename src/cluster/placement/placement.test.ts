@@ -3,7 +3,7 @@ import type { MemberState, NodeLoad } from "../../../protocol/gossip-messages.ts
 import { type NodeId, nodeId } from "../../../protocol/ids.ts";
 import { MOVE_LIMITS, reportOf } from "../../placement/plan.ts";
 import { faultOfLabels } from "../../settings/cluster-settings.ts";
-import type { Shard } from "../../shard/shard.ts";
+import type { Replica } from "../../shard/replica.ts";
 import {
   type ClusterMetadata,
   NO_METADATA,
@@ -144,7 +144,7 @@ test("the moves are listed with their totals", () => {
   expect(seconds).toBeGreaterThan(MOVE_LIMITS.moveSeconds);
   const { outlook } = createPlacement({
     ...given,
-    host: { systemShard: {} as Shard },
+    host: { systemReplica: {} as Replica },
     membership: { metadata, lost: new Set() },
     clock: { nowMs: () => NOW_MS },
     log: { info: () => {} },

@@ -12,7 +12,7 @@ import { placeShards, ringOwnership } from "../../placement/place-shards.ts";
 import { type ActiveMove, type MoveLimits, type PlanNode, reportOf } from "../../placement/plan.ts";
 import { NO_MEMBERS } from "../../raft/configuration.ts";
 import { type ClusterSettings, weightOf } from "../../settings/cluster-settings.ts";
-import type { ShardHost } from "../../shard/shard-host.ts";
+import type { ReplicaHost } from "../../shard/replica-host.ts";
 import type { Membership, PlacedNode } from "../membership/membership.ts";
 import { type ClusterMetadata, isReplicaNode, type SystemCommand } from "../system/cluster-metadata.ts";
 import { encodeSystemCommand } from "../system/system-encoding.ts";
@@ -44,7 +44,7 @@ export interface Placement {
 
 export function createPlacement(
   deps: {
-    readonly host: Pick<ShardHost, "systemShard">;
+    readonly host: Pick<ReplicaHost, "systemReplica">;
     readonly membership: Pick<Membership, "metadata" | "lost">;
     readonly clock: Pick<Clock, "nowMs">;
     readonly log: Pick<Log, "info">;
@@ -52,15 +52,15 @@ export function createPlacement(
   } & Pick<FactSources, "heard" | "lostAfterMs">,
 ): Placement {
   const { host, membership, clock, log, limits } = deps;
-  const propose = (command: SystemCommand) => host.systemShard.proposeRaw(encodeSystemCommand(command));
+  const propose = (command: SystemCommand) => host.systemReplica.proposeRaw(encodeSystemCommand(command));
   const sources = () => ({ ...deps, nowMs: clock.nowMs(), lost: membership.lost });
   const driver = new PlacementDriver({
     limits,
     nowMs: () => clock.nowMs(),
     metadata: () => {
-      const { systemShard } = host;
-      if (!systemShard.isLeader || membership.metadata.clusterId === "") return undefined;
-      return placementInput(membership.metadata, systemShard.members, sources());
+      const { systemReplica } = host;
+      if (!systemReplica.isLeader || membership.metadata.clusterId === "") return undefined;
+      return placementInput(membership.metadata, systemReplica.members, sources());
     },
     proposeReplicas: (changes) => propose({ kind: "changeReplicas", changes }),
     proposeSystemVoters: (voters) => propose({ kind: "systemVoters", voters }),

@@ -26,7 +26,7 @@ function setUp(clusterId: string) {
   const note = (what: string) => () => void done.push(what);
   const proposed: SystemCommand[] = [];
   const sent: [NodeId, readonly ConfigurationReport[]][] = [];
-  const systemShard = {
+  const systemReplica = {
     isLeader: false,
     leader: n2 as NodeId | undefined,
     status: () => ({ appliedIndex: 4, lastIndex: 4 }),
@@ -45,7 +45,7 @@ function setUp(clusterId: string) {
   const reconciler = new Reconciler({
     self: n1,
     env: { clock: new VirtualClock(), random: seededRandom(1) },
-    host: { systemShard, followMembers: note("members") },
+    host: { systemReplica, followMembers: note("members") },
     membership,
     bootstrap: { logMissing: note("missing") },
     identityFile: { saveMetadata: note("save") },
@@ -68,8 +68,8 @@ function setUp(clusterId: string) {
     proposed,
     reconciler,
     sent,
-    systemShard,
-    lead: () => Object.assign(systemShard, { isLeader: true, leader: n1 }),
+    systemReplica,
+    lead: () => Object.assign(systemReplica, { isLeader: true, leader: n1 }),
     report: () => {
       reports = [REPORT as unknown as ConfigurationReport];
     },
@@ -93,11 +93,11 @@ test("a tick follows new metadata once, connections before replicas", () => {
 });
 
 test("changed members are reported to the leader of the system group", () => {
-  const { lead, proposed, reconciler, report, sent, systemShard } = setUp("c");
+  const { lead, proposed, reconciler, report, sent, systemReplica } = setUp("c");
   report();
   reconciler.tick();
   expect(sent).toEqual([[n2, [REPORT]]] as never);
-  systemShard.leader = undefined;
+  systemReplica.leader = undefined;
   reconciler.tick();
   expect([sent.length, proposed.length]).toEqual([1, 0]);
   lead();
@@ -141,15 +141,15 @@ test("maintenance repeats what can fail without a change of the metadata", () =>
 });
 
 test("the leader raises the feature level only when it has applied its whole log", () => {
-  const { lead, membership, proposed, reconciler, systemShard } = setUp("c");
+  const { lead, membership, proposed, reconciler, systemReplica } = setUp("c");
   const command: SystemCommand = { kind: "raiseLevel", to: featureLevel(2), programs: {} };
   membership.levelCommand = () => command;
   reconciler.maintain();
   lead();
-  systemShard.status = () => ({ appliedIndex: 4, lastIndex: 5 });
+  systemReplica.status = () => ({ appliedIndex: 4, lastIndex: 5 });
   reconciler.maintain();
   expect(proposed).toEqual([]);
-  systemShard.status = () => ({ appliedIndex: 5, lastIndex: 5 });
+  systemReplica.status = () => ({ appliedIndex: 5, lastIndex: 5 });
   reconciler.maintain();
   expect(proposed).toEqual([command]);
 });

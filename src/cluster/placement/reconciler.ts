@@ -2,7 +2,7 @@ import type { NodeId } from "../../../protocol/ids.ts";
 import type { ConfigurationReport } from "../../../protocol/peer-messages.ts";
 import type { Env } from "../../env/env.ts";
 import type { Peers } from "../../peers/peers.ts";
-import type { ShardHost } from "../../shard/shard-host.ts";
+import type { ReplicaHost } from "../../shard/replica-host.ts";
 import type { Requirements } from "../access/requirements.ts";
 import type { ClusterGossip } from "../cluster-gossip.ts";
 import type { Keyspaces } from "../keyspaces.ts";
@@ -20,7 +20,7 @@ import type { Placement } from "./placement.ts";
 export interface ReconcilerDependencies {
   readonly self: NodeId;
   readonly env: Pick<Env, "clock" | "random">;
-  readonly host: Pick<ShardHost, "systemShard" | "followMembers">;
+  readonly host: Pick<ReplicaHost, "systemReplica" | "followMembers">;
   readonly membership: Membership;
   readonly bootstrap: Pick<Bootstrap, "logMissing">;
   readonly identityFile: Pick<IdentityFile, "saveMetadata">;
@@ -65,13 +65,13 @@ export class Reconciler {
     }
     if (membership.metadata.clusterId === "") {
       // A new leader bootstraps the cluster at once. `maintain` repeats the proposal, which fails without a majority.
-      if (host.systemShard.isLeader && !this.#ledSystemGroup) this.#proposeMissingMetadata();
-      this.#ledSystemGroup = host.systemShard.isLeader;
+      if (host.systemReplica.isLeader && !this.#ledSystemGroup) this.#proposeMissingMetadata();
+      this.#ledSystemGroup = host.systemReplica.isLeader;
       return;
     }
     const reports = replicas.takeReports(env.clock.nowMs());
     if (reports.length === 0) return;
-    const { leader } = host.systemShard;
+    const { leader } = host.systemReplica;
     if (leader === self) this.recordReports(reports);
     else if (leader !== undefined) peers.report(leader, reports);
   }
@@ -86,7 +86,7 @@ export class Reconciler {
     keyspaces.propagateDrops();
     this.#proposeLevel();
     this.#proposeRequirements();
-    if (host.systemShard.isLeader) this.#proposeMissingMetadata();
+    if (host.systemReplica.isLeader) this.#proposeMissingMetadata();
     placement.driver.turn();
   }
 
@@ -103,7 +103,7 @@ export class Reconciler {
 
   /** Records the members of shards as their leaders report them. Only the leader of the system group does. */
   recordReports(reports: readonly ConfigurationReport[]): void {
-    if (this.#deps.host.systemShard.isLeader) this.#propose({ kind: "reportMembers", reports });
+    if (this.#deps.host.systemReplica.isLeader) this.#propose({ kind: "reportMembers", reports });
   }
 
   /**
@@ -111,17 +111,17 @@ export class Reconciler {
    */
   #proposeLevel(): void {
     const { host, membership } = this.#deps;
-    const { isLeader } = host.systemShard;
+    const { isLeader } = host.systemReplica;
     if (!isLeader) membership.forgetProposedLevel();
     if (!isLeader || membership.metadata.clusterId === "") return;
-    const { appliedIndex, lastIndex } = host.systemShard.status();
+    const { appliedIndex, lastIndex } = host.systemReplica.status();
     const command = appliedIndex === lastIndex ? membership.levelCommand() : undefined;
     if (command !== undefined) this.#propose(command);
   }
 
   #proposeRequirements(): void {
     const { host, requirements } = this.#deps;
-    if (host.systemShard.isLeader) for (const command of requirements.commands()) this.#propose(command);
+    if (host.systemReplica.isLeader) for (const command of requirements.commands()) this.#propose(command);
   }
 
   #proposeMissingMetadata(): void {
@@ -130,6 +130,6 @@ export class Reconciler {
   }
 
   #propose(command: SystemCommand): void {
-    this.#deps.host.systemShard.proposeRaw(encodeSystemCommand(command));
+    this.#deps.host.systemReplica.proposeRaw(encodeSystemCommand(command));
   }
 }

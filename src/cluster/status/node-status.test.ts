@@ -3,14 +3,14 @@ import { groupId, logIndex, nodeId, term } from "../../../protocol/ids.ts";
 import type { ShardStatus } from "../../../protocol/messages.ts";
 import { MemoryEngine } from "../../../test/support/storage/memory-engine.ts";
 import type { LogStore } from "../../shard/log/log-store.ts";
+import type { Replica } from "../../shard/replica.ts";
+import type { ReplicaHost } from "../../shard/replica-host.ts";
 import { RequestStats } from "../../shard/request-stats.ts";
-import type { Shard } from "../../shard/shard.ts";
-import type { ShardHost } from "../../shard/shard-host.ts";
 import { nodeStatus } from "./node-status.ts";
 
 const [n1, n2] = [nodeId("n1"), nodeId("n2")];
 
-function shard(group: number, leader: typeof n1 | undefined): Shard {
+function shard(group: number, leader: typeof n1 | undefined): Replica {
   const status: ShardStatus = {
     shard: group - 1,
     role: leader === n1 ? "leader" : "follower",
@@ -24,15 +24,15 @@ function shard(group: number, leader: typeof n1 | undefined): Shard {
     learners: [],
     replicas: [],
   };
-  return { group: groupId(group), leader, status: () => status } as unknown as Shard;
+  return { group: groupId(group), leader, status: () => status } as unknown as Replica;
 }
 
 const host = (readOnlyReason?: string) =>
   ({
-    shards: [shard(0, n1), shard(1, n2), shard(2, undefined)],
+    replicas: [shard(0, n1), shard(1, n2), shard(2, undefined)],
     readOnlyReason,
     diskHealth: { isSlow: true, spells: 3, syncMs: null },
-  }) as unknown as ShardHost;
+  }) as unknown as ReplicaHost;
 
 class CountingEngine extends MemoryEngine {
   override stats() {

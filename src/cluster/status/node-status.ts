@@ -11,8 +11,8 @@ import type {
 } from "../../../protocol/messages.ts";
 import type { Env, OwnCertificate } from "../../env/env.ts";
 import type { LogStore } from "../../shard/log/log-store.ts";
+import type { ReplicaHost } from "../../shard/replica-host.ts";
 import type { RequestStats } from "../../shard/request-stats.ts";
-import type { ShardHost } from "../../shard/shard-host.ts";
 import type { Engine } from "../../storage/engine.ts";
 import type { ClusterClock } from "../cluster-clock.ts";
 
@@ -25,7 +25,7 @@ export interface StatusSources {
   readonly peers: () => readonly PeerStatus[];
   readonly connections: () => number;
   readonly queues: () => readonly QueueStatus[];
-  readonly host: ShardHost;
+  readonly host: ReplicaHost;
   readonly stats: RequestStats;
   readonly engine: Engine;
   readonly logStore: LogStore;
@@ -58,7 +58,7 @@ export function nodeStatus(sources: StatusSources): NodeStatus {
     readOnly: host.readOnlyReason !== undefined,
     readiness: sources.readiness,
     peers: sources.peers(),
-    shards: sources.shards ?? host.shards.map((shard) => shard.status()),
+    shards: sources.shards ?? host.replicas.map((shard) => shard.status()),
     requests: {
       reads: stats.reads,
       writes: stats.writes,
@@ -107,7 +107,7 @@ export function nodeLoad({
 }: Pick<StatusSources, "engine" | "host" | "stats" | "version"> & {
   readonly startedAtMs: number;
 }): NodeLoad {
-  const shards = host.shards.filter(({ group }) => group !== SYSTEM_GROUP);
+  const shards = host.replicas.filter(({ group }) => group !== SYSTEM_GROUP);
   const { memtableBytes, tableBytes } = engine.stats();
   return {
     shards: shards.length,

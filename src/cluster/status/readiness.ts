@@ -2,8 +2,8 @@ import { type NodeId, shardId } from "../../../protocol/ids.ts";
 import type { Readiness } from "../../../protocol/messages.ts";
 import type { Clock } from "../../env/env.ts";
 import { counted } from "../../lib/counted.ts";
-import type { Shard } from "../../shard/shard.ts";
-import type { ShardHost } from "../../shard/shard-host.ts";
+import type { Replica } from "../../shard/replica.ts";
+import type { ReplicaHost } from "../../shard/replica-host.ts";
 import { upgradeOf } from "../membership/feature-levels.ts";
 import type { Membership } from "../membership/membership.ts";
 import { hasMajority } from "./redundancy.ts";
@@ -11,7 +11,7 @@ import { hasMajority } from "./redundancy.ts";
 export interface ReadinessDependencies {
   readonly self: NodeId;
   readonly clock: Pick<Clock, "nowMs">;
-  readonly host: ShardHost;
+  readonly host: ReplicaHost;
   readonly membership: Membership;
   readonly electionTimeoutMs: number;
   /** Whether a node is this one, or is connected and not known to be dead. */
@@ -33,7 +33,7 @@ const GRACE_MS_MIN = 3_000;
 export class ReadinessCheck {
   readonly #deps: ReadinessDependencies;
   /** When each replica last had all committed entries. */
-  readonly #currentAtMs = new WeakMap<Shard, number>();
+  readonly #currentAtMs = new WeakMap<Replica, number>();
   #wasReady = false;
   #isStopping = false;
 
@@ -44,7 +44,7 @@ export class ReadinessCheck {
   /** To be called about once a second, because a group that wakes up does not know how long it was quiescent. */
   observe(): void {
     const nowMs = this.#deps.clock.nowMs();
-    for (const shard of this.#deps.host.shards) this.#observe(shard, nowMs);
+    for (const shard of this.#deps.host.replicas) this.#observe(shard, nowMs);
   }
 
   /** The node has begun to stop. */
@@ -80,14 +80,14 @@ export class ReadinessCheck {
     const { clock, electionTimeoutMs, host, membership, self } = this.#deps;
     const nowMs = clock.nowMs();
     const oldestMs = nowMs - Math.max(GRACE_MS_MIN, GRACE_ELECTIONS * electionTimeoutMs);
-    const isBehind = (shard: Shard | undefined): boolean =>
+    const isBehind = (shard: Replica | undefined): boolean =>
       shard === undefined ||
       (this.#lastCurrentMs(shard) < oldestMs && this.#observe(shard, nowMs) < oldestMs);
-    if (!membership.knowsUsers || isBehind(host.systemShard))
+    if (!membership.knowsUsers || isBehind(host.systemReplica))
       return "the node has not caught up with the cluster metadata";
     const behind = membership.replicaSets.filter(
       ({ current: { voters, outgoing } }, shard) =>
-        (voters.includes(self) || outgoing.includes(self)) && isBehind(host.shard(shardId(shard))),
+        (voters.includes(self) || outgoing.includes(self)) && isBehind(host.replicaOf(shardId(shard))),
     );
     return behind.length === 0
       ? undefined
@@ -95,7 +95,7 @@ export class ReadinessCheck {
   }
 
   /** Updates and returns the time at which the replica last had all committed entries. */
-  #observe(shard: Shard, nowMs: number): number {
+  #observe(shard: Replica, nowMs: number): number {
     const lastMs = this.#lastCurrentMs(shard);
     // A quiescent leader does not notice that its followers are gone.
     if (shard.isQuiescent && shard.isLeader && !hasMajority(shard.members, this.#deps.isUp)) return lastMs;
@@ -104,7 +104,7 @@ export class ReadinessCheck {
     return atMs;
   }
 
-  #lastCurrentMs(shard: Shard): number {
+  #lastCurrentMs(shard: Replica): number {
     return this.#currentAtMs.get(shard) ?? Number.NEGATIVE_INFINITY;
   }
 }

@@ -40,7 +40,7 @@ function setUp({ leader = n1 as NodeId | undefined, clusterId = "c", handsOver =
     clock,
     pending,
     host: {
-      systemShard: {
+      systemReplica: {
         leader,
         isLeader: leader === n1,
         get appliedIndex() {

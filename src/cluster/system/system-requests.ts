@@ -16,8 +16,8 @@ import type { PeerNetwork } from "../../../protocol/peer-network.ts";
 import type { ReplySink } from "../../../protocol/request-handler.ts";
 import type { RequestTo } from "../../../protocol/request-kinds.ts";
 import type { Clock } from "../../env/env.ts";
-import type { ShardReader } from "../../shard/read/shard-reader.ts";
-import type { ShardHost } from "../../shard/shard-host.ts";
+import type { GroupReader } from "../../shard/read/group-reader.ts";
+import type { ReplicaHost } from "../../shard/replica-host.ts";
 import type { Membership } from "../membership/membership.ts";
 import type { PendingAnswers } from "../pending-answers.ts";
 import type { SystemCommand } from "./cluster-metadata.ts";
@@ -73,12 +73,12 @@ const LEADERSHIP_CHECK: Get = {
   keyspace: undefined,
 };
 /** Serves the reads of the system group, which are all checks of its leadership. */
-export const SYSTEM_READER: Pick<ShardReader, "read"> = { read: () => CONFIRMED };
+export const SYSTEM_READER: Pick<GroupReader, "read"> = { read: () => CONFIRMED };
 
 export interface SystemRequestsDependencies {
   readonly self: NodeId;
   readonly clock: Clock;
-  readonly host: Pick<ShardHost, "systemShard">;
+  readonly host: Pick<ReplicaHost, "systemReplica">;
   readonly membership: Pick<Membership, "metadata">;
   readonly network: Pick<PeerNetwork, "forward">;
   readonly pending: PendingAnswers;
@@ -100,14 +100,14 @@ export class SystemRequests {
     const { host, membership } = this.#deps;
     const response = handler.answerLocally?.(request);
     if (response !== undefined) sink.reply(requestId, response);
-    else if (!host.systemShard.isLeader) this.#forward(request, sink, requestId);
+    else if (!host.systemReplica.isLeader) this.#forward(request, sink, requestId);
     else if (membership.metadata.clusterId === "") sink.reply(requestId, NOT_BOOTSTRAPPED);
     else this.#confirmLeadership(sink, requestId, () => this.#decide(request, handler, sink, requestId));
   }
 
   #forward(request: SystemRequest, sink: ReplySink, requestId: number): void {
     const { host, network, self } = this.#deps;
-    const { leader } = host.systemShard;
+    const { leader } = host.systemReplica;
     if (leader === undefined || leader === self || request.forwarded) sink.reply(requestId, NO_LEADER);
     else network.forward(leader, { ...request, forwarded: true }, sink, requestId);
   }
@@ -121,7 +121,7 @@ export class SystemRequests {
         else sink.reply(requestId, refusalOf(response));
       },
     };
-    host.systemShard.read(LEADERSHIP_CHECK, check, 0, clock.nowMs());
+    host.systemReplica.read(LEADERSHIP_CHECK, check, 0, clock.nowMs());
   }
 
   #decide<Request extends SystemRequest>(
@@ -141,13 +141,13 @@ export class SystemRequests {
       pending.add(answer, sink, requestId);
       return;
     }
-    const index = host.systemShard.proposeRaw(encodeSystemCommand(command));
+    const index = host.systemReplica.proposeRaw(encodeSystemCommand(command));
     if (index === undefined) {
       sink.reply(requestId, HANDING_OVER);
       return;
     }
     const outcome = () =>
-      answer() ?? (host.systemShard.appliedIndex >= index ? (fault?.() ?? whenApplied) : undefined);
+      answer() ?? (host.systemReplica.appliedIndex >= index ? (fault?.() ?? whenApplied) : undefined);
     pending.add(outcome, sink, requestId);
   }
 }

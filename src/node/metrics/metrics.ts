@@ -29,7 +29,7 @@ export class Metrics {
     const nextTurn = () => new Promise<void>((resolve) => services.env.clock.timer(0, resolve));
     const { host, membership } = components;
     const groups: ShardStatus[] = [];
-    for (const shard of [...host.shards]) {
+    for (const shard of [...host.replicas]) {
       // A replica may have been removed between two turns.
       if (host.group(shard.group) !== shard) continue;
       if (groups.push(shard.status()) % REPLICAS_PER_TURN === 0) await nextTurn();

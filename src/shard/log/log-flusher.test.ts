@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import type { Shard } from "../shard.ts";
+import type { Replica } from "../replica.ts";
 import { LogFlusher, type LogFlusherDependencies } from "./log-flusher.ts";
 
 /** A flusher with one shard, on a disk whose syncs take `syncMs`. `flush` resolves to the thread that synced. */
@@ -23,7 +23,7 @@ function setUp() {
     hasUnflushed: true,
     flushStarted: () => {},
     flushEnded: () => void state.flushed++,
-  } as unknown as Shard;
+  } as unknown as Replica;
   const flush = async (): Promise<string> => {
     flusher.advanced(shard);
     flusher.flush();

@@ -5,8 +5,8 @@
  */
 import type { Clock, Log } from "../../env/env.ts";
 import { isOutOfDescriptors, isShortage } from "../../storage/storage-error.ts";
+import type { Replica } from "../replica.ts";
 import type { ReplicaRemovals } from "../replica-removals.ts";
-import type { Shard } from "../shard.ts";
 import type { LogStore } from "./log-store.ts";
 import { SlowDiskDetector, type SlowDiskLimits } from "./slow-disk-detector.ts";
 
@@ -21,7 +21,7 @@ export interface LogFlusherDependencies {
   readonly log: Pick<Log, "info" | "warn" | "error">;
   readonly logStore: Pick<LogStore, "flush" | "flushNow" | "hasGathered">;
   readonly removals: Pick<ReplicaRemovals, "flushStarted" | "flushEnded">;
-  readonly wake: (shard: Shard) => void;
+  readonly wake: (replica: Replica) => void;
   /** The disk became full or slow: this node should not lead. */
   readonly handOver: () => void;
   /** Runs `work`. An error stops the node. */
@@ -42,12 +42,12 @@ export class LogFlusher {
   readonly #deps: LogFlusherDependencies;
   readonly #options: LogFlusherOptions;
   readonly #disk: SlowDiskDetector;
-  /** Shards that advanced since the last flush began. */
-  #gathered = new Set<Shard>();
-  /** The shards of the flush under way. */
-  #flushing: Set<Shard> | undefined;
-  /** Shards whose writes wait for the flush under way. */
-  readonly #waitingToPropose = new Set<Shard>();
+  /** Replicas that advanced since the last flush began. */
+  #gathered = new Set<Replica>();
+  /** The replicas of the flush under way. */
+  #flushing: Set<Replica> | undefined;
+  /** Replicas whose writes wait for the flush under way. */
+  readonly #waitingToPropose = new Set<Replica>();
   #diskFull: string | undefined;
   #beganMs = 0;
   /** How many syncs in a row were short. */
@@ -73,16 +73,16 @@ export class LogFlusher {
     return this.#disk;
   }
 
-  /** The shard may have added to the log store. */
-  advanced(shard: Shard): void {
-    if (shard.hasUnflushed) this.#gathered.add(shard);
-    if (shard.hasQueuedWrites) this.#waitingToPropose.add(shard);
+  /** The replica may have added to the log store. */
+  advanced(replica: Replica): void {
+    if (replica.hasUnflushed) this.#gathered.add(replica);
+    if (replica.hasQueuedWrites) this.#waitingToPropose.add(replica);
   }
 
-  removed(shard: Shard): void {
-    this.#gathered.delete(shard);
-    this.#flushing?.delete(shard);
-    this.#waitingToPropose.delete(shard);
+  removed(replica: Replica): void {
+    this.#gathered.delete(replica);
+    this.#flushing?.delete(replica);
+    this.#waitingToPropose.delete(replica);
   }
 
   /** Begins a flush if there is something to write and none is under way. */
@@ -90,7 +90,7 @@ export class LogFlusher {
     if (this.#flushing !== undefined || !this.#deps.logStore.hasGathered) return;
     this.#flushing = this.#gathered;
     this.#gathered = new Set();
-    for (const shard of this.#flushing) shard.flushStarted();
+    for (const replica of this.#flushing) replica.flushStarted();
     this.#deps.removals.flushStarted();
     this.#tryFlush();
   }
@@ -135,7 +135,7 @@ export class LogFlusher {
   /** Whether the flush may keep the thread waiting: it is for groups of this node alone. */
   #mayBlock(): boolean {
     if (this.#shortSyncs < SHORT_SYNCS_MIN || this.#flushing!.size === 0) return false;
-    for (const shard of this.#flushing!) if (!shard.isOnlyMember) return false;
+    for (const replica of this.#flushing!) if (!replica.isOnlyMember) return false;
     return true;
   }
 
@@ -152,9 +152,9 @@ export class LogFlusher {
     this.#flushing = undefined;
     // First, so that the end of the turn comes before the peers' output is sent: the entries that are proposed then leave in
     // one frame with the acknowledgements of these.
-    for (const shard of this.#waitingToPropose) wake(shard);
+    for (const replica of this.#waitingToPropose) wake(replica);
     this.#waitingToPropose.clear();
-    for (const shard of flushed) shard.flushEnded(nowMs);
+    for (const replica of flushed) replica.flushEnded(nowMs);
     removals.flushEnded();
   }
 

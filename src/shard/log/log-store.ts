@@ -15,7 +15,7 @@
  * A full disk loses nothing: the same record is tried again. Any other failed sync is final, and the node must stop.
  * Damage is found and reported, never repaired (`log-recovery.ts`).
  *
- * The store does not decide when to flush (`log-flusher.ts`) or what to compact (`Shard.maintain`), and it knows
+ * The store does not decide when to flush (`log-flusher.ts`) or what to compact (`Replica.maintain`), and it knows
  * nothing about what entries mean. `docs/formats/raft-log.md` describes the files.
  */
 

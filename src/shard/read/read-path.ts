@@ -19,14 +19,14 @@ import { reachedByMajority } from "../../raft/quorum.ts";
 import type { Output, RaftCore } from "../../raft/types.ts";
 import { failureResponse } from "../../server/request-failure.ts";
 import type { AppliedState } from "../applied-state.ts";
-import type { ShardDependencies } from "../shard-dependencies.ts";
+import type { ReplicaDependencies } from "../replica-dependencies.ts";
 import { notLeader, type WriteQueue } from "../write/write-queue.ts";
 import { ReadQueue, type WaitingRead } from "./read-queue.ts";
 import type { ReadTime } from "./read-transaction.ts";
 import { Staleness } from "./staleness.ts";
 
 type Dependencies = Pick<
-  ShardDependencies,
+  ReplicaDependencies,
   "self" | "clock" | "pauses" | "reader" | "stats" | "log" | "budget"
 >;
 

@@ -3,7 +3,7 @@ import { hasExpired } from "../../data/deadlines.ts";
 import { DataError } from "../../data/errors.ts";
 import type { KeyEntry, KeyRange, ScanPage, Transaction } from "../../data/transaction.ts";
 import { type KeyOwnership, ROUTED, validateKey, validateKeyspace } from "../key-ownership.ts";
-import type { ShardData } from "../state/shard-data.ts";
+import type { GroupData } from "../state/group-data.ts";
 
 /** The times with which a read compares deadlines. */
 export interface ReadTime {
@@ -26,13 +26,13 @@ export class ReadTransaction implements Transaction {
   wallMs = 0;
   /** Whether the result is invalid, because the transaction met a key that has expired by the clock but not by the log. */
   metOverdueKey = false;
-  readonly #data: ShardData;
+  readonly #data: GroupData;
   #ownership = ROUTED;
   #logMs = 0;
   #overdueMs = 0;
   #deletedKeysMax = 0;
 
-  constructor(data: ShardData) {
+  constructor(data: GroupData) {
     this.shard = data.shard;
     this.#data = data;
   }

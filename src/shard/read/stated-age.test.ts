@@ -24,7 +24,7 @@ test("a follower that only reaches a leader without a majority states the age of
     for (const other of members) if (isNear(id) !== isNear(other.id)) host.disconnected(other.id);
   }
   const far = members.filter(({ id }) => !isNear(id));
-  const next = () => far.find(({ host }) => host.shards[GROUP]!.isLeader);
+  const next = () => far.find(({ host }) => host.replicas[GROUP]!.isLeader);
   await hosts.clock.until(() => next() !== undefined, 1000);
   const written = next()!.put(GROUP, "k", "new");
   await hosts.clock.until(() => written.answer !== undefined, 1000);

@@ -9,7 +9,7 @@ import { utf8 } from "../../lib/bytes.ts";
 import { xxh32 } from "../../lib/hash.ts";
 import { initialConfiguration } from "../../raft/configuration.ts";
 import { EngineKeys } from "../state/engine-keys.ts";
-import { ShardSpace } from "./shard-space.ts";
+import { GroupSpace } from "./group-space.ts";
 import { DEFAULT_SNAPSHOT_SIZES, encodeHeadSlice, type SnapshotHead } from "./snapshot-format.ts";
 import { HEAD_BYTES_MAX } from "./snapshot-head.ts";
 import { SnapshotReceiver } from "./snapshot-receiver.ts";
@@ -25,7 +25,7 @@ const sound = (): void => {};
 class Side {
   readonly engine = new MemoryEngine();
   readonly keys = new EngineKeys();
-  readonly space = new ShardSpace(SHARD, this.engine, this.keys);
+  readonly space = new GroupSpace(SHARD, this.engine, this.keys);
 
   put(key: string, value: string, generation = this.keys.generation(SHARD)): void {
     const batch = this.engine.newBatch();

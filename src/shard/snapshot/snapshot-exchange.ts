@@ -3,7 +3,7 @@ import type { GroupMessage, SnapshotAck, SnapshotPart } from "../../../protocol/
 import type { Clock, Log } from "../../env/env.ts";
 import type { RaftStatus } from "../../raft/types.ts";
 import type { StateMachine } from "../state/state-machine.ts";
-import type { ShardSpace } from "./shard-space.ts";
+import type { GroupSpace } from "./group-space.ts";
 import type { SnapshotSizes } from "./snapshot-format.ts";
 import type { SnapshotHead } from "./snapshot-head.ts";
 import { SnapshotReceiver, type WholeSnapshot } from "./snapshot-receiver.ts";
@@ -18,7 +18,7 @@ export interface ExchangeDependencies {
   readonly machine: Pick<StateMachine, "checkDump">;
   readonly sizes: SnapshotSizes;
   /** `undefined` for the system group: its whole state is in the head. */
-  readonly space: ShardSpace | undefined;
+  readonly space: GroupSpace | undefined;
   readonly budget: StreamBudget;
   /** Builds the head of a snapshot of the shard as it is now. Costly if there are many sessions. */
   readonly head: () => SnapshotHead;

@@ -3,7 +3,7 @@ import { shardId } from "../../../protocol/ids.ts";
 import { MemoryEngine } from "../../../test/support/storage/memory-engine.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import { EngineKeys } from "../state/engine-keys.ts";
-import { ShardSpace } from "./shard-space.ts";
+import { GroupSpace } from "./group-space.ts";
 import { EntriesPart, PartReader } from "./snapshot-format.ts";
 
 test("entries keep their deadline, revision and type from a part to the engine", () => {
@@ -15,7 +15,7 @@ test("entries keep their deadline, revision and type from a part to the engine",
   const part = new EntriesPart(100);
   for (const entry of entries) part.add(Uint8Array.of(0, ...entry.value), entry);
   const [shard, engine, keys] = [shardId(0), new MemoryEngine(), new EngineKeys()];
-  const space = new ShardSpace(shard, engine, keys);
+  const space = new GroupSpace(shard, engine, keys);
   new PartReader().read(part.take(), (key, entry) => space.add(key, entry));
   space.fill();
   space.switchGeneration();

@@ -7,7 +7,7 @@ import { testSeed } from "../../../test/support/seed.ts";
 import { MemoryEngine } from "../../../test/support/storage/memory-engine.ts";
 import { SystemMachine } from "../../cluster/system/system-machine.ts";
 import { seededRandom } from "../../lib/prng.ts";
-import { decodeMeta, encodeMeta } from "../shard-meta.ts";
+import { decodeMeta, encodeMeta } from "../group-meta.ts";
 import { ApplyBuffer } from "../state/apply-buffer.ts";
 import { EngineKeys } from "../state/engine-keys.ts";
 import { KeyValueMachine } from "../state/key-value-machine.ts";

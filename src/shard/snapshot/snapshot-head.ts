@@ -9,7 +9,7 @@ import { ProtocolError } from "../../../protocol/errors.ts";
 import { type LogIndex, logIndex, type NodeId, type Term, term } from "../../../protocol/ids.ts";
 import { list, node, type Schema, whole } from "../../../protocol/schema.ts";
 import type { Membership } from "../../raft/configuration.ts";
-import { type PlainMembership, plainMembership } from "../shard-meta.ts";
+import { type PlainMembership, plainMembership } from "../group-meta.ts";
 
 /** Longest head. Most of it are sessions, which are bounded so that they fit (`sessions.ts`). */
 export const HEAD_BYTES_MAX = 32 * 1024 * 1024;

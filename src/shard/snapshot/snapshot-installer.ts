@@ -2,12 +2,12 @@ import type { GroupMessage, SnapshotPart } from "../../../protocol/peer-messages
 import { assert } from "../../lib/assert.ts";
 import type { Output, RaftCore } from "../../raft/types.ts";
 import type { AppliedState } from "../applied-state.ts";
-import type { ShardDependencies } from "../shard-dependencies.ts";
+import type { ReplicaDependencies } from "../replica-dependencies.ts";
 import type { SnapshotExchange } from "./snapshot-exchange.ts";
 import type { WholeSnapshot } from "./snapshot-receiver.ts";
 
 type Dependencies = Pick<
-  ShardDependencies,
+  ReplicaDependencies,
   "self" | "group" | "logStore" | "space" | "flushEngine" | "log" | "fail" | "send"
 >;
 

@@ -2,7 +2,7 @@ import { ProtocolError } from "../../../protocol/errors.ts";
 import type { NodeId, Term } from "../../../protocol/ids.ts";
 import type { SnapshotAck, SnapshotPart } from "../../../protocol/peer-messages.ts";
 import { xxh32 } from "../../lib/hash.ts";
-import type { ShardSpace } from "./shard-space.ts";
+import type { GroupSpace } from "./group-space.ts";
 import { PartReader } from "./snapshot-format.ts";
 import { decodeHead, type SnapshotHead } from "./snapshot-head.ts";
 
@@ -49,12 +49,12 @@ interface Stream {
  */
 export class SnapshotReceiver {
   readonly #self: NodeId;
-  readonly #space: ShardSpace | undefined;
+  readonly #space: GroupSpace | undefined;
   readonly #checkDump: (dump: unknown) => void;
   #stream: Stream | undefined;
 
   /** `checkDump` throws `ProtocolError` for an invalid dump. */
-  constructor(self: NodeId, space: ShardSpace | undefined, checkDump: (dump: unknown) => void) {
+  constructor(self: NodeId, space: GroupSpace | undefined, checkDump: (dump: unknown) => void) {
     this.#self = self;
     this.#space = space;
     this.#checkDump = checkDump;

@@ -4,7 +4,7 @@ import { assert } from "../../lib/assert.ts";
 import { xxh32 } from "../../lib/hash.ts";
 import type { EngineIterator, Snapshot } from "../../storage/engine.ts";
 import { DATA_PREFIX_BYTES } from "../state/engine-keys.ts";
-import type { ShardSpace } from "./shard-space.ts";
+import type { GroupSpace } from "./group-space.ts";
 import { EntriesPart, encodeHeadSlice, type SnapshotSizes } from "./snapshot-format.ts";
 import { encodeHead, type SnapshotHead } from "./snapshot-head.ts";
 import type { StreamBudget } from "./stream-budget.ts";
@@ -21,7 +21,7 @@ export interface SenderDependencies {
   readonly head: SnapshotHead;
   readonly sizes: SnapshotSizes;
   /** The shard's data; `undefined` for the system group. Must match `head` until the constructor returns. */
-  readonly space: ShardSpace | undefined;
+  readonly space: GroupSpace | undefined;
   readonly budget: StreamBudget;
   readonly send: (part: SnapshotPart) => void;
   readonly nowMs: () => number;

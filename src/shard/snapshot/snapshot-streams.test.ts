@@ -14,7 +14,7 @@ import { MemoryEngine } from "../../../test/support/storage/memory-engine.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import { initialConfiguration } from "../../raft/configuration.ts";
 import { EngineKeys } from "../state/engine-keys.ts";
-import { ShardSpace } from "./shard-space.ts";
+import { GroupSpace } from "./group-space.ts";
 import { SnapshotExchange } from "./snapshot-exchange.ts";
 import { DEFAULT_SNAPSHOT_SIZES, type SnapshotHead } from "./snapshot-format.ts";
 
@@ -32,7 +32,7 @@ const head = (index: number): SnapshotHead => ({
 /** One side, with data for several parts in the active generation. */
 function end(self: typeof n1, parts: number, streams = 4) {
   const engine = new MemoryEngine();
-  const space = new ShardSpace(shardId(0), engine, new EngineKeys());
+  const space = new GroupSpace(shardId(0), engine, new EngineKeys());
   for (let i = 0; i < parts; i++)
     space.add(utf8(`k${i}`), {
       value: new Uint8Array(200_000),

@@ -4,8 +4,8 @@
  *
  * | key | value |
  * |---|---|
- * | 00 group(2) | the group's meta: its applied index and its state outside of the keys (`shard-meta.ts`) |
- * | 01 shard(2) generation(1) keyspace(1 or 5) key | a value, in one generation of the shard's space (`shard-space.ts`) |
+ * | 00 group(2) | the group's meta: its applied index and its state outside of the keys (`group-meta.ts`) |
+ * | 01 shard(2) generation(1) keyspace(1 or 5) key | a value, in one generation of the shard's space (`group-space.ts`) |
  * | 01 shard(2) generation(1) F3 session(8) sequence(8) | a long reply that a session keeps for a retry (`stored-replies.ts`) |
  *
  * A keyspace takes one byte up to EF; 00 is the default keyspace. Later ones take F0 and four bytes. So no keyspace's

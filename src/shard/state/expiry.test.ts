@@ -24,9 +24,8 @@ import { type Random, seededRandom } from "../../lib/prng.ts";
 import type { DurableEngine } from "../../storage/engine.ts";
 import { openLsm } from "../../storage/lsm.ts";
 import { EntryBuffers } from "../log/entry-buffers.ts";
-import type { ShardReader } from "../read/shard-reader.ts";
+import type { GroupReader } from "../read/group-reader.ts";
 import { SealTracker } from "../seal-tracker.ts";
-import type { Shard } from "../shard.ts";
 import { ApplyBuffer } from "./apply-buffer.ts";
 import { CommandBatch, CommandBatchReader } from "./command-batch.ts";
 import { ENGINE_LIMITS, EngineKeys } from "./engine-keys.ts";
@@ -135,7 +134,7 @@ class Replica {
   readonly keys: EngineKeys;
   #machine!: KeyValueMachine;
   #buffer!: ApplyBuffer;
-  #reader!: ShardReader;
+  #reader!: GroupReader;
   applied = 0;
   logTimeMs = 0;
 
@@ -160,7 +159,7 @@ class Replica {
   }
 
   /** The part of a shard that the seal tracker reads. */
-  get asShard(): Shard {
+  get asShard(): HostedReplica {
     const self = this;
     return {
       group: groupOfShard(this.shard),
@@ -171,7 +170,7 @@ class Replica {
         return self.logTimeMs;
       },
       metaForSeal: () => utf8("meta"),
-    } as unknown as Shard;
+    } as unknown as HostedReplica;
   }
 
   get saved(): Saved {

@@ -21,11 +21,11 @@ import type { EffectsReader } from "../feed/effects-reader.ts";
 import type { ApplyBuffer } from "./apply-buffer.ts";
 import type { CommandBatchReader } from "./command-batch.ts";
 import type { EngineKeys } from "./engine-keys.ts";
+import { FIRST_REVISION, GroupData } from "./group-data.ts";
 import { KeyspaceGate } from "./keyspace-gate.ts";
 import { type KeyspaceMetadata, keepCommand } from "./keyspaces.ts";
 import { LegacyReplay } from "./legacy-replay.ts";
 import { type SessionLimits, SessionTable } from "./sessions.ts";
-import { FIRST_REVISION, ShardData } from "./shard-data.ts";
 import type { ResponseReceiver, StateMachine } from "./state-machine.ts";
 import { StoredReplies } from "./stored-replies.ts";
 
@@ -34,19 +34,19 @@ type Dump = readonly [sessions: unknown, latestDeadlineMs: number, keyspaces: un
 
 export interface MachineOptions {
   readonly sessionLimits?: SessionLimits;
-  /** See `ShardData`. */
+  /** See `GroupData`. */
   readonly replicaId?: string;
   readonly effectsReader?: EffectsReader;
 }
 
 export class KeyValueMachine implements StateMachine {
-  readonly data: ShardData;
+  readonly data: GroupData;
   readonly sessions: SessionTable;
   readonly gate = new KeyspaceGate();
   readonly #effectsReader: EffectsReader | undefined;
 
   constructor(shard: ShardId, buffer: ApplyBuffer, keys: EngineKeys, options: MachineOptions = {}) {
-    this.data = new ShardData(shard, keys, buffer, options.replicaId ?? "");
+    this.data = new GroupData(shard, keys, buffer, options.replicaId ?? "");
     this.sessions = new SessionTable(new StoredReplies(shard, keys, buffer), options.sessionLimits);
     this.#effectsReader = options.effectsReader;
   }

@@ -10,9 +10,9 @@ import { NO_EVENT } from "../../data/transaction.ts";
 import { ROUTED } from "../key-ownership.ts";
 import { Overlay } from "../write/overlay.ts";
 import { WriteTransaction } from "../write/write-transaction.ts";
+import type { GroupData } from "./group-data.ts";
 import type { KeyspaceGate } from "./keyspace-gate.ts";
 import type { SessionTable } from "./sessions.ts";
-import type { ShardData } from "./shard-data.ts";
 
 interface Outcome {
   readonly response: WriteResponse;
@@ -32,7 +32,7 @@ const STALE_EFFECTS = errorResponse(
 
 /** Turns the legacy commands of one entry into mutations. */
 export class LegacyReplay {
-  readonly #data: ShardData;
+  readonly #data: GroupData;
   readonly #sessions: SessionTable;
   readonly #gate: KeyspaceGate;
   readonly #overlay: Overlay;
@@ -40,7 +40,7 @@ export class LegacyReplay {
   /** See `LegacyEffects.skipped`. */
   #skipped = 0;
 
-  constructor(data: ShardData, sessions: SessionTable, gate: KeyspaceGate, timeMs: number) {
+  constructor(data: GroupData, sessions: SessionTable, gate: KeyspaceGate, timeMs: number) {
     this.#data = data;
     this.#sessions = sessions;
     this.#gate = gate;

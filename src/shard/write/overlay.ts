@@ -7,7 +7,7 @@ import type { KeyEntry, KeyRange, ScanPage } from "../../data/transaction.ts";
 import { broken } from "../../lib/assert.ts";
 import { bytesOfName, compareBytes, concatBytes, nameOfBytes } from "../../lib/bytes.ts";
 import { PAGE_ENTRIES_MAX } from "../read/scan-page.ts";
-import type { ShardData } from "../state/shard-data.ts";
+import type { GroupData } from "../state/group-data.ts";
 
 /** The result of a key's pending mutations. */
 type PendingEntry = KeyEntry | { readonly value: undefined; readonly revision: number };
@@ -33,7 +33,7 @@ const EMPTY_PAGE: ScanPage = { kind: "entries", entries: [], more: false };
  * rollback simply discards it.
  */
 export class Overlay {
-  readonly #data: ShardData;
+  readonly #data: GroupData;
   readonly #mutations: Mutation[] = [];
   /** The revision of each mutation, in ascending order. */
   readonly #revisions: number[] = [];
@@ -41,7 +41,7 @@ export class Overlay {
   /** How many mutations the index includes. */
   #indexed = 0;
 
-  constructor(data: ShardData) {
+  constructor(data: GroupData) {
     this.#data = data;
   }
 

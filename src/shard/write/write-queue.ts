@@ -12,13 +12,16 @@ import { bytesOfRequest } from "../../../protocol/request-memory.ts";
 import { broken } from "../../lib/assert.ts";
 import type { RaftCore } from "../../raft/types.ts";
 import type { AppliedState } from "../applied-state.ts";
-import type { ShardDependencies } from "../shard-dependencies.ts";
+import type { ReplicaDependencies } from "../replica-dependencies.ts";
 import { CommandBatch } from "../state/command-batch.ts";
 import { EntryClock } from "./entry-clock.ts";
 import type { Executor } from "./executor.ts";
 import { Proposal, ProposalQueue, type WaitingWrite } from "./proposals.ts";
 
-type Dependencies = Pick<ShardDependencies, "clock" | "buffers" | "stats" | "limits" | "executor" | "budget">;
+type Dependencies = Pick<
+  ReplicaDependencies,
+  "clock" | "buffers" | "stats" | "limits" | "executor" | "budget"
+>;
 type State = Pick<AppliedState, "index" | "logTimeMs" | "mayExpire">;
 
 interface QueuedWrite extends WaitingWrite {

@@ -13,7 +13,7 @@ import {
 } from "../../data/transaction.ts";
 import { nameOfBytes } from "../../lib/bytes.ts";
 import { type KeyOwnership, ROUTED, validateKey, validateKeyspace } from "../key-ownership.ts";
-import type { ShardData } from "../state/shard-data.ts";
+import type { GroupData } from "../state/group-data.ts";
 import type { Overlay } from "./overlay.ts";
 
 /** A pipeline ends once its record has this many bytes, or once it edits values of that many. */
@@ -32,7 +32,7 @@ export class WriteTransaction implements Transaction {
   keyspace: KeyspaceId | undefined;
   nowMs = 0;
   wallMs = 0;
-  readonly #data: ShardData;
+  readonly #data: GroupData;
   readonly #overlay: Overlay;
   #revision = 0;
   #ownership = ROUTED;
@@ -47,7 +47,7 @@ export class WriteTransaction implements Transaction {
   #editedBytes = 0;
   #replyBytes = 0;
 
-  constructor(data: ShardData, overlay: Overlay) {
+  constructor(data: GroupData, overlay: Overlay) {
     this.shard = data.shard;
     this.#data = data;
     this.#overlay = overlay;

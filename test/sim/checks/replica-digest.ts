@@ -1,6 +1,6 @@
 import type { ShardId } from "../../../protocol/ids.ts";
 import type { Components } from "../../../src/node/components.ts";
-import { decodeMeta } from "../../../src/shard/shard-meta.ts";
+import { decodeMeta } from "../../../src/shard/group-meta.ts";
 import { DATA_PREFIX_BYTES, EngineKeys } from "../../../src/shard/state/engine-keys.ts";
 
 /** Replicas with the same applied index must have the same digest. */
@@ -16,7 +16,7 @@ const KEYS = new EngineKeys();
  * `undefined`: the node has no replica of the shard.
  */
 export function digestOfReplica({ host, engine }: Components, shard: ShardId): ReplicaDigest | undefined {
-  const replica = host.shard(shard);
+  const replica = host.replicaOf(shard);
   if (replica === undefined) return undefined;
   const { applied, generation, logTimeMs, dump } = decodeMeta(replica.metaForSeal(), replica.members);
   const [gte, lt] = KEYS.span(shard, generation);

@@ -10,7 +10,7 @@ function unavailable(name: string, file: string, ...edits: readonly (readonly [s
   };
 }
 
-const HOST = "src/shard/shard-host.ts";
+const HOST = "src/shard/replica-host.ts";
 const FORWARDER = "src/routing/forwarding-queue.ts";
 
 export const AVAILABILITY_MUTANTS: readonly Mutant[] = [
@@ -24,7 +24,7 @@ export const AVAILABILITY_MUTANTS: readonly Mutant[] = [
     [" || this.readOnlyReason !== undefined;", ";"],
     ["this.#handOverWhenFull(nowMs);", ""],
   ),
-  unavailable("deposed-leader-lets-its-writes-wait", "src/shard/shard.ts", [
+  unavailable("deposed-leader-lets-its-writes-wait", "src/shard/replica.ts", [
     "led || ++this.#deposedTicks >= this.#ticksToLearn",
     "led && this.#deposedTicks < 0",
   ]),

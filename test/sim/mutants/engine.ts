@@ -4,7 +4,7 @@ import { type Mutant, mutant } from "./mutant.ts";
 export const ENGINE_MUTANTS: readonly Mutant[] = [
   mutant(
     "seals-in-the-middle-of-a-turn",
-    "src/shard/shard-host.ts",
+    "src/shard/replica-host.ts",
     "    buffer.commit();\n    this.#isApplying = false;\n",
     "    engine.sealIfFull();\n    buffer.commit();\n    this.#isApplying = false;\n",
   ),

@@ -127,7 +127,7 @@ const BUGS: readonly Mutant[] = [
   ),
   mutant(
     "returned-replica-trusts-outdated-members",
-    "src/shard/shard.ts",
+    "src/shard/replica.ts",
     "return this.#core.hasFormerLog;",
     "return this.#core.commitIndex >= 0;",
   ),

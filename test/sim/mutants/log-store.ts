@@ -42,7 +42,7 @@ export const LOG_STORE_MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     "log-is-compacted-before-the-tables-are-durable",
-    "src/shard/shard.ts",
+    "src/shard/replica.ts",
     "logIndex(Math.min(flushedIndex, needed, this.#state.index))",
     "logIndex(Math.min(needed, this.#state.index))",
   ),

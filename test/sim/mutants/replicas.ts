@@ -23,7 +23,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     "restart-forgets-an-unfinished-removal",
-    "src/shard/shard-host.ts",
+    "src/shard/replica-host.ts",
     "if (this.#deps.logStore.group(group).mustClear) this.#removals.resume(group);",
     "",
   ),

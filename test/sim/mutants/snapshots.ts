@@ -55,7 +55,7 @@ export const SNAPSHOT_MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     "old-log-survives-a-snapshot-and-a-crash",
-    "src/shard/shard-recovery.ts",
+    "src/shard/replica-recovery.ts",
     "if (base.index > log.compacted.index && log.term(base.index) !== base.term) {",
     "if (base.index < 0) {",
   ),

@@ -5,7 +5,7 @@ const QUEUE = "src/shard/write/write-queue.ts";
 const EXECUTOR = "src/shard/write/executor.ts";
 const OVERLAY = "src/shard/write/overlay.ts";
 const TRANSACTION = "src/shard/write/write-transaction.ts";
-const DATA = "src/shard/state/shard-data.ts";
+const DATA = "src/shard/state/group-data.ts";
 const SENDER = "src/shard/snapshot/snapshot-sender.ts";
 
 const UPGRADE_MUTANTS: readonly Mutant[] = [

@@ -2,7 +2,7 @@ import { featuresAt } from "../../../protocol/features.ts";
 import type { CommandRunner } from "../../../src/data/command-runner.ts";
 import { NO_EVENT } from "../../../src/data/transaction.ts";
 import { ROUTED } from "../../../src/shard/key-ownership.ts";
-import { ShardReader } from "../../../src/shard/read/shard-reader.ts";
+import { GroupReader } from "../../../src/shard/read/group-reader.ts";
 import type { KeyValueMachine } from "../../../src/shard/state/key-value-machine.ts";
 import { TurnBudget } from "../../../src/shard/turn-budget.ts";
 import { Executor } from "../../../src/shard/write/executor.ts";
@@ -26,7 +26,7 @@ export function dataPathOf(
   return {
     machine,
     budget,
-    reader: new ShardReader({ ...commands, data: machine.data, snapshots: NO_SNAPSHOTS }),
+    reader: new GroupReader({ ...commands, data: machine.data, snapshots: NO_SNAPSHOTS }),
     executor: new Executor({ ...commands, machine, features: featuresAt(level), log: new MemoryLog() }),
   };
 }

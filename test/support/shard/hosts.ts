@@ -12,11 +12,11 @@ import { initialConfiguration, type Members } from "../../../src/raft/configurat
 import { createRaft } from "../../../src/raft/raft.ts";
 import { EntryBuffers } from "../../../src/shard/log/entry-buffers.ts";
 import { LogStore } from "../../../src/shard/log/log-store.ts";
+import { Replica } from "../../../src/shard/replica.ts";
+import { ReplicaHost } from "../../../src/shard/replica-host.ts";
 import { RequestStats } from "../../../src/shard/request-stats.ts";
 import { SealTracker } from "../../../src/shard/seal-tracker.ts";
-import { Shard } from "../../../src/shard/shard.ts";
-import { ShardHost } from "../../../src/shard/shard-host.ts";
-import { ShardSpace } from "../../../src/shard/snapshot/shard-space.ts";
+import { GroupSpace } from "../../../src/shard/snapshot/group-space.ts";
 import { DEFAULT_SNAPSHOT_SIZES } from "../../../src/shard/snapshot/snapshot-format.ts";
 import { ApplyBuffer } from "../../../src/shard/state/apply-buffer.ts";
 import { EngineKeys } from "../../../src/shard/state/engine-keys.ts";
@@ -110,7 +110,8 @@ export class Hosts {
     const leader = () =>
       members.find(
         ({ id, host }) =>
-          host.shards[group]!.isLeader && members.every((other) => other.host.shards[group]!.leader === id),
+          host.replicas[group]!.isLeader &&
+          members.every((other) => other.host.replicas[group]!.leader === id),
       );
     await this.clock.until(() => leader() !== undefined);
     return leader()!;
@@ -128,14 +129,14 @@ export class Member {
   readonly id: NodeId;
   readonly disk = new MemoryFileSystem();
   readonly engine: PressedEngine;
-  readonly host: ShardHost;
+  readonly host: ReplicaHost;
   readonly logStore: LogStore;
   readonly clock: VirtualClock;
   readonly fatal: Error[] = [];
   /** The duration of a sync of its disk. */
   syncMs = 0;
   /** Builds a replica of a group from this member's disk. `members`: the initial members of a new group. */
-  readonly build: (group: number, members: Configuration) => Shard;
+  readonly build: (group: number, members: Configuration) => Replica;
 
   constructor(id: NodeId, ids: readonly NodeId[], hosts: Hosts) {
     this.id = id;
@@ -152,7 +153,7 @@ export class Member {
     const sizes = { segmentBytes: 128 * 1024, cacheBytes: 64 * 1024 };
     const logStore = LogStore.open({ fs: disk, background: inlineBackground(disk) }, "/log", sizes);
     this.logStore = logStore;
-    const host: ShardHost = new ShardHost({
+    const host: ReplicaHost = new ReplicaHost({
       env: { clock, log: { debug: silent, info: silent, warn: silent, error: silent } },
       self: id,
       mayTakePart: () => true,
@@ -191,7 +192,7 @@ export class Member {
       const group = groupId(number);
       const isSystem = number === 0;
       const membership = { index: logIndex(0), configuration: members };
-      return Shard.recover(
+      return Replica.recover(
         {
           self: id,
           group,
@@ -203,7 +204,7 @@ export class Member {
           streams,
           snapshots: DEFAULT_SNAPSHOT_SIZES,
           initialConfiguration: members,
-          space: isSystem ? undefined : new ShardSpace(shardOfGroup(group), engine, keys),
+          space: isSystem ? undefined : new GroupSpace(shardOfGroup(group), engine, keys),
           flushEngine: () => engine.flush(),
           log: {
             info: (message) => void hosts.told.push(`${id} ${message}`),
@@ -275,7 +276,7 @@ export class Member {
       },
     };
     const request = { kind: "put", stamp: NO_SESSION, condition: "always" } as const;
-    const shard = this.host.shards[group]!;
+    const shard = this.host.replicas[group]!;
     shard.write({ ...request, key: utf8(key), value: utf8(value) }, sink, 1, this.clock.nowMs());
     return result;
   }
@@ -288,11 +289,11 @@ export class Member {
       },
     };
     const get = { kind: "get", key: utf8(key), consistency: "stale" } as const;
-    this.host.shards[group]!.readStale(get, sink, 1, this.clock.nowMs());
+    this.host.replicas[group]!.readStale(get, sink, 1, this.clock.nowMs());
     return answer!;
   }
 
   leads(): number[] {
-    return this.host.shards.flatMap((shard, group) => (shard.isLeader ? [group] : []));
+    return this.host.replicas.flatMap((shard, group) => (shard.isLeader ? [group] : []));
   }
 }

@@ -3,7 +3,7 @@ import { sendCommands } from "../../../../test/support/server/random/compare.ts"
 import { RawClient } from "../../../../test/support/server/raw-client.ts";
 import { serverPerTest } from "../../../../test/support/server/test-server.ts";
 import { systemClock } from "../../../env/system-clock.ts";
-import { Shard } from "../../../shard/shard.ts";
+import { Replica } from "../../../shard/replica.ts";
 
 const start = serverPerTest();
 
@@ -13,7 +13,7 @@ test("the node that receives a script sends heartbeats while it compiles the scr
   // Each reading advances the clock, so the compilation outlasts several ticks on any machine.
   let nowMs = clock.nowMs();
   spyOn(clock, "nowMs").mockImplementation(() => ++nowMs);
-  using heartbeats = spyOn(Shard.prototype, "keepAlive");
+  using heartbeats = spyOn(Replica.prototype, "keepAlive");
   const [reply] = await sendCommands(client, [["SCRIPT", "LOAD", `return ${"a or ".repeat(1500)}a`]]);
   client.close();
   expect(reply).toStartWith("$40");

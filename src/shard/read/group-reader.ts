@@ -4,13 +4,13 @@ import { deadlineOnWall } from "../../data/deadlines.ts";
 import { DataError, TransactionAborted } from "../../data/errors.ts";
 import { executeRead } from "../../data/requests.ts";
 import { type KeyOwnership, ROUTED } from "../key-ownership.ts";
-import type { ShardData } from "../state/shard-data.ts";
+import type { GroupData } from "../state/group-data.ts";
 import type { TurnBudget } from "../turn-budget.ts";
 import { type ReadTime, ReadTransaction } from "./read-transaction.ts";
 import type { ScanSnapshots } from "./scan-snapshots.ts";
 
-export interface ShardReaderDependencies {
-  readonly data: ShardData;
+export interface GroupReaderDependencies {
+  readonly data: GroupData;
   readonly snapshots: Pick<ScanSnapshots, "open">;
   readonly runner: CommandRunner;
   readonly ownership: KeyOwnership;
@@ -18,11 +18,11 @@ export interface ShardReaderDependencies {
 }
 
 /** Executes reads on the applied state of one shard. */
-export class ShardReader {
-  readonly #deps: ShardReaderDependencies;
+export class GroupReader {
+  readonly #deps: GroupReaderDependencies;
   readonly #transaction: ReadTransaction;
 
-  constructor(deps: ShardReaderDependencies) {
+  constructor(deps: GroupReaderDependencies) {
     this.#deps = deps;
     this.#transaction = new ReadTransaction(deps.data);
   }

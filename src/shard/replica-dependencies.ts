@@ -1,60 +1,60 @@
-/** What a shard needs from its node. */
+/** What a replica needs from its node. */
 import type { GroupId, NodeId } from "../../protocol/ids.ts";
 import type { Configuration, GroupMessage } from "../../protocol/peer-messages.ts";
 import type { Clock, Log } from "../env/env.ts";
 import type { EntryBuffers } from "./log/entry-buffers.ts";
 import type { LogStore } from "./log/log-store.ts";
+import type { GroupReader } from "./read/group-reader.ts";
 import type { PauseDetector } from "./read/pause-detector.ts";
-import type { ShardReader } from "./read/shard-reader.ts";
 import type { RequestStats } from "./request-stats.ts";
-import type { ShardSpace } from "./snapshot/shard-space.ts";
+import type { GroupSpace } from "./snapshot/group-space.ts";
 import type { SnapshotSizes } from "./snapshot/snapshot-format.ts";
 import type { StreamBudget } from "./snapshot/stream-budget.ts";
 import type { StateMachine } from "./state/state-machine.ts";
 import type { TurnBudget } from "./turn-budget.ts";
 import type { Executor } from "./write/executor.ts";
 
-export interface ShardDependencies {
+export interface ReplicaDependencies {
   readonly self: NodeId;
   readonly group: GroupId;
   /** The members of a new group, until an entry changes them. */
   readonly initialConfiguration: Configuration;
   /** Its `wallMs` is the time of the log's entries. All members should agree on it. */
   readonly clock: Pick<Clock, "nowMs" | "wallMs">;
-  /** Detects suspensions of this machine, which end leases. Shared by all shards; `undefined`: leases are off. */
+  /** Detects suspensions of this machine, which end leases. Shared by all replicas; `undefined`: leases are off. */
   readonly pauses?: Pick<PauseDetector, "check"> | undefined;
   readonly logStore: LogStore;
   readonly machine: StateMachine;
   /** Executes writes while this node leads; `undefined` for the system group, which takes none. */
   readonly executor: Executor | undefined;
-  /** Shared by all shards. */
+  /** Shared by all replicas. */
   readonly budget: TurnBudget;
   /** Answers reads. */
-  readonly reader: Pick<ShardReader, "read">;
-  /** The shard's data in the engine; `undefined` for the system group. */
-  readonly space: ShardSpace | undefined;
-  /** The budget for sending snapshots. Shared by all shards. */
+  readonly reader: Pick<GroupReader, "read">;
+  /** The replica's data in the engine; `undefined` for the system group. */
+  readonly space: GroupSpace | undefined;
+  /** The budget for sending snapshots. Shared by all replicas. */
   readonly streams: StreamBudget;
   readonly snapshots: SnapshotSizes;
   /** Makes everything written to the engine durable, with the meta of all groups. */
   readonly flushEngine: () => Promise<void>;
   readonly log: Log;
-  /** Whether a learner has the shard's data of leaderless keyspaces. */
+  /** Whether a learner has the replica's data of leaderless keyspaces. */
   readonly hasLeaderlessData: (learner: NodeId) => boolean;
   /** The node must stop. */
   readonly fail: (error: Error) => void;
-  /** Shared by all shards. */
+  /** Shared by all replicas. */
   readonly buffers: EntryBuffers;
   readonly stats: RequestStats;
-  readonly limits: ShardLimits;
+  readonly limits: ReplicaLimits;
   /** Queues a message to another member. */
   readonly send: (group: GroupId, message: GroupMessage) => void;
 }
 
-export interface ShardLimits {
+export interface ReplicaLimits {
   /** An entry ends after the write with which it reaches this size. */
   readonly entryBytesMax: number;
-  /** Most writes of a shard, and most reads, that may wait at the same time. */
+  /** Most writes of a replica, and most reads, that may wait at the same time. */
   readonly waitingRequestsMax: number;
   /** This long after it was deposed, a leader answers the writes in its log with an unknown outcome. */
   readonly electionTicks: number;

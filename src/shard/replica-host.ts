@@ -1,8 +1,8 @@
 /**
  * All replicas on this node, and the loop that drives them.
  *
- * Whatever happens to a shard during a turn of the event loop (a request, a message, a tick, the end of a flush) only
- * marks it as awake. At the end of the turn `#endTurn` drives all awake shards together:
+ * Whatever happens to a replica during a turn of the event loop (a request, a message, a tick, the end of a flush) only
+ * marks it as awake. At the end of the turn `#endTurn` drives all awake replicas together:
  *
  *  1. each executes and proposes its writes, appends to the log store and queues its messages;
  *  2. messages leave in one frame per peer, and the log is flushed with one write and one fdatasync
@@ -15,7 +15,7 @@
  * members that the cluster has decided, and moves leaders to the nodes that should lead (`leader-balancer.ts`).
  *
  * The host does not decide which replicas belong here, nor which nodes are members of a group: `src/cluster` does. It
- * does not route requests to shards: `src/routing` does.
+ * does not route requests to replicas: `src/routing` does.
  */
 import { type GroupId, groupOfShard, type NodeId, type ShardId, SYSTEM_GROUP } from "../../protocol/ids.ts";
 import type { QueueStatus } from "../../protocol/messages.ts";
@@ -30,10 +30,10 @@ import { LeaderBalancer, type LeaderPreference } from "./leader-balancer.ts";
 import { LogFlusher, type LogFlusherOptions } from "./log/log-flusher.ts";
 import type { LogStore } from "./log/log-store.ts";
 import type { ReadTurn } from "./read/read-path.ts";
+import type { Replica } from "./replica.ts";
 import { ReplicaRemovals } from "./replica-removals.ts";
 import type { RequestStats } from "./request-stats.ts";
 import type { SealTracker } from "./seal-tracker.ts";
-import type { Shard } from "./shard.ts";
 import type { ApplyBuffer } from "./state/apply-buffer.ts";
 import { TurnBudget } from "./turn-budget.ts";
 
@@ -68,7 +68,7 @@ export interface HostDependencies {
   readonly stats: RequestStats;
   /** The log keeps entries for members that lag, up to this size. Beyond it they get a snapshot. */
   readonly logBytesMax: number;
-  /** The limit of waiting requests per shard, for `queues`. */
+  /** The limit of waiting requests per replica, for `queues`. */
   readonly waitingRequestsMax: number;
   readonly network: PeerNetwork;
   /** The log cannot be trusted any more, or an invariant is broken: the node must stop at once. */
@@ -79,38 +79,38 @@ export interface HostDependencies {
   readonly onMaintenance: () => void;
 }
 
-/** Log entries of all shards that may wait in memory for the flush in progress. */
+/** Log entries of all replicas that may wait in memory for the flush in progress. */
 const GATHERED_BYTES_MAX = 64 * 1024 * 1024;
-/** How many bytes of long responses all shards give in a turn. */
+/** How many bytes of long responses all replicas give in a turn. */
 const READ_BYTES_PER_TURN = 512 * 1024;
 /** A tick counts as late after this many tick intervals. */
 const LATE_TICKS = 1.5;
 /** A blocked node wakes its quiescent replicas after this fraction of `silentLeaderMs`, well within an election timeout. */
 const WAKE_AT_SILENCE = 0.25;
-/** How often a node with a full disk tries to hand over the shards that it still leads. */
+/** How often a node with a full disk tries to hand over the groups that it still leads. */
 const HANDOVER_RETRY_MS = 200;
 
-export class ShardHost implements Omit<PeerListener, "reported"> {
+export class ReplicaHost implements Omit<PeerListener, "reported"> {
   /** The time for Redis commands in a turn: once for writes, and once for reads. */
   readonly budget: TurnBudget;
   readonly #deps: HostDependencies;
-  readonly #groups = new Map<GroupId, Shard>();
-  /** The same shards by group: the system group comes first. */
-  #shards: Shard[] = [];
+  readonly #groups = new Map<GroupId, Replica>();
+  /** The same replicas by group: the system group comes first. */
+  #replicas: Replica[] = [];
   readonly #active = new ActiveReplicas();
   /** Groups that this node leads and whose members are being changed. */
-  readonly #changingMembers = new Set<Shard>();
+  readonly #changingMembers = new Set<Replica>();
   readonly #removals: ReplicaRemovals;
   readonly #flusher: LogFlusher;
   readonly #balancer: LeaderBalancer;
-  /** Shards with work for the end of this turn. */
-  #awake = new Set<Shard>();
-  /** The shards of the turn that is ending. Swapped with `#awake`, so that no turn allocates a set. */
-  #advancing = new Set<Shard>();
-  /** Shards with postponed reads, in the order in which they answer one each. */
-  readonly #postponing = new Set<Shard>();
-  /** Shards whose writes did not fit into the budget, in the order in which they get the next one. */
-  readonly #overBudget = new Set<Shard>();
+  /** Replicas with work for the end of this turn. */
+  #awake = new Set<Replica>();
+  /** The replicas of the turn that is ending. Swapped with `#awake`, so that no turn allocates a set. */
+  #advancing = new Set<Replica>();
+  /** Replicas with postponed reads, in the order in which they answer one each. */
+  readonly #postponing = new Set<Replica>();
+  /** Replicas whose writes did not fit into the budget, in the order in which they get the next one. */
+  readonly #overBudget = new Set<Replica>();
   readonly #readTurn: ReadTurn = { bytesLeft: 0 };
   #turnScheduled = false;
   /** See `isApplying`. */
@@ -139,7 +139,7 @@ export class ShardHost implements Omit<PeerListener, "reported"> {
         log: env.log,
         logStore,
         removals: this.#removals,
-        wake: (shard) => this.wake(shard),
+        wake: (replica) => this.wake(replica),
         handOver: () => void this.#transferAll(),
         guard: (work) => this.#guard(work),
         timer: (delayMs, callback) => this.#timer(delayMs, callback),
@@ -157,19 +157,19 @@ export class ShardHost implements Omit<PeerListener, "reported"> {
   }
 
   /** Takes a replica. Its group must have none here (`canTake`). */
-  add(shard: Shard): void {
-    assert(this.canTake(shard.group), `group ${shard.group} has a replica here`);
-    this.#groups.set(shard.group, shard);
+  add(replica: Replica): void {
+    assert(this.canTake(replica.group), `group ${replica.group} has a replica here`);
+    this.#groups.set(replica.group, replica);
     // Inserted in order: sorting again for each of a thousand replicas at a start leaves tens of megabytes of
     // garbage.
-    const at = this.#shards.findLastIndex(({ group }) => group < shard.group) + 1;
-    this.#shards.splice(at, 0, shard);
-    this.#active.activate(shard);
-    this.#deps.seals.attach(shard);
+    const at = this.#replicas.findLastIndex(({ group }) => group < replica.group) + 1;
+    this.#replicas.splice(at, 0, replica);
+    this.#active.activate(replica);
+    this.#deps.seals.attach(replica);
     // The new replica's log time may be earlier than the other groups': the engine must not drop its keys as expired.
-    if (shard.group !== SYSTEM_GROUP) this.#deps.engine.rewindTime(shard.logTimeMs);
-    this.#balancer.added(shard, this.#deps.env.clock.nowMs());
-    this.wake(shard);
+    if (replica.group !== SYSTEM_GROUP) this.#deps.engine.rewindTime(replica.logTimeMs);
+    this.#balancer.added(replica, this.#deps.env.clock.nowMs());
+    this.wake(replica);
   }
 
   /** Whether this node has no replica of the group, and nothing left of a removed one. */
@@ -178,45 +178,45 @@ export class ShardHost implements Omit<PeerListener, "reported"> {
   }
 
   /**
-   * Deletes a replica with its data and its log. Its group must not need it any more (`Shard.canBeRemoved`). To be
+   * Deletes a replica with its data and its log. Its group must not need it any more (`Replica.canBeRemoved`). To be
    * called between turns.
    */
-  remove(shard: Shard): void {
-    shard.close();
-    this.#groups.delete(shard.group);
-    this.#shards = this.#shards.filter((other) => other !== shard);
-    this.#active.remove(shard);
-    this.#changingMembers.delete(shard);
-    this.#awake.delete(shard);
-    this.#postponing.delete(shard);
-    this.#overBudget.delete(shard);
-    this.#flusher.removed(shard);
-    this.#deps.seals.detach(shard);
-    this.#balancer.removed(shard);
-    this.#removals.begin(shard.group);
+  remove(replica: Replica): void {
+    replica.close();
+    this.#groups.delete(replica.group);
+    this.#replicas = this.#replicas.filter((other) => other !== replica);
+    this.#active.remove(replica);
+    this.#changingMembers.delete(replica);
+    this.#awake.delete(replica);
+    this.#postponing.delete(replica);
+    this.#overBudget.delete(replica);
+    this.#flusher.removed(replica);
+    this.#deps.seals.detach(replica);
+    this.#balancer.removed(replica);
+    this.#removals.begin(replica.group);
   }
 
   /** The replicas on this node, the system group's first. */
-  get shards(): readonly Shard[] {
-    return this.#shards;
+  get replicas(): readonly Replica[] {
+    return this.#replicas;
   }
 
   /** The replicas that are not at rest, in any order. */
-  get active(): Iterable<Shard> {
+  get active(): Iterable<Replica> {
     return this.#active;
   }
 
   /** This node's replica of a group. */
-  group(group: GroupId): Shard | undefined {
+  group(group: GroupId): Replica | undefined {
     return this.#groups.get(group);
   }
 
   /** This node's replica of a shard. */
-  shard(shard: ShardId): Shard | undefined {
+  replicaOf(shard: ShardId): Replica | undefined {
     return this.#groups.get(groupOfShard(shard));
   }
 
-  get systemShard(): Shard {
+  get systemReplica(): Replica {
     return this.#groups.get(SYSTEM_GROUP)!;
   }
 
@@ -235,9 +235,9 @@ export class ShardHost implements Omit<PeerListener, "reported"> {
     return this.#flusher.disk.isSlow || this.#isStopping || this.readOnlyReason !== undefined;
   }
 
-  /** Whether this node leads the shard, declines to, and has found a node that can take over at once. */
-  isHandingOver(shard: Shard): boolean {
-    return this.declinesToLead && this.#balancer.successor(shard) !== undefined;
+  /** Whether this node leads the group, declines to, and has found a node that can take over at once. */
+  isHandingOver(replica: Replica): boolean {
+    return this.declinesToLead && this.#balancer.successor(replica) !== undefined;
   }
 
   /** The latency of the log's syncs, and whether it is too high for a leader. */
@@ -258,14 +258,14 @@ export class ShardHost implements Omit<PeerListener, "reported"> {
     return engine.pressure === "stop" || logStore.gatheredBytes >= GATHERED_BYTES_MAX;
   }
 
-  /** The fullest queue of writes and of reads among the shards, and the log bytes that wait for a flush. */
+  /** The fullest queue of writes and of reads among the replicas, and the log bytes that wait for a flush. */
   get queues(): readonly QueueStatus[] {
     const { waitingRequestsMax: max, logStore } = this.#deps;
     let writes = 0;
     let reads = 0;
-    for (const shard of this.#shards) {
-      writes = Math.max(writes, shard.waitingWrites);
-      reads = Math.max(reads, shard.waitingReads);
+    for (const replica of this.#replicas) {
+      writes = Math.max(writes, replica.waitingWrites);
+      reads = Math.max(reads, replica.waitingReads);
     }
     return [
       { name: "waitingWrites", unit: "requests", used: writes, max },
@@ -274,41 +274,41 @@ export class ShardHost implements Omit<PeerListener, "reported"> {
     ];
   }
 
-  /** The shard has work for the end of this turn. */
-  wake(shard: Shard): void {
-    if (this.#awake.has(shard)) return;
+  /** The replica has work for the end of this turn. */
+  wake(replica: Replica): void {
+    if (this.#awake.has(replica)) return;
     // Work of a removed replica may end after its removal.
-    if (this.#groups.get(shard.group) !== shard) return;
-    this.#awake.add(shard);
+    if (this.#groups.get(replica.group) !== replica) return;
+    this.#awake.add(replica);
     this.#scheduleTurn();
   }
 
   received(group: GroupId, message: GroupMessage, sentMs = this.#deps.env.clock.nowMs()): void {
-    const shard = this.#groups.get(group);
-    if (shard === undefined || this.#stopped || !this.#deps.mayTakePart()) return;
+    const replica = this.#groups.get(group);
+    if (replica === undefined || this.#stopped || !this.#deps.mayTakePart()) return;
     const hasEntries = message.kind === "append" && message.entries.length > 0;
     if (hasEntries && (this.#flusher.diskFull !== undefined || this.isOverwhelmed)) {
-      shard.refuse(message, sentMs);
-    } else shard.receive(message, sentMs);
+      replica.refuse(message, sentMs);
+    } else replica.receive(message, sentMs);
   }
 
   /** Keeps the group's leadership here for a while, although the balancer would move it. */
-  hold(shard: Shard): void {
-    this.#balancer.hold(shard, this.#deps.env.clock.nowMs());
+  hold(replica: Replica): void {
+    this.#balancer.hold(replica, this.#deps.env.clock.nowMs());
   }
 
   connected(node: NodeId): void {
     this.#balancer.connected(node, this.#deps.env.clock.nowMs());
     // The node may have been away and know no leaders: quiescent groups must send heartbeats again.
-    for (const shard of this.#shards) {
-      this.#active.activate(shard);
-      shard.connected(node);
+    for (const replica of this.#replicas) {
+      this.#active.activate(replica);
+      replica.connected(node);
     }
   }
 
   disconnected(node: NodeId): void {
     this.#balancer.disconnected(node);
-    for (const shard of this.#shards) shard.unreachable(node);
+    for (const replica of this.#replicas) replica.unreachable(node);
   }
 
   /**
@@ -320,13 +320,13 @@ export class ShardHost implements Omit<PeerListener, "reported"> {
     const deadline = clock.nowMs() + this.#deps.timings.handoverMs;
     this.#isStopping = true;
     for (;;) {
-      const isDone = this.#transferAll() === 0 && !this.#shards.some((it) => !it.isLeader && it.hasWaiting);
+      const isDone = this.#transferAll() === 0 && !this.#replicas.some((it) => !it.isLeader && it.hasWaiting);
       if (isDone || clock.nowMs() > deadline) return;
       await new Promise<void>((resolve) => clock.timer(this.#deps.timings.tickMs, resolve));
     }
   }
 
-  /** Stops driving the shards. Resolves when the flush in progress has ended. Requests are not answered any more. */
+  /** Stops driving the replicas. Resolves when the flush in progress has ended. Requests are not answered any more. */
   async stop(): Promise<void> {
     for (const timer of this.#timers) timer.cancel();
     this.#stopped = true;
@@ -338,11 +338,11 @@ export class ShardHost implements Omit<PeerListener, "reported"> {
   /** Begins to transfer every leadership that another node can take. Returns their number. */
   #transferAll(): number {
     let count = 0;
-    for (const shard of this.#shards) {
-      const to = this.#balancer.successor(shard);
+    for (const replica of this.#replicas) {
+      const to = this.#balancer.successor(replica);
       if (to === undefined) continue;
       count++;
-      shard.transferLeadership(to);
+      replica.transferLeadership(to);
     }
     return count;
   }
@@ -363,11 +363,11 @@ export class ShardHost implements Omit<PeerListener, "reported"> {
     this.#awake = this.#advancing;
     this.#advancing = advanced;
     if (mayPropose && this.#overBudget.size > 0) this.#resumeWrites(advanced);
-    for (const shard of advanced) {
-      this.#active.activate(shard);
-      shard.advance(mayPropose);
-      this.#flusher.advanced(shard);
-      if (this.budget.isSpent && shard.hasQueuedWrites) this.#overBudget.add(shard);
+    for (const replica of advanced) {
+      this.#active.activate(replica);
+      replica.advance(mayPropose);
+      this.#flusher.advanced(replica);
+      if (this.budget.isSpent && replica.hasQueuedWrites) this.#overBudget.add(replica);
     }
     this.#renewBudget();
     // The network and the disk work while this node applies entries.
@@ -375,7 +375,7 @@ export class ShardHost implements Omit<PeerListener, "reported"> {
     this.#flusher.flush();
     this.#isApplying = true;
     const appliedAtMs = env.clock.nowMs();
-    for (const shard of advanced) shard.applyCommitted(appliedAtMs);
+    for (const replica of advanced) replica.applyCommitted(appliedAtMs);
     buffer.commit();
     this.#isApplying = false;
     this.#serveReads(advanced, env.clock.nowMs());
@@ -392,13 +392,13 @@ export class ShardHost implements Omit<PeerListener, "reported"> {
     this.#busyMs += spentMs;
   }
 
-  /** Shards take turns, so that a queue of scripts in one of them cannot starve the others. */
-  #resumeWrites(advanced: Set<Shard>): void {
-    for (const shard of this.#overBudget) {
+  /** Replicas take turns, so that a queue of scripts in one of them cannot starve the others. */
+  #resumeWrites(advanced: Set<Replica>): void {
+    for (const replica of this.#overBudget) {
       if (this.budget.isSpent) return;
-      this.#overBudget.delete(shard);
-      shard.proposeWrites();
-      advanced.add(shard);
+      this.#overBudget.delete(replica);
+      replica.proposeWrites();
+      advanced.add(replica);
     }
   }
 
@@ -409,28 +409,28 @@ export class ShardHost implements Omit<PeerListener, "reported"> {
     if (nowMs < this.#keepAliveAtMs || this.#stopped || !mayTakePart()) return;
     this.#keepAliveAtMs = nowMs + timings.tickMs;
     const wakes = nowMs - this.#tickedAtMs >= timings.silentLeaderMs * WAKE_AT_SILENCE;
-    for (const shard of this.#shards) shard.keepAlive(wakes);
+    for (const replica of this.#replicas) replica.keepAlive(wakes);
     network.keepAlive();
   }
 
   /** Answers short reads at once. Long ones share the turn's bytes, so that they do not delay other clients for long. */
-  #serveReads(advanced: Iterable<Shard>, nowMs: number): void {
+  #serveReads(advanced: Iterable<Replica>, nowMs: number): void {
     const postponing = this.#postponing;
     const turn = this.#readTurn;
     // Those that wait already come first.
     const areSomeWaiting = postponing.size > 0;
     turn.bytesLeft = areSomeWaiting ? 0 : READ_BYTES_PER_TURN;
-    for (const shard of advanced) {
-      shard.serveReads(nowMs, turn);
-      if (shard.hasPostponedReads) postponing.add(shard);
+    for (const replica of advanced) {
+      replica.serveReads(nowMs, turn);
+      if (replica.hasPostponedReads) postponing.add(replica);
     }
     if (areSomeWaiting) turn.bytesLeft = READ_BYTES_PER_TURN;
-    for (const shard of postponing) {
+    for (const replica of postponing) {
       if (turn.bytesLeft <= 0 || this.budget.isSpent) break;
-      postponing.delete(shard);
-      shard.servePostponedRead(nowMs, turn);
+      postponing.delete(replica);
+      replica.servePostponedRead(nowMs, turn);
       // To the end of the line, where this loop will find it.
-      if (shard.hasPostponedReads) postponing.add(shard);
+      if (replica.hasPostponedReads) postponing.add(replica);
     }
     if (postponing.size > 0) this.#scheduleTurn();
   }
@@ -448,22 +448,23 @@ export class ShardHost implements Omit<PeerListener, "reported"> {
     this.#tickedAtMs = nowMs;
     const expireBeforeMs = nowMs - this.#deps.timings.requestTimeoutMs;
     const mayTakePart = this.#deps.mayTakePart();
-    for (const shard of this.#active) {
-      if (mayTakePart) shard.tick(expireBeforeMs);
+    for (const replica of this.#active) {
+      if (mayTakePart) replica.tick(expireBeforeMs);
       // They may have waited for the right time.
-      if (shard.hasQueuedWrites) this.wake(shard);
-      if (shard.isIdle) this.#active.rest(shard, shard.leader ?? this.#deps.self);
-      else if (shard.isQuiescent && this.#isSilent(shard.leader)) shard.unreachable(shard.leader!);
+      if (replica.hasQueuedWrites) this.wake(replica);
+      if (replica.isIdle) this.#active.rest(replica, replica.leader ?? this.#deps.self);
+      else if (replica.isQuiescent && this.#isSilent(replica.leader)) replica.unreachable(replica.leader!);
     }
-    for (const [leader, shards] of this.#active.resting) {
+    for (const [leader, replicas] of this.#active.resting) {
       // Asking about a node makes the network ping it, so only leaders of resting replicas are asked about.
-      if (shards.size > 0 && this.#isSilent(leader)) for (const shard of shards) shard.unreachable(leader);
+      if (replicas.size > 0 && this.#isSilent(leader))
+        for (const replica of replicas) replica.unreachable(leader);
     }
     this.#busyMs = 0;
     this.#deps.stats.tick(nowMs);
     this.#flusher.tick(nowMs);
-    for (const shard of this.#changingMembers) this.#followMembersOf(shard);
-    if (mayTakePart) for (const shard of this.#balancer.toCampaign(nowMs)) shard.campaign();
+    for (const replica of this.#changingMembers) this.#followMembersOf(replica);
+    if (mayTakePart) for (const replica of this.#balancer.toCampaign(nowMs)) replica.campaign();
     this.#handOverWhenFull(nowMs);
     this.#deps.onTick();
     if (nowMs - this.#lastMaintenanceMs < this.#deps.timings.maintenanceMs) return;
@@ -493,16 +494,16 @@ export class ShardHost implements Omit<PeerListener, "reported"> {
     engine.advanceTime(seals.flushedTimeMs, seals.appliedTimeMs);
     const oldestWanted = logStore.oldestWanted;
     const mayForget = logStore.byteLength > this.#deps.logBytesMax;
-    for (const shard of this.#shards) {
-      shard.maintain(seals.flushedIndex(shard.group), oldestWanted, mayForget);
+    for (const replica of this.#replicas) {
+      replica.maintain(seals.flushedIndex(replica.group), oldestWanted, mayForget);
     }
     this.followMembers();
     if (this.declinesToLead) this.#transferAll();
     else
-      for (const { shard, to } of this.#balancer.toTransfer(this.#shards, nowMs))
-        shard.transferLeadership(to);
+      for (const { replica, to } of this.#balancer.toTransfer(this.#replicas, nowMs))
+        replica.transferLeadership(to);
     this.#deps.onMaintenance();
-    // Compaction marks may be all that the log store has gathered: no shard's turn would flush them.
+    // Compaction marks may be all that the log store has gathered: no replica's turn would flush them.
     this.#flusher.flush();
     logStore.noteEnd().catch((error: Error) => {
       if (!this.#stopped) this.#fail(error);
@@ -514,18 +515,18 @@ export class ShardHost implements Omit<PeerListener, "reported"> {
    */
   followMembers(): void {
     this.#changingMembers.clear();
-    for (const shard of this.#shards) this.#followMembersOf(shard);
+    for (const replica of this.#replicas) this.#followMembersOf(replica);
   }
 
-  #followMembersOf(shard: Shard): void {
-    const desired = shard.isLeader ? this.#deps.desiredMembers(shard.group) : undefined;
-    if (desired === undefined || !shard.followMembers(desired)) {
-      this.#changingMembers.delete(shard);
+  #followMembersOf(replica: Replica): void {
+    const desired = replica.isLeader ? this.#deps.desiredMembers(replica.group) : undefined;
+    if (desired === undefined || !replica.followMembers(desired)) {
+      this.#changingMembers.delete(replica);
       return;
     }
-    this.#changingMembers.add(shard);
+    this.#changingMembers.add(replica);
     // The next step waits for answers to heartbeats, which a group at rest does not send.
-    this.#active.activate(shard);
+    this.#active.activate(replica);
   }
 
   #timer(delayMs: number, callback: () => void): void {

@@ -144,7 +144,7 @@ test("a leader without a majority steps down, and every waiting request is answe
   hosts.passes = () => false;
   const written = leader.put(1, "k", "v");
   await hosts.pass(1200);
-  expect(leader.host.shards[1]!.isLeader).toBe(false);
+  expect(leader.host.replicas[1]!.isLeader).toBe(false);
   await hosts.pass(TIMINGS.requestTimeoutMs);
   expect(outcome(written)).toBe("TIMEOUT");
   expect(outcome(leader.put(1, "k", "v"))).toBeUndefined();
@@ -298,11 +298,11 @@ test("a replica refuses entries while its engine is behind", async () => {
     await hosts.clock.until(() => written.answer !== undefined);
     expect(outcome(written)).toBe("boolean");
   }
-  const behind = leader.host.shards[1]!.appliedIndex - slow.host.shards[1]!.appliedIndex;
+  const behind = leader.host.replicas[1]!.appliedIndex - slow.host.replicas[1]!.appliedIndex;
   expect(behind).toBeGreaterThan(10);
   slow.engine.pressure = "none";
   await hosts.clock.until(
-    () => slow.host.shards[1]!.appliedIndex === leader.host.shards[1]!.appliedIndex,
+    () => slow.host.replicas[1]!.appliedIndex === leader.host.replicas[1]!.appliedIndex,
     2000,
   );
 });
@@ -350,7 +350,7 @@ test("a stopping node waits for the flush under way", async () => {
   await hosts.clock.until(() => done);
   n1.put(1, "k2", "v");
   await hosts.pass(500);
-  expect(n1.host.shards[1]!.hasQueuedWrites).toBe(true);
+  expect(n1.host.replicas[1]!.hasQueuedWrites).toBe(true);
 });
 
 describe("a replica that its group does not need", () => {
@@ -437,7 +437,7 @@ test("a group moves towards its desired members", async () => {
   for (let group = 0; group < GROUPS; group++) await hosts.leaderOf(group);
   const [n1, n2, n3] = [...hosts.members.keys()] as [NodeId, NodeId, NodeId];
   const led = (group: number) =>
-    [...hosts.members.values()].find(({ host }) => host.shards[group]!.isLeader)?.host.shards[group];
+    [...hosts.members.values()].find(({ host }) => host.replicas[group]!.isLeader)?.host.replicas[group];
   const untilMembers = async (voters: readonly NodeId[], learners: readonly NodeId[]): Promise<void> => {
     hosts.desired = { voters, learners };
     const isSo = (group: number) =>
@@ -512,7 +512,7 @@ describe("a member that lacks compacted entries", () => {
     }
     const sink: ReplySink = { reply: () => {} };
     const deleted = { kind: "delete", stamp: NO_SESSION, key: utf8("old") } as const;
-    leader.host.shards[1]!.write(deleted, sink, 1, leader.clock.nowMs());
+    leader.host.replicas[1]!.write(deleted, sink, 1, leader.clock.nowMs());
     await hosts.pass(200);
     for (const member of hosts.members.values()) if (member !== n3) await member.engine.flush();
     await hosts.pass(TIMINGS.maintenanceMs * 2);
@@ -579,8 +579,8 @@ describe("a member that lacks compacted entries", () => {
     expect(n3.readStale(1, "old")).toMatchObject({ value: utf8("value") });
     expect(n3.readStale(1, "k0")).toMatchObject({ value: undefined });
     // The leader that sent it is gone, and the next one begins anew.
-    leader.host.shards[1]!.transferLeadership(nodeId(leader.id === "n2" ? "n1" : "n2"));
-    await hosts.clock.until(() => !leader.host.shards[1]!.isLeader);
+    leader.host.replicas[1]!.transferLeadership(nodeId(leader.id === "n2" ? "n1" : "n2"));
+    await hosts.clock.until(() => !leader.host.replicas[1]!.isLeader);
     hosts.passes = () => true;
     await hosts.clock.until(() => isEqual(n3, leader, 60), 60_000);
     expect(n3.readStale(1, "old")).toMatchObject({ value: undefined });

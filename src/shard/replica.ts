@@ -2,17 +2,17 @@
  * One replica of a Raft group on this node.
  *
  * The Raft core (`src/raft`) decides and does no I/O: it takes messages, ticks and proposals, and returns an `Output`.
- * `Shard` carries the Output out. Entries go to the node's log store, messages to the network, committed entries to
+ * `Replica` carries the Output out. Entries go to the node's log store, messages to the network, committed entries to
  * the state machine, and replies to clients. Votes and acknowledgements leave only when the log is synced.
  *
- * A shard never acts by itself. Whatever happens to it calls `wake`, and the host (`shard-host.ts`) drives all awake
- * shards at the end of the turn of the event loop: `advance` proposes, stores and sends; `applyCommitted` applies;
+ * A replica never acts by itself. Whatever happens to it calls `wake`, and the host (`replica-host.ts`) drives all awake
+ * replicas at the end of the turn of the event loop: `advance` proposes, stores and sends; `applyCommitted` applies;
  * `serveReads` answers. So all requests of a turn share one log entry, one read round and one message per peer.
  *
  * Writes are in `write/`, reads in `read/`, membership changes in `member-changes.ts`, the result of the applied entries in
- * `applied-state.ts`, the restart in `shard-recovery.ts`, and the transfer of a whole replica in `snapshot/`.
+ * `applied-state.ts`, the restart in `replica-recovery.ts`, and the transfer of a whole replica in `snapshot/`.
  *
- * A shard does not choose its members or its leader: the host passes on what the cluster has decided. Nor does it sync
+ * A replica does not choose its members or its leader: the host passes on what the cluster has decided. Nor does it sync
  * the log: the host does that for all groups at once, and calls `flushStarted` and `flushEnded`.
  */
 
@@ -54,21 +54,21 @@ import {
 } from "../raft/configuration.ts";
 import type { HardState, LogReader, Output, RaftCore, RaftStatus } from "../raft/types.ts";
 import { AppliedState } from "./applied-state.ts";
+import { decodeMeta, type GroupMeta } from "./group-meta.ts";
 import type { GroupLog } from "./log/group-log.ts";
 import { LogWrites } from "./log/log-writes.ts";
 import { MemberChanges } from "./member-changes.ts";
 import { type KeyRead, ReadPath, type ReadTurn } from "./read/read-path.ts";
-import type { ShardDependencies } from "./shard-dependencies.ts";
-import { decodeMeta, type ShardMeta } from "./shard-meta.ts";
-import { recoverLog } from "./shard-recovery.ts";
-import { caughtUp, logStatus, shardStatus } from "./shard-status.ts";
+import type { ReplicaDependencies } from "./replica-dependencies.ts";
+import { recoverLog } from "./replica-recovery.ts";
+import { caughtUp, logStatus, shardStatus } from "./replica-status.ts";
 import { SnapshotExchange } from "./snapshot/snapshot-exchange.ts";
 import { SnapshotInstaller } from "./snapshot/snapshot-installer.ts";
 import { WriteQueue } from "./write/write-queue.ts";
 
-export interface HostedShardDependencies extends ShardDependencies {
-  /** Asks the host to drive the shard at the end of the turn. */
-  readonly wake: (shard: Shard) => void;
+export interface HostedReplicaDependencies extends ReplicaDependencies {
+  /** Asks the host to drive the replica at the end of the turn. */
+  readonly wake: (replica: Replica) => void;
 }
 
 const NO_ENTRIES: readonly Entry[] = [];
@@ -80,9 +80,9 @@ const SLOW_DISK_TIMEOUTS = 5;
 /** After a stale read, this replica asks for that long what is committed as soon as it has new entries. */
 const STALE_READERS_MS = 1_000;
 
-export class Shard {
+export class Replica {
   readonly group: GroupId;
-  readonly #deps: HostedShardDependencies;
+  readonly #deps: HostedReplicaDependencies;
   readonly #core: RaftCore;
   readonly #log: GroupLog;
   readonly #state: AppliedState;
@@ -108,7 +108,7 @@ export class Shard {
     term: TERM_ZERO,
   };
 
-  private constructor(deps: HostedShardDependencies, core: RaftCore, log: GroupLog, meta: ShardMeta) {
+  private constructor(deps: HostedReplicaDependencies, core: RaftCore, log: GroupLog, meta: GroupMeta) {
     this.group = deps.group;
     this.#deps = deps;
     this.#core = core;
@@ -137,13 +137,13 @@ export class Shard {
    * `undefined` for a new group. `buildCore` makes the Raft core.
    */
   static recover(
-    deps: HostedShardDependencies,
+    deps: HostedReplicaDependencies,
     meta: Uint8Array | undefined,
     buildCore: (log: LogReader, hardState: HardState, applied: LogIndex, members: Membership) => RaftCore,
-  ): Shard {
+  ): Replica {
     const known = decodeMeta(meta, deps.initialConfiguration);
     const log = recoverLog(deps, known);
-    return new Shard(deps, buildCore(log, log.hardState, known.applied, known.membership), log, known);
+    return new Replica(deps, buildCore(log, log.hardState, known.applied, known.membership), log, known);
   }
 
   get leader(): NodeId | undefined {
@@ -477,7 +477,7 @@ export class Shard {
     this.#reads.servePostponed(nowMs, turn, this.#moveLogTime);
   }
 
-  /** The log store begins a flush, which includes all that this shard has added so far. */
+  /** The log store begins a flush, which includes all that this replica has added so far. */
   flushStarted(): void {
     this.#logWrites.flushStarted();
   }

@@ -9,7 +9,7 @@ import type { EngineKeys, Generation } from "../state/engine-keys.ts";
  * transfer leaves the data as it was. Then the shard switches generations, and the old generation is cleared. Which generation is
  * active is stored with the applied index, so a crash leaves either the old state or the new one.
  */
-export class ShardSpace {
+export class GroupSpace {
   readonly #shard: ShardId;
   readonly #engine: Engine;
   readonly #keys: EngineKeys;

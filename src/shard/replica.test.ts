@@ -20,13 +20,13 @@ import { MemoryEngine } from "../../test/support/storage/memory-engine.ts";
 import { fromUtf8, utf8 } from "../lib/bytes.ts";
 import { initialConfiguration, type Membership } from "../raft/configuration.ts";
 import type { HardState, LogReader } from "../raft/types.ts";
+import { decodeMeta, encodeMeta } from "./group-meta.ts";
 import { EntryBuffers } from "./log/entry-buffers.ts";
 import { LogDamageError } from "./log/log-errors.ts";
 import { DEFAULT_LOG_STORE_OPTIONS, LogStore } from "./log/log-store.ts";
+import { type HostedReplicaDependencies, Replica } from "./replica.ts";
 import { RequestStats } from "./request-stats.ts";
-import { type HostedShardDependencies, Shard } from "./shard.ts";
-import { decodeMeta, encodeMeta } from "./shard-meta.ts";
-import { ShardSpace } from "./snapshot/shard-space.ts";
+import { GroupSpace } from "./snapshot/group-space.ts";
 import { DEFAULT_SNAPSHOT_SIZES } from "./snapshot/snapshot-format.ts";
 import { SnapshotSender } from "./snapshot/snapshot-sender.ts";
 import { ApplyBuffer } from "./state/apply-buffer.ts";
@@ -81,7 +81,7 @@ function setUp(
   const machine = new KeyValueMachine(SHARD, buffer, keys);
   const cluster = { level: 3 };
   const failures: Error[] = [];
-  const parts: HostedShardDependencies = {
+  const parts: HostedReplicaDependencies = {
     self: nodeId("n1"),
     group: GROUP,
     initialConfiguration: initialConfiguration([nodeId("n1"), nodeId("n2")]),
@@ -89,7 +89,7 @@ function setUp(
     pauses: { check: () => time.pauses },
     logStore,
     ...dataPathOf(machine, { level: () => cluster.level }),
-    space: new ShardSpace(SHARD, engine, keys),
+    space: new GroupSpace(SHARD, engine, keys),
     streams: plentiful(1),
     snapshots: DEFAULT_SNAPSHOT_SIZES,
     flushEngine: () => flushed ?? engine.flush(),
@@ -103,7 +103,7 @@ function setUp(
     wake: () => void awake.count++,
   };
   let built: { log: LogReader; hardState: HardState; applied: number; members: Membership } | undefined;
-  const shard = Shard.recover(parts, meta, (log, hardState, applied, members) => {
+  const shard = Replica.recover(parts, meta, (log, hardState, applied, members) => {
     built = { log, hardState, applied, members };
     return core;
   });
@@ -907,7 +907,7 @@ test("until an installed snapshot is durable, the log stays and only heartbeats 
     head,
     sizes: DEFAULT_SNAPSHOT_SIZES,
     budget: plentiful(),
-    space: new ShardSpace(SHARD, from.engine, from.keys),
+    space: new GroupSpace(SHARD, from.engine, from.keys),
     send: (part) => shard.receive(part),
     nowMs: () => 0,
   });
@@ -987,7 +987,7 @@ test("a log write that a full disk delayed does not end up behind the restarted 
     head: { ...head, dump: [[8, []], 0, [0, 1, []]] },
     sizes: DEFAULT_SNAPSHOT_SIZES,
     budget: plentiful(),
-    space: new ShardSpace(SHARD, new MemoryEngine(), new EngineKeys()),
+    space: new GroupSpace(SHARD, new MemoryEngine(), new EngineKeys()),
     send: (part) => shard.receive(part),
     nowMs: () => 0,
   });

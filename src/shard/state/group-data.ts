@@ -14,7 +14,7 @@ import { WatchedKeys } from "./watched-keys.ts";
 export const FIRST_REVISION = 1;
 
 /** The keys of a shard after its applied log entries, in the node's engine. */
-export class ShardData {
+export class GroupData {
   readonly shard: ShardId;
   readonly watched: WatchedKeys;
   readonly #keys: EngineKeys;

@@ -8,13 +8,13 @@ import { utf8 } from "../../lib/bytes.ts";
 import type { DurableEngine } from "../../storage/engine.ts";
 import { openLsm } from "../../storage/lsm.ts";
 import { EngineKeys } from "../state/engine-keys.ts";
-import { ShardSpace } from "./shard-space.ts";
+import { GroupSpace } from "./group-space.ts";
 
 const SHARDS = 4;
 const KEYS = 2000;
 
 /** Replaces the data of all shards with received copies, as a node does that was away for long. */
-async function receiveAll(engine: DurableEngine, spaces: readonly ShardSpace[]): Promise<void> {
+async function receiveAll(engine: DurableEngine, spaces: readonly GroupSpace[]): Promise<void> {
   for (const space of spaces) {
     space.clearInactive();
     for (let n = 0; n < KEYS; n++)
@@ -38,7 +38,7 @@ test("soon after snapshots have replaced the data, the engine is as large as bef
   const options = { tableBytes: 50_000, level1Bytes: 200_000, garbageBytesMin: 5000 };
   const engine = await openLsm(env, "/d", options);
   const keys = new EngineKeys();
-  const spaces = Array.from({ length: SHARDS }, (_, shard) => new ShardSpace(shardId(shard), engine, keys));
+  const spaces = Array.from({ length: SHARDS }, (_, shard) => new GroupSpace(shardId(shard), engine, keys));
   await receiveAll(engine, spaces);
   await engine.compact();
   const before = engine.stats().tableBytes;

@@ -17,7 +17,7 @@ import type { Configuration } from "../../protocol/peer-messages.ts";
 import type { Membership } from "../raft/configuration.ts";
 import type { Generation } from "./state/engine-keys.ts";
 
-export interface ShardMeta {
+export interface GroupMeta {
   readonly applied: LogIndex;
   /** The latest time of an applied entry, in milliseconds since the epoch. */
   readonly logTimeMs: number;
@@ -25,7 +25,7 @@ export interface ShardMeta {
   readonly replicatedIndex: LogIndex;
   /** The dump of the state machine; `null`: the machine is new. */
   readonly dump: unknown;
-  /** The active generation of the shard's space (`shard-space.ts`). */
+  /** The active generation of the shard's space (`group-space.ts`). */
   readonly generation: Generation;
   /** The members by the last applied config entry. */
   readonly membership: Membership;
@@ -51,7 +51,7 @@ export function plainMembership({ index, configuration }: Membership): PlainMemb
 }
 
 /** Borrowed until the next call of `encodeObject`. */
-export function encodeMeta(meta: ShardMeta): Uint8Array {
+export function encodeMeta(meta: GroupMeta): Uint8Array {
   const plain: PlainMeta = [
     meta.applied,
     meta.logTimeMs,
@@ -65,7 +65,7 @@ export function encodeMeta(meta: ShardMeta): Uint8Array {
 }
 
 /** Decodes a group's meta. `undefined`: a new group with these initial members. */
-export function decodeMeta(bytes: Uint8Array | undefined, initialConfiguration: Configuration): ShardMeta {
+export function decodeMeta(bytes: Uint8Array | undefined, initialConfiguration: Configuration): GroupMeta {
   if (bytes === undefined) {
     return {
       applied: INDEX_ZERO,

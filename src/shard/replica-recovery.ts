@@ -1,15 +1,15 @@
+import type { GroupMeta } from "./group-meta.ts";
 import type { GroupLog } from "./log/group-log.ts";
 import { LogDamageError } from "./log/log-errors.ts";
-import type { ShardDependencies } from "./shard-dependencies.ts";
-import type { ShardMeta } from "./shard-meta.ts";
+import type { ReplicaDependencies } from "./replica-dependencies.ts";
 
 /**
  * Makes a replica's Raft log, vote and data agree after a restart. `meta` is what the engine holds of the group.
  * Throws `LogDamageError` if entries between the data and the log are missing.
  */
 export function recoverLog(
-  { group, logStore, space }: Pick<ShardDependencies, "group" | "logStore" | "space">,
-  { applied, base, generation }: ShardMeta,
+  { group, logStore, space }: Pick<ReplicaDependencies, "group" | "logStore" | "space">,
+  { applied, base, generation }: GroupMeta,
 ): GroupLog {
   const log = logStore.group(group);
   // The node stopped after the engine had installed a snapshot, and before the log was restarted behind it.
