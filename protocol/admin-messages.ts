@@ -247,6 +247,8 @@ export interface Topology {
   /** The cluster's time when a node sent this, in milliseconds since the Unix epoch. */
   readonly timeMs?: number;
   readonly nodes: readonly TopologyNode[];
+  /** The first shard of each Raft group, in ascending order. Missing: each shard has its own group. */
+  readonly groups?: readonly number[];
   /** By shard. The number of shards never changes. Shard `s` of `n` holds the slots [s·16384/n, (s+1)·16384/n). */
   readonly shards: readonly ShardPlace[];
 }
@@ -284,4 +286,13 @@ export interface JoinedCluster {
   readonly replicas: number;
   readonly virtualNodes: number;
   readonly nodes: readonly { readonly id: NodeId; readonly address: string }[];
+}
+
+/** Splits a group so that a new group begins at the shard `at`. Succeeds at once if one begins there already. */
+export interface SplitGroup {
+  readonly kind: "splitGroup";
+  readonly at: ShardId;
+  /** Whether to split a pinned group too. */
+  readonly isForced: boolean;
+  readonly forwarded: boolean;
 }

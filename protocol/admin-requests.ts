@@ -540,6 +540,29 @@ export const ADMIN_REQUESTS = {
     },
     describe: ({ name }) => `change of the requirement ${name}`,
   },
+  splitGroup: {
+    type: 61,
+    ...ADMIN,
+    feature: "groups",
+    target: "administration",
+    needsShards: true,
+    encode(writer, { at, isForced, forwarded }) {
+      writer.arrayHeader(3);
+      writer.uint(at);
+      writer.bool(isForced);
+      writer.bool(forwarded);
+    },
+    decode(reader) {
+      expectItems(reader, 3);
+      return {
+        kind: "splitGroup",
+        at: decodeShard(reader),
+        isForced: reader.bool(),
+        forwarded: reader.bool(),
+      };
+    },
+    describe: ({ at }) => `split at shard ${at}`,
+  },
 } as const satisfies {
   readonly [Kind in AdminRequest["kind"]]: RequestKind<Extract<AdminRequest, { readonly kind: Kind }>>;
 };

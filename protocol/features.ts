@@ -46,6 +46,8 @@ export const LEVELS = [
       "replicaFrameParts",
       /** The leader executes every write and logs its effects. Keys have revisions, and sessions keep replies of any length. */
       "effects",
+      /** A Raft group may serve several shards, and may split. */
+      "groups",
     ],
   },
 ] as const satisfies readonly {

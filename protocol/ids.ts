@@ -4,7 +4,7 @@ type Brand<Base, Name extends string> = Base & { readonly [brand]: Name };
 
 /** For example `n1`. 1 to 64 characters of `A-Z a-z 0-9 . _ -`. */
 export type NodeId = Brand<string, "NodeId">;
-/** A Raft group: 0 is the system group, `shard + 1` the group of that shard. Below 2^16. */
+/** A Raft group: 0 is the system group; any other id is the first shard of the group plus one. Below 2^16. */
 export type GroupId = Brand<number, "GroupId">;
 /** From 0 to the cluster's number of shards, excluded. */
 export type ShardId = Brand<number, "ShardId">;
@@ -41,7 +41,9 @@ export const SYSTEM_GROUP = groupId(0);
 export const TERM_ZERO = term(0);
 export const INDEX_ZERO = logIndex(0);
 
+/** The group whose first shard is `shard`. */
 export const groupOfShard = (shard: ShardId): GroupId => groupId(shard + 1);
+/** The first shard of a group. */
 export const shardOfGroup = (group: GroupId): ShardId => shardId(group - 1);
 export const nextTerm = (value: Term): Term => term(value + 1);
 /** `index + by`. */

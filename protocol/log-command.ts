@@ -1,5 +1,5 @@
 /**
- * The commands in a shard's log: records of effects (`effects.ts`), `openSession` and `keepKeyspaces`. Below feature level 3 the log holds
+ * The commands in a group's log: records of effects (`effects.ts`), `openSession`, `keepKeyspaces`, `pin` and `split`. Below feature level 3 the log holds
  * writes as clients sent them, and `legacy-effects.ts`, instead of records.
  *
  * A command is its type as one byte, which is itself a CBOR integer (the types of writes are below 24), and its body. So
@@ -11,11 +11,11 @@
 import type { ByteWriter, CborReader } from "./cbor.ts";
 import { decodeEffects, type Effects, encodeEffects } from "./effects.ts";
 import { expectSupport, type FeatureLevel, levelOf, type Program, THIS_PROGRAM } from "./features.ts";
-import type { KeyspaceId } from "./ids.ts";
+import type { KeyspaceId, ShardId } from "./ids.ts";
 import { decodeLegacyEffects, encodeLegacyEffects, type LegacyEffects } from "./legacy-effects.ts";
 import { KEYSPACES_MAX } from "./limits.ts";
 import type { Call, WriteRequest } from "./messages.ts";
-import { decodeKeyspaceId, expectItems } from "./request-fields.ts";
+import { decodeKeyspaceId, decodeShard, expectItems } from "./request-fields.ts";
 import { kindOfType, REQUEST_KINDS } from "./request-kinds.ts";
 
 /**
@@ -29,15 +29,33 @@ export interface KeepKeyspaces {
   /** Ascending. */
   readonly live: readonly KeyspaceId[];
 }
-/** Types that no request has. */
+
+/** Records that a client has used several shards atomically, so that the group no longer splits by itself. */
+export interface Pin {
+  readonly kind: "pin";
+  /** The number of shards that the group had. A pin that follows a split has no effect. */
+  readonly width: number;
+}
+
+/** Moves the shards from `at` on to a new group. It is the only command in its entry. */
+export interface Split {
+  readonly kind: "split";
+  readonly at: ShardId;
+  /** Deletes these shards instead. A group that was recovered from an outdated replica does that if its child still exists. */
+  readonly discardsChild: boolean;
+}
+
+/** Types that no write has. */
 const KEEP_KEYSPACES = 9;
 const LEGACY_EFFECTS = 12;
 const EFFECTS = 13;
+const PIN = 15;
+const SPLIT = 16;
 
 /** The writes that the log holds as clients sent them. */
 export type LoggedWrite = Exclude<WriteRequest, Call>;
 
-export type LogCommand = LoggedWrite | KeepKeyspaces | Effects | LegacyEffects;
+export type LogCommand = LoggedWrite | KeepKeyspaces | Effects | LegacyEffects | Pin | Split;
 
 /** The type of the note. Its body is an array of the level and the first version that supports it. */
 const REQUIRES = 10;
@@ -46,6 +64,7 @@ const REQUIRES = 10;
 export function requirementOf(command: LogCommand): FeatureLevel | undefined {
   if (command.kind === "keepKeyspaces") return undefined;
   if (command.kind === "effects") return levelOf("effects");
+  if (command.kind === "pin" || command.kind === "split") return levelOf("groups");
   const feature = command.kind === "legacyEffects" ? "calls" : REQUEST_KINDS[command.kind].feature;
   return feature === undefined ? undefined : levelOf(feature);
 }
@@ -74,6 +93,18 @@ export function encodeLogCommand(writer: ByteWriter, command: LogCommand): void 
     encodeLegacyEffects(writer, command);
     return;
   }
+  if (command.kind === "pin") {
+    writer.u8(PIN);
+    writer.uint(command.width);
+    return;
+  }
+  if (command.kind === "split") {
+    writer.u8(SPLIT);
+    writer.arrayHeader(2);
+    writer.uint(command.at);
+    writer.bool(command.discardsChild);
+    return;
+  }
   const kind = REQUEST_KINDS[command.kind];
   writer.u8(kind.type);
   kind.encode(writer, command);
@@ -94,6 +125,11 @@ export function decodeLogCommand(reader: CborReader, program: Program = THIS_PRO
   if (type === KEEP_KEYSPACES) return decodeKeepKeyspaces(reader);
   if (type === EFFECTS) return decodeEffects(reader);
   if (type === LEGACY_EFFECTS) return decodeLegacyEffects(reader);
+  if (type === PIN) return { kind: "pin", width: reader.uint() };
+  if (type === SPLIT) {
+    expectItems(reader, 2);
+    return { kind: "split", at: decodeShard(reader), discardsChild: reader.bool() };
+  }
   const kind = kindOfType(type);
   if (kind?.access !== "write") return reader.refuse(`type ${type}, which is not a write,`);
   // The type of a call is no CBOR integer of one byte, so it can't come here.

@@ -59,6 +59,7 @@ export const featureLevelSchema: Schema<FeatureLevel> = record<FeatureLevel>({
 });
 
 export const topologySchema: Schema<Topology> = record<Topology>({
+  groups: optional(list(whole(0, SHARDS_MAX - 1))),
   version: number,
   view: number,
   clusterId: text,
@@ -345,6 +346,8 @@ export const challengeSchema: Schema<PeerChallenge> = record<PeerChallenge>({ ch
 
 export const reportsSchema: Schema<readonly ConfigurationReport[]> = list(
   record<ConfigurationReport>({
+    width: optional(whole(2, SHARDS_MAX)),
+    isPinned: optional(boolean),
     shard: whole(0, SHARDS_MAX - 1),
     term: number,
     index: number,

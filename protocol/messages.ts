@@ -17,6 +17,7 @@ import type {
   Recover,
   RedisClients,
   RepairRequest,
+  SplitGroup,
   Topology,
   TopologyRequest,
   TransferLeader,
@@ -95,7 +96,8 @@ export type AdminRequest =
   | ChangeUser
   | ListUsers
   | CreateToken
-  | ChangeRequirement;
+  | ChangeRequirement
+  | SplitGroup;
 
 export type ClientRequest = WriteRequest | ReadRequest | AdminRequest;
 

@@ -186,7 +186,11 @@ export interface PeerChallenge {
 
 /** The members of a shard by its latest committed configuration. The shard's leader reports them to the system group's leader. */
 export interface ConfigurationReport extends Configuration {
+  /** The first shard of the group. */
   readonly shard: number;
+  /** The number of its shards, and whether it is pinned. Both are missing for a group of one shard. */
+  readonly width?: number;
+  readonly isPinned?: boolean;
   /** The term of the shard's leader. */
   readonly term: number;
   /** The log index of the configuration; 0: the founding one. */

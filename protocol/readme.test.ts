@@ -302,6 +302,7 @@ const requests: Record<string, ClientRequest> = {
   },
   listUsers: { kind: "listUsers" },
   createToken: { kind: "createToken", forwarded: false },
+  splitGroup: { kind: "splitGroup", at: shardId(32), isForced: false, forwarded: false },
   changeRequirement: { kind: "changeRequirement", name: "tls", isRequired: false, forwarded: false },
   "recover shard 3 without n2": { kind: "recover", lost: [N2], groups: [groupId(4)] },
   "groupLog of the system group, 10 entries": { kind: "groupLog", shard: undefined, limit: 10 },

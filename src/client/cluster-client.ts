@@ -395,6 +395,15 @@ export class Client {
     await this.#runner.run({ kind: "changeRequirement", name, isRequired, forwarded: false }, BOOLEAN, "any");
   }
 
+  /** Splits a Raft group so that a new group begins at `shard`. Groups never merge. `force` splits a pinned group too. */
+  async splitGroup(shard: number, options: { readonly force?: boolean } = {}): Promise<void> {
+    await this.#runner.run(
+      { kind: "splitGroup", at: shardId(shard), isForced: options.force === true, forwarded: false },
+      BOOLEAN,
+      "any",
+    );
+  }
+
   /** Moves all replicas of a node to others; the node stays a member. Resolves when that is committed, before the replicas move. */
   drainNode(node: string): Promise<boolean> {
     return this.#changeMember("drain", node, "");

@@ -160,6 +160,7 @@ export const SIGNATURES = {
   promoteReplica: replicaChange,
   demoteReplica: replicaChange,
   removeReplica: replicaChange,
+  splitGroup: { shard, options: optionsOf({ force: flag }) },
   rebalance: { options: optionsOf({ dryRun: flag }) },
   repair: { options: optionsOf({ shard, onProgress: nullable(callback) }) },
   join: { node: joiningNode },

@@ -3,6 +3,7 @@ import { type NodeId, nodeId, shardId } from "../../protocol/ids.ts";
 import { REPLICAS_MAX } from "../../protocol/limits.ts";
 import type { ChangeMember, ChangeReplica, ClientResponse, Get, Join } from "../../protocol/messages.ts";
 import type { ReplySink } from "../../protocol/request-handler.ts";
+import { shardRange } from "../../protocol/shard-range.ts";
 import { VirtualClock } from "../../test/support/virtual-clock.ts";
 import { Administration, type AdministrationDependencies } from "./administration.ts";
 import type { PlacementInput } from "./placement/placement-driver.ts";
@@ -39,6 +40,7 @@ function setUp() {
   const clock = Object.assign(new VirtualClock(), { endOfTurn: (callback: () => void) => callback() });
   const nodes = Object.fromEntries([n1, n2, n3, n4].map((id) => [id, { ...fact, address: `${id}:1` }]));
   const set: ReplicaSet = {
+    shards: shardRange(0),
     initialVoters: [n1, n2, n3],
     desiredVoters: [n1, n2, n3],
     desiredLearners: [],
@@ -74,8 +76,8 @@ function setUp() {
       systemReplica: {
         isLeader: true,
         leader: n1,
-        read: (request: Get, sink: ReplySink, requestId: number) =>
-          sink.reply(requestId, SYSTEM_READER.read(request, 0, undefined as never)!),
+        read: (_home: number, request: Get, sink: ReplySink, requestId: number) =>
+          sink.reply(requestId, SYSTEM_READER.read(shardId(0), request, 0, undefined as never)!),
         proposeRaw: (bytes: Uint8Array) => proposed.push(decodeSystemCommand(bytes.slice())),
       },
     },

@@ -3,7 +3,7 @@
  * one needs its message in `protocol/`, an entry here, and a command in `src/cli/`.
  */
 import { type ErrorName, errorResponse } from "../../protocol/errors.ts";
-import { groupOfShard, type NodeId, SYSTEM_GROUP } from "../../protocol/ids.ts";
+import type { NodeId } from "../../protocol/ids.ts";
 import type {
   ChangeMember,
   ChangeReplica,
@@ -42,6 +42,7 @@ import type { Membership } from "./membership/membership.ts";
 import type { Recovery } from "./membership/recovery.ts";
 import { PendingAnswers } from "./pending-answers.ts";
 import type { Placement } from "./placement/placement.ts";
+import { decideSplit } from "./placement/split-request.ts";
 import { faultOf, type ReplicaChange, type SystemCommand } from "./system/cluster-metadata.ts";
 import {
   type Proposal,
@@ -168,7 +169,7 @@ export class Administration {
 
   #groupLog({ shard, limit }: GroupLogRequest): ClientResponse {
     const { host, membership, self } = this.#deps;
-    const replica = host.group(shard === undefined ? SYSTEM_GROUP : groupOfShard(shard));
+    const replica = shard === undefined ? host.systemReplica : host.replicaOf(shard);
     if (replica === undefined) {
       const exists = shard !== undefined && shard < membership.metadata.settings.shards;
       const message = exists ? `${self} has no replica of shard ${shard}` : `there is no shard ${shard}`;
@@ -192,6 +193,7 @@ function handlers(deps: AdministrationDependencies): Handlers {
       },
     },
     changeRequirement: requirements,
+    splitGroup: { decide: (request) => decideSplit(membership, request) },
     changeMember: { decide: (request) => changeMember(membership, request) },
     changeReplica: { decide: (request) => changeReplica(membership, placement, request) },
     join: {

@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { type NodeId, nodeId } from "../../protocol/ids.ts";
 import type { ShardPlace, Topology } from "../../protocol/messages.ts";
+import { shardRange } from "../../protocol/shard-range.ts";
 import { topologyNode } from "../../test/support/topology-node.ts";
 import type { LeaderHints } from "./leader-hints.ts";
 import type { Membership } from "./membership/membership.ts";
@@ -19,6 +20,7 @@ function cluster() {
   let built = 0;
   const source = new TopologySource({
     shards: () => shards.length,
+    groups: () => [...shards.keys()],
     metadata: () => metadata,
     place: (shard) => {
       built++;
@@ -124,8 +126,8 @@ test("desired learners are listed before they have a replica", () => {
     current: { term: 1, index: 1, voters: [n1], outgoing: [], learners: [n2] },
   };
   const membership = {
-    metadata: { version: 3, clusterId: "aa", nodes: {}, shards: [set] },
-    replicaSets: [set],
+    metadata: { version: 3, clusterId: "aa", nodes: {}, shards: [{ ...set, shards: shardRange(0) }] },
+    replicaSets: [{ ...set, shards: shardRange(0) }],
     connected: [],
   } as unknown as Membership;
   const leaders = { claimOf: () => undefined } as unknown as LeaderHints;

@@ -12,7 +12,7 @@ import { xxh64 } from "../lib/hash.ts";
 import type { ReplicaHost } from "../shard/replica-host.ts";
 import type { LeaderHints } from "./leader-hints.ts";
 import type { Membership } from "./membership/membership.ts";
-import { learnersOf } from "./system/cluster-metadata.ts";
+import { groupsOf, learnersOf } from "./system/cluster-metadata.ts";
 
 export interface TopologySources {
   /** 0: the cluster is not bootstrapped yet. */
@@ -20,6 +20,8 @@ export interface TopologySources {
   /** From the metadata of the system group. */
   metadata(): Pick<Topology, "version" | "clusterId" | "nodes">;
   place(shard: ShardId): ShardPlace;
+  /** The first shard of each group. */
+  groups(): readonly number[];
   /** Two values that differ (by `===`) from the last ones whenever the leader or the replicas may have changed. */
   marksOf(shard: ShardId): readonly [leader: unknown, replicas: unknown];
 }
@@ -44,6 +46,7 @@ export function topologyOf(
       }));
       return { version, clusterId, nodes: known };
     },
+    groups: () => groupsOf(membership.replicaSets).map(({ shards }) => shards.first),
     marksOf: (shard) => [
       leaders.claimOf(shard)?.leader,
       host.replicaOf(shard)?.members ?? membership.replicaSets[shard],
@@ -119,6 +122,7 @@ export class TopologySource {
   }
 
   #build({ version, clusterId, nodes }: Pick<Topology, "version" | "clusterId" | "nodes">): Topology {
+    const groups = this.#sources.groups();
     const rest = {
       version,
       clusterId,
@@ -126,6 +130,7 @@ export class TopologySource {
       shards: Array.from({ length: this.#sources.shards() }, (_, shard) =>
         this.#sources.place(shardId(shard)),
       ),
+      ...(groups.length < this.#sources.shards() && { groups }),
     };
     return { ...rest, view: digestOf(rest) };
   }

@@ -47,7 +47,7 @@ export function executeWrite(transaction: Transaction, request: DataWrite): Writ
       for (const { key, value } of request.entries) transaction.put(key, value, 0, "set");
       return TRUE;
     case "clear":
-      transaction.clear();
+      transaction.clear(request.shard);
       return TRUE;
     default:
       return unreachable(request, "a write");
@@ -66,7 +66,7 @@ export function executeRead(transaction: Transaction, request: DataRead, ageMs =
     case "ttl":
       return timeToLive(transaction, request);
     case "scan":
-      return transaction.scan(request);
+      return transaction.scan(request.shard ?? transaction.scope.home, request);
     default:
       return unreachable(request, "a read");
   }

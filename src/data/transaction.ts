@@ -6,16 +6,16 @@ import type { KeyspaceId, ShardId } from "../../protocol/ids.ts";
 import type { KeyValue, Scan } from "../../protocol/messages.ts";
 
 /**
- * The keys of one keyspace in one shard. A transaction sees its own writes, and its time does not advance.
+ * The keys of one keyspace in one group. A transaction sees its own writes, and its time does not advance.
  *
- * Methods throw `DataError` before they change anything: for a key of another shard, for a key or value beyond its limit, and for a write
+ * Methods throw `DataError` before they change anything: for a key outside of the scope, for a key or value beyond its limit, and for a write
  * in a read-only transaction. They throw `TransactionAborted` if the transaction exceeds its size limit.
  *
  * Writes keep the bytes that they are given, so the caller must not modify or reuse them. `event` is the name under which Redis reports
  * the write in keyspace notifications, or `NO_EVENT`.
  */
 export interface Transaction {
-  readonly shard: ShardId;
+  readonly scope: ShardScope;
   /** `undefined`: the default keyspace. */
   readonly keyspace: KeyspaceId | undefined;
   /** The log time, in milliseconds since the epoch. Deadlines are in log time. */
@@ -25,8 +25,8 @@ export interface Transaction {
 
   /** `undefined`: the key is missing or has expired. The entry and its value are borrowed until the next call of any method. */
   get(key: Uint8Array): KeyEntry | undefined;
-  /** Reads one page of keys in byte order. The page may be shorter than the limit. The caller owns it. */
-  scan(range: KeyRange): ScanPage;
+  /** Reads one page of a shard's keys in byte order. The page may be shorter than the limit. The caller owns it. */
+  scan(shard: ShardId, range: KeyRange): ScanPage;
 
   /** Sets a key. `deadline` must be after `nowMs`, or 0 for none. */
   put(key: Uint8Array, value: Uint8Array, deadline: number, event: string): void;
@@ -38,8 +38,8 @@ export interface Transaction {
   /** Changes the deadline of a key, if it exists. `deadline` must be after `nowMs`, or 0 for none. */
   setDeadline(key: Uint8Array, deadline: number, event: string): void;
   delete(key: Uint8Array, event: string): void;
-  /** Deletes all keys. */
-  clear(): void;
+  /** Deletes all keys of a shard. */
+  clear(shard: ShardId): void;
   /** Reports a further event for a key that the transaction has written. */
   notify(key: Uint8Array, event: string): void;
 
@@ -56,6 +56,24 @@ export interface Transaction {
   reserve(replyBytes: number): void;
   /** Whether the writes and replies so far are enough for one log record. A pipeline must end then. */
   readonly isFull: boolean;
+}
+
+/**
+ * The shards that the current step of a transaction may use. An atomic step belongs to one shard, at first the home shard. It may use others
+ * only while the cluster has one group, and then it pins that group, because it would fail after a split.
+ */
+export interface ShardScope {
+  /** The shard to which the request was sent, and whose session it uses. */
+  readonly home: ShardId;
+  shardOf(key: Uint8Array): ShardId;
+  /** Whether the group serves the shard. */
+  holds(shard: ShardId): boolean;
+  /** Sets the shard of the next step. `undefined`: the sender can divide the step, so it may use all shards of any group without a pin. */
+  confine(shard: ShardId | undefined): void;
+  /** Returns `shard`. Throws `DataError` (CROSS_SHARD) if the step cannot use it. */
+  use(shard: ShardId): ShardId;
+  /** Returns all shards of the keyspace in ascending order. Throws as `use` does. */
+  useAll(): readonly ShardId[];
 }
 
 export interface KeyEntry {

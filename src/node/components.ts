@@ -6,7 +6,7 @@ import type { IdentityFile } from "../cluster/membership/identity-file.ts";
 import type { Membership } from "../cluster/membership/membership.ts";
 import type { StartHistory } from "../cluster/membership/start-history.ts";
 import type { Reconciler } from "../cluster/placement/reconciler.ts";
-import type { Replicas } from "../cluster/replicas.ts";
+import type { Replicas } from "../cluster/replicas/replicas.ts";
 import type { ReadinessCheck } from "../cluster/status/readiness.ts";
 import type { FileLock } from "../env/env.ts";
 import type { QuorumService } from "../quorum/quorum-service.ts";

@@ -3,7 +3,6 @@
 import { decodeObject } from "../../protocol/cbor-object.ts";
 import type { Features } from "../../protocol/features.ts";
 import type { NodeId, ShardId } from "../../protocol/ids.ts";
-import { SYSTEM_GROUP, shardOfGroup } from "../../protocol/ids.ts";
 import type { Configuration } from "../../protocol/peer-messages.ts";
 import type { PeerNetwork } from "../../protocol/peer-network.ts";
 import type { ClusterClock } from "../cluster/cluster-clock.ts";
@@ -68,8 +67,8 @@ export function createQuorumService(deps: LeaderlessDependencies): QuorumService
         setsOf,
         memberSince: (shard) => host.replicaOf(shard)!.memberSince,
         settingsOf: (keyspace) => deps.keyspaces().quorumSettings(keyspace),
-        ledShards: () => ledShards(host),
-        heldShards: () => heldShards(host),
+        ledShards: () => host.ledShards(),
+        heldShards: () => host.heldShards(),
         isReachable,
         send: (node, body) => network.sendToReplica(node, body),
         requestTimeoutMs: deps.requestTimeoutMs,
@@ -117,13 +116,4 @@ function replicaSetsOf(host: ReplicaHost, self: NodeId): (shard: ShardId) => Rep
     known[shard] = { members, sets };
     return sets;
   };
-}
-
-function* heldShards(host: ReplicaHost): Iterable<ShardId> {
-  for (const { group } of host.replicas) if (group !== SYSTEM_GROUP) yield shardOfGroup(group);
-}
-
-function* ledShards(host: ReplicaHost): Iterable<ShardId> {
-  for (const { group, isLeader } of host.replicas)
-    if (isLeader && group !== SYSTEM_GROUP) yield shardOfGroup(group);
 }

@@ -1,5 +1,5 @@
 import { featuresAt, type Program, THIS_PROGRAM } from "../../protocol/features.ts";
-import { keyspaceId, SYSTEM_GROUP, shardOfGroup } from "../../protocol/ids.ts";
+import { keyspaceId } from "../../protocol/ids.ts";
 import type { AccessStatus } from "../../protocol/messages.ts";
 import type { RequestHandler } from "../../protocol/request-handler.ts";
 import { AccessControl } from "../cluster/access/access-control.ts";
@@ -113,9 +113,8 @@ export class Services {
         return nodeLoad({ engine, host, stats: this.stats, startedAtMs: this.startedAtMs, version });
       },
       led: (note) => {
-        for (const { group, isLeader, term } of this.components!.host.replicas) {
-          if (isLeader && group !== SYSTEM_GROUP) note(shardOfGroup(group), term);
-        }
+        const { host } = this.components!;
+        for (const shard of host.ledShards()) note(shard, host.replicaOf(shard)!.term);
       },
     });
     const info = { node: config.id, version, processId: process.pid };

@@ -226,6 +226,12 @@ export class Election {
     }
   }
 
+  /** See `RaftCore`. */
+  inheritLeader(leader: NodeId): void {
+    if (leader === this.#id) this.#becomeLeader();
+    else this.onLeaderHeard(leader);
+  }
+
   #becomeLeader(): void {
     this.#role = "leader";
     this.#ballot = undefined;

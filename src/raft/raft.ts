@@ -305,6 +305,11 @@ class Raft implements RaftCore {
     this.#updateRole();
   }
 
+  inheritLeader(leader: NodeId): void {
+    this.#election.inheritLeader(leader);
+    this.#updateRole();
+  }
+
   continueAlone(index: LogIndex): void {
     this.#wakeSelf();
     // A term of its own, so that no entry of the lost leader has the same index and term.

@@ -266,6 +266,11 @@ export interface RaftCore {
   /** Campaigns now. At creation of a group, the preferred leader does. */
   campaign(): void;
   /**
+   * Makes `leader` the leader of the current term without an election. Only for a new group that was split off a group which `leader` leads
+   * in this term. No member of the new group can campaign in this term, so the term still has one leader.
+   */
+  inheritLeader(leader: NodeId): void;
+  /**
    * Starts a leadership transfer to the voter `to` (thesis §3.10). Proposals are refused until it succeeds or
    * an election timeout has passed.
    */

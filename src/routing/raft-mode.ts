@@ -113,7 +113,7 @@ export class RaftMode implements Mode {
       return undefined;
     const { host } = this.#deps;
     // A client may send the next request while it is told of a write that the engine does not have yet.
-    return host.isApplying ? undefined : host.replicaOf(shardId)?.answerAtOnce(request);
+    return host.isApplying ? undefined : host.replicaOf(shardId)?.answerAtOnce(shardId, request);
   }
 
   canAnswerHere(shardId: ShardId, request: ShardRequest): boolean {
@@ -130,17 +130,17 @@ export class RaftMode implements Mode {
     const shard = host.replicaOf(shardId);
     const reads = isRead(request);
     if (reads && canReadStale(shard, request)) {
-      shard.readStale(request, sink, requestId, clock.nowMs());
+      shard.readStale(shardId, request, sink, requestId, clock.nowMs());
     } else if (shard === undefined || !shard.isLeader) {
       sink.reply(requestId, this.#redirect(shardId, leaders.leaderOf(shardId)));
     } else if (reads) {
-      shard.read(request, sink, requestId, this.#turn.nowMs());
+      shard.read(shardId, request, sink, requestId, this.#turn.nowMs());
     } else {
-      this.#write(shard, request, sink, requestId);
+      this.#write(shard, shardId, request, sink, requestId);
     }
   }
 
-  #write(shard: Replica, request: WriteRequest, sink: ReplySink, requestId: number): void {
+  #write(shard: Replica, shardId: ShardId, request: WriteRequest, sink: ReplySink, requestId: number): void {
     const { host } = this.#deps;
     const readOnly = host.readOnlyReason;
     if (readOnly !== undefined) {
@@ -161,7 +161,7 @@ export class RaftMode implements Mode {
     } else if (request.kind !== "openSession" && request.quorum !== undefined) {
       sink.reply(requestId, errorResponse("BAD_REQUEST", NO_LEVELS));
     } else {
-      shard.write(request, sink, requestId, this.#turn.nowMs());
+      shard.write(shardId, request, sink, requestId, this.#turn.nowMs());
     }
   }
 

@@ -74,6 +74,7 @@ export const REQUEST_RULES: {
   changeMember: { command: "manage|members" },
   join: { command: "manage|join" },
   changeReplica: { command: "manage|replicas" },
+  splitGroup: { command: "manage|replicas" },
   rebalance: { command: "manage|replicas" },
   transferLeader: { command: "manage|replicas" },
   groupLog: { command: "manage|replicas" },

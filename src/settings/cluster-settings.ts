@@ -4,6 +4,8 @@ import { REPLICAS_MAX, SHARDS_MAX } from "../../protocol/limits.ts";
 /** Fixed when the cluster is bootstrapped. */
 export interface ClusterSettings {
   readonly shards: number;
+  /** The number of Raft groups at the bootstrap. Missing: one for each shard. */
+  readonly groups?: number;
   /** The number of voters of each shard, if there are enough nodes. */
   readonly replicas: number;
   /** The number of places that each node has on the hash ring. */

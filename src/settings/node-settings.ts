@@ -104,6 +104,11 @@ export const NODE_SETTINGS = {
     default: DEFAULT_SHARDS,
     parse: parseShards,
   }),
+  groups: setting<number>({
+    placeholder: "number",
+    help: "number of Raft groups of a new cluster",
+    parse: numberFrom(1, SHARDS_MAX),
+  }),
   replicas: setting<number>({
     placeholder: "number",
     help: "number of nodes that store each shard of a new cluster",

@@ -5,17 +5,23 @@
 
 import { decodeObject, encodeObject } from "../../protocol/cbor-object.ts";
 import {
+  type GroupId,
   INDEX_ZERO,
   type LogIndex,
   logIndex,
   type NodeId,
+  shardOfGroup,
   TERM_ZERO,
   type Term,
   term,
 } from "../../protocol/ids.ts";
 import type { Configuration } from "../../protocol/peer-messages.ts";
+import { type ShardRange, shardRange } from "../../protocol/shard-range.ts";
 import type { Membership } from "../raft/configuration.ts";
+import type { Engine } from "../storage/engine.ts";
 import type { Generation } from "./state/engine-keys.ts";
+import { metaKey } from "./state/engine-keys.ts";
+import { decodeDump } from "./state/machine-dump.ts";
 
 export interface GroupMeta {
   readonly applied: LogIndex;
@@ -25,11 +31,11 @@ export interface GroupMeta {
   readonly replicatedIndex: LogIndex;
   /** The dump of the state machine; `null`: the machine is new. */
   readonly dump: unknown;
-  /** The active generation of the shard's space (`group-space.ts`). */
+  /** The active generation of the group's space (`group-space.ts`). */
   readonly generation: Generation;
   /** The members by the last applied config entry. */
   readonly membership: Membership;
-  /** The last entry of the last installed snapshot; 0: none. */
+  /** The last entry of the last installed snapshot, or the entry after which the log of the group began; 0: none. */
   readonly base: { readonly index: LogIndex; readonly term: Term };
 }
 
@@ -64,19 +70,32 @@ export function encodeMeta(meta: GroupMeta): Uint8Array {
   return encodeObject(plain);
 }
 
-/** Decodes a group's meta. `undefined`: a new group with these initial members. */
-export function decodeMeta(bytes: Uint8Array | undefined, initialConfiguration: Configuration): GroupMeta {
-  if (bytes === undefined) {
-    return {
-      applied: INDEX_ZERO,
-      logTimeMs: 0,
-      replicatedIndex: INDEX_ZERO,
-      dump: null,
-      generation: 0,
-      membership: { index: INDEX_ZERO, configuration: initialConfiguration },
-      base: { index: INDEX_ZERO, term: TERM_ZERO },
-    };
-  }
+/** The meta of a replica that has applied nothing. */
+export function emptyMeta(configuration: Configuration): GroupMeta {
+  return {
+    applied: INDEX_ZERO,
+    logTimeMs: 0,
+    replicatedIndex: INDEX_ZERO,
+    dump: null,
+    generation: 0,
+    membership: { index: INDEX_ZERO, configuration },
+    base: { index: INDEX_ZERO, term: TERM_ZERO },
+  };
+}
+
+/** The meta that the engine holds of a group, if any. */
+export function readMeta(engine: Pick<Engine, "getSync">, group: GroupId): GroupMeta | undefined {
+  const bytes = engine.getSync(metaKey(group))?.slice();
+  return bytes && decodeMeta(bytes);
+}
+
+/** The shards of a data group according to its stored meta. */
+export function shardsInMeta(group: GroupId, { dump }: GroupMeta): ShardRange {
+  const first = shardOfGroup(group);
+  return shardRange(first, first + decodeDump(dump).sessions.length);
+}
+
+export function decodeMeta(bytes: Uint8Array): GroupMeta {
   const [applied, logTimeMs, replicatedIndex, dump, generation, members, base] = decodeObject(
     bytes,
   ) as PlainMeta;

@@ -1,6 +1,6 @@
 /** What a replica needs from its node. */
 import type { GroupId, NodeId } from "../../protocol/ids.ts";
-import type { Configuration, GroupMessage } from "../../protocol/peer-messages.ts";
+import type { GroupMessage } from "../../protocol/peer-messages.ts";
 import type { Clock, Log } from "../env/env.ts";
 import type { EntryBuffers } from "./log/entry-buffers.ts";
 import type { LogStore } from "./log/log-store.ts";
@@ -17,8 +17,6 @@ import type { Executor } from "./write/executor.ts";
 export interface ReplicaDependencies {
   readonly self: NodeId;
   readonly group: GroupId;
-  /** The members of a new group, until an entry changes them. */
-  readonly initialConfiguration: Configuration;
   /** Its `wallMs` is the time of the log's entries. All members should agree on it. */
   readonly clock: Pick<Clock, "nowMs" | "wallMs">;
   /** Detects suspensions of this machine, which end leases. Shared by all replicas; `undefined`: leases are off. */
@@ -30,7 +28,7 @@ export interface ReplicaDependencies {
   /** Shared by all replicas. */
   readonly budget: TurnBudget;
   /** Answers reads. */
-  readonly reader: Pick<GroupReader, "read">;
+  readonly reader: Pick<GroupReader, "read" | "takePin">;
   /** The replica's data in the engine; `undefined` for the system group. */
   readonly space: GroupSpace | undefined;
   /** The budget for sending snapshots. Shared by all replicas. */

@@ -1,12 +1,14 @@
 import { describe, expect, test } from "bun:test";
-import { groupId, logIndex, type NodeId, nodeId, shardOfGroup, term } from "../../protocol/ids.ts";
+import { groupId, logIndex, type NodeId, nodeId, shardId, shardOfGroup, term } from "../../protocol/ids.ts";
 import { type ClientResponse, type Get, NO_SESSION, type Scan } from "../../protocol/messages.ts";
 import type { ReplySink } from "../../protocol/request-handler.ts";
+import { shardRange } from "../../protocol/shard-range.ts";
 import { GROUPS, Hosts, type Member, TIMINGS } from "../../test/support/shard/hosts.ts";
 import { FileError } from "../env/env.ts";
 import { utf8 } from "../lib/bytes.ts";
 import { type CommittedMembers, NO_MEMBERS } from "../raft/configuration.ts";
-import { metaKey, spanOfShard } from "./state/engine-keys.ts";
+import { emptyMeta, encodeMeta } from "./group-meta.ts";
+import { metaKey, spanOfShards } from "./state/engine-keys.ts";
 
 /** Why an answer is an error, or its kind. */
 const outcome = ({ answer }: { answer?: ClientResponse }) =>
@@ -49,10 +51,10 @@ test("a get does not wait for scans, and the scans of several shards take turns"
     consistency: "linearizable",
     shard: undefined,
   };
-  for (const id of [11, 12, 13]) member.host.group(groupId(1))!.read(scan, sink, id, nowMs);
-  for (const id of [21, 22]) member.host.group(groupId(2))!.read(scan, sink, id, nowMs);
+  for (const id of [11, 12, 13]) member.host.group(groupId(1))!.read(shardId(0), scan, sink, id, nowMs);
+  for (const id of [21, 22]) member.host.group(groupId(2))!.read(shardId(1), scan, sink, id, nowMs);
   const get: Get = { kind: "get", key: utf8("k"), consistency: "linearizable" };
-  member.host.group(groupId(2))!.read(get, sink, 1, nowMs);
+  member.host.group(groupId(2))!.read(shardId(1), get, sink, 1, nowMs);
   await hosts.clock.until(() => order.length === 6);
   expect(order).toEqual([1, 11, 21, 12, 22, 13]);
 });
@@ -74,8 +76,8 @@ test("long values wait in line, and a short one does not wait behind them", asyn
   const shard = member.host.group(groupId(1))!;
   const get = (id: number, key: string, consistency: "linearizable" | "stale" = "linearizable") => {
     const request: Get = { kind: "get", key: utf8(key), consistency };
-    if (consistency === "stale") shard.readStale(request, sink, id, hosts.clock.nowMs());
-    else shard.read(request, sink, id, hosts.clock.nowMs());
+    if (consistency === "stale") shard.readStale(shard.shards.first, request, sink, id, hosts.clock.nowMs());
+    else shard.read(shard.shards.first, request, sink, id, hosts.clock.nowMs());
   };
   for (let id = 1; id <= 6; id++) get(id, "long", id === 2 ? "stale" : "linearizable");
   get(9, "short");
@@ -96,7 +98,7 @@ describe("a get that is answered at once", () => {
     let seen: ClientResponse | "applying" | undefined;
     const sink: ReplySink = {
       reply: () => {
-        seen = host.isApplying ? "applying" : shard.answerAtOnce(get);
+        seen = host.isApplying ? "applying" : shard.answerAtOnce(shard.shards.first, get);
       },
     };
     const put = {
@@ -106,19 +108,19 @@ describe("a get that is answered at once", () => {
       key: utf8("k"),
       value: utf8("v"),
     } as const;
-    shard.write(put, sink, 1, clock.nowMs());
+    shard.write(shard.shards.first, put, sink, 1, clock.nowMs());
     // A new leader first has to commit an entry of its own term.
-    expect(shard.answerAtOnce(get)).toBeUndefined();
+    expect(shard.answerAtOnce(shard.shards.first, get)).toBeUndefined();
     await clock.until(() => seen !== undefined);
     expect(seen).toBe("applying");
     expect(host.isApplying).toBe(false);
-    expect(shard.answerAtOnce(get)).toMatchObject({ kind: "value", value: utf8("v") });
+    expect(shard.answerAtOnce(shard.shards.first, get)).toMatchObject({ kind: "value", value: utf8("v") });
   });
 
   test("needs a group without other members", async () => {
     const hosts = new Hosts(3);
     const leader = await hosts.leaderOf(1);
-    expect(leader.host.group(groupId(1))!.answerAtOnce(get)).toBeUndefined();
+    expect(leader.host.group(groupId(1))!.answerAtOnce(shardId(0), get)).toBeUndefined();
   });
 });
 
@@ -383,9 +385,9 @@ describe("a replica that its group does not need", () => {
       n3.host.remove(replica);
       expect(outcome(waiting)).toBe("NOT_LEADER");
       expect(n3.host.group(groupId(1))).toBeUndefined();
-      expect(n3.host.canTake(groupId(1))).toBe(false);
-      await hosts.clock.until(() => n3.host.canTake(groupId(1)), 10_000);
-      const [gte, lt] = spanOfShard(shardOfGroup(groupId(1)));
+      expect(n3.host.canTake(shardRange(0))).toBe(false);
+      await hosts.clock.until(() => n3.host.canTake(shardRange(0)), 10_000);
+      const [gte, lt] = spanOfShards(shardRange(shardOfGroup(groupId(1))));
       expect(n3.engine.iterate({ gte, lt }).next()).toBe(false);
       expect(n3.engine.getSync(metaKey(groupId(1)))).toBeUndefined();
       const kept = n3.logStore.group(groupId(1));
@@ -399,13 +401,13 @@ describe("a replica that its group does not need", () => {
     const gone = groupId(GROUPS);
     const hosts = new Hosts(1, undefined, ({ engine, logStore }) => {
       const batch = engine.newBatch();
-      batch.put(metaKey(gone), utf8("meta"));
+      batch.put(metaKey(gone), encodeMeta({ ...emptyMeta(NO_MEMBERS), dump: [null, 0, null] }));
       engine.writeUnlogged(batch);
       logStore.drop(gone);
     });
     const n1 = hosts.of("n1");
-    expect(n1.host.canTake(gone)).toBe(false);
-    await hosts.clock.until(() => n1.host.canTake(gone), 10_000);
+    expect(n1.host.canTake(shardRange(shardOfGroup(gone)))).toBe(false);
+    await hosts.clock.until(() => n1.host.canTake(shardRange(shardOfGroup(gone))), 10_000);
     expect(n1.engine.getSync(metaKey(gone))).toBeUndefined();
     expect(n1.logStore.group(gone).mustClear).toBe(false);
   });
@@ -414,7 +416,7 @@ describe("a replica that its group does not need", () => {
     const hosts = new Hosts(3);
     const { n3 } = await left(hosts, true);
     n3.host.remove(n3.host.group(groupId(1))!);
-    await hosts.clock.until(() => n3.host.canTake(groupId(1)), 10_000);
+    await hosts.clock.until(() => n3.host.canTake(shardRange(0)), 10_000);
     n3.host.add(n3.build(1, NO_MEMBERS));
     hosts.desired = { voters: ["n1", "n2", "n3"].map(nodeId), learners: [] };
     const votes = () => n3.host.group(groupId(1))!.members.voters.includes(n3.id);
@@ -512,7 +514,7 @@ describe("a member that lacks compacted entries", () => {
     }
     const sink: ReplySink = { reply: () => {} };
     const deleted = { kind: "delete", stamp: NO_SESSION, key: utf8("old") } as const;
-    leader.host.replicas[1]!.write(deleted, sink, 1, leader.clock.nowMs());
+    leader.host.replicas[1]!.write(shardId(0), deleted, sink, 1, leader.clock.nowMs());
     await hosts.pass(200);
     for (const member of hosts.members.values()) if (member !== n3) await member.engine.flush();
     await hosts.pass(TIMINGS.maintenanceMs * 2);

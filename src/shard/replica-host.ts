@@ -17,10 +17,12 @@
  * The host does not decide which replicas belong here, nor which nodes are members of a group: `src/cluster` does. It
  * does not route requests to replicas: `src/routing` does.
  */
-import { type GroupId, groupOfShard, type NodeId, type ShardId, SYSTEM_GROUP } from "../../protocol/ids.ts";
+import { type GroupId, type NodeId, type ShardId, SYSTEM_GROUP, shardOfGroup } from "../../protocol/ids.ts";
+import { SHARDS_MAX } from "../../protocol/limits.ts";
 import type { QueueStatus } from "../../protocol/messages.ts";
 import type { GroupMessage } from "../../protocol/peer-messages.ts";
 import type { PeerListener, PeerNetwork } from "../../protocol/peer-network.ts";
+import { type ShardRange, shardsIn } from "../../protocol/shard-range.ts";
 import type { Env, Timer } from "../env/env.ts";
 import { assert } from "../lib/assert.ts";
 import type { Members } from "../raft/configuration.ts";
@@ -97,6 +99,8 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
   readonly #groups = new Map<GroupId, Replica>();
   /** The same replicas by group: the system group comes first. */
   #replicas: Replica[] = [];
+  /** By shard: the replica that last took it. That replica may have given it up since. */
+  readonly #byShard = new Array<Replica | undefined>(SHARDS_MAX).fill(undefined);
   readonly #active = new ActiveReplicas();
   /** Groups that this node leads and whose members are being changed. */
   readonly #changingMembers = new Set<Replica>();
@@ -156,9 +160,13 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     this.#scheduleTick();
   }
 
-  /** Takes a replica. Its group must have none here (`canTake`). */
+  /** Takes a replica. Its shards must have none here (`canTake`). */
   add(replica: Replica): void {
-    assert(this.canTake(replica.group), `group ${replica.group} has a replica here`);
+    if (replica.group !== SYSTEM_GROUP) {
+      const { shards } = replica;
+      assert(this.canTake(shards), `group ${replica.group} overlaps another replica on this node`);
+      this.#byShard.fill(replica, shards.first, shards.end);
+    }
     this.#groups.set(replica.group, replica);
     // Inserted in order: sorting again for each of a thousand replicas at a start leaves tens of megabytes of
     // garbage.
@@ -172,9 +180,13 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     this.wake(replica);
   }
 
-  /** Whether this node has no replica of the group, and nothing left of a removed one. */
-  canTake(group: GroupId): boolean {
-    return !this.#groups.has(group) && !this.#removals.isInProgress(group);
+  /** Whether no replica on this node has one of the shards, or would have it after a crash, and nothing is left of a removed one. */
+  canTake(shards: ShardRange): boolean {
+    for (let shard: number = shards.first; shard < shards.end; shard++) {
+      const replica = this.#byShard[shard];
+      if (replica !== undefined && (shard < replica.shards.end || replica.isInstalling)) return false;
+    }
+    return !this.#removals.overlaps(shards);
   }
 
   /**
@@ -184,6 +196,8 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
   remove(replica: Replica): void {
     replica.close();
     this.#groups.delete(replica.group);
+    for (const [shard, holder] of this.#byShard.entries())
+      if (holder === replica) this.#byShard[shard] = undefined;
     this.#replicas = this.#replicas.filter((other) => other !== replica);
     this.#active.remove(replica);
     this.#changingMembers.delete(replica);
@@ -193,7 +207,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     this.#flusher.removed(replica);
     this.#deps.seals.detach(replica);
     this.#balancer.removed(replica);
-    this.#removals.begin(replica.group);
+    this.#removals.begin(replica.group, replica.shards);
   }
 
   /** The replicas on this node, the system group's first. */
@@ -211,9 +225,22 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     return this.#groups.get(group);
   }
 
-  /** This node's replica of a shard. */
+  /** This node's replica of the group that serves a shard. */
   replicaOf(shard: ShardId): Replica | undefined {
-    return this.#groups.get(groupOfShard(shard));
+    const replica = this.#byShard[shard];
+    return replica?.serves(shard) ? replica : undefined;
+  }
+
+  /** The shards for which `replicaOf` returns a replica, in ascending order. */
+  *heldShards(): Generator<ShardId> {
+    for (const replica of this.#replicas) {
+      if (replica.group !== SYSTEM_GROUP)
+        yield* shardsIn(replica.shards).filter((shard) => replica.serves(shard));
+    }
+  }
+
+  *ledShards(): Generator<ShardId> {
+    for (const shard of this.heldShards()) if (this.#byShard[shard]?.isLeader) yield shard;
   }
 
   get systemReplica(): Replica {
@@ -285,7 +312,12 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
 
   received(group: GroupId, message: GroupMessage, sentMs = this.#deps.env.clock.nowMs()): void {
     const replica = this.#groups.get(group);
-    if (replica === undefined || this.#stopped || !this.#deps.mayTakePart()) return;
+    if (this.#stopped || !this.#deps.mayTakePart()) return;
+    if (replica === undefined) {
+      // A message never creates a replica, because it could race with the split that creates the same one.
+      this.#byShard[shardOfGroup(group)]?.holdForChild(group, { message, sentMs });
+      return;
+    }
     const hasEntries = message.kind === "append" && message.entries.length > 0;
     if (hasEntries && (this.#flusher.diskFull !== undefined || this.isOverwhelmed)) {
       replica.refuse(message, sentMs);

@@ -12,7 +12,7 @@ export function recoverLog(
   { applied, base, generation }: GroupMeta,
 ): GroupLog {
   const log = logStore.group(group);
-  // The node stopped after the engine had installed a snapshot, and before the log was restarted behind it.
+  // The group is new, or the node stopped after the engine had installed a snapshot and before the log was restarted behind it.
   if (base.index > log.compacted.index && log.term(base.index) !== base.term) {
     logStore.restart(group, base.index, base.term);
   }

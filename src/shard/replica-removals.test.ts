@@ -1,12 +1,15 @@
 import { expect, test } from "bun:test";
 import { groupId, shardOfGroup } from "../../protocol/ids.ts";
+import { shardRange } from "../../protocol/shard-range.ts";
 import { inlineBackground } from "../../test/support/inline-background.ts";
 import { MemoryFileSystem } from "../../test/support/memory-fs.ts";
 import { MemoryEngine } from "../../test/support/storage/memory-engine.ts";
 import { utf8 } from "../lib/bytes.ts";
+import { NO_MEMBERS } from "../raft/configuration.ts";
+import { emptyMeta, encodeMeta } from "./group-meta.ts";
 import { LogStore } from "./log/log-store.ts";
 import { ReplicaRemovals } from "./replica-removals.ts";
-import { metaKey, spanOfShard } from "./state/engine-keys.ts";
+import { metaKey, spanOfShards } from "./state/engine-keys.ts";
 
 const G1 = groupId(1);
 const G2 = groupId(2);
@@ -35,22 +38,24 @@ function setup() {
   const removals = new ReplicaRemovals({ engine, logStore, fail: (error) => void fatal.push(error) });
   const batch = engine.newBatch();
   for (const group of GROUPS) {
-    batch.put(spanOfShard(shardOfGroup(group))[0], utf8("v"));
-    batch.put(metaKey(group), utf8("meta"));
+    batch.put(spanOfShards(shardRange(shardOfGroup(group)))[0], utf8("v"));
+    batch.put(metaKey(group), encodeMeta({ ...emptyMeta(NO_MEMBERS), dump: [null, 0, null] }));
   }
   engine.writeUnlogged(batch);
   /** Whether the engine holds a group's data and its meta. */
   const has = (group: typeof G1) =>
-    [spanOfShard(shardOfGroup(group))[0], metaKey(group)].map((key) => engine.getSync(key) !== undefined);
+    [spanOfShards(shardRange(shardOfGroup(group)))[0], metaKey(group)].map(
+      (key) => engine.getSync(key) !== undefined,
+    );
   return { engine, logStore, removals, fatal, has };
 }
 
 test("data is deleted after the first note is durable, and the second note follows", async () => {
   const { engine, logStore, removals, fatal, has } = setup();
-  removals.begin(G1);
+  removals.begin(G1, shardRange(shardOfGroup(G1)));
   removals.flushStarted();
   // Too late for the flush under way.
-  removals.begin(G2);
+  removals.begin(G2, shardRange(shardOfGroup(G2)));
   expect(GROUPS.map(has)).toEqual([
     [true, true],
     [true, true],
@@ -61,15 +66,15 @@ test("data is deleted after the first note is durable, and the second note follo
     [true, true],
   ]);
   expect(logStore.group(G1).mustClear).toBe(true);
-  expect(removals.isInProgress(G1)).toBe(true);
+  expect(removals.overlaps(shardRange(shardOfGroup(G1)))).toBe(true);
   await engine.finishFlush();
-  expect(GROUPS.map((group) => removals.isInProgress(group))).toEqual([false, true]);
+  expect(GROUPS.map((group) => removals.overlaps(shardRange(shardOfGroup(group))))).toEqual([false, true]);
   expect(GROUPS.map((group) => logStore.group(group).mustClear)).toEqual([false, true]);
   removals.flushStarted();
   removals.flushEnded();
   expect(has(G2)).toEqual([false, false]);
   await engine.finishFlush();
-  expect(removals.isInProgress(G2)).toBe(false);
+  expect(removals.overlaps(shardRange(shardOfGroup(G2)))).toBe(false);
   expect(fatal).toEqual([]);
 });
 
@@ -77,11 +82,14 @@ test("a start that finds only the first note deletes the data", async () => {
   const { engine, logStore, removals, has } = setup();
   logStore.drop(G1);
   removals.resume(G1);
-  expect(removals.isInProgress(G1)).toBe(true);
+  expect(removals.overlaps(shardRange(shardOfGroup(G1)))).toBe(true);
   expect(GROUPS.map(has)).toEqual([
     [false, false],
     [true, true],
   ]);
   await engine.finishFlush();
-  expect([removals.isInProgress(G1), logStore.group(G1).mustClear]).toEqual([false, false]);
+  expect([removals.overlaps(shardRange(shardOfGroup(G1))), logStore.group(G1).mustClear]).toEqual([
+    false,
+    false,
+  ]);
 });

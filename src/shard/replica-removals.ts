@@ -1,7 +1,9 @@
 import { type GroupId, shardOfGroup } from "../../protocol/ids.ts";
+import { type ShardRange, shardRange } from "../../protocol/shard-range.ts";
 import type { Engine } from "../storage/engine.ts";
+import { readMeta, shardsInMeta } from "./group-meta.ts";
 import type { LogStore } from "./log/log-store.ts";
-import { metaKey, spanOfShard } from "./state/engine-keys.ts";
+import { metaKey, spanOfShards } from "./state/engine-keys.ts";
 
 export interface RemovalDependencies {
   readonly engine: Engine;
@@ -22,7 +24,7 @@ export interface RemovalDependencies {
  */
 export class ReplicaRemovals {
   readonly #deps: RemovalDependencies;
-  readonly #underWay = new Set<GroupId>();
+  readonly #inProgress = new Map<GroupId, ShardRange>();
   /** Groups dropped since the last flush of the log began, and those in the flush under way. */
   #noted: GroupId[] = [];
   #flushing: GroupId[] = [];
@@ -31,21 +33,28 @@ export class ReplicaRemovals {
     this.#deps = deps;
   }
 
-  /** Whether a removal is under way, so that the group cannot have a new replica yet. */
-  isInProgress(group: GroupId): boolean {
-    return this.#underWay.has(group);
+  /** Whether one of the shards is being removed, so that it cannot have a new replica yet. */
+  overlaps({ first, end }: ShardRange): boolean {
+    for (const removed of this.#inProgress.values())
+      if (removed.first < end && first < removed.end) return true;
+    return false;
   }
 
   /** Removes a replica that is no longer used. */
-  begin(group: GroupId): void {
+  begin(group: GroupId, shards: ShardRange): void {
     this.#deps.logStore.drop(group);
-    this.#underWay.add(group);
+    this.#inProgress.set(group, shards);
     this.#noted.push(group);
   }
 
   /** At a start: continues a removal whose first note is on disk. */
   resume(group: GroupId): void {
-    this.#underWay.add(group);
+    // Without a meta, the engine holds no data of the group.
+    const meta = readMeta(this.#deps.engine, group);
+    this.#inProgress.set(
+      group,
+      meta === undefined ? shardRange(shardOfGroup(group)) : shardsInMeta(group, meta),
+    );
     this.#clear([group]);
   }
 
@@ -66,7 +75,7 @@ export class ReplicaRemovals {
     const { engine, logStore, fail } = this.#deps;
     const batch = engine.newBatch();
     for (const group of groups) {
-      const [gte, lt] = spanOfShard(shardOfGroup(group));
+      const [gte, lt] = spanOfShards(this.#inProgress.get(group)!);
       batch.deleteRange(gte, lt);
       batch.delete(metaKey(group));
     }
@@ -74,7 +83,7 @@ export class ReplicaRemovals {
     engine.flush().then(() => {
       for (const group of groups) {
         logStore.cleared(group);
-        this.#underWay.delete(group);
+        this.#inProgress.delete(group);
       }
     }, fail);
   }

@@ -11,6 +11,7 @@ import {
 } from "../../protocol/messages.ts";
 import type { AppendRequest, GroupMessage, Heartbeat } from "../../protocol/peer-messages.ts";
 import type { ReplySink } from "../../protocol/request-handler.ts";
+import { shardRange } from "../../protocol/shard-range.ts";
 import { inlineBackground } from "../../test/support/inline-background.ts";
 import { MemoryFileSystem } from "../../test/support/memory-fs.ts";
 import { dataPathOf } from "../../test/support/shard/data-path.ts";
@@ -20,7 +21,7 @@ import { MemoryEngine } from "../../test/support/storage/memory-engine.ts";
 import { fromUtf8, utf8 } from "../lib/bytes.ts";
 import { initialConfiguration, type Membership } from "../raft/configuration.ts";
 import type { HardState, LogReader } from "../raft/types.ts";
-import { decodeMeta, encodeMeta } from "./group-meta.ts";
+import { decodeMeta, emptyMeta, encodeMeta } from "./group-meta.ts";
 import { EntryBuffers } from "./log/entry-buffers.ts";
 import { LogDamageError } from "./log/log-errors.ts";
 import { DEFAULT_LOG_STORE_OPTIONS, LogStore } from "./log/log-store.ts";
@@ -78,18 +79,17 @@ function setUp(
   const sent: GroupMessage[] = [];
   const awake = { count: 0 };
   const keys = new EngineKeys();
-  const machine = new KeyValueMachine(SHARD, buffer, keys);
+  const machine = KeyValueMachine.create(shardRange(SHARD), buffer, keys);
   const cluster = { level: 3 };
   const failures: Error[] = [];
   const parts: HostedReplicaDependencies = {
     self: nodeId("n1"),
     group: GROUP,
-    initialConfiguration: initialConfiguration([nodeId("n1"), nodeId("n2")]),
     clock: { nowMs: () => time.nowMs, wallMs: () => time.wallMs },
     pauses: { check: () => time.pauses },
     logStore,
     ...dataPathOf(machine, { level: () => cluster.level }),
-    space: new GroupSpace(SHARD, engine, keys),
+    space: new GroupSpace({ shards: shardRange(SHARD) }, engine, keys),
     streams: plentiful(1),
     snapshots: DEFAULT_SNAPSHOT_SIZES,
     flushEngine: () => flushed ?? engine.flush(),
@@ -103,10 +103,14 @@ function setUp(
     wake: () => void awake.count++,
   };
   let built: { log: LogReader; hardState: HardState; applied: number; members: Membership } | undefined;
-  const shard = Replica.recover(parts, meta, (log, hardState, applied, members) => {
-    built = { log, hardState, applied, members };
-    return core;
-  });
+  const shard = Replica.recover(
+    parts,
+    meta ? decodeMeta(meta) : emptyMeta(initialConfiguration([nodeId("n1"), nodeId("n2")])),
+    (log, hardState, applied, members) => {
+      built = { log, hardState, applied, members };
+      return core;
+    },
+  );
   const answers: [number, ClientResponse][] = [];
   const sink: ReplySink = {
     reply: (id, response) => {
@@ -134,11 +138,17 @@ function setUp(
       buffer.commit();
       shard.serveReads(time.nowMs, { bytesLeft: 0 });
     },
-    write: (id: number, request: WriteRequest) => shard.write(request, sink, id, time.nowMs),
+    write: (id: number, request: WriteRequest) => shard.write(shardId(0), request, sink, id, time.nowMs),
     read: (id: number, key: string) =>
-      shard.read({ kind: "get", key: utf8(key), consistency: "linearizable" }, sink, id, time.nowMs),
+      shard.read(
+        shardId(0),
+        { kind: "get", key: utf8(key), consistency: "linearizable" },
+        sink,
+        id,
+        time.nowMs,
+      ),
     readStale: (key: string) => {
-      shard.readStale({ kind: "get", key: utf8(key), consistency: "stale" }, sink, 0, time.nowMs);
+      shard.readStale(shardId(0), { kind: "get", key: utf8(key), consistency: "stale" }, sink, 0, time.nowMs);
       const [, response] = answers.pop()!;
       return response.kind === "value" ? { value: response.value, ageMs: response.ageMs } : undefined;
     },
@@ -239,7 +249,7 @@ test("stale scans wait in the same queue as other reads, while stale gets never 
   core.lead(1);
   const page = { kind: "scan", start: utf8(""), end: undefined, limit: 1, keysOnly: true } as const;
   const scan = (id: number) =>
-    shard.readStale({ ...page, consistency: "stale", shard: undefined }, sink, id, time.nowMs);
+    shard.readStale(shardId(0), { ...page, consistency: "stale", shard: undefined }, sink, id, time.nowMs);
   for (let id = 1; id <= 2; id++) read(id, "a");
   for (let id = 11; id <= 13; id++) scan(id);
   expect(shard.waitingReads).toBe(4);
@@ -361,7 +371,8 @@ describe("transactions", () => {
 
   test("get revisions from level 3 on, also on a leader that has not learned of the level", () => {
     const { cluster, machine, turn, write, commit } = leader();
-    const revisions = () => ["a", "b"].map((key) => machine.data.get(undefined, utf8(key))?.revision);
+    const revisions = () =>
+      ["a", "b"].map((key) => machine.data.get(shardId(0), undefined, utf8(key))?.revision);
     cluster.level = 2;
     write(1, put("a", "1"));
     write(2, put("b", "1"));
@@ -907,7 +918,7 @@ test("until an installed snapshot is durable, the log stays and only heartbeats 
     head,
     sizes: DEFAULT_SNAPSHOT_SIZES,
     budget: plentiful(),
-    space: new GroupSpace(SHARD, from.engine, from.keys),
+    space: new GroupSpace({ shards: shardRange(SHARD) }, from.engine, from.keys),
     send: (part) => shard.receive(part),
     nowMs: () => 0,
   });
@@ -921,7 +932,7 @@ test("until an installed snapshot is durable, the log stays and only heartbeats 
   // The snapshot is this replica's state from now on, as the next seal shows. But no message reveals what a crash
   // could undo.
   expect(readStale("k")?.value).toEqual(utf8("v"));
-  expect(decodeMeta(shard.metaForSeal(), membership.configuration)).toMatchObject({
+  expect(decodeMeta(shard.metaForSeal())).toMatchObject({
     applied: 9,
     generation: 1,
     membership,
@@ -987,7 +998,7 @@ test("a log write that a full disk delayed does not end up behind the restarted 
     head: { ...head, dump: [[8, []], 0, [0, 1, []]] },
     sizes: DEFAULT_SNAPSHOT_SIZES,
     budget: plentiful(),
-    space: new GroupSpace(SHARD, new MemoryEngine(), new EngineKeys()),
+    space: new GroupSpace({ shards: shardRange(SHARD) }, new MemoryEngine(), new EngineKeys()),
     send: (part) => shard.receive(part),
     nowMs: () => 0,
   });

@@ -10,7 +10,7 @@
  * `serveReads` answers. So all requests of a turn share one log entry, one read round and one message per peer.
  *
  * Writes are in `write/`, reads in `read/`, membership changes in `member-changes.ts`, the result of the applied entries in
- * `applied-state.ts`, the restart in `replica-recovery.ts`, and the transfer of a whole replica in `snapshot/`.
+ * `applied-state.ts`, the restart in `replica-recovery.ts`, the transfer of a whole replica in `snapshot/`, and splits in `split/`.
  *
  * A replica does not choose its members or its leader: the host passes on what the cluster has decided. Nor does it sync
  * the log: the host does that for all groups at once, and calls `flushStarted` and `flushEnded`.
@@ -23,10 +23,11 @@ import {
   type LogIndex,
   logIndex,
   type NodeId,
+  type ShardId,
   TERM_ZERO,
   type Term,
 } from "../../protocol/ids.ts";
-import type { LogCommand } from "../../protocol/log-command.ts";
+import type { LogCommand, Split } from "../../protocol/log-command.ts";
 import type {
   ClientResponse,
   GroupLogStatus,
@@ -45,6 +46,7 @@ import {
   type SnapshotAck,
 } from "../../protocol/peer-messages.ts";
 import type { ReplySink } from "../../protocol/request-handler.ts";
+import { type ShardRange, widthOf } from "../../protocol/shard-range.ts";
 import {
   type CommittedMembers,
   isMember,
@@ -54,7 +56,7 @@ import {
 } from "../raft/configuration.ts";
 import type { HardState, LogReader, Output, RaftCore, RaftStatus } from "../raft/types.ts";
 import { AppliedState } from "./applied-state.ts";
-import { decodeMeta, type GroupMeta } from "./group-meta.ts";
+import type { GroupMeta } from "./group-meta.ts";
 import type { GroupLog } from "./log/group-log.ts";
 import { LogWrites } from "./log/log-writes.ts";
 import { MemberChanges } from "./member-changes.ts";
@@ -64,11 +66,24 @@ import { recoverLog } from "./replica-recovery.ts";
 import { caughtUp, logStatus, shardStatus } from "./replica-status.ts";
 import { SnapshotExchange } from "./snapshot/snapshot-exchange.ts";
 import { SnapshotInstaller } from "./snapshot/snapshot-installer.ts";
+import type { EarlyMessage } from "./split/pending-splits.ts";
+import type { SplitRequest } from "./split/split-proposer.ts";
+import { type ChildState, Splitter } from "./split/splitter.ts";
+import { splitIn } from "./state/command-batch.ts";
+import type { KeyValueMachine } from "./state/key-value-machine.ts";
 import { WriteQueue } from "./write/write-queue.ts";
 
 export interface HostedReplicaDependencies extends ReplicaDependencies {
   /** Asks the host to drive the replica at the end of the turn. */
   readonly wake: (replica: Replica) => void;
+  /** Missing for the system group. */
+  readonly splits?: {
+    readonly machine: KeyValueMachine;
+    /** The range that contains the group's first shard according to the cluster metadata. */
+    readonly recordedShards: () => ShardRange;
+    /** Builds the replica of a child, and adds it to the host. */
+    readonly addChild: (child: ChildState) => Replica;
+  };
 }
 
 const NO_ENTRIES: readonly Entry[] = [];
@@ -92,6 +107,8 @@ export class Replica {
   readonly #logWrites = new LogWrites();
   readonly #snapshots: SnapshotExchange;
   readonly #installer: SnapshotInstaller;
+  /** Only a group of several shards can split. */
+  readonly #splitter: Splitter | undefined;
   /** Committed entries that wait for `applyCommitted`. */
   #unapplied = NO_ENTRIES;
   /** Whether the last turn left committed entries unapplied. They wait while the engine is behind. */
@@ -130,20 +147,73 @@ export class Replica {
       send: deps.send,
     });
     this.#installer = new SnapshotInstaller(deps, core, this.#snapshots);
+    if (deps.splits !== undefined && widthOf(this.shards) > 1) {
+      this.#splitter = new Splitter(deps, deps.splits.machine, core, this.#state, this.#writes);
+    }
   }
 
-  /**
-   * Builds a replica from the node's disk. `meta` is what `metaForSeal` wrote to the engine with the data;
-   * `undefined` for a new group. `buildCore` makes the Raft core.
-   */
+  /** Builds a replica from its meta and its log on this node. `buildCore` makes the Raft core. */
   static recover(
     deps: HostedReplicaDependencies,
-    meta: Uint8Array | undefined,
+    meta: GroupMeta,
     buildCore: (log: LogReader, hardState: HardState, applied: LogIndex, members: Membership) => RaftCore,
   ): Replica {
-    const known = decodeMeta(meta, deps.initialConfiguration);
-    const log = recoverLog(deps, known);
-    return new Replica(deps, buildCore(log, log.hardState, known.applied, known.membership), log, known);
+    const isLogNew = deps.logStore.group(deps.group).lastIndex < meta.base.index;
+    const log = recoverLog(deps, meta);
+    const replica = new Replica(
+      deps,
+      buildCore(log, log.hardState, meta.applied, meta.membership),
+      log,
+      meta,
+    );
+    // No acknowledgement may leave before the start of the log is durable.
+    if (isLogNew) replica.#logWrites.add(NO_ENTRIES);
+    return replica;
+  }
+
+  /** The shards of a data group, according to the applied entries. */
+  get shards(): ShardRange {
+    return this.#deps.space!.shards;
+  }
+
+  /** Whether a shard from the first one on belongs to this group. A replica may learn of a split before it can apply it. */
+  serves(shard: ShardId): boolean {
+    if (shard >= this.shards.end) return false;
+    const splitter = this.#splitter;
+    return (
+      splitter === undefined ||
+      (shard < this.#deps.splits!.recordedShards().end && !splitter.pending.separates(shard))
+    );
+  }
+
+  /** `false` from a split until the cluster metadata has recorded it, and on a replica that has missed one. */
+  get isRangeRecorded(): boolean {
+    const recorded = this.#deps.splits?.recordedShards();
+    return (
+      recorded === undefined || (recorded.first === this.shards.first && recorded.end === this.shards.end)
+    );
+  }
+
+  /** See `KeyValueMachine.isPinned`. */
+  get isPinned(): boolean {
+    return this.#deps.splits?.machine.isPinned === true;
+  }
+
+  /** Whether a snapshot has replaced the state in memory and is not durable yet. */
+  get isInstalling(): boolean {
+    return this.#installer.isInProgress;
+  }
+
+  /** See `SplitProposer.request`. */
+  requestSplit(request: SplitRequest): void {
+    if (!this.isLeader || !this.isRangeRecorded) return;
+    this.#splitter?.proposer.request(request);
+    this.#deps.wake(this);
+  }
+
+  /** See `PendingSplits.hold`. */
+  holdForChild(child: GroupId, early: EarlyMessage): void {
+    this.#splitter?.pending.hold(child, early);
   }
 
   get leader(): NodeId | undefined {
@@ -172,14 +242,14 @@ export class Replica {
     return this.#state.meta();
   }
 
-  /** Takes a write, to be executed and proposed at the end of this turn. Only on the leader. */
-  write(request: WriteRequest, sink: ReplySink, requestId: number, nowMs: number): void {
+  /** Takes a write for the shard `home`, to be executed and proposed at the end of this turn. Only on the leader. */
+  write(home: ShardId, request: WriteRequest, sink: ReplySink, requestId: number, nowMs: number): void {
     const writes = this.#writes;
     if (writes.isFull) {
       this.#refuseOverload(sink, requestId);
       return;
     }
-    writes.add(request, sink, requestId, nowMs);
+    writes.add(home, request, sink, requestId, nowMs);
     this.#deps.wake(this);
   }
 
@@ -195,12 +265,12 @@ export class Replica {
   }
 
   /** Takes a linearizable read, or one that accepts a lease. Only on the leader. */
-  read(request: ReadRequest, sink: ReplySink, requestId: number, nowMs: number): void {
+  read(home: ShardId, request: ReadRequest, sink: ReplySink, requestId: number, nowMs: number): void {
     if (this.#reads.waiting >= this.#deps.limits.waitingRequestsMax) {
       this.#refuseOverload(sink, requestId);
       return;
     }
-    this.#reads.add(request, sink, requestId, nowMs);
+    this.#reads.add(home, request, sink, requestId, nowMs);
     this.#deps.wake(this);
   }
 
@@ -209,10 +279,10 @@ export class Replica {
    * it is the only voter, and has applied all that is committed. `undefined`: use `read`. Borrowed until the next call
    * into the engine, which must have all applied entries.
    */
-  answerAtOnce(request: KeyRead): ClientResponse | undefined {
+  answerAtOnce(home: ShardId, request: KeyRead): ClientResponse | undefined {
     if (!this.#decidesAlone) return undefined;
     this.#idleTicks = 0;
-    return this.#reads.answerAtOnce(request);
+    return this.#reads.answerAtOnce(home, request);
   }
 
   get #decidesAlone(): boolean {
@@ -234,7 +304,7 @@ export class Replica {
   }
 
   /** Answers from what this replica has applied, with its age. */
-  readStale(request: ReadRequest, sink: ReplySink, requestId: number, nowMs: number): void {
+  readStale(home: ShardId, request: ReadRequest, sink: ReplySink, requestId: number, nowMs: number): void {
     if (this.#core.quiescent) {
       // A quiescent group has no heartbeats that tell a replica its age. Later readers get a better one.
       this.#core.wake();
@@ -243,7 +313,7 @@ export class Replica {
     if (!this.#hasStaleReaders(nowMs)) this.#core.askForCommit();
     this.#lastStaleReadMs = nowMs;
     const mayWait = this.#reads.waiting < this.#deps.limits.waitingRequestsMax;
-    if (!this.#reads.readStale(request, sink, requestId, nowMs, mayWait))
+    if (!this.#reads.readStale(home, request, sink, requestId, nowMs, mayWait))
       this.#refuseOverload(sink, requestId);
     if (this.#reads.hasPostponed || this.#core.hasOutput) this.#deps.wake(this);
   }
@@ -264,7 +334,7 @@ export class Replica {
     if (this.isQuiescent) this.#idleTicks = 0;
     this.#deps.wake(this);
     if (message.kind === "snapshotPart") {
-      this.#installer.receive(message);
+      if (!this.#splitter?.pending.isReplaying) this.#installer.receive(message);
       return;
     }
     if (message.kind === "snapshotAck") {
@@ -275,6 +345,7 @@ export class Replica {
     else if (message.kind === "appendReply" || message.kind === "heartbeatReply") {
       this.#reads.noteReply(message, sentMs);
     }
+    if (message.kind === "append") this.#splitter?.pending.received(message.entries, this.#state.index);
     this.#core.step(message);
   }
 
@@ -334,6 +405,7 @@ export class Replica {
     const led = this.isLeader;
     this.#core.tick();
     this.#memberChanges.tick();
+    this.#splitter?.proposer.tick();
     if (this.isLeader || this.waitingWrites === 0) this.#deposedTicks = 0;
     else if (led || ++this.#deposedTicks >= this.#ticksToLearn) this.#writes.leadershipLost();
   }
@@ -431,6 +503,7 @@ export class Replica {
       this.#logWrites.add(NO_ENTRIES);
       this.#handle(installed);
     }
+    this.#splitter?.proposer.advance();
     // A node that has lost leadership refuses its writes at once, even while its disk is busy.
     if (mayPropose || !this.isLeader || this.#writes.fillsEntry) this.proposeWrites();
     this.#submitReads();
@@ -442,6 +515,7 @@ export class Replica {
       this.#unapplied = NO_ENTRIES;
       this.#writes.leadershipLost();
       this.#installer.begin(output, this.#state, () => this.#deps.wake(this));
+      this.#splitter?.pending.applied(this.#state.index);
     }
     this.#installer.forget();
   }
@@ -459,7 +533,9 @@ export class Replica {
     this.#hasBacklog = count < committed.length;
     this.#unapplied = this.#hasBacklog ? committed.slice(count) : NO_ENTRIES;
     this.#writes.applied();
-    if (this.#hasBacklog || this.#writes.isBlocked) this.#deps.wake(this);
+    this.#splitter?.pending.applied(this.#state.index);
+    if (this.#hasBacklog || this.#writes.isBlocked || this.#splitter?.proposer.holdsWrites)
+      this.#deps.wake(this);
   }
 
   /** Answers the reads that are ready, and postpones long ones. Applied entries must be visible in the engine. */
@@ -505,7 +581,9 @@ export class Replica {
     this.#writes.followLogTime();
     if (this.isLeader) this.#advanceIdleLog(replicas, flushedIndex, oldestSegmentMax);
     const sent = this.#snapshots.oldestNeeded(replicas);
-    const needed = mayForget ? (sent ?? this.#state.index) : this.#state.replicatedIndex;
+    // A member that skips a split by a snapshot gets no replica of the child, which may still need it for a majority.
+    const needed =
+      mayForget && this.isRangeRecorded ? (sent ?? this.#state.index) : this.#state.replicatedIndex;
     const compactTo = logIndex(Math.min(flushedIndex, needed, this.#state.index));
     if (compactTo > this.#log.compacted.index) this.#deps.logStore.compact(this.group, compactTo);
   }
@@ -536,7 +614,8 @@ export class Replica {
    * Returns true while steps remain: call it again soon.
    */
   followMembers(desired: Members): boolean {
-    if (!this.isLeader || this.#installer.isInProgress || !this.#memberChanges.step(desired)) return false;
+    if (!this.isLeader || this.#installer.isInProgress || !this.isRangeRecorded) return false;
+    if (!this.#memberChanges.step(desired)) return false;
     this.#idleTicks = 0;
     if (this.#core.hasOutput) this.#deps.wake(this);
     return true;
@@ -579,6 +658,7 @@ export class Replica {
 
   /** Whether this replica can be removed now, given committed members that do not include this node. */
   canBeRemoved(members: CommittedMembers): boolean {
+    if (this.#splitter?.pending.isReplaying) return false;
     return (
       !this.#installer.isInProgress && !this.#logWrites.isFlushing && this.#memberChanges.isRemovedBy(members)
     );
@@ -610,12 +690,12 @@ export class Replica {
     return caughtUp(this.#core.status());
   }
 
-  /** Proposes an empty entry, which carries the leader's current time. */
-  readonly #moveLogTime = (): LogIndex | undefined => this.proposeRaw(undefined);
+  /** Proposes the entry that reads wait for: it carries the leader's current time, and a pin if one of them needs it. */
+  readonly #moveLogTime = (): LogIndex | undefined => this.proposeRaw(this.#deps.reader.takePin());
 
   /** Executes and proposes queued writes. `advance` must follow in the same turn. */
   proposeWrites(): void {
-    if (!this.#writes.hasQueued) return;
+    if (!this.#writes.hasQueued || this.#splitter?.proposer.holdsWrites) return;
     this.#idleTicks = 0;
     this.#writes.propose();
   }
@@ -631,6 +711,7 @@ export class Replica {
     if (output.hardState !== undefined || output.entries.length > 0) {
       logStore.append(this.group, output.hardState, output.entries);
       this.#logWrites.add(output.entries);
+      if (this.isLeader) this.#splitter?.pending.received(output.entries, this.#state.index);
     }
     for (const message of output.messages) this.#send(message);
     const { messagesAfterSync } = output;
@@ -655,6 +736,21 @@ export class Replica {
     if (entry.kind === "config" && !isMember(this.#state.membership.configuration, this.#deps.self)) {
       this.#writes.leadershipLost();
     }
+    const split = this.#splitter && splitIn(entry);
+    if (split !== undefined) this.#split(this.#splitter!, split, entry);
+  }
+
+  #split(splitter: Splitter, split: Split, entry: Entry): void {
+    this.#snapshots.stopReceiving();
+    const state = splitter.apply(split, entry);
+    const child = state && this.#deps.splits!.addChild(state);
+    this.#writes.splitOff(split.at, child === undefined ? undefined : child.#writes);
+    // Followers learn from the next append that the split is committed.
+    this.proposeRaw(undefined);
+    if (child === undefined) return;
+    const { leader, term } = this;
+    if (leader !== undefined && term === entry.term && term === child.term) child.#core.inheritLeader(leader);
+    for (const { message, sentMs } of splitter.pending.messagesFor(split.at)) child.receive(message, sentMs);
   }
 
   #snapshotAcknowledged(ack: SnapshotAck): void {
@@ -676,7 +772,7 @@ export class Replica {
     this.#deps.stats.errors++;
     sink.reply(
       requestId,
-      errorResponse("OVERLOADED", "too many requests of this shard are waiting; try again later"),
+      errorResponse("OVERLOADED", "too many requests of this group are waiting; try again later"),
     );
   }
 }

@@ -1,5 +1,5 @@
 import { expect, spyOn, test } from "bun:test";
-import { nodeId } from "../../protocol/ids.ts";
+import { nodeId, shardId } from "../../protocol/ids.ts";
 import { type Call, NO_SESSION, type Query } from "../../protocol/messages.ts";
 import { GROUPS, Hosts } from "../../test/support/shard/hosts.ts";
 import { utf8 } from "../lib/bytes.ts";
@@ -21,7 +21,7 @@ async function setUp(blockMs: number) {
   /** For each request: its shard, and the times within it at which each group sent a message. */
   const runs: { shard: number; sentAtMs: number[][] }[] = [];
   const send = spyOn(hosts, "send");
-  hosts.run = (_request, { shard }, keepAlive) => {
+  hosts.run = (_request, { scope: { home: shard } }, keepAlive) => {
     const sentAtMs = Array.from({ length: GROUPS }, (): number[] => []);
     for (let ms = 10; ms <= blockMs; ms += 10) {
       blockedMs += 10;
@@ -41,7 +41,7 @@ test.each(["n1", "n2"])(
     const { hosts, runs } = await setUp(500);
     const { replicas } = hosts.of(id).host;
     expect(replicas.every(({ isQuiescent }) => isQuiescent)).toBe(true);
-    shards[1]!.readStale(READ, IGNORED, 1, hosts.clock.nowMs());
+    replicas[1]!.readStale(shardId(0), READ, IGNORED, 1, hosts.clock.nowMs());
     await hosts.clock.until(() => runs.length === 1);
     for (const times of runs[0]!.sentAtMs) {
       const gaps = [...times, 500].map((ms, at) => ms - (times[at - 1] ?? 0));
@@ -54,8 +54,8 @@ test.each(["writing", "reading"])("shards with queues of %s scripts take turns",
   const { hosts, runs } = await setUp(10);
   for (const shard of hosts.of("n1").host.replicas.slice(1)) {
     for (let n = 0; n < 10; n++) {
-      if (kind === "writing") shard.write(WRITE, IGNORED, n, hosts.clock.nowMs());
-      else shard.readStale(READ, IGNORED, n, hosts.clock.nowMs());
+      if (kind === "writing") shard.write(shard.shards.first, WRITE, IGNORED, n, hosts.clock.nowMs());
+      else shard.readStale(shard.shards.first, READ, IGNORED, n, hosts.clock.nowMs());
     }
   }
   await hosts.clock.until(() => runs.length === 30);

@@ -159,6 +159,7 @@ export function clusterSamples(address: string): ClusterSamples {
     promoteReplica: ["n1", { shard: 0 }],
     demoteReplica: [stranger, { shard: 0 }],
     removeReplica: [stranger, { shard: 0 }],
+    splitGroup: [0, { force: false }],
     rebalance: [{ dryRun: true }],
     repair: [{ shard: 0, onProgress: () => undefined }],
     join: [{ node: nodeId("n1"), incarnation: "sample", address, labels: { zone: "a" } }],

@@ -21,6 +21,7 @@ const IS_CHANGE: Readonly<Record<AdminRequest["kind"], boolean>> = {
   changeKeyspace: true,
   changeMember: true,
   changeReplica: true,
+  splitGroup: true,
   changeRequirement: true,
   changeUser: true,
   closeSnapshot: false,

@@ -238,13 +238,14 @@ export function readIdentity(
 }
 
 function newIdentity(env: Pick<Env, "random">, config: NodeConfig): Identity {
-  const { id, members, seeds = [], shards, replicas, virtualNodes } = config;
+  const { id, members, seeds = [], shards, groups, replicas, virtualNodes } = config;
   const listed = members.map((member) => ({ id: member.id, address: member.address }));
   const alone = seeds.length === 0 ? [{ id, address: addressOf(config) }] : [];
   const settings = {
     shards: shards ?? DEFAULT_SHARDS,
     replicas: replicas ?? DEFAULT_REPLICAS,
     virtualNodes: virtualNodes ?? DEFAULT_VIRTUAL_NODES,
+    ...(groups !== undefined && { groups }),
   };
   // The system group would refuse to bootstrap the cluster, again and again.
   const fault = faultOfSettings(settings);

@@ -3,6 +3,7 @@ import { FIRST_RELEASE, featureLevel, THIS_PROGRAM } from "../../../protocol/fea
 import { groupId, type NodeId, nodeId, SYSTEM_GROUP } from "../../../protocol/ids.ts";
 import type { ChangeMember } from "../../../protocol/messages.ts";
 import type { PeerHello } from "../../../protocol/peer-messages.ts";
+import { shardRange } from "../../../protocol/shard-range.ts";
 import { type ClusterMetadata, NO_METADATA, type NodeState } from "../system/cluster-metadata.ts";
 import { applied } from "../system/system-machine.ts";
 import { Bootstrap } from "./bootstrap.ts";
@@ -74,7 +75,8 @@ const bootstrapped = (changes: Partial<ClusterMetadata> = {}): ClusterMetadata =
   settings,
   nodes: NODES,
   systemVoters: members,
-  shards: Array.from({ length: 8 }, () => ({
+  shards: Array.from({ length: 8 }, (_, shard) => ({
+    shards: shardRange(shard),
     initialVoters: members,
     desiredVoters: [n3, n1],
     desiredLearners: [],

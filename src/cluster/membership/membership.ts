@@ -1,5 +1,11 @@
 import type { ErrorName } from "../../../protocol/errors.ts";
-import { type FeatureLevel, FIRST_RELEASE, nameOf, type Program } from "../../../protocol/features.ts";
+import {
+  type FeatureLevel,
+  FIRST_RELEASE,
+  levelOf,
+  nameOf,
+  type Program,
+} from "../../../protocol/features.ts";
 import {
   type GroupId,
   type NodeId,
@@ -10,11 +16,13 @@ import {
 } from "../../../protocol/ids.ts";
 import type { ChangeMember, Join, JoinedCluster } from "../../../protocol/messages.ts";
 import type { PeerHello } from "../../../protocol/peer-messages.ts";
+import type { ShardRange } from "../../../protocol/shard-range.ts";
 import type { Members } from "../../raft/configuration.ts";
 import type { ClusterSettings } from "../../settings/cluster-settings.ts";
 import {
   type ClusterMetadata,
   faultOf,
+  initialRangeOf,
   learnersOf,
   NO_METADATA,
   type NodeFact,
@@ -40,6 +48,7 @@ export interface SavedMetadata
     | "version"
     | "clusterId"
     | "settings"
+    | "initialGroups"
     | "incarnations"
     | "nodes"
     | "featureLevel"
@@ -120,7 +129,9 @@ export class Membership {
     this.#saved = deps.metadata;
     this.#lost = new Set(deps.lost);
     this.#metadata = { ...NO_METADATA, ...deps.metadata };
-    this.#firstSets = deps.metadata.initialVoters.map(firstSet);
+    this.#firstSets = deps.metadata.initialVoters.map((voters, shard) =>
+      firstSet(initialRangeOf(deps.metadata, shard), voters),
+    );
     const { incarnation, address, labels, program } = deps;
     this.#seen.set(deps.self, { incarnation, address, labels, program });
   }
@@ -366,6 +377,7 @@ export class Membership {
       users,
       requirements,
       initialVoters,
+      ...(metadata.initialGroups !== undefined && { initialGroups: metadata.initialGroups }),
     };
   }
 
@@ -558,6 +570,7 @@ export class Membership {
       settings,
       nodes: Object.fromEntries(nodes),
       incarnations,
+      ...(settings.groups !== undefined && { start: { featureLevel: levelOf("groups"), programs: {} } }),
       sets: place(placed, settings),
       systemVoters: firstVoters(initialMembers.map(({ id }) => id)),
     };
@@ -612,8 +625,9 @@ export class Membership {
   }
 }
 
-function firstSet(initialVoters: readonly NodeId[]): ReplicaSet {
+function firstSet(shards: ShardRange, initialVoters: readonly NodeId[]): ReplicaSet {
   return {
+    shards,
     initialVoters,
     desiredVoters: initialVoters,
     desiredLearners: [],

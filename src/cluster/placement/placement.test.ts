@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import type { MemberState, NodeLoad } from "../../../protocol/gossip-messages.ts";
 import { type NodeId, nodeId } from "../../../protocol/ids.ts";
+import { shardRange } from "../../../protocol/shard-range.ts";
 import { MOVE_LIMITS, reportOf } from "../../placement/plan.ts";
 import { faultOfLabels } from "../../settings/cluster-settings.ts";
 import type { Replica } from "../../shard/replica.ts";
@@ -31,9 +32,10 @@ const fact = (host: string, state: NodeState = "member", labels = {}): NodeFact 
 function metadataOf(nodes: Readonly<Record<string, NodeFact>>): ClusterMetadata {
   const initialMembers = ["n1", "n2", "n3"].map((id) => ({ id: nodeId(id), ...nodes[id]! }));
   const sets = initialReplicaSets(initialMembers, SETTINGS);
-  const shards = sets.map((desiredVoters) => {
+  const shards = sets.map((desiredVoters, shard) => {
     const current = { term: 1, index: 1, voters: desiredVoters.toSorted(), outgoing: [], learners: [] };
     return {
+      shards: shardRange(shard),
       initialVoters: desiredVoters,
       desiredVoters,
       desiredLearners: [],

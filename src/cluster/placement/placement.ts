@@ -132,7 +132,7 @@ export function initialReplicaSets(
   nodes: readonly PlacedNode[],
   settings: ClusterSettings,
 ): readonly (readonly NodeId[])[] {
-  return placeShards(settings.shards, nodes.map(ringNode), settings);
+  return placeShards(settings.groups ?? settings.shards, nodes.map(ringNode), settings);
 }
 
 /** The input of placement. `system` are the members of the system group. */

@@ -49,7 +49,7 @@ function setUp(clusterId: string) {
     membership,
     bootstrap: { logMissing: note("missing") },
     identityFile: { saveMetadata: note("save") },
-    replicas: { follow: note("replicas"), takeReports: () => reports },
+    replicas: { follow: note("replicas"), reports: { take: () => reports } },
     keyspaces: { propagateDrops: note("drops") },
     placement: { driver: { turn: note("placement") } },
     requirements: { commands: () => [] },

@@ -12,7 +12,7 @@ import { randomId } from "../membership/identity.ts";
 import type { IdentityFile } from "../membership/identity-file.ts";
 import type { Membership } from "../membership/membership.ts";
 import type { PeerDirectory } from "../membership/peer-directory.ts";
-import type { Replicas } from "../replicas.ts";
+import type { Replicas } from "../replicas/replicas.ts";
 import type { ClusterMetadata, SystemCommand } from "../system/cluster-metadata.ts";
 import { encodeSystemCommand } from "../system/system-encoding.ts";
 import type { Placement } from "./placement.ts";
@@ -24,7 +24,7 @@ export interface ReconcilerDependencies {
   readonly membership: Membership;
   readonly bootstrap: Pick<Bootstrap, "logMissing">;
   readonly identityFile: Pick<IdentityFile, "saveMetadata">;
-  readonly replicas: Pick<Replicas, "follow" | "takeReports">;
+  readonly replicas: Pick<Replicas, "follow" | "reports">;
   readonly keyspaces: Pick<Keyspaces, "propagateDrops">;
   readonly placement: Pick<Placement, "driver">;
   readonly discovery: Pick<Discovery, "turn">;
@@ -69,7 +69,7 @@ export class Reconciler {
       this.#ledSystemGroup = host.systemReplica.isLeader;
       return;
     }
-    const reports = replicas.takeReports(env.clock.nowMs());
+    const reports = replicas.reports.take(env.clock.nowMs());
     if (reports.length === 0) return;
     const { leader } = host.systemReplica;
     if (leader === self) this.recordReports(reports);

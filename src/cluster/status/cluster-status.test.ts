@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { nodeId } from "../../../protocol/ids.ts";
 import type { NodeStatus, ShardStatus } from "../../../protocol/messages.ts";
+import { shardRange } from "../../../protocol/shard-range.ts";
 import type { ShardReplicas } from "../../placement/plan.ts";
 import { NO_METADATA } from "../system/cluster-metadata.ts";
 import { clusterStatus, listedMembers } from "./cluster-status.ts";
@@ -182,7 +183,7 @@ test("a removed node is listed as long as it holds shards", () => {
     const metadata = {
       ...NO_METADATA,
       nodes: { n3: { address: "n3:7001", labels: {}, state: "removed" as const, successor: "" as const } },
-      shards: [{ ...set, current: { ...set.current, term: 1, index: 1 } }],
+      shards: [{ ...set, shards: shardRange(0), current: { ...set.current, term: 1, index: 1 } }],
     };
     return listedMembers({ metadata, nodes: known.slice(0, 2), connected: [...known, unknown] }).map(
       ({ id }) => id,

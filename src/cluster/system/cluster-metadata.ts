@@ -10,16 +10,19 @@ import { CONFIGURATION_NODES_MAX } from "../../../protocol/configuration-codec.t
 import { type FeatureLevel, FIRST_LEVEL, type Program } from "../../../protocol/features.ts";
 import type { NodeId } from "../../../protocol/ids.ts";
 import { REPLICAS_MAX } from "../../../protocol/limits.ts";
+import type { ConfigurationReport } from "../../../protocol/peer-messages.ts";
 import {
   type ClusterRequirements,
   NO_REQUIREMENTS,
   type Requirement,
   type RequirementState,
 } from "../../../protocol/requirements.ts";
+import { evenRangeOf, formatRange, type ShardRange, shardRange } from "../../../protocol/shard-range.ts";
 import type { CommittedMembers } from "../../raft/configuration.ts";
 import type { User } from "../../security/user.ts";
 import { faultOfUser, type JoinToken, type UserCommand } from "../../security/user-facts.ts";
 import { type ClusterSettings, faultOfLabels, faultOfSettings } from "../../settings/cluster-settings.ts";
+import type { SplitRequest } from "../../shard/split/split-proposer.ts";
 import {
   faultOfKeyspace,
   type KeyspaceCommand,
@@ -43,7 +46,13 @@ export interface NodeFact {
   readonly successor: NodeId | "";
 }
 
+/** A Raft group of shards. */
 export interface ReplicaSet {
+  readonly shards: ShardRange;
+  /** The split that the group's leader should carry out. */
+  readonly split?: SplitRequest | undefined;
+  /** Whether a client has used several of its shards atomically, as its leader has reported. */
+  readonly isPinned?: boolean | undefined;
   /** The first voters of the group. They never change. */
   readonly initialVoters: readonly NodeId[];
   /** The voters that the group should have. The first one should lead it. */
@@ -69,8 +78,10 @@ export interface ClusterMetadata {
   /** By node: the id of its data directory. */
   readonly incarnations: Readonly<Record<string, string>>;
   readonly nodes: Readonly<Record<string, NodeFact>>;
-  /** By shard. */
+  /** By shard. The shards of a group share one object. */
   readonly shards: readonly ReplicaSet[];
+  /** The number of groups at the bootstrap. Missing: one for each shard. */
+  readonly initialGroups?: number;
   /** The voters that the system group should have. All other nodes are learners. */
   readonly systemVoters: readonly NodeId[];
   readonly keyspaces: KeyspaceMetadata;
@@ -110,7 +121,9 @@ export type SystemCommand =
       readonly settings: ClusterSettings;
       readonly nodes: Readonly<Record<string, NodeFact>>;
       readonly incarnations: Readonly<Record<string, string>>;
-      /** By shard. */
+      /** Without it, the cluster starts at the first feature level, with one group for each shard. */
+      readonly start?: { readonly featureLevel: FeatureLevel; readonly programs: Programs };
+      /** By group. The groups divide the shards evenly. */
       readonly sets: readonly (readonly NodeId[])[];
       readonly systemVoters: readonly NodeId[];
     }
@@ -133,8 +146,10 @@ export type SystemCommand =
   /** Changes the desired replicas of shards. A change that is based on an old version is ignored. */
   | { readonly kind: "changeReplicas"; readonly changes: readonly ReplicaChange[] }
   | { readonly kind: "systemVoters"; readonly voters: readonly NodeId[] }
-  /** Records the current members of shards. Old reports are ignored. */
-  | { readonly kind: "reportMembers"; readonly reports: readonly Report[] }
+  /** Asks the group with exactly these shards to split. Without `split`, withdraws the request. */
+  | { readonly kind: "requestSplit"; readonly shards: ShardRange; readonly split?: SplitRequest }
+  /** Records the current members of groups, their pins, and the children of splits. Old reports are ignored. */
+  | { readonly kind: "reportMembers"; readonly reports: readonly ConfigurationReport[] }
   /** Raises the feature level. `programs` has every node that receives the log; all of them support the level. */
   | { readonly kind: "raiseLevel"; readonly to: FeatureLevel; readonly programs: Programs }
   | { readonly kind: "notePrograms"; readonly programs: Programs }
@@ -157,10 +172,6 @@ export interface ReplicaChange {
   readonly desiredLearners?: readonly NodeId[];
   /** The desired learners that an operator promoted to voters. */
   readonly promoted?: readonly NodeId[];
-}
-
-export interface Report extends CommittedMembers {
-  readonly shard: number;
 }
 
 /** Most node names that a cluster ever uses, including those of removed nodes. */
@@ -186,6 +197,14 @@ export function faultOf(metadata: ClusterMetadata, command: SystemCommand): stri
         if (fault !== undefined) return `shard ${shard}: ${fault}`;
       }
       return undefined;
+    case "requestSplit": {
+      const { shards, split } = command;
+      const current = metadata.shards[shards.first]?.shards;
+      if (current?.first !== shards.first || current.end !== shards.end)
+        return `no group serves exactly ${formatRange(shards)}`;
+      const isInside = split === undefined || (split.at > shards.first && split.at < shards.end);
+      return isInside ? undefined : `cannot split ${formatRange(shards)} before shard ${split.at}`;
+    }
     case "systemVoters":
       return faultOfNodes(metadata, command.voters, SYSTEM_VOTERS_MAX);
     case "reportMembers": {
@@ -209,13 +228,13 @@ export function faultOf(metadata: ClusterMetadata, command: SystemCommand): stri
 
 function faultOfBootstrap(
   metadata: ClusterMetadata,
-  { settings, nodes, sets, systemVoters }: Extract<SystemCommand, { kind: "bootstrap" }>,
+  { settings, nodes, sets, systemVoters, start }: Extract<SystemCommand, { kind: "bootstrap" }>,
 ): string | undefined {
   if (metadata.clusterId !== "") return "the cluster is bootstrapped already";
   const bootstrapped = { ...metadata, nodes };
   const fault = faultOfSettings(settings) ?? faultOfNodes(bootstrapped, systemVoters, SYSTEM_VOTERS_MAX);
   if (fault !== undefined) return fault;
-  if (sets.length !== settings.shards)
+  if (sets.length > settings.shards || sets.length < (start === undefined ? settings.shards : 1))
     return `${settings.shards} shards need as many replica sets, found ${sets.length}`;
   for (const set of sets) {
     const wrong = faultOfNodes(bootstrapped, set, REPLICAS_MAX);
@@ -304,6 +323,19 @@ function faultOfNames({ nodes }: ClusterMetadata, list: readonly NodeId[]): stri
     if (list.indexOf(node) !== at) return `${node} is listed twice`;
   }
   return undefined;
+}
+
+/** The groups in the order of their shards. `sets`: by shard. */
+export function groupsOf(sets: readonly ReplicaSet[]): ReplicaSet[] {
+  return sets.filter(({ shards }, shard) => shards.first === shard);
+}
+
+/** The range of the group that served a shard at the bootstrap. */
+export function initialRangeOf(
+  { settings, initialGroups }: Pick<ClusterMetadata, "settings" | "initialGroups">,
+  shard: number,
+): ShardRange {
+  return initialGroups === undefined ? shardRange(shard) : evenRangeOf(shard, settings.shards, initialGroups);
 }
 
 /** The desired learners that do not have to vote for now. */

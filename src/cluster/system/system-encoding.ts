@@ -13,9 +13,12 @@ import {
   THIS_PROGRAM,
 } from "../../../protocol/features.ts";
 import type { NodeId } from "../../../protocol/ids.ts";
+import { shardId } from "../../../protocol/ids.ts";
+import { SHARDS_MAX } from "../../../protocol/limits.ts";
 import { featureLevelSchema, programSchema } from "../../../protocol/message-schemas.ts";
 import { NO_REQUIREMENTS, requirementsSchema, storedRequirements } from "../../../protocol/requirements.ts";
 import {
+  boolean,
   dictionary,
   list,
   node,
@@ -26,9 +29,11 @@ import {
   text,
   whole,
 } from "../../../protocol/schema.ts";
+import { shardRange, widthOf } from "../../../protocol/shard-range.ts";
 import type { CommittedMembers } from "../../raft/configuration.ts";
 import { tokensSchema, type UserCommand, usersSchema } from "../../security/user-facts.ts";
 import type { ClusterSettings } from "../../settings/cluster-settings.ts";
+import type { SplitRequest } from "../../shard/split/split-proposer.ts";
 import { type KeyspaceCommand, keyspaceMetadataSchema } from "../../shard/state/keyspaces.ts";
 import type {
   ClusterMetadata,
@@ -37,6 +42,7 @@ import type {
   ReplicaSet,
   SystemCommand,
 } from "./cluster-metadata.ts";
+import { groupsOf } from "./cluster-metadata.ts";
 
 type Command<Kind extends SystemCommand["kind"]> = Extract<SystemCommand, { kind: Kind }>;
 
@@ -46,6 +52,7 @@ type StoredCommand =
   | { readonly kind: "wanted"; readonly changes: readonly StoredChange[] }
   | { readonly kind: "actual"; readonly reports: Command<"reportMembers">["reports"] }
   | Command<"admit">
+  | Command<"requestSplit">
   | Command<"systemVoters">
   | Command<"raiseLevel">
   | Command<"notePrograms">
@@ -59,6 +66,7 @@ const NEW_COMMANDS: Partial<Record<SystemCommand["kind"], FeatureName>> = {
   changeKeyspace: "leaderless",
   changeUser: "users",
   addToken: "users",
+  requestSplit: "groups",
   changeRequirement: "requirements",
 };
 
@@ -70,7 +78,9 @@ interface StoredChange {
   readonly promoted?: readonly NodeId[];
 }
 
-interface StoredSet {
+interface StoredSet extends Pick<ReplicaSet, "split" | "isPinned"> {
+  /** The number of shards, if it is more than one. */
+  readonly width?: number;
   readonly first: readonly NodeId[];
   readonly wanted: readonly NodeId[];
   readonly copies: readonly NodeId[];
@@ -84,6 +94,7 @@ export interface StoredMetadata
     ClusterMetadata,
     "shards" | "featureLevel" | "programs" | "users" | "tokens" | "requirements"
   > {
+  /** By group. */
   readonly shards: readonly StoredSet[];
   /** Above level 1. */
   readonly featureLevel?: FeatureLevel;
@@ -115,6 +126,7 @@ export function decodeSystemCommand(bytes: Uint8Array, program = THIS_PROGRAM): 
 /** The level that a command needs; `undefined`: the first one. */
 function requirementOf(command: SystemCommand): FeatureLevel | undefined {
   if (command.kind === "raiseLevel") return command.to;
+  if (command.kind === "bootstrap") return command.start?.featureLevel;
   const usesToken = command.kind === "admit" && command.token !== undefined;
   const feature = usesToken ? "users" : NEW_COMMANDS[command.kind];
   return feature === undefined ? undefined : levelOf(feature);
@@ -180,7 +192,11 @@ export function dumpMetadata({
   requirements,
   ...metadata
 }: ClusterMetadata): StoredMetadata {
-  const dump = { ...metadata, shards: metadata.shards.map(toStoredSet), ...storedRequirements(requirements) };
+  const dump = {
+    ...metadata,
+    shards: groupsOf(metadata.shards).map(toStoredSet),
+    ...storedRequirements(requirements),
+  };
   return featureLevel.level === FIRST_LEVEL.level ? dump : { ...dump, featureLevel, programs, users, tokens };
 }
 
@@ -194,7 +210,7 @@ export function restoreMetadata(dump: StoredMetadata): ClusterMetadata {
   } = dump;
   return {
     ...dump,
-    shards: dump.shards.map(fromStoredSet),
+    shards: fromStoredSets(dump.shards),
     featureLevel,
     programs,
     users,
@@ -211,11 +227,26 @@ function toStoredSet(set: ReplicaSet): StoredSet {
     promoted: set.promoted,
     version: set.version,
     actual: set.current,
+    ...(widthOf(set.shards) > 1 && { width: widthOf(set.shards) }),
+    ...(set.split && { split: set.split }),
+    ...(set.isPinned && { isPinned: true }),
   };
 }
 
-function fromStoredSet(set: StoredSet): ReplicaSet {
+function fromStoredSets(stored: readonly StoredSet[]): ReplicaSet[] {
+  const sets: ReplicaSet[] = [];
+  for (const group of stored) {
+    const set = fromStoredSet(group, sets.length);
+    while (sets.length < set.shards.end) sets.push(set);
+  }
+  return sets;
+}
+
+function fromStoredSet(set: StoredSet, firstShard: number): ReplicaSet {
   return {
+    shards: shardRange(firstShard, firstShard + (set.width ?? 1)),
+    split: set.split,
+    isPinned: set.isPinned,
     initialVoters: set.first,
     desiredVoters: set.wanted,
     desiredLearners: set.copies,
@@ -232,7 +263,13 @@ const count = whole(0, Number.MAX_SAFE_INTEGER);
 export const storedMetadataSchema: Schema<StoredMetadata> = record<StoredMetadata>({
   version: count,
   clusterId: text,
-  settings: record<ClusterSettings>({ shards: count, replicas: count, virtualNodes: count }),
+  settings: record<ClusterSettings>({
+    shards: count,
+    replicas: count,
+    virtualNodes: count,
+    groups: optional(count),
+  }),
+  initialGroups: optional(whole(1, SHARDS_MAX)),
   incarnations: dictionary(node, text),
   nodes: dictionary(
     node,
@@ -245,6 +282,11 @@ export const storedMetadataSchema: Schema<StoredMetadata> = record<StoredMetadat
   ),
   shards: list(
     record<StoredSet>({
+      width: optional(whole(2, SHARDS_MAX)),
+      split: optional(
+        record<SplitRequest>({ at: (value, path) => shardId(count(value, path)), isForced: boolean }),
+      ),
+      isPinned: optional(boolean),
       first: nodes,
       wanted: nodes,
       copies: nodes,

@@ -3,6 +3,7 @@ import { CONFIGURATION_NODES_MAX } from "../../../protocol/configuration-codec.t
 import { featureLevel } from "../../../protocol/features.ts";
 import { keyspaceId, logIndex, type NodeId, nodeId } from "../../../protocol/ids.ts";
 import { REPLICAS_MAX } from "../../../protocol/limits.ts";
+import { shardRange } from "../../../protocol/shard-range.ts";
 import { EntryBuffers } from "../../shard/log/entry-buffers.ts";
 import { CommandBatch, CommandBatchReader } from "../../shard/state/command-batch.ts";
 import {
@@ -81,6 +82,7 @@ test("only the first bootstrap command counts, and each change increments the ve
   expect(machine.metadata).toMatchObject({ version: 1, clusterId: "aa", incarnations: { n1: "one" } });
   const current = { term: 0, index: 0, voters: [n1, n2], outgoing: [], learners: [] };
   expect(machine.metadata.shards[0]).toEqual({
+    shards: shardRange(0),
     initialVoters: [n1, n2],
     desiredVoters: [n2, n1],
     desiredLearners: [],

@@ -1,4 +1,12 @@
 import type { NodeId } from "../../../protocol/ids.ts";
+import type { ConfigurationReport } from "../../../protocol/peer-messages.ts";
+import {
+  evenRangeOf,
+  type ShardRange,
+  shardRange,
+  shardsIn,
+  widthOf,
+} from "../../../protocol/shard-range.ts";
 import { afterChange, afterToken } from "../../security/user-facts.ts";
 import type { CommandBatchReader } from "../../shard/state/command-batch.ts";
 import { afterCommand } from "../../shard/state/keyspaces.ts";
@@ -6,10 +14,10 @@ import type { ResponseReceiver, StateMachine } from "../../shard/state/state-mac
 import {
   type ClusterMetadata,
   faultOf,
+  groupsOf,
   NO_METADATA,
   type ReplicaChange,
   type ReplicaSet,
-  type Report,
   type SystemCommand,
 } from "./cluster-metadata.ts";
 import {
@@ -68,9 +76,16 @@ export function applied(metadata: ClusterMetadata, command: SystemCommand): Clus
   switch (command.kind) {
     case "bootstrap": {
       const { clusterId, settings, systemVoters } = command;
-      const shards = command.sets.map((set) => firstSet(set, metadata.version + 1));
+      const initialGroups = command.sets.length;
+      const shards: ReplicaSet[] = [];
+      for (const voters of command.sets) {
+        const range = evenRangeOf(shards.length, settings.shards, initialGroups);
+        store(shards, firstSet(range, voters, metadata.version + 1));
+      }
       return {
         ...metadata,
+        ...command.start,
+        ...(initialGroups < settings.shards && { initialGroups }),
         clusterId,
         settings,
         systemVoters,
@@ -108,7 +123,12 @@ export function applied(metadata: ClusterMetadata, command: SystemCommand): Clus
         ? metadata
         : { ...metadata, systemVoters: command.voters };
     case "reportMembers":
-      return withShards(metadata, command.reports, reportedMembers);
+      return withShards(command.reports.reduce(withChild, metadata), command.reports, reported);
+    case "requestSplit":
+      return withShards(metadata, [{ shard: command.shards.first }], (set) => ({
+        ...set,
+        split: command.split,
+      }));
     case "raiseLevel":
       return {
         ...metadata,
@@ -137,10 +157,45 @@ export function applied(metadata: ClusterMetadata, command: SystemCommand): Clus
   }
 }
 
-function firstSet(nodes: readonly NodeId[], version: number): ReplicaSet {
+/** Stores a group under each of its shards. */
+function store(sets: ReplicaSet[], set: ReplicaSet): void {
+  for (const shard of shardsIn(set.shards)) sets[shard] = set;
+}
+
+/** A report of the upper part of a recorded range comes from the child of a split. It counts whether the split was requested or not. */
+function withChild(metadata: ClusterMetadata, report: ConfigurationReport): ClusterMetadata {
+  const { shard, width = 1, term, index, voters, outgoing, learners } = report;
+  const parent = metadata.shards[shard]!;
+  const { first, end } = parent.shards;
+  if (shard === first || shard + width !== end) return metadata;
+  const both = { ...parent, split: undefined, isPinned: undefined, version: metadata.version + 1 };
+  const current = { term, index, voters, outgoing, learners };
+  const shards = [...metadata.shards];
+  store(shards, { ...both, shards: shardRange(first, shard) });
+  store(shards, withoutPromoted({ ...both, shards: shardRange(shard, end), initialVoters: voters, current }));
+  return { ...metadata, shards };
+}
+
+/** A report counts only for the range that is recorded. A pin cancels an automatic split, which the leader would decline. */
+function reported(set: ReplicaSet, report: ConfigurationReport, nextVersion: number): ReplicaSet {
+  if (report.shard !== set.shards.first || (report.width ?? 1) !== widthOf(set.shards)) return set;
+  const next = reportedMembers(set, report, nextVersion);
+  if (!report.isPinned || set.isPinned) return next;
+  return { ...next, isPinned: true, split: set.split?.isForced ? set.split : undefined };
+}
+
+function firstSet(shards: ShardRange, nodes: readonly NodeId[], version: number): ReplicaSet {
   const voters = [...nodes].sort();
   const current = { term: 0, index: 0, voters, outgoing: [], learners: [] };
-  return { initialVoters: voters, desiredVoters: nodes, desiredLearners: [], promoted: [], version, current };
+  return {
+    shards,
+    initialVoters: voters,
+    desiredVoters: nodes,
+    desiredLearners: [],
+    promoted: [],
+    version,
+    current,
+  };
 }
 
 function withShards<Change extends { readonly shard: number }>(
@@ -154,7 +209,7 @@ function withShards<Change extends { readonly shard: number }>(
     const set = shards[each.shard]!;
     const next = change(set, each, metadata.version + 1);
     if (next === set) continue;
-    shards[each.shard] = next;
+    store(shards, next);
     hasChanged = true;
   }
   return hasChanged ? { ...metadata, shards } : metadata;
@@ -208,8 +263,8 @@ function withoutPromoted(set: ReplicaSet): ReplicaSet {
 
 /** A node that leaves is no desired learner any more. Its successor takes over, unless it holds the shard already. */
 function withoutLearner(metadata: ClusterMetadata, node: NodeId, successor: NodeId | ""): ClusterMetadata {
-  const version = metadata.version + 1;
-  const shards = metadata.shards.map((set) => {
+  const groups = groupsOf(metadata.shards).map(({ shards }) => ({ shard: shards.first }));
+  return withShards(metadata, groups, (set, _group, version) => {
     if (!set.desiredLearners.includes(node)) return set;
     const { desiredVoters, desiredLearners } = set;
     const isNew =
@@ -217,11 +272,10 @@ function withoutLearner(metadata: ClusterMetadata, node: NodeId, successor: Node
     const next = desiredLearners.flatMap((id) => (id !== node ? [id] : isNew ? [successor] : []));
     return withoutPromoted({ ...set, desiredLearners: next, version });
   });
-  return shards.every((set, at) => set === metadata.shards[at]) ? metadata : { ...metadata, shards };
 }
 
 /** A report counts if its entry is newer, or if a later leader reports the same entry. */
-function reportedMembers(set: ReplicaSet, report: Report, nextVersion: number): ReplicaSet {
+function reportedMembers(set: ReplicaSet, report: ConfigurationReport, nextVersion: number): ReplicaSet {
   const { current } = set;
   if (report.index < current.index || (report.index === current.index && report.term <= current.term))
     return set;

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { errorResponse } from "../../../protocol/errors.ts";
-import { type NodeId, nodeId } from "../../../protocol/ids.ts";
+import { type NodeId, nodeId, shardId } from "../../../protocol/ids.ts";
 import type { ChangeMember, ClientRequest, ClientResponse, Get } from "../../../protocol/messages.ts";
 import type { ReplySink } from "../../../protocol/request-handler.ts";
 import { VirtualClock } from "../../../test/support/virtual-clock.ts";
@@ -46,7 +46,8 @@ function setUp({ leader = n1 as NodeId | undefined, clusterId = "c", handsOver =
         get appliedIndex() {
           return applied.index;
         },
-        read: (_request: Get, sink: ReplySink, requestId: number) => void checks.push({ sink, requestId }),
+        read: (_home: number, _request: Get, sink: ReplySink, requestId: number) =>
+          void checks.push({ sink, requestId }),
         proposeRaw: (bytes: Uint8Array) => {
           if (handsOver) return undefined;
           return proposed.push(decodeSystemCommand(bytes.slice()));
@@ -67,7 +68,9 @@ function setUp({ leader = n1 as NodeId | undefined, clusterId = "c", handsOver =
     execute: (handler: SystemRequestHandler<ChangeMember>, request = DRAIN) =>
       requests.execute(request, handler, { reply: (_, response) => void answers.push(response) }, 1),
     /** Answers the checks of leadership: by default as the system group's reader does. */
-    confirm: async (response = SYSTEM_READER.read(undefined as never, 0, undefined as never)!) => {
+    confirm: async (
+      response = SYSTEM_READER.read(shardId(0), undefined as never, 0, undefined as never)!,
+    ) => {
       for (const { sink, requestId } of checks.splice(0)) sink.reply(requestId, response);
       await clock.step();
     },

@@ -11,6 +11,7 @@
  */
 import { errorResponse } from "../../../protocol/errors.ts";
 import type { NodeId } from "../../../protocol/ids.ts";
+import { shardId } from "../../../protocol/ids.ts";
 import type { ClientResponse, ErrorResponse, Get } from "../../../protocol/messages.ts";
 import type { PeerNetwork } from "../../../protocol/peer-network.ts";
 import type { ReplySink } from "../../../protocol/request-handler.ts";
@@ -73,7 +74,10 @@ const LEADERSHIP_CHECK: Get = {
   keyspace: undefined,
 };
 /** Serves the reads of the system group, which are all checks of its leadership. */
-export const SYSTEM_READER: Pick<GroupReader, "read"> = { read: () => CONFIRMED };
+export const SYSTEM_READER: Pick<GroupReader, "read" | "takePin"> = {
+  read: () => CONFIRMED,
+  takePin: () => undefined,
+};
 
 export interface SystemRequestsDependencies {
   readonly self: NodeId;
@@ -121,7 +125,7 @@ export class SystemRequests {
         else sink.reply(requestId, refusalOf(response));
       },
     };
-    host.systemReplica.read(LEADERSHIP_CHECK, check, 0, clock.nowMs());
+    host.systemReplica.read(shardId(0), LEADERSHIP_CHECK, check, 0, clock.nowMs());
   }
 
   #decide<Request extends SystemRequest>(

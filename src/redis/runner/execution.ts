@@ -150,15 +150,15 @@ export class Execution implements Environment, ScriptCaller {
   }
 
   shards(): readonly ShardId[] {
-    return [this.#transaction.shard];
+    return this.#transaction.scope.useAll();
   }
 
   listedShards(): readonly ShardId[] {
     return this.shards();
   }
 
-  shardOf(): ShardId {
-    return this.#transaction.shard;
+  shardOf(key: Uint8Array): ShardId {
+    return this.#transaction.scope.shardOf(key);
   }
 
   #find(args: Arguments): Command | undefined {

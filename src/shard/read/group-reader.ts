@@ -1,66 +1,85 @@
+import type { ShardId } from "../../../protocol/ids.ts";
+import type { Pin } from "../../../protocol/log-command.ts";
 import type { ClientResponse, Explain, Query, ReadRequest } from "../../../protocol/messages.ts";
+import { hasShard } from "../../../protocol/shard-range.ts";
 import type { CommandRunner } from "../../data/command-runner.ts";
 import { deadlineOnWall } from "../../data/deadlines.ts";
 import { DataError, TransactionAborted } from "../../data/errors.ts";
 import { executeRead } from "../../data/requests.ts";
-import { type KeyOwnership, ROUTED } from "../key-ownership.ts";
-import type { GroupData } from "../state/group-data.ts";
+import type { KeyLayout } from "../group-scope.ts";
+import { SHARD_MOVED } from "../group-scope.ts";
+import type { KeyValueMachine } from "../state/key-value-machine.ts";
 import type { TurnBudget } from "../turn-budget.ts";
 import { type ReadTime, ReadTransaction } from "./read-transaction.ts";
 import type { ScanSnapshots } from "./scan-snapshots.ts";
 
 export interface GroupReaderDependencies {
-  readonly data: GroupData;
+  readonly machine: Pick<KeyValueMachine, "data" | "isPinned" | "pinCommand">;
   readonly snapshots: Pick<ScanSnapshots, "open">;
   readonly runner: CommandRunner;
-  readonly ownership: KeyOwnership;
+  readonly layout: KeyLayout;
   readonly budget: TurnBudget;
 }
 
-/** Executes reads on the applied state of one shard. */
+/** Executes reads on the applied state of one group. */
 export class GroupReader {
   readonly #deps: GroupReaderDependencies;
   readonly #transaction: ReadTransaction;
+  #pin: Pin | undefined;
 
   constructor(deps: GroupReaderDependencies) {
     this.#deps = deps;
-    this.#transaction = new ReadTransaction(deps.data);
+    this.#transaction = new ReadTransaction(deps.machine.data);
   }
 
   /**
-   * The bytes of the response may be borrowed from the engine. `undefined`: the response depends on a key that has expired by the clock but
-   * not by the log, so an entry must advance the log time first. `deletedKeysMax`: see `readScanPage`.
+   * The bytes of the response may be borrowed from the engine. `undefined`: the leader must commit an entry first, either to advance the log
+   * time past a key that has expired by the clock, or with the command of `takePin`. `deletedKeysMax`: see `readScanPage`.
    */
   read(
+    home: ShardId,
     request: ReadRequest,
     ageMs: number,
     time: Readonly<ReadTime>,
     deletedKeysMax = Number.POSITIVE_INFINITY,
   ): ClientResponse | undefined {
-    const { data, snapshots } = this.#deps;
+    const { machine, snapshots } = this.#deps;
+    if (!hasShard(machine.data.shards, home)) return SHARD_MOVED;
     const transaction = this.#transaction;
     let response: ClientResponse;
     switch (request.kind) {
       case "explain":
-        return this.#explain(request, time);
+        return this.#explain(home, request, time);
       case "openSnapshot":
         // The log time must be current, so that the snapshot holds no expired keys.
         return time.checksClockExpiry
           ? undefined
-          : snapshots.open(data.shard, request.keyspace, request.leaseMs, time.logMs);
+          : snapshots.open(home, request.keyspace, request.leaseMs, time.logMs);
       case "query":
-        response = this.#runCommands(request, ageMs, time);
+        response = this.#runCommands(home, request, ageMs, time);
+        // A follower cannot pin the group.
+        if (transaction.scope.needsPin && !machine.isPinned && request.consistency !== "stale") {
+          this.#pin = machine.pinCommand;
+          return undefined;
+        }
         break;
       default:
-        transaction.begin(request.keyspace, time, ROUTED, deletedKeysMax);
+        transaction.begin(home, request.keyspace, time, undefined, deletedKeysMax);
         response = executeRead(transaction, request, ageMs);
     }
     return transaction.metOverdueKey ? undefined : response;
   }
 
-  #runCommands(request: Query, ageMs: number, time: Readonly<ReadTime>): ClientResponse {
-    const { runner, ownership, budget } = this.#deps;
-    this.#transaction.begin(request.keyspace, time, ownership, Number.POSITIVE_INFINITY);
+  /** The command that the reads since the last call wait for, if any. */
+  takePin(): Pin | undefined {
+    const pin = this.#pin;
+    this.#pin = undefined;
+    return pin;
+  }
+
+  #runCommands(home: ShardId, request: Query, ageMs: number, time: Readonly<ReadTime>): ClientResponse {
+    const { runner, layout, budget } = this.#deps;
+    this.#transaction.begin(home, request.keyspace, time, layout, Number.POSITIVE_INFINITY);
     try {
       const reply = budget.run(runner, request, this.#transaction);
       return reply instanceof Uint8Array ? { kind: "value", value: reply, ageMs } : reply;
@@ -70,8 +89,8 @@ export class GroupReader {
     }
   }
 
-  #explain({ key, keyspace }: Explain, time: Readonly<ReadTime>): ClientResponse {
-    const { steps, valueBytes, expiresAt } = this.#deps.data.trace(keyspace, key, time.logMs);
+  #explain(shard: ShardId, { key, keyspace }: Explain, time: Readonly<ReadTime>): ClientResponse {
+    const { steps, valueBytes, expiresAt } = this.#deps.machine.data.trace(shard, keyspace, key, time.logMs);
     return {
       kind: "explanation",
       explanation: {

@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { logIndex, nodeId, shardId, term } from "../../../protocol/ids.ts";
 import type { ClientResponse, Scan } from "../../../protocol/messages.ts";
+import { shardRange } from "../../../protocol/shard-range.ts";
 import { inlineBackground } from "../../../test/support/inline-background.ts";
 import { MemoryFileSystem } from "../../../test/support/memory-fs.ts";
 import { MemoryLog } from "../../../test/support/server/memory-log.ts";
@@ -39,7 +40,9 @@ test("a scan over many deleted keys goes on in later turns, and finds what is be
   batch.put(keys.of(SHARD, undefined, utf8("last")), utf8("value"));
   engine.writeUnlogged(batch);
 
-  const { reader, budget } = dataPathOf(new KeyValueMachine(SHARD, new ApplyBuffer(engine), keys));
+  const { reader, budget } = dataPathOf(
+    KeyValueMachine.create(shardRange(SHARD), new ApplyBuffer(engine), keys),
+  );
   const core = new ScriptedCore();
   core.lead(1);
   const state = { index: logIndex(1), logTimeMs: 1, mayExpire: false } as AppliedState;
@@ -54,7 +57,7 @@ test("a scan over many deleted keys goes on in later turns, and finds what is be
   };
   const reads = new ReadPath(deps, core, state, { timeMs: 1, wallMs: 1 }, () => term(1));
   const answers: ClientResponse[] = [];
-  reads.add(SCAN, { reply: (_id, response) => void answers.push(response) }, 1, 0);
+  reads.add(shardId(0), SCAN, { reply: (_id, response) => void answers.push(response) }, 1, 0);
   reads.submit();
   reads.confirm({ reads: [{ round: 1, index: logIndex(1) }], lostReadsUpTo: 0 } as never);
   reads.serve(0, { bytesLeft: 0 }, () => undefined);

@@ -5,7 +5,7 @@
  * answered at once, by any replica.
  */
 
-import type { LogIndex, NodeId, Term } from "../../../protocol/ids.ts";
+import type { LogIndex, NodeId, ShardId, Term } from "../../../protocol/ids.ts";
 import type { ClientResponse, ReadRequest } from "../../../protocol/messages.ts";
 import {
   AGE_UNKNOWN_MS,
@@ -103,13 +103,13 @@ export class ReadPath {
   }
 
   /** Takes a linearizable read, or one that accepts a lease. */
-  add(request: ReadRequest, sink: ReplySink, requestId: number, nowMs: number): void {
-    this.#queue.add({ request, sink, requestId, startedMs: nowMs });
+  add(home: ShardId, request: ReadRequest, sink: ReplySink, requestId: number, nowMs: number): void {
+    this.#queue.add({ home, request, sink, requestId, startedMs: nowMs });
   }
 
   /** The response from what this replica has applied. `undefined`: it is long, or needs an entry that moves the log's time. */
-  answerAtOnce(request: KeyRead): ClientResponse | undefined {
-    const response = this.#read(request, 0, this.#timeOfRead(true));
+  answerAtOnce(home: ShardId, request: KeyRead): ClientResponse | undefined {
+    const response = this.#read(home, request, 0, this.#timeOfRead(true));
     if (response === undefined || costOf(response) > LONG_BYTES) return undefined;
     this.#deps.stats.read(0);
     return response;
@@ -120,6 +120,7 @@ export class ReadPath {
    * answer would have to wait and may not.
    */
   readStale(
+    home: ShardId,
     request: ReadRequest,
     sink: ReplySink,
     requestId: number,
@@ -130,10 +131,10 @@ export class ReadPath {
     const response =
       request.kind === "scan" || request.kind === "query"
         ? undefined
-        : this.#read(request, this.#statedAgeMs(nowMs), this.#timeOfRead(false));
+        : this.#read(home, request, this.#statedAgeMs(nowMs), this.#timeOfRead(false));
     if (response === undefined || costOf(response) > LONG_BYTES) {
       if (!mayWait) return false;
-      const read = { request, sink, requestId, startedMs: nowMs };
+      const read = { home, request, sink, requestId, startedMs: nowMs };
       this.#postponed.push({ read, checksClockExpiry: false, isStale: true });
       return true;
     }
@@ -144,6 +145,7 @@ export class ReadPath {
 
   /** A read changes nothing, so an exception concerns only its request. */
   #read(
+    home: ShardId,
     request: ReadRequest,
     ageMs: number,
     time: Readonly<ReadTime>,
@@ -152,7 +154,7 @@ export class ReadPath {
     try {
       // Redis commands may read the time even if no key can expire.
       if (request.kind === "query" && !this.#state.mayExpire) this.#readClock();
-      return this.#deps.reader.read(request, ageMs, time, deletedKeysMax);
+      return this.#deps.reader.read(home, request, ageMs, time, deletedKeysMax);
     } catch (error) {
       return failureResponse(error, this.#deps.log);
     }
@@ -241,7 +243,7 @@ export class ReadPath {
 
   /**
    * Answers the confirmed reads whose index is applied and visible in the engine. Postpones scans, and the long responses for
-   * which `turn` has nothing left: short ones must not wait behind them. `moveLogTime` proposes an empty entry, which gives
+   * which `turn` has nothing left: short ones must not wait behind them. `moveLogTime` proposes an entry, which gives
    * the log the leader's current time; `undefined`: this node does not lead.
    */
   serve(nowMs: number, turn: ReadTurn, moveLogTime: () => LogIndex | undefined): void {
@@ -260,7 +262,7 @@ export class ReadPath {
     const { read, checksClockExpiry, isStale } = postponed;
     const time = this.#timeOfRead(checksClockExpiry);
     const ageMs = isStale ? this.#statedAgeMs(nowMs) : 0;
-    const response = this.#read(read.request, ageMs, time, DELETED_KEYS_PER_TURN);
+    const response = this.#read(read.home, read.request, ageMs, time, DELETED_KEYS_PER_TURN);
     if (response === undefined) {
       this.#serveLater([read], moveLogTime);
     } else if (response.kind === "entries" && response.more && response.entries.length === 0) {
@@ -327,7 +329,7 @@ export class ReadPath {
         this.#postponed.push({ read, checksClockExpiry, isStale: false });
         continue;
       }
-      const response = this.#read(read.request, 0, time);
+      const response = this.#read(read.home, read.request, 0, time);
       if (response === undefined) {
         late ??= [];
         late.push(read);

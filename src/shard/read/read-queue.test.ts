@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { errorResponse } from "../../../protocol/errors.ts";
-import { logIndex } from "../../../protocol/ids.ts";
+import { logIndex, shardId } from "../../../protocol/ids.ts";
 import type { ClientResponse, Consistency } from "../../../protocol/messages.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import { ReadQueue } from "./read-queue.ts";
@@ -10,7 +10,13 @@ function queueWith() {
   const sink = { reply: (id: number, response: ClientResponse) => void answers.push([id, response]) };
   const queue = new ReadQueue();
   const add = (requestId: number, startedMs = 0, consistency: Consistency = "linearizable") =>
-    queue.add({ request: { kind: "get", key: utf8("k"), consistency }, sink, requestId, startedMs });
+    queue.add({
+      home: shardId(0),
+      request: { kind: "get", key: utf8("k"), consistency },
+      sink,
+      requestId,
+      startedMs,
+    });
   const submit = (round: number | undefined) =>
     queue.submit(
       () => round,

@@ -1,11 +1,12 @@
 import { errorResponse } from "../../../protocol/errors.ts";
-import type { LogIndex } from "../../../protocol/ids.ts";
+import type { LogIndex, ShardId } from "../../../protocol/ids.ts";
 import type { ErrorResponse, ReadRequest } from "../../../protocol/messages.ts";
 import type { ReplySink } from "../../../protocol/request-handler.ts";
 
 const NOT_IN_TIME = errorResponse("UNAVAILABLE", "no majority confirmed this read in time");
 
 export interface WaitingRead {
+  readonly home: ShardId;
   readonly request: ReadRequest;
   readonly sink: ReplySink;
   readonly requestId: number;

@@ -2,7 +2,7 @@ import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
 import { hasExpired } from "../../data/deadlines.ts";
 import { DataError } from "../../data/errors.ts";
 import type { KeyEntry, KeyRange, ScanPage, Transaction } from "../../data/transaction.ts";
-import { type KeyOwnership, ROUTED, validateKey, validateKeyspace } from "../key-ownership.ts";
+import { GroupScope, type KeyLayout } from "../group-scope.ts";
 import type { GroupData } from "../state/group-data.ts";
 
 /** The times with which a read compares deadlines. */
@@ -17,9 +17,9 @@ export interface ReadTime {
   checksClockExpiry: boolean;
 }
 
-/** A read-only transaction on the applied state. It never sees pending writes. One object serves all reads of a shard. */
+/** A read-only transaction on the applied state. It never sees pending writes. One object serves all reads of a group. */
 export class ReadTransaction implements Transaction {
-  readonly shard: ShardId;
+  readonly scope: GroupScope;
   readonly isFull = false;
   keyspace: KeyspaceId | undefined;
   nowMs = 0;
@@ -27,45 +27,43 @@ export class ReadTransaction implements Transaction {
   /** Whether the result is invalid, because the transaction met a key that has expired by the clock but not by the log. */
   metOverdueKey = false;
   readonly #data: GroupData;
-  #ownership = ROUTED;
   #logMs = 0;
   #overdueMs = 0;
   #deletedKeysMax = 0;
 
   constructor(data: GroupData) {
-    this.shard = data.shard;
+    this.scope = new GroupScope(data);
     this.#data = data;
   }
 
-  /** Starts the next transaction. `deletedKeysMax`: see `readScanPage`. */
+  /** Starts the next transaction. See `GroupScope.begin` and `readScanPage`. */
   begin(
+    home: ShardId,
     keyspace: KeyspaceId | undefined,
     time: Readonly<ReadTime>,
-    ownership: KeyOwnership,
+    layout: KeyLayout | undefined,
     deletedKeysMax: number,
   ): void {
     this.keyspace = keyspace;
     this.nowMs = time.clockMs;
     this.wallMs = time.wallMs;
     this.metOverdueKey = false;
-    this.#ownership = ownership;
+    this.scope.begin(home, keyspace, layout);
     this.#logMs = time.logMs;
     this.#overdueMs = time.checksClockExpiry ? time.clockMs : time.logMs;
     this.#deletedKeysMax = deletedKeysMax;
   }
 
   get(key: Uint8Array): KeyEntry | undefined {
-    validateKey(this.#ownership, this.keyspace, key);
-    const entry = this.#data.get(this.keyspace, key);
+    const entry = this.#data.get(this.scope.useKey(key), this.keyspace, key);
     if (entry === undefined || !hasExpired(entry.expiresAt, this.#overdueMs)) return entry;
     if (entry.expiresAt > this.#logMs) this.metOverdueKey = true;
     return undefined;
   }
 
-  scan(range: KeyRange): ScanPage {
-    validateKeyspace(this.#ownership, this.keyspace);
+  scan(shard: ShardId, range: KeyRange): ScanPage {
     const options = { now: this.#logMs, deletedKeysMax: this.#deletedKeysMax };
-    const page = this.#data.scan(this.keyspace, range, options, (deadline) =>
+    const page = this.#data.scan(this.scope.use(shard), this.keyspace, range, options, (deadline) =>
       hasExpired(deadline, this.#overdueMs),
     );
     if (page === undefined) this.metOverdueKey = true;
@@ -74,12 +72,16 @@ export class ReadTransaction implements Transaction {
 
   watch(key: Uint8Array): string {
     const exists = this.get(key) !== undefined;
-    return this.#data.watched.watch(this.#data.engineKey(this.keyspace, key), exists);
+    const shard = this.scope.shardOf(key);
+    return this.#data.watched(shard).watch(this.#data.engineKey(shard, this.keyspace, key), exists);
   }
 
   isUnchanged(key: Uint8Array, token: string): boolean {
     const exists = this.get(key) !== undefined;
-    return this.#data.watched.isUnchanged(this.#data.engineKey(this.keyspace, key), exists, token);
+    const shard = this.scope.shardOf(key);
+    return this.#data
+      .watched(shard)
+      .isUnchanged(this.#data.engineKey(shard, this.keyspace, key), exists, token);
   }
 
   readonly put = refuseWrite;

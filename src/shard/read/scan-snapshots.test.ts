@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { keyspaceId, nodeId, type ShardId, shardId } from "../../../protocol/ids.ts";
 import type { ClientResponse, Scan } from "../../../protocol/messages.ts";
+import { shardRange } from "../../../protocol/shard-range.ts";
 import { MemoryEngine } from "../../../test/support/storage/memory-engine.ts";
 import { VirtualClock } from "../../../test/support/virtual-clock.ts";
 import { fromUtf8, utf8 } from "../../lib/bytes.ts";
@@ -75,7 +76,7 @@ test("a snapshot reads the half that was active when it was taken", () => {
   const { put, open, scan, keys } = parts();
   put(SHARD, "a", "1");
   const snapshot = open();
-  keys.use(SHARD, 1);
+  keys.use(shardRange(SHARD), 1);
   put(SHARD, "b", "2");
   expect(scan(snapshot)).toBe("a=1");
   expect(scan(open())).toBe("b=2");

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { shardId } from "../../../protocol/ids.ts";
+import { shardRange } from "../../../protocol/shard-range.ts";
 import { inlineBackground } from "../../../test/support/inline-background.ts";
 import { MemoryFileSystem } from "../../../test/support/memory-fs.ts";
 import { VirtualClock } from "../../../test/support/virtual-clock.ts";
@@ -18,7 +18,7 @@ async function receiveAll(engine: DurableEngine, spaces: readonly GroupSpace[]):
   for (const space of spaces) {
     space.clearInactive();
     for (let n = 0; n < KEYS; n++)
-      space.add(utf8(`\0key${n + 10_000}`), {
+      space.add(space.shards.first, utf8(`\0key${n + 10_000}`), {
         value: new Uint8Array(50),
         expiresAt: 0,
         revision: 2,
@@ -38,7 +38,10 @@ test("soon after snapshots have replaced the data, the engine is as large as bef
   const options = { tableBytes: 50_000, level1Bytes: 200_000, garbageBytesMin: 5000 };
   const engine = await openLsm(env, "/d", options);
   const keys = new EngineKeys();
-  const spaces = Array.from({ length: SHARDS }, (_, shard) => new GroupSpace(shardId(shard), engine, keys));
+  const spaces = Array.from(
+    { length: SHARDS },
+    (_, shard) => new GroupSpace({ shards: shardRange(shard) }, engine, keys),
+  );
   await receiveAll(engine, spaces);
   await engine.compact();
   const before = engine.stats().tableBytes;

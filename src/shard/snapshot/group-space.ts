@@ -1,34 +1,39 @@
 import type { ShardId } from "../../../protocol/ids.ts";
+import { type ShardRange, shardsIn } from "../../../protocol/shard-range.ts";
 import type { Engine, EngineIterator, Snapshot, StoredEntry, WriteBatch } from "../../storage/engine.ts";
 import type { EngineKeys, Generation } from "../state/engine-keys.ts";
 
 /**
- * One shard's data in the node's engine.
+ * One group's data in the node's engine.
  *
  * The space has two generations, of which one is active. A snapshot is received into the inactive generation, so a failed
- * transfer leaves the data as it was. Then the shard switches generations, and the old generation is cleared. Which generation is
+ * transfer leaves the data as it was. Then the group switches generations, and the old generation is cleared. Which generation is
  * active is stored with the applied index, so a crash leaves either the old state or the new one.
  */
 export class GroupSpace {
-  readonly #shard: ShardId;
+  readonly #group: { readonly shards: ShardRange };
   readonly #engine: Engine;
   readonly #keys: EngineKeys;
   /** Entries for the inactive generation. Exists from the first entry of a snapshot until that generation is cleared. */
   #batch: WriteBatch | undefined;
 
-  constructor(shard: ShardId, engine: Engine, keys: EngineKeys) {
-    this.#shard = shard;
+  constructor(group: { readonly shards: ShardRange }, engine: Engine, keys: EngineKeys) {
+    this.#group = group;
     this.#engine = engine;
     this.#keys = keys;
   }
 
+  get shards(): ShardRange {
+    return this.#group.shards;
+  }
+
   get generation(): Generation {
-    return this.#keys.generation(this.#shard);
+    return this.#keys.generation(this.shards.first);
   }
 
   /** Makes `generation` the active one, for reads and writes. */
   use(generation: Generation): void {
-    this.#keys.use(this.#shard, generation);
+    this.#keys.use(this.shards, generation);
   }
 
   /** Makes the other generation the active one. */
@@ -40,20 +45,23 @@ export class GroupSpace {
   clearInactive(): void {
     // May hold entries of a damaged part.
     this.#batch = undefined;
-    const [gte, lt] = this.#keys.span(this.#shard, this.#inactive);
-    using found = this.#engine.iterate({ gte, lt, limit: 1, keysOnly: true });
-    if (!found.next()) return;
-    const batch = this.#engine.newBatch();
-    batch.deleteRange(gte, lt);
-    this.#engine.writeUnlogged(batch);
+    let batch: WriteBatch | undefined;
+    for (const shard of shardsIn(this.shards)) {
+      const [gte, lt] = this.#keys.span(shard, this.#inactive);
+      using found = this.#engine.iterate({ gte, lt, limit: 1, keysOnly: true });
+      if (!found.next()) continue;
+      batch ??= this.#engine.newBatch();
+      batch.deleteRange(gte, lt);
+    }
+    if (batch !== undefined) this.#engine.writeUnlogged(batch);
   }
 
-  /**
-   * Iterates over the active generation as of `snapshot`, at the log time `now`. Keys have a prefix of `DATA_PREFIX_BYTES`.
-   */
-  iterate(snapshot: Snapshot, now: number): EngineIterator {
-    const [gte, lt] = this.#keys.span(this.#shard, this.generation);
-    return this.#engine.iterate({ gte, lt, snapshot, now });
+  /** One iterator per shard over the active generation as of `snapshot`, at the log time `now`. Keys have a prefix of `DATA_PREFIX_BYTES`. */
+  iterate(snapshot: Snapshot, now: number): EngineIterator[] {
+    return shardsIn(this.shards).map((shard) => {
+      const [gte, lt] = this.#keys.span(shard, this.generation);
+      return this.#engine.iterate({ gte, lt, snapshot, now });
+    });
   }
 
   snapshot(): Snapshot {
@@ -61,15 +69,9 @@ export class GroupSpace {
   }
 
   /** Batches an entry for `fill`. */
-  add(key: Uint8Array, { value, expiresAt, revision, isCollection }: StoredEntry): void {
+  add(shard: ShardId, key: Uint8Array, { value, expiresAt, revision, isCollection }: StoredEntry): void {
     this.#batch ??= this.#engine.newBatch();
-    this.#batch.put(
-      this.#keys.in(this.#shard, this.#inactive, key),
-      value,
-      expiresAt,
-      revision,
-      isCollection,
-    );
+    this.#batch.put(this.#keys.in(shard, this.#inactive, key), value, expiresAt, revision, isCollection);
   }
 
   /** Writes the batched entries to the inactive generation. They are durable after the engine's next flush. */

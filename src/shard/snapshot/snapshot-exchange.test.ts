@@ -3,6 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { ProtocolError } from "../../../protocol/errors.ts";
 import { logIndex, nodeId, shardId, term } from "../../../protocol/ids.ts";
 import type { SnapshotAck, SnapshotPart } from "../../../protocol/peer-messages.ts";
+import { shardRange } from "../../../protocol/shard-range.ts";
 import { plentiful } from "../../../test/support/shard/plentiful.ts";
 import { MemoryEngine } from "../../../test/support/storage/memory-engine.ts";
 import { utf8 } from "../../lib/bytes.ts";
@@ -25,7 +26,7 @@ const sound = (): void => {};
 class Side {
   readonly engine = new MemoryEngine();
   readonly keys = new EngineKeys();
-  readonly space = new GroupSpace(SHARD, this.engine, this.keys);
+  readonly space = new GroupSpace({ shards: shardRange(SHARD) }, this.engine, this.keys);
 
   put(key: string, value: string, generation = this.keys.generation(SHARD)): void {
     const batch = this.engine.newBatch();

@@ -110,6 +110,12 @@ export class SnapshotExchange {
     return whole;
   }
 
+  /** Drops the snapshot that is being received. */
+  stopReceiving(): void {
+    this.#receiver.forget();
+    this.#deps.space?.clearInactive();
+  }
+
   refuse(part: SnapshotPart): void {
     this.#deps.send(this.#deps.group, this.#receiver.refuse(part));
   }

@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import { shardId } from "../../../protocol/ids.ts";
+import { shardRange } from "../../../protocol/shard-range.ts";
 import { MemoryEngine } from "../../../test/support/storage/memory-engine.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import { EngineKeys } from "../state/engine-keys.ts";
@@ -15,8 +16,8 @@ test("entries keep their deadline, revision and type from a part to the engine",
   const part = new EntriesPart(100);
   for (const entry of entries) part.add(Uint8Array.of(0, ...entry.value), entry);
   const [shard, engine, keys] = [shardId(0), new MemoryEngine(), new EngineKeys()];
-  const space = new GroupSpace(shard, engine, keys);
-  new PartReader().read(part.take(), (key, entry) => space.add(key, entry));
+  const space = new GroupSpace({ shards: shardRange(shard) }, engine, keys);
+  new PartReader().read(part.take(), (key, entry) => space.add(space.shards.first, key, entry));
   space.fill();
   space.switchGeneration();
   for (const entry of entries) expect(engine.getEntry(keys.of(shard, undefined, entry.value))).toEqual(entry);

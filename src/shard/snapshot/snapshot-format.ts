@@ -1,6 +1,6 @@
 /**
- * The parts in which a snapshot is sent: first slices of the head (`snapshot-head.ts`), then the entries of the shard
- * in key order.
+ * The parts in which a snapshot is sent: first slices of the head (`snapshot-head.ts`), then the entries of each shard
+ * in key order. A marker before an entry skips to a later shard of the group, so a group of one shard has no markers.
  */
 import { ByteWriter, CborReader } from "../../../protocol/cbor.ts";
 import type { StoredEntry } from "../../storage/engine.ts";
@@ -58,6 +58,12 @@ export class EntriesPart {
     return this.#writer.length >= this.#partBytes;
   }
 
+  /** The following entries belong to the shard at this distance from the group's first one. */
+  beginShard(offset: number): void {
+    this.#writer.nil();
+    this.#writer.uint(offset);
+  }
+
   /** Only values of feature level 3 have a revision, so earlier versions never receive the two items before the key. */
   add(key: Uint8Array, { value, expiresAt, revision, isCollection }: StoredEntry): void {
     if (revision !== 0) {
@@ -85,13 +91,14 @@ export class EntriesPart {
 }
 
 /** Receives an entry. Its bytes are borrowed. */
-export type EntryVisitor = (key: Uint8Array, entry: StoredEntry) => void;
+export type EntryVisitor = (key: Uint8Array, entry: StoredEntry, shardOffset: number) => void;
 
 /** Reads the parts of a stream in order, and joins the slices of the head. No slice may follow the first entries. */
 export class PartReader {
   #slices: Uint8Array[] = [];
   #bytes = 0;
   #hasEntries = false;
+  #shardOffset = 0;
 
   /**
    * Reads a part and passes its entries to `visit`. Throws `ProtocolError` (BAD_REQUEST), perhaps after some visits.
@@ -104,11 +111,16 @@ export class PartReader {
     else if (kind === ENTRIES && items === -1) {
       this.#hasEntries = true;
       while (!reader.atBreak()) {
+        if (reader.takeNil()) this.#shardOffset = reader.uint();
         const revision = reader.isBytes() ? 0 : reader.uint();
         const isCollection = revision !== 0 && reader.bool();
         const key = reader.bytes();
         if (key.length > ENTRY_KEY_BYTES_MAX) reader.refuse(`a key of ${key.length} bytes in a snapshot`);
-        visit(key, { value: reader.bytes(), expiresAt: reader.uint(), revision, isCollection });
+        visit(
+          key,
+          { value: reader.bytes(), expiresAt: reader.uint(), revision, isCollection },
+          this.#shardOffset,
+        );
       }
     } else reader.refuse(`a snapshot's part of kind ${kind} with ${items} items`);
     reader.expectEnd();

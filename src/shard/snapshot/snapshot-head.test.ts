@@ -2,7 +2,8 @@ import { expect, test } from "bun:test";
 import { encodeObject } from "../../../protocol/cbor-object.ts";
 import { CONFIGURATION_NODES_MAX } from "../../../protocol/configuration-codec.ts";
 import { ProtocolError } from "../../../protocol/errors.ts";
-import { logIndex, nodeId, shardId, term } from "../../../protocol/ids.ts";
+import { logIndex, nodeId, term } from "../../../protocol/ids.ts";
+import { shardRange } from "../../../protocol/shard-range.ts";
 import { testSeed } from "../../../test/support/seed.ts";
 import { MemoryEngine } from "../../../test/support/storage/memory-engine.ts";
 import { SystemMachine } from "../../cluster/system/system-machine.ts";
@@ -26,7 +27,7 @@ const HEAD: SnapshotHead = {
 };
 
 const keyValueMachine = () =>
-  new KeyValueMachine(shardId(0), new ApplyBuffer(new MemoryEngine()), new EngineKeys());
+  KeyValueMachine.create(shardRange(0), new ApplyBuffer(new MemoryEngine()), new EngineKeys());
 
 function decode(bytes: Uint8Array, machine = keyValueMachine()): SnapshotHead {
   return decodeHead(bytes, LEADER_TERM, (dump) => machine.checkDump(dump));
@@ -102,8 +103,7 @@ test("a damaged head is refused, or describes a possible replica", () => {
       base: { index: applied, term: baseTerm },
       dump: machine.dump(),
     };
-    const { configuration } = head.membership;
-    expect(decodeMeta(encodeMeta(meta).slice(), configuration).membership).toEqual(head.membership);
+    expect(decodeMeta(encodeMeta(meta).slice()).membership).toEqual(head.membership);
   }
   expect(believed).toBeGreaterThan(20);
 });

@@ -11,8 +11,8 @@ import { list, node, type Schema, whole } from "../../../protocol/schema.ts";
 import type { Membership } from "../../raft/configuration.ts";
 import { type PlainMembership, plainMembership } from "../group-meta.ts";
 
-/** Longest head. Most of it are sessions, which are bounded so that they fit (`sessions.ts`). */
-export const HEAD_BYTES_MAX = 32 * 1024 * 1024;
+/** Longest head. Most of it are sessions, which are bounded so that they fit (`group-sessions.ts`). */
+export const HEAD_BYTES_MAX = 64 * 1024 * 1024;
 
 export interface SnapshotHead {
   /** The last entry that the snapshot includes, and its term. */

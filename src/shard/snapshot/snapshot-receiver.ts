@@ -1,12 +1,13 @@
 import { ProtocolError } from "../../../protocol/errors.ts";
 import type { NodeId, Term } from "../../../protocol/ids.ts";
+import { shardId } from "../../../protocol/ids.ts";
 import type { SnapshotAck, SnapshotPart } from "../../../protocol/peer-messages.ts";
 import { xxh32 } from "../../lib/hash.ts";
 import type { GroupSpace } from "./group-space.ts";
 import { PartReader } from "./snapshot-format.ts";
 import { decodeHead, type SnapshotHead } from "./snapshot-head.ts";
 
-/** A completely received snapshot. Its entries are in the inactive generation of the shard's space. */
+/** A completely received snapshot. Its entries are in the inactive generation of the group's space. */
 export interface WholeSnapshot {
   readonly from: NodeId;
   /** The leader's term. */
@@ -40,8 +41,8 @@ interface Stream {
 }
 
 /**
- * Receives a snapshot from a leader. The entries go to the inactive generation of the shard's space and mean nothing until
- * the shard switches generations.
+ * Receives a snapshot from a leader. The entries go to the inactive generation of the group's space and mean nothing until
+ * the group switches generations.
  *
  * Parts are taken in order, each once, and acknowledged once they are in the engine. If the engine is full, nothing
  * is acknowledged, and the sender waits. A newer stream replaces an older one. Damage or an impossible value ends the
@@ -83,7 +84,7 @@ export class SnapshotReceiver {
     };
   }
 
-  /** Drops the stream. The caller clears the inactive generation, unless the shard has switched to it. */
+  /** Drops the stream. The caller clears the inactive generation, unless the group has switched to it. */
   forget(): void {
     this.#stream = undefined;
   }
@@ -117,9 +118,12 @@ export class SnapshotReceiver {
       );
     }
     const { reader } = stream;
-    reader.read(part.data, (key, entry) => {
+    reader.read(part.data, (key, entry, shardOffset) => {
       if (this.#space === undefined) throw new ProtocolError("BAD_REQUEST", "the group has no data");
-      this.#space.add(key, entry);
+      const { first, end } = this.#space.shards;
+      const shard = shardId(first + shardOffset);
+      if (shard >= end) throw new ProtocolError("BAD_REQUEST", `the group does not serve shard ${shard}`);
+      this.#space.add(shard, key, entry);
     });
     // The head is checked as soon as it is complete, so a bad snapshot is refused before most of its data is sent.
     if (stream.head === undefined && (reader.hasEntries || part.last)) {

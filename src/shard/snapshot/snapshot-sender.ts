@@ -20,7 +20,7 @@ export interface SenderDependencies {
   readonly stream: number;
   readonly head: SnapshotHead;
   readonly sizes: SnapshotSizes;
-  /** The shard's data; `undefined` for the system group. Must match `head` until the constructor returns. */
+  /** The group's data; `undefined` for the system group. Must match `head` until the constructor returns. */
   readonly space: GroupSpace | undefined;
   readonly budget: StreamBudget;
   readonly send: (part: SnapshotPart) => void;
@@ -28,7 +28,7 @@ export interface SenderDependencies {
 }
 
 /**
- * Sends one snapshot to one node. The snapshot is the shard at the moment of construction, however it changes
+ * Sends one snapshot to one node. The snapshot is the group at the moment of construction, however it changes
  * meanwhile. At most one window of parts is in memory. Unacknowledged parts are sent again after a while, and when a
  * connection returns.
  */
@@ -38,7 +38,11 @@ export class SnapshotSender {
   readonly #deps: SenderDependencies;
   readonly #head: Uint8Array;
   readonly #snapshot: Snapshot | undefined;
-  readonly #iterator: EngineIterator | undefined;
+  /** By shard. All are opened at the start, because the engine may later drop keys that expire after the snapshot. */
+  readonly #iterators: readonly EngineIterator[];
+  /** The shard that is being read, and that of the last entry. */
+  #offset = 0;
+  #markedOffset = 0;
   readonly #entries: EntriesPart;
   #headAt = 0;
   #next = 0;
@@ -60,7 +64,7 @@ export class SnapshotSender {
     this.#entries = new EntriesPart(deps.sizes.partBytes);
     this.#head = encodeHead(deps.head);
     this.#snapshot = deps.space?.snapshot();
-    this.#iterator = deps.space?.iterate(this.#snapshot!, deps.head.logTimeMs);
+    this.#iterators = deps.space?.iterate(this.#snapshot!, deps.head.logTimeMs) ?? [];
     this.#sentMs = deps.nowMs();
     this.#progressMs = this.#sentMs;
   }
@@ -143,7 +147,7 @@ export class SnapshotSender {
   }
 
   close(): void {
-    this.#iterator?.close();
+    for (const iterator of this.#iterators.slice(this.#offset)) iterator.close();
     this.#snapshot?.release();
   }
 
@@ -153,15 +157,18 @@ export class SnapshotSender {
       const end = this.#headAt + this.#deps.sizes.partBytes;
       const slice = encodeHeadSlice(this.#head, this.#headAt, end);
       this.#headAt = end;
-      this.#ended = this.#headAt >= this.#head.length && this.#iterator === undefined;
+      this.#ended = this.#headAt >= this.#head.length && this.#iterators.length === 0;
       return slice;
     }
-    const iterator = this.#iterator!;
-    for (;;) {
+    while (!this.#ended) {
+      const iterator = this.#iterators[this.#offset]!;
       if (!iterator.next()) {
-        this.#ended = true;
-        break;
+        iterator.close();
+        this.#ended = ++this.#offset === this.#iterators.length;
+        continue;
       }
+      if (this.#markedOffset < this.#offset) this.#entries.beginShard(this.#offset);
+      this.#markedOffset = this.#offset;
       this.#entries.add(iterator.key.subarray(DATA_PREFIX_BYTES), iterator);
       if (this.#entries.isFull) break;
     }

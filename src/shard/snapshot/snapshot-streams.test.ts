@@ -1,14 +1,7 @@
 import { expect, test } from "bun:test";
-import {
-  groupId,
-  type LogIndex,
-  logIndex,
-  type NodeId,
-  nodeId,
-  shardId,
-  term,
-} from "../../../protocol/ids.ts";
+import { groupId, type LogIndex, logIndex, type NodeId, nodeId, term } from "../../../protocol/ids.ts";
 import type { GroupMessage, SnapshotAck, SnapshotPart } from "../../../protocol/peer-messages.ts";
+import { shardRange } from "../../../protocol/shard-range.ts";
 import { plentiful } from "../../../test/support/shard/plentiful.ts";
 import { MemoryEngine } from "../../../test/support/storage/memory-engine.ts";
 import { utf8 } from "../../lib/bytes.ts";
@@ -32,9 +25,9 @@ const head = (index: number): SnapshotHead => ({
 /** One side, with data for several parts in the active generation. */
 function end(self: typeof n1, parts: number, streams = 4) {
   const engine = new MemoryEngine();
-  const space = new GroupSpace(shardId(0), engine, new EngineKeys());
+  const space = new GroupSpace({ shards: shardRange(0) }, engine, new EngineKeys());
   for (let i = 0; i < parts; i++)
-    space.add(utf8(`k${i}`), {
+    space.add(space.shards.first, utf8(`k${i}`), {
       value: new Uint8Array(200_000),
       expiresAt: 0,
       revision: 2,

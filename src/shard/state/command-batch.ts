@@ -1,5 +1,5 @@
 /**
- * The data of a `commands` entry: a header, and the commands that arrived for the shard during one turn of the event
+ * The data of a `commands` entry: a header, and the commands that arrived for the group during one turn of the event
  * loop. So the cost of an entry (terms, indexes, log items, messages) is paid per batch, not per command.
  *
  * The header holds the leader's time and a `replicatedIndex`, an index that every member had in its log when the entry was
@@ -16,12 +16,25 @@ import {
   encodeRequirement,
   type LogCommand,
   requirementOf,
+  type Split,
 } from "../../../protocol/log-command.ts";
+import type { Entry } from "../../../protocol/peer-messages.ts";
 import { patchU64, readU64 } from "../log/log-segment.ts";
 
 const HEADER_BYTES = 16;
 /** An entry must fit into a frame between nodes, with the rest of its message. */
 const ENTRY_BYTES_MAX = PEER_FRAME_BYTES_MAX - 2 * 1024 * 1024;
+
+/** Longer entries hold no split. */
+export const SPLIT_ENTRY_BYTES_MAX = 32;
+
+/** The split that an entry of a data group holds, if any. */
+export function splitIn({ kind, data }: Entry): Split | undefined {
+  if (data.length > SPLIT_ENTRY_BYTES_MAX || data.length <= HEADER_BYTES || kind !== "commands")
+    return undefined;
+  const command = decodeLogCommand(new CborReader(data.subarray(HEADER_BYTES)));
+  return command.kind === "split" ? command : undefined;
+}
 
 /** See `EntryBuffers`. */
 interface BufferPool {

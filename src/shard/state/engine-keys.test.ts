@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import { type KeyspaceId, keyspaceId, shardId } from "../../../protocol/ids.ts";
+import { shardRange } from "../../../protocol/shard-range.ts";
 import { compareBytes, utf8 } from "../../lib/bytes.ts";
 import { EngineKeys } from "./engine-keys.ts";
 
@@ -30,7 +31,7 @@ test("all keyspaces lie within their generation of the shard's space", () => {
     const [first, end] = keys.keyspaceSpan(SHARD, id);
     expect([compareBytes(gte, first), compareBytes(end, lt)]).toEqual([-1, -1]);
   }
-  keys.use(SHARD, 1);
+  keys.use(shardRange(SHARD), 1);
   expect(compareBytes(keys.of(SHARD, undefined, utf8("a")), lt)).toBe(1);
 });
 
@@ -39,8 +40,8 @@ test("a key from a snapshot is the same key in the other generation", () => {
   for (const id of IDS) {
     const tail = keys.of(SHARD, id, utf8("key")).slice(4);
     const moved = keys.in(SHARD, 1, tail).slice();
-    keys.use(SHARD, 1);
+    keys.use(shardRange(SHARD), 1);
     expect(keys.of(SHARD, id, utf8("key"))).toEqual(moved);
-    keys.use(SHARD, 0);
+    keys.use(shardRange(SHARD), 0);
   }
 });

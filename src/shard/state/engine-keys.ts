@@ -13,6 +13,7 @@
  */
 import { type GroupId, type KeyspaceId, keyspaceId, type ShardId } from "../../../protocol/ids.ts";
 import { KEY_BYTES_MAX, SHARDS_MAX } from "../../../protocol/limits.ts";
+import type { ShardRange } from "../../../protocol/shard-range.ts";
 import { prefixEnd } from "../../lib/bytes.ts";
 import { copyBytes } from "../../storage/encoding.ts";
 
@@ -45,10 +46,10 @@ export function metaKey(group: GroupId): Uint8Array {
 
 const NO_KEY = new Uint8Array(0);
 
-/** The range of all keys of a shard, in both generations. */
-export function spanOfShard(shard: ShardId): readonly [gte: Uint8Array, lt: Uint8Array] {
-  const at = (generation: number) => Uint8Array.of(DATA, shard >> 8, shard & 0xff, generation);
-  return [at(0), at(2)];
+/** The range of all keys of some shards, in both generations. */
+export function spanOfShards({ first, end }: ShardRange): readonly [gte: Uint8Array, lt: Uint8Array] {
+  const start = (shard: ShardId): Uint8Array => Uint8Array.of(DATA, shard >> 8, shard & 0xff, 0);
+  return [start(first), start(end)];
 }
 
 /** The keyspace and the key in the engine key of a value. The key is borrowed. */
@@ -90,8 +91,8 @@ export class EngineKeys {
     return this.#generations[shard] as Generation;
   }
 
-  use(shard: ShardId, generation: Generation): void {
-    this.#generations[shard] = generation;
+  use({ first, end }: ShardRange, generation: Generation): void {
+    this.#generations.fill(generation, first, end);
   }
 
   /** The engine key of `key` in a keyspace. Valid until the next call, for any shard. */

@@ -13,6 +13,7 @@ import {
   type DeadlineCondition,
   NO_SESSION,
 } from "../../../protocol/messages.ts";
+import { shardRange } from "../../../protocol/shard-range.ts";
 import { inlineBackground } from "../../../test/support/inline-background.ts";
 import { MemoryFileSystem } from "../../../test/support/memory-fs.ts";
 import { testSeed } from "../../../test/support/seed.ts";
@@ -25,6 +26,7 @@ import type { DurableEngine } from "../../storage/engine.ts";
 import { openLsm } from "../../storage/lsm.ts";
 import { EntryBuffers } from "../log/entry-buffers.ts";
 import type { GroupReader } from "../read/group-reader.ts";
+import type { Replica as HostedReplica } from "../replica.ts";
 import { SealTracker } from "../seal-tracker.ts";
 import { ApplyBuffer } from "./apply-buffer.ts";
 import { CommandBatch, CommandBatchReader } from "./command-batch.ts";
@@ -146,7 +148,7 @@ class Replica {
   /** Restores the shard from the engine. */
   open(engine: DurableEngine, saved: Saved | undefined): void {
     this.#buffer = new ApplyBuffer(engine);
-    this.#machine = new KeyValueMachine(this.shard, this.#buffer, this.keys);
+    this.#machine = KeyValueMachine.create(shardRange(this.shard), this.#buffer, this.keys);
     this.#reader = dataPathOf(this.#machine).reader;
     if (saved !== undefined) this.#machine.restore(saved.dump);
     this.applied = saved?.applied ?? 0;
@@ -203,6 +205,7 @@ class Replica {
     const nowMs = this.logTimeMs;
     const time = { logMs: nowMs, clockMs: nowMs, wallMs: nowMs, checksClockExpiry: false };
     const scan = this.#reader.read(
+      this.shard,
       {
         kind: "scan",
         start: new Uint8Array(0),
@@ -219,7 +222,10 @@ class Replica {
     expect(entries.map(({ key, value }) => `${fromUtf8(key)}=${fromUtf8(value)}`)).toEqual(this.oracle.all);
     for (const key of KEYS) {
       const ask = { kind: "ttl", key: utf8(key), form: "at", consistency: "linearizable" } as const;
-      expect(this.#reader.read(ask, 0, time)).toEqual({ kind: "integer", value: this.oracle.ttl(key) });
+      expect(this.#reader.read(this.shard, ask, 0, time)).toEqual({
+        kind: "integer",
+        value: this.oracle.ttl(key),
+      });
     }
   }
 }

@@ -1,5 +1,6 @@
-import type { Edit, Mutation } from "../../../protocol/effects.ts";
+import type { Edit, KeyMutation, Mutation } from "../../../protocol/effects.ts";
 import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
+import { formatRange, hasShard, type ShardRange, shardsIn, widthOf } from "../../../protocol/shard-range.ts";
 import { EditedEntry } from "../../data/edited-entry.ts";
 import type { KeyEntry, KeyRange, ScanPage } from "../../data/transaction.ts";
 import { broken, unreachable } from "../../lib/assert.ts";
@@ -8,42 +9,71 @@ import type { KeyTrace } from "../../storage/key-trace.ts";
 import { readScanPage } from "../read/scan-page.ts";
 import type { ApplyBuffer } from "./apply-buffer.ts";
 import type { EngineKeys } from "./engine-keys.ts";
+import { spanOfShards } from "./engine-keys.ts";
 import { WatchedKeys } from "./watched-keys.ts";
 
-/** The revision of a shard that has begun to log effects, and of the values that it had stored before. */
+/** The revision of a group that has begun to log effects, and of the values that it had stored before. */
 export const FIRST_REVISION = 1;
 
-/** The keys of a shard after its applied log entries, in the node's engine. */
+/** The keys of a group after its applied log entries, in the node's engine. */
 export class GroupData {
-  readonly shard: ShardId;
-  readonly watched: WatchedKeys;
+  #shards: ShardRange;
+  /** By shard, from the first one on. */
+  #watched: WatchedKeys[];
   readonly #keys: EngineKeys;
   readonly #buffer: ApplyBuffer;
   /** By engine key: the values that the current log entry has edited. */
   readonly #edited = new Map<string, EditedEntry>();
-  /** The revision of the last applied write; 0: the shard has applied no record of feature level 3. */
+  /** The revision of the last applied write; 0: the group has applied no record of feature level 3. */
   revision = 0;
   /** The latest deadline that any key was ever given; 0: none. */
   latestDeadlineMs = 0;
   /** Counts the bytes that edits have written to the engine. A short log entry may rewrite long values. */
   rewrittenBytes = 0;
 
-  /** `replicaId` must differ from that of every other replica of the shard, past or present. */
-  constructor(shard: ShardId, keys: EngineKeys, buffer: ApplyBuffer, replicaId: string) {
-    this.shard = shard;
-    this.watched = new WatchedKeys(replicaId);
+  /** `replicaId` must differ from that of every other replica of these shards, past or present. */
+  constructor(shards: ShardRange, keys: EngineKeys, buffer: ApplyBuffer, replicaId: string) {
+    this.#shards = shards;
+    this.#watched = shardsIn(shards).map(() => new WatchedKeys(replicaId));
     this.#keys = keys;
     this.#buffer = buffer;
+    // A group of several shards never logs legacy commands, which name no shard.
+    if (widthOf(shards) > 1) this.revision = FIRST_REVISION;
+  }
+
+  get shards(): ShardRange {
+    return this.#shards;
+  }
+
+  watched(shard: ShardId): WatchedKeys {
+    return this.#watched[shard - this.#shards.first]!;
+  }
+
+  /** Gives up the shards from `at` on, and returns them. */
+  splitOff(at: ShardId): GroupData {
+    const { first, end } = this.#shards;
+    const upper = new GroupData({ first: at, end }, this.#keys, this.#buffer, "");
+    upper.#watched = this.#watched.splice(at - first);
+    upper.revision = this.revision;
+    upper.latestDeadlineMs = this.latestDeadlineMs;
+    this.#shards = { first, end: at };
+    return upper;
+  }
+
+  /** Deletes everything that the engine holds of the shards. */
+  deleteAll(): void {
+    this.#buffer.deleteRange(...spanOfShards(this.#shards));
+    this.#buffer.commit();
   }
 
   /** Borrowed until the next engine key is encoded, for any shard. */
-  engineKey(keyspace: KeyspaceId | undefined, key: Uint8Array): Uint8Array {
-    return this.#keys.of(this.shard, keyspace, key);
+  engineKey(shard: ShardId, keyspace: KeyspaceId | undefined, key: Uint8Array): Uint8Array {
+    return this.#keys.of(shard, keyspace, key);
   }
 
   /** The stored entry, which may have expired. Borrowed until the next call into the engine. */
-  get(keyspace: KeyspaceId | undefined, key: Uint8Array): KeyEntry | undefined {
-    const entry = this.#buffer.reader().getEntry(this.engineKey(keyspace, key));
+  get(shard: ShardId, keyspace: KeyspaceId | undefined, key: Uint8Array): KeyEntry | undefined {
+    const entry = this.#buffer.reader().getEntry(this.engineKey(shard, keyspace, key));
     if (entry === undefined || entry.revision !== 0 || this.revision === 0) return entry;
     const { value, expiresAt, isCollection } = entry;
     return { value, expiresAt, revision: FIRST_REVISION, isCollection };
@@ -51,39 +81,40 @@ export class GroupData {
 
   /** Reads one page at the log time `now`. See `readScanPage`. */
   scan(
+    shard: ShardId,
     keyspace: KeyspaceId | undefined,
     range: KeyRange,
     options: { readonly now: number; readonly deletedKeysMax?: number },
     isOverdue: (deadline: number) => boolean,
   ): ScanPage | undefined {
-    const [gte, lt] = this.#keys.keyspaceSpan(this.shard, keyspace);
+    const [gte, lt] = this.#keys.keyspaceSpan(shard, keyspace);
     return readScanPage(this.#buffer.reader(), gte, lt, range, options, isOverdue);
   }
 
-  trace(keyspace: KeyspaceId | undefined, key: Uint8Array, nowMs: number): KeyTrace {
-    return this.#buffer.reader().trace(this.engineKey(keyspace, key), nowMs);
+  trace(shard: ShardId, keyspace: KeyspaceId | undefined, key: Uint8Array, nowMs: number): KeyTrace {
+    return this.#buffer.reader().trace(this.engineKey(shard, keyspace, key), nowMs);
   }
 
   /** Applies a mutation at the current revision. Reads see edits only after `flushEdits`. */
   apply(mutation: Mutation): void {
-    if (mutation.shard !== this.shard)
-      broken(`shard ${this.shard} cannot apply a mutation of shard ${mutation.shard}`);
+    if (!hasShard(this.#shards, mutation.shard))
+      broken(`the group of ${formatRange(this.#shards)} cannot apply a mutation of shard ${mutation.shard}`);
     switch (mutation.kind) {
       case "put": {
-        const { keyspace, key, value, deadline, isCollection } = mutation;
-        this.#buffer.put(this.#replace(keyspace, key), value, deadline, this.revision, isCollection);
+        const { value, deadline, isCollection } = mutation;
+        this.#buffer.put(this.#replace(mutation), value, deadline, this.revision, isCollection);
         this.#noteDeadline(deadline);
         return;
       }
       case "delete":
-        this.#buffer.delete(this.#replace(mutation.keyspace, mutation.key));
+        this.#buffer.delete(this.#replace(mutation));
         return;
       case "splice":
       case "setDeadline":
         this.#edit(mutation);
         return;
       case "clear":
-        this.deleteKeyspaces(mutation.keyspace, mutation.keyspace);
+        this.deleteKeyspaces(mutation.shard, mutation.keyspace, mutation.keyspace);
         return;
       case "notify":
         return;
@@ -103,31 +134,32 @@ export class GroupData {
   }
 
   /** Deletes every key of the keyspaces from `first` to `last`. Watch tokens notice that as they notice expiry. */
-  deleteKeyspaces(first: KeyspaceId | undefined, last: KeyspaceId | undefined): void {
+  deleteKeyspaces(shard: ShardId, first: KeyspaceId | undefined, last: KeyspaceId | undefined): void {
     this.flushEdits();
-    const [gte] = this.#keys.keyspaceSpan(this.shard, first);
-    const [, lt] = this.#keys.keyspaceSpan(this.shard, last);
+    const [gte] = this.#keys.keyspaceSpan(shard, first);
+    const [, lt] = this.#keys.keyspaceSpan(shard, last);
     this.#buffer.deleteRange(gte, lt);
   }
 
   /** Returns the engine key of a value that is being overwritten or deleted. */
-  #replace(keyspace: KeyspaceId | undefined, key: Uint8Array): Uint8Array {
-    const engineKey = this.engineKey(keyspace, key);
-    this.watched.changed(engineKey);
+  #replace({ shard, keyspace, key }: KeyMutation): Uint8Array {
+    const engineKey = this.engineKey(shard, keyspace, key);
+    this.watched(shard).changed(engineKey);
     if (this.#edited.size > 0) this.#edited.delete(nameOfBytes(engineKey));
     return engineKey;
   }
 
   #edit(edit: Edit): void {
-    const engineKey = this.engineKey(edit.keyspace, edit.key);
-    this.watched.changed(engineKey);
+    const { shard, keyspace, key } = edit;
+    const engineKey = this.engineKey(shard, keyspace, key);
+    this.watched(shard).changed(engineKey);
     const name = nameOfBytes(engineKey);
     let entry = this.#edited.get(name);
     if (entry === undefined) {
       entry = new EditedEntry(
-        this.get(edit.keyspace, edit.key) ??
+        this.get(shard, keyspace, key) ??
           broken(
-            `shard ${this.shard}: revision ${this.revision} changes a key that this replica has lost; replace the node`,
+            `shard ${shard}: revision ${this.revision} changes a key that this replica has lost; replace the node`,
           ),
       );
       this.#edited.set(name, entry);

@@ -7,6 +7,7 @@ import {
   type PutCondition,
   type SessionStamp,
 } from "../../../protocol/messages.ts";
+import { shardRange } from "../../../protocol/shard-range.ts";
 import { dataPathOf } from "../../../test/support/shard/data-path.ts";
 import { MemoryEngine } from "../../../test/support/storage/memory-engine.ts";
 import { fromUtf8, utf8 } from "../../lib/bytes.ts";
@@ -24,7 +25,7 @@ const keys = new EngineKeys();
 
 function setUp(engine = new MemoryEngine()) {
   const buffer = new ApplyBuffer(engine);
-  const machine = new KeyValueMachine(shardId(2), buffer, keys, { sessionLimits: LIMITS });
+  const machine = KeyValueMachine.create(shardRange(2), buffer, keys, { sessionLimits: LIMITS });
   const reader = new CommandBatchReader();
   return {
     machine,
@@ -150,7 +151,9 @@ test("shards do not see each other's keys", () => {
   const engine = new MemoryEngine();
   const { apply } = setUp(engine);
   apply(1, put("a", "1"));
-  const other = new KeyValueMachine(shardId(3), new ApplyBuffer(engine), keys, { sessionLimits: LIMITS });
+  const other = KeyValueMachine.create(shardRange(3), new ApplyBuffer(engine), keys, {
+    sessionLimits: LIMITS,
+  });
   const batch = new CommandBatch(new EntryBuffers(1024));
   batch.add(remove("a"));
   const reader = new CommandBatchReader();
@@ -167,7 +170,12 @@ test("keyspaces do not see each other's keys, and a dropped one leaves no data",
   const shared = dataPathOf(machine).reader;
   const read = (keyspace: KeyspaceId | undefined) => {
     const get = { kind: "get", key: utf8("a"), consistency: "linearizable", keyspace } as const;
-    const answer = shared.read(get, 0, { logMs: 1, clockMs: 1, wallMs: 1, checksClockExpiry: false });
+    const answer = shared.read(shardId(2), get, 0, {
+      logMs: 1,
+      clockMs: 1,
+      wallMs: 1,
+      checksClockExpiry: false,
+    });
     return answer?.kind === "value" ? answer.value && fromUtf8(answer.value) : answer?.kind;
   };
   expect([undefined, first, second].map(read)).toEqual(["0", "1", "2"]);

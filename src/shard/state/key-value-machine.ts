@@ -1,5 +1,5 @@
 /**
- * The state machine of a shard: what the committed entries of its Raft log do to keys and values.
+ * The state machine of a group: what the committed entries of its Raft log do to keys and values.
  *
  * An entry holds a batch of records (`command-batch.ts`) and its log time. The leader has executed the commands already
  * (`write/executor.ts`), so a record holds their effects: mutations of keys, and the response for the client's session. The machine stores
@@ -14,23 +14,23 @@
 import type { Effects, Mutation } from "../../../protocol/effects.ts";
 import { ProtocolError } from "../../../protocol/errors.ts";
 import type { ShardId } from "../../../protocol/ids.ts";
-import type { KeepKeyspaces } from "../../../protocol/log-command.ts";
-import { whole } from "../../../protocol/schema.ts";
+import { shardId } from "../../../protocol/ids.ts";
+import type { KeepKeyspaces, Pin } from "../../../protocol/log-command.ts";
+import { formatRange, type ShardRange, shardsIn, widthOf } from "../../../protocol/shard-range.ts";
 import { broken } from "../../lib/assert.ts";
 import type { EffectsReader } from "../feed/effects-reader.ts";
 import type { ApplyBuffer } from "./apply-buffer.ts";
 import type { CommandBatchReader } from "./command-batch.ts";
 import type { EngineKeys } from "./engine-keys.ts";
-import { FIRST_REVISION, GroupData } from "./group-data.ts";
+import { GroupData } from "./group-data.ts";
+import { GroupSessions } from "./group-sessions.ts";
 import { KeyspaceGate } from "./keyspace-gate.ts";
 import { type KeyspaceMetadata, keepCommand } from "./keyspaces.ts";
 import { LegacyReplay } from "./legacy-replay.ts";
-import { type SessionLimits, SessionTable } from "./sessions.ts";
+import { decodeDump, encodeDump } from "./machine-dump.ts";
+import { DEFAULT_SESSION_LIMITS, type SessionLimits, SessionTable } from "./sessions.ts";
 import type { ResponseReceiver, StateMachine } from "./state-machine.ts";
 import { StoredReplies } from "./stored-replies.ts";
-
-/** The state outside of the engine. The revision is omitted below feature level 3, because earlier versions expect three items. */
-type Dump = readonly [sessions: unknown, latestDeadlineMs: number, keyspaces: unknown, revision?: number];
 
 export interface MachineOptions {
   readonly sessionLimits?: SessionLimits;
@@ -41,14 +41,38 @@ export interface MachineOptions {
 
 export class KeyValueMachine implements StateMachine {
   readonly data: GroupData;
-  readonly sessions: SessionTable;
+  readonly sessions: GroupSessions;
   readonly gate = new KeyspaceGate();
   readonly #effectsReader: EffectsReader | undefined;
+  #isPinned = false;
 
-  constructor(shard: ShardId, buffer: ApplyBuffer, keys: EngineKeys, options: MachineOptions = {}) {
-    this.data = new GroupData(shard, keys, buffer, options.replicaId ?? "");
-    this.sessions = new SessionTable(new StoredReplies(shard, keys, buffer), options.sessionLimits);
-    this.#effectsReader = options.effectsReader;
+  private constructor(data: GroupData, sessions: GroupSessions, effectsReader: EffectsReader | undefined) {
+    this.data = data;
+    this.sessions = sessions;
+    this.#effectsReader = effectsReader;
+  }
+
+  static create(
+    shards: ShardRange,
+    buffer: ApplyBuffer,
+    keys: EngineKeys,
+    options: MachineOptions = {},
+  ): KeyValueMachine {
+    const { sessionLimits = DEFAULT_SESSION_LIMITS, replicaId = "", effectsReader } = options;
+    const tables = shardsIn(shards).map(
+      (shard) => new SessionTable(new StoredReplies(shard, keys, buffer), sessionLimits),
+    );
+    const sessions = new GroupSessions(shards.first, tables, sessionLimits);
+    return new KeyValueMachine(new GroupData(shards, keys, buffer, replicaId), sessions, effectsReader);
+  }
+
+  /** Whether a client has used several shards of the group atomically. */
+  get isPinned(): boolean {
+    return this.#isPinned;
+  }
+
+  get pinCommand(): Pin {
+    return { kind: "pin", width: widthOf(this.data.shards) };
   }
 
   get latestDeadlineMs(): number {
@@ -67,14 +91,22 @@ export class KeyValueMachine implements StateMachine {
     for (let command = commands.next(); command !== undefined; command = commands.next()) {
       if (command.kind === "effects") this.#applyEffects(command, timeMs, isOwn);
       else if (command.kind === "keepKeyspaces") {
-        for (const [first, last] of this.gate.keep(command)) data.deleteKeyspaces(first, last);
+        for (const [first, last] of this.gate.keep(command)) {
+          for (const shard of shardsIn(data.shards)) data.deleteKeyspaces(shard, first, last);
+        }
+      } else if (command.kind === "pin") {
+        this.#isPinned = command.width === widthOf(data.shards);
+      } else if (command.kind === "split") {
+        // The replica calls `splitOff`, because a split also concerns its log and its members.
       } else if (command.kind === "openSession") {
-        const session = this.sessions.open(timeMs);
+        const session = this.sessions.open(command.shard, timeMs);
         receiver?.resolve({ kind: "integer", value: BigInt(session) });
       } else {
         if (data.revision > 0)
-          broken(`shard ${data.shard}: the legacy command ${command.kind} follows a record of effects`);
-        legacy ??= new LegacyReplay(data, this.sessions, this.gate, timeMs);
+          broken(
+            `${formatRange(data.shards)}: the legacy command ${command.kind} follows a record of effects`,
+          );
+        legacy ??= new LegacyReplay(data, this.sessions.of(data.shards.first), this.gate, timeMs);
         const { response, mutations } = legacy.replay(command);
         this.#applyMutations(mutations, isOwn);
         data.flushEdits();
@@ -84,42 +116,69 @@ export class KeyValueMachine implements StateMachine {
     data.flushEdits();
   }
 
-  /** The command that tells this shard about keyspaces dropped since its last such command; `undefined`: there are none. */
+  /** The command that tells this group about keyspaces dropped since its last such command; `undefined`: there are none. */
   keyspaceCommand(keyspaces: KeyspaceMetadata): KeepKeyspaces | undefined {
     return keyspaces.drops > this.gate.drops ? keepCommand(keyspaces) : undefined;
   }
 
+  /** Gives up the shards from `at` on, and returns their machine. */
+  splitOff(at: ShardId): KeyValueMachine {
+    const child = new KeyValueMachine(
+      this.data.splitOff(at),
+      this.sessions.splitOff(at),
+      this.#effectsReader,
+    );
+    child.gate.restore(this.gate.dump());
+    this.#isPinned = false;
+    return child;
+  }
+
   dump(): unknown {
     const { latestDeadlineMs, revision } = this.data;
-    const dump = [this.sessions.dump(), latestDeadlineMs, this.gate.dump()] as const;
-    return (revision === 0 ? dump : [...dump, revision]) satisfies Dump;
+    return encodeDump({
+      sessions: this.sessions.dump(),
+      latestDeadlineMs,
+      keyspaces: this.gate.dump(),
+      revision,
+      isPinned: this.#isPinned,
+    });
   }
 
+  /** A snapshot from before a split is invalid, because another replica on this node may own its upper shards. */
   checkDump(dump: unknown): void {
-    if (!Array.isArray(dump) || dump.length < 3 || dump.length > 4)
-      throw new ProtocolError("BAD_REQUEST", "malformed dump");
-    this.sessions.checkDump(dump[0]);
-    whole(0, Number.MAX_SAFE_INTEGER)(dump[1], "the latest deadline");
-    this.gate.checkDump(dump[2]);
-    if (dump.length === 4) whole(FIRST_REVISION, Number.MAX_SAFE_INTEGER)(dump[3], "the revision");
+    const { sessions, keyspaces } = decodeDump(dump);
+    const { shards } = this.data;
+    if (sessions.length > widthOf(shards)) {
+      throw new ProtocolError(
+        "BAD_REQUEST",
+        `the snapshot has ${sessions.length} shards, but the group serves only ${formatRange(shards)}`,
+      );
+    }
+    for (const table of sessions) this.sessions.of(shards.first).checkDump(table);
+    this.gate.checkDump(keyspaces);
   }
 
+  /** If the dump is from after a split, this deletes the upper shards. */
   restore(dump: unknown): void {
-    const [sessions, latestDeadlineMs, keyspaces, revision = 0] = dump as Dump;
+    const { sessions, latestDeadlineMs, keyspaces, revision, isPinned } = decodeDump(dump);
+    const { data } = this;
+    const end = shardId(data.shards.first + sessions.length);
+    if (end < data.shards.end) data.splitOff(end).deleteAll();
     this.sessions.restore(sessions);
     this.gate.restore(keyspaces);
-    this.data.latestDeadlineMs = latestDeadlineMs;
-    this.data.revision = revision;
-    this.data.watched.forget();
+    this.#isPinned = isPinned;
+    data.latestDeadlineMs = latestDeadlineMs;
+    data.revision = revision;
+    for (const shard of shardsIn(data.shards)) data.watched(shard).forget();
   }
 
   #applyEffects({ revision, completion, mutations }: Effects, timeMs: number, isOwn: boolean): void {
     const { data } = this;
     if (revision > data.revision) data.revision = revision;
     else if (mutations.length > 0)
-      broken(`shard ${data.shard}: cannot apply revision ${revision} after ${data.revision}`);
+      broken(`${formatRange(data.shards)}: cannot apply revision ${revision} after ${data.revision}`);
     this.#applyMutations(mutations, isOwn);
-    if (completion !== undefined) this.sessions.remember(completion.stamp, timeMs, completion.response);
+    if (completion !== undefined) this.sessions.remember(completion, timeMs);
   }
 
   #applyMutations(mutations: readonly Mutation[], isOwn: boolean): void {

@@ -7,7 +7,6 @@ import { errorResponse } from "../../../protocol/errors.ts";
 import type { LegacyEffects } from "../../../protocol/legacy-effects.ts";
 import { type DataWrite, executeWrite } from "../../data/requests.ts";
 import { NO_EVENT } from "../../data/transaction.ts";
-import { ROUTED } from "../key-ownership.ts";
 import { Overlay } from "../write/overlay.ts";
 import { WriteTransaction } from "../write/write-transaction.ts";
 import type { GroupData } from "./group-data.ts";
@@ -81,12 +80,12 @@ export class LegacyReplay {
     }
     const transaction = this.#transaction;
     this.#overlay.truncate(0);
-    transaction.begin(command.keyspace, 0, ROUTED, Number.POSITIVE_INFINITY);
+    transaction.begin(this.#data.shards.first, command.keyspace, 0, undefined, Number.POSITIVE_INFINITY);
     return { response: executeWrite(transaction, command), mutations: transaction.mutations() };
   }
 
   #mutationsOf({ keyspace, clears, changes, events }: LegacyEffects): Mutation[] {
-    const { shard } = this.#data;
+    const shard = this.#data.shards.first;
     const mutations: Mutation[] = clears ? [{ kind: "clear", shard, keyspace }] : [];
     for (const { key, value, deadline } of changes) {
       const target = { shard, keyspace, key, event: NO_EVENT };

@@ -75,6 +75,19 @@ export class SessionTable {
     return this.#sessions.size;
   }
 
+  /** A measure of the table's memory. A session weighs as much as a short response. */
+  get weight(): number {
+    return this.#weight + this.#sessions.size;
+  }
+
+  list(): readonly { readonly id: number; readonly lastUsedMs: number }[] {
+    return [...this.#sessions.values()];
+  }
+
+  evict(id: number): void {
+    this.#evict(this.#sessions.get(id)!);
+  }
+
   /** Opens a session. Returns its id, which this shard has never used before. */
   open(timeMs: number): number {
     for (const session of this.#sessions.values()) {

@@ -3,6 +3,7 @@ import { decodeObject, encodeObject } from "../../../protocol/cbor-object.ts";
 import { keyspaceId, logIndex, shardId } from "../../../protocol/ids.ts";
 import { VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
 import { type Call, NO_SESSION } from "../../../protocol/messages.ts";
+import { shardRange } from "../../../protocol/shard-range.ts";
 import { testSeed } from "../../../test/support/seed.ts";
 import { dataPathOf } from "../../../test/support/shard/data-path.ts";
 import { MemoryEngine } from "../../../test/support/storage/memory-engine.ts";
@@ -24,7 +25,7 @@ const EMPTY = utf8("");
 function setUp(level = 3) {
   const buffer = new ApplyBuffer(new MemoryEngine());
   const events: string[] = [];
-  const machine = new KeyValueMachine(shardId(1), buffer, new EngineKeys(), {
+  const machine = KeyValueMachine.create(shardRange(1), buffer, new EngineKeys(), {
     effectsReader: (mutations) => events.push(...mutations.flatMap((m) => ("event" in m && m.event) || [])),
   });
   let current: (transaction: Transaction) => unknown;
@@ -54,7 +55,7 @@ function setUp(level = 3) {
     const request = { kind: "call", stamp: NO_SESSION, ...fields } as Call;
     while (!executor.beginEntry([{ request }], clock.nowMs, clock.nowMs)) apply(1);
     current = work;
-    const response = executor.execute(request, request.stamp, batch);
+    const response = executor.execute(shardId(1), request, request.stamp, batch);
     log.push(batch.take(clock.nowMs, logIndex(0)));
     executor.endEntry(logIndex(applied + log.length));
     return response;
@@ -89,7 +90,7 @@ function mutate(random: Random, transaction: Transaction, model: Model): void {
     transaction.delete(key, "del");
     model.delete(name);
   } else {
-    transaction.clear();
+    transaction.clear(shardId(1));
     model.clear();
   }
 }
@@ -97,7 +98,7 @@ function mutate(random: Random, transaction: Transaction, model: Model): void {
 function contentOf(transaction: Transaction, limit: number): [string, unknown][] {
   const found: [string, unknown][] = [];
   for (let start = EMPTY; ; ) {
-    const { entries, more } = transaction.scan({ start, end: undefined, limit, keysOnly: false });
+    const { entries, more } = transaction.scan(shardId(1), { start, end: undefined, limit, keysOnly: false });
     for (const { key, value } of entries)
       found.push([fromUtf8(key), { value: fromUtf8(value), deadline: transaction.get(key)?.expiresAt }]);
     if (!more) return found;
@@ -156,7 +157,9 @@ test("a change of one byte in a long value takes a short record, and one rewrite
   });
   apply();
   expect(machine.rewrittenBytes).toBe(2 * MIB);
-  expect(fromUtf8(machine.data.get(undefined, KEY)!.value)).toBe(`${"y".repeat(100).padEnd(MIB - 1, "\0")}x`);
+  expect(fromUtf8(machine.data.get(shardId(1), undefined, KEY)!.value)).toBe(
+    `${"y".repeat(100).padEnd(MIB - 1, "\0")}x`,
+  );
 });
 
 test("a key that is overwritten many times counts once against the limit, and keeps all events", () => {
@@ -167,7 +170,7 @@ test("a key that is overwritten many times counts once against the limit, and ke
   expect(events).toEqual([]);
   apply();
   expect(events).toHaveLength(40);
-  expect(machine.data.get(undefined, KEY)!.value[0]).toBe(40);
+  expect(machine.data.get(shardId(1), undefined, KEY)!.value[0]).toBe(40);
 });
 
 test.each<[string, (transaction: Transaction, key: Uint8Array) => void]>([
@@ -183,7 +186,7 @@ test.each<[string, (transaction: Transaction, key: Uint8Array) => void]>([
   expect(response).toMatchObject({ error: "TOO_LARGE" });
   expect(run((transaction) => transaction.get(KEY)?.value)).toMatchObject({ value: EMPTY });
   apply();
-  expect(machine.data.get(undefined, KEY)).toBeUndefined();
+  expect(machine.data.get(shardId(1), undefined, KEY)).toBeUndefined();
 });
 
 test("the error for small edits of large values names their length", () => {
@@ -201,7 +204,7 @@ test("the error for small edits of large values names their length", () => {
 
 test("a retry gets a long reply while it is pending, after apply and after a restart, until it is acknowledged", () => {
   const { run, apply, machine, buffer } = setUp();
-  const stamp = { session: machine.sessions.open(0), sequence: 1, acknowledgedBelow: 1 };
+  const stamp = { session: machine.sessions.open(shardId(1), 0), sequence: 1, acknowledgedBelow: 1 };
   const value = new Uint8Array(100_000).fill(7);
   const retry = () => run(() => utf8("executed again"), { stamp });
   run(() => value, { stamp });
@@ -221,17 +224,19 @@ test("a retry gets a long reply while it is pending, after apply and after a res
 
 test("a write takes effect although its session is evicted before apply", () => {
   const { run, apply, machine } = setUp();
-  const stamp = { session: machine.sessions.open(0), sequence: 1, acknowledgedBelow: 1 };
+  const stamp = { session: machine.sessions.open(shardId(1), 0), sequence: 1, acknowledgedBelow: 1 };
   run((transaction) => transaction.put(KEY, KEY, 0, "set"), { stamp });
-  machine.sessions.open(1e12);
+  machine.sessions.open(shardId(1), 1e12);
   apply();
-  expect(machine.data.get(undefined, KEY)).toMatchObject({ value: KEY, revision: 2 });
+  expect(machine.data.get(shardId(1), undefined, KEY)).toMatchObject({ value: KEY, revision: 2 });
   expect(run(() => {}, { stamp })).toMatchObject({ error: "SESSION_EXPIRED" });
 });
 
 test("a pending write invalidates a watch token", () => {
   const { run, machine } = setUp();
-  const token = machine.data.watched.watch(machine.data.engineKey(undefined, KEY), false);
+  const token = machine.data
+    .watched(shardId(1))
+    .watch(machine.data.engineKey(shardId(1), undefined, KEY), false);
   const check = () => run((transaction) => utf8(String(transaction.isUnchanged(KEY, token))));
   expect(check()).toMatchObject({ value: utf8("true") });
   run((transaction) => transaction.put(KEY, KEY, 0, "set"));

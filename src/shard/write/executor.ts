@@ -1,5 +1,5 @@
 /**
- * Executes the writes of a shard on its leader, and adds their effects to the next log entry.
+ * Executes the writes of a group on its leader, and adds their effects to the next log entry.
  *
  * Each write is a transaction over the overlay of pending writes. The executor makes every decision: whether the write is a retry, whether
  * its keyspace exists, what it changes and what it returns. Replicas only apply the result, so a command may use time and randomness.
@@ -12,7 +12,7 @@
  */
 import type { Effects, WriteResponse } from "../../../protocol/effects.ts";
 import type { Features } from "../../../protocol/features.ts";
-import type { LogIndex } from "../../../protocol/ids.ts";
+import type { LogIndex, ShardId } from "../../../protocol/ids.ts";
 import { CALL_BYTES_MAX } from "../../../protocol/limits.ts";
 import type { Call, ErrorResponse, SessionStamp, WriteRequest } from "../../../protocol/messages.ts";
 import { featureOf } from "../../../protocol/request-kinds.ts";
@@ -22,7 +22,7 @@ import { type DataWrite, executeWrite } from "../../data/requests.ts";
 import { copiedValue } from "../../data/responses.ts";
 import type { Log } from "../../env/env.ts";
 import { failureResponse } from "../../server/request-failure.ts";
-import { type KeyOwnership, ROUTED } from "../key-ownership.ts";
+import type { KeyLayout } from "../group-scope.ts";
 import type { CommandBatch } from "../state/command-batch.ts";
 import { FIRST_REVISION } from "../state/group-data.ts";
 import type { KeyValueMachine } from "../state/key-value-machine.ts";
@@ -33,9 +33,9 @@ import { PendingCompletions } from "./pending-completions.ts";
 import { tooLarge, WriteTransaction } from "./write-transaction.ts";
 
 export interface ExecutorDependencies {
-  readonly machine: Pick<KeyValueMachine, "data" | "sessions" | "gate">;
+  readonly machine: Pick<KeyValueMachine, "data" | "sessions" | "gate" | "isPinned" | "pinCommand">;
   readonly runner: CommandRunner;
-  readonly ownership: KeyOwnership;
+  readonly layout: KeyLayout;
   readonly budget: TurnBudget;
   readonly features: Features;
   readonly log: Pick<Log, "error">;
@@ -86,7 +86,7 @@ export class Executor {
     return this.#pendingBytes >= PENDING_BYTES_MAX;
   }
 
-  /** The record that gives revisions to the keys of a shard without writes, once the cluster is at feature level 3. */
+  /** The record that gives revisions to the keys of a group without writes, once the cluster is at feature level 3. */
   get upgradeRecord(): Effects | undefined {
     const { machine, features } = this.#deps;
     return machine.data.revision === 0 && features.isActive("effects") ? FIRST_RECORD : undefined;
@@ -105,18 +105,23 @@ export class Executor {
   }
 
   /**
-   * Executes a write under the request id `stamp`. The response, even an error, may depend on pending writes, so it must not be sent before
+   * Executes a write under the request id `stamp` of the shard `home`. The response, even an error, may depend on pending writes, so it must not be sent before
    * the entry is committed. `undefined`: the state machine will compute the response.
    */
-  execute(request: WriteRequest, stamp: SessionStamp, batch: CommandBatch): WriteResponse | undefined {
+  execute(
+    home: ShardId,
+    request: WriteRequest,
+    stamp: SessionStamp,
+    batch: CommandBatch,
+  ): WriteResponse | undefined {
     const entry = this.#entries.at(-1)!;
     const before = batch.byteLength;
     const transaction = this.#transaction;
     const keyspace = request.kind === "openSession" ? undefined : request.keyspace;
+    const layout = request.kind === "call" || request.kind === "batch" ? this.#deps.layout : undefined;
     // The frame size limits a native request.
-    if (request.kind === "call")
-      transaction.begin(keyspace, this.#revision + 1, this.#deps.ownership, CALL_BYTES_MAX);
-    else transaction.begin(keyspace, this.#revision + 1, ROUTED, Number.POSITIVE_INFINITY);
+    const bytesMax = request.kind === "call" ? CALL_BYTES_MAX : Number.POSITIVE_INFINITY;
+    transaction.begin(home, keyspace, this.#revision + 1, layout, bytesMax);
     let response: WriteResponse | undefined;
     try {
       if (request.kind === "openSession") batch.add(request);
@@ -162,7 +167,7 @@ export class Executor {
     this.applied(Number.POSITIVE_INFINITY);
   }
 
-  /** A shard never returns to legacy commands. Its log or a peer's request may prove level 3 before this node has learned of it. */
+  /** A group never returns to legacy commands. Its log or a peer's request may prove level 3 before this node has learned of it. */
   #formatFor(queued: readonly { readonly request: WriteRequest }[]): EntryFormat {
     const { machine, features } = this.#deps;
     if (machine.data.revision > 0 || features.isActive("effects")) return "effects";
@@ -171,11 +176,16 @@ export class Executor {
   }
 
   #execute(request: DataWrite | Call, stamp: SessionStamp, batch: CommandBatch): WriteResponse {
-    const { sessions, gate } = this.#deps.machine;
+    const { machine } = this.#deps;
+    const { scope } = this.#transaction;
+    // A retry gets its response even if a split has separated its keys since.
     const remembered =
-      stamp.session === 0 ? undefined : (this.#completions.lookup(stamp) ?? sessions.lookup(stamp));
+      stamp.session === 0
+        ? undefined
+        : (this.#completions.lookup(scope.home, stamp) ?? machine.sessions.of(scope.home).lookup(stamp));
     if (remembered !== undefined) return remembered;
-    const response = gate.validate(request.keyspace) ?? this.#run(request);
+    const response = machine.gate.validate(request.keyspace) ?? this.#run(request);
+    if (scope.needsPin && !machine.isPinned) batch.add(machine.pinCommand);
     this.#log(stamp, response, batch);
     return response;
   }
@@ -183,7 +193,8 @@ export class Executor {
   /** A request with a session is logged even if it changed nothing. Otherwise its retry could see later writes. */
   #log(stamp: SessionStamp, response: WriteResponse, batch: CommandBatch): void {
     const mutations = this.#transaction.mutations();
-    const completion = stamp.session === 0 ? undefined : { shard: this.#transaction.shard, stamp, response };
+    const completion =
+      stamp.session === 0 ? undefined : { shard: this.#transaction.scope.home, stamp, response };
     if (mutations.length === 0 && completion === undefined) return;
     const revision = mutations.length === 0 ? this.#revision : this.#revision + 1;
     if (!batch.add({ kind: "effects", revision, completion, mutations })) throw tooLarge(CALL_BYTES_MAX);
@@ -202,7 +213,9 @@ export class Executor {
     const { sessions, gate } = this.#deps.machine;
     const transaction = this.#transaction;
     const known =
-      format === "legacyMixed" ? (sessions.lookup(stamp) ?? gate.validate(request.keyspace)) : undefined;
+      format === "legacyMixed"
+        ? (sessions.of(transaction.scope.home).lookup(stamp) ?? gate.validate(request.keyspace))
+        : undefined;
     if (known !== undefined) return known;
     this.#revision++;
     if (request.kind === "call") {

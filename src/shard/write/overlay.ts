@@ -1,5 +1,6 @@
 import type { KeyMutation, Mutation } from "../../../protocol/effects.ts";
-import type { KeyspaceId } from "../../../protocol/ids.ts";
+import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
+import { SHARDS_MAX } from "../../../protocol/limits.ts";
 import type { KeyValue } from "../../../protocol/messages.ts";
 import { hasExpired } from "../../data/deadlines.ts";
 import { EditedEntry } from "../../data/edited-entry.ts";
@@ -12,6 +13,7 @@ import type { GroupData } from "../state/group-data.ts";
 /** The result of a key's pending mutations. */
 type PendingEntry = KeyEntry | { readonly value: undefined; readonly revision: number };
 
+/** The pending keys of one keyspace in one shard. */
 interface PendingKeyspace {
   readonly entries: Map<string, PendingEntry>;
   /** The revision of a pending `clear`, which hides all applied keys. */
@@ -25,7 +27,7 @@ const ZERO = Uint8Array.of(0);
 const EMPTY_PAGE: ScanPage = { kind: "entries", entries: [], more: false };
 
 /**
- * The keys of a shard as they will be after the leader's pending writes: those that it has executed but not yet applied. Commands read
+ * The keys of a group as they will be after the leader's pending writes: those that it has executed but not yet applied. Commands read
  * through the overlay, so writes to one key need not wait for each other's commit. That is safe because an entry commits only after all
  * earlier entries.
  *
@@ -37,7 +39,8 @@ export class Overlay {
   readonly #mutations: Mutation[] = [];
   /** The revision of each mutation, in ascending order. */
   readonly #revisions: number[] = [];
-  readonly #index = new Map<KeyspaceId | undefined, PendingKeyspace>();
+  /** By `positionOf`. */
+  readonly #index = new Map<number, PendingKeyspace>();
   /** How many mutations the index includes. */
   #indexed = 0;
 
@@ -63,7 +66,7 @@ export class Overlay {
     this.#indexed = 0;
   }
 
-  /** Removes the mutations that the shard has applied. Must be called between an apply and the next read. */
+  /** Removes the mutations that the group has applied. Must be called between an apply and the next read. */
   discardApplied(): void {
     const applied = this.#data.revision;
     const revisions = this.#revisions;
@@ -85,29 +88,29 @@ export class Overlay {
   }
 
   /** The entry of a key, which may have expired. Borrowed until the next read. */
-  get(keyspace: KeyspaceId | undefined, key: Uint8Array): KeyEntry | undefined {
-    const pending = this.#pendingIn(keyspace);
+  get(shard: ShardId, keyspace: KeyspaceId | undefined, key: Uint8Array): KeyEntry | undefined {
+    const pending = this.#pendingIn(shard, keyspace);
     const entry = pending?.entries.get(nameOfBytes(key));
     if (entry !== undefined) return entry.value === undefined ? undefined : entry;
-    return pending?.clearedAt === undefined ? this.#data.get(keyspace, key) : undefined;
+    return pending?.clearedAt === undefined ? this.#data.get(shard, keyspace, key) : undefined;
   }
 
   /** Whether a pending mutation writes the key, or a pending `clear` may hide such a mutation. */
-  changes(keyspace: KeyspaceId | undefined, key: Uint8Array): boolean {
-    const pending = this.#pendingIn(keyspace);
+  changes(shard: ShardId, keyspace: KeyspaceId | undefined, key: Uint8Array): boolean {
+    const pending = this.#pendingIn(shard, keyspace);
     return (
       pending !== undefined && (pending.clearedAt !== undefined || pending.entries.has(nameOfBytes(key)))
     );
   }
 
   /** Merges a page of applied keys with the pending ones, at the log time `now`. */
-  scan(keyspace: KeyspaceId | undefined, range: KeyRange, now: number): ScanPage {
-    const pending = this.#pendingIn(keyspace);
+  scan(shard: ShardId, keyspace: KeyspaceId | undefined, range: KeyRange, now: number): ScanPage {
+    const pending = this.#pendingIn(shard, keyspace);
     const limit = Math.min(range.limit, PAGE_ENTRIES_MAX);
     for (let { start } = range; ; ) {
       const page =
         pending?.clearedAt === undefined
-          ? this.#data.scan(keyspace, { ...range, start }, { now }, () => false)!
+          ? this.#data.scan(shard, keyspace, { ...range, start }, { now }, () => false)!
           : EMPTY_PAGE;
       if (pending === undefined) return page;
       const end = page.more ? concatBytes([page.entries.at(-1)!.key, ZERO]) : range.end;
@@ -123,23 +126,26 @@ export class Overlay {
     }
   }
 
-  #pendingIn(keyspace: KeyspaceId | undefined): PendingKeyspace | undefined {
+  #pendingIn(shard: ShardId, keyspace: KeyspaceId | undefined): PendingKeyspace | undefined {
     for (; this.#indexed < this.#mutations.length; this.#indexed++) {
       const mutation = this.#mutations[this.#indexed]!;
       const revision = this.#revisions[this.#indexed]!;
       if (mutation.kind === "clear")
-        this.#index.set(mutation.keyspace, { entries: new Map(), clearedAt: revision });
+        this.#index.set(positionOf(mutation.shard, mutation.keyspace), {
+          entries: new Map(),
+          clearedAt: revision,
+        });
       else if (mutation.kind !== "notify") this.#addToIndex(mutation, revision);
     }
-    return this.#index.get(keyspace);
+    return this.#index.get(positionOf(shard, keyspace));
   }
 
   #addToIndex(mutation: KeyMutation, revision: number): void {
-    const { keyspace, key } = mutation;
-    let pending = this.#index.get(keyspace);
+    const { shard, keyspace, key } = mutation;
+    let pending = this.#index.get(positionOf(shard, keyspace));
     if (pending === undefined) {
       pending = { entries: new Map(), clearedAt: undefined };
-      this.#index.set(keyspace, pending);
+      this.#index.set(positionOf(shard, keyspace), pending);
     }
     const { entries } = pending;
     const name = nameOfBytes(key);
@@ -148,13 +154,17 @@ export class Overlay {
       const { value, deadline, isCollection } = mutation;
       entries.set(name, { value, expiresAt: deadline, revision, isCollection });
     } else if (mutation.kind === "splice" || mutation.kind === "setDeadline") {
-      const before = entries.get(name) ?? this.#data.get(keyspace, key);
+      const before = entries.get(name) ?? this.#data.get(shard, keyspace, key);
       if (before?.value === undefined) broken(`shard ${mutation.shard}: a pending write edits a missing key`);
       const entry = before instanceof EditedEntry ? before : new EditedEntry(before);
       entry.apply(mutation, revision);
       entries.set(name, entry);
     } else entries.set(name, { value: undefined, revision });
   }
+}
+
+function positionOf(shard: ShardId, keyspace: KeyspaceId | undefined): number {
+  return (keyspace ?? 0) * SHARDS_MAX + shard;
 }
 
 /** Copies of the first pending values in a range. The names of keys sort as their bytes do. */

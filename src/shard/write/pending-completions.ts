@@ -1,15 +1,18 @@
 import type { Completion, WriteResponse } from "../../../protocol/effects.ts";
+import type { ShardId } from "../../../protocol/ids.ts";
+import { SHARDS_MAX } from "../../../protocol/limits.ts";
 import type { SessionStamp } from "../../../protocol/messages.ts";
 import { SESSION_EXPIRED } from "../state/sessions.ts";
 
 /** The overlay of the session table: the responses to requests that the leader has executed but not yet applied. */
 export class PendingCompletions {
   readonly #completions: Completion[] = [];
-  /** By session. A new request almost always has a higher sequence number, and needs no search. */
+  /** By `hashOf`. A new request almost always has a higher sequence number, and needs no search. */
   readonly #sessions = new Map<number, { count: number; highestSequence: number }>();
 
   add(completion: Completion): void {
-    const { session, sequence } = completion.stamp;
+    const { sequence } = completion.stamp;
+    const session = hashOf(completion.shard, completion.stamp.session);
     this.#completions.push(completion);
     const known = this.#sessions.get(session);
     if (known === undefined) this.#sessions.set(session, { count: 1, highestSequence: sequence });
@@ -20,11 +23,11 @@ export class PendingCompletions {
   }
 
   /** See `SessionTable.lookup`. */
-  lookup({ session, sequence }: SessionStamp): WriteResponse | undefined {
-    const known = this.#sessions.get(session);
+  lookup(home: ShardId, { session, sequence }: SessionStamp): WriteResponse | undefined {
+    const known = this.#sessions.get(hashOf(home, session));
     if (known === undefined || sequence > known.highestSequence) return undefined;
-    for (const { stamp, response } of this.#completions) {
-      if (stamp.session !== session) continue;
+    for (const { shard, stamp, response } of this.#completions) {
+      if (stamp.session !== session || shard !== home) continue;
       if (stamp.sequence === sequence) return response;
       if (stamp.acknowledgedBelow > sequence) return SESSION_EXPIRED;
     }
@@ -34,8 +37,14 @@ export class PendingCompletions {
   /** Removes up to `count` of the oldest completions. */
   discard(count: number): void {
     if (count === 0) return;
-    for (const { stamp } of this.#completions.splice(0, count)) {
-      if (--this.#sessions.get(stamp.session)!.count === 0) this.#sessions.delete(stamp.session);
+    for (const { shard, stamp } of this.#completions.splice(0, count)) {
+      const session = hashOf(shard, stamp.session);
+      if (--this.#sessions.get(session)!.count === 0) this.#sessions.delete(session);
     }
   }
+}
+
+/** Sessions of different shards may have the same id. A collision only costs a search. */
+function hashOf(shard: ShardId, session: number): number {
+  return (session & 0xfffff) * SHARDS_MAX + shard;
 }

@@ -1,5 +1,5 @@
 import { errorResponse } from "../../../protocol/errors.ts";
-import { INDEX_ZERO, type LogIndex, type Term } from "../../../protocol/ids.ts";
+import { INDEX_ZERO, type LogIndex, type ShardId, type Term } from "../../../protocol/ids.ts";
 import type { LogCommand } from "../../../protocol/log-command.ts";
 import {
   type ErrorResponse,
@@ -12,6 +12,7 @@ import { bytesOfRequest } from "../../../protocol/request-memory.ts";
 import { broken } from "../../lib/assert.ts";
 import type { RaftCore } from "../../raft/types.ts";
 import type { AppliedState } from "../applied-state.ts";
+import { SHARD_MOVED } from "../group-scope.ts";
 import type { ReplicaDependencies } from "../replica-dependencies.ts";
 import { CommandBatch } from "../state/command-batch.ts";
 import { EntryClock } from "./entry-clock.ts";
@@ -25,6 +26,7 @@ type Dependencies = Pick<
 type State = Pick<AppliedState, "index" | "logTimeMs" | "mayExpire">;
 
 interface QueuedWrite extends WaitingWrite {
+  readonly home: ShardId;
   readonly request: WriteRequest;
   /** A copy, because the forwarder reuses the object in the request. */
   readonly stamp: SessionStamp;
@@ -53,7 +55,7 @@ const LEADERSHIP_LOST = errorResponse(
 );
 
 /**
- * The writes of a shard that wait for a response: first in a queue, then in the log until their entry is applied.
+ * The writes of a group that wait for a response: first in a queue, then in the log until their entry is applied.
  *
  * Writes are executed (`executor.ts`) and proposed in one step, and only when Raft accepts a proposal. So a write that is refused or times
  * out in the queue leaves nothing to roll back.
@@ -132,13 +134,22 @@ export class WriteQueue {
     return this.#proposals.waiting + this.#queue.length;
   }
 
-  add(request: WriteRequest, sink: ReplySink, requestId: number, startedMs: number): void {
+  add(home: ShardId, request: WriteRequest, sink: ReplySink, requestId: number, startedMs: number): void {
     const { session, sequence, acknowledgedBelow } =
       request.kind === "openSession" ? NO_SESSION : request.stamp;
     const stamp = session === 0 ? NO_SESSION : { session, sequence, acknowledgedBelow };
     const bytes = bytesOfRequest(request);
     this.#queuedBytes += bytes;
-    const write: QueuedWrite = { sink, requestId, startedMs, response: undefined, request, stamp, bytes };
+    const write: QueuedWrite = {
+      sink,
+      requestId,
+      startedMs,
+      response: undefined,
+      home,
+      request,
+      stamp,
+      bytes,
+    };
     // A node's first writes wait for their session, and must not pass through the queue twice.
     if (request.kind === "openSession") this.#queue.unshift(write);
     else this.#queue.push(write);
@@ -176,6 +187,18 @@ export class WriteQueue {
     const index = this.#proposeBatch(this.timeMs);
     if (command !== undefined) this.#barrier = index;
     return index;
+  }
+
+  /** After a split: passes the queued writes of the shards from `at` on to the child's queue, or refuses them if there is none. */
+  splitOff(at: ShardId, child: WriteQueue | undefined): void {
+    for (const write of this.#take(this.#queue.length)) {
+      const owner = write.home < at ? this : child;
+      if (owner === undefined) write.sink.reply(write.requestId, SHARD_MOVED);
+      else {
+        owner.#queue.push(write);
+        owner.#queuedBytes += write.bytes;
+      }
+    }
   }
 
   /** The requests of an entry that is being applied, if this node proposed it. */
@@ -221,7 +244,7 @@ export class WriteQueue {
     const { limits } = this.#deps;
     let count = 0;
     for (const write of this.#queue) {
-      write.response = executor.execute(write.request, write.stamp, this.#batch);
+      write.response = executor.execute(write.home, write.request, write.stamp, this.#batch);
       count++;
       if (
         this.#batch.byteLength >= limits.entryBytesMax ||
@@ -233,7 +256,7 @@ export class WriteQueue {
     return count;
   }
 
-  /** Native writes are short, so they do not wait for the scripts of other shards. */
+  /** Native writes are short, so they do not wait for the scripts of other groups. */
   #fitsBudget(write: QueuedWrite | undefined): boolean {
     return write !== undefined && (write.request.kind !== "call" || !this.#deps.budget.isSpent);
   }

@@ -12,7 +12,7 @@ import {
   type Transaction,
 } from "../../data/transaction.ts";
 import { nameOfBytes } from "../../lib/bytes.ts";
-import { type KeyOwnership, ROUTED, validateKey, validateKeyspace } from "../key-ownership.ts";
+import { GroupScope, type KeyLayout } from "../group-scope.ts";
 import type { GroupData } from "../state/group-data.ts";
 import type { Overlay } from "./overlay.ts";
 
@@ -22,20 +22,19 @@ const FULL_EDITED_BYTES = 16 * 1024 * 1024;
 const NO_BYTES = new Uint8Array(0);
 
 /**
- * A read-write transaction: it reads through the overlay, and appends its mutations to it. One object serves all transactions of a shard.
+ * A read-write transaction: it reads through the overlay, and appends its mutations to it. One object serves all transactions of a group.
  *
  * The size limit applies to two sums: the bytes that the log must hold, and the length of the edited values, which every replica rewrites.
  * A key that is written several times counts with one value.
  */
 export class WriteTransaction implements Transaction {
-  readonly shard: ShardId;
+  readonly scope: GroupScope;
   keyspace: KeyspaceId | undefined;
   nowMs = 0;
   wallMs = 0;
   readonly #data: GroupData;
   readonly #overlay: Overlay;
   #revision = 0;
-  #ownership = ROUTED;
   #bytesMax = 0;
   /** The positions of the first mutation and of the savepoint in the overlay. */
   #start = 0;
@@ -48,7 +47,7 @@ export class WriteTransaction implements Transaction {
   #replyBytes = 0;
 
   constructor(data: GroupData, overlay: Overlay) {
-    this.shard = data.shard;
+    this.scope = new GroupScope(data);
     this.#data = data;
     this.#overlay = overlay;
   }
@@ -58,11 +57,17 @@ export class WriteTransaction implements Transaction {
     this.wallMs = wallMs;
   }
 
-  /** Starts the next transaction, whose writes get `revision`. */
-  begin(keyspace: KeyspaceId | undefined, revision: number, ownership: KeyOwnership, bytesMax: number): void {
+  /** Starts the next transaction, whose writes get `revision`. See `GroupScope.begin`. */
+  begin(
+    home: ShardId,
+    keyspace: KeyspaceId | undefined,
+    revision: number,
+    layout: KeyLayout | undefined,
+    bytesMax: number,
+  ): void {
     this.keyspace = keyspace;
     this.#revision = revision;
-    this.#ownership = ownership;
+    this.scope.begin(home, keyspace, layout);
     this.#bytesMax = bytesMax;
     this.savepoint();
     this.#start = this.#savepoint;
@@ -93,25 +98,24 @@ export class WriteTransaction implements Transaction {
   }
 
   get(key: Uint8Array): KeyEntry | undefined {
-    validateKey(this.#ownership, this.keyspace, key);
-    const entry = this.#overlay.get(this.keyspace, key);
+    const entry = this.#overlay.get(this.scope.useKey(key), this.keyspace, key);
     return entry === undefined || hasExpired(entry.expiresAt, this.nowMs) ? undefined : entry;
   }
 
-  scan(range: KeyRange): ScanPage {
-    validateKeyspace(this.#ownership, this.keyspace);
-    return this.#overlay.scan(this.keyspace, range, this.nowMs);
+  scan(shard: ShardId, range: KeyRange): ScanPage {
+    return this.#overlay.scan(this.scope.use(shard), this.keyspace, range, this.nowMs);
   }
 
   put(key: Uint8Array, value: Uint8Array, deadline: number, event: string): void {
-    const { shard, keyspace } = this;
-    validateKey(this.#ownership, keyspace, key);
+    const { keyspace } = this;
+    const shard = this.scope.useKey(key);
     validateLength(value.length);
     this.#add({ kind: "put", shard, keyspace, key, event, value, deadline, isCollection: false });
   }
 
   splice(key: Uint8Array, offset: number, length: number, value: Uint8Array, event: string): void {
-    const { shard, keyspace } = this;
+    const { keyspace } = this;
+    const shard = this.scope.useKey(key);
     const entry = this.get(key);
     const after = lengthAfterSplice(entry?.value.length ?? 0, offset, length, value.length);
     validateLength(after);
@@ -122,7 +126,8 @@ export class WriteTransaction implements Transaction {
   }
 
   setDeadline(key: Uint8Array, deadline: number, event: string): void {
-    const { shard, keyspace } = this;
+    const { keyspace } = this;
+    const shard = this.scope.useKey(key);
     const entry = this.get(key);
     if (entry === undefined) return;
     this.#countEdit(entry, entry.value.length);
@@ -130,18 +135,15 @@ export class WriteTransaction implements Transaction {
   }
 
   delete(key: Uint8Array, event: string): void {
-    validateKey(this.#ownership, this.keyspace, key);
-    this.#add({ kind: "delete", shard: this.shard, keyspace: this.keyspace, key, event });
+    this.#add({ kind: "delete", shard: this.scope.useKey(key), keyspace: this.keyspace, key, event });
   }
 
-  clear(): void {
-    validateKeyspace(this.#ownership, this.keyspace);
-    this.#add({ kind: "clear", shard: this.shard, keyspace: this.keyspace });
+  clear(shard: ShardId): void {
+    this.#add({ kind: "clear", shard: this.scope.use(shard), keyspace: this.keyspace });
   }
 
   notify(key: Uint8Array, event: string): void {
-    validateKey(this.#ownership, this.keyspace, key);
-    this.#add({ kind: "notify", shard: this.shard, keyspace: this.keyspace, key, event });
+    this.#add({ kind: "notify", shard: this.scope.useKey(key), keyspace: this.keyspace, key, event });
   }
 
   watch(): string {
@@ -150,9 +152,12 @@ export class WriteTransaction implements Transaction {
 
   isUnchanged(key: Uint8Array, token: string): boolean {
     const exists = this.get(key) !== undefined;
+    const shard = this.scope.shardOf(key);
     // Tokens are issued on the applied state, so every pending write is later.
-    if (this.#overlay.changes(this.keyspace, key)) return false;
-    return this.#data.watched.isUnchanged(this.#data.engineKey(this.keyspace, key), exists, token);
+    if (this.#overlay.changes(shard, this.keyspace, key)) return false;
+    return this.#data
+      .watched(shard)
+      .isUnchanged(this.#data.engineKey(shard, this.keyspace, key), exists, token);
   }
 
   savepoint(): void {

@@ -121,7 +121,7 @@ const BUGS: readonly Mutant[] = [
   ),
   mutant(
     "initial-replica-deletes-its-records-after-a-restart",
-    "src/cluster/replicas.ts",
+    "src/cluster/replicas/replicas.ts",
     "return this.#isFirstOfVoter(groupOfShard(shard)) || this.#deps",
     "return this.#deps",
   ),

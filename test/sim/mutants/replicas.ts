@@ -2,7 +2,7 @@
 import { type Mutant, mutant } from "./mutant.ts";
 
 export const REPLICA_MUTANTS: readonly Mutant[] = [
-  mutant("replica-returns-without-a-floor", "src/cluster/replicas.ts", "            floor,\n", ""),
+  mutant("replica-returns-without-a-floor", "src/cluster/replicas/replicas.ts", "            floor,\n", ""),
   mutant(
     "term-is-deleted-with-the-replica",
     "src/shard/log/group-log.ts",
@@ -11,7 +11,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     "replica-is-destroyed-while-needed",
-    "src/cluster/replicas.ts",
+    "src/cluster/replicas/replicas.ts",
     "!replica.canBeRemoved(set.current)",
     "replica.isLeader",
   ),

@@ -253,6 +253,12 @@ export const anyRequest: fc.Arbitrary<ClientRequest> = fc.oneof(
     isRequired: fc.boolean(),
     forwarded: fc.boolean(),
   }),
+  fc.record({
+    kind: fc.constant("splitGroup" as const),
+    at: shard,
+    isForced: fc.boolean(),
+    forwarded: fc.boolean(),
+  }),
   fc.constantFrom({ kind: "listUsers" } as const, { kind: "createToken", forwarded: true } as const),
   fc.record({ kind: fc.constant("groupLog" as const), shard: optional(shard), limit: wholeNumber }),
   fc.record({

@@ -25,7 +25,7 @@ export interface MemoryNode {
 }
 
 export interface MemoryNodeOptions
-  extends Partial<Pick<NodeConfig, "shards" | "redirect" | "timings">>,
+  extends Partial<Pick<NodeConfig, "shards" | "groups" | "redirect" | "timings">>,
     Pick<NodeOptions, "server" | "program"> {
   readonly clock?: Clock;
   readonly transport?: Transport;
@@ -40,8 +40,16 @@ export async function startMemoryNodes(
   options: MemoryNodeOptions = {},
 ): Promise<MemoryNode[]> {
   const members = freePorts(count).map((port, i) => memberAt(nodeId(`n${i + 1}`), "127.0.0.1", port));
-  const { shards = 1, redirect = "forward", timings = { tickMs: 5 } } = options;
-  const common = { dataDirectory: "/data", logLevel: "error", members, shards, redirect, timings } as const;
+  const { shards = 1, groups, redirect = "forward", timings = { tickMs: 5 } } = options;
+  const common = {
+    dataDirectory: "/data",
+    logLevel: "error",
+    members,
+    shards,
+    groups,
+    redirect,
+    timings,
+  } as const;
   return Promise.all(members.map((member) => startNode({ ...member, ...common }, options)));
 }
 

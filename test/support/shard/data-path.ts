@@ -1,7 +1,6 @@
 import { featuresAt } from "../../../protocol/features.ts";
 import type { CommandRunner } from "../../../src/data/command-runner.ts";
 import { NO_EVENT } from "../../../src/data/transaction.ts";
-import { ROUTED } from "../../../src/shard/key-ownership.ts";
 import { GroupReader } from "../../../src/shard/read/group-reader.ts";
 import type { KeyValueMachine } from "../../../src/shard/state/key-value-machine.ts";
 import { TurnBudget } from "../../../src/shard/turn-budget.ts";
@@ -20,13 +19,18 @@ const APPENDING: CommandRunner = {
 /** The real reader and executor of a state machine. */
 export function dataPathOf(
   machine: KeyValueMachine,
-  { level = (): number => 3, runner = APPENDING, budget = new TurnBudget({ nowMs: () => 0 }, () => {}) } = {},
+  {
+    shards = 1,
+    level = (): number => 3,
+    runner = APPENDING,
+    budget = new TurnBudget({ nowMs: () => 0 }, () => {}),
+  } = {},
 ) {
-  const commands = { runner, budget, ownership: ROUTED };
+  const commands = { runner, budget, layout: { shards, slotOfKeyspace: () => undefined } };
   return {
     machine,
     budget,
-    reader: new GroupReader({ ...commands, data: machine.data, snapshots: NO_SNAPSHOTS }),
+    reader: new GroupReader({ ...commands, machine, snapshots: NO_SNAPSHOTS }),
     executor: new Executor({ ...commands, machine, features: featuresAt(level), log: new MemoryLog() }),
   };
 }

@@ -3,6 +3,7 @@ import { type GroupId, groupId, logIndex, type NodeId, nodeId, shardOfGroup } fr
 import { type ClientResponse, NO_SESSION } from "../../../protocol/messages.ts";
 import type { Configuration, GroupMessage } from "../../../protocol/peer-messages.ts";
 import type { ReplySink } from "../../../protocol/request-handler.ts";
+import { shardRange } from "../../../protocol/shard-range.ts";
 import { SystemMachine } from "../../../src/cluster/system/system-machine.ts";
 import { SYSTEM_READER } from "../../../src/cluster/system/system-requests.ts";
 import type { CommandRunner } from "../../../src/data/command-runner.ts";
@@ -10,6 +11,7 @@ import { utf8 } from "../../../src/lib/bytes.ts";
 import { seededRandom } from "../../../src/lib/prng.ts";
 import { initialConfiguration, type Members } from "../../../src/raft/configuration.ts";
 import { createRaft } from "../../../src/raft/raft.ts";
+import { emptyMeta } from "../../../src/shard/group-meta.ts";
 import { EntryBuffers } from "../../../src/shard/log/entry-buffers.ts";
 import { LogStore } from "../../../src/shard/log/log-store.ts";
 import { Replica } from "../../../src/shard/replica.ts";
@@ -203,8 +205,9 @@ export class Member {
           limits: LIMITS,
           streams,
           snapshots: DEFAULT_SNAPSHOT_SIZES,
-          initialConfiguration: members,
-          space: isSystem ? undefined : new GroupSpace(shardOfGroup(group), engine, keys),
+          space: isSystem
+            ? undefined
+            : new GroupSpace({ shards: shardRange(shardOfGroup(group)) }, engine, keys),
           flushEngine: () => engine.flush(),
           log: {
             info: (message) => void hosts.told.push(`${id} ${message}`),
@@ -221,14 +224,14 @@ export class Member {
                 executor: undefined,
                 budget: host.budget,
               }
-            : dataPathOf(new KeyValueMachine(shardOfGroup(group), buffer, keys), {
+            : dataPathOf(KeyValueMachine.create(shardRange(shardOfGroup(group)), buffer, keys), {
                 budget: host.budget,
                 runner: hosts,
               })),
           send: (of, message) => hosts.send(of, message),
           wake: (shard) => host.wake(shard),
         },
-        undefined,
+        emptyMeta(members),
         (log, hardState, applied) =>
           createRaft(
             {
@@ -277,7 +280,13 @@ export class Member {
     };
     const request = { kind: "put", stamp: NO_SESSION, condition: "always" } as const;
     const shard = this.host.replicas[group]!;
-    shard.write({ ...request, key: utf8(key), value: utf8(value) }, sink, 1, this.clock.nowMs());
+    shard.write(
+      shard.shards.first,
+      { ...request, key: utf8(key), value: utf8(value) },
+      sink,
+      1,
+      this.clock.nowMs(),
+    );
     return result;
   }
 
@@ -289,7 +298,7 @@ export class Member {
       },
     };
     const get = { kind: "get", key: utf8(key), consistency: "stale" } as const;
-    this.host.replicas[group]!.readStale(get, sink, 1, this.clock.nowMs());
+    this.host.replicas[group]!.readStale(shardOfGroup(groupId(group)), get, sink, 1, this.clock.nowMs());
     return answer!;
   }
 

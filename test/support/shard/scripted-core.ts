@@ -82,6 +82,7 @@ export class ScriptedCore implements RaftCore {
   persisted(index: LogIndex, entryTerm: Term): void {
     this.persistedUpTo.push([index, entryTerm]);
   }
+  inheritLeader(): void {}
   campaign(): void {}
   transferLeadership(): void {}
   continueAlone(): void {}

@@ -1,20 +1,30 @@
 import { expect, test } from "bun:test";
-import { encodeConfiguration } from "../../protocol/configuration-codec.ts";
-import { groupId, INDEX_ZERO, logIndex, type NodeId, nodeId, TERM_ZERO, term } from "../../protocol/ids.ts";
-import type { Entry, GroupMessage } from "../../protocol/peer-messages.ts";
-import { inlineBackground } from "../../test/support/inline-background.ts";
-import { MemoryFileSystem } from "../../test/support/memory-fs.ts";
-import { MemoryEngine } from "../../test/support/storage/memory-engine.ts";
-import { seededRandom } from "../lib/prng.ts";
-import { type CommittedMembers, initialConfiguration } from "../raft/configuration.ts";
-import { DEFAULT_TIMING_OPTIONS, timingsOf } from "../settings/timings.ts";
-import { LogStore } from "../shard/log/log-store.ts";
-import type { Replica } from "../shard/replica.ts";
-import { RequestStats } from "../shard/request-stats.ts";
-import { DEFAULT_SNAPSHOT_SIZES } from "../shard/snapshot/snapshot-format.ts";
-import { ApplyBuffer } from "../shard/state/apply-buffer.ts";
-import { Replicas, type ReplicasDependencies } from "./replicas.ts";
-import type { ReplicaSet } from "./system/cluster-metadata.ts";
+import { encodeConfiguration } from "../../../protocol/configuration-codec.ts";
+import {
+  groupId,
+  INDEX_ZERO,
+  logIndex,
+  type NodeId,
+  nodeId,
+  TERM_ZERO,
+  term,
+} from "../../../protocol/ids.ts";
+import type { Entry, GroupMessage } from "../../../protocol/peer-messages.ts";
+import { shardRange } from "../../../protocol/shard-range.ts";
+import { inlineBackground } from "../../../test/support/inline-background.ts";
+import { MemoryFileSystem } from "../../../test/support/memory-fs.ts";
+import { MemoryEngine } from "../../../test/support/storage/memory-engine.ts";
+import { seededRandom } from "../../lib/prng.ts";
+import { type CommittedMembers, initialConfiguration } from "../../raft/configuration.ts";
+import { DEFAULT_TIMING_OPTIONS, timingsOf } from "../../settings/timings.ts";
+import { LogStore } from "../../shard/log/log-store.ts";
+import type { Replica } from "../../shard/replica.ts";
+import { RequestStats } from "../../shard/request-stats.ts";
+import { DEFAULT_SNAPSHOT_SIZES } from "../../shard/snapshot/snapshot-format.ts";
+import { ApplyBuffer } from "../../shard/state/apply-buffer.ts";
+import type { ReplicaSet } from "../system/cluster-metadata.ts";
+import type { ReplicasDependencies } from "./replica-factory.ts";
+import { Replicas } from "./replicas.ts";
 
 const [N1, N2, N3] = ["n1", "n2", "n3"].map(nodeId) as [NodeId, NodeId, NodeId];
 const G1 = groupId(1);
@@ -28,6 +38,7 @@ function destroys(
 ): boolean {
   const NO_VOTERS = { voters: [], outgoing: [], learners: [] };
   const set: ReplicaSet = {
+    shards: shardRange(0),
     initialVoters: [N1, N2, N3],
     desiredVoters,
     desiredLearners: [],
@@ -38,6 +49,7 @@ function destroys(
   const asked: CommittedMembers[] = [];
   const replica = {
     group: G1,
+    shards: shardRange(0),
     canBeRemoved(by: CommittedMembers): boolean {
       asked.push(by);
       return isLeftBehind;
@@ -96,6 +108,7 @@ async function votesFor(dropped: boolean): Promise<boolean> {
   const sent: GroupMessage[] = [];
   let replica: Replica | undefined;
   const set = {
+    shards: shardRange(0),
     initialVoters: [N2, N3],
     desiredVoters: [N1, N2, N3],
     desiredLearners: [],
@@ -126,7 +139,7 @@ async function votesFor(dropped: boolean): Promise<boolean> {
     replication: { appendBytesMax: 1000, inflightAppendsMax: 1, inflightBytesMax: 1000 },
     membership: {
       appliedMetadata: { shards: [{ ...set, current }] },
-      savedMetadata: { initialVoters: [set.initialVoters] },
+      savedMetadata: { settings: { shards: 1 }, initialVoters: [set.initialVoters] },
     },
     host: {
       group: () => undefined,
@@ -169,9 +182,10 @@ test("a new replica votes for no node that lacks the entries of its predecessor"
 
 test("a leader reports changed members at once, and others once per term", () => {
   const current: CommittedMembers = { term: 2, index: 7, voters: [N1, N2], outgoing: [], learners: [] };
-  const known: { current: CommittedMembers } = { current };
+  const known = { current, shards: shardRange(0) };
   const replica = {
     group: G1,
+    shards: shardRange(0),
     isLeader: true,
     membersIndex: 8,
     term: 2,
@@ -191,7 +205,7 @@ test("a leader reports changed members at once, and others once per term", () =>
     host: { replicas: [replica], active: [] as unknown[] },
   };
   const replicas = new Replicas(parts as unknown as ReplicasDependencies);
-  const told = (atMs: number) => replicas.takeReports(atMs).map(({ index, term }) => [index, Number(term)]);
+  const told = (atMs: number) => replicas.reports.take(atMs).map(({ index, term }) => [index, Number(term)]);
   expect(told(0)).toEqual([[8, 2]]);
   expect(told(500)).toEqual([]);
   expect(told(1000)).toEqual([[8, 2]]);

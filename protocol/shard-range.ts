@@ -1,0 +1,35 @@
+import { type ShardId, shardId } from "./ids.ts";
+
+/** Consecutive shards, such as those that one Raft group serves. Never empty. */
+export interface ShardRange {
+  readonly first: ShardId;
+  /** The last shard plus one. */
+  readonly end: ShardId;
+}
+
+export function shardRange(first: number, end: number = first + 1): ShardRange {
+  return { first: shardId(first), end: shardId(end) };
+}
+
+export function widthOf({ first, end }: ShardRange): number {
+  return end - first;
+}
+
+export function hasShard({ first, end }: ShardRange, shard: number): boolean {
+  return shard >= first && shard < end;
+}
+
+export function shardsIn(range: ShardRange): ShardId[] {
+  return Array.from({ length: widthOf(range) }, (_, offset) => shardId(range.first + offset));
+}
+
+/** The range of `shard` when `shards` are divided into `groups` ranges whose widths differ by at most one. */
+export function evenRangeOf(shard: number, shards: number, groups: number): ShardRange {
+  const position = Math.floor((shard * groups) / shards);
+  return shardRange(Math.ceil((position * shards) / groups), Math.ceil(((position + 1) * shards) / groups));
+}
+
+/** For messages: `shard 5` or `shards 0-31`. */
+export function formatRange({ first, end }: ShardRange): string {
+  return end - first === 1 ? `shard ${first}` : `shards ${first}-${end - 1}`;
+}

@@ -1,0 +1,207 @@
+import type { Program } from "../../../protocol/features.ts";
+import { featuresAt } from "../../../protocol/features.ts";
+import type { GroupId, KeyspaceId, NodeId, ShardId } from "../../../protocol/ids.ts";
+import type { GroupMessage } from "../../../protocol/peer-messages.ts";
+import { type ShardRange, shardsIn } from "../../../protocol/shard-range.ts";
+import type { CommandRunner } from "../../data/command-runner.ts";
+import type { Env } from "../../env/env.ts";
+import type { QuorumService } from "../../quorum/quorum-service.ts";
+import { createRaft } from "../../raft/raft.ts";
+import type { LogFloor } from "../../raft/types.ts";
+import { DEFAULT_LIMITS, type ReplicationLimits } from "../../settings/config.ts";
+import type { NodeTimings } from "../../settings/timings.ts";
+import { type KeyObserver, keyEventReader } from "../../shard/feed/effects-reader.ts";
+import { ExpiringKeys } from "../../shard/feed/expiring-keys.ts";
+import type { GroupMeta } from "../../shard/group-meta.ts";
+import { EntryBuffers } from "../../shard/log/entry-buffers.ts";
+import type { LogStore } from "../../shard/log/log-store.ts";
+import { GroupReader } from "../../shard/read/group-reader.ts";
+import type { PauseDetector } from "../../shard/read/pause-detector.ts";
+import { ScanSnapshots } from "../../shard/read/scan-snapshots.ts";
+import { type HostedReplicaDependencies, Replica } from "../../shard/replica.ts";
+import type { ReplicaHost } from "../../shard/replica-host.ts";
+import type { RequestStats } from "../../shard/request-stats.ts";
+import { GroupSpace } from "../../shard/snapshot/group-space.ts";
+import type { SnapshotSizes } from "../../shard/snapshot/snapshot-format.ts";
+import { StreamBudget } from "../../shard/snapshot/stream-budget.ts";
+import type { ChildState } from "../../shard/split/splitter.ts";
+import type { ApplyBuffer } from "../../shard/state/apply-buffer.ts";
+import { EngineKeys } from "../../shard/state/engine-keys.ts";
+import { KeyValueMachine } from "../../shard/state/key-value-machine.ts";
+import { Executor } from "../../shard/write/executor.ts";
+import type { Engine } from "../../storage/engine.ts";
+import type { ClusterClock } from "../cluster-clock.ts";
+import type { Membership } from "../membership/membership.ts";
+import type { SystemMachine } from "../system/system-machine.ts";
+import { SYSTEM_READER } from "../system/system-requests.ts";
+
+export interface ReplicasDependencies {
+  readonly env: Pick<Env, "clock" | "random" | "log">;
+  /** Stamps the entries of the log. */
+  readonly clock: ClusterClock;
+  readonly self: NodeId;
+  /** Where clients reach this node: `host:port`. */
+  readonly address: string;
+  /** The initial members of the cluster, sorted. Empty if this node joined it. */
+  readonly initialMembers: readonly NodeId[];
+  readonly timings: NodeTimings;
+  readonly replication: ReplicationLimits;
+  /** Most writes, and most reads, of one group that may wait. */
+  readonly waitingRequestsMax: number;
+  readonly snapshots: SnapshotSizes;
+  /** Most bytes of snapshots that this node sends in a second. */
+  readonly sendBytesPerSecond: number;
+  /** Leases need it. */
+  readonly pauses: PauseDetector | undefined;
+  readonly engine: Engine;
+  readonly logStore: LogStore;
+  readonly host: ReplicaHost;
+  readonly membership: Membership;
+  readonly systemMachine: SystemMachine;
+  readonly buffer: ApplyBuffer;
+  readonly stats: RequestStats;
+  /** Executes Redis commands. */
+  readonly calls: CommandRunner;
+  /** Receives the keyspace events of the shards that this node leads. */
+  readonly keyEvents: KeyObserver;
+  /** The slot of all keys of a colocated keyspace; `undefined` for others. */
+  readonly slotOfKeyspace: (keyspace: KeyspaceId) => number | undefined;
+  /** The same shards' data of leaderless keyspaces. */
+  readonly leaderless: Pick<QuorumService, "hasMerged" | "isSynced" | "prepareShard">;
+  /** Whether the metadata is durable on this node. A replica can't be recovered without it. */
+  readonly isMetadataSaved: () => boolean;
+  /** What runs on this node. */
+  readonly program: Program;
+  readonly send: (group: GroupId, message: GroupMessage) => void;
+  readonly fail: (error: Error) => void;
+}
+
+/** The size of the buffers for log entries that this node proposes. */
+const SLAB_BYTES = 256 * 1024;
+/** The unused snapshot budget of this many ticks may be sent at once. */
+const BURST_TICKS = 2;
+
+/** Assembles replicas, and owns the parts that all replicas of a node share. */
+export class ReplicaFactory {
+  /** Snapshots that clients scan. */
+  readonly readings: ScanSnapshots;
+  readonly expiring: ExpiringKeys;
+  readonly #deps: ReplicasDependencies;
+  readonly #addChild: (child: ChildState) => Replica;
+  readonly #keys = new EngineKeys();
+  readonly #buffers: EntryBuffers;
+  readonly #streams: StreamBudget;
+
+  constructor(deps: ReplicasDependencies, addChild: (child: ChildState) => Replica) {
+    this.#addChild = addChild;
+    this.#deps = deps;
+    const { keyEvents } = deps;
+    this.expiring = new ExpiringKeys({
+      clock: deps.env.clock,
+      logTimeMs: () => deps.clock.wallMs(),
+      engine: deps.engine,
+      keys: this.#keys,
+      led: () => deps.host.ledShards(),
+      isWanted: () => keyEvents.isWatching,
+      expired: (keyspace, key) => keyEvents.happened(keyspace, key, "expired"),
+    });
+    const { engine, env, self, address, sendBytesPerSecond, timings } = deps;
+    this.#buffers = new EntryBuffers(SLAB_BYTES, deps.program);
+    const sending = { bytesPerSecond: sendBytesPerSecond, burstMs: BURST_TICKS * timings.tickMs };
+    this.#streams = new StreamBudget({ streams: DEFAULT_LIMITS.snapshotStreamsMax, ...sending }, env.clock);
+    this.readings = new ScanSnapshots({
+      engine,
+      keys: this.#keys,
+      clock: env.clock,
+      random: env.random,
+      self: { node: self, address },
+      max: DEFAULT_LIMITS.readingSnapshotsMax,
+    });
+  }
+
+  newMachine(shards: ShardRange): KeyValueMachine {
+    const { buffer, env, self, keyEvents } = this.#deps;
+    return KeyValueMachine.create(shards, buffer, this.#keys, {
+      replicaId: `${self}-${env.clock.wallMs()}`,
+      effectsReader: keyEventReader(keyEvents, this.expiring),
+    });
+  }
+
+  /** `machine`: `undefined` for the system group. */
+  build(group: GroupId, machine: KeyValueMachine | undefined, meta: GroupMeta, floor: LogFloor): Replica {
+    const { engine, logStore, systemMachine, host, env, self, timings, stats, fail, leaderless } = this.#deps;
+    return Replica.recover(
+      {
+        self,
+        group,
+        clock: this.#deps.clock,
+        pauses: this.#deps.pauses,
+        logStore,
+        ...(machine === undefined
+          ? { machine: systemMachine, reader: SYSTEM_READER, executor: undefined, space: undefined }
+          : this.#dataPathOf(machine)),
+        budget: host.budget,
+        streams: this.#streams,
+        snapshots: this.#deps.snapshots,
+        flushEngine: () => engine.flush(),
+        log: env.log,
+        hasLeaderlessData: (learner) => holdsForAll(machine, (shard) => leaderless.isSynced(shard, learner)),
+        fail,
+        buffers: this.#buffers,
+        stats,
+        limits: {
+          entryBytesMax: DEFAULT_LIMITS.entryBytesMax,
+          waitingRequestsMax: this.#deps.waitingRequestsMax,
+          electionTicks: timings.electionTicks,
+          quiesceTicks: timings.quiesceTicks,
+        },
+        send: this.#deps.send,
+        wake: (shard) => host.wake(shard),
+      },
+      meta,
+      (log, hardState, applied, membership) =>
+        createRaft(
+          {
+            id: self,
+            membership,
+            floor,
+            lease: timings.leaseMs,
+            heartbeatTicks: timings.heartbeatTicks,
+            electionTicks: timings.electionTicks,
+            random: env.random,
+            mayLeaveJoint: () => holdsForAll(machine, (shard) => leaderless.hasMerged(shard)),
+            ...this.#deps.replication,
+          },
+          log,
+          hardState,
+          applied,
+        ),
+    );
+  }
+
+  #dataPathOf(
+    machine: KeyValueMachine,
+  ): Pick<HostedReplicaDependencies, "machine" | "reader" | "executor" | "space" | "splits"> {
+    const { engine, host, env, membership, slotOfKeyspace } = this.#deps;
+    const features = featuresAt(() => membership.metadata.featureLevel.level);
+    const layout = { shards: membership.savedMetadata.settings.shards, slotOfKeyspace };
+    const commands = { machine, layout, runner: this.#deps.calls, budget: host.budget };
+    const { first } = machine.data.shards;
+    return {
+      machine,
+      reader: new GroupReader({ ...commands, snapshots: this.readings }),
+      executor: new Executor({ ...commands, features, log: env.log }),
+      space: new GroupSpace(machine.data, engine, this.#keys),
+      splits: {
+        machine,
+        recordedShards: () => membership.replicaSets[first]!.shards,
+        addChild: this.#addChild,
+      },
+    };
+  }
+}
+
+/** Asks about all shards even after a `false`, because the question starts their synchronization. */
+function holdsForAll(machine: KeyValueMachine | undefined, ask: (shard: ShardId) => boolean): boolean {
+  return machine === undefined || !shardsIn(machine.data.shards).map(ask).includes(false);
+}

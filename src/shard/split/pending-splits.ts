@@ -1,0 +1,94 @@
+import {
+  type GroupId,
+  groupOfShard,
+  indexPlus,
+  type LogIndex,
+  type ShardId,
+  type Term,
+} from "../../../protocol/ids.ts";
+import type { Entry, GroupMessage } from "../../../protocol/peer-messages.ts";
+import type { RaftCore } from "../../raft/types.ts";
+import type { GroupLog } from "../log/group-log.ts";
+import { SPLIT_ENTRY_BYTES_MAX, splitIn } from "../state/command-batch.ts";
+
+/** A message for a group that does not exist on this node yet. */
+export interface EarlyMessage {
+  readonly message: GroupMessage;
+  readonly sentMs: number;
+}
+
+interface PendingSplit {
+  readonly index: LogIndex;
+  readonly term: Term;
+  readonly at: ShardId;
+  /** Whether this node may have applied the split before its last restart. */
+  readonly isReplayed: boolean;
+  readonly messages: EarlyMessage[];
+}
+
+const EARLY_MESSAGES_MAX = 8;
+
+/** The splits that a replica has received but not applied. Another leader may still overwrite their entries. */
+export class PendingSplits {
+  readonly #log: GroupLog;
+  readonly #core: Pick<RaftCore, "commitIndex" | "membership">;
+  #splits: PendingSplit[] = [];
+
+  constructor(log: GroupLog, core: Pick<RaftCore, "commitIndex" | "membership">) {
+    this.#log = log;
+    this.#core = core;
+  }
+
+  /** At a start: finds the splits in the log after the entry `applied`. */
+  recover(applied: LogIndex): void {
+    const log = this.#log;
+    for (const { index, bytes } of log.describe(indexPlus(applied, 1), indexPlus(log.lastIndex, 1))) {
+      if (bytes > SPLIT_ENTRY_BYTES_MAX) continue;
+      this.#add(log.entries(index, indexPlus(index, 1), bytes)[0]!, index <= this.#core.commitIndex);
+    }
+  }
+
+  /** Notes the splits among entries that are on their way into the log. */
+  received(entries: readonly Entry[], applied: LogIndex): void {
+    for (const entry of entries) if (entry.index > applied) this.#add(entry, false);
+  }
+
+  /**
+   * Whether the child of a split may have a log on this node, whose initial state exists only as entries of the parent. Neither a snapshot
+   * nor a removal may drop these entries.
+   */
+  get isReplaying(): boolean {
+    return this.#splits.some(({ isReplayed }) => isReplayed);
+  }
+
+  /** Whether the shard's members may differ from the replica's latest configuration. Leaderless keyspaces use that before it is applied. */
+  separates(shard: ShardId): boolean {
+    for (const { at, index, isReplayed } of this.#splits) {
+      if (at <= shard && (isReplayed || index < this.#core.membership.index)) return true;
+    }
+    return false;
+  }
+
+  /** Keeps the first messages of a child's leader, which has applied the split one round trip before its followers. */
+  hold(child: GroupId, early: EarlyMessage): void {
+    const messages = this.#splits.findLast(({ at }) => groupOfShard(at) === child)?.messages;
+    if (messages !== undefined && messages.length < EARLY_MESSAGES_MAX) messages.push(early);
+  }
+
+  /** The held messages for the child that begins at the shard `at`. */
+  messagesFor(at: ShardId): readonly EarlyMessage[] {
+    return this.#splits.flatMap((split) => (split.at === at ? split.messages : []));
+  }
+
+  applied(index: LogIndex): void {
+    if (this.#splits.length > 0) this.#splits = this.#splits.filter((split) => split.index > index);
+  }
+
+  #add(entry: Entry, isReplayed: boolean): void {
+    const split = splitIn(entry);
+    if (split === undefined) return;
+    const { index, term } = entry;
+    if (this.#splits.some((known) => known.index === index && known.term === term)) return;
+    this.#splits.push({ index, term, at: split.at, isReplayed, messages: [] });
+  }
+}

@@ -1,0 +1,85 @@
+import type { ShardId } from "../../../protocol/ids.ts";
+import { isJoint } from "../../raft/configuration.ts";
+import type { RaftCore } from "../../raft/types.ts";
+import type { AppliedState } from "../applied-state.ts";
+import type { KeyValueMachine } from "../state/key-value-machine.ts";
+import type { WriteQueue } from "../write/write-queue.ts";
+
+export interface SplitRequest {
+  /** The first shard of the new group. */
+  readonly at: ShardId;
+  /** Whether to split a pinned group too. */
+  readonly isForced: boolean;
+}
+
+export interface ProposerDependencies {
+  readonly core: RaftCore;
+  readonly state: Pick<AppliedState, "index">;
+  readonly machine: Pick<KeyValueMachine, "data" | "isPinned">;
+  readonly writes: Pick<WriteQueue, "proposeAlone">;
+  readonly electionTicks: number;
+}
+
+/** The first attempt holds writes for this long. Each further one doubles the time, for distant members. */
+const HOLD_TICKS_MIN = 2;
+
+/**
+ * Proposes a split on the leader. It first holds new writes until the log is applied and every member has all of it. So no pending write or
+ * pin precedes the split, and no member needs a snapshot, which would skip the split.
+ */
+export class SplitProposer {
+  readonly #deps: ProposerDependencies;
+  #request: SplitRequest | undefined;
+  #ticksLeft = 0;
+  #holdTicks = HOLD_TICKS_MIN;
+
+  constructor(deps: ProposerDependencies) {
+    this.#deps = deps;
+  }
+
+  get holdsWrites(): boolean {
+    return this.#request !== undefined;
+  }
+
+  /** Starts an attempt if it can succeed. The caller repeats the request until the group has split. */
+  request(request: SplitRequest): void {
+    const { core } = this.#deps;
+    if (this.holdsWrites || !this.#isAllowed(request)) return;
+    core.wake();
+    if (!core.status().replicas.every(({ active, state }) => active && state !== "snapshot")) return;
+    this.#request = request;
+    this.#ticksLeft = this.#holdTicks;
+  }
+
+  tick(): void {
+    if (this.#request === undefined || this.#ticksLeft-- > 0) return;
+    this.#request = undefined;
+    this.#holdTicks = Math.min(2 * this.#holdTicks, this.#deps.electionTicks);
+  }
+
+  /** Proposes the split if the group is ready. The write queue then executes nothing until the entry is applied. */
+  advance(): void {
+    const request = this.#request;
+    if (request === undefined) return;
+    const { core, state, writes } = this.#deps;
+    if (this.#isAllowed(request)) {
+      const { lastIndex, replicas } = core.status();
+      if (state.index < lastIndex || replicas.some(({ matchIndex }) => matchIndex < lastIndex)) return;
+      writes.proposeAlone({ kind: "split", at: request.at, discardsChild: false });
+      this.#holdTicks = HOLD_TICKS_MIN;
+    }
+    this.#request = undefined;
+  }
+
+  /** The group has split. A request from before may name a point that the cluster has not approved for the new range. */
+  cancel(): void {
+    this.#request = undefined;
+  }
+
+  #isAllowed({ at, isForced }: SplitRequest): boolean {
+    const { core, machine } = this.#deps;
+    const { first, end } = machine.data.shards;
+    if (!core.acceptsProposals || isJoint(core.membership.configuration)) return false;
+    return at > first && at < end && (isForced || !machine.isPinned);
+  }
+}

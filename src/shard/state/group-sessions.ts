@@ -1,0 +1,81 @@
+import type { Completion } from "../../../protocol/effects.ts";
+import type { ShardId } from "../../../protocol/ids.ts";
+import type { SessionLimits, SessionTable } from "./sessions.ts";
+
+/** The sessions of a group may weigh as much as those of this many shards, so that they fit into the head of a snapshot. */
+const SHARD_LIMITS_PER_GROUP = 3;
+/** An eviction visits all sessions, so it frees this part of the limit at once. */
+const EVICTED_PART = 1 / 8;
+
+/** The session tables of a group's shards. Each shard has its own table, so that a split can hand it over whole. */
+export class GroupSessions {
+  readonly #first: ShardId;
+  readonly #limits: SessionLimits;
+  readonly #tables: SessionTable[];
+  #weight = 0;
+
+  /** `tables`: those of the shards from `first` on. */
+  constructor(first: ShardId, tables: SessionTable[], limits: SessionLimits) {
+    this.#first = first;
+    this.#tables = tables;
+    this.#limits = limits;
+    this.#weigh();
+  }
+
+  of(shard: ShardId): SessionTable {
+    return this.#tables[shard - this.#first]!;
+  }
+
+  /** See `SessionTable.open`. */
+  open(shard: ShardId, timeMs: number): number {
+    const table = this.of(shard);
+    const before = table.weight;
+    const id = table.open(timeMs);
+    this.#grow(table.weight - before);
+    return id;
+  }
+
+  /** See `SessionTable.remember`. */
+  remember({ shard, stamp, response }: Completion, timeMs: number): void {
+    const table = this.of(shard);
+    const before = table.weight;
+    table.remember(stamp, timeMs, response);
+    this.#grow(table.weight - before);
+  }
+
+  /** Removes the tables of the shards from `at` on, and returns them. */
+  splitOff(at: ShardId): GroupSessions {
+    const upper = this.#tables.splice(at - this.#first);
+    this.#weigh();
+    return new GroupSessions(at, upper, this.#limits);
+  }
+
+  dump(): unknown[] {
+    return this.#tables.map((table) => table.dump());
+  }
+
+  /** Drops the tables that have no dump. */
+  restore(dumps: readonly unknown[]): void {
+    this.#tables.length = dumps.length;
+    for (const [offset, dump] of dumps.entries()) this.#tables[offset]!.restore(dump);
+    this.#weigh();
+  }
+
+  #weigh(): void {
+    this.#weight = this.#tables.reduce((sum, table) => sum + table.weight, 0);
+  }
+
+  /** Evicts the least recently used sessions if the group exceeds its limit. A single table enforces its own. */
+  #grow(weight: number): void {
+    this.#weight += weight;
+    const limit = SHARD_LIMITS_PER_GROUP * this.#limits.responsesMax;
+    if (this.#weight <= limit || this.#tables.length === 1) return;
+    const sessions = this.#tables.flatMap((table) => table.list().map((session) => ({ table, ...session })));
+    for (const { table, id } of sessions.sort((a, b) => a.lastUsedMs - b.lastUsedMs)) {
+      if (this.#weight <= limit * (1 - EVICTED_PART)) return;
+      this.#weight -= table.weight;
+      table.evict(id);
+      this.#weight += table.weight;
+    }
+  }
+}

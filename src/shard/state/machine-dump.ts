@@ -1,0 +1,42 @@
+/** The state of a `KeyValueMachine` outside of the engine's keys, as a group's meta and its snapshots hold it. */
+import { ProtocolError } from "../../../protocol/errors.ts";
+import { boolean, list, whole } from "../../../protocol/schema.ts";
+
+export interface MachineDump {
+  /** One table for each shard. So the length is the width of the group. */
+  readonly sessions: readonly unknown[];
+  readonly latestDeadlineMs: number;
+  readonly keyspaces: unknown;
+  readonly revision: number;
+  readonly isPinned: boolean;
+}
+
+const count = whole(0, Number.MAX_SAFE_INTEGER);
+
+/** Versions below feature level 3 expect three items. */
+export function encodeDump({
+  sessions,
+  latestDeadlineMs,
+  keyspaces,
+  revision,
+  isPinned,
+}: MachineDump): unknown {
+  const legacy = [sessions[0], latestDeadlineMs, keyspaces];
+  if (revision === 0) return legacy;
+  return sessions.length === 1 ? [...legacy, revision] : [...legacy, revision, sessions.slice(1), isPinned];
+}
+
+/** Throws `ProtocolError` (BAD_REQUEST). Does not validate the sessions and the keyspaces. */
+export function decodeDump(dump: unknown): MachineDump {
+  if (!Array.isArray(dump) || ![3, 4, 6].includes(dump.length)) {
+    throw new ProtocolError("BAD_REQUEST", "malformed dump");
+  }
+  const [first, latestDeadlineMs, keyspaces, revision, others = [], isPinned = false] = dump as unknown[];
+  return {
+    sessions: [first, ...list((table) => table)(others, "the session tables")],
+    latestDeadlineMs: count(latestDeadlineMs, "the latest deadline"),
+    keyspaces,
+    revision: dump.length === 3 ? 0 : whole(1, Number.MAX_SAFE_INTEGER)(revision, "the revision"),
+    isPinned: boolean(isPinned, "the pin"),
+  };
+}
