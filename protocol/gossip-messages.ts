@@ -27,7 +27,7 @@ export const DISK_STATES = ["ok", "full"] as const;
 
 /** A node's load and resources. */
 export interface NodeLoad {
-  /** The number of its replicas, and how many of them lead. The system group does not count. */
+  /** The number of shards that it holds, and how many of them it leads. */
   readonly shards: number;
   readonly leaders: number;
   /** The size of its tables and memtables. */

@@ -1,7 +1,7 @@
 /** Schemas of the messages that are CBOR maps: topology, status, hello and others. `messages.ts` explains the fields. */
 import type { FeatureLevel, Program } from "./features.ts";
 import { DISK_STATES, MEMBER_STATES, type NodeLoad } from "./gossip-messages.ts";
-import { type KeyspaceId, keyspaceId } from "./ids.ts";
+import { type KeyspaceId, keyspaceId, type ShardId, shardId } from "./ids.ts";
 import { KEYSPACE_ID_MAX, REPLICAS_MAX, SHARDS_MAX } from "./limits.ts";
 import type {
   AccessStatus,
@@ -47,6 +47,7 @@ import {
   text,
   whole,
 } from "./schema.ts";
+import type { ShardRange } from "./shard-range.ts";
 
 export const programSchema: Schema<Program> = record<Program>({
   version: text,
@@ -111,9 +112,13 @@ export const joinedSchema: Schema<JoinedCluster> = record<JoinedCluster>({
   requires: optional(list(text)),
 });
 
+const shardBound: Schema<ShardId> = (value, path) => shardId(whole(0, SHARDS_MAX)(value, path));
+const group = optional(record<ShardRange>({ first: shardBound, end: shardBound }));
+
 const moves = list(
   record<MoveStatus>({
     shard: whole(0, SHARDS_MAX - 1),
+    group,
     add: nullable(node),
     remove: nullable(node),
     bytes: number,
@@ -145,6 +150,7 @@ const peerStatus = record<PeerStatus>({
 
 const shardFields = {
   shard: number,
+  group,
   role: oneOf("leader", "follower", "candidate", "preCandidate"),
   leader: nullable(node),
   term: number,
@@ -287,6 +293,7 @@ export const clusterStatusSchema: Schema<ClusterStatus> = record<ClusterStatus>(
   shards: list(
     record<ClusterStatus["shards"][number]>({
       shard: number,
+      group,
       leader: nullable(node),
       term: number,
       commitIndex: number,
@@ -298,6 +305,7 @@ export const clusterStatusSchema: Schema<ClusterStatus> = record<ClusterStatus>(
   moves: list(
     record<ClusterStatus["moves"][number]>({
       shard: number,
+      group,
       joining: list(node),
       leaving: list(node),
       entriesBehind: nullable(number),

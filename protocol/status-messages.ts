@@ -4,6 +4,8 @@ import type { NodeStanding } from "./admin-messages.ts";
 import type { MemberState, NodeLoad } from "./gossip-messages.ts";
 import type { NodeId } from "./ids.ts";
 import type { ClusterRequirements } from "./requirements.ts";
+import type { ShardRange } from "./shard-range.ts";
+import type { ShardRow } from "./shard-rows.ts";
 
 /** Current and planned moves of replicas, and what they cost. For operators. */
 export interface PlacementStatus {
@@ -21,8 +23,7 @@ export interface PlacementStatus {
   readonly seconds: number;
 }
 
-export interface MoveStatus {
-  readonly shard: number;
+export interface MoveStatus extends ShardRow {
   /** The node that gets a replica, and the node that gives one up; `null`: none. */
   readonly add: NodeId | null;
   readonly remove: NodeId | null;
@@ -44,7 +45,7 @@ export interface NodeStatus {
   /** Missing before 0.3.0. */
   readonly readiness?: Readiness;
   readonly peers: readonly PeerStatus[];
-  /** The node's replicas, the one of the system group (`shard` -1) first. */
+  /** The node's replicas: the system group (`shard` -1), then one row per shard. */
   readonly shards: readonly ShardStatus[];
   readonly requests: RequestStatus;
   readonly storage: StorageStatus;
@@ -125,8 +126,7 @@ export interface PeerStatus {
   readonly lastHeardMs: number | null;
 }
 
-export interface ShardStatus {
-  readonly shard: number;
+export interface ShardStatus extends ShardRow {
   readonly role: "leader" | "follower" | "candidate" | "preCandidate";
   readonly leader: NodeId | null;
   readonly term: number;
@@ -250,6 +250,8 @@ export interface ClusterStatus {
   }[];
   readonly shards: readonly {
     readonly shard: number;
+    /** See `ShardRow`. */
+    readonly group?: ShardRange;
     readonly leader: NodeId | null;
     readonly term: number;
     readonly commitIndex: number;
@@ -262,6 +264,8 @@ export interface ClusterStatus {
   /** Shards whose replicas are moving. */
   readonly moves: readonly {
     readonly shard: number;
+    /** See `ShardRow`. */
+    readonly group?: ShardRange;
     /** The nodes that should become voters, and the nodes that should give up their replica. */
     readonly joining: readonly NodeId[];
     readonly leaving: readonly NodeId[];

@@ -176,7 +176,7 @@ export class Administration {
       return errorResponse("BAD_REQUEST", message);
     }
     const log = { ...replica.describeLog(Math.min(limit, LOG_ENTRIES_MAX)), node: self };
-    return { kind: "groupLog", log };
+    return { kind: "groupLog", log: { ...log, shard: shard ?? log.shard } };
   }
 }
 

@@ -1,13 +1,19 @@
-import { type GroupId, indexPlus, type LogIndex, logIndex, type NodeId } from "../../protocol/ids.ts";
+import { indexPlus, type LogIndex, logIndex, type NodeId } from "../../protocol/ids.ts";
 import type { GroupLogStatus, ShardStatus } from "../../protocol/messages.ts";
+import type { ShardRange } from "../../protocol/shard-range.ts";
+import { shardRow } from "../../protocol/shard-rows.ts";
 import type { RaftCore, RaftStatus } from "../raft/types.ts";
 import type { GroupLog } from "./log/group-log.ts";
 
-/** The status of a replica, as the protocol reports it. */
-export function shardStatus(group: GroupId, status: RaftStatus, appliedIndex: LogIndex): ShardStatus {
+/** The status of a replica, in the row of its first shard. The system group has no `shards`. */
+export function shardStatus(
+  shards: ShardRange | undefined,
+  status: RaftStatus,
+  appliedIndex: LogIndex,
+): ShardStatus {
   return {
     ...status.membership.configuration,
-    shard: group - 1,
+    ...(shards === undefined ? { shard: -1 } : shardRow(shards)),
     role: status.role,
     leader: status.leader ?? null,
     term: status.term,

@@ -682,7 +682,8 @@ export class Replica {
   status(): ShardStatus {
     const { logTimeMs } = this;
     const lastTerm = this.#log.term(this.#core.lastIndex) ?? this.#core.term;
-    return { ...shardStatus(this.group, this.#core.status(), this.#state.index), lastTerm, logTimeMs };
+    const shards = this.#deps.space?.shards;
+    return { ...shardStatus(shards, this.#core.status(), this.#state.index), lastTerm, logTimeMs };
   }
 
   /** Other voters that are active and have all committed entries: leadership can move to them without a gap. */

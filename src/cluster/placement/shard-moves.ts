@@ -19,12 +19,13 @@ export function movesOf(
       .filter((node) => !desiredVoters.includes(node) && !desiredLearners.includes(node))
       .sort();
     if (joining.length === 0 && leaving.length === 0) return [];
-    const { leader, lag } = shards[shard]!;
+    const { group, leader, lag } = shards[shard]!;
     const behind = lag.filter(({ node }) => joining.includes(node)).map(({ entries }) => entries);
     const known = behind.filter((entries) => entries !== null);
     return [
       {
         shard,
+        ...(group && { group }),
         joining,
         leaving,
         entriesBehind: known.length === 0 || known.length < joining.length ? null : Math.max(...known),

@@ -2,9 +2,8 @@ import { expect, test } from "bun:test";
 import { nodeId } from "../../../protocol/ids.ts";
 import type { NodeStatus, ShardStatus } from "../../../protocol/messages.ts";
 import { shardRange } from "../../../protocol/shard-range.ts";
-import type { ShardReplicas } from "../../placement/plan.ts";
 import { NO_METADATA } from "../system/cluster-metadata.ts";
-import { clusterStatus, listedMembers } from "./cluster-status.ts";
+import { clusterStatus, type GroupPlacement, listedMembers } from "./cluster-status.ts";
 
 const members = ["n1", "n2", "n3"].map((id) => ({
   id: nodeId(id),
@@ -17,9 +16,10 @@ const members = ["n1", "n2", "n3"].map((id) => ({
 const NOTHING = { underWay: 0, toCome: 0, bytes: 0, seconds: 0 };
 
 /** Every node holds every shard, as desired. */
-function sets(shards: number): ShardReplicas[] {
+function sets(shards: number): GroupPlacement[] {
   const voters = members.map(({ id }) => id);
-  return Array.from({ length: shards }, () => ({
+  return Array.from({ length: shards }, (_, shard) => ({
+    shards: shardRange(shard),
     desiredVoters: voters,
     desiredLearners: [],
     current: { voters, outgoing: [], learners: [] },

@@ -10,15 +10,18 @@ import type {
 import type { PeerNetwork } from "../../../protocol/peer-network.ts";
 import type { ReplySink } from "../../../protocol/request-handler.ts";
 import type { ClusterRequirements } from "../../../protocol/requirements.ts";
+import { shardRow } from "../../../protocol/shard-rows.ts";
 import type { Clock, Timer } from "../../env/env.ts";
 import type { ShardReplicas } from "../../placement/plan.ts";
 import type { KnownNode, Membership } from "../membership/membership.ts";
 import { type Held, heldBy, movesOf } from "../placement/shard-moves.ts";
-import { isReplicaNode, learnersOf } from "../system/cluster-metadata.ts";
+import { isReplicaNode, learnersOf, type ReplicaSet } from "../system/cluster-metadata.ts";
 import { type GroupView, hasMajority, redundancyOf } from "./redundancy.ts";
 
 /** The number of the system group in the status of a node. */
 const SYSTEM_SHARD = -1;
+
+export type GroupPlacement = ShardReplicas & Pick<ReplicaSet, "shards">;
 
 /** A member, with what this node knows without asking it. */
 export interface ClusterMember {
@@ -46,7 +49,7 @@ export function listedMembers({
  */
 export class StatusCollector implements ReplySink {
   readonly #members: readonly ClusterMember[];
-  readonly #sets: readonly ShardReplicas[];
+  readonly #sets: readonly GroupPlacement[];
   readonly #replicas: number;
   readonly #levels: Required<Pick<ClusterStatus, "featureLevel" | "upgrade">>;
   readonly #requirements: ClusterRequirements;
@@ -64,7 +67,7 @@ export class StatusCollector implements ReplySink {
     readonly network: Pick<PeerNetwork, "forward">;
     readonly members: readonly ClusterMember[];
     /** By shard. */
-    readonly sets: readonly ShardReplicas[];
+    readonly sets: readonly GroupPlacement[];
     /** The number of voters that each shard should have. */
     readonly replicas: number;
     /** `heldOf` returns the load of the nodes that have answered. */
@@ -140,14 +143,15 @@ export function clusterStatus(
   members: readonly ClusterMember[],
   statuses: readonly (NodeStatus | undefined)[],
   errors: readonly (string | undefined)[],
-  sets: readonly ShardReplicas[],
+  sets: readonly GroupPlacement[],
   replicas: number,
   outlook: MoveOutlook,
 ): ClusterStatus {
   const answered = statuses.filter((status) => status !== undefined);
   const groups = sets.map((_, shard) => groupView(shard, answered));
   const shards = sets.map((set, shard) => ({
-    ...shardSummary(shard, members, groups[shard]!),
+    ...shardRow(set.shards, shard),
+    ...shardSummary(members, groups[shard]!),
     copies: learnersOf(set),
   }));
   const served = shards.filter((shard) => shard.leader !== null).length;
@@ -198,15 +202,13 @@ function groupView(shard: number, answered: readonly NodeStatus[]): GroupView {
 }
 
 function shardSummary(
-  shard: number,
   members: readonly ClusterMember[],
   { view, claimant, leader, holders: answered }: GroupView,
-): Omit<ClusterStatus["shards"][number], "copies"> {
+): Omit<ClusterStatus["shards"][number], "shard" | "copies"> {
   // No replica has answered.
-  if (view === undefined) return { shard, leader: null, term: 0, commitIndex: 0, appliedIndex: 0, lag: [] };
+  if (view === undefined) return { leader: null, term: 0, commitIndex: 0, appliedIndex: 0, lag: [] };
   const holders = members.filter(({ id }) => holds(view, id));
   return {
-    shard,
     leader: leader ?? null,
     term: view.term,
     commitIndex: view.commitIndex,

@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { groupId, logIndex, nodeId, term } from "../../../protocol/ids.ts";
 import type { ShardStatus } from "../../../protocol/messages.ts";
+import { shardRange } from "../../../protocol/shard-range.ts";
 import { MemoryEngine } from "../../../test/support/storage/memory-engine.ts";
 import type { LogStore } from "../../shard/log/log-store.ts";
 import type { Replica } from "../../shard/replica.ts";
@@ -13,6 +14,7 @@ const [n1, n2] = [nodeId("n1"), nodeId("n2")];
 function shard(group: number, leader: typeof n1 | undefined): Replica {
   const status: ShardStatus = {
     shard: group - 1,
+    ...(group === 2 && { group: shardRange(1, 4) }),
     role: leader === n1 ? "leader" : "follower",
     leader: leader ?? null,
     term: term(3),
@@ -94,7 +96,7 @@ test("the status of a node combines those of its parts", () => {
       slowDiskSpells: 3,
     },
   });
-  expect(status.shards.map((row) => row.shard)).toEqual([-1, 0, 1]);
+  expect(status.shards.map((row) => row.shard)).toEqual([-1, 0, 1, 2, 3]);
   expect(status.requests.writeMs?.p50).toBeCloseTo(4, 0);
   expect(status.memory.residentBytes).toBeGreaterThan(0);
 });

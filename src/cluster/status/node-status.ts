@@ -1,5 +1,4 @@
 import type { NodeLoad } from "../../../protocol/gossip-messages.ts";
-import { SYSTEM_GROUP } from "../../../protocol/ids.ts";
 import type {
   AccessStatus,
   LeaderlessStatus,
@@ -9,6 +8,7 @@ import type {
   Readiness,
   StorageStatus,
 } from "../../../protocol/messages.ts";
+import { onePerShard } from "../../../protocol/shard-rows.ts";
 import type { Env, OwnCertificate } from "../../env/env.ts";
 import type { LogStore } from "../../shard/log/log-store.ts";
 import type { ReplicaHost } from "../../shard/replica-host.ts";
@@ -35,7 +35,7 @@ export interface StatusSources {
   readonly access: () => AccessStatus;
   readonly readiness: Readiness;
   readonly disk: StorageStatus["disk"];
-  /** The status of the replicas, if the caller has read it already. */
+  /** One row per replica, if the caller has read it already. */
   readonly shards?: NodeStatus["shards"] | undefined;
   readonly memoryUse: Env["memoryUse"];
   readonly leaderless: () => LeaderlessStatus | undefined;
@@ -58,7 +58,7 @@ export function nodeStatus(sources: StatusSources): NodeStatus {
     readOnly: host.readOnlyReason !== undefined,
     readiness: sources.readiness,
     peers: sources.peers(),
-    shards: sources.shards ?? host.replicas.map((shard) => shard.status()),
+    shards: onePerShard(sources.shards ?? host.replicas.map((replica) => replica.status())),
     requests: {
       reads: stats.reads,
       writes: stats.writes,
@@ -107,11 +107,10 @@ export function nodeLoad({
 }: Pick<StatusSources, "engine" | "host" | "stats" | "version"> & {
   readonly startedAtMs: number;
 }): NodeLoad {
-  const shards = host.replicas.filter(({ group }) => group !== SYSTEM_GROUP);
   const { memtableBytes, tableBytes } = engine.stats();
   return {
-    shards: shards.length,
-    leaders: shards.filter((shard) => shard.isLeader).length,
+    shards: [...host.heldShards()].length,
+    leaders: [...host.ledShards()].length,
     dataBytes: memtableBytes + tableBytes,
     requestsPerSecond: stats.perSecond,
     disk: host.readOnlyReason === undefined ? "ok" : "full",

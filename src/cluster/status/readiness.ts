@@ -1,4 +1,4 @@
-import { type NodeId, shardId } from "../../../protocol/ids.ts";
+import type { NodeId } from "../../../protocol/ids.ts";
 import type { Readiness } from "../../../protocol/messages.ts";
 import type { Clock } from "../../env/env.ts";
 import { counted } from "../../lib/counted.ts";
@@ -6,6 +6,7 @@ import type { Replica } from "../../shard/replica.ts";
 import type { ReplicaHost } from "../../shard/replica-host.ts";
 import { upgradeOf } from "../membership/feature-levels.ts";
 import type { Membership } from "../membership/membership.ts";
+import { groupsOf } from "../system/cluster-metadata.ts";
 import { hasMajority } from "./redundancy.ts";
 
 export interface ReadinessDependencies {
@@ -85,9 +86,9 @@ export class ReadinessCheck {
       (this.#lastCurrentMs(shard) < oldestMs && this.#observe(shard, nowMs) < oldestMs);
     if (!membership.knowsUsers || isBehind(host.systemReplica))
       return "the node has not caught up with the cluster metadata";
-    const behind = membership.replicaSets.filter(
-      ({ current: { voters, outgoing } }, shard) =>
-        (voters.includes(self) || outgoing.includes(self)) && isBehind(host.replicaOf(shardId(shard))),
+    const behind = groupsOf(membership.replicaSets).filter(
+      ({ current: { voters, outgoing }, shards }) =>
+        (voters.includes(self) || outgoing.includes(self)) && isBehind(host.replicaOf(shards.first)),
     );
     return behind.length === 0
       ? undefined

@@ -1,15 +1,17 @@
 import type { NodeId } from "../../../protocol/ids.ts";
 import type { NodeStatus, ShardStatus } from "../../../protocol/messages.ts";
+import { onePerGroup } from "../../../protocol/shard-rows.ts";
 import type { Membership } from "../../cluster/membership/membership.ts";
 import { keepsUp } from "../../cluster/status/redundancy.ts";
 import { counter, gauge, type Metric } from "./metric.ts";
 
 export function raftMetrics(
-  { id: self, shards: groups }: NodeStatus,
+  { id: self, shards }: NodeStatus,
   { nodes }: Membership,
   isUp: (node: NodeId) => boolean,
   elections: ElectionCounter,
 ): Metric[] {
+  const groups = onePerGroup(shards);
   const peers = nodes.map(({ id }) => id).filter((id) => id !== self);
   const led = groups.filter(({ role }) => role === "leader");
   const isUnderReplicated = (group: ShardStatus): boolean =>
