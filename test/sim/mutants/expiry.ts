@@ -30,7 +30,7 @@ export const EXPIRY_MUTANTS: readonly Mutant[] = [
   {
     ...mutant(
       "leader-stamps-entries-with-its-own-clock",
-      "src/cluster/replicas/replicas.ts",
+      "src/cluster/replicas/replica-factory.ts",
       "        clock: this.#deps.clock,\n",
       "        clock: env.clock,\n",
     ),

@@ -122,8 +122,8 @@ const BUGS: readonly Mutant[] = [
   mutant(
     "initial-replica-deletes-its-records-after-a-restart",
     "src/cluster/replicas/replicas.ts",
-    "return this.#isFirstOfVoter(groupOfShard(shard)) || this.#deps",
-    "return this.#deps",
+    "return this.#isFirstOfVoter(set) || ",
+    "return ",
   ),
   mutant(
     "returned-replica-trusts-outdated-members",

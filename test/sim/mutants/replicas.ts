@@ -2,7 +2,12 @@
 import { type Mutant, mutant } from "./mutant.ts";
 
 export const REPLICA_MUTANTS: readonly Mutant[] = [
-  mutant("replica-returns-without-a-floor", "src/cluster/replicas/replicas.ts", "            floor,\n", ""),
+  mutant(
+    "replica-returns-without-a-floor",
+    "src/cluster/replicas/replica-factory.ts",
+    "            floor,\n",
+    "",
+  ),
   mutant(
     "term-is-deleted-with-the-replica",
     "src/shard/log/group-log.ts",
@@ -12,8 +17,8 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
   mutant(
     "replica-is-destroyed-while-needed",
     "src/cluster/replicas/replicas.ts",
-    "!replica.canBeRemoved(set.current)",
-    "replica.isLeader",
+    "replica.canBeRemoved(set.current)",
+    "!replica.isLeader",
   ),
   mutant(
     "replica-is-deleted-before-the-note-is-durable",
@@ -48,5 +53,10 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
   // Sealing a removed replica does no harm to the data. A new replica of the group starts only when the old one's data
   // are deleted, and before that every older seal is flushed. The new replica then reports its own progress. The bug
   // only delays the expiry of keys.
-  mutant("removed-replica-is-sealed", "src/shard/seal-tracker.ts", "    this.#shards.delete(shard);\n", ""),
+  mutant(
+    "removed-replica-is-sealed",
+    "src/shard/seal-tracker.ts",
+    "    this.#replicas.delete(replica);\n",
+    "",
+  ),
 ];

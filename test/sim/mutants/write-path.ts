@@ -48,7 +48,12 @@ export const WRITE_PATH_MUTANTS: readonly Mutant[] = [
       this.#deps.clock.endOfTurn(() => sink.reply(requestId, response));
     }`,
   ),
-  mutant("retry-is-not-found-among-pending-entries", EXECUTOR, "this.#completions.lookup(stamp) ?? ", ""),
+  mutant(
+    "retry-is-not-found-among-pending-entries",
+    EXECUTOR,
+    "this.#completions.lookup(scope.home, stamp) ?? ",
+    "",
+  ),
   mutant(
     "overlay-is-dropped-with-the-first-applied-entry",
     OVERLAY,
@@ -61,24 +66,24 @@ export const WRITE_PATH_MUTANTS: readonly Mutant[] = [
     "else entries.set(name, { value: undefined, revision });",
     "else entries.delete(name);",
   ),
-  mutant("overlay-ignores-a-pending-flush", OVERLAY, "clearedAt: revision }", "clearedAt: undefined }"),
+  mutant("overlay-ignores-a-pending-flush", OVERLAY, "clearedAt: revision,", "clearedAt: undefined,"),
   mutant(
     "watch-ignores-pending-writes",
     TRANSACTION,
-    "if (this.#overlay.changes(this.keyspace, key)) return false;",
+    "if (this.#overlay.changes(shard, this.keyspace, key)) return false;",
     "",
   ),
   mutant(
     "watch-ignores-applied-splices",
     DATA,
-    "this.watched.changed(engineKey);\n    const name",
+    "this.watched(shard).changed(engineKey);\n    const name",
     "const name",
   ),
   mutant(
     "watched-keys-never-change",
     TRANSACTION,
-    "return this.#data.watched.isUnchanged(",
-    "return true || this.#data.watched.isUnchanged(",
+    "return this.#data\n      .watched(",
+    "return true || this.#data\n      .watched(",
   ),
   mutant(
     "splice-edits-an-expired-value",
@@ -107,7 +112,7 @@ export const WRITE_PATH_MUTANTS: readonly Mutant[] = [
   mutant(
     "revision-counter-is-not-restored",
     "src/shard/state/key-value-machine.ts",
-    "this.data.revision = revision;",
+    "    data.revision = revision;\n",
     "",
   ),
   mutant(
