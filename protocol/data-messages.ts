@@ -144,7 +144,7 @@ export interface CompareRevision extends InKeyspace {
   readonly ttlMs: number;
 }
 
-/** Several puts that happen together or not at all. All keys belong to one shard, and there is at least one. */
+/** Several puts that happen together or not at all. There is at least one, and the first key determines the leader and the session. */
 export interface Batch extends InKeyspace {
   readonly kind: "batch";
   readonly stamp: SessionStamp;

@@ -126,26 +126,6 @@ describe("batches", () => {
     expect(await world.until(client.getText("key39"))).toBe("key39");
   });
 
-  test("an atomic batch is refused if its keys belong to several shards", async () => {
-    const { world, client } = await connected(1, 4);
-    const keys = Array.from({ length: 40 }, (_, i) => `key${i}`);
-    const asked = client.batch(
-      keys.map((key) => [key, key]),
-      { atomic: true },
-    );
-    expect((await failureOf(world, asked)).code).toBe("CROSS_SHARD");
-    await world.until(
-      client.batch(
-        [
-          ["{t}a", "1"],
-          ["{t}b", "2"],
-        ],
-        { atomic: true },
-      ),
-    );
-    expect(await world.until(client.getText("{t}b"))).toBe("2");
-  });
-
   test("if one shard fails, the error says that others were written", async () => {
     const { world, cluster, client } = await connected(1, 2);
     const keys = Array.from({ length: 20 }, (_, i) => `key${i}`);

@@ -276,24 +276,20 @@ export class Client {
   }
 
   /**
-   * Sets all `entries`. The entries of one shard are set together or not at all. With `atomic` all keys must belong to one shard;
-   * keys with the same `{hash tag}` do. Otherwise an error may leave some shards written, and says how many.
+   * Sets all `entries`. With `atomic`, all are set or none. Otherwise that holds for the entries of each shard: an error may leave some
+   * shards written, and says how many.
    */
   async batch(entries: Iterable<readonly [key: Bytes, value: Bytes]>, options?: BatchOptions): Promise<void> {
-    const groups = byShard(toEntries(entries), this.#keys);
-    if (options?.atomic === true && groups.length > 1) {
-      return refused(
-        "CROSS_SHARD",
-        `cannot write an atomic batch: its keys belong to ${groups.length} shards; give them the same {hash tag}`,
-      );
-    }
-    if (options?.atomic === true && this.#quorum !== undefined) {
+    const all = toEntries(entries);
+    const isAtomic = options?.atomic === true;
+    if (isAtomic && this.#quorum !== undefined) {
       warnOnce(
         "batch: a leaderless keyspace writes each key separately",
         () => "an atomic batch needs the mode raft",
       );
     }
-    const results = await Promise.allSettled(groups.map((group) => putBatch(this.#keys, group)));
+    const parts = isAtomic && all.length > 0 ? [all] : byShard(all, this.#keys);
+    const results = await Promise.allSettled(parts.map((part) => putBatch(this.#keys, part)));
     throwFirst(results, "shard", "written");
   }
 

@@ -36,7 +36,7 @@ export async function deleteMany(runner: KeyRunner, keys: readonly Uint8Array[])
   return results.filter((result) => result.status === "fulfilled" && result.value).length;
 }
 
-/** Groups entries by shard, since a batch can write only keys of one shard. The order within a shard stays. */
+/** Divides entries by shard, since a batch over several shards would pin its Raft group or fail. The order within a shard stays. */
 export function byShard(
   entries: readonly KeyValue[],
   runner: Pick<KeyRunner, "shards" | "slotOf">,
@@ -62,7 +62,7 @@ export async function putMany(runner: KeyRunner, entries: readonly KeyValue[]): 
   throwFirst(results, "shard", "written in full");
 }
 
-/** Writes all `entries` or none. They must belong to one shard and fit into one request. */
+/** Writes all `entries` or none. They must fit into one request, which uses the session of the first key. */
 export function putBatch(runner: KeyRunner, entries: readonly KeyValue[]): Promise<boolean> {
   return runner.run({ kind: "batch", stamp: NO_SESSION, entries }, BOOLEAN, {
     slot: runner.slotOf(entries[0]!.key),

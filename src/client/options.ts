@@ -85,6 +85,9 @@ export interface KeyspaceOptions {
 }
 
 export interface BatchOptions {
-  /** Fail with CROSS_SHARD if the keys belong to several shards. Default false. */
+  /**
+   * Write all entries or none. While the cluster has one Raft group, any keys work, and keys of several shards pin the group: it no
+   * longer splits by itself. With several groups, such keys fail with CROSS_SHARD. Default false.
+   */
   readonly atomic?: boolean;
 }

@@ -39,7 +39,7 @@ export interface RouterDependencies {
   readonly nodeStatus: () => ClientResponse;
   readonly administration: Administration;
   readonly snapshots: Pick<ScanSnapshots, "scan" | "close">;
-  readonly keyspaces: Pick<Keyspaces, "refusal" | "slotOf">;
+  readonly keyspaces: Pick<Keyspaces, "refusal" | "slotOf" | "quorumSettings">;
   readonly features: Features;
   readonly access: Pick<AccessControl, "authorize">;
   readonly redisClients: (request: RedisClients, sink: ReplySink, requestId: number) => void;
@@ -51,6 +51,10 @@ const PONG: ClientResponse = { kind: "pong" };
 const BOOTSTRAPPING = errorResponse(
   "UNAVAILABLE",
   "this node knows of no shards yet: it has just joined, or the cluster is bootstrapping",
+);
+const BATCH_ACROSS_SHARDS = errorResponse(
+  "CROSS_SHARD",
+  "the keys of a batch must lie in one shard; give them the same {hash tag}",
 );
 
 const notYet = (kind: ClientRequest["kind"], feature: FeatureName): ClientResponse =>
@@ -240,19 +244,18 @@ export class Router implements RequestHandler {
       sink.reply(requestId, errorResponse("BAD_REQUEST", "the batch has no entries"));
       return;
     }
-    const shard = this.#shardOf(first.key, request.keyspace);
-    for (const entry of request.entries) {
-      if (this.#shardOf(entry.key, request.keyspace) === shard) continue;
-      sink.reply(
-        requestId,
-        errorResponse(
-          "CROSS_SHARD",
-          "the keys of a batch must lie in one shard; give them the same {hash tag}",
-        ),
-      );
-      return;
-    }
-    this.#deps.forwarder.execute(shard, request, sink, requestId, routing);
+    const { keyspace, entries } = request;
+    const { features, forwarder } = this.#deps;
+    const home = this.#shardOf(first.key, keyspace);
+    // Only the leader can tell a new batch from the retry of one that it executed before a split.
+    const leaderChecks = features.isActive("groups") && !this.#isLeaderless(keyspace);
+    if (leaderChecks || entries.every(({ key }) => this.#shardOf(key, keyspace) === home)) {
+      forwarder.execute(home, request, sink, requestId, routing);
+    } else sink.reply(requestId, BATCH_ACROSS_SHARDS);
+  }
+
+  #isLeaderless(keyspace: KeyspaceId | undefined): boolean {
+    return keyspace !== undefined && this.#deps.keyspaces.quorumSettings(keyspace) !== undefined;
   }
 
   #scan(request: Scan, sink: ReplySink, requestId: number, routing: Routing): void {
