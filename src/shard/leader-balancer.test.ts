@@ -136,3 +136,12 @@ test("the cluster's preference comes first, among the group's voters", () => {
   for (const each of young) plan.added(each, LONG_MS);
   expect(groups(plan.toCampaign(2 * LONG_MS))).toEqual([4, 3]);
 });
+
+test("leadership stays while a member depends on a snapshot of this leader", () => {
+  const led = Object.assign(replica(1, { leads: true }), { hasLaggingReceiver: true });
+  const plan = planOf(led);
+  plan.connected(n2, 0);
+  expect(plan.toTransfer([led], LONG_MS)).toEqual([]);
+  Object.assign(led, { hasLaggingReceiver: false });
+  expect(plan.toTransfer([led], LONG_MS)).toEqual([{ replica: led, to: n2 }]);
+});

@@ -96,7 +96,7 @@ export class LeaderBalancer {
       if (to === undefined || to === this.#self || this.#declining.has(to)) continue;
       const sinceMs = this.#connectedSinceMs.get(to);
       if (sinceMs === undefined || nowMs < sinceMs + STEADY_MS) continue;
-      if (nowMs < (this.#held.get(replica) ?? 0)) continue;
+      if (nowMs < (this.#held.get(replica) ?? 0) || replica.hasLaggingReceiver) continue;
       if (replica.caughtUpMembers().includes(to)) transfers.push({ replica, to });
     }
     return transfers;

@@ -204,6 +204,11 @@ export class Replica {
     return this.#installer.isInProgress;
   }
 
+  /** See `SnapshotExchange.hasLaggingReceiver`. */
+  get hasLaggingReceiver(): boolean {
+    return this.#snapshots.hasLaggingReceiver;
+  }
+
   /** See `SplitProposer.request`. */
   requestSplit(request: SplitRequest): void {
     if (!this.isLeader || !this.isRangeRecorded) return;
@@ -580,7 +585,7 @@ export class Replica {
     const { replicas } = this.#core.status();
     this.#writes.followLogTime();
     if (this.isLeader) this.#advanceIdleLog(replicas, flushedIndex, oldestSegmentMax);
-    const sent = this.#snapshots.oldestNeeded(replicas);
+    const sent = this.#snapshots.oldestNeeded(replicas, this.#state.index);
     // A member that skips a split by a snapshot gets no replica of the child, which may still need it for a majority.
     const needed =
       mayForget && this.isRangeRecorded ? (sent ?? this.#state.index) : this.#state.replicatedIndex;

@@ -146,6 +146,15 @@ describe("a sender", () => {
     sender.close();
   });
 
+  test("still repeats parts shortly before it gives up", () => {
+    const { sender, sent, time } = send(full(30));
+    for (; time.nowMs < sizes.giveUpMs - 5000; time.nowMs += 50) sender.tick();
+    sent.length = 0;
+    while (sender.tick()) time.nowMs += 50;
+    expect(sent.length).toBeGreaterThan(0);
+    sender.close();
+  });
+
   test("repeats unacknowledged parts, and gives up in the end", () => {
     const { sender, sent, time } = send(full(30));
     const first = sent.length;

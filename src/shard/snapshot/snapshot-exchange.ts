@@ -3,6 +3,7 @@ import type { GroupMessage, SnapshotAck, SnapshotPart } from "../../../protocol/
 import type { Clock, Log } from "../../env/env.ts";
 import type { RaftStatus } from "../../raft/types.ts";
 import type { StateMachine } from "../state/state-machine.ts";
+import { CatchUp } from "./catch-up.ts";
 import type { GroupSpace } from "./group-space.ts";
 import type { SnapshotSizes } from "./snapshot-format.ts";
 import type { SnapshotHead } from "./snapshot-head.ts";
@@ -28,13 +29,6 @@ export interface ExchangeDependencies {
 /** Another member, as the core reports it. */
 type Replica = Pick<RaftStatus["replicas"][number], "node" | "active" | "state">;
 
-/** A member that has received a snapshot up to `index`, and its time limit to catch up from the log. */
-interface Served {
-  readonly node: NodeId;
-  readonly index: LogIndex;
-  readonly untilMs: number;
-}
-
 /** The snapshots that a replica sends and receives. */
 export class SnapshotExchange {
   readonly #deps: ExchangeDependencies;
@@ -42,7 +36,8 @@ export class SnapshotExchange {
   #senders: SnapshotSender[] = [];
   /** Members that need a snapshot and wait for the budget, each once. */
   #waiting: readonly NodeId[] = [];
-  #served: readonly Served[] = [];
+  /** Allocated on first use, because most replicas never send a snapshot. */
+  #catchUps: Map<NodeId, CatchUp> | undefined;
   /** Streams begun since the node started. A node never leads the same term again after a restart. */
   #begun = 0;
 
@@ -95,7 +90,8 @@ export class SnapshotExchange {
     if (ack.refused) return "failed";
     const { to: node, index } = sender;
     const { clock, sizes } = this.#deps;
-    this.#served = [...this.#served, { node, index, untilMs: clock.nowMs() + sizes.giveUpMs }];
+    this.#catchUps ??= new Map();
+    this.#catchUps.set(node, new CatchUp(index, sizes.giveUpMs, clock.nowMs()));
     return index;
   }
 
@@ -167,22 +163,21 @@ export class SnapshotExchange {
    */
   oldestNeeded(
     replicas: readonly { readonly node: NodeId; readonly matchIndex: LogIndex }[],
+    appliedIndex: LogIndex,
   ): LogIndex | undefined {
-    if (this.#senders.length === 0 && this.#served.length === 0) return undefined;
-    let oldest: LogIndex | undefined;
-    const need = (index: LogIndex): void => {
-      if (oldest === undefined || index < oldest) oldest = index;
-    };
-    for (const { index } of this.#senders) need(index);
-    const nowMs = this.#deps.clock.nowMs();
-    this.#served = this.#served.filter(
-      ({ node, untilMs }) => nowMs < untilMs && replicas.some((replica) => replica.node === node),
-    );
-    for (const { node, index } of this.#served) {
-      const { matchIndex } = replicas.find((replica) => replica.node === node)!;
-      need(logIndex(Math.max(matchIndex, index)));
+    const needed = this.#senders.map(({ index }) => index);
+    for (const [node, catchUp] of this.#catchUps ?? []) {
+      const replica = replicas.find((each) => each.node === node);
+      if (replica && catchUp.update(replica.matchIndex, appliedIndex, this.#deps.clock.nowMs()))
+        needed.push(catchUp.index);
+      else this.#catchUps!.delete(node);
     }
-    return oldest;
+    return needed.length === 0 ? undefined : logIndex(Math.min(...needed));
+  }
+
+  /** Whether a member is receiving a snapshot or catching up after one. A new leader might have to start again. */
+  get hasLaggingReceiver(): boolean {
+    return this.#senders.length > 0 || this.#catchUps?.values().some(({ isLagging }) => isLagging) === true;
   }
 
   #end(sender: SnapshotSender): void {

@@ -17,7 +17,7 @@ export interface SnapshotSizes {
   readonly windowBytes: number;
   /**
    * A transfer without progress fails after this time. A receiver that has got the whole snapshot has the same time
-   * to catch up from the log. Must exceed the one second after which parts are sent again.
+   * to reduce its lag (`CatchUp`). Must exceed the one second after which parts are sent again.
    */
   readonly giveUpMs: number;
 }

@@ -11,6 +11,8 @@ import type { StreamBudget } from "./stream-budget.ts";
 
 /** Unacknowledged parts are sent again after this time, which doubles with each try. */
 const RESEND_MS = 1000;
+/** A receiver drops parts during a write stall. It must get them again before the whole transfer fails. */
+const RESEND_MS_MAX = 4000;
 
 export interface SenderDependencies {
   readonly self: NodeId;
@@ -128,7 +130,7 @@ export class SnapshotSender {
     this.fill();
     if (nowMs - this.#progressMs >= this.#deps.sizes.giveUpMs) return false;
     if (nowMs - Math.max(this.#sentMs, this.#progressMs) >= this.#resendMs) {
-      this.#resendMs *= 2;
+      this.#resendMs = Math.min(2 * this.#resendMs, RESEND_MS_MAX);
       this.resend();
     }
     return true;

@@ -102,10 +102,11 @@ test("a repeated beginning of an old stream does not replace the current one", (
   expect(ackOf(receiver.sent)).toMatchObject({ next: 2, refused: false });
 });
 
-test("the log behind a snapshot stays until the receiver has caught up or its time is over", () => {
+test("the log after a snapshot stays for as long as the receiver reduces its lag", () => {
   const sender = end(n1, 0);
   const match = (index: number) => [{ node: n2, matchIndex: logIndex(index) }];
-  const needed = (index: number): LogIndex | undefined => sender.exchange.oldestNeeded(match(index));
+  const needed = (index: number): LogIndex | undefined =>
+    sender.exchange.oldestNeeded(match(index), logIndex(100));
   expect(needed(3)).toBeUndefined();
   sender.exchange.begin(n2, term(1));
   expect(needed(3)).toBe(logIndex(10));
@@ -121,7 +122,14 @@ test("the log behind a snapshot stays until the receiver has caught up or its ti
   expect(needed(3)).toBe(logIndex(10));
   expect(needed(15)).toBe(logIndex(15));
   sender.time.nowMs += DEFAULT_SNAPSHOT_SIZES.giveUpMs;
-  expect(needed(15)).toBeUndefined();
+  expect(needed(15)).toBe(logIndex(15));
+  expect(sender.exchange.hasLaggingReceiver).toBe(true);
+  sender.time.nowMs += DEFAULT_SNAPSHOT_SIZES.giveUpMs;
+  expect(needed(100)).toBe(logIndex(100));
+  expect(sender.exchange.hasLaggingReceiver).toBe(false);
+  sender.time.nowMs += DEFAULT_SNAPSHOT_SIZES.giveUpMs;
+  // The receiver still advances, but more slowly than the leader.
+  expect(sender.exchange.oldestNeeded(match(150), logIndex(200))).toBeUndefined();
 });
 
 test("a failed transfer releases its engine snapshot", () => {
@@ -131,7 +139,7 @@ test("a failed transfer releases its engine snapshot", () => {
   sender.time.nowMs += DEFAULT_SNAPSHOT_SIZES.giveUpMs;
   expect(tick(sender, [])).toEqual([n2]);
   expect(sender.budget.active).toBe(0);
-  expect(sender.exchange.oldestNeeded([])).toBeUndefined();
+  expect(sender.exchange.oldestNeeded([], logIndex(100))).toBeUndefined();
 });
 
 test("a snapshot beyond the budget waits without cost, and shows the shard at its own start", () => {
