@@ -3,7 +3,7 @@
  *
  * - redis: one node in the text protocol. Needs redis-server and redis-benchmark.
  *
- * - etcd: three nodes, with one Raft group as in etcd, and with those of a new cluster. Needs etcd.
+ * - etcd: three nodes, under load and after `kill -9` of the leader. Needs etcd.
  *
  * - etcd-http: the same clusters through the HTTP API, beside etcd's HTTP gateway. Needs etcd.
  *
@@ -20,11 +20,11 @@ import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { Command, CommanderError, InvalidArgumentError } from "commander";
 import { createProgress } from "../src/bench/progress.ts";
-import { DEFAULT_SHARDS } from "../src/settings/config.ts";
 import { besideBaseline } from "./compare/baseline.ts";
+import { compareFailovers } from "./compare/failover.ts";
 import { besideEtcdGateway } from "./compare/http.ts";
 import { measureLogGrowth } from "./compare/log-growth.ts";
-import { type Comparison, resultOf, textTable } from "./compare/report.ts";
+import { type Comparison, failoverTable, resultOf, textTable } from "./compare/report.ts";
 import { besideEngines, besideEtcd, besideRedis, type Effort } from "./compare/subjects.ts";
 import type { EngineName } from "./engine/benchmarks.ts";
 import { rocksdbIsThere } from "./engine/rocksdb.ts";
@@ -36,7 +36,10 @@ interface Options {
   readonly rounds: number;
   readonly scale: number;
   readonly peers: readonly Peer[];
-  readonly shards: readonly number[];
+  readonly warmup: number;
+  readonly kills: number;
+  readonly rows?: RegExp;
+  readonly shards?: readonly number[];
   readonly baseline?: string;
   readonly json?: boolean;
 }
@@ -56,13 +59,20 @@ async function main(args: readonly string[]): Promise<number> {
       "compare with another checkout of Flotilla instead of the peers",
       checkoutOf,
     )
+    .option("--rows <regex>", "measure only the rows whose names match, such as 'put|kill'", patternOf)
+    .option(
+      "--warmup <seconds>",
+      "how long each load runs on a cluster before it is measured",
+      wholeNumber,
+      10,
+    )
+    .option("--kills <n>", "how often each leader is killed", wholeNumber, 9)
     .option("--rounds <n>", "how often each measurement is repeated", wholeNumber, 3)
     .option("--scale <n>", "how much longer each measurement is", wholeNumber, 1)
     .option(
       "--shards <list>",
-      "of the clusters that are compared with etcd, which has one Raft group",
+      "measure clusters with these numbers of shards and one Raft group per shard, instead of the default cluster",
       (text) => text.split(",").map(wholeNumber),
-      [1, DEFAULT_SHARDS],
     )
     .option("--json", "print a line of JSON for each row");
   try {
@@ -71,19 +81,42 @@ async function main(args: readonly string[]): Promise<number> {
     if (error instanceof CommanderError) return error.exitCode === 0 ? 0 : 2;
     throw error;
   }
-  const { rounds, scale, peers, shards, baseline, json } = command.opts<Options>();
+  const {
+    rounds,
+    scale,
+    warmup,
+    kills,
+    rows = /./,
+    peers,
+    shards = [undefined],
+    baseline,
+    json,
+  } = command.opts<Options>();
   const progress = createProgress(process.stderr);
-  const effort: Effort = { rounds, scale, shards, tell: (text) => progress.show(text) };
+  const effort: Effort = {
+    rounds,
+    scale,
+    shards,
+    warmUpSeconds: warmup,
+    rows,
+    tell: (text) => progress.show(text),
+  };
   try {
     const comparisons: Comparison[] = [];
     if (baseline !== undefined) comparisons.push(...(await besideBaseline(baseline, effort)));
     else for (const peer of peers) comparisons.push(...(await compareWith(peer, effort)));
+    const hasEtcd = baseline === undefined && peers.includes("etcd") && Bun.which("etcd") !== null;
+    const failovers = hasEtcd ? await compareFailovers(kills, effort) : [];
     progress.finish();
     const results = comparisons.map(resultOf);
-    console.log(
-      json === true ? results.map((result) => JSON.stringify(result)).join("\n") : textTable(results),
-    );
-    if (baseline !== undefined) await printLogGrowth(baseline, json === true);
+    if (json === true) for (const row of [...results, ...failovers]) console.log(JSON.stringify(row));
+    else {
+      if (results.length > 0) console.log(textTable(results));
+      if (failovers.length > 0) console.log(`\n${failoverTable(failovers)}`);
+    }
+    const logRows = baseline === undefined ? 0 : await printLogGrowth(baseline, rows, json === true);
+    if (results.length + failovers.length + logRows === 0)
+      throw new Error("no row was measured; check --rows and --peers");
     return 0;
   } catch (error) {
     progress.finish();
@@ -107,13 +140,24 @@ async function compareWith(peer: Peer, effort: Effort): Promise<Comparison[]> {
   return await (peer === "redis" ? besideRedis(effort) : besideEtcd(effort));
 }
 
-async function printLogGrowth(checkout: string, isJson: boolean): Promise<void> {
+/** Returns the number of rows printed. */
+async function printLogGrowth(checkout: string, rows: RegExp, isJson: boolean): Promise<number> {
   const before = await measureLogGrowth(checkout);
-  for (const [what, ours] of Object.entries(await measureLogGrowth())) {
+  const selected = Object.entries(await measureLogGrowth()).filter(([what]) => rows.test(what));
+  for (const [what, ours] of selected) {
     const baseline = before[what];
     console.log(
       isJson ? JSON.stringify({ what, ours, baseline }) : `${what}: ${ours} (baseline: ${baseline})`,
     );
+  }
+  return selected.length;
+}
+
+function patternOf(text: string): RegExp {
+  try {
+    return new RegExp(text);
+  } catch (error) {
+    throw new InvalidArgumentError((error as Error).message);
   }
 }
 

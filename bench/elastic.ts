@@ -27,16 +27,16 @@ import { join } from "node:path";
 import { Command } from "commander";
 import type { ClusterStatus } from "../protocol/messages.ts";
 import { type Client, connect } from "../src/client/client.ts";
-import { seededRandom } from "../src/lib/prng.ts";
 import { eventually } from "../test/support/eventually.ts";
 import { freePorts } from "../test/support/free-port.ts";
 import { NodeProcess } from "../test/support/node-process.ts";
+import { fill, LibraryLoad, round } from "./load/library-load.ts";
 
 const given = new Command("bench:elastic")
   .option("--mib <n>", "amount of data", "1024")
   .option("--clients <n>", "requests in flight", "16")
   .option("--seconds <n>", "duration of the phases without changes", "10")
-  .option("--shards <n>", "number of shards", "32")
+  .option("--shards <n>", "number of shards, each with its own Raft group", "32")
   .option("--lost-after-ms <n>", "how long a node is down before its shards are replicated again", "3000")
   .parse()
   .opts();
@@ -48,15 +48,9 @@ const [mib, clients, seconds, shards, lostAfterMs] = [
   given.lostAfterMs,
 ].map(Number) as [number, number, number, number, number];
 
-const VALUE_BYTES = 1000;
 const REPLICAS = 3;
-const KEYS = Math.ceil((mib * 1024 * 1024) / VALUE_BYTES);
 /** Longest duration of a phase. */
 const PHASE_MS_MAX = 1_800_000;
-const LOADERS = 128;
-const random = seededRandom(1);
-/** Values that can't be compressed. */
-const NOISE = Uint8Array.from({ length: 64 * VALUE_BYTES }, () => random.below(256));
 
 const directory = mkdtempSync(join(tmpdir(), "flotilla-elastic-"));
 const ports = freePorts(4);
@@ -69,61 +63,6 @@ const nodes = ports.map((port, index) => {
   const data = ["--host", "127.0.0.1", "--data", join(directory, `n${index + 1}`)];
   return new NodeProcess(`n${index + 1}`, port, [...data, ...place, "--lost-after-ms", String(lostAfterMs)]);
 });
-
-function keyOf(number: number): string {
-  return `key:${String(number).padStart(9, "0")}`;
-}
-
-function someValue(number: number): Uint8Array {
-  const at = (number * 7919) % (NOISE.length - VALUE_BYTES);
-  return NOISE.subarray(at, at + VALUE_BYTES);
-}
-
-/** Clients that work until they are stopped. */
-class Load {
-  #latencies: number[] = [];
-  #errors = 0;
-  #isOver = false;
-  readonly #loops: readonly Promise<void>[];
-
-  constructor(client: Client) {
-    this.#loops = Array.from({ length: clients }, () => this.#loop(client));
-  }
-
-  /** The figures since the last call. */
-  take(): { p50Ms: number; p99Ms: number; maxMs: number; requests: number; errors: number } {
-    const sorted = Float64Array.from(this.#latencies).sort();
-    const at = (share: number) => round(sorted[Math.floor(share * (sorted.length - 1))] ?? Number.NaN);
-    const figures = { p50Ms: at(0.5), p99Ms: at(0.99), maxMs: at(1) };
-    const taken = { ...figures, requests: sorted.length, errors: this.#errors };
-    this.#latencies = [];
-    this.#errors = 0;
-    return taken;
-  }
-
-  async stop(): Promise<void> {
-    this.#isOver = true;
-    await Promise.all(this.#loops);
-  }
-
-  async #loop(client: Client): Promise<void> {
-    while (!this.#isOver) {
-      const number = random.below(KEYS);
-      const sinceMs = performance.now();
-      try {
-        if (random.below(2) === 0) await client.get(keyOf(number));
-        else await client.put(keyOf(number), someValue(number));
-        this.#latencies.push(performance.now() - sinceMs);
-      } catch {
-        this.#errors++;
-      }
-    }
-  }
-}
-
-function round(value: number): number {
-  return Math.round(value * 100) / 100;
-}
 
 function tell(phase: string, figures: object): void {
   console.log(JSON.stringify({ phase, ...figures }));
@@ -166,15 +105,10 @@ async function main(): Promise<void> {
   const client = await connect({ addresses, requestTimeoutMs: 20_000 });
 
   let sinceMs = performance.now();
-  let next = 0;
-  const loader = async () => {
-    for (let number = next++; number < KEYS; number = next++)
-      await client.put(keyOf(number), someValue(number));
-  };
-  await Promise.all(Array.from({ length: LOADERS }, loader));
-  tell("load", { mib, keys: KEYS, seconds: round((performance.now() - sinceMs) / 1000) });
+  const keys = await fill(client, mib);
+  tell("load", { mib, keys, seconds: round((performance.now() - sinceMs) / 1000) });
 
-  const load = new Load(client);
+  const load = new LibraryLoad(client, { keys, clients, readShare: 0.5 });
   await Bun.sleep(seconds * 1000);
   tell("before", load.take());
 

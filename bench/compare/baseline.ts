@@ -1,10 +1,18 @@
 /** Compares this checkout with another one, to show what a change costs or saves. */
-import { counted } from "../../src/lib/counted.ts";
-import { loadCluster } from "./cluster-load.ts";
+import { loadCluster, preloadKeys } from "./cluster-load.ts";
 import type { RedisLoad } from "./redis-benchmark.ts";
 import type { Comparison, Sample } from "./report.ts";
+import { SCAN_KEYS, scanByLibrary, scanByNode } from "./scans.ts";
 import { type Servers, startFlotilla, startRedis } from "./servers.ts";
-import { type Effort, measureRedis, nameOfLoad, runEngines, sampleOf } from "./subjects.ts";
+import {
+  type Effort,
+  measureRedis,
+  NODES,
+  nameOfCluster,
+  nameOfLoad,
+  runEngines,
+  sampleOf,
+} from "./subjects.ts";
 
 const PIPELINED_SETS: RedisLoad = { command: "SET", clients: 50, pipeline: 16, requests: 200_000 };
 const REDIS_LOADS: readonly RedisLoad[] = [
@@ -14,8 +22,6 @@ const REDIS_LOADS: readonly RedisLoad[] = [
   { command: "rate limit", clients: 50, pipeline: 1, requests: 25_000 },
 ];
 const WARM_UP_ROUNDS = 2;
-/** Three nodes on few cores take this long until their code is compiled. */
-const CLUSTER_WARM_UP_ROUNDS = 10;
 const CLUSTER_SECONDS = 2;
 const ENGINE_KEYS = 300_000;
 
@@ -40,9 +46,12 @@ export async function besideBaseline(checkout: string, effort: Effort): Promise<
 }
 
 async function compareNodes(checkout: string, effort: Effort): Promise<Comparison[]> {
+  if (!REDIS_LOADS.some((load) => effort.rows.test(nameOfLoad(load)))) return [];
   await using ours = await startFlotilla(1);
-  await using baseline = await startFlotilla(1, undefined, checkout);
+  await using baseline = await startFlotilla(1, { checkout });
   await using redis = await startRedis();
+  // The reads need their keys, whichever rows are selected.
+  for (const servers of [ours, baseline, redis]) await measureRedis(servers, PIPELINED_SETS);
   const comparisons: Comparison[] = [];
   for (const load of REDIS_LOADS) {
     const measure = (servers: Servers) =>
@@ -52,19 +61,32 @@ async function compareNodes(checkout: string, effort: Effort): Promise<Compariso
   return comparisons;
 }
 
-async function compareClusters(checkout: string, shards: number, effort: Effort): Promise<Comparison[]> {
-  await using ours = await startFlotilla(3, shards);
-  await using baseline = await startFlotilla(3, shards, checkout);
-  const name = `three nodes, ${counted(shards, "shard")}`;
+async function compareClusters(
+  checkout: string,
+  shards: number | undefined,
+  effort: Effort,
+): Promise<Comparison[]> {
+  await using ours = await startFlotilla(NODES, { shards });
+  await using baseline = await startFlotilla(NODES, { shards, checkout });
+  for (const servers of [ours, baseline]) await preloadKeys(servers, "binary");
   const seconds = CLUSTER_SECONDS * effort.scale;
-  const put = (servers: Servers) =>
-    loadCluster(servers, { protocol: "binary", workload: "put", clients: 64, seconds });
-  const set = (servers: Servers) =>
-    measureRedis(servers, { ...PIPELINED_SETS, requests: 50_000 * effort.scale });
-  return [
-    ...(await compare(`${name}: put, 64 clients`, { ours, baseline }, put, effort, CLUSTER_WARM_UP_ROUNDS)),
-    ...(await compare(`${name}: ${nameOfLoad(PIPELINED_SETS)}`, { ours, baseline }, set, effort)),
-  ];
+  // The scans come first: after the writes, the faster side would have more old versions to skip.
+  const loads: Record<string, (servers: Servers) => Promise<Sample>> = {
+    [`scan of ${SCAN_KEYS} keys, library`]: (servers) =>
+      scanByLibrary(servers, seconds, servers === baseline ? checkout : undefined),
+    [`scan of ${SCAN_KEYS} keys, merged by a node`]: (servers) => scanByNode(servers, seconds),
+    "put, 64 clients": (servers) =>
+      loadCluster(servers, { protocol: "binary", workload: "put", clients: 64, seconds }),
+    [nameOfLoad(PIPELINED_SETS)]: (servers) =>
+      measureRedis(servers, { ...PIPELINED_SETS, requests: 50_000 * effort.scale }),
+  };
+  const warmUpRounds = Math.ceil(effort.warmUpSeconds / seconds);
+  const comparisons: Comparison[] = [];
+  for (const [name, measure] of Object.entries(loads)) {
+    const what = `${nameOfCluster(shards)}: ${name}`;
+    comparisons.push(...(await compare(what, { ours, baseline }, measure, effort, warmUpRounds)));
+  }
+  return comparisons;
 }
 
 /** Measures the sides in alternating order, and compares `ours` with each other side. */
@@ -72,9 +94,10 @@ async function compare<Side>(
   what: string,
   sides: { readonly ours: Side } & Record<string, Side>,
   measure: (side: Side) => Promise<Sample>,
-  { rounds, tell }: Effort,
+  { rounds, rows, tell }: Effort,
   warmUpRounds = WARM_UP_ROUNDS,
 ): Promise<Comparison[]> {
+  if (!rows.test(what)) return [];
   const names = Object.keys(sides);
   const results: Record<string, Sample>[] = [];
   for (let round = -warmUpRounds; round < rounds; round++) {

@@ -4,55 +4,98 @@ import type { Driver } from "../../src/bench/driver.ts";
 import { makeValues } from "../../src/bench/keys.ts";
 import { Recorder } from "../../src/bench/recorder.ts";
 import { Runner } from "../../src/bench/runner.ts";
-import { KeySpace, Workload, type WorkloadName } from "../../src/bench/workload.ts";
+import {
+  KeySpace,
+  LoadSource,
+  Workload,
+  type WorkloadName,
+  type WorkSource,
+} from "../../src/bench/workload.ts";
 import { bunTransport } from "../../src/env/bun-transport.ts";
 import { systemClock } from "../../src/env/system-clock.ts";
 import { seededRandom } from "../../src/lib/prng.ts";
 import { EtcdDriver } from "../load/etcd-driver.ts";
+import { startCpuMeter } from "./cpu-meter.ts";
 import type { Sample } from "./report.ts";
 import type { Servers } from "./servers.ts";
 
 const KEYS = 10_000;
-const VALUE_BYTES = 100;
+/** The keys that the drivers write, in ascending order. */
+export const KEY_NAMES: readonly string[] = Array.from(
+  { length: KEYS },
+  (_, i) => `key${String(i).padStart(13, "0")}`,
+);
+const RANDOM_VALUES = makeValues(100, seededRandom(1).below);
 
 export interface ClusterLoad {
   readonly protocol: "binary" | "etcd";
-  readonly workload: WorkloadName;
+  readonly workload: WorkloadName | WorkSource;
   readonly clients: number;
   readonly seconds: number;
+  readonly values?: readonly Uint8Array[];
   /** Binary protocol: see `BinaryDriverDependencies`. */
   readonly keyspace?: string;
   readonly level?: QuorumLevel;
 }
 
-/** A closed loop of clients in this process. */
-export async function loadCluster(
-  servers: Servers,
-  { protocol, workload, clients, seconds, keyspace, level }: ClusterLoad,
-): Promise<Sample> {
-  const clock = systemClock();
-  const addresses = servers.ports.map((port) => ({ host: "127.0.0.1", port }));
-  const values = makeValues(VALUE_BYTES, seededRandom(1).below);
-  const deps = { transport: bunTransport(), clock, addresses, clients, values };
-  const driver: Driver =
-    protocol === "etcd"
-      ? new EtcdDriver({ ...deps, connections: 8 })
-      : new BinaryDriver({ ...deps, connectionsPerNode: 1, keyspace, level });
-  const runner = new Runner({ driver, clock, clients });
-  await driver.open(runner);
-  const recorder = new Recorder();
-  const source = new Workload(workload, new KeySpace(KEYS), seededRandom(2), undefined);
-  const { done } = runner.start({ source, recorder });
-  const cpuBefore = servers.cpuSeconds();
-  recorder.begin(clock.nowMs());
-  await Bun.sleep(seconds * 1000);
-  recorder.end(clock.nowMs());
-  const cpuSeconds = servers.cpuSeconds() - cpuBefore;
+type DriverOptions = Omit<ClusterLoad, "workload" | "seconds">;
+
+interface RunningLoad extends Disposable {
+  readonly runner: Runner;
+  readonly recorder: Recorder;
+  readonly done: Promise<void>;
+}
+
+/** Measures a closed loop of clients in this process. */
+export async function loadCluster(servers: Servers, load: ClusterLoad): Promise<Sample> {
+  using running = await startLoad(servers, load);
+  const { runner, recorder, done } = running;
+  const cpuPer = startCpuMeter(servers);
+  recorder.begin(performance.now());
+  await Bun.sleep(load.seconds * 1000);
+  recorder.end(performance.now());
   runner.stop();
   await done;
-  driver.close();
   const { opsPerSecond, succeeded, errors } = recorder.summary();
   if (succeeded === 0 || errors > succeeded / 100)
-    throw new Error(`${protocol}, ${workload}: ${errors} errors, ${succeeded} successes`);
-  return { opsPerSecond, cpuMicros: (cpuSeconds * 1e6) / succeeded };
+    throw new Error(`the ${load.protocol} load had ${errors} errors and ${succeeded} successes`);
+  return { opsPerSecond, ...cpuPer(succeeded) };
+}
+
+/** Writes every key once, so that reads find values. */
+export async function preloadKeys(
+  servers: Servers,
+  protocol: ClusterLoad["protocol"],
+  values = RANDOM_VALUES,
+): Promise<void> {
+  const workload = new LoadSource(KEYS);
+  using running = await startLoad(servers, { protocol, workload, clients: 64, values });
+  await running.done;
+  if (workload.stored < KEYS)
+    throw new Error(`the ${protocol} load stored only ${workload.stored} of ${KEYS} keys`);
+}
+
+/** Starts a closed loop of clients. Disposing of it abandons the requests in flight. */
+export async function startLoad(
+  servers: Servers,
+  { workload, ...options }: Omit<ClusterLoad, "seconds">,
+): Promise<RunningLoad> {
+  const driver = createDriver(servers.ports, options);
+  const runner = new Runner({ driver, clock: systemClock(), clients: options.clients });
+  await driver.open(runner);
+  const recorder = new Recorder();
+  const source =
+    typeof workload === "string" ? new Workload(workload, new KeySpace(KEYS), seededRandom(2)) : workload;
+  return { runner, recorder, ...runner.start({ source, recorder }), [Symbol.dispose]: () => driver.close() };
+}
+
+export function createDriver(
+  ports: readonly number[],
+  { protocol, clients, values = RANDOM_VALUES, keyspace, level }: DriverOptions,
+): Driver {
+  const addresses = ports.map((port) => ({ host: "127.0.0.1", port }));
+  const deps = { transport: bunTransport(), clock: systemClock(), addresses, clients, values };
+  return protocol === "etcd"
+    ? new EtcdDriver({ ...deps, connections: 8 })
+    : new BinaryDriver({ ...deps, connectionsPerNode: 1, keyspace, level });
 }

@@ -10,7 +10,7 @@ const WARM_UP_ROUNDS = 10;
 
 /** The figures by name. `checkout`: see `startFlotilla`. */
 export async function measureLogGrowth(checkout?: string): Promise<Record<string, number>> {
-  await using servers = await startFlotilla(1, 1, checkout);
+  await using servers = await startFlotilla(1, { shards: 1, checkout });
   using client = await RespClient.connect(servers.ports[0]!);
   const operator = await connect({ addresses: [`127.0.0.1:${servers.ports[0]}`] });
   const entries = async (): Promise<number> => (await operator.status()).shards[0]!.commitIndex;

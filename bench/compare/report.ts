@@ -6,6 +6,9 @@ export interface Sample {
   readonly opsPerSecond: number;
   /** Processor time per operation of all processes of the program, in microseconds. `undefined`: not known. */
   readonly cpuMicros: number | undefined;
+  /** The same for the busiest node alone, and for the process of the clients. */
+  readonly busiestCpuMicros?: number | undefined;
+  readonly clientCpuMicros?: number | undefined;
 }
 
 /** What was measured, and beside which program. */
@@ -52,14 +55,19 @@ export function resultOf({ what, peer, rounds }: Comparison): Result {
 }
 
 function medianOf(samples: readonly Sample[]): Sample {
-  const cpu = samples.flatMap(({ cpuMicros }) => (cpuMicros === undefined ? [] : [cpuMicros]));
+  const of = (field: keyof Sample): number | undefined => {
+    const known = samples.flatMap((sample) => sample[field] ?? []);
+    return known.length === 0 ? undefined : median(known);
+  };
   return {
-    opsPerSecond: median(samples.map(({ opsPerSecond }) => opsPerSecond)),
-    cpuMicros: cpu.length === 0 ? undefined : median(cpu),
+    opsPerSecond: of("opsPerSecond")!,
+    cpuMicros: of("cpuMicros"),
+    busiestCpuMicros: of("busiestCpuMicros"),
+    clientCpuMicros: of("clientCpuMicros"),
   };
 }
 
-function spreadOf(values: readonly number[]): Spread {
+export function spreadOf(values: readonly number[]): Spread {
   return { median: median(values), min: Math.min(...values), max: Math.max(...values) };
 }
 
@@ -92,7 +100,40 @@ export function textTable(results: readonly Result[]): string {
       ...spreadTexts(rateRatio),
     ]);
   }
-  return `${table.toString()}\n${LEGEND}`;
+  return `${table.toString()}\n${LEGEND}${processTable(results)}`;
+}
+
+function processTable(results: readonly Result[]): string {
+  const rows = results.filter(({ ours }) => ours.busiestCpuMicros !== undefined);
+  if (rows.length === 0) return "";
+  const head = ["what", "beside", "busiest node, CPU us", "theirs", "ratio", "clients, CPU us", "theirs"];
+  const table = plainTable(head, {}, { right: [2, 3, 4, 5, 6] });
+  for (const { what, peer, ours, peers } of rows) {
+    const [own, theirs] = [ours.busiestCpuMicros!, peers.busiestCpuMicros!];
+    table.push([
+      what,
+      peer,
+      ...[own, theirs, theirs / own, ours.clientCpuMicros!, peers.clientCpuMicros!].map(digits),
+    ]);
+  }
+  return `\n\n${table.toString()}`;
+}
+
+/** The durations of the failovers of both programs, in milliseconds. */
+export interface FailoverResult extends Subject {
+  readonly oursMs: Spread;
+  readonly peersMs: Spread;
+}
+
+export function failoverTable(results: readonly FailoverResult[]): string {
+  const head = ["what", "beside", "median, ms", "theirs", "ratio", "worst, ms", "theirs", "ratio"];
+  const table = plainTable(head, {}, { right: [2, 3, 4, 5, 6, 7] });
+  for (const { what, peer, oursMs, peersMs } of results) {
+    const cells = (field: keyof Spread): string[] =>
+      [oursMs[field], peersMs[field], peersMs[field] / oursMs[field]].map(digits);
+    table.push([what, peer, ...cells("median"), ...cells("max")]);
+  }
+  return table.toString();
 }
 
 const LEGEND = `CPU: user and system time per operation of all processes of the program. Ratios are medians of the rounds; above 1,

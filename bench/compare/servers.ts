@@ -3,7 +3,7 @@ import { rmSync } from "node:fs";
 import { mkdtemp } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { connect } from "../../src/client/client.ts";
+import { type Client, connect } from "../../src/client/client.ts";
 import { eventually } from "../../test/support/eventually.ts";
 import { freePorts } from "../../test/support/free-port.ts";
 import { cpuSecondsOf, NodeProcess } from "../../test/support/node-process.ts";
@@ -15,14 +15,40 @@ export interface Servers extends AsyncDisposable {
   readonly ports: readonly number[];
   /** Holds the data of all processes. */
   readonly directory: string;
-  /** The processor time of all processes so far, in seconds. */
+  /** In the order of `ports`. */
+  readonly processes: readonly ServerProcess[];
+  /** The CPU time of all processes so far, in seconds. */
   cpuSeconds(): number;
 }
 
-/** One node, or a cluster of several, with the defaults of a new user unless `shards` says otherwise. `checkout`: another source tree to run. */
-export async function startFlotilla(count: number, shards?: number, checkout?: string): Promise<Servers> {
+export interface ServerProcess {
+  cpuSeconds(): number;
+  /** Sends SIGKILL at once, and resolves when the process has ended. */
+  kill(): Promise<unknown>;
+  /** Starts the process with its existing data. */
+  start(): Promise<void>;
+}
+
+export interface FlotillaServers extends Servers {
+  readonly processes: readonly NodeProcess[];
+}
+
+interface FlotillaOptions {
+  /** This many shards, each with its own Raft group. */
+  readonly shards?: number | undefined;
+  /** Another source tree to run. */
+  readonly checkout?: string | undefined;
+  readonly http?: boolean;
+}
+
+/** Starts one node or a cluster, with default flags except for the given options. */
+export async function startFlotilla(
+  count: number,
+  { shards, checkout, http }: FlotillaOptions = {},
+): Promise<FlotillaServers> {
   const directory = await mkdtemp(join(tmpdir(), "flotilla-compare-"));
-  const ports = freePorts(count);
+  const ports = freePorts(2 * count);
+  const httpPorts = ports.splice(count);
   const peers = ports.map((port, i) => `n${i + 1}=127.0.0.1:${port}`).join();
   const nodes = ports.map((port, i) => {
     const place = count === 1 ? [] : ["--peers", peers];
@@ -33,11 +59,13 @@ export async function startFlotilla(count: number, shards?: number, checkout?: s
       join(directory, `n${i + 1}`),
       ...place,
       ...(shards === undefined ? [] : ["--shards", String(shards)]),
+      ...(http ? ["--http-port", String(httpPorts[i])] : []),
     ]);
   });
-  const servers: Servers = {
+  const servers: FlotillaServers = {
     ports,
     directory,
+    processes: nodes,
     cpuSeconds: () => nodes.reduce((sum, node) => sum + node.cpuSeconds(), 0),
     async [Symbol.asyncDispose]() {
       await Promise.all(nodes.map((node) => node.kill("SIGKILL")));
@@ -57,6 +85,13 @@ export async function startFlotilla(count: number, shards?: number, checkout?: s
     await servers[Symbol.asyncDispose]();
     throw error;
   }
+}
+
+/** The node that leads the most shards. */
+export async function mainLeader(client: Client, nodes: readonly NodeProcess[]): Promise<NodeProcess> {
+  const { shards } = await client.topology();
+  const led = ({ id }: NodeProcess): number => shards.filter(({ leader }) => leader === id).length;
+  return nodes.toSorted((a, b) => led(b) - led(a))[0]!;
 }
 
 /** A redis-server that syncs every write. */
@@ -95,16 +130,30 @@ async function startPrograms(
   commandsIn: (directory: string) => readonly (readonly string[])[],
 ): Promise<Servers> {
   const directory = await mkdtemp(join(tmpdir(), "flotilla-compare-"));
-  const children = commandsIn(directory).map((command) =>
-    Bun.spawn([...command], { stdin: "ignore", stdout: "ignore", stderr: "ignore" }),
+  const commands = commandsIn(directory);
+  const spawn = (command: readonly string[]): Bun.Subprocess =>
+    Bun.spawn([...command], { stdin: "ignore", stdout: "ignore", stderr: "ignore" });
+  const children = commands.map(spawn);
+  const processes = commands.map(
+    (command, i): ServerProcess => ({
+      cpuSeconds: () => cpuSecondsOf(children[i]!.pid),
+      kill() {
+        children[i]!.kill("SIGKILL");
+        return children[i]!.exited;
+      },
+      async start() {
+        children[i] = spawn(command);
+        await eventually("the server accepts connections", START_MS_MAX, () => accepts(ports[i]!));
+      },
+    }),
   );
   const servers: Servers = {
     ports,
     directory,
-    cpuSeconds: () => children.reduce((sum, { pid }) => sum + cpuSecondsOf(pid), 0),
+    processes,
+    cpuSeconds: () => processes.reduce((sum, server) => sum + server.cpuSeconds(), 0),
     async [Symbol.asyncDispose]() {
-      for (const child of children) child.kill("SIGKILL");
-      await Promise.all(children.map(({ exited }) => exited));
+      await Promise.all(processes.map((server) => server.kill()));
       rmSync(directory, { recursive: true, force: true });
     },
   };

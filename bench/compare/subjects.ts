@@ -3,7 +3,7 @@ import { join } from "node:path";
 import type { WorkloadName } from "../../src/bench/workload.ts";
 import { counted } from "../../src/lib/counted.ts";
 import type { EngineName, Figure, Op } from "../engine/benchmarks.ts";
-import { loadCluster } from "./cluster-load.ts";
+import { loadCluster, preloadKeys } from "./cluster-load.ts";
 import { type RedisLoad, redisBenchmark } from "./redis-benchmark.ts";
 import type { Comparison, Sample } from "./report.ts";
 import { type Servers, startEtcd, startFlotilla, startRedis } from "./servers.ts";
@@ -12,8 +12,12 @@ export interface Effort {
   readonly rounds: number;
   /** Multiplies requests, seconds and keys. */
   readonly scale: number;
-  /** Of each cluster that is compared with etcd or a baseline. */
-  readonly shards: readonly number[];
+  /** One element per cluster that is compared with etcd or a baseline. `undefined`: default flags. */
+  readonly shards: readonly (number | undefined)[];
+  /** How long each load runs on a cluster before it is measured. Bun compiles a node's functions during this time. */
+  readonly warmUpSeconds: number;
+  /** Only rows with a matching name are measured. */
+  readonly rows: RegExp;
   readonly tell: (progress: string) => void;
 }
 
@@ -30,7 +34,9 @@ const REDIS_LOADS: readonly RedisLoad[] = [
 ];
 
 /** One node in the text protocol, beside a redis-server that syncs every write. */
-export async function besideRedis({ rounds, scale, tell }: Effort): Promise<Comparison[]> {
+export async function besideRedis({ rounds, scale, rows, tell }: Effort): Promise<Comparison[]> {
+  const loads = REDIS_LOADS.filter((load) => rows.test(nameOfLoad(load)));
+  if (loads.length === 0) return [];
   await using flotilla = await startFlotilla(1);
   await using redis = await startRedis();
   tell("redis: warming up");
@@ -41,7 +47,7 @@ export async function besideRedis({ rounds, scale, tell }: Effort): Promise<Comp
       else await redisBenchmark(servers.ports[0]!, load);
     }
   }
-  const subjects = REDIS_LOADS.map((load) => ({ load, rounds: [] as Rounds }));
+  const subjects = loads.map((load) => ({ load, rounds: [] as Rounds }));
   for (let round = 0; round < rounds; round++) {
     tell(`redis: round ${round + 1} of ${rounds}`);
     for (const { load, rounds: samples } of subjects) {
@@ -72,15 +78,17 @@ export function nameOfLoad(load: RedisLoad): string {
   return `${load.command}, ${counted(load.clients, "client")}${load.pipeline > 1 ? `, pipeline ${load.pipeline}` : ""}`;
 }
 
-const NODES = 3;
+export function nameOfCluster(shards: number | undefined): string {
+  return shards === undefined ? "three nodes" : `three nodes, ${counted(shards, "shard")}`;
+}
+
+export const NODES = 3;
 const CLUSTER_LOADS: readonly { readonly workload: WorkloadName; readonly clients: number }[] = [
   { workload: "put", clients: 64 },
   { workload: "put", clients: 256 },
   { workload: "get", clients: 64 },
 ];
 const CLUSTER_SECONDS = 1.5;
-/** Bun compiles the functions of a node during its first half minute of load. */
-const CLUSTER_WARM_UP_SECONDS = 30;
 
 /** Three nodes beside three of etcd. Both have the same clients, keys and values. */
 export async function besideEtcd(effort: Effort): Promise<Comparison[]> {
@@ -89,19 +97,29 @@ export async function besideEtcd(effort: Effort): Promise<Comparison[]> {
   return comparisons;
 }
 
-async function compareCluster(shards: number, { rounds, scale, tell }: Effort): Promise<Comparison[]> {
-  await using flotilla = await startFlotilla(NODES, shards);
+async function compareCluster(
+  shards: number | undefined,
+  { rounds, scale, warmUpSeconds, rows, tell }: Effort,
+): Promise<Comparison[]> {
+  const subjects = CLUSTER_LOADS.map((load) => ({
+    what: `${nameOfCluster(shards)}: ${load.workload}, ${load.clients} clients`,
+    load,
+    rounds: [] as Rounds,
+  })).filter(({ what }) => rows.test(what));
+  if (subjects.length === 0) return [];
+  await using flotilla = await startFlotilla(NODES, { shards });
   await using etcd = await startEtcd(NODES);
   const measure = (
     servers: Servers,
     { workload, clients }: (typeof CLUSTER_LOADS)[number],
     seconds: number,
   ) => loadCluster(servers, { protocol: servers === etcd ? "etcd" : "binary", workload, clients, seconds });
-  tell(`etcd: warming up, with ${counted(shards, "shard")}`);
+  tell(`etcd: warming up ${nameOfCluster(shards)}`);
+  await preloadKeys(flotilla, "binary");
+  await preloadKeys(etcd, "etcd");
   for (const servers of [flotilla, etcd]) {
-    for (const load of CLUSTER_LOADS) await measure(servers, load, CLUSTER_WARM_UP_SECONDS / 3);
+    for (const { load } of subjects) await measure(servers, load, warmUpSeconds);
   }
-  const subjects = CLUSTER_LOADS.map((load) => ({ load, rounds: [] as Rounds }));
   for (let round = 0; round < rounds; round++) {
     tell(`etcd: round ${round + 1} of ${rounds}`);
     const seconds = CLUSTER_SECONDS * scale;
@@ -114,11 +132,7 @@ async function compareCluster(shards: number, { rounds, scale, tell }: Effort): 
         ),
       );
   }
-  return subjects.map(({ load, rounds: samples }) => ({
-    what: `three nodes, ${counted(shards, "shard")}: ${load.workload}, ${load.clients} clients`,
-    peer: "etcd",
-    rounds: samples,
-  }));
+  return subjects.map(({ what, rounds: samples }) => ({ what, peer: "etcd", rounds: samples }));
 }
 
 /** The two take turns to be first. */
@@ -144,21 +158,23 @@ const ENGINE_KEYS = 1_000_000;
 
 /** The embedded engine beside others: each round is one run of `bench:engine`. */
 export async function besideEngines(
-  { rounds, scale, tell }: Effort,
+  { rounds, scale, rows, tell }: Effort,
   engines: readonly EngineName[],
 ): Promise<Comparison[]> {
+  const ops = Object.entries(ENGINE_OPS).filter(([, what]) => rows.test(`engine: ${what}`));
+  if (ops.length === 0) return [];
   const runs: Figure[][] = [];
   for (let round = 0; round < rounds; round++) {
     tell(`engines: round ${round + 1} of ${rounds}`);
     runs.push(
       await runEngines([
         ...["--engine", "all", "--num", String(ENGINE_KEYS * scale), "--seed", String(round + 1)],
-        ...["--ops", Object.keys(ENGINE_OPS).join(",")],
+        ...["--ops", ops.map(([op]) => op).join(",")],
         ...(engines.includes("rocksdb") ? ["--rocksdb"] : []),
       ]),
     );
   }
-  return Object.entries(ENGINE_OPS).flatMap(([op, what]) =>
+  return ops.flatMap(([op, what]) =>
     engines.map((engine) => ({
       what: `engine: ${what}`,
       peer: engine,
