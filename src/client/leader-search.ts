@@ -1,10 +1,10 @@
 import type { Clock, Timer } from "../env/env.ts";
 import type { Call } from "./call.ts";
 
-/** An election takes less than a second in most cases. The client looks often for that long. */
-const OFTEN_MS = 50;
-const LOOKS_OFTEN = 20;
-const RARELY_MS = 250;
+/** The interval is this share of the time waited so far, so polling adds little to a failover of any length. */
+const INTERVAL_SHARE = 0.05;
+const INTERVAL_MS_MIN = 3;
+const INTERVAL_MS_MAX = 250;
 
 /**
  * The calls that wait for a leader. While there are any, `look` is called again and again. One look serves all of them, so the
@@ -14,7 +14,7 @@ export class LeaderSearch {
   readonly #clock: Clock;
   readonly #look: () => void;
   readonly #calls = new Set<Call>();
-  #looks = 0;
+  #waitedMs = 0;
   #timer: Timer | undefined;
 
   constructor(clock: Clock, look: () => void) {
@@ -40,11 +40,12 @@ export class LeaderSearch {
   }
 
   #lookLater(): void {
-    const delayMs = this.#looks++ < LOOKS_OFTEN ? OFTEN_MS : RARELY_MS;
+    const delayMs = Math.min(INTERVAL_MS_MAX, Math.max(INTERVAL_MS_MIN, this.#waitedMs * INTERVAL_SHARE));
+    this.#waitedMs += delayMs;
     this.#timer = this.#clock.timer(delayMs, () => {
       this.#timer = undefined;
       if (this.#calls.size === 0) {
-        this.#looks = 0;
+        this.#waitedMs = 0;
         return;
       }
       this.#look();

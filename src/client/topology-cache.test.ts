@@ -27,6 +27,27 @@ test("the cache knows each shard's leader, and all nodes besides the seeds", () 
   expect(cache.addresses).toEqual(["10.0.0.1:1", "10.0.0.2:1", "10.0.0.3:1", "seed:1"]);
 });
 
+test("a redirect or a failure applies to the whole group", () => {
+  const cache = new TopologyCache(["seed:1"], 0);
+  const leaders = () => [0, 1, 2].map((shard) => cache.leaderOf(shard));
+  cache.replace({ ...topology(["n1", "n1", "n1"]), groups: [0, 2] });
+  cache.learnLeader(1, "10.0.0.2:1");
+  expect(leaders()).toEqual(["10.0.0.2:1", "10.0.0.2:1", "10.0.0.1:1"]);
+  cache.forgetLeader(0, "10.0.0.2:1");
+  expect(leaders()).toEqual([undefined, undefined, "10.0.0.1:1"]);
+});
+
+test("a split overrides the redirects of the old group, and an outdated topology does not undo it", () => {
+  const cache = new TopologyCache(["seed:1"], 0);
+  const unsplit = { ...topology(["n1", "n1"]), groups: [0] };
+  cache.replace(unsplit);
+  cache.learnLeader(1, "10.0.0.2:1");
+  cache.replace(topology(["n1", "n2"]));
+  expect(cache.leaderOf(0)).toBe("10.0.0.1:1");
+  cache.replace(unsplit);
+  expect(cache.groups).toHaveLength(2);
+});
+
 test("a leader that the node does not know is kept, unless its connection was lost", () => {
   const cache = new TopologyCache(["seed:1"], 0);
   cache.replace(topology(["n1", "n1"]));

@@ -1,4 +1,5 @@
 import type { Topology } from "../../protocol/messages.ts";
+import { hasShard, type ShardRange, shardRange, shardsIn } from "../../protocol/shard-range.ts";
 
 const NONE: readonly string[] = [];
 
@@ -10,6 +11,7 @@ export class TopologyCache {
   /** The addresses that the caller gave. They also help when all learned addresses have become wrong. */
   readonly #seeds: readonly string[];
   #topology: Topology | undefined;
+  #groups: readonly ShardRange[] = [];
   /** By shard: the leader's address, the leader's term, and the addresses of the replicas. */
   #leaders: (string | undefined)[] = [];
   #terms: number[] = [];
@@ -30,6 +32,11 @@ export class TopologyCache {
   /** The number of shards; 0 before the first topology. */
   get shards(): number {
     return this.#leaders.length;
+  }
+
+  /** The shards of each Raft group. */
+  get groups(): readonly ShardRange[] {
+    return this.#groups;
   }
 
   /** Identifies this topology, so that a node can compare it with its own. */
@@ -74,8 +81,12 @@ export class TopologyCache {
     const isOther =
       before !== undefined &&
       (before.clusterId !== topology.clusterId || before.shards.length !== topology.shards.length);
-    if (isOther) {
-      this.#leaders = [];
+    if (isOther) this.#leaders = [];
+    const firsts = topology.groups ?? [...topology.shards.keys()];
+    // Groups never merge, so a topology with fewer groups is outdated.
+    if (isOther || firsts.length > this.#groups.length) {
+      this.#groups = firsts.map((first, i) => shardRange(first, firsts[i + 1] ?? topology.shards.length));
+      // Redirects since the split were applied to both halves.
       this.#terms = [];
       this.#forgotten = [];
     }
@@ -98,23 +109,33 @@ export class TopologyCache {
     return isOther;
   }
 
-  /** A node has named `address` as the leader of `shard`. If that is new, it must be so since a later term. */
+  /** A node has named `address` as the leader of the group of `shard`. If that is new, it must be so since a later term. */
   learnLeader(shard: number, address: string): void {
     if (shard >= this.#leaders.length || this.#leaders[shard] === address) return;
-    if (this.#leaders[shard] !== undefined) this.#terms[shard] = (this.#terms[shard] ?? 0) + 1;
-    this.#leaders[shard] = address;
-    this.#forgotten[shard] = undefined;
+    for (const member of this.#shardsWith(shard)) {
+      if (this.#leaders[member] !== undefined) this.#terms[member] = (this.#terms[member] ?? 0) + 1;
+      this.#leaders[member] = address;
+      this.#forgotten[member] = undefined;
+    }
   }
 
-  /** `address` does not lead `shard`, or can't be reached. Only a later term or a redirect makes it the leader again. */
+  /** `address` does not lead the group of `shard`, or can't be reached. Only a later term or a redirect makes it the leader again. */
   forgetLeader(shard: number, address: string): void {
     if (this.#leaders[shard] !== address) return;
-    this.#leaders[shard] = undefined;
-    this.#forgotten[shard] = { address, term: this.#terms[shard] ?? 0 };
+    for (const member of this.#shardsWith(shard)) {
+      if (this.#leaders[member] !== address) continue;
+      this.#leaders[member] = undefined;
+      this.#forgotten[member] = { address, term: this.#terms[member] ?? 0 };
+    }
   }
 
   /** `address` can't be reached, so it counts as leading no shard. */
   forgetNode(address: string): void {
     for (let shard = 0; shard < this.#leaders.length; shard++) this.forgetLeader(shard, address);
+  }
+
+  /** All shards of the group of `shard`. */
+  #shardsWith(shard: number): readonly number[] {
+    return shardsIn(this.#groups.find((group) => hasShard(group, shard))!);
   }
 }
