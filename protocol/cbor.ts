@@ -341,6 +341,13 @@ export class CborReader {
     return true;
   }
 
+  /** Consumes the header of an array of two items, if one comes next. */
+  takePair(): boolean {
+    if (this.#at >= this.#end || this.#buffer[this.#at] !== ARRAY + 2) return false;
+    this.#at++;
+    return true;
+  }
+
   /** A text string. Invalid UTF-8 is refused. */
   text(): string {
     const at = this.#at;

@@ -211,6 +211,8 @@ export interface Scan extends InKeyspace {
   readonly consistency: Consistency;
   /** Only this shard, as nodes ask each other; `undefined`: all shards, merged. */
   readonly shard: ShardId | undefined;
+  /** Extends the scan from `shard` up to this shard (excluded). Fails with CROSS_SHARD unless one Raft group serves them all. */
+  readonly shardEnd?: ShardId | undefined;
   /** Reads this snapshot instead of the current data. The same node must have opened it with `openSnapshot` of the same shard. */
   readonly snapshot?: number | undefined;
 }

@@ -21,7 +21,7 @@ export const ERRORS = {
   NOT_AN_INTEGER: { code: 7, retryable: false, outcome: "notDone" },
   /** The shard does not know the session any more, and so not whether an earlier attempt happened. */
   SESSION_EXPIRED: { code: 8, retryable: false, outcome: "unknown" },
-  /** The keys of an atomic batch lie in different shards. */
+  /** The request uses shards that cannot be used together. */
   CROSS_SHARD: { code: 9, retryable: false, outcome: "notDone" },
   SHUTTING_DOWN: { code: 10, retryable: true, outcome: "notDone" },
   /** The node's disk is full. It only serves reads. */

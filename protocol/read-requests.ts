@@ -1,5 +1,6 @@
 /** The reads, as rows of the table of request kinds. */
 import { ProtocolError } from "./errors.ts";
+import { shardId } from "./ids.ts";
 import { SCAN_ENTRIES_MAX, SNAPSHOT_LEASE_MS_MAX } from "./limits.ts";
 import type { ReadRequest, Ttl } from "./messages.ts";
 import { quoteKey } from "./quote-key.ts";
@@ -84,6 +85,7 @@ export const READ_REQUESTS = {
     target: "scan",
     retry: "always",
     needsShards: true,
+    featureFor: ({ shardEnd }) => (shardEnd === undefined ? undefined : "groups"),
     byteFields: { start: true, end: true },
     encode(writer, request) {
       checkScanLimit(request.limit);
@@ -94,7 +96,9 @@ export const READ_REQUESTS = {
       writer.uint(request.limit);
       writer.bool(request.keysOnly);
       encodeConsistency(writer, request.consistency);
+      if (request.shardEnd !== undefined) writer.arrayHeader(2);
       encodeShardOrNil(writer, request.shard);
+      if (request.shardEnd !== undefined) writer.uint(request.shardEnd - 1);
       if (request.snapshot === undefined) writer.nil();
       else writer.uint(request.snapshot);
       endKeyBody(writer, request);
@@ -107,10 +111,13 @@ export const READ_REQUESTS = {
       checkScanLimit(limit);
       const keysOnly = reader.bool();
       const consistency = decodeConsistency(reader);
-      const shard = decodeShardOrNil(reader);
+      const isRange = reader.takePair();
+      const shard = isRange ? decodeShard(reader) : decodeShardOrNil(reader);
+      const shardEnd = isRange ? shardId(decodeShard(reader) + 1) : undefined;
+      if (isRange && shardEnd! <= shard!) reader.refuse("an empty range of shards");
       const snapshot = reader.takeNil() ? undefined : reader.uint();
       const keyspace = decodeKeyspace(reader, more);
-      return { kind: "scan", start, end, limit, keysOnly, consistency, shard, snapshot, keyspace };
+      return { kind: "scan", start, end, limit, keysOnly, consistency, shard, shardEnd, snapshot, keyspace };
     },
     describe: ({ start }) => `scan from ${quoteKey(start)}`,
   },

@@ -23,6 +23,16 @@ export function shardsIn(range: ShardRange): ShardId[] {
   return Array.from({ length: widthOf(range) }, (_, offset) => shardId(range.first + offset));
 }
 
+/** One range for each of `shards` shards. */
+export function singleShards(shards: number): ShardRange[] {
+  return Array.from({ length: shards }, (_, shard) => shardRange(shard));
+}
+
+/** The fields with which a scan names a range. Earlier versions understand those of a single shard. */
+export function scanFieldsOf(range: ShardRange): { shard: ShardId; shardEnd: ShardId | undefined } {
+  return { shard: range.first, shardEnd: widthOf(range) > 1 ? range.end : undefined };
+}
+
 /** The range of `shard` when `shards` are divided into `groups` ranges whose widths differ by at most one. */
 export function evenRangeOf(shard: number, shards: number, groups: number): ShardRange {
   const position = Math.floor((shard * groups) / shards);

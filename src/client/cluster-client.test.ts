@@ -244,6 +244,22 @@ describe("a new leader", () => {
     }
   });
 
+  test.each([15, 30, 45, 60, 90])(
+    "is found at once after followers named a dead leader for %d ms",
+    async (electionMs) => {
+      const { world, cluster, client } = await connected(3, 1);
+      await world.until(client.put("a", "1"));
+      cluster.nodes[0]!.stop();
+      const write = client.put("a", "2");
+      await world.pass(electionMs);
+      cluster.leaders[0] = 1;
+      cluster.term++;
+      const startMs = world.clock.nowMs();
+      expect(await world.until(write)).toBe(true);
+      expect(world.clock.nowMs() - startMs).toBeLessThan(10);
+    },
+  );
+
   test("a write with a session leaves a leader that became silent", async () => {
     const { world, cluster, client } = await connected(3, 1);
     await world.until(client.put("a", "1"));

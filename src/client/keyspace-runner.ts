@@ -1,6 +1,7 @@
 import type { InKeyspace, Keyspace } from "../../protocol/messages.ts";
 import { REQUEST_KINDS } from "../../protocol/request-kinds.ts";
-import { slotOf, slotOfKeyspace } from "../../protocol/slots.ts";
+import { type ShardRange, shardRange, singleShards } from "../../protocol/shard-range.ts";
+import { shardOfSlot, slotOf, slotOfKeyspace } from "../../protocol/slots.ts";
 import type { Answer, Outgoing, Route } from "./call.ts";
 import { FlotillaError } from "./errors.ts";
 
@@ -8,6 +9,8 @@ import { FlotillaError } from "./errors.ts";
 export interface KeyRunner {
   /** The number of shards. */
   readonly shards: number;
+  /** The fewest ranges of shards that a scan must request. */
+  readonly scanRanges: readonly ShardRange[];
   /** The slot of a key. */
   slotOf(key: Uint8Array): number;
   run<T>(request: Outgoing, answer: Answer<T>, route: Route): Promise<T>;
@@ -33,6 +36,11 @@ export class KeyspaceRunner implements KeyRunner {
 
   get shards(): number {
     return this.#runner.shards;
+  }
+
+  get scanRanges(): readonly ShardRange[] {
+    if (this.#slot !== undefined) return [shardRange(shardOfSlot(this.#slot, this.shards))];
+    return this.#keyspace.mode === "raft" ? this.#runner.scanRanges : singleShards(this.shards);
   }
 
   slotOf(key: Uint8Array): number {

@@ -16,6 +16,7 @@ import { shardId } from "../../protocol/ids.ts";
 import { SLOTS } from "../../protocol/limits.ts";
 import type { ClientResponse, ErrorResponse, Topology } from "../../protocol/messages.ts";
 import { describeRequest } from "../../protocol/request-kinds.ts";
+import type { ShardRange } from "../../protocol/shard-range.ts";
 import { withoutSiblings } from "../../protocol/siblings.ts";
 import { shardOfSlot, slotOf } from "../../protocol/slots.ts";
 import type { Timer } from "../env/env.ts";
@@ -118,6 +119,10 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
   /** The number of shards; 0 before the first topology. */
   get shards(): number {
     return this.#topology.shards;
+  }
+
+  get scanRanges(): readonly ShardRange[] {
+    return this.#topology.groups;
   }
 
   slotOf(key: Uint8Array): number {
@@ -486,6 +491,11 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
       // It knows no leader, or has lost its leadership: another node may know more.
       if (call.slot >= 0) this.#topology.forgetLeader(this.#shardOf(call), address);
       this.#refreshSoon();
+      // The client may have found the new leader while this attempt was in flight.
+      if (call.slot >= 0 && !isForAnyReplica(call) && !this.#lacksLeader(call)) {
+        this.#dispatch(call);
+        return;
+      }
     }
     this.#retryLater(call);
   }
@@ -501,10 +511,13 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
       this.#hasDownNodes = true;
       this.#forwarding.enable(from);
     }
-    if (call.slot >= 0 && to !== undefined && to !== from) {
+    // Followers name a dead leader until they notice its failure.
+    const isLost = leader?.isDown === true && leader.wasReady;
+    if (call.slot >= 0 && to !== undefined && to !== from && !isLost) {
+      const isFound = this.#lacksLeader(call) && this.#isUsable(to);
       this.#topology.learnLeader(this.#shardOf(call), to);
       this.#retryFound();
-      if (call.redirects <= REDIRECTS_AT_ONCE) {
+      if (isFound || call.redirects <= REDIRECTS_AT_ONCE) {
         this.#dispatch(call);
         return;
       }
@@ -536,8 +549,12 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     this.#search.delete(call);
   }
 
-  readonly #lacksLeader = (call: Call): boolean =>
-    call.slot >= 0 && !call.isLeaderless && this.#topology.leaderOf(this.#shardOf(call)) === undefined;
+  /** Whether the call needs a leader, and the client knows none that it can reach. */
+  #lacksLeader(call: Call): boolean {
+    if (call.slot < 0 || call.isLeaderless) return false;
+    const leader = this.#topology.leaderOf(this.#shardOf(call));
+    return leader === undefined || !this.#isUsable(leader);
+  }
 
   /** Retries the calls whose leader is known now, without the rest of their delay. */
   #retryFound(): void {

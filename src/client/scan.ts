@@ -1,15 +1,17 @@
 /**
- * Scans of all shards. The next key may be in any shard, since shards divide the keys by hash. So the client reads each shard in
+ * Scans of all shards. The next key may be in any shard, since shards divide the keys by hash. So the client reads each group in
  * key order from its leader, and merges the results. It fetches each entry once, and only when the caller gets near it.
  */
 
 import { keyAfter } from "../../protocol/key-after.ts";
 import type { Consistency, KeyValue } from "../../protocol/messages.ts";
+import { type ShardRange, shardRange, shardsIn, widthOf } from "../../protocol/shard-range.ts";
 import { compareBytes, prefixEnd } from "../lib/bytes.ts";
 import { Heap } from "../lib/heap.ts";
 import { type Bytes, toBytes } from "./bytes.ts";
+import type { FlotillaError } from "./errors.ts";
 import type { KeyRunner } from "./keyspace-runner.ts";
-import { ShardScan, type SnapshotRequest } from "./shard-scan.ts";
+import { type PageRequest, ShardScan, type SnapshotRequest } from "./shard-scan.ts";
 
 /** The keys to scan: those with `prefix`, and from `start` (included) to `end` (excluded). Default: all keys. */
 export interface ScanOptions {
@@ -39,7 +41,7 @@ export interface SnapshotOptions {
 
 const SNAPSHOT_LEASE_MS = 30_000;
 
-/** The first pages of all shards have this many entries together, but each at least `FIRST_PAGE_MIN`. */
+/** The first pages have this many entries together, but each at least `FIRST_PAGE_MIN`. */
 const FIRST_ENTRIES = 1000;
 const FIRST_PAGE_MIN = 16;
 
@@ -54,33 +56,65 @@ export async function* scanShards(runner: KeyRunner, options: ScanOptions): Asyn
     consistency: options.consistency ?? "linearizable",
     snapshot: snapshotRequest(options.snapshot),
   };
-  const share = Math.ceil(FIRST_ENTRIES / runner.shards);
-  const pageEntries = Math.min(left, Math.max(FIRST_PAGE_MIN, share));
-  const all = Array.from(
-    { length: runner.shards },
-    (_, shard) => new ShardScan(runner, shard, range.start, pageEntries, request),
+  const position: Position = { start: range.start, last: undefined, left };
+  const ranges = runner.scanRanges;
+  // A snapshot belongs to one shard.
+  if (request.snapshot === undefined && ranges.some((shards) => widthOf(shards) > 1)) {
+    try {
+      if (yield* merged(runner, ranges, position, request)) return;
+    } catch (error) {
+      // CROSS_SHARD: a group has split. Single shards are valid whatever the groups are.
+      if ((error as FlotillaError).code !== "CROSS_SHARD") throw error;
+    }
+  }
+  yield* merged(
+    runner,
+    ranges.flatMap(shardsIn).map((shard) => shardRange(shard)),
+    position,
+    request,
+  );
+}
+
+interface Position {
+  readonly start: Uint8Array;
+  /** A copy of the key at which a page last ran out. Only there can a merge stop early. */
+  last: Uint8Array | undefined;
+  /** How many more entries the caller wants. */
+  left: number;
+}
+
+/** The entries of `ranges` in order, from `position` on. Returns `false` if the rest should be read shard by shard. */
+async function* merged(
+  runner: KeyRunner,
+  ranges: readonly ShardRange[],
+  position: Position,
+  request: PageRequest,
+): AsyncGenerator<KeyValue, boolean> {
+  const start = position.last === undefined ? position.start : keyAfter(position.last);
+  if (start === undefined) return true;
+  const share = Math.ceil(FIRST_ENTRIES / ranges.length);
+  const pageEntries = Math.min(position.left, Math.max(FIRST_PAGE_MIN, share));
+  const all = ranges.map(
+    (shards) => new ShardScan(runner, shards, start, pageEntries, position.left, request),
   );
   for (const pages of all) pages.begin();
   try {
-    yield* merged(all, left);
+    const heads = new Heap<ShardScan>((a, b) => compareBytes(a.current!.key, b.current!.key));
+    for (const pages of all) if (await pages.ready()) heads.add(pages);
+    for (let pages = heads.top; pages !== undefined; pages = heads.top) {
+      const entry = pages.current!;
+      // This comes before `yield`, so that the next page is fetched while the caller handles the entry.
+      if (--position.left > 0) pages.advance();
+      if (pages.current === undefined) position.last = new Uint8Array(entry.key);
+      yield entry;
+      if (position.left <= 0) break;
+      if (pages.shouldDivide) return false;
+      if (pages.current !== undefined || (await pages.ready())) heads.topChanged();
+      else heads.takeTop();
+    }
+    return true;
   } finally {
     for (const pages of all) pages.close();
-  }
-}
-
-/** The first `limit` entries of all shards, in order. */
-async function* merged(all: readonly ShardScan[], limit: number): AsyncGenerator<KeyValue, void> {
-  let left = limit;
-  const heads = new Heap<ShardScan>((a, b) => compareBytes(a.current!.key, b.current!.key));
-  for (const pages of all) if (await pages.ready()) heads.add(pages);
-  for (let pages = heads.top; pages !== undefined; pages = heads.top) {
-    const entry = pages.current!;
-    // This comes before `yield`, so that the next page is fetched while the caller handles the entry.
-    if (--left > 0) pages.advance();
-    yield entry;
-    if (left <= 0) return;
-    if (await pages.ready()) heads.topChanged();
-    else heads.takeTop();
   }
 }
 

@@ -1,8 +1,8 @@
 import type { ErrorName } from "../../protocol/errors.ts";
-import { type ShardId, shardId } from "../../protocol/ids.ts";
 import { keyAfter } from "../../protocol/key-after.ts";
 import { SCAN_ENTRIES_MAX, SLOTS } from "../../protocol/limits.ts";
 import type { Consistency, KeyValue } from "../../protocol/messages.ts";
+import { type ShardRange, scanFieldsOf, widthOf } from "../../protocol/shard-range.ts";
 import { BOOLEAN, ENTRIES, type OpenedSnapshot, SNAPSHOT } from "./answers.ts";
 import { FlotillaError } from "./errors.ts";
 import type { KeyRunner } from "./keyspace-runner.ts";
@@ -31,7 +31,9 @@ interface Page {
 const LOST: ReadonlySet<ErrorName> = new Set(["SNAPSHOT_GONE", "UNAVAILABLE", "TIMEOUT", "SHUTTING_DOWN"]);
 
 /**
- * A scan of one shard. It fetches the entries in pages from the current leader. It continues after the last key, so nodes keep no
+ * A scan of one shard, or of the shards of one group.
+ *
+ * It fetches the entries in pages from the current leader. It continues after the last key, so nodes keep no
  * state for it, and the leader may change. The next page is requested when half of the last one was used: early enough to arrive in
  * time, and never for a scan that the caller has abandoned. Each page is larger than the one before, up to a limit.
  *
@@ -41,34 +43,47 @@ const LOST: ReadonlySet<ErrorName> = new Set(["SNAPSHOT_GONE", "UNAVAILABLE", "T
 export class ShardScan {
   readonly #runner: KeyRunner;
   readonly #request: PageRequest;
-  readonly #shard: ShardId;
+  readonly #shards: ShardRange;
   #start: Uint8Array | undefined;
   #pageEntries: number;
+  /** How many more entries may be fetched. */
+  #left: number;
   #entries: readonly KeyValue[] = [];
   #at = 0;
   #fetching: Promise<readonly KeyValue[]> | undefined;
   #opening: Promise<OpenedSnapshot> | undefined;
   /** The snapshot was lost. */
   #isLost = false;
+  #hasShortPages = false;
 
-  /** `pageEntries`: the size of the first page. */
+  /** `pageEntries`: the size of the first page. `limit`: the most entries that the caller will use. */
   constructor(
     runner: KeyRunner,
-    shard: number,
+    shards: ShardRange,
     start: Uint8Array,
     pageEntries: number,
+    limit: number,
     request: PageRequest,
   ) {
     this.#runner = runner;
-    this.#shard = shardId(shard);
+    this.#shards = shards;
     this.#start = start;
     this.#pageEntries = pageEntries;
+    this.#left = limit;
     this.#request = request;
   }
 
   /** The current entry; `undefined`: call `ready` first. */
   get current(): KeyValue | undefined {
     return this.#entries[this.#at];
+  }
+
+  /**
+   * Whether the rest is cheaper to read shard by shard. The leader seeks in each shard for each page, which is wasteful if a page holds
+   * only a few large values.
+   */
+  get shouldDivide(): boolean {
+    return this.#hasShortPages && this.current === undefined && this.#fetching === undefined;
   }
 
   /** Requests the first page. */
@@ -79,7 +94,7 @@ export class ShardScan {
   /** Moves to the next entry. */
   advance(): void {
     this.#at++;
-    if (this.#at * 2 >= this.#entries.length) this.#fetch();
+    if (this.#at * 2 >= this.#entries.length && !this.#hasShortPages) this.#fetch();
   }
 
   /** Waits until there is a current entry; `false`: the scan is at its end. Rejects with a `FlotillaError`. */
@@ -108,11 +123,14 @@ export class ShardScan {
   #fetch(): void {
     const start = this.#start;
     if (start === undefined || this.#fetching !== undefined) return;
-    const limit = this.#pageEntries;
+    const limit = Math.min(this.#pageEntries, this.#left);
     this.#pageEntries = Math.min(2 * limit, SCAN_ENTRIES_MAX);
     this.#fetching = this.#page(start, limit).then(({ entries, more }) => {
       const last = entries.at(-1);
-      this.#start = more && last !== undefined ? keyAfter(last.key) : undefined;
+      this.#left -= entries.length;
+      this.#start = more && this.#left > 0 && last !== undefined ? keyAfter(last.key) : undefined;
+      this.#hasShortPages =
+        this.#start !== undefined && entries.length < Math.min(limit, widthOf(this.#shards) / 2);
       return entries;
     });
     // `ready` reports the error, if the caller still calls it.
@@ -121,10 +139,18 @@ export class ShardScan {
 
   async #page(start: Uint8Array, limit: number): Promise<Page> {
     const { snapshot: wanted, end, keysOnly, consistency } = this.#request;
-    const scan = { kind: "scan", start, end, limit, keysOnly, consistency, shard: this.#shard } as const;
+    const scan = {
+      kind: "scan",
+      start,
+      end,
+      limit,
+      keysOnly,
+      consistency,
+      ...scanFieldsOf(this.#shards),
+    } as const;
     if (wanted === undefined || this.#isLost) return this.#runner.run(scan, ENTRIES, { slot: this.#slot });
     this.#opening ??= this.#runner.run(
-      { kind: "openSnapshot", shard: this.#shard, leaseMs: wanted.leaseMs, consistency },
+      { kind: "openSnapshot", shard: this.#shards.first, leaseMs: wanted.leaseMs, consistency },
       SNAPSHOT,
       { slot: this.#slot },
     );
@@ -137,19 +163,19 @@ export class ShardScan {
       if (wanted.fallback === undefined) {
         throw new FlotillaError(
           "SNAPSHOT_GONE",
-          `the snapshot of shard ${this.#shard} at ${address} is gone: ${message}`,
+          `the snapshot of shard ${this.#shards.first} at ${address} is gone: ${message}`,
           "notDone",
           { cause: error },
         );
       }
       this.#isLost = true;
-      wanted.fallback(this.#shard);
+      wanted.fallback(this.#shards.first);
       return this.#runner.run(scan, ENTRIES, { slot: this.#slot });
     }
   }
 
-  /** The shard's first slot. Any of its slots leads to the same nodes. */
+  /** The first slot of the range. All its slots lead to the same nodes. */
   get #slot(): number {
-    return Math.ceil((this.#shard * SLOTS) / this.#runner.shards);
+    return Math.ceil((this.#shards.first * SLOTS) / this.#runner.shards);
   }
 }

@@ -8,6 +8,7 @@ import { randomId } from "../cluster/membership/identity.ts";
 import type { Membership } from "../cluster/membership/membership.ts";
 import type { Recovery } from "../cluster/membership/recovery.ts";
 import type { Placement } from "../cluster/placement/placement.ts";
+import { groupsOf } from "../cluster/system/cluster-metadata.ts";
 import { topologyOf } from "../cluster/topology.ts";
 import { Forwarder } from "../routing/forwarder.ts";
 import { RaftMode } from "../routing/raft-mode.ts";
@@ -90,6 +91,7 @@ export function buildRouter(
     ]);
   const topology = topologyOf(host, membership, leaders, view);
   const router: Router = new Router({
+    groups: () => groupsOf(membership.replicaSets).map(({ shards }) => shards),
     shards: () => membership.replicaSets.length,
     clock,
     forwarder,

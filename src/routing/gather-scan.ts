@@ -5,8 +5,8 @@ import { Heap } from "../lib/heap.ts";
 import { PAGE_BYTES_MAX, PAGE_ENTRIES_MAX } from "../shard/read/scan-page.ts";
 
 /**
- * Gathers a scan of all shards. Each shard answers with its part, under its number as the request id; the caller gets all parts
- * merged in key order. If a shard answers with an error, so does the whole scan.
+ * Gathers a scan of all shards. Each group or shard responds with its part, and the caller gets the parts merged in key order. If one
+ * part fails, so does the whole scan.
  */
 export class GatherScan implements ReplySink {
   readonly #scan: Scan;
@@ -16,9 +16,9 @@ export class GatherScan implements ReplySink {
   #missing: number;
   #error: ErrorResponse | undefined;
 
-  constructor(scan: Scan, shards: number, sink: ReplySink, requestId: number) {
+  constructor(scan: Scan, parts: number, sink: ReplySink, requestId: number) {
     this.#scan = scan;
-    this.#missing = shards;
+    this.#missing = parts;
     this.#sink = sink;
     this.#requestId = requestId;
   }
@@ -33,20 +33,20 @@ export class GatherScan implements ReplySink {
 }
 
 /**
- * How many entries to request from each shard for a scan of `limit` entries. Keys are spread evenly by their hash, so twice a
- * shard's share and a few more almost always suffice; otherwise the answer ends early. Requesting `limit` from each would waste
+ * How many entries to request for one of `parts` equal parts of a scan of `limit` entries. Keys are spread evenly by their hash, so twice a
+ * part's share and a few more almost always suffice; otherwise the answer ends early. Requesting `limit` from each would waste
  * most.
  */
-export function partLimit(limit: number, shards: number): number {
+export function partLimit(limit: number, parts: number): number {
   const most = Math.min(limit, PAGE_ENTRIES_MAX);
-  return Math.min(most, PART_ENTRIES_MIN + Math.ceil((2 * most) / shards));
+  return Math.min(most, PART_ENTRIES_MIN + Math.ceil((2 * most) / parts));
 }
 
 const PART_ENTRIES_MIN = 64;
 
 interface Part {
   readonly entries: readonly KeyValue[];
-  /** The shard has further keys. */
+  /** Further keys follow. */
   readonly more: boolean;
 }
 

@@ -15,6 +15,13 @@ import type {
 } from "../../protocol/messages.ts";
 import type { ReplySink, RequestHandler, Routing } from "../../protocol/request-handler.ts";
 import { featureOf, REQUEST_KINDS, type RequestTo } from "../../protocol/request-kinds.ts";
+import {
+  type ShardRange,
+  scanFieldsOf,
+  shardRange,
+  singleShards,
+  widthOf,
+} from "../../protocol/shard-range.ts";
 import { shardOfSlot, slotOf } from "../../protocol/slots.ts";
 import type { AccessControl } from "../cluster/access/access-control.ts";
 import type { Administration } from "../cluster/administration.ts";
@@ -30,6 +37,8 @@ import { ScanLimiter, type ScanLimits } from "./scan-limiter.ts";
 export interface RouterDependencies {
   /** The number of shards; 0 until this node knows of any. */
   readonly shards: () => number;
+  /** The shards of each Raft group, by the cluster metadata. A group may have split since. */
+  readonly groups: () => readonly ShardRange[];
   readonly clock: Pick<Clock, "nowMs" | "timer">;
   /** How long a request that may be forwarded waits for a keyspace that this node has not heard of. */
   readonly newKeyspaceWaitMs: number;
@@ -56,6 +65,10 @@ const BATCH_ACROSS_SHARDS = errorResponse(
   "CROSS_SHARD",
   "the keys of a batch must lie in one shard; give them the same {hash tag}",
 );
+const SCAN_OF_ONE_SHARD = errorResponse(
+  "BAD_REQUEST",
+  "a scan of a snapshot or of a leaderless keyspace cannot name a range of shards",
+);
 
 const notYet = (kind: ClientRequest["kind"], feature: FeatureName): ClientResponse =>
   errorResponse(
@@ -74,7 +87,7 @@ export class Router implements RequestHandler {
 
   /** Scans of all shards. */
   readonly #gathers: ScanLimiter;
-  /** Scans of one shard. They have their own limiter, since other nodes' scans of all shards wait for them. */
+  /** Scans of one shard or group. They have their own limiter, since other nodes' scans of all shards wait for them. */
   readonly #shardScans: ScanLimiter;
 
   readonly #newKeyspaces: NewKeyspaces;
@@ -94,7 +107,7 @@ export class Router implements RequestHandler {
     );
     const { gathers, shardScans } = deps.scanLimits;
     this.#gathers = new ScanLimiter(gathers, deps.clock, (scan, sink, requestId) =>
-      this.#gather(scan, sink, requestId),
+      this.#gather(scan, this.#rangesOf(scan.keyspace), sink, requestId),
     );
     this.#shardScans = new ScanLimiter(shardScans, deps.clock, (scan, sink, requestId, routing) => {
       if (scan.snapshot !== undefined) this.#scanSnapshot(scan, sink, requestId, routing);
@@ -264,8 +277,13 @@ export class Router implements RequestHandler {
         requestId,
         errorResponse("BAD_REQUEST", "a scan of a snapshot must name the snapshot's shard"),
       );
+    } else if (
+      request.shardEnd !== undefined &&
+      (request.snapshot !== undefined || this.#isLeaderless(request.keyspace))
+    ) {
+      sink.reply(requestId, SCAN_OF_ONE_SHARD);
     } else if (request.shard === undefined) this.#gathers.run(request, sink, requestId, routing);
-    else if (!this.#refusesShard(request.shard, sink, requestId)) {
+    else if (!this.#refusesShard(shardId((request.shardEnd ?? request.shard + 1) - 1), sink, requestId)) {
       this.#shardScans.run(request, sink, requestId, routing);
     }
   }
@@ -281,20 +299,28 @@ export class Router implements RequestHandler {
     snapshots.scan(scan, { reply }, requestId);
   }
 
-  /** Fetches each shard's part from its leader. It never redirects, since no single node leads all shards. */
-  #gather(request: Scan, sink: ReplySink, requestId: number): void {
-    const { forwarder } = this.#deps;
-    const shards = this.#deps.shards();
-    const gather = new GatherScan(request, shards, sink, requestId);
-    const limit = partLimit(request.limit, shards);
-    for (let shard = 0; shard < shards; shard++) {
-      forwarder.execute(
-        shardId(shard),
-        { ...request, limit, shard: shardId(shard) },
-        gather,
-        shard,
-        "forward",
-      );
+  /** The fewest ranges of shards that a scan of the keyspace must request. */
+  #rangesOf(keyspace: KeyspaceId | undefined): readonly ShardRange[] {
+    const { keyspaces, groups, shards } = this.#deps;
+    const slot = keyspace === undefined ? undefined : keyspaces.slotOf(keyspace);
+    if (slot !== undefined) return [shardRange(shardOfSlot(slot, shards()))];
+    return this.#isLeaderless(keyspace) ? singleShards(shards()) : groups();
+  }
+
+  /** Fetches each range from its leader, and never redirects. If a group has just split, it starts again with single shards. */
+  #gather(request: Scan, ranges: readonly ShardRange[], sink: ReplySink, requestId: number): void {
+    const shards = ranges.reduce((sum, range) => sum + widthOf(range), 0);
+    const reply = (id: number, response: ClientResponse): void => {
+      const hasSplit =
+        response.kind === "error" && response.error === "CROSS_SHARD" && ranges.length < shards;
+      if (hasSplit) this.#gather(request, singleShards(shards), sink, id);
+      else sink.reply(id, response);
+    };
+    const gather = new GatherScan(request, ranges.length, { reply }, requestId);
+    for (const range of ranges) {
+      const limit = partLimit(request.limit, shards / widthOf(range));
+      const part = { ...request, ...scanFieldsOf(range), limit };
+      this.#deps.forwarder.execute(range.first, part, gather, range.first, "forward");
     }
   }
 

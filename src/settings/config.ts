@@ -99,13 +99,13 @@ export const DEFAULT_LIMITS = {
   /** Most snapshots that a node sends at the same time. */
   snapshotStreamsMax: 2,
   replication: { appendBytesMax: 1 * MIB, inflightAppendsMax: 64, inflightBytesMax: 4 * MIB },
-  /** `gathers`: scans of all shards that this node coordinates. `shardScans`: scans of one shard that it serves. */
+  /** `gathers`: scans of all shards that this node coordinates. `shardScans`: scans of one shard or group that it serves. */
   scans: {
     gathers: { activeMax: 8, waitingMax: 4096, waitMsMax: 5_000 },
-    shardScans: { activeMax: 32, waitingMax: 4096, waitMsMax: 5_000 },
+    shardScans: { activeMax: 32, waitingMax: 16_384, waitMsMax: 5_000 },
   },
-  /** Most snapshots that a node keeps for scanning clients. */
-  readingSnapshotsMax: 4096,
+  /** Most snapshots that a node keeps for scanning clients. A scan takes one per shard, and one node may lead all shards. */
+  readingSnapshotsMax: 16_384,
   /** Requests that this node forwards to leaders, for clients that do not know the shards. */
   forwarding: { retryMs: 20, waitingMax: 65_536 },
 } as const;

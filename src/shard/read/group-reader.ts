@@ -1,3 +1,4 @@
+import { errorResponse } from "../../../protocol/errors.ts";
 import type { ShardId } from "../../../protocol/ids.ts";
 import type { Pin } from "../../../protocol/log-command.ts";
 import type { ClientResponse, Explain, Query, ReadRequest } from "../../../protocol/messages.ts";
@@ -10,6 +11,7 @@ import type { KeyLayout } from "../group-scope.ts";
 import { SHARD_MOVED } from "../group-scope.ts";
 import type { KeyValueMachine } from "../state/key-value-machine.ts";
 import type { TurnBudget } from "../turn-budget.ts";
+import { MergedScans } from "./merged-scans.ts";
 import { type ReadTime, ReadTransaction } from "./read-transaction.ts";
 import type { ScanSnapshots } from "./scan-snapshots.ts";
 
@@ -21,15 +23,22 @@ export interface GroupReaderDependencies {
   readonly budget: TurnBudget;
 }
 
+const SEVERAL_GROUPS = errorResponse(
+  "CROSS_SHARD",
+  "the shards of the scan belong to several groups; scan them separately",
+);
+
 /** Executes reads on the applied state of one group. */
 export class GroupReader {
   readonly #deps: GroupReaderDependencies;
   readonly #transaction: ReadTransaction;
+  readonly #mergedScans: MergedScans;
   #pin: Pin | undefined;
 
   constructor(deps: GroupReaderDependencies) {
     this.#deps = deps;
     this.#transaction = new ReadTransaction(deps.machine.data);
+    this.#mergedScans = new MergedScans(deps.machine.data);
   }
 
   /**
@@ -45,6 +54,10 @@ export class GroupReader {
   ): ClientResponse | undefined {
     const { machine, snapshots } = this.#deps;
     if (!hasShard(machine.data.shards, home)) return SHARD_MOVED;
+    if (request.kind === "scan" && request.shardEnd !== undefined) {
+      if (request.shardEnd > machine.data.shards.end) return SEVERAL_GROUPS;
+      return this.#mergedScans.read(request, { first: home, end: request.shardEnd }, time, deletedKeysMax);
+    }
     const transaction = this.#transaction;
     let response: ClientResponse;
     switch (request.kind) {

@@ -1,7 +1,7 @@
 import type { KeyValue } from "../../../protocol/messages.ts";
 import type { KeyRange, ScanPage } from "../../data/transaction.ts";
 import { concatBytes } from "../../lib/bytes.ts";
-import type { Engine, Snapshot } from "../../storage/engine.ts";
+import type { Engine, EngineIterator, Snapshot } from "../../storage/engine.ts";
 
 /**
  * A page ends here, long before the limits of the protocol: a node reads one page without a pause, and other clients wait
@@ -21,7 +21,7 @@ export function readScanPage(
   engine: Pick<Engine, "iterate">,
   gte: Uint8Array,
   lt: Uint8Array,
-  { start, end, limit, keysOnly }: KeyRange,
+  range: KeyRange,
   as: {
     readonly snapshot?: Snapshot | undefined;
     readonly now: number;
@@ -29,21 +29,47 @@ export function readScanPage(
   },
   isOverdue: (deadline: number) => boolean,
 ): ScanPage | undefined {
-  const most = Math.min(limit, PAGE_ENTRIES_MAX);
-  const entries: KeyValue[] = [];
-  let bytes = 0;
+  const { start, end } = range;
+  const page = new PageBuilder(range, gte.length);
   using iterator = engine.iterate({
     gte: start.length === 0 ? gte : concatBytes([gte, start]),
     lt: end === undefined ? lt : concatBytes([gte, end]),
     ...as,
   });
   while (iterator.next()) {
-    if (entries.length === most || bytes >= PAGE_BYTES_MAX) return { kind: "entries", entries, more: true };
+    if (page.isFull) return page.finish(true);
     if (isOverdue(iterator.expiresAt)) return undefined;
-    const key = iterator.key.slice(gte.length);
-    const value = keysOnly ? NOTHING : iterator.value.slice();
-    bytes += key.length + value.length;
-    entries.push({ key, value });
+    page.add(iterator);
   }
-  return { kind: "entries", entries, more: iterator.isInterrupted };
+  return page.finish(iterator.isInterrupted);
+}
+
+/** Copies entries out of the engine, without the first `prefixBytes` of their keys. */
+export class PageBuilder {
+  readonly #entries: KeyValue[] = [];
+  readonly #entriesMax: number;
+  readonly #keysOnly: boolean;
+  readonly #prefixBytes: number;
+  #bytes = 0;
+
+  constructor({ limit, keysOnly }: KeyRange, prefixBytes: number) {
+    this.#entriesMax = Math.min(limit, PAGE_ENTRIES_MAX);
+    this.#keysOnly = keysOnly;
+    this.#prefixBytes = prefixBytes;
+  }
+
+  get isFull(): boolean {
+    return this.#entries.length === this.#entriesMax || this.#bytes >= PAGE_BYTES_MAX;
+  }
+
+  add(entry: EngineIterator): void {
+    const key = entry.keyBytes.slice(entry.keyStart + this.#prefixBytes, entry.keyEnd);
+    const value = this.#keysOnly ? NOTHING : entry.valueBytes.slice(entry.valueStart, entry.valueEnd);
+    this.#bytes += key.length + value.length;
+    this.#entries.push({ key, value });
+  }
+
+  finish(more: boolean): ScanPage {
+    return { kind: "entries", entries: this.#entries, more };
+  }
 }

@@ -52,6 +52,11 @@ export function spanOfShards({ first, end }: ShardRange): readonly [gte: Uint8Ar
   return [start(first), start(end)];
 }
 
+/** The number of bytes that precede a key of this keyspace in its engine key. */
+export function prefixBytesOf(keyspace: KeyspaceId | undefined): number {
+  return (keyspace ?? 0) <= SHORT_KEYSPACE_MAX ? DATA_PREFIX_BYTES + 1 : PREFIX_BYTES_MAX;
+}
+
 /** The keyspace and the key in the engine key of a value. The key is borrowed. */
 export function partsOf(engineKey: Uint8Array): {
   readonly keyspace: KeyspaceId | undefined;

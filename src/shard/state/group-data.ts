@@ -5,6 +5,7 @@ import { EditedEntry } from "../../data/edited-entry.ts";
 import type { KeyEntry, KeyRange, ScanPage } from "../../data/transaction.ts";
 import { broken, unreachable } from "../../lib/assert.ts";
 import { bytesOfName, nameOfBytes } from "../../lib/bytes.ts";
+import type { EngineIterator } from "../../storage/engine.ts";
 import type { KeyTrace } from "../../storage/key-trace.ts";
 import { readScanPage } from "../read/scan-page.ts";
 import type { ApplyBuffer } from "./apply-buffer.ts";
@@ -89,6 +90,22 @@ export class GroupData {
   ): ScanPage | undefined {
     const [gte, lt] = this.#keys.keyspaceSpan(shard, keyspace);
     return readScanPage(this.#buffer.reader(), gte, lt, range, options, isOverdue);
+  }
+
+  /** Iterates over the engine keys from `start` to `end` (excluded) at the log time `now`. */
+  iterate(
+    shard: ShardId,
+    keyspace: KeyspaceId | undefined,
+    start: Uint8Array,
+    end: Uint8Array | undefined,
+    now: number,
+    deletedKeysMax: number,
+  ): EngineIterator {
+    const keys = this.#keys;
+    const gte = keys.of(shard, keyspace, start).slice();
+    const lt =
+      end === undefined ? keys.keyspaceSpan(shard, keyspace)[1] : keys.of(shard, keyspace, end).slice();
+    return this.#buffer.reader().iterate({ gte, lt, now, deletedKeysMax });
   }
 
   trace(shard: ShardId, keyspace: KeyspaceId | undefined, key: Uint8Array, nowMs: number): KeyTrace {

@@ -1,0 +1,90 @@
+import { shardId } from "../../../protocol/ids.ts";
+import type { Scan } from "../../../protocol/messages.ts";
+import { type ShardRange, widthOf } from "../../../protocol/shard-range.ts";
+import { hasExpired } from "../../data/deadlines.ts";
+import type { ScanPage } from "../../data/transaction.ts";
+import { Heap } from "../../lib/heap.ts";
+import type { EngineIterator } from "../../storage/engine.ts";
+import { compareRanges } from "../../storage/entry.ts";
+import { prefixBytesOf } from "../state/engine-keys.ts";
+import type { GroupData } from "../state/group-data.ts";
+import type { ReadTime } from "./read-transaction.ts";
+import { PageBuilder } from "./scan-page.ts";
+
+/** The first key of each shard that was searched before an interruption; `undefined`: the shard has none. */
+type FirstKeys = readonly (Uint8Array | undefined)[];
+
+/** Reads pages from several shards of a group in key order. It merges one iterator per shard, and copies only what it returns. */
+export class MergedScans {
+  readonly #data: Pick<GroupData, "iterate">;
+  /** The engine remembers too few runs of deleted keys for all shards. Without this, an interrupted scan might never finish. */
+  readonly #interrupted = new WeakMap<Scan, FirstKeys>();
+
+  constructor(data: Pick<GroupData, "iterate">) {
+    this.#data = data;
+  }
+
+  /** Like `readScanPage`. The shards share `deletedKeysMax`. */
+  read(
+    scan: Scan,
+    shards: ShardRange,
+    time: Readonly<ReadTime>,
+    deletedKeysMax: number,
+  ): ScanPage | undefined {
+    const prefixBytes = prefixBytesOf(scan.keyspace);
+    const known = this.#interrupted.get(scan);
+    this.#interrupted.delete(scan);
+    const iterators: (EngineIterator | undefined)[] = [];
+    try {
+      for (let offset = 0; offset < widthOf(shards); offset++) {
+        const start = known !== undefined && offset < known.length ? known[offset] : scan.start;
+        const budget = offset === known?.length ? deletedKeysMax : deletedKeysMax / widthOf(shards);
+        const shard = shardId(shards.first + offset);
+        const iterator =
+          start && this.#data.iterate(shard, scan.keyspace, start, scan.end, time.logMs, budget);
+        // An iterator closes itself at its end.
+        const hasKey = iterator?.next();
+        if (iterator?.isInterrupted) {
+          this.#interrupted.set(
+            scan,
+            iterators.map((earlier) => earlier?.key.slice(prefixBytes)),
+          );
+          return { kind: "entries", entries: [], more: true };
+        }
+        iterators.push(hasKey ? iterator : undefined);
+      }
+      return merge(iterators, scan, prefixBytes, time.checksClockExpiry ? time.clockMs : time.logMs);
+    } finally {
+      for (const iterator of iterators) iterator?.close();
+    }
+  }
+}
+
+function merge(
+  iterators: readonly (EngineIterator | undefined)[],
+  scan: Scan,
+  prefixBytes: number,
+  overdueMs: number,
+): ScanPage | undefined {
+  const heap = new Heap<EngineIterator>((a, b) =>
+    compareRanges(
+      a.keyBytes,
+      a.keyStart + prefixBytes,
+      a.keyEnd,
+      b.keyBytes,
+      b.keyStart + prefixBytes,
+      b.keyEnd,
+    ),
+  );
+  for (const iterator of iterators) if (iterator !== undefined) heap.add(iterator);
+  const page = new PageBuilder(scan, prefixBytes);
+  for (let first = heap.top; first !== undefined; first = heap.top) {
+    if (page.isFull) return page.finish(true);
+    if (hasExpired(first.expiresAt, overdueMs)) return undefined;
+    page.add(first);
+    if (first.next()) heap.topChanged();
+    else if (first.isInterrupted) return page.finish(true);
+    else heap.takeTop();
+  }
+  return page.finish(false);
+}
