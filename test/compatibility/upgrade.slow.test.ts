@@ -115,5 +115,9 @@ describe.each(await releasedSources())("$version", ({ commit, root, main, redisC
     await nodes.start();
     await checkClusterData(client);
     expect(await client.getText("after-user")).toBe("Ada Lovelace");
+    // Each shard still has its own group.
+    const { shards, groups } = await client.topology();
+    expect(shards.length).toBeGreaterThan(1);
+    expect(groups).toBeUndefined();
   }, 120_000);
 });
