@@ -55,6 +55,7 @@ export function buildRouter(
     clock,
     host,
     leaders,
+    recordedGroupOf: (shard) => membership.replicaSets[shard]?.shards,
     stats: services.stats,
     addressOf: (node) => membership.addressOf(node),
     waitsFor: () => services.waitsFor(),

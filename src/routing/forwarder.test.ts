@@ -9,6 +9,7 @@ import {
   type SessionStamp,
 } from "../../protocol/messages.ts";
 import type { ReplySink, Routing } from "../../protocol/request-handler.ts";
+import { shardRange } from "../../protocol/shard-range.ts";
 import type { Clock } from "../env/env.ts";
 import { utf8 } from "../lib/bytes.ts";
 import { SESSION_WINDOW_MAX } from "../shard/state/sessions.ts";
@@ -70,6 +71,7 @@ function setUp(
     for (const one of gathered.splice(0)) sink.reply(one, errorResponse("NOT_LEADER", "hands over"));
   };
   const mode: Mode = {
+    groupOf: (shard) => shardRange(shard),
     nodeFor: () => leader,
     relayFor: () => options.relay,
     refused: () => {},

@@ -5,11 +5,13 @@ import type { PeerNetwork } from "../../protocol/peer-network.ts";
 import type { ReplySink, Routing } from "../../protocol/request-handler.ts";
 import { isWrite } from "../../protocol/request-kinds.ts";
 import { bytesOfRequest } from "../../protocol/request-memory.ts";
+import { shardsIn } from "../../protocol/shard-range.ts";
 import type { Clock } from "../env/env.ts";
 import { TurnClock } from "../lib/turn-clock.ts";
 import { ForwardingQueue, type QueueDependencies, type QueueLimits } from "./forwarding-queue.ts";
 import type { Mode, ShardRequest } from "./mode.ts";
 import { PendingRequest } from "./pending-requests.ts";
+import { WriteSession } from "./write-session.ts";
 
 export interface ForwarderLimits extends QueueLimits {
   /** The interval between retries. */
@@ -42,8 +44,9 @@ export class Forwarder {
   readonly #deps: ForwarderDependencies;
   readonly #queueDeps: QueueDependencies;
   readonly #turn: TurnClock;
-  /** For each mode, by shard. */
+  /** For each mode, by shard. The shards of a group share one queue. */
   readonly #queues = new Map<Mode, (ForwardingQueue | undefined)[]>();
+  readonly #sessions = new Map<ShardId, WriteSession>();
   #isRetryScheduled = false;
   /** How late the current retry runs. This node was busy meanwhile, and could not hear its peers. */
   #stalledMs = 0;
@@ -57,6 +60,8 @@ export class Forwarder {
       ...deps,
       isSilent: (node) => network.silentMs(node) - this.#stalledMs >= limits.silentMs,
       scheduleRetry: () => this.#scheduleRetry(),
+      sessionOf: (shard) => this.#sessionOf(shard),
+      divide: (mode, queue, waiting) => this.#divide(mode, queue, waiting),
       respond: (pending, response) => {
         this.#heldBytes -= pending.bytes;
         pending.sink.reply(pending.requestId, response);
@@ -99,7 +104,9 @@ export class Forwarder {
     }
     this.#heldBytes += bytes;
     // The leader queues its own requests too, because it may lose its leadership before they commit.
-    this.#queueOf(mode, shard).add(new PendingRequest(request, sink, requestId, bytes, this.#turn.nowMs()));
+    this.#queueOf(mode, shard).add(
+      new PendingRequest(shard, request, sink, requestId, bytes, this.#turn.nowMs()),
+    );
   }
 
   #wouldOvertake(mode: Mode, shard: ShardId, request: ShardRequest): boolean {
@@ -112,9 +119,27 @@ export class Forwarder {
       queues = [];
       this.#queues.set(mode, queues);
     }
-    while (queues.length <= shard) queues.push(undefined);
-    queues[shard] ??= new ForwardingQueue(this.#queueDeps, mode, shard);
-    return queues[shard];
+    if (queues[shard] !== undefined) return queues[shard];
+    const shards = mode.groupOf(shard);
+    const queue = new ForwardingQueue(this.#queueDeps, mode, shards);
+    while (queues.length < shards.end) queues.push(undefined);
+    for (const member of shardsIn(shards)) queues[member] ??= queue;
+    return queue;
+  }
+
+  #divide(mode: Mode, divided: ForwardingQueue, waiting: readonly PendingRequest[]): void {
+    const remaining = this.#queues.get(mode)!.map((queue) => (queue === divided ? undefined : queue));
+    this.#queues.set(mode, remaining);
+    for (const pending of waiting) this.#queueOf(mode, pending.shard).inherit(pending);
+  }
+
+  #sessionOf(shard: ShardId): WriteSession {
+    let session = this.#sessions.get(shard);
+    if (session === undefined) {
+      session = new WriteSession();
+      this.#sessions.set(shard, session);
+    }
+    return session;
   }
 
   #scheduleRetry(): void {
@@ -125,7 +150,7 @@ export class Forwarder {
     clock.timer(limits.retryMs, () => {
       this.#isRetryScheduled = false;
       this.#stalledMs = Math.max(0, clock.nowMs() - dueMs);
-      for (const queues of this.#queues.values()) for (const queue of queues) queue?.retry();
+      for (const queues of this.#queues.values()) for (const queue of new Set(queues)) queue?.retry();
       this.#stalledMs = 0;
     });
   }

@@ -6,16 +6,17 @@ import type { PeerNetwork } from "../../protocol/peer-network.ts";
 import type { ReplySink } from "../../protocol/request-handler.ts";
 import { isWrite } from "../../protocol/request-kinds.ts";
 import { unpinned } from "../../protocol/request-memory.ts";
+import { type ShardRange, shardsIn, widthOf } from "../../protocol/shard-range.ts";
 import type { Clock } from "../env/env.ts";
 import type { Mode } from "./mode.ts";
 import { PendingRequest, RequestsInFlight } from "./pending-requests.ts";
 import { isOvertaken, isRejection, OVERTAKEN, UNKNOWN_OUTCOME } from "./write-outcomes.ts";
-import { WriteSession } from "./write-session.ts";
+import type { WriteSession } from "./write-session.ts";
 
 export interface QueueLimits {
   /** How long a request may wait for a node that accepts it. */
   readonly waitMs: number;
-  /** The maximum number of waiting requests in one queue. */
+  /** The maximum number of waiting requests in a queue, for each of its shards. */
   readonly waitingMax: number;
 }
 
@@ -28,6 +29,10 @@ export interface QueueDependencies {
   readonly isSilent: (node: NodeId) => boolean;
   /** Requests a call of `retry` after a short delay. */
   readonly scheduleRetry: () => void;
+  /** This node's session in a shard. It outlives the queue. */
+  readonly sessionOf: (shard: ShardId) => WriteSession;
+  /** Replaces a queue whose group has split, and passes its waiting requests to the new queues. */
+  readonly divide: (mode: Mode, queue: ForwardingQueue, waiting: readonly PendingRequest[]) => void;
   /** Passes the final response to the caller. */
   readonly respond: (pending: PendingRequest, response: ClientResponse) => void;
 }
@@ -36,25 +41,26 @@ export interface QueueDependencies {
 const FORMER_LEADER_MS = 50;
 
 /**
- * Sends the requests for one shard in arrival order, and retries them. A write first waits for a sequence number in this node's session,
- * so it is applied once however often it is sent.
+ * Sends the requests for one group in arrival order, and retries them. A write first waits for a sequence number in this node's session
+ * of its home shard, so it is applied once however often it is sent.
  *
  * After a rejection, the queue sends nothing until all requests in flight are answered, and then resends in the original order. A leader may
  * still reject one write and accept the next, for example when it abandons a leadership transfer. If the two may be pipelined writes of one
  * key, the first fails instead of being retried.
+ *
+ * After a split, the queue likewise waits for the requests in flight, and then gives way to one queue for each new group.
  */
 export class ForwardingQueue {
   readonly #deps: QueueDependencies;
   readonly #mode: Mode;
-  readonly #shard: ShardId;
-  readonly #session = new WriteSession();
+  readonly #shards: ShardRange;
   readonly #inFlight = new RequestsInFlight((pending, response) => this.#received(pending, response));
   /** The requests to send or resend, in arrival order. */
   #waiting: PendingRequest[] = [];
   #nextOrder = 0;
-  /** The `openSession` request in flight. */
-  #opening: PendingRequest | undefined;
-  /** An attempt failed, so only `retry` may resume sending. */
+  /** The `openSession` requests in flight. */
+  readonly #opening = new Map<ShardId, PendingRequest>();
+  /** An attempt failed, so sending waits for `retry` or for a new leader. */
   #isSuspended = false;
   #isSendScheduled = false;
   /** The node that has the requests in flight. */
@@ -69,10 +75,10 @@ export class ForwardingQueue {
   /** A request expired while this node was cut off. Until that changes, new requests fail at once. */
   #failsFast = false;
 
-  constructor(deps: QueueDependencies, mode: Mode, shard: ShardId) {
+  constructor(deps: QueueDependencies, mode: Mode, shards: ShardRange) {
     this.#deps = deps;
     this.#mode = mode;
-    this.#shard = shard;
+    this.#shards = shards;
   }
 
   get isEmpty(): boolean {
@@ -89,7 +95,16 @@ export class ForwardingQueue {
       return;
     }
     this.#wait(pending);
-    if (target !== undefined) this.#openSession(target);
+    if (target !== undefined) this.#openSessions(target, pending.shard);
+    else if (this.#hasSplit) this.#scheduleSend();
+  }
+
+  /** Takes over a waiting request from the queue of a group that has split. */
+  inherit(pending: PendingRequest): void {
+    pending.order = this.#nextOrder++;
+    this.#waiting.push(pending);
+    this.#scheduleSend();
+    this.#deps.scheduleRetry();
   }
 
   /** Detects a lost node, expires old requests and resumes sending. */
@@ -101,13 +116,19 @@ export class ForwardingQueue {
     if (this.#waiting.length === 0) return;
     this.#expire();
     if (this.#inFlight.count === 0) this.#isSuspended = false;
-    if (this.#nextTarget() !== undefined) this.#sendWaiting();
+    if (this.#hasSplit || this.#nextTarget() !== undefined) this.#sendWaiting();
     else this.#tryRelay();
     if (this.#waiting.length > 0) this.#deps.scheduleRetry();
   }
 
+  get #hasSplit(): boolean {
+    const { first, end } = this.#shards;
+    return end - first > 1 && this.#mode.groupOf(first).end < end;
+  }
+
   /** The node that can get the next request now, without that request overtaking one in flight. */
   #nextTarget(): NodeId | undefined {
+    if (this.#hasSplit) return undefined;
     let target = this.#preferredNode();
     if (target !== undefined) this.#leaveRelay();
     else if (this.#isRelayProven) target = this.#relay;
@@ -116,7 +137,7 @@ export class ForwardingQueue {
 
   /** The node that the mode names, unless it is silent. */
   #preferredNode(): NodeId | undefined {
-    const node = this.#mode.nodeFor(this.#shard);
+    const node = this.#mode.nodeFor(this.#shards.first);
     if (this.#silent === undefined) return node;
     if (node === this.#silent && this.#deps.isSilent(node)) return undefined;
     this.#silent = undefined;
@@ -124,12 +145,12 @@ export class ForwardingQueue {
   }
 
   get #isCutOff(): boolean {
-    return this.#preferredNode() === undefined && this.#mode.relayFor(this.#shard) === undefined;
+    return this.#preferredNode() === undefined && this.#mode.relayFor(this.#shards.first) === undefined;
   }
 
   #tryRelay(): void {
     if (this.#inFlight.count > 0 || this.#waiting.length === 0) return;
-    this.#relay = this.#mode.relayFor(this.#shard);
+    this.#relay = this.#mode.relayFor(this.#shards.first);
     if (this.#relay !== undefined) this.#sendFirst(this.#relay);
   }
 
@@ -138,8 +159,17 @@ export class ForwardingQueue {
     this.#isRelayProven = false;
   }
 
+  /** A local replica responds while it applies an entry, so the next write waits for the end of the turn. */
+  #scheduleSend(): void {
+    if (this.#isSendScheduled) return;
+    this.#isSendScheduled = true;
+    this.#deps.clock.endOfTurn(this.#sendWaiting);
+  }
+
   readonly #sendWaiting = (): void => {
     this.#isSendScheduled = false;
+    if (this.#inFlight.count === 0 && this.#hasSplit)
+      this.#deps.divide(this.#mode, this, this.#waiting.splice(0));
     while (this.#waiting.length > 0) {
       // A node may reject a request during the call, which suspends the queue.
       const target = this.#nextTarget();
@@ -151,36 +181,46 @@ export class ForwardingQueue {
   #sendFirst(target: NodeId): boolean {
     const isReady = this.#assignSequence(this.#waiting[0]!);
     if (isReady) this.#send(target, this.#waiting.shift()!);
-    else this.#openSession(target);
+    else this.#openSessions(target, this.#waiting[0]!.shard);
     return isReady;
   }
 
   /** Returns `false` if the request needs a sequence number, and the session is not open or its window is full. */
   #assignSequence(pending: PendingRequest): boolean {
     if (!this.#needsSequence(pending)) return true;
-    pending.sequence = this.#session.take();
-    pending.session = pending.sequence === 0 ? 0 : this.#session.id;
+    const session = this.#deps.sessionOf(pending.shard);
+    pending.sequence = session.take();
+    pending.session = pending.sequence === 0 ? 0 : session.id;
     return pending.sequence !== 0;
   }
 
-  #needsSequence({ request, session, mayHaveHappened }: PendingRequest): boolean {
+  #needsSequence({ shard, request, session, mayHaveHappened }: PendingRequest): boolean {
     // A write may move from an expired session to a new one only if it was certainly not applied.
-    if (session !== 0) return session !== this.#session.id && !mayHaveHappened;
-    return this.#mode.needsSession(this.#shard, request);
+    if (session !== 0) return session !== this.#deps.sessionOf(shard).id && !mayHaveHappened;
+    return this.#mode.needsSession(shard, request);
   }
 
-  #openSession(target: NodeId): void {
-    if (this.#session.id !== 0 || this.#opening !== undefined) return;
-    const sink: ReplySink = {
-      reply: (_id, response) => {
-        this.#opening = undefined;
-        if (response.kind === "integer") this.#session.opened(Number(response.value));
-        else this.#failWaiting((pending) => this.#needsSequence(pending), response);
-      },
-    };
-    const request = { kind: "openSession", shard: this.#shard } as const;
-    this.#opening = new PendingRequest(request, sink, 0, 0, this.#deps.clock.nowMs());
-    this.#send(target, this.#opening);
+  /** Opens the missing sessions of all shards together, so that the queue waits for one round trip only. */
+  #openSessions(target: NodeId, needed: ShardId): void {
+    if (!this.#lacksSession(needed)) return;
+    for (const shard of new Set([needed, ...shardsIn(this.#shards)])) {
+      if (this.#isSuspended || !this.#lacksSession(shard)) continue;
+      const request = { kind: "openSession", shard } as const;
+      const sink: ReplySink = { reply: (_id, response) => this.#sessionOpened(shard, response) };
+      const opening = new PendingRequest(shard, request, sink, 0, 0, this.#deps.clock.nowMs());
+      this.#opening.set(shard, opening);
+      this.#send(target, opening);
+    }
+  }
+
+  #lacksSession(shard: ShardId): boolean {
+    return this.#deps.sessionOf(shard).id === 0 && !this.#opening.has(shard);
+  }
+
+  #sessionOpened(shard: ShardId, response: ClientResponse): void {
+    this.#opening.delete(shard);
+    if (response.kind === "integer") this.#deps.sessionOf(shard).opened(Number(response.value));
+    else this.#failWaiting((pending) => pending.shard === shard && this.#needsSequence(pending), response);
   }
 
   #send(target: NodeId, pending: PendingRequest): void {
@@ -190,8 +230,8 @@ export class ForwardingQueue {
     const id = this.#inFlight.add(pending);
     // The request carries the stamp only during this call, which saves a copy of each write.
     const stamped = request as { stamp: SessionStamp };
-    if (session !== 0) stamped.stamp = this.#session.stamp(session, sequence);
-    if (target === this.#deps.self) this.#mode.execute(this.#shard, request, this.#inFlight, id);
+    if (session !== 0) stamped.stamp = this.#deps.sessionOf(pending.shard).stamp(session, sequence);
+    if (target === this.#deps.self) this.#mode.execute(pending.shard, request, this.#inFlight, id);
     else {
       this.#deps.scheduleRetry();
       pending.limit = this.#mode.sending(request);
@@ -208,10 +248,11 @@ export class ForwardingQueue {
     const { self, clock, limits } = this.#deps;
     if (this.#target !== self) this.#mode.answered(pending.limit, response);
     if (response.kind === "error" && this.#shouldRetry(pending, response.error)) {
-      this.#mode.refused(this.#shard, this.#target!, response.leader?.node);
+      this.#mode.refused(this.#shards.first, this.#target!, response.leader?.node);
       this.#leaveRelay();
       this.#allowForElection(pending);
-      const isExpired = pending !== this.#opening && clock.nowMs() >= pending.startedMs + limits.waitMs;
+      const isExpired =
+        pending !== this.#opening.get(pending.shard) && clock.nowMs() >= pending.startedMs + limits.waitMs;
       if (isExpired) this.#finish(pending, response);
       else this.#requeue(pending);
       return;
@@ -222,10 +263,8 @@ export class ForwardingQueue {
       this.#failWaiting((waiting) => isOvertaken(waiting, pending), OVERTAKEN);
     }
     this.#finish(pending, response);
-    if (this.#waiting.length === 0 || this.#isSuspended || this.#isSendScheduled) return;
-    // The session may have room now. A local shard responds while it applies an entry, so the next write waits for the end of the turn.
-    this.#isSendScheduled = true;
-    clock.endOfTurn(this.#sendWaiting);
+    // The session may have room now.
+    if (this.#waiting.length > 0) this.#scheduleSend();
   }
 
   /** Records what the error says about the request and the session, and returns whether to send the request again. */
@@ -246,7 +285,7 @@ export class ForwardingQueue {
         return pending.isRepeatable;
       case "SESSION_EXPIRED":
         if (pending.session === 0) return false;
-        this.#session.expired(pending.session);
+        this.#deps.sessionOf(pending.shard).expired(pending.session);
         return !pending.mayHaveHappened;
       default:
         return false;
@@ -263,7 +302,8 @@ export class ForwardingQueue {
   }
 
   #finish(pending: PendingRequest, response: ClientResponse): void {
-    if (pending.session !== 0) this.#session.finished(pending.session, pending.sequence);
+    if (pending.session !== 0)
+      this.#deps.sessionOf(pending.shard).finished(pending.session, pending.sequence);
     this.#deps.respond(
       pending,
       pending.mayHaveHappened && isRejection(response) ? UNKNOWN_OUTCOME : response,
@@ -273,15 +313,15 @@ export class ForwardingQueue {
   #requeue(pending: PendingRequest): void {
     this.#isSuspended = true;
     // The first waiting write requests a session again.
-    if (pending === this.#opening) this.#opening = undefined;
+    if (pending === this.#opening.get(pending.shard)) this.#opening.delete(pending.shard);
     else this.#wait(pending);
   }
 
   #wait(pending: PendingRequest): void {
     const waiting = this.#waiting;
     this.#failsFast &&= this.#isCutOff;
-    if (this.#failsFast || waiting.length >= this.#deps.limits.waitingMax) {
-      this.#finish(pending, this.#mode.unavailable(this.#shard));
+    if (this.#failsFast || waiting.length >= this.#deps.limits.waitingMax * widthOf(this.#shards)) {
+      this.#finish(pending, this.#mode.unavailable(this.#shards.first));
       return;
     }
     // The requests that arrived in the same buffer may be answered long before this one.
@@ -298,11 +338,11 @@ export class ForwardingQueue {
 
   #expire(): void {
     // These requests wait only for a leader that is working on earlier ones. The requests in flight have their own timeout.
-    if (this.#inFlight.count > 0 && this.#nextTarget() !== undefined) return;
+    if (this.#inFlight.count > 0 && (this.#hasSplit || this.#nextTarget() !== undefined)) return;
     const startedBeforeMs = this.#deps.clock.nowMs() - this.#deps.limits.waitMs;
     while (this.#waiting.length > 0 && this.#waiting[0]!.startedMs <= startedBeforeMs) {
       this.#failsFast = this.#isCutOff;
-      this.#finish(this.#waiting.shift()!, this.#mode.unavailable(this.#shard));
+      this.#finish(this.#waiting.shift()!, this.#mode.unavailable(this.#shards.first));
     }
   }
 
@@ -311,10 +351,10 @@ export class ForwardingQueue {
     const target = this.#target!;
     if (this.#deps.isSilent(target)) {
       this.#silent = target;
-      this.#mode.refused(this.#shard, target, undefined);
+      this.#mode.refused(this.#shards.first, target, undefined);
       return true;
     }
-    if (!this.#mode.hasLeader || (this.#mode.nodeFor(this.#shard) ?? this.#relay) === target) {
+    if (!this.#mode.hasLeader || (this.#mode.nodeFor(this.#shards.first) ?? this.#relay) === target) {
       this.#leaderChangedMs = undefined;
       return false;
     }

@@ -2,6 +2,7 @@ import { errorResponse } from "../../protocol/errors.ts";
 import type { NodeId, ShardId } from "../../protocol/ids.ts";
 import type { ClientResponse, ErrorResponse, ReadRequest, WriteRequest } from "../../protocol/messages.ts";
 import type { ReplySink } from "../../protocol/request-handler.ts";
+import type { ShardRange } from "../../protocol/shard-range.ts";
 
 /** A request for the data of one shard. */
 export type ShardRequest = WriteRequest | ReadRequest;
@@ -17,6 +18,8 @@ export const SNAPSHOT_GONE = errorResponse(
  * node. Each keyspace has one mode; `raft-mode.ts` is the `raft` one.
  */
 export interface Mode {
+  /** The shards whose requests go to the same node as those of `shard`, as far as this node knows. */
+  groupOf(shard: ShardId): ShardRange;
   /** The node to send the shard's requests to, as far as this node knows; `undefined`: there is none now. */
   nodeFor(shard: ShardId): NodeId | undefined;
   /** While `nodeFor` names no node: one that may know more, and can pass requests on. */

@@ -1,9 +1,12 @@
+import type { ShardId } from "../../protocol/ids.ts";
 import type { ClientResponse } from "../../protocol/messages.ts";
 import type { ReplySink } from "../../protocol/request-handler.ts";
 import type { ShardRequest } from "./mode.ts";
 
 /** A request that the forwarder has accepted and not answered yet. */
 export class PendingRequest {
+  /** The home shard, whose session the request uses. */
+  readonly shard: ShardId;
   request: ShardRequest;
   readonly sink: ReplySink;
   /** The caller's request id. */
@@ -23,7 +26,15 @@ export class PendingRequest {
   mayHaveHappened = false;
   hasFailedBefore = false;
 
-  constructor(request: ShardRequest, sink: ReplySink, requestId: number, bytes: number, startedMs: number) {
+  constructor(
+    shard: ShardId,
+    request: ShardRequest,
+    sink: ReplySink,
+    requestId: number,
+    bytes: number,
+    startedMs: number,
+  ) {
+    this.shard = shard;
     this.request = request;
     this.sink = sink;
     this.requestId = requestId;

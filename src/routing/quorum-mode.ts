@@ -4,6 +4,7 @@ import type { NodeId, ShardId } from "../../protocol/ids.ts";
 import type { ClientResponse, ErrorResponse } from "../../protocol/messages.ts";
 import type { ReplySink } from "../../protocol/request-handler.ts";
 import { isWrite } from "../../protocol/request-kinds.ts";
+import { type ShardRange, shardRange } from "../../protocol/shard-range.ts";
 import type { QuorumHost } from "../quorum/quorum-host.ts";
 import { type Mode, type ShardRequest, SNAPSHOT_GONE } from "./mode.ts";
 
@@ -31,6 +32,10 @@ export class QuorumMode implements Mode {
 
   constructor(deps: QuorumModeDependencies) {
     this.#deps = deps;
+  }
+
+  groupOf(shard: ShardId): ShardRange {
+    return shardRange(shard);
   }
 
   nodeFor(shard: ShardId): NodeId | undefined {

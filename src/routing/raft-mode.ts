@@ -5,6 +5,7 @@ import type { NodeId, ShardId } from "../../protocol/ids.ts";
 import type { ClientResponse, ErrorResponse, SessionStamp, WriteRequest } from "../../protocol/messages.ts";
 import type { ReplySink } from "../../protocol/request-handler.ts";
 import { isRead } from "../../protocol/request-kinds.ts";
+import { type ShardRange, shardRange, widthOf } from "../../protocol/shard-range.ts";
 import type { Clock } from "../env/env.ts";
 import { TurnClock } from "../lib/turn-clock.ts";
 import type { Replica } from "../shard/replica.ts";
@@ -29,6 +30,8 @@ export interface RaftModeDependencies {
   readonly host: ReplicaHost;
   readonly features: Features;
   readonly leaders: LeaderSource;
+  /** The range of the shard's group in the cluster metadata. */
+  readonly recordedGroupOf: (shard: ShardId) => ShardRange | undefined;
   /** Counts the requests that were answered with NOT_LEADER. */
   readonly stats: { redirected: number };
   /** `host:port` of a member. */
@@ -63,6 +66,13 @@ export class RaftMode implements Mode {
     this.#turn = new TurnClock(deps.clock);
   }
 
+  /** Either the local replica or the cluster metadata may learn of a split first. */
+  groupOf(shard: ShardId): ShardRange {
+    const recorded = this.#deps.recordedGroupOf(shard) ?? shardRange(shard);
+    const local = this.#deps.host.replicaOf(shard)?.shards;
+    return local !== undefined && widthOf(local) < widthOf(recorded) ? local : recorded;
+  }
+
   nodeFor(shard: ShardId): NodeId | undefined {
     return this.#deps.leaders.leaderOf(shard);
   }
@@ -93,10 +103,10 @@ export class RaftMode implements Mode {
     return this.#noMajority;
   }
 
-  needsSession(shardId: ShardId, request: ShardRequest): boolean {
+  needsSession(shard: ShardId, request: ShardRequest): boolean {
     if (!("stamp" in request) || request.stamp.session !== 0) return false;
     const { host, features } = this.#deps;
-    if (leadsAlone(host.replicaOf(shardId))) return false;
+    if (leadsAlone(host.replicaOf(shard))) return false;
     // Earlier versions reject a stamp on a write that returns the old value.
     return !("answersOld" in request && request.answersOld) || features.isActive("effects");
   }
@@ -108,43 +118,43 @@ export class RaftMode implements Mode {
   answered(): void {}
 
   /** Gets of a single node take this way: they need neither a turn of `ReplicaHost` nor the forwarder's memory of them. */
-  answerAtOnce(shardId: ShardId, request: ShardRequest): ClientResponse | undefined {
+  answerAtOnce(shard: ShardId, request: ShardRequest): ClientResponse | undefined {
     if (request.kind !== "get" && request.kind !== "getWithRevision" && request.kind !== "exists")
       return undefined;
     const { host } = this.#deps;
     // A client may send the next request while it is told of a write that the engine does not have yet.
-    return host.isApplying ? undefined : host.replicaOf(shardId)?.answerAtOnce(shardId, request);
+    return host.isApplying ? undefined : host.replicaOf(shard)?.answerAtOnce(shard, request);
   }
 
-  canAnswerHere(shardId: ShardId, request: ShardRequest): boolean {
-    const shard = this.#deps.host.replicaOf(shardId);
-    return leadsAlone(shard) || canReadStale(shard, request);
+  canAnswerHere(shard: ShardId, request: ShardRequest): boolean {
+    const replica = this.#deps.host.replicaOf(shard);
+    return leadsAlone(replica) || canReadStale(replica, request);
   }
 
-  execute(shardId: ShardId, request: ShardRequest, sink: ReplySink, requestId: number): void {
+  execute(shard: ShardId, request: ShardRequest, sink: ReplySink, requestId: number): void {
     if (request.kind === "scan" && request.snapshot !== undefined) {
       sink.reply(requestId, SNAPSHOT_GONE);
       return;
     }
     const { host, clock, leaders } = this.#deps;
-    const shard = host.replicaOf(shardId);
+    const replica = host.replicaOf(shard);
     const reads = isRead(request);
-    if (reads && canReadStale(shard, request)) {
-      shard.readStale(shardId, request, sink, requestId, clock.nowMs());
-    } else if (shard === undefined || !shard.isLeader) {
-      sink.reply(requestId, this.#redirect(shardId, leaders.leaderOf(shardId)));
+    if (reads && canReadStale(replica, request)) {
+      replica.readStale(shard, request, sink, requestId, clock.nowMs());
+    } else if (replica === undefined || !replica.isLeader) {
+      sink.reply(requestId, this.#redirect(shard, leaders.leaderOf(shard)));
     } else if (reads) {
-      shard.read(shardId, request, sink, requestId, this.#turn.nowMs());
+      replica.read(shard, request, sink, requestId, this.#turn.nowMs());
     } else {
-      this.#write(shard, shardId, request, sink, requestId);
+      this.#write(replica, shard, request, sink, requestId);
     }
   }
 
-  #write(shard: Replica, shardId: ShardId, request: WriteRequest, sink: ReplySink, requestId: number): void {
+  #write(replica: Replica, shard: ShardId, request: WriteRequest, sink: ReplySink, requestId: number): void {
     const { host } = this.#deps;
     const readOnly = host.readOnlyReason;
     if (readOnly !== undefined) {
-      sink.reply(requestId, host.isHandingOver(shard) ? HANDS_OVER : errorResponse("READ_ONLY", readOnly));
+      sink.reply(requestId, host.isHandingOver(replica) ? HANDS_OVER : errorResponse("READ_ONLY", readOnly));
     } else if (host.isOverwhelmed) {
       sink.reply(
         requestId,
@@ -161,7 +171,7 @@ export class RaftMode implements Mode {
     } else if (request.kind !== "openSession" && request.quorum !== undefined) {
       sink.reply(requestId, errorResponse("BAD_REQUEST", NO_LEVELS));
     } else {
-      shard.write(shardId, request, sink, requestId, this.#turn.nowMs());
+      replica.write(shard, request, sink, requestId, this.#turn.nowMs());
     }
   }
 
@@ -175,14 +185,14 @@ export class RaftMode implements Mode {
 }
 
 /** A replica that still receives its first snapshot has not joined: it would answer that keys are missing. */
-function canReadStale(shard: Replica | undefined, request: ShardRequest): shard is Replica {
-  return "consistency" in request && request.consistency === "stale" && shard?.hasJoined === true;
+function canReadStale(replica: Replica | undefined, request: ShardRequest): replica is Replica {
+  return "consistency" in request && request.consistency === "stale" && replica?.hasJoined === true;
 }
 
 /** The only member of a group cannot fail over, so its requests need neither a session nor a retry. */
-function leadsAlone(shard: Replica | undefined): boolean {
-  if (shard?.isLeader !== true) return false;
-  const { voters, outgoing, learners } = shard.members;
+function leadsAlone(replica: Replica | undefined): boolean {
+  if (replica?.isLeader !== true) return false;
+  const { voters, outgoing, learners } = replica.members;
   return voters.length + outgoing.length + learners.length === 1;
 }
 

@@ -33,7 +33,9 @@ export function isRejection(response: ClientResponse): boolean {
 export function isOvertaken(waiting: PendingRequest, executed: PendingRequest): boolean {
   if (waiting.order > executed.order || waiting.sink.ordersWrites === true) return false;
   const [a, b] = [waiting.request, executed.request];
-  if (mayWriteAnyKey(a) || mayWriteAnyKey(b)) return isWrite(a) && isWrite(b);
+  // A connection orders a call that uses several shards by itself.
+  if (mayWriteAnyKey(a) || mayWriteAnyKey(b))
+    return waiting.shard === executed.shard && isWrite(a) && isWrite(b);
   const others = keysWritten(b);
   return keysWritten(a).some((key) => others.some((other) => equalBytes(key, other)));
 }
