@@ -68,6 +68,8 @@ export interface ShardScope {
   shardOf(key: Uint8Array): ShardId;
   /** Whether the group serves the shard. */
   holds(shard: ShardId): boolean;
+  /** Whether the group serves all shards of the keyspace. */
+  readonly holdsAll: boolean;
   /** Sets the shard of the next step. `undefined`: the sender can divide the step, so it may use all shards of any group without a pin. */
   confine(shard: ShardId | undefined): void;
   /** Returns `shard`. Throws `DataError` (CROSS_SHARD) if the step cannot use it. */

@@ -19,11 +19,6 @@ export function hasArity(args: Arguments, arity: number): boolean {
   return arity >= 0 ? args.length === arity : args.length >= -arity;
 }
 
-/** The index of the last key in `args`. */
-export function lastKeyIn(args: Arguments, { lastKey }: KeyPositions): number {
-  return lastKey < 0 ? args.length + lastKey : lastKey;
-}
-
 /** An option's name in upper case. Only the first 64 bytes count: no option is that long. */
 export function optionName(bytes: Uint8Array): string {
   // Faster than a decoder for short words. As in Redis, only ASCII letters have a case.

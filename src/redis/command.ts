@@ -51,10 +51,12 @@ export interface CommandRow {
   /** What stands behind the name, in the notation of `syntax.ts`: `key [EX seconds:integer]`. */
   readonly syntax?: string;
   readonly subcommands?: readonly CommandRow[];
-  /** Executes the command on the shard of its keys. */
+  /** Executes the command atomically, in the group of its keys. */
   readonly execute?: Execute;
-  /** Instead of `execute`, for a command that must work in leaderless keyspaces or across shards. */
+  /** Instead of `execute`, for a command that must work in leaderless keyspaces or across groups. */
   readonly translate?: Translate;
+  /** See `Command.isDivisible`. `translate` implies it. */
+  readonly isDivisible?: true;
   /** Runs at once after MULTI, instead of being queued. */
   readonly runsInTransaction?: true;
   /** MULTI refuses the command until the cluster has this feature, because an older leader could not execute it. */
@@ -141,11 +143,14 @@ export interface Command extends KeyPositions {
   readonly categories: readonly CommandCategory[];
   /** The permission that each key specification needs. */
   readonly usedKeys: readonly { readonly spec: KeySpec; readonly use: KeyUse }[];
+  /** `false`: the only key, if any, is at `firstKey`. */
   readonly hasSeveralKeys: boolean;
+  /** Outside of MULTI and scripts, the command need not be atomic across shards. So it does not pin a group. */
+  readonly isDivisible: boolean;
   readonly isRead: boolean;
   /** Includes scripts that may write. */
   readonly isWrite: boolean;
-  /** Runs a script, which may use any key of its shard. */
+  /** Runs a script, which may use keys that it does not declare. */
   readonly isScript: boolean;
   /** Can execute on a transaction. */
   readonly isTransactional: boolean;
@@ -171,12 +176,13 @@ export function defineCommand(row: CommandRow, name: string): Omit<Command, "sub
     firstKey: fixed[0]?.first ?? 0,
     lastKey: Number(last) + (Number(last) < 0 ? 0 : first),
     keyStep: fixed[0]?.step ?? 0,
-    access: keys.some(isMovable) ? "barrier" : accessOf(row, keys.length > 0),
+    access: accessOf(row, keys.length > 0),
     categories: categoriesOf(row),
     usedKeys: keys
       .filter((spec) => !spec.flags.includes("not_key"))
       .map((spec) => ({ spec, use: useOf(spec) })),
-    hasSeveralKeys: keys.length > 1 || keys.some((spec) => spec.last !== 0),
+    hasSeveralKeys: keys.length > 1 || keys.some((spec) => spec.last !== 0 || isMovable(spec)),
+    isDivisible: translate !== undefined || row.isDivisible === true,
     isRead,
     isWrite: flags.includes("write") || (isScript && !isRead),
     isScript,

@@ -38,7 +38,7 @@ export const SYNTAX_ERROR = "ERR syntax error";
 export const CROSS_SLOT = "CROSSSLOT Keys in request don't hash to the same slot";
 /** While the node does not know the shards yet, because it has just started or joined. Clients wait and try again. */
 export const LOADING = "LOADING Redis is loading the dataset in memory";
-export const OTHER_SHARD = `${CROSS_SLOT}; give them a common {hash tag}, or use a database from 1 to 15 (redis://host:port/1)`;
+export const OTHER_SHARD = `${CROSS_SLOT}; give them a common {hash tag}, or use a database from 1 to 15 (redis://host:port/1) or a cluster created with --groups 1`;
 const OVERFLOW = "ERR increment or decrement would overflow";
 
 /** The error line, without its `-`, for a response that is an error, or of a kind that the command did not expect. */

@@ -16,6 +16,9 @@ export interface KeySpec {
   readonly flags: readonly string[];
 }
 
+/** A step without keys belongs to the shard of the empty key. */
+export const NO_KEY = new Uint8Array(0);
+
 /** One key at `index`. */
 export function keyAt(index: number, ...flags: readonly string[]): KeySpec {
   return { first: index, last: 0, step: 1, flags };

@@ -35,7 +35,7 @@ export interface RequestSeries {
   readonly advice?: string;
 }
 
-/** The node, and the shards of the current database. A transaction has one shard. */
+/** The node, and the shards of the current database. */
 export interface Scope {
   readonly node: {
     readonly clock: Pick<Clock, "wallMs">;

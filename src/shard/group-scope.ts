@@ -53,6 +53,10 @@ export class GroupScope implements ShardScope {
     return hasShard(this.#group.shards, shard);
   }
 
+  get holdsAll(): boolean {
+    return this.#onlyShard !== undefined || widthOf(this.#group.shards) === this.#clusterShards;
+  }
+
   confine(shard: ShardId | undefined): void {
     this.#stepShard = shard;
   }
@@ -79,8 +83,8 @@ export class GroupScope implements ShardScope {
 
   /** In one of several groups, two shards would work together only until the next split separates them. */
   #span(): void {
-    if (widthOf(this.#group.shards) < this.#clusterShards) throw crossShard();
-    this.needsPin = true;
+    if (!this.holdsAll) throw crossShard();
+    if (this.#stepShard !== undefined) this.needsPin = true;
   }
 }
 

@@ -7,7 +7,7 @@ import { keysCountedAt } from "../key-specs.ts";
 import { scriptOf } from "../lua/script.ts";
 
 export const EVAL_COMMANDS: readonly CommandRow[] = [
-  evalCommand("eval", "script", "Runs a Lua script. All its keys must lie in one shard."),
+  evalCommand("eval", "script", "Runs a Lua script atomically."),
   evalCommand("evalsha", "sha1", "Runs a Lua script that this node knows, by the SHA-1 hash of its text."),
   evalCommand("eval_ro", "script", "Runs a Lua script that only reads."),
   evalCommand("evalsha_ro", "sha1", "The same for a script that this node knows."),

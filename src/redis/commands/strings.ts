@@ -96,7 +96,7 @@ export const STRING_COMMANDS: readonly CommandRow[] = [
     group: "string",
     categories: ["string"],
     tips: ["request_policy:multi_shard", "response_policy:all_succeeded"],
-    summary: "Sets the values of keys. Only keys of the same shard are set atomically.",
+    summary: "Sets the values of keys. In a cluster with several groups, it is atomic only per shard.",
     syntax: "(key value) ...",
     translate: setMany,
   },

@@ -1,5 +1,6 @@
 /** A Lua 5.1 state that runs scripts as Redis does. `docs/decisions/lua-sandbox.md` describes the design. */
 import type { RespWriter } from "../../../protocol/resp.ts";
+import { TransactionAborted } from "../../data/errors.ts";
 import { fromUtf8, utf8 } from "../../lib/bytes.ts";
 import type { Random } from "../../lib/prng.ts";
 import { BASE_OVERRIDES, CollectorSettings, READ_ONLY_TABLE } from "./base-library.ts";
@@ -16,7 +17,7 @@ import { MSGPACK_LIBRARY } from "./msgpack.ts";
 import { PRELUDE } from "./prelude.ts";
 import { REDIS_LIBRARY } from "./redis-library.ts";
 import { beforeZero, writeError, writeList, writeResult } from "./results.ts";
-import { type Script, ScriptStopped } from "./script.ts";
+import type { Script } from "./script.ts";
 import { type ScriptLimits, ScriptTimer } from "./script-limits.ts";
 import { ScriptRandom } from "./script-random.ts";
 import { parseShebang } from "./shebang.ts";
@@ -81,7 +82,7 @@ export class LuaInterpreter {
     timer.stop();
   }
 
-  /** Runs a script and writes its result or its error. Throws `ScriptStopped` if it exceeds a limit. */
+  /** Runs a script and writes its result or its error. Throws `TransactionAborted` if it exceeds a limit. */
   run(run: ScriptRun, writer: RespWriter): void {
     this.#withLimits(run.caller.keepAlive, () => {
       const script = this.#compiled(run.script);
@@ -114,7 +115,7 @@ export class LuaInterpreter {
       // Lua 5.1 does not limit the recursion of its pattern matcher.
       const isStackOverflow = error instanceof RangeError && error.message.includes("call stack");
       throw isStackOverflow
-        ? new ScriptStopped("the script overflowed the stack; nothing was changed")
+        ? new TransactionAborted("BAD_REQUEST", "the script overflowed the stack; nothing was changed")
         : error;
     } finally {
       this.#running = undefined;

@@ -1,7 +1,8 @@
 import type { RespWriter } from "../../../protocol/resp.ts";
+import { TransactionAborted } from "../../data/errors.ts";
 import type { Random } from "../../lib/prng.ts";
 import { LuaInterpreter, type ScriptRun } from "./interpreter.ts";
-import { type Script, ScriptStopped } from "./script.ts";
+import type { Script } from "./script.ts";
 import { SCRIPT_LIMITS, type ScriptLimits } from "./script-limits.ts";
 
 /** Creates a Lua interpreter for the first script, and replaces it when it needs a reset. */
@@ -24,7 +25,7 @@ export class LuaHost {
     try {
       return this.#use(keepAlive, (interpreter) => interpreter.check(script, keepAlive));
     } catch (error) {
-      if (error instanceof ScriptStopped) return `ERR ${error.message}`;
+      if (error instanceof TransactionAborted) return `ERR ${error.message}`;
       throw error;
     }
   }

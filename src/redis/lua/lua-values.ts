@@ -1,10 +1,10 @@
 /** Values between JavaScript and Lua, on the stack of a Lua state. */
 
+import { TransactionAborted } from "../../data/errors.ts";
 import { badArgument } from "./lua-error.ts";
 import type { LuaInstance } from "./lua-instance.ts";
 import { LUA_TYPE, type LuaModule } from "./lua-module.ts";
 import { READ_ONLY_FLAG } from "./lua-patches.ts";
-import { ScriptStopped } from "./script.ts";
 import { outOfMemory, type ScriptTimer } from "./script-limits.ts";
 
 /** By the numbers that Lua has for them. */
@@ -102,7 +102,8 @@ export class LuaStack {
    */
   reserve(count: number): void {
     if (this.module.lua_checkstack(this.state, count) === 0)
-      throw new ScriptStopped(
+      throw new TransactionAborted(
+        "BAD_REQUEST",
         "the script has too many values, or nests them too deeply; nothing was changed",
       );
   }

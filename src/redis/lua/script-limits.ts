@@ -1,4 +1,4 @@
-import { ScriptStopped } from "./script.ts";
+import { TransactionAborted } from "../../data/errors.ts";
 
 export interface ScriptLimits {
   /** How long a script may run. Meanwhile the node only sends heartbeats. */
@@ -11,8 +11,8 @@ export interface ScriptLimits {
 
 export const SCRIPT_LIMITS: ScriptLimits = { runMsMax: 500, bytesMax: 32 * 1024 * 1024, scriptsMax: 1000 };
 
-export function outOfMemory(): ScriptStopped {
-  return new ScriptStopped("the script needs too much memory; nothing was changed");
+export function outOfMemory(): TransactionAborted {
+  return new TransactionAborted("BAD_REQUEST", "the script needs too much memory; nothing was changed");
 }
 
 /** The clock is read after this many bytes were processed. Each step also counts as `STEP_BYTES`. */
@@ -59,7 +59,10 @@ export class ScriptTimer {
       this.#keepAlive?.();
     }
     if (nowMs > this.#deadlineMs) {
-      throw new ScriptStopped(`the script ran for more than ${this.#runMsMax} ms; nothing was changed`);
+      throw new TransactionAborted(
+        "BAD_REQUEST",
+        `the script ran for more than ${this.#runMsMax} ms; nothing was changed`,
+      );
     }
   }
 }

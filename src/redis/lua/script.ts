@@ -9,8 +9,3 @@ export interface Script {
 export function scriptOf(text: Uint8Array): Script {
   return { sha: createHash("sha1").update(text).digest("hex"), text };
 }
-
-/** Ends a script at once: Lua can't catch it. Nothing that the call has done may take effect. */
-export class ScriptStopped extends Error {
-  override readonly name = "ScriptStopped";
-}

@@ -90,7 +90,7 @@ export class Execution implements Environment, ScriptCaller {
   /** Executes a command of the request, and writes its reply or its error to `output`. */
   run(args: Arguments, nesting: "multi" | undefined): void {
     const { output, node } = this;
-    const command = this.#find(args);
+    const command = this.find(args);
     if (!command?.isTransactional) throw new TransactionAborted("UNSUPPORTED_VERSION", NEWER_COMMAND);
     if (changesState(command)) this.isRead = false;
     const start = output.length;
@@ -108,7 +108,7 @@ export class Execution implements Environment, ScriptCaller {
   }
 
   call(args: Arguments, reply: Reply, isReadOnly: boolean): string | undefined {
-    const command = this.#find(args);
+    const command = this.find(args);
     if (command === undefined) return UNKNOWN;
     if (!hasArity(args, command.arity)) return WRONG_ARITY;
     const error = subcommandError(command, args);
@@ -119,7 +119,7 @@ export class Execution implements Environment, ScriptCaller {
   }
 
   mayRun(args: Arguments): boolean | undefined {
-    const command = this.#find(args);
+    const command = this.find(args);
     return command && this.#authorize(command, args) === undefined;
   }
 
@@ -161,7 +161,7 @@ export class Execution implements Environment, ScriptCaller {
     return this.#transaction.scope.shardOf(key);
   }
 
-  #find(args: Arguments): Command | undefined {
+  find(args: Arguments): Command | undefined {
     const command = this.node.findCommand(args[0]!);
     return command && commandIn(command, args);
   }
@@ -203,8 +203,8 @@ export class Execution implements Environment, ScriptCaller {
     const { execute, translate } = command;
     try {
       if (nesting === "lua" && command.isWrite && command.hasSeveralKeys) {
-        // A key of another shard must fail the command before its first write. Outside of scripts, the client's node has checked that.
-        for (const key of keysIn(command, args)) this.#transaction.get(key);
+        // A key of another shard must fail the command before its first write. Outside of scripts, `enterStep` has checked that.
+        for (const key of keysIn(command, args)) this.#transaction.scope.use(this.shardOf(key));
       }
       if (execute !== undefined) execute(this.#transaction, args, reply, this);
       else this.#runTranslation(translate!(args, this), reply, nesting);

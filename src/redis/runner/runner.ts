@@ -1,4 +1,4 @@
-/** Executes the steps of a `call` or `query` on a shard's transaction. Each step is atomic: one that aborts leaves the others intact. */
+/** Executes the steps of a `call` or `query` on a group's transaction. Each step is atomic: one that aborts leaves the others intact. */
 import { encodeResult, isMultiBlock, type Pipeline, type Step } from "../../../protocol/call-codec.ts";
 import { ByteWriter } from "../../../protocol/cbor.ts";
 import { errorResponse } from "../../../protocol/errors.ts";
@@ -11,10 +11,11 @@ import type { Transaction } from "../../data/transaction.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
 import { errorText } from "../errors.ts";
 import { LuaHost } from "../lua/lua-host.ts";
-import { type Script, ScriptStopped } from "../lua/script.ts";
+import type { Script } from "../lua/script.ts";
 import { ScriptCache } from "../lua/script-cache.ts";
 import type { RunnerDependencies } from "./dependencies.ts";
 import { Execution } from "./execution.ts";
+import { enterStep } from "./step-scope.ts";
 
 /** A pipeline ends after this time, so that other clients get their turn. */
 const PIPELINE_MS_MAX = 5;
@@ -22,6 +23,10 @@ const PIPELINE_MS_MAX = 5;
 const LOGGED_READ_BYTES_MAX = 16 * 1024;
 /** A pipeline ends when its replies reach this size. */
 const PIPELINE_REPLY_BYTES = 256 * 1024;
+const MUST_DIVIDE = errorResponse(
+  "CROSS_SHARD",
+  "the keys of the first command belong to several groups; nothing was done",
+);
 
 export class RedisRunner implements CommandRunner {
   readonly #node: RunnerDependencies;
@@ -62,6 +67,10 @@ export class RedisRunner implements CommandRunner {
       this.#reply.reset();
       execution.savepoint();
       try {
+        if (!enterStep(transaction.scope, step, replies.length === 0, execution)) {
+          if (replies.length === 0) return MUST_DIVIDE;
+          break;
+        }
         this.#runStep(step, execution, transaction, keepAlive);
         const isLongRead = execution.isRead && this.#reply.length > LOGGED_READ_BYTES_MAX;
         if (isLongRead && replies.length > 0 && request.kind === "call") break;
@@ -107,7 +116,6 @@ export class RedisRunner implements CommandRunner {
 
   #responseTo(error: unknown): ErrorResponse {
     if (error instanceof TransactionAborted || error instanceof DataError) return error.response;
-    if (error instanceof ScriptStopped) return errorResponse("BAD_REQUEST", error.message);
     return this.#node.failureResponse(error);
   }
 }

@@ -48,6 +48,8 @@ export interface CommandContext extends Subscriber {
   transaction: QueuedCommands | undefined;
   /** The keys that it watches. */
   watched: WatchedKey[];
+  /** Whether the connection follows the rules of Redis Cluster, and gets MOVED for keys that another node leads. */
+  readonly redirects: boolean;
   /** Set by READONLY: this node's replica serves reads. */
   readsStale: boolean;
   /** It has subscriptions. With RESP2 it then takes only a few commands. */

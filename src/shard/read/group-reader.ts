@@ -28,6 +28,11 @@ const SEVERAL_GROUPS = errorResponse(
   "the shards of the scan belong to several groups; scan them separately",
 );
 
+const NEEDS_LEADER = errorResponse(
+  "CROSS_SHARD",
+  "the first atomic read of several shards pins the group, which a stale read cannot do; send it to the leader",
+);
+
 /** Executes reads on the applied state of one group. */
 export class GroupReader {
   readonly #deps: GroupReaderDependencies;
@@ -70,8 +75,8 @@ export class GroupReader {
           : snapshots.open(home, request.keyspace, request.leaseMs, time.logMs);
       case "query":
         response = this.#runCommands(home, request, ageMs, time);
-        // A follower cannot pin the group.
-        if (transaction.scope.needsPin && !machine.isPinned && request.consistency !== "stale") {
+        if (transaction.scope.needsPin && !machine.isPinned) {
+          if (request.consistency === "stale") return NEEDS_LEADER;
           this.#pin = machine.pinCommand;
           return undefined;
         }

@@ -9,13 +9,15 @@
  */
 import { createHash } from "node:crypto";
 import type { NodeId } from "../../../../protocol/ids.ts";
-import type { ClientResponse, ShardPlace, Topology } from "../../../../protocol/messages.ts";
+import type { ClientResponse, Keyspace, ShardPlace, Topology } from "../../../../protocol/messages.ts";
 import type { ReplySink, RequestHandler } from "../../../../protocol/request-handler.ts";
 import { shardOfSlot, slotOf } from "../../../../protocol/slots.ts";
 import type { Clock } from "../../../env/env.ts";
 import { parseAddress } from "../../../lib/address.ts";
-import { type Arguments, type KeyPositions, lastKeyIn } from "../../../redis/arguments.ts";
+import type { Arguments } from "../../../redis/arguments.ts";
+import { type Command, keysIn } from "../../../redis/command.ts";
 import { CROSS_SLOT } from "../../../redis/errors.ts";
+import { GroupMap, ONE_GROUP } from "./group-map.ts";
 
 export type RedirectMode = "forward" | "moved";
 
@@ -28,6 +30,7 @@ export class ClusterMap implements ReplySink {
   readonly #handler: RequestHandler;
   readonly #clock: Pick<Clock, "nowMs">;
   #topology: Topology | undefined;
+  #groups: GroupMap | undefined;
   #askedMs = Number.NEGATIVE_INFINITY;
   readonly #hexIds = new Map<NodeId, string>();
 
@@ -51,10 +54,20 @@ export class ClusterMap implements ReplySink {
     return this.#topology?.shards.length === 0 ? undefined : this.#topology;
   }
 
+  /** The groups of a database's keys. Returns the same object until a group splits. */
+  groupsOf(database: Keyspace | undefined): GroupMap {
+    if (database?.colocated) return ONE_GROUP;
+    if (this.#groups?.canSplit !== false) this.topology();
+    return this.#groups ?? ONE_GROUP;
+  }
+
   reply(_requestId: number, response: ClientResponse): void {
     if (response.kind !== "topology") return;
     if (response.topology.clusterId !== this.#topology?.clusterId) this.#hexIds.clear();
     this.#topology = response.topology;
+    const { shards, groups } = response.topology;
+    if ((groups ?? shards).length > (this.#groups?.count ?? 0))
+      this.#groups = new GroupMap(shards.length, groups);
   }
 
   /** The address of `node` for clients. */
@@ -77,17 +90,12 @@ export class ClusterMap implements ReplySink {
    * The error `MOVED` or `CROSSSLOT` for a command that this node should not serve; `undefined` if it should. `readsStale`: the
    * connection said READONLY, so this node may serve reads of a shard that it only follows.
    */
-  redirectOf(
-    command: KeyPositions & { readonly isRead: boolean },
-    args: Arguments,
-    readsStale: boolean,
-  ): string | undefined {
-    if (command.firstKey === 0) return undefined;
-    const slot = slotOf(args[command.firstKey]!);
-    const last = lastKeyIn(args, command);
-    for (let i = command.firstKey + command.keyStep; i <= last; i += command.keyStep) {
-      if (slotOf(args[i]!) !== slot) return CROSS_SLOT;
-    }
+  redirectOf(command: Command, args: Arguments, readsStale: boolean): string | undefined {
+    // A script is forwarded, because the leader may not have it in its cache.
+    const keys = command.isScript ? [] : keysIn(command, args);
+    if (keys.length === 0) return undefined;
+    const slot = slotOf(keys[0]!);
+    for (let i = 1; i < keys.length; i++) if (slotOf(keys[i]!) !== slot) return CROSS_SLOT;
     const place = this.#placeOf(slot);
     // Without a leader there is no node to redirect to: the command waits for one, as a forwarded command does.
     if (place === undefined || place.leader === null || place.leader === this.self) return undefined;

@@ -304,7 +304,7 @@ test("every error of the node has its code", async () => {
     DENIED: "NOPERM why",
     CROSS_SHARD:
       "CROSSSLOT Keys in request don't hash to the same slot; give them a common {hash tag}, " +
-      "or use a database from 1 to 15 (redis://host:port/1)",
+      "or use a database from 1 to 15 (redis://host:port/1) or a cluster created with --groups 1",
     NOT_AN_INTEGER: "ERR value is not an integer or out of range",
   };
   for (const error of Object.keys(ERRORS) as ErrorName[]) {

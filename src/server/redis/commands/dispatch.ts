@@ -37,16 +37,18 @@ export function callLeader(
   args: Arguments,
   position: number,
 ): void {
-  const error = command.hasSeveralKeys ? validateShard(context, keysIn(command, args)) : undefined;
+  const error = command.hasSeveralKeys ? validateAtomicKeys(context, keysIn(command, args)) : undefined;
   if (error === undefined) context.call(command, args, position);
   else context.error(position, error);
 }
 
-/** The error for keys that are not all in one shard. */
-export function validateShard(context: CommandContext, keys: readonly Uint8Array[]): string | undefined {
-  if (context.database?.colocated || keys.length < 2) return undefined;
-  const shards = context.server.cluster.topology()?.shards.length;
-  if (shards === undefined) return LOADING;
+/** The error for keys that one atomic step cannot use. The leader checks again, because this node may not know of a split yet. */
+export function validateAtomicKeys(context: CommandContext, keys: readonly Uint8Array[]): string | undefined {
+  const { database, redirects, server } = context;
+  if (database?.colocated || keys.length < 2) return undefined;
+  const { shards, cluster } = server;
+  if (shards === 0) return LOADING;
+  if (!redirects && database?.mode !== "quorum" && cluster.groupsOf(database).count === 1) return undefined;
   const first = shardOfSlot(slotOf(keys[0]!), shards);
   return keys.every((key) => shardOfSlot(slotOf(key), shards) === first) ? undefined : OTHER_SHARD;
 }

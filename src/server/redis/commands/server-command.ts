@@ -1,4 +1,4 @@
-/** Commands as a connection sees them: each has a `run`, which serves the connection, sends native requests, or calls a shard's leader. */
+/** Commands as a connection sees them: each has a `run`, which serves the connection, sends native requests, or calls a group's leader. */
 import { type Arguments, optionName } from "../../../redis/arguments.ts";
 import {
   type Command as BaseCommand,
@@ -22,7 +22,7 @@ export interface CommandRow extends BaseRow {
 export interface Command extends BaseCommand {
   readonly row: CommandRow;
   readonly run: RunCommand;
-  /** Whether the command can be a step of a pipeline for the shard of its keys. */
+  /** Whether the command can be a step of a pipeline for the group of its keys. */
   readonly isBatchable: boolean;
 }
 
@@ -35,7 +35,8 @@ export function defineServerCommand(row: CommandRow, container?: string): Comman
   );
   const send: RunCommand = (context, args, position) => {
     if (translate === undefined) callLeader(context, command, args, position);
-    else if (command.hasSeveralKeys) sendForSeveralKeys(context, command, args, position);
+    else if (command.hasSeveralKeys || (command.isWrite && row.keys === undefined))
+      sendForSeveralKeys(context, command, args, position);
     else sendTranslation(context, translate, args, position);
   };
   const command: Command = {

@@ -4,9 +4,10 @@ import type { ClientResponse } from "../../../../protocol/messages.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
 import { type Command, keysIn } from "../../../redis/command.ts";
 import { errorText } from "../../../redis/errors.ts";
+import { SEVERAL_GROUPS } from "../cluster/group-map.ts";
 import { sizeOfStep } from "../connection/step-size.ts";
 import type { CommandContext } from "../context.ts";
-import { sendTranslation, validateShard } from "./dispatch.ts";
+import { sendTranslation } from "./dispatch.ts";
 
 /** A larger command is split into several requests, so that other clients are served meanwhile. */
 const KEYS_MAX = 1000;
@@ -14,7 +15,7 @@ const COMMAND_BYTES_MAX = 1024 * 1024;
 /** Room for the longest CBOR header, which the writer reserves before each item. */
 const HEADER_BYTES_MAX = 9;
 
-/** Sends a command such as MGET or DEL as one request if its keys are in one Raft shard, which makes it atomic. */
+/** Sends a command such as MGET, DEL or FLUSHDB as one request if its keys are in one Raft group, which makes it atomic. */
 export function sendForSeveralKeys(
   context: CommandContext,
   command: Command,
@@ -25,12 +26,12 @@ export function sendForSeveralKeys(
   const sendEach = (): void => sendTranslation(context, command.translate!, args, position);
   const keys = keysIn(command, args);
   const bytes = sizeOfStep(args);
-  const fits = keys.length > 1 && keys.length <= KEYS_MAX && bytes <= COMMAND_BYTES_MAX;
+  const fits = keys.length !== 1 && keys.length <= KEYS_MAX && bytes <= COMMAND_BYTES_MAX;
   if (
     !fits ||
     database?.mode === "quorum" ||
     !server.features.isActive(command.isWrite ? "effects" : "calls") ||
-    validateShard(context, keys) !== undefined
+    server.cluster.groupsOf(database).groupOfKeys(keys) === SEVERAL_GROUPS
   ) {
     sendEach();
     return;

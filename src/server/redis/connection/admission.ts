@@ -1,7 +1,8 @@
 import { authorize, isAllowedInMulti, permissionError, validate } from "../../../redis/admission.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
-import { commandIn, keysIn, subcommandError } from "../../../redis/command.ts";
+import { commandIn, subcommandError } from "../../../redis/command.ts";
 import { LOADING } from "../../../redis/errors.ts";
+import { NO_KEY } from "../../../redis/key-specs.ts";
 import type { Permissions } from "../../../security/permissions.ts";
 import type { Command } from "../commands/server-command.ts";
 import { TOPICS } from "../pubsub/subscriptions.ts";
@@ -12,13 +13,9 @@ import type { ReplyQueue } from "./reply-queue.ts";
 
 /** What a RESP2 client with subscriptions may send: it would take any other reply for a message. */
 const WHILE_SUBSCRIBED = /^([ps]?(un)?subscribe|ping|quit|reset)$/;
-/** A script or MULTI block without keys runs on the shard of the empty key. */
-const NO_KEY = new Uint8Array(0);
 
 /** Decides whether a connection's command may run. Replies to commands that are rejected, redirected, or queued by MULTI. */
 export class Admission {
-  /** Whether to reply MOVED for keys that another node leads. */
-  redirects: boolean;
   readonly #client: Client;
   readonly #replies: ReplyQueue;
   /** The permissions that the subscriptions were last checked against. */
@@ -27,15 +24,14 @@ export class Admission {
   constructor(client: Client, replies: ReplyQueue) {
     this.#client = client;
     this.#replies = replies;
-    this.redirects = client.server.redirect === "moved";
   }
 
   /** Returns the command to run; `undefined`: it has got its reply. */
   admit(container: Command, args: Arguments): PendingCommand | undefined {
-    const { server, transaction } = this.#client;
+    const { server, transaction, redirects } = this.#client;
     const command = commandIn(container, args);
     const error = validate(container, args) ?? this.#validateState(command) ?? this.#authorize(command, args);
-    const redirect = error === undefined && this.redirects ? this.#redirectOf(command, args) : undefined;
+    const redirect = error === undefined && redirects ? this.#redirectOf(command, args) : undefined;
     if (error !== undefined) {
       server.times.countOf(command.name).rejected++;
       this.reject(command.name === "exec" && error.startsWith("ERR") ? this.#discard(error) : error);
@@ -120,7 +116,7 @@ export class Admission {
   #describe(command: Command, args: Arguments): PendingCommand {
     const { transaction, watched } = this.#client;
     const pending = new PendingCommand(command, args);
-    if (command.isScript) pending.homeKey = keysIn(command, args)[0] ?? NO_KEY;
+    if (command.isScript) pending.homeKey = pending.key ?? NO_KEY;
     else if (transaction !== undefined && command.name === "exec") {
       pending.homeKey = transaction.keys[0] ?? watched[0]?.key ?? NO_KEY;
       pending.isReadOnly = transaction.isReadOnly;

@@ -1,7 +1,7 @@
 import { equalBytes } from "../../../lib/bytes.ts";
-import { lastKeyIn } from "../../../redis/arguments.ts";
+import { SEVERAL_GROUPS } from "../cluster/group-map.ts";
 import { SENT_AT_ONCE } from "../commands/scatter-gather.ts";
-import { type PendingCommand, SEVERAL_GROUPS } from "./pending-command.ts";
+import type { PendingCommand } from "./pending-command.ts";
 
 /** What a command does to its keys, as bits. */
 const READS = 1;
@@ -41,7 +41,7 @@ export class ConflictTracker {
 
   add(pending: PendingCommand): void {
     pending.route = this.#route;
-    if (namesKeys(pending)) pending.bucket = bucketOf(pending.args[pending.command.firstKey]!);
+    if (namesKeys(pending)) pending.bucket = bucketOf(pending.key!);
     this.#count(pending, 1);
   }
 
@@ -101,27 +101,24 @@ export class ConflictTracker {
       this.#unnamed += change;
       return;
     }
-    const { command, args } = pending;
+    const { keys } = pending;
     this.#readsOf[pending.bucket]! += reads;
     this.#writesOf[pending.bucket]! += writes;
-    if (!command.hasSeveralKeys) return;
-    const last = lastKeyIn(args, command);
-    for (let i = command.firstKey + command.keyStep; i <= last; i += command.keyStep) {
-      const bucket = bucketOf(args[i]!);
+    if (keys === undefined) return;
+    for (let i = 1; i < keys.length; i++) {
+      const bucket = bucketOf(keys[i]!);
       this.#readsOf[bucket]! += reads;
       this.#writesOf[bucket]! += writes;
     }
   }
 }
 
-function namesKeys({ command, homeKey }: PendingCommand): boolean {
-  return homeKey === undefined && command.firstKey > 0;
+function namesKeys({ key, homeKey }: PendingCommand): boolean {
+  return homeKey === undefined && key !== undefined;
 }
 
-function someKey({ command, args }: PendingCommand, matches: (key: Uint8Array) => boolean): boolean {
-  const last = lastKeyIn(args, command);
-  for (let i = command.firstKey; i <= last; i += command.keyStep) if (matches(args[i]!)) return true;
-  return false;
+function someKey({ key, keys }: PendingCommand, matches: (key: Uint8Array) => boolean): boolean {
+  return keys === undefined ? matches(key!) : keys.some(matches);
 }
 
 function hasKey(pending: PendingCommand, key: Uint8Array, bucket: number): boolean {
@@ -130,11 +127,10 @@ function hasKey(pending: PendingCommand, key: Uint8Array, bucket: number): boole
 }
 
 function useOf(pending: PendingCommand): number {
-  const { command, args, access } = pending;
+  const { command, keys, access } = pending;
   if (!pending.writes) return READS;
   // Later writes of the same keys must not overtake requests that are still to be sent.
-  const sendsLater =
-    command.hasSeveralKeys && namesKeys(pending) && (args.length - 1) / command.keyStep > SENT_AT_ONCE;
+  const sendsLater = command.isDivisible && keys !== undefined && keys.length > SENT_AT_ONCE;
   return access === "updateKeys" || sendsLater ? READS | WRITES : WRITES;
 }
 

@@ -8,6 +8,7 @@ import type { Script } from "../../../redis/lua/script.ts";
 import { SHAPE, writeResponse } from "../../../redis/reply-shapes.ts";
 import { failureResponse } from "../../request-failure.ts";
 import { publishToAll } from "../cluster/other-nodes.ts";
+import { sendTranslation } from "../commands/dispatch.ts";
 import type { ReplyFormat } from "../context.ts";
 import type { Client } from "./client.ts";
 import type { PendingCommand } from "./pending-command.ts";
@@ -107,6 +108,7 @@ export class Dispatcher implements ReplySink {
       const value = response.kind === "value" ? response.value : undefined;
       if (pending.read !== undefined && this.#replies.defers(position, pending.read, value)) return;
       if (pending.orderedRead !== undefined && !this.#readOrder.accepts(pending.orderedRead)) return;
+      if (response.kind === "error" && response.error === "CROSS_SHARD" && this.#reroute(pending)) return;
       if (response.kind === "error") this.#client.server.handler.countError?.(response.error);
       if (pending.call === undefined) this.#writeResponse(pending, response);
       else if (value === undefined) this.#failBatch(pending.call.batch, response);
@@ -160,6 +162,25 @@ export class Dispatcher implements ReplySink {
       );
     }
     this.send(complete, pending.position);
+  }
+
+  /** Handles CROSS_SHARD for a whole request, of which nothing was executed. `false`: the error is final. */
+  #reroute(pending: PendingCommand): boolean {
+    const { command, args, position, call, read, format } = pending;
+    const { translate } = command;
+    const { guard } = this.#client.server;
+    let resend: () => void;
+    if (translate !== undefined && (call !== undefined || typeof format === "function")) {
+      // A split has separated the keys. The parts use one shard each, so this node need not know the new groups.
+      if (call !== undefined && call.batch.length > 1) this.#scheduler.putBack(call.batch.slice(1));
+      pending.call = undefined;
+      resend = () => sendTranslation(this.#client, translate, args, position);
+    } else if (read?.kind === "query" && read.consistency === "stale") {
+      // Only the leader can pin the group.
+      resend = () => this.#request(pending, { ...read, consistency: "lease" }, true);
+    } else return false;
+    guard.later(() => guard.run({ client: this, position }, resend));
+    return true;
   }
 
   #writeResponse({ position, format }: PendingCommand, response: ClientResponse): void {

@@ -1,14 +1,11 @@
 import type { Step } from "../../../../protocol/call-codec.ts";
 import type { ReadRequest } from "../../../../protocol/messages.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
-import type { Access } from "../../../redis/command.ts";
+import { type Access, keysIn } from "../../../redis/command.ts";
 import type { Script } from "../../../redis/lua/script.ts";
 import type { Command } from "../commands/server-command.ts";
 import type { ReplyFormat } from "../context.ts";
 import type { OrderedRead } from "./read-order.ts";
-
-/** In place of a group: the command's keys may lie in several. */
-export const SEVERAL_GROUPS = -1;
 
 const NO_SCRIPTS: readonly Script[] = [];
 
@@ -17,6 +14,10 @@ export class PendingCommand {
   /** The subcommand, if the arguments name one. */
   readonly command: Command;
   readonly args: Arguments;
+  /** The first key among the arguments. */
+  readonly key: Uint8Array | undefined;
+  /** All keys among the arguments, if the command can have several. */
+  readonly keys: readonly Uint8Array[] | undefined;
   /** The position in the connection's `ReplyQueue`. It is also the id of the command's request. */
   position = 0;
   startedMs = 0;
@@ -50,6 +51,8 @@ export class PendingCommand {
   constructor(command: Command, args: Arguments) {
     this.command = command;
     this.args = args;
+    this.keys = command.hasSeveralKeys ? keysIn(command, args) : undefined;
+    this.key = this.keys === undefined && command.firstKey > 0 ? args[command.firstKey] : this.keys?.[0];
     this.step = args;
     this.access = command.access;
     this.isReadOnly = command.isRead;

@@ -49,6 +49,7 @@ export class RedisConnection implements ConnectionProtocol, Client {
   libraryName = "";
   libraryVersion = "";
   database: Keyspace | undefined = undefined;
+  redirects: boolean;
   readsStale = false;
   isSubscribed = false;
   transaction: QueuedCommands | undefined = undefined;
@@ -73,6 +74,7 @@ export class RedisConnection implements ConnectionProtocol, Client {
     const { clock, log, limits } = server;
     this.id = id;
     this.server = server;
+    this.redirects = server.redirect === "moved";
     this.connection = new BufferedConnection(connection, this, { clock, log }, limits, flushQueue);
     this.connection.firstRequestDeadlineMs = deadlineMs;
     this.identity = new ClientIdentity(server.access, connection, clock, limits, true);
@@ -90,7 +92,7 @@ export class RedisConnection implements ConnectionProtocol, Client {
     this.database = database;
     this.readsStale = readsStale;
     this.protocolVersion = 3;
-    this.#admission.redirects = false;
+    this.redirects = false;
   }
 
   // What `BufferedConnection` needs.

@@ -5,7 +5,7 @@ import { CALL_BYTES_MAX } from "../../../../protocol/limits.ts";
 import type { LocalCall, LocalPipeline } from "../../../../protocol/local-pipeline.ts";
 import { type ClientRequest, NO_SESSION } from "../../../../protocol/messages.ts";
 import { REQUEST_KINDS } from "../../../../protocol/request-kinds.ts";
-import { keysIn } from "../../../redis/command.ts";
+import { NO_KEY } from "../../../redis/key-specs.ts";
 import type { Client } from "./client.ts";
 import type { PendingCommand } from "./pending-command.ts";
 import { sizeOfStep } from "./step-size.ts";
@@ -17,13 +17,13 @@ const HEADER_BYTES = 256;
 /** The call or query that executes the commands of one group. `withTexts`: the leader does not know all of their scripts. */
 export function callOf(client: Client, batch: readonly PendingCommand[], withTexts: boolean): LocalCall {
   const { server, protocolVersion } = client;
-  const { command, args, step, homeKey, isReadOnly, scripts } = batch[0]!;
+  const { step, homeKey, isReadOnly, scripts } = batch[0]!;
   let pipeline = server.sendsPipelines ? buildPipeline(client, batch, withTexts) : undefined;
   // The largest MULTI block fits only without the header of a pipeline.
   if (pipeline !== undefined && batch.length === 1 && pipeline.bytes > CALL_BYTES_MAX) pipeline = undefined;
   const { commands, isTransaction, isPipeline } =
     pipeline === undefined ? encodeStep(server.scratch, step, scripts) : UNENCODED;
-  const key = homeKey ?? keysIn(command, args)[0]!;
+  const key = homeKey ?? batch[0]!.key ?? NO_KEY;
   if (!isReadOnly) {
     return {
       kind: "call",

@@ -1,9 +1,8 @@
-import { shardOfSlot, slotOf } from "../../../../protocol/slots.ts";
-import { lastKeyIn } from "../../../redis/arguments.ts";
+import { ONE_GROUP, SEVERAL_GROUPS } from "../cluster/group-map.ts";
 import type { CommandContext } from "../context.ts";
 import { ConflictTracker } from "./conflicts.ts";
 import { GroupQueue } from "./group-queue.ts";
-import { type PendingCommand, SEVERAL_GROUPS } from "./pending-command.ts";
+import type { PendingCommand } from "./pending-command.ts";
 import type { ReplyQueue } from "./reply-queue.ts";
 import { sizeOfStep } from "./step-size.ts";
 
@@ -15,6 +14,9 @@ const WAITING_BYTES_MAX = 2 * 1024 * 1024;
  *
  * From feature level 3, a write to one Raft group goes through a `GroupQueue`, and so does a read that depends on a queued write. Every
  * other command is sent directly, once no pending command conflicts with it.
+ *
+ * After a split, the pending commands finish in the queue of the former group, and new commands wait for them. That queue still works,
+ * because each batch goes to the group of its first key, whose leader ends it before the first step of another group.
  */
 export class Scheduler {
   /** Changes only while no command is pending. */
@@ -26,6 +28,8 @@ export class Scheduler {
   /** By group. A queue exists while it has commands. */
   readonly #queues: (GroupQueue | undefined)[] = [];
   readonly #ready: GroupQueue[] = [];
+  /** Changes only while no command is pending. */
+  #groups = ONE_GROUP;
   #waitingBytes = 0;
   /** The command that all later ones wait for. */
   #barrier: PendingCommand | undefined;
@@ -53,10 +57,12 @@ export class Scheduler {
   /** How to send the connection's next command; `undefined`: it must wait. There must be no barrier. */
   routeOf(next: PendingCommand): PendingCommand["route"] {
     const isAlone = this.#replies.isEmpty;
+    const { database, server } = this.#client;
+    const groups = server.cluster.groupsOf(database);
     if (isAlone) {
-      const { database, server } = this.#client;
       this.usesQueues = database?.mode !== "quorum" && server.sendsPipelines;
-    }
+      this.#groups = groups;
+    } else if (groups !== this.#groups) return undefined;
     switch (next.access) {
       case "none":
         return "direct";
@@ -135,20 +141,9 @@ export class Scheduler {
     return pending.group;
   }
 
-  #findGroup({ command, args, homeKey }: PendingCommand): number {
-    if (homeKey !== undefined) return this.#groupOfKey(homeKey);
-    if (command.firstKey === 0) return SEVERAL_GROUPS;
-    const group = this.#groupOfKey(args[command.firstKey]!);
-    const last = lastKeyIn(args, command);
-    for (let i = command.firstKey + command.keyStep; i <= last; i += command.keyStep) {
-      if (this.#groupOfKey(args[i]!) !== group) return SEVERAL_GROUPS;
-    }
-    return group;
-  }
-
-  /** A number that is equal for the keys of one Raft group within the connection's keyspace. Each shard has its own group. */
-  #groupOfKey(key: Uint8Array): number {
-    const { database, server } = this.#client;
-    return server.shards === 1 || database?.colocated ? 0 : shardOfSlot(slotOf(key), server.shards);
+  #findGroup({ key, keys, homeKey }: PendingCommand): number {
+    if (homeKey !== undefined) return this.#groups.groupOfKey(homeKey);
+    if (key === undefined) return SEVERAL_GROUPS;
+    return keys === undefined ? this.#groups.groupOfKey(key) : this.#groups.groupOfKeys(keys);
   }
 }

@@ -1,4 +1,4 @@
-/** MULTI and WATCH. The commands of a transaction run together on the leader of their shard, as one entry of its log. */
+/** MULTI and WATCH. The commands of a transaction run together on the leader of their group, as one entry of its log. */
 
 import { encodeStep } from "../../../../protocol/call-codec.ts";
 import { ByteWriter } from "../../../../protocol/cbor.ts";
@@ -9,7 +9,7 @@ import { errorText } from "../../../redis/errors.ts";
 import { keysFrom } from "../../../redis/key-specs.ts";
 import type { Script } from "../../../redis/lua/script.ts";
 import { writeOk } from "../../../redis/translation.ts";
-import { validateShard } from "../commands/dispatch.ts";
+import { validateAtomicKeys } from "../commands/dispatch.ts";
 import { resolveScript } from "../commands/scripts.ts";
 import type { CommandRow } from "../commands/server-command.ts";
 import type { CommandContext } from "../context.ts";
@@ -40,7 +40,7 @@ export const TRANSACTION_COMMANDS: readonly CommandRow[] = [
     runsInTransaction: true,
     group: "transactions",
     categories: ["transaction"],
-    summary: "Runs the commands of the transaction, as one step. All keys must lie in one shard.",
+    summary: "Runs the commands of the transaction atomically.",
     run: exec,
   },
   {
@@ -67,6 +67,7 @@ export const TRANSACTION_COMMANDS: readonly CommandRow[] = [
     flags: ["noscript", "loading", "stale", "fast", "allow_busy"],
     keys: [keysFrom(1, 1, "RO")],
     isBarrier: true,
+    isDivisible: true,
     runsInTransaction: true,
     group: "transactions",
     categories: ["transaction"],
@@ -101,7 +102,7 @@ function watch(context: CommandContext, args: Arguments, position: number): void
     context.error(position, "ERR WATCH inside MULTI is not allowed");
     return;
   }
-  const error = validateShard(context, args.slice(1));
+  const error = validateAtomicKeys(context, args.slice(1));
   if (error !== undefined) {
     context.error(position, error);
     return;
@@ -141,7 +142,7 @@ function exec(context: CommandContext, _args: Arguments, position: number): void
   }
   const keys = [...transaction.keys, ...watched.map(({ key }) => key)];
   const isElsewhere = watched.some(({ database }) => database?.id !== context.database?.id);
-  const error = isElsewhere ? WATCHED_ELSEWHERE : validateShard(context, keys);
+  const error = isElsewhere ? WATCHED_ELSEWHERE : validateAtomicKeys(context, keys);
   if (error !== undefined) {
     context.error(position, error);
     return;

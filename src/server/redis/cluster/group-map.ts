@@ -1,0 +1,36 @@
+import { shardOfSlot, slotOf } from "../../../../protocol/slots.ts";
+
+/** In place of a group: the keys may belong to several. */
+export const SEVERAL_GROUPS = -1;
+
+/** Maps keys to Raft groups, numbered from 0. Groups never merge, so an outdated map errs only by joining keys that a split has separated. */
+export class GroupMap {
+  readonly count: number;
+  readonly #groupOfShard: Uint16Array;
+
+  /** `firstShards`: of each group, in ascending order. The default is one group per shard. */
+  constructor(shards: number, firstShards: readonly number[] = Array.from({ length: shards }, (_, i) => i)) {
+    this.count = firstShards.length;
+    this.#groupOfShard = new Uint16Array(shards);
+    for (const [group, first] of firstShards.entries())
+      this.#groupOfShard.fill(group, first, firstShards[group + 1]);
+  }
+
+  get canSplit(): boolean {
+    return this.count < this.#groupOfShard.length;
+  }
+
+  groupOfKey(key: Uint8Array): number {
+    return this.count === 1 ? 0 : this.#groupOfShard[shardOfSlot(slotOf(key), this.#groupOfShard.length)]!;
+  }
+
+  /** The group of all `keys`, or `SEVERAL_GROUPS`. A command without keys may use all groups. */
+  groupOfKeys(keys: readonly Uint8Array[]): number {
+    if (this.count === 1) return 0;
+    if (keys.length === 0) return SEVERAL_GROUPS;
+    const group = this.groupOfKey(keys[0]!);
+    return keys.every((key) => this.groupOfKey(key) === group) ? group : SEVERAL_GROUPS;
+  }
+}
+
+export const ONE_GROUP = new GroupMap(1);
