@@ -63,6 +63,8 @@ export class BinaryDriver implements Driver, BinaryConnectionOwner {
   #nodes: Node[] = [];
   /** By shard: the index of its leader, or -1. */
   #leaders = new Int16Array(0);
+  /** Set while all shards have the same leader, which saves hashing each key. */
+  #onlyLeader: number | undefined;
   #turn = 0;
   #closed = false;
   #needsForwarding = false;
@@ -150,6 +152,7 @@ export class BinaryDriver implements Driver, BinaryConnectionOwner {
       throw new Error(`cannot reach any node at the addresses in the topology: ${tried}`);
     }
     this.#leaders = Int16Array.from(topology.shards, ({ leader }) => this.#indexOf(leader));
+    this.#findOnlyLeader();
     this.#watch();
   }
 
@@ -244,7 +247,7 @@ export class BinaryDriver implements Driver, BinaryConnectionOwner {
     }
     this.redirects++;
     const leader = this.#indexOf(response.leader?.node ?? null);
-    this.#leaders[this.#shardOf(client)] = leader;
+    this.#setLeader(client, leader);
     const follow = leader >= 0 && this.#connectionTo(leader, client) !== undefined;
     if (follow && this.#redirectsInARow[client]! < REDIRECTS_AT_ONCE_MAX) {
       this.#redirectsInARow[client]!++;
@@ -257,11 +260,12 @@ export class BinaryDriver implements Driver, BinaryConnectionOwner {
   #retry(client: number, error: string, message: string): void {
     this.retries++;
     this.#lastError[client] = { error, message };
-    this.#leaders[this.#shardOf(client)] = -1;
+    this.#setLeader(client, -1);
     this.#park(client);
   }
 
   #send(client: number): void {
+    this.#loadKey(client);
     const connection = this.#choose(client);
     if (connection === undefined) {
       this.#park(client);
@@ -271,7 +275,6 @@ export class BinaryDriver implements Driver, BinaryConnectionOwner {
     const sends = (this.#sends[client]! % 0xffff) + 1;
     this.#sends[client] = sends;
     this.#waitsOn[client] = connection;
-    writeKey(this.#keyBytes, this.#keyBytes.length - KEY_BYTES, this.#key[client]!);
     connection.send(this.#request(client), ((sends << 16) | client) >>> 0);
   }
 
@@ -297,7 +300,7 @@ export class BinaryDriver implements Driver, BinaryConnectionOwner {
   #choose(client: number): BinaryConnection | undefined {
     const kind = this.#kind[client];
     if (kind === "get" || kind === "put") {
-      const leader = this.#leaders[this.#shardOf(client)]!;
+      const leader = this.#onlyLeader ?? this.#leaders[this.#shardOfKey()]!;
       const connection = leader < 0 ? undefined : this.#connectionTo(leader, client);
       if (connection !== undefined) return connection;
     }
@@ -315,8 +318,23 @@ export class BinaryDriver implements Driver, BinaryConnectionOwner {
     return connection.isOpen ? connection : undefined;
   }
 
-  #shardOf(client: number): number {
+  #setLeader(client: number, leader: number): void {
+    this.#loadKey(client);
+    this.#leaders[this.#shardOfKey()] = leader;
+    this.#findOnlyLeader();
+  }
+
+  #findOnlyLeader(): void {
+    const first = this.#leaders[0];
+    this.#onlyLeader = this.#leaders.every((leader) => leader === first) ? first : undefined;
+  }
+
+  /** Puts the client's key into the reused requests. */
+  #loadKey(client: number): void {
     writeKey(this.#keyBytes, this.#keyBytes.length - KEY_BYTES, this.#key[client]!);
+  }
+
+  #shardOfKey(): number {
     return shardOfSlot(slotOf(this.#keyBytes), this.#leaders.length);
   }
 

@@ -14,12 +14,13 @@ export function writeKey(target: Uint8Array, offset: number, key: number): void 
   target[offset] = 0x6b;
   target[offset + 1] = 0x65;
   target[offset + 2] = 0x79;
-  let rest = key;
-  for (let at = offset + KEY_BYTES - 1; at > offset + 2; at--) {
+  let at = offset + KEY_BYTES - 1;
+  for (let rest = key; rest > 0 && at > offset + 2; at--) {
     const tenth = Math.floor(rest / 10);
     target[at] = DIGIT_ZERO + rest - tenth * 10;
     rest = tenth;
   }
+  while (at > offset + 2) target[at--] = DIGIT_ZERO;
 }
 
 /**
