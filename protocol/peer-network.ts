@@ -53,5 +53,6 @@ export interface PeerListener {
   /** A peer reports the members of the shards that it leads. */
   reported(reports: readonly ConfigurationReport[]): void;
   connected(node: NodeId): void;
+  /** May be repeated without a `connected` in between. */
   disconnected(node: NodeId): void;
 }

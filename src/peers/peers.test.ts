@@ -936,3 +936,16 @@ async function freePort(): Promise<number> {
   listener.close();
   return listener.port;
 }
+
+test("a peer that was heard after the outgoing connection broke is reported again when its own connection ends", async () => {
+  const node = await lonely({});
+  const { raw, next } = await dial(node);
+  raw.write(written((writer) => encodeHello(writer, helloOf(B))));
+  await next();
+  raw.write(written((writer) => endBundle(writer, beginBundle(writer))));
+  raw.write(written((writer) => encodePeerPing(writer, 1, 0)));
+  await next();
+  expect(node.events).toEqual([]);
+  raw.close();
+  await waitFor(() => node.events.includes("disconnected b"));
+});

@@ -193,6 +193,7 @@ class PeerSet implements Peers {
   }
 
   accept(connection: Connection): ServerConnection {
+    let hasLateMessages = false;
     return new IncomingPeer(connection, this.#deps, this.#flushQueue, {
       admitted: (incoming, node) => {
         // A node has one outgoing connection. If it connects again, its old connection is dead.
@@ -202,9 +203,17 @@ class PeerSet implements Peers {
         this.#outgoing.get(node)?.connectNow();
       },
       heard: (node) => this.#outgoing.get(node)?.heard(),
-      dateOf: (node, header) => this.#outgoing.get(node)?.dates.received(header) ?? Number.NEGATIVE_INFINITY,
+      dateOf: (node, header) => {
+        const outgoing = this.#outgoing.get(node);
+        hasLateMessages = outgoing?.isConnected === false;
+        return outgoing?.dates.received(header) ?? Number.NEGATIVE_INFINITY;
+      },
       left: (incoming, node) => {
-        if (this.#incoming.get(node) === incoming) this.#incoming.delete(node);
+        if (this.#incoming.get(node) !== incoming) return;
+        this.#incoming.delete(node);
+        // The last messages of a dead leader can arrive after the outgoing connection broke, and cancel the election.
+        if (hasLateMessages && this.#isStarted && !this.isConnected(node))
+          this.#deps.listener.disconnected(node);
       },
     });
   }

@@ -53,6 +53,8 @@ export class Election {
   #sinceLeader: number;
   /** Set while this node is a candidate or pre-candidate. */
   #ballot: Ballot | undefined;
+  /** A recent pre-vote that was ignored to protect the leader. Its sender may just have noticed the leader's death first. */
+  #ignoredPreVote: { readonly request: VoteRequest; ticks: number } | undefined;
 
   constructor(config: RaftConfig, log: RaftLog, outbox: Outbox, hardState: HardState, patience: Patience) {
     this.#patience = patience;
@@ -90,6 +92,8 @@ export class Election {
   tick(): void {
     this.#timer.tick();
     this.#sinceLeader++;
+    if (this.#ignoredPreVote !== undefined && ++this.#ignoredPreVote.ticks > SUCCESSION_TICKS)
+      this.#ignoredPreVote = undefined;
     if (!this.#timer.expiredBy(this.#patience.ticks - this.#electionTicks)) return;
     if (this.#log.isVoterOfAny(this.#id)) this.campaign();
     else this.#reportToLeader();
@@ -135,8 +139,8 @@ export class Election {
   }
 
   /**
-   * The connection to `node` broke. If `node` led, it is probably dead: this node stops protecting it and
-   * campaigns soon. The voters take turns so that they don't split the vote, in an order that rotates with
+   * The connection to `node` broke. If `node` led, it is probably dead: this node stops protecting it.
+   * The voters campaign in turn, the first one at once, so that they don't split the vote. The order rotates with
    * the term. With leases, every voter has to wait for its full election timeout.
    */
   onUnreachable(node: NodeId): void {
@@ -144,6 +148,10 @@ export class Election {
     this.#leader = undefined;
     this.#lostLeader = node;
     this.#scheduleCampaign();
+    const request = this.#ignoredPreVote?.request;
+    this.#ignoredPreVote = undefined;
+    if (this.#turnWithout(node) === 0) this.campaign();
+    else if (request !== undefined && request.term > this.#term) this.onVoteRequest(request);
   }
 
   #scheduleCampaign(): void {
@@ -236,6 +244,7 @@ export class Election {
     this.#role = "leader";
     this.#ballot = undefined;
     this.#leader = this.#id;
+    this.#lostLeader = undefined;
   }
 
   /** Handles a vote request of this term or a later one. */
@@ -243,6 +252,7 @@ export class Election {
     // A node that can't hear a working leader must not depose it. There is no refusal, because this node's
     // term says nothing about the candidate's.
     const mustIgnore = request.term > this.#term ? this.#mustProtectLeader() : this.#mustHonourLease();
+    if (mustIgnore && request.preVote) this.#ignoredPreVote = { request, ticks: 0 };
     if (mustIgnore && !request.transfer) return;
     if (request.term > this.#term && !request.preVote) this.becomeFollower(request.term);
     // A pre-vote is about a future term, in which this node has not voted.
@@ -256,6 +266,14 @@ export class Election {
       this.#timer.restart();
     } else if (granted) this.#timer.postpone(2 * SUCCESSION_TICKS);
     this.answer(request, granted);
+    if (request.preVote && free && !granted && this.#isOnlyAlternativeTo(request.from)) this.campaign();
+  }
+
+  /** Whether the leader is lost and no third voter remains. If the candidate's log is too short, this node need not wait for its turn. */
+  #isOnlyAlternativeTo(candidate: NodeId): boolean {
+    if (this.#role !== "follower" || this.#lostLeader === undefined) return false;
+    const known = [this.#id, candidate, this.#lostLeader];
+    return votersOf(this.#log.membership.configuration).every((voter) => known.includes(voter));
   }
 
   /**

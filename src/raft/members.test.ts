@@ -305,7 +305,7 @@ describe("a broken connection to the leader", () => {
   };
 
   test("makes the voters campaign in turn, in an order that changes with the term", () => {
-    expect([3, 4, 5, 6].map((inTerm) => afterTicks(inTerm))).toEqual([1, 3, 5, 1]);
+    expect([3, 4, 5, 6].map((inTerm) => afterTicks(inTerm))).toEqual([0, 3, 5, 0]);
   });
 
   test("has no effect once the leader is heard again", () => {
