@@ -142,7 +142,12 @@ export interface PeerHello {
    * Founding nodes refuse each other if these differ.
    */
   readonly members: readonly NodeId[];
-  readonly settings: { readonly shards: number; readonly replicas: number; readonly virtualNodes: number };
+  readonly settings: {
+    readonly shards: number;
+    readonly replicas: number;
+    readonly virtualNodes: number;
+    readonly groups?: number | "auto";
+  };
   /**
    * How long a leader's lease lasts, and how long a follower promises not to vote for another leader; 0 without leases. All nodes
    * must agree, since a lease is only safe if the promise is longer.

@@ -43,7 +43,7 @@ import type { Recovery } from "./membership/recovery.ts";
 import { PendingAnswers } from "./pending-answers.ts";
 import type { Placement } from "./placement/placement.ts";
 import { decideSplit } from "./placement/split-request.ts";
-import { faultOf, type ReplicaChange, type SystemCommand } from "./system/cluster-metadata.ts";
+import { faultOf, groupsOf, type ReplicaChange, type SystemCommand } from "./system/cluster-metadata.ts";
 import {
   type Proposal,
   type SystemRequest,
@@ -266,14 +266,19 @@ function changeReplica(
   placement: Placement,
   request: ChangeReplica,
 ): ClientResponse | Proposal {
-  const plan = planRequest(placement.view(), request);
+  const { metadata } = membership;
+  const { shard } = request;
+  if (shard !== undefined && shard >= metadata.shards.length)
+    return errorResponse("BAD_REQUEST", `there is no shard ${shard}`);
+  const groups = groupsOf(metadata.shards);
+  const position = shard === undefined ? undefined : groups.indexOf(metadata.shards[shard]!);
+  const plan = planRequest(placement.view(), { ...request, shard: position });
   if (plan.kind === "refused") return errorResponse("BAD_REQUEST", plan.message);
   if (plan.kind === "later") return errorResponse("UNAVAILABLE", plan.message);
-  const { metadata } = membership;
-  const changes = plan.changes.map((change) => ({
-    ...change,
-    version: metadata.shards[change.shard]!.version,
-  }));
+  const changes = plan.changes.map((change) => {
+    const { shards, version } = groups[change.shard]!;
+    return { ...change, shard: shard ?? shards.first, version };
+  });
   const command: SystemCommand = { kind: "changeReplicas", changes };
   const fault = faultOf(metadata, command);
   if (fault !== undefined) return errorResponse("BAD_REQUEST", fault);

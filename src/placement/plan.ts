@@ -2,6 +2,9 @@
  * Decides what the placement driver does next: which replicas should move between nodes, and which of these
  * moves may start now.
  *
+ * The unit of placement is a Raft group, whose shards move together. In this folder, `shard` is the position of
+ * a group among all groups. With one group per shard, that is the shard's number.
+ *
  * How it works. Each shard has desired and current replicas. The driver changes only the desired voters, by a
  * move: it adds a node, removes one, or replaces one by another. The shard's leader does the rest. It adds
  * the new node as a learner, and once that has caught up, it exchanges the voters in one membership change
@@ -24,7 +27,9 @@
  *   gets a vote only if no other node can take it, and only until another one can.
  * - It does not know the size of each replica, only an estimate.
  */
+
 import type { NodeId } from "../../protocol/ids.ts";
+import type { ShardRange } from "../../protocol/shard-range.ts";
 import { placeShards, type RingOptions } from "./place-shards.ts";
 import { byId, isEligible, type PlacementNode } from "./placement-node.ts";
 
@@ -48,13 +53,15 @@ export interface ShardReplicas {
 }
 
 export interface PlanShard extends ShardReplicas {
+  /** The shards of the group. Default: the one with the number of its position. */
+  readonly range?: ShardRange;
   /** The estimated size of a replica. */
   readonly bytes: number;
 }
 
 export interface PlacementView {
   readonly nodes: readonly PlanNode[];
-  /** By shard. */
+  /** The groups, in the order of their shards. */
   readonly shards: readonly PlanShard[];
   readonly ring: RingOptions;
 }
@@ -85,7 +92,7 @@ export const REASONS = ["stop", "drain", "repair", "balance"] as const;
 export type MoveReason = (typeof REASONS)[number];
 
 export interface Move {
-  /** The shard's number. */
+  /** The position of the group. */
   readonly shard: number;
   readonly add: NodeId | undefined;
   readonly remove: NodeId | undefined;

@@ -8,7 +8,9 @@
  * After that, placement may move votes again to balance the cluster. A requested learner stays until it is
  * promoted or removed, even if its node has to vote for a while because no other can.
  */
+
 import type { NodeId } from "../../protocol/ids.ts";
+import { formatRange, shardRange } from "../../protocol/shard-range.ts";
 import { resizedSets } from "./place-shards.ts";
 import { isEligible } from "./placement-node.ts";
 import { isAlive, isMoving, type PlacementView, type PlanShard, type ShardReplicas } from "./plan.ts";
@@ -110,7 +112,7 @@ export function planRequest(view: PlacementView, request: ReplicaRequest): Reque
   const open = concerned.filter((at) => isOpen(view.shards[at]!));
   for (const at of concerned) {
     const fault = faultOf(request, view.shards[at]!);
-    if (fault !== undefined) return refused(`${node} ${fault} shard ${at}`);
+    if (fault !== undefined) return refused(`${node} ${fault} ${nameOf(view.shards, at)}`);
   }
   const voting = open.filter((at) => action !== "add" && touchesVotes(request, view.shards[at]!));
   const sets = voting.length === 0 ? undefined : setsAfter(view, request, voting);
@@ -159,22 +161,24 @@ function hindranceOf(
   after: readonly NodeId[],
 ): RequestPlan | undefined {
   const row = shards[shard]!;
+  const name = nameOf(shards, shard);
   const { desiredVoters, desiredLearners, current } = row;
   const fewest = Math.min(ring.replicas, desiredVoters.length);
   const isAvoided = (id: NodeId) =>
     id === node || (desiredLearners.includes(id) && !desiredVoters.includes(id));
-  if (isMoving(row)) return later(`shard ${shard} is moving to other nodes; try again when that is done`);
+  if (isMoving(row))
+    return later(`the group of ${name} is moving to other nodes; try again when that is done`);
   if (action !== "promote" && (after.length < fewest || after.some(isAvoided))) {
     return refused(
-      `no other node can vote in place of ${node} in shard ${shard}: one is needed that is up and has no replica of it`,
+      `no other node can vote in place of ${node} in ${name}: one is needed that is up and has no replica of it`,
     );
   }
   const byId = new Map(nodes.map((one) => [one.id, one]));
   if (action === "promote" && byId.get(node)!.health !== "up") {
-    return later(`${node} is down and can't get a vote in shard ${shard}; try again when it is up`);
+    return later(`${node} is down and can't get a vote in ${name}; try again when it is up`);
   }
   if (isAlive(current.voters, byId) && isAlive(after, byId)) return undefined;
-  return later(`too few voters of shard ${shard} are up to change them; try again when a majority is`);
+  return later(`too few voters of ${name} are up to change them; try again when a majority is`);
 }
 
 /** The sets after the change, by shard. Only those of `voting` count. */
@@ -198,6 +202,10 @@ function setsAfter(
     meant.has(shard) ? [...desiredLearners, node] : desiredLearners,
   );
   return resizedSets(before, open, ring, { avoided, stays: node });
+}
+
+function nameOf(groups: readonly PlanShard[], position: number): string {
+  return formatRange(groups[position]!.range ?? shardRange(position));
 }
 
 const refused = (message: string): RequestPlan => ({ kind: "refused", message });

@@ -4,8 +4,11 @@ import { REPLICAS_MAX, SHARDS_MAX } from "../../protocol/limits.ts";
 /** Fixed when the cluster is bootstrapped. */
 export interface ClusterSettings {
   readonly shards: number;
-  /** The number of Raft groups at the bootstrap. Missing: one for each shard. */
-  readonly groups?: number;
+  /**
+   * `auto`: Raft groups split as the cluster grows. A number: the groups at the bootstrap, which split only on request. Missing: one group
+   * for each shard.
+   */
+  readonly groups?: number | "auto";
   /** The number of voters of each shard, if there are enough nodes. */
   readonly replicas: number;
   /** The number of places that each node has on the hash ring. */
@@ -24,10 +27,18 @@ export function isShardCount(count: number): boolean {
 }
 
 /** Why a cluster can't have these settings, or `undefined`. */
-export function faultOfSettings({ shards, replicas, virtualNodes }: ClusterSettings): string | undefined {
+export function faultOfSettings({
+  shards,
+  groups,
+  replicas,
+  virtualNodes,
+}: ClusterSettings): string | undefined {
   const isWithin = (value: number, max: number) => Number.isInteger(value) && value >= 1 && value <= max;
   if (!isShardCount(shards)) {
     return `the number of shards must be a power of two from 1 to ${SHARDS_MAX}, found ${shards}`;
+  }
+  if (typeof groups === "number" && !isWithin(groups, shards)) {
+    return `the number of groups must be from 1 to the number of shards (${shards}), found ${groups}`;
   }
   if (!isWithin(replicas, REPLICAS_MAX)) {
     return `the number of replicas must be from 1 to ${REPLICAS_MAX}, found ${replicas}`;

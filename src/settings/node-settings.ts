@@ -104,10 +104,10 @@ export const NODE_SETTINGS = {
     default: DEFAULT_SHARDS,
     parse: parseShards,
   }),
-  groups: setting<number>({
+  groups: setting<number | "auto">({
     placeholder: "number",
-    help: "number of Raft groups of a new cluster",
-    parse: numberFrom(1, SHARDS_MAX),
+    help: "fixed number of Raft groups of a new cluster, or auto: groups split as nodes join (default: auto; with --shards, one per shard)",
+    parse: (text, name) => (text === "auto" ? text : numberFrom(1, SHARDS_MAX)(text, name)),
   }),
   replicas: setting<number>({
     placeholder: "number",

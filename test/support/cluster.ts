@@ -19,8 +19,10 @@ import { type ReplyFilter, TcpProxy } from "./tcp-proxy.ts";
 export interface ClusterSpec {
   /** Default 3. */
   readonly nodes?: number;
-  /** Default 8. */
-  readonly shards?: number;
+  /** Default 8. `default`: no `--shards`, as users start a cluster. */
+  readonly shards?: number | "default";
+  /** Default: one group per shard, or `auto` with the default shards. */
+  readonly groups?: number | "auto";
   /**
    * `direct` (default): nodes and clients connect to a node's own port. `links`: each pair of nodes has a proxy per
    * direction, so that pairs can be partitioned. `front`: each node has one proxy for all its clients and peers.
@@ -138,8 +140,8 @@ export class TestCluster {
         "127.0.0.1",
         "--data",
         join(directory, id),
-        "--shards",
-        String(spec.shards ?? 8),
+        ...(spec.shards === "default" ? [] : ["--shards", String(spec.shards ?? 8)]),
+        ...(spec.groups === undefined ? [] : ["--groups", String(spec.groups)]),
         ...(spec.flags ?? []),
       ];
       if (spec.http) args.push("--http-port", String(httpPorts[index]));

@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { THIS_PROGRAM } from "../../../protocol/features.ts";
 import { type NodeId, nodeId } from "../../../protocol/ids.ts";
 import { Bootstrap, type BootstrapState, NOTHING_RECORDED } from "./bootstrap.ts";
 
@@ -47,9 +48,9 @@ test("a node that is alone or joins a cluster may vote at once", () => {
 test("an incarnation is recorded once and durably, and never changes", () => {
   const disk = { state: NOTHING_RECORDED };
   const bootstrap = initialMember(n1, disk);
-  expect(bootstrap.record(n2, "two")).toBe(true);
-  expect(bootstrap.record(n2, "another")).toBe(true);
-  expect(bootstrap.record(nodeId("n9"), "no initialMember")).toBe(true);
+  expect(bootstrap.record(n2, "two", { program: THIS_PROGRAM })).toBe(true);
+  expect(bootstrap.record(n2, "another", { program: THIS_PROGRAM })).toBe(true);
+  expect(bootstrap.record(nodeId("n9"), "no initialMember", { program: THIS_PROGRAM })).toBe(true);
   expect(bootstrap.incarnations).toEqual({ n2: "two" });
   expect(initialMember(n1, disk).incarnations).toEqual({ n2: "two" });
 });
@@ -57,7 +58,7 @@ test("an incarnation is recorded once and durably, and never changes", () => {
 test("an incarnation that could not be saved is not recorded", () => {
   const disk = { state: NOTHING_RECORDED, isFull: true };
   const bootstrap = initialMember(n1, disk);
-  expect(bootstrap.record(n2, "two")).toBe(false);
+  expect(bootstrap.record(n2, "two", { program: THIS_PROGRAM })).toBe(false);
   expect(bootstrap.incarnations).toEqual({});
   bootstrap.wasAdmittedBy(n2);
   bootstrap.wasAdmittedBy(n3);

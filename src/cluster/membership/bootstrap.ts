@@ -1,5 +1,6 @@
 import type { NodeId } from "../../../protocol/ids.ts";
 import type { Log } from "../../env/env.ts";
+import type { Offer } from "./initial-layout.ts";
 
 export interface BootstrapDependencies {
   readonly self: NodeId;
@@ -16,6 +17,8 @@ export interface BootstrapDependencies {
 export interface BootstrapState {
   /** The incarnations of the other initial members that this node has admitted. */
   readonly incarnations: Readonly<Record<string, string>>;
+  /** From their last hellos: after a restart, a leader must bootstrap the cluster even if a member is down. Missing before 0.3.0. */
+  readonly offers?: Readonly<Record<string, Offer>> | undefined;
   /** Every other initial member has recorded the incarnation of this node. */
   readonly isRecordedByAll: boolean;
 }
@@ -61,10 +64,18 @@ export class Bootstrap {
     return this.#state.incarnations;
   }
 
-  /** Records the incarnation of an initial member when it is first admitted. Returns `false` if the disk is full. */
-  record(node: NodeId, incarnation: string): boolean {
-    if (!this.#others.includes(node) || this.incarnations[node] !== undefined) return true;
-    const state = { ...this.#state, incarnations: { ...this.incarnations, [node]: incarnation } };
+  offerOf(node: NodeId): Offer | undefined {
+    return this.#state.offers?.[node];
+  }
+
+  /** Records the first incarnation of an initial member, and its latest offer. Returns `false` if the disk is full. */
+  record(node: NodeId, incarnation: string, offer: Offer): boolean {
+    if (!this.#others.includes(node) || Bun.deepEquals(this.offerOf(node), offer)) return true;
+    const state = {
+      ...this.#state,
+      incarnations: { [node]: incarnation, ...this.incarnations },
+      offers: { ...this.#state.offers, [node]: offer },
+    };
     if (!this.#deps.write(state)) return false;
     this.#state = state;
     return true;

@@ -101,6 +101,7 @@ interface StoredIdentity {
   readonly founding: {
     readonly noted: BootstrapState["incarnations"];
     readonly isNotedByAll: boolean;
+    readonly offers?: BootstrapState["offers"];
   };
   readonly promiseMs: number;
   /** Missing if there are none, as in the first release. */
@@ -128,7 +129,11 @@ function toStored({ initialMembers, bootstrap, metadata, ...identity }: Identity
     founders: initialMembers,
     seeds: identity.seeds,
     settings: identity.settings,
-    founding: { noted: bootstrap.incarnations, isNotedByAll: bootstrap.isRecordedByAll },
+    founding: {
+      noted: bootstrap.incarnations,
+      isNotedByAll: bootstrap.isRecordedByAll,
+      offers: bootstrap.offers,
+    },
     promiseMs: identity.promiseMs,
     ...(identity.lost.length === 0 ? {} : { lost: identity.lost }),
     facts: {
@@ -151,7 +156,11 @@ function fromStored({ founders, founding, facts: metadata, ...stored }: StoredId
     initialMembers: founders,
     seeds: stored.seeds,
     settings: stored.settings,
-    bootstrap: { incarnations: founding.noted, isRecordedByAll: founding.isNotedByAll },
+    bootstrap: {
+      incarnations: founding.noted,
+      isRecordedByAll: founding.isNotedByAll,
+      offers: founding.offers,
+    },
     promiseMs: stored.promiseMs,
     lost: stored.lost ?? [],
     metadata: { ...rest, featureLevel, users, requirements, initialVoters: first },
@@ -238,10 +247,11 @@ export function readIdentity(
 }
 
 function newIdentity(env: Pick<Env, "random">, config: NodeConfig): Identity {
-  const { id, members, seeds = [], shards, groups, replicas, virtualNodes } = config;
+  const { id, members, seeds = [], shards, replicas, virtualNodes } = config;
+  const groups = config.groups ?? (shards === undefined ? "auto" : undefined);
   const listed = members.map((member) => ({ id: member.id, address: member.address }));
   const alone = seeds.length === 0 ? [{ id, address: addressOf(config) }] : [];
-  const settings = {
+  const settings: ClusterSettings = {
     shards: shards ?? DEFAULT_SHARDS,
     replicas: replicas ?? DEFAULT_REPLICAS,
     virtualNodes: virtualNodes ?? DEFAULT_VIRTUAL_NODES,
@@ -328,6 +338,15 @@ function check(identity: Identity, config: NodeConfig): void {
     refuse(
       `belongs to a cluster with ${flags[key]} ${settings[key]}, which can't be changed to ${config[key]}`,
       `Omit ${flags[key]}`,
+    );
+  }
+  // A node that joins learns this setting from the system log. `auto` may have given way to one group per shard.
+  const knowsGroups = initialMembers.length > 0 || identity.metadata.version > 0;
+  if (knowsGroups && config.groups !== undefined && config.groups !== (settings.groups ?? "auto")) {
+    const layout = settings.groups === undefined ? "one group per shard" : `--groups ${settings.groups}`;
+    refuse(
+      `belongs to a cluster with ${layout}, which can't be changed to --groups ${config.groups}`,
+      "Omit --groups",
     );
   }
 }

@@ -1,11 +1,5 @@
 import type { ErrorName } from "../../../protocol/errors.ts";
-import {
-  type FeatureLevel,
-  FIRST_RELEASE,
-  levelOf,
-  nameOf,
-  type Program,
-} from "../../../protocol/features.ts";
+import { type FeatureLevel, FIRST_RELEASE, nameOf, type Program } from "../../../protocol/features.ts";
 import {
   type GroupId,
   type NodeId,
@@ -34,6 +28,7 @@ import {
 } from "../system/cluster-metadata.ts";
 import type { Bootstrap } from "./bootstrap.ts";
 import { type KnownPrograms, levelCommand } from "./feature-levels.ts";
+import { conflictOfGroups, initialLayout, offerIn } from "./initial-layout.ts";
 
 export interface KnownNode {
   readonly id: NodeId;
@@ -77,7 +72,7 @@ export interface MembershipDependencies {
   readonly lost: readonly NodeId[];
   /** From `NodeTimings`. All nodes must have the same, or a leader could rely on a promise that its voters do not keep. */
   readonly lease: { readonly leaseMs: number; readonly promiseMs: number };
-  /** Chooses the first replicas of each shard. */
+  /** Chooses the first replicas of each group. */
   readonly place: (nodes: readonly PlacedNode[], settings: ClusterSettings) => readonly (readonly NodeId[])[];
   /** Whether `node` is a member of a group that this node belongs to. */
   readonly isInGroup: (node: NodeId) => boolean;
@@ -459,6 +454,8 @@ export class Membership {
     if (fault !== undefined) {
       return wrongCluster(`${hello.node} was started with ${fault.other}, ${self} with ${fault.own}`);
     }
+    const conflict = conflictOfGroups(this.hello(), hello);
+    if (conflict !== undefined) return wrongCluster(conflict);
     if (hello.leaseMs !== lease.leaseMs || hello.promiseMs !== lease.promiseMs) {
       const leasesOf = (of: typeof lease) =>
         of.leaseMs === 0 ? "without leases" : `with leases of ${of.leaseMs} ms`;
@@ -485,7 +482,7 @@ export class Membership {
     }
     const { incarnation, address, labels, program = FIRST_RELEASE } = hello;
     // The incarnation must be durable before the node takes part in anything.
-    if (clusterId === "" && !bootstrap.record(hello.node, incarnation)) {
+    if (clusterId === "" && !bootstrap.record(hello.node, incarnation, offerIn(hello))) {
       return {
         error: "UNAVAILABLE",
         message: `the disk of ${self} is full, so it can't record the data directory of ${hello.node}; try again when it has free space`,
@@ -564,14 +561,15 @@ export class Membership {
     ]);
     // This node may vote, so it has recorded all initial members.
     const incarnations = { ...bootstrap.incarnations, [self]: incarnation };
+    const offerOf = (id: NodeId) => (id === self ? offerIn(this.hello()) : bootstrap.offerOf(id));
+    const layout = initialLayout(settings, new Map(initialMembers.map(({ id }) => [id, offerOf(id)])));
     return {
       kind: "bootstrap",
       clusterId,
-      settings,
+      ...layout,
       nodes: Object.fromEntries(nodes),
       incarnations,
-      ...(settings.groups !== undefined && { start: { featureLevel: levelOf("groups"), programs: {} } }),
-      sets: place(placed, settings),
+      sets: place(placed, layout.settings),
       systemVoters: firstVoters(initialMembers.map(({ id }) => id)),
     };
   }
@@ -606,7 +604,14 @@ export class Membership {
     if (incarnations[node] !== incarnation || fact?.address !== address || fact.state === "removed") {
       return undefined;
     }
-    return { clusterId, ...settings, nodes: this.nodes.map(({ id, address: at }) => ({ id, address: at })) };
+    const { shards, replicas, virtualNodes } = settings;
+    return {
+      clusterId,
+      shards,
+      replicas,
+      virtualNodes,
+      nodes: this.nodes.map(({ id, address: at }) => ({ id, address: at })),
+    };
   }
 
   /** The command for a member change, or why it is impossible, as a sentence. */

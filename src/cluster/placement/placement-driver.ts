@@ -72,6 +72,7 @@ export class PlacementDriver {
   #needed: { readonly nodes: string; readonly moves: readonly Move[] } | undefined;
   /** The input of the last turn, if that turn found nothing to do. */
   #restingState: string | undefined;
+  #groups = 0;
   #budgetBytes = 0;
   #turnMs: number | undefined;
 
@@ -86,6 +87,12 @@ export class PlacementDriver {
     if (metadata === undefined) {
       this.#forget();
       return;
+    }
+    if (metadata.shards.length !== this.#groups) {
+      // A split has shifted the positions by which the plan and the proposals name their groups.
+      this.#groups = metadata.shards.length;
+      this.#proposed.clear();
+      this.reconsider();
     }
     const { limits } = this.#deps;
     // The budget of a long pause is not made up for.
@@ -119,9 +126,13 @@ export class PlacementDriver {
     const moves = nextMoves(view, this.#deps.limits, this.#budgetBytes, this.#neededMoves(view));
     return moves.map((move) => {
       const { shard } = move;
-      const { version, desiredVoters } = view.shards[shard]!;
+      const { version, desiredVoters, bytes } = view.shards[shard]!;
       this.#budgetBytes -= move.bytes;
-      if (move.reason === "stop") this.#deps.onWithdrawn(move);
+      if (move.reason === "stop") {
+        // The abandoned copy of a large group must not delay the next move for as long as it would have taken.
+        if (this.#budgetBytes < 0) this.#budgetBytes = Math.min(0, this.#budgetBytes + bytes);
+        this.#deps.onWithdrawn(move);
+      }
       return { shard, version, desiredVoters: afterMove(desiredVoters, move) };
     });
   }

@@ -5,16 +5,24 @@ import type { GossipView } from "../../../protocol/gossip-view.ts";
 import { type NodeId, nodeId } from "../../../protocol/ids.ts";
 import type { MoveOutlook, PlacementStatus } from "../../../protocol/messages.ts";
 import type { Configuration } from "../../../protocol/peer-messages.ts";
+import { widthOf } from "../../../protocol/shard-range.ts";
+import { onePerShard, shardRow } from "../../../protocol/shard-rows.ts";
 import type { Clock, Log } from "../../env/env.ts";
 import { parseAddress } from "../../lib/address.ts";
 import type { RingNode } from "../../placement/failure-domains.ts";
+import { groupCountFor } from "../../placement/group-count.ts";
 import { placeShards, ringOwnership } from "../../placement/place-shards.ts";
 import { type ActiveMove, type MoveLimits, type PlanNode, reportOf } from "../../placement/plan.ts";
 import { NO_MEMBERS } from "../../raft/configuration.ts";
 import { type ClusterSettings, weightOf } from "../../settings/cluster-settings.ts";
 import type { ReplicaHost } from "../../shard/replica-host.ts";
 import type { Membership, PlacedNode } from "../membership/membership.ts";
-import { type ClusterMetadata, isReplicaNode, type SystemCommand } from "../system/cluster-metadata.ts";
+import {
+  type ClusterMetadata,
+  groupsOf,
+  isReplicaNode,
+  type SystemCommand,
+} from "../system/cluster-metadata.ts";
 import { encodeSystemCommand } from "../system/system-encoding.ts";
 import { PlacementDriver, type PlacementInput } from "./placement-driver.ts";
 
@@ -54,6 +62,7 @@ export function createPlacement(
   const { host, membership, clock, log, limits } = deps;
   const propose = (command: SystemCommand) => host.systemReplica.proposeRaw(encodeSystemCommand(command));
   const sources = () => ({ ...deps, nowMs: clock.nowMs(), lost: membership.lost });
+  const firstShardOf = (position: number) => groupsOf(membership.metadata.shards)[position]!.shards.first;
   const driver = new PlacementDriver({
     limits,
     nowMs: () => clock.nowMs(),
@@ -62,10 +71,18 @@ export function createPlacement(
       if (!systemReplica.isLeader || membership.metadata.clusterId === "") return undefined;
       return placementInput(membership.metadata, systemReplica.members, sources());
     },
-    proposeReplicas: (changes) => propose({ kind: "changeReplicas", changes }),
+    proposeReplicas: (changes) =>
+      propose({
+        kind: "changeReplicas",
+        changes: changes.map((change) => ({ ...change, shard: firstShardOf(change.shard) })),
+      }),
     proposeSystemVoters: (voters) => propose({ kind: "systemVoters", voters }),
     onWithdrawn: ({ shard, add: voter, remove: newcomer }) => {
-      log.info("withdraws a change of voters that can't be completed", { shard, voter, newcomer });
+      log.info("withdraws a change of voters that can't be completed", {
+        shard: firstShardOf(shard),
+        voter,
+        newcomer,
+      });
     },
   });
   return {
@@ -95,12 +112,19 @@ export function placementStatus(
   const members = driven.nodes.filter(({ isLeaving }) => !isLeaving);
   const owned = ringOwnership(members, metadata.settings.virtualNodes);
   const told = ({ shard, add, remove, bytes }: ActiveMove, reason: string | null) => {
-    return { shard, add: add ?? null, remove: remove ?? null, bytes, reason };
+    const range = driven.shards[shard]!.range!;
+    return {
+      ...shardRow(range),
+      add: add ?? null,
+      remove: remove ?? null,
+      bytes: bytes / widthOf(range),
+      reason,
+    };
   };
   return {
     nodes: driven.nodes.map(({ id }) => ({ id, state: metadata.nodes[id]!.state, ring: owned.get(id) ?? 0 })),
-    underWay: underWay.map((move) => told(move, null)),
-    toCome: toCome.map((move) => told(move, move.reason)),
+    underWay: onePerShard(underWay.map((move) => told(move, null))),
+    toCome: onePerShard(toCome.map((move) => told(move, move.reason))),
     bytes: estimate.bytes,
     seconds: estimate.seconds,
   };
@@ -112,10 +136,13 @@ export function moveOutlook(
   sources: FactSources,
   limits: MoveLimits,
 ): MoveOutlook {
-  const { underWay, toCome, estimate } = reportOf(placementInput(metadata, NO_MEMBERS, sources), limits);
+  const view = placementInput(metadata, NO_MEMBERS, sources);
+  const { underWay, toCome, estimate } = reportOf(view, limits);
+  const countShards = (moves: readonly ActiveMove[]) =>
+    moves.reduce((sum, { shard }) => sum + widthOf(view.shards[shard]!.range!), 0);
   return {
-    underWay: underWay.length,
-    toCome: toCome.length,
+    underWay: countShards(underWay),
+    toCome: countShards(toCome),
     bytes: estimate.bytes,
     seconds: estimate.seconds,
   };
@@ -132,7 +159,9 @@ export function initialReplicaSets(
   nodes: readonly PlacedNode[],
   settings: ClusterSettings,
 ): readonly (readonly NodeId[])[] {
-  return placeShards(settings.groups ?? settings.shards, nodes.map(ringNode), settings);
+  const { groups = settings.shards } = settings;
+  const count = groups === "auto" ? groupCountFor(nodes.length, settings) : groups;
+  return placeShards(count, nodes.map(ringNode), settings);
 }
 
 /** The input of placement. `system` are the members of the system group. */
@@ -146,7 +175,7 @@ export function placementInput(
   const isRemoved = (id: NodeId) => nodes[id]!.state === "removed";
   const isHeld = (id: NodeId) => systemVoters.includes(id) || shards.some((set) => isReplicaNode(set, id));
   const concerned = ids.filter((id) => !isRemoved(id) || isHeld(id));
-  const bytes = new Map(concerned.map((id) => [id, bytesOfReplica(id, sources)]));
+  const bytes = new Map(concerned.map((id) => [id, bytesPerShard(id, sources)]));
   return {
     version,
     nodes: concerned.map((id) => ({
@@ -155,13 +184,14 @@ export function placementInput(
       replacement: nodes[id]!.successor === "" ? undefined : nodes[id]!.successor,
       health: healthOf(id, sources),
     })),
-    shards: shards.map(({ desiredVoters, desiredLearners, current, version }) => {
+    shards: groupsOf(shards).map(({ shards: range, desiredVoters, desiredLearners, current, version }) => {
       return {
+        range,
         desiredVoters,
         desiredLearners,
         current,
         version,
-        bytes: Math.max(0, ...current.voters.map((id) => bytes.get(id) ?? 0)),
+        bytes: widthOf(range) * Math.max(0, ...current.voters.map((id) => bytes.get(id) ?? 0)),
       };
     }),
     ring: settings,
@@ -179,8 +209,8 @@ function healthOf(id: NodeId, { heard, nowMs, lostAfterMs, lost }: FactSources):
   return sinceMs !== undefined && nowMs - sinceMs >= lostAfterMs ? "lost" : "down";
 }
 
-/** The average size of the node's replicas: gossip carries only their total. */
-function bytesOfReplica(id: NodeId, { heard }: FactSources): number {
+/** The average size of the node's shards: gossip carries only their total. */
+function bytesPerShard(id: NodeId, { heard }: FactSources): number {
   const load = heard.loadOf(id);
   return load === undefined || load.shards === 0 ? 0 : Math.round(load.dataBytes / load.shards);
 }

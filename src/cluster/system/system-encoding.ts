@@ -15,7 +15,11 @@ import {
 import type { NodeId } from "../../../protocol/ids.ts";
 import { shardId } from "../../../protocol/ids.ts";
 import { SHARDS_MAX } from "../../../protocol/limits.ts";
-import { featureLevelSchema, programSchema } from "../../../protocol/message-schemas.ts";
+import {
+  clusterSettingsSchema,
+  featureLevelSchema,
+  programSchema,
+} from "../../../protocol/message-schemas.ts";
 import { NO_REQUIREMENTS, requirementsSchema, storedRequirements } from "../../../protocol/requirements.ts";
 import {
   boolean,
@@ -32,7 +36,6 @@ import {
 import { shardRange, widthOf } from "../../../protocol/shard-range.ts";
 import type { CommittedMembers } from "../../raft/configuration.ts";
 import { tokensSchema, type UserCommand, usersSchema } from "../../security/user-facts.ts";
-import type { ClusterSettings } from "../../settings/cluster-settings.ts";
 import type { SplitRequest } from "../../shard/split/split-proposer.ts";
 import { type KeyspaceCommand, keyspaceMetadataSchema } from "../../shard/state/keyspaces.ts";
 import type {
@@ -263,12 +266,7 @@ const count = whole(0, Number.MAX_SAFE_INTEGER);
 export const storedMetadataSchema: Schema<StoredMetadata> = record<StoredMetadata>({
   version: count,
   clusterId: text,
-  settings: record<ClusterSettings>({
-    shards: count,
-    replicas: count,
-    virtualNodes: count,
-    groups: optional(count),
-  }),
+  settings: clusterSettingsSchema,
   initialGroups: optional(whole(1, SHARDS_MAX)),
   incarnations: dictionary(node, text),
   nodes: dictionary(

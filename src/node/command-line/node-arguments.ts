@@ -137,7 +137,7 @@ function configOf(settings: Settings, knownIn: (directory: string) => KnownNode 
     supersedeStart: settings.get("supersedeStart"),
     shards: settings.get("shards"),
     replicas: settings.get("replicas"),
-    groups: settings.get("groups"),
+    groups: settings.groups(),
     virtualNodes: settings.get("virtualNodes"),
     moveMibPerSecond: settings.get("moveMibPerSecond"),
     redirect: settings.getOrDefault("redirect"),

@@ -108,6 +108,16 @@ export class Settings {
     });
   }
 
+  /** Throws `Stop` if there are more groups than shards. */
+  groups(): number | "auto" | undefined {
+    const groups = this.get("groups");
+    const shards = this.getOrDefault("shards");
+    if (typeof groups !== "number" || groups <= shards) return groups;
+    throw new Stop(
+      `${this.nameOf("groups")} must not exceed the number of shards (${shards}), found ${groups}`,
+    );
+  }
+
   /** All timings. Throws `Stop` if they contradict each other. */
   timings(): TimingOptions {
     const timings: Record<keyof TimingOptions, number> = { ...DEFAULT_TIMING_OPTIONS };

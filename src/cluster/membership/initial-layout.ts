@@ -1,0 +1,51 @@
+/** How the initial members agree on the feature level and the Raft groups of a new cluster. */
+import { FIRST_RELEASE, featureLevel, levelOf, nameOf, type Program } from "../../../protocol/features.ts";
+import type { NodeId } from "../../../protocol/ids.ts";
+import type { PeerHello } from "../../../protocol/peer-messages.ts";
+import type { ClusterSettings } from "../../settings/cluster-settings.ts";
+import type { SystemCommand } from "../system/cluster-metadata.ts";
+
+/** What an initial member runs, and which groups it asks for. */
+export interface Offer extends Pick<ClusterSettings, "groups"> {
+  readonly program: Program;
+}
+
+type Layout = Pick<Extract<SystemCommand, { kind: "bootstrap" }>, "settings" | "start">;
+
+/**
+ * `offers` has every initial member; `undefined` if an older version recorded it. A member that is too old for groups, or that was started
+ * with `--shards` alone, gets what it expects: one group for each shard.
+ */
+export function initialLayout(
+  settings: ClusterSettings,
+  offers: ReadonlyMap<NodeId, Offer | undefined>,
+): Layout {
+  const { groups, ...groupPerShard } = settings;
+  const programs = [...offers].map(([node, offer]) => [node, offer?.program ?? FIRST_RELEASE] as const);
+  const level = Math.min(...programs.map(([, program]) => program.featureLevel));
+  if (level < levelOf("groups").level) return { settings: groupPerShard };
+  return {
+    settings: [...offers.values()].every((offer) => offer?.groups === groups) ? settings : groupPerShard,
+    start: { featureLevel: featureLevel(level), programs: Object.fromEntries(programs) },
+  };
+}
+
+export function offerIn({ program = FIRST_RELEASE, settings: { groups } }: PeerHello): Offer {
+  return { program, ...(groups !== undefined && { groups }) };
+}
+
+/** Why two nodes cannot bootstrap a cluster together, or `undefined`. Groups never merge, so `--groups N` is never overruled. */
+export function conflictOfGroups(own: PeerHello, other: PeerHello): string | undefined {
+  if (own.clusterId !== "" || other.clusterId !== "") return undefined;
+  const [fixed, second] = typeof own.settings.groups === "number" ? [own, other] : [other, own];
+  const { groups } = fixed.settings;
+  if (typeof groups !== "number") return undefined;
+  const offer = offerIn(second);
+  const { level, since } = levelOf("groups");
+  const start = `${fixed.node} was started with --groups ${groups}`;
+  if (offer.program.featureLevel < level) {
+    return `${start}, but ${second.node} runs ${nameOf(offer.program)}: --groups needs Flotilla ${since} or later on all initial members`;
+  }
+  if (offer.groups === groups) return undefined;
+  return `${start}, ${second.node} ${typeof offer.groups === "number" ? `with --groups ${offer.groups}` : "without it"}`;
+}
