@@ -42,7 +42,6 @@ import type { Membership } from "./membership/membership.ts";
 import type { Recovery } from "./membership/recovery.ts";
 import { PendingAnswers } from "./pending-answers.ts";
 import type { Placement } from "./placement/placement.ts";
-import { decideSplit } from "./placement/split-request.ts";
 import { faultOf, groupsOf, type ReplicaChange, type SystemCommand } from "./system/cluster-metadata.ts";
 import {
   type Proposal,
@@ -193,7 +192,7 @@ function handlers(deps: AdministrationDependencies): Handlers {
       },
     },
     changeRequirement: requirements,
-    splitGroup: { decide: (request) => decideSplit(membership, request) },
+    splitGroup: { decide: (request) => placement.decideSplit(request, deps.timeoutMs) },
     changeMember: { decide: (request) => changeMember(membership, request) },
     changeReplica: { decide: (request) => changeReplica(membership, placement, request) },
     join: {

@@ -170,8 +170,9 @@ export async function buildComponents(
   const placement = createPlacement({
     host,
     membership,
-    clock: env.clock,
+    clock: services.clock,
     log: env.log,
+    isConnected: (node) => node === id || services.peers.isConnected(node),
     heard: services.gossip.view,
     lostAfterMs: services.timings.lostAfterMs,
     limits: moveLimits,

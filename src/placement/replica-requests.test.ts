@@ -177,7 +177,7 @@ describe("a vote", () => {
   test("waits while the shard is moving", () => {
     const moving = viewOf(UP, [{ members: "n1 n2 n4", current: "n1 n2 n3" }]);
     expect(planned(moving, "demote", "n1", 0)).toBe(
-      "later: shard 0 is moving to other nodes; try again when that is done",
+      "later: the group of shard 0 is moving to other nodes; try again when that is done",
     );
   });
 

@@ -32,6 +32,8 @@ export interface PlacementInput extends PlacementView {
   /** Grows with every change of the metadata. The health of nodes is not part of it. */
   readonly version: number;
   readonly shards: readonly PlacementInputShard[];
+  /** Automatic splits are due. Moves for balance wait for them, because smaller groups need fewer bytes to be copied. */
+  readonly isSplitting?: boolean;
   /** The desired voters of the system group, and its current members. */
   readonly systemVoters: readonly NodeId[];
   readonly systemMembers: Pick<PlanShard["current"], "voters" | "outgoing">;
@@ -112,8 +114,8 @@ export class PlacementDriver {
   }
 
   /** Whether every replica is where it belongs. */
-  #isAtRest({ shards }: PlacementInput): boolean {
-    return this.#needed?.moves.length === 0 && !shards.some(isMoving);
+  #isAtRest({ shards, isSplitting }: PlacementInput): boolean {
+    return !isSplitting && this.#needed?.moves.length === 0 && !shards.some(isMoving);
   }
 
   /** Makes the next turn plan again, even if nothing has changed. */
@@ -123,7 +125,8 @@ export class PlacementDriver {
   }
 
   #moveReplicas(view: PlacementInput): readonly VoterChange[] {
-    const moves = nextMoves(view, this.#deps.limits, this.#budgetBytes, this.#neededMoves(view));
+    const needed = this.#neededMoves(view).filter(({ reason }) => reason !== "balance" || !view.isSplitting);
+    const moves = nextMoves(view, this.#deps.limits, this.#budgetBytes, needed);
     return moves.map((move) => {
       const { shard } = move;
       const { version, desiredVoters, bytes } = view.shards[shard]!;

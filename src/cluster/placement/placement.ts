@@ -3,7 +3,7 @@
 import type { NodeLoad } from "../../../protocol/gossip-messages.ts";
 import type { GossipView } from "../../../protocol/gossip-view.ts";
 import { type NodeId, nodeId } from "../../../protocol/ids.ts";
-import type { MoveOutlook, PlacementStatus } from "../../../protocol/messages.ts";
+import type { ClientResponse, MoveOutlook, PlacementStatus, SplitGroup } from "../../../protocol/messages.ts";
 import type { Configuration } from "../../../protocol/peer-messages.ts";
 import { widthOf } from "../../../protocol/shard-range.ts";
 import { onePerShard, shardRow } from "../../../protocol/shard-rows.ts";
@@ -24,7 +24,11 @@ import {
   type SystemCommand,
 } from "../system/cluster-metadata.ts";
 import { encodeSystemCommand } from "../system/system-encoding.ts";
+import type { Proposal } from "../system/system-requests.ts";
 import { PlacementDriver, type PlacementInput } from "./placement-driver.ts";
+import { SplitDriver } from "./split-driver.ts";
+import { splitChoice } from "./split-policy.ts";
+import { decideSplit } from "./split-request.ts";
 
 export interface FactSources {
   /** What gossip knows of the nodes. Its times are on the clock of `nowMs`. */
@@ -42,6 +46,10 @@ export interface FactSources {
 export interface Placement {
   /** Moves replicas while this node leads the system group. */
   readonly driver: PlacementDriver;
+  /** Splits groups while this node leads the system group. */
+  readonly splits: SplitDriver;
+  /** Decides on an operator's request, which expires after `timeoutMs`. */
+  decideSplit(request: SplitGroup, timeoutMs: number): ClientResponse | Proposal;
   /** The input of placement, without the members of the system group. */
   view(): PlacementInput;
   /** The current and the planned moves. */
@@ -54,7 +62,9 @@ export function createPlacement(
   deps: {
     readonly host: Pick<ReplicaHost, "systemReplica">;
     readonly membership: Pick<Membership, "metadata" | "lost">;
-    readonly clock: Pick<Clock, "nowMs">;
+    readonly clock: Pick<Clock, "nowMs" | "wallMs">;
+    /** True for this node too. */
+    readonly isConnected: (node: NodeId) => boolean;
     readonly log: Pick<Log, "info">;
     readonly limits: MoveLimits;
   } & Pick<FactSources, "heard" | "lostAfterMs">,
@@ -63,14 +73,13 @@ export function createPlacement(
   const propose = (command: SystemCommand) => host.systemReplica.proposeRaw(encodeSystemCommand(command));
   const sources = () => ({ ...deps, nowMs: clock.nowMs(), lost: membership.lost });
   const firstShardOf = (position: number) => groupsOf(membership.metadata.shards)[position]!.shards.first;
+  const isLeading = () => host.systemReplica.isLeader && membership.metadata.clusterId !== "";
+  const isResponsive = (node: NodeId) => deps.isConnected(node) && deps.heard.stateOf(node) === "alive";
   const driver = new PlacementDriver({
     limits,
     nowMs: () => clock.nowMs(),
-    metadata: () => {
-      const { systemReplica } = host;
-      if (!systemReplica.isLeader || membership.metadata.clusterId === "") return undefined;
-      return placementInput(membership.metadata, systemReplica.members, sources());
-    },
+    metadata: () =>
+      isLeading() ? placementInput(membership.metadata, host.systemReplica.members, sources()) : undefined,
     proposeReplicas: (changes) =>
       propose({
         kind: "changeReplicas",
@@ -87,6 +96,16 @@ export function createPlacement(
   });
   return {
     driver,
+    splits: new SplitDriver({
+      clock,
+      log,
+      propose,
+      isResponsive,
+      metadata: () => (isLeading() ? membership.metadata : undefined),
+      isApplied: () => host.systemReplica.appliedIndex === host.systemReplica.status().lastIndex,
+    }),
+    decideSplit: (request, timeoutMs) =>
+      decideSplit({ membership, isResponsive, deadlineMs: Math.ceil(clock.wallMs() + timeoutMs) }, request),
     view: () => placementInput(membership.metadata, NO_MEMBERS, sources()),
     status: () => placementStatus(membership.metadata, sources(), limits),
     outlook: (loadOf) => {
@@ -195,6 +214,8 @@ export function placementInput(
       };
     }),
     ring: settings,
+    isSplitting:
+      splitChoice({ nodes, shards, settings }, (id) => healthOf(id, sources) === "up").due.length > 0,
     systemVoters,
     systemMembers: system,
   };

@@ -51,7 +51,7 @@ function setUp(clusterId: string) {
     identityFile: { saveMetadata: note("save") },
     replicas: { follow: note("replicas"), reports: { take: () => reports } },
     keyspaces: { propagateDrops: note("drops") },
-    placement: { driver: { turn: note("placement") } },
+    placement: { driver: { turn: note("placement") }, splits: { turn: note("splits") } },
     requirements: { commands: () => [] },
     discovery: { turn: note("discovery") },
     directory: { update: note("addresses") },
@@ -88,6 +88,7 @@ test("a tick follows new metadata once, connections before replicas", () => {
     "replicas",
     "members",
     "pending requests",
+    "splits",
     "placement",
   ]);
 });
@@ -136,6 +137,7 @@ test("maintenance repeats what can fail without a change of the metadata", () =>
     "save",
     "discovery",
     "drops",
+    "splits",
     "placement",
   ]);
 });

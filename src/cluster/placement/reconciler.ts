@@ -26,7 +26,7 @@ export interface ReconcilerDependencies {
   readonly identityFile: Pick<IdentityFile, "saveMetadata">;
   readonly replicas: Pick<Replicas, "follow" | "reports">;
   readonly keyspaces: Pick<Keyspaces, "propagateDrops">;
-  readonly placement: Pick<Placement, "driver">;
+  readonly placement: Pick<Placement, "driver" | "splits">;
   readonly discovery: Pick<Discovery, "turn">;
   readonly requirements: Pick<Requirements, "commands">;
   readonly directory: PeerDirectory;
@@ -58,8 +58,9 @@ export class Reconciler {
       this.followMetadata();
       host.followMembers();
       onMetadataChanged();
+      placement.splits.turn();
       placement.driver.turn();
-      // A new cluster has its features from the start.
+      // A cluster that an older version has bootstrapped gets its features at once.
       this.#proposeLevel();
       this.#proposeRequirements();
     }
@@ -87,6 +88,7 @@ export class Reconciler {
     this.#proposeLevel();
     this.#proposeRequirements();
     if (host.systemReplica.isLeader) this.#proposeMissingMetadata();
+    placement.splits.turn();
     placement.driver.turn();
   }
 

@@ -1,14 +1,24 @@
 import { errorResponse } from "../../../protocol/errors.ts";
+import type { NodeId } from "../../../protocol/ids.ts";
 import type { ClientResponse, ErrorResponse, SplitGroup } from "../../../protocol/messages.ts";
 import { formatRange } from "../../../protocol/shard-range.ts";
+import { isMoving } from "../../placement/plan.ts";
 import type { Membership } from "../membership/membership.ts";
+import { type ReplicaSet, replicaNodesOf } from "../system/cluster-metadata.ts";
 import type { Proposal } from "../system/system-requests.ts";
+
+export interface SplitRequestDependencies {
+  readonly membership: Pick<Membership, "metadata">;
+  readonly isResponsive: (node: NodeId) => boolean;
+  /** The time at which the request times out, in milliseconds since the epoch. */
+  readonly deadlineMs: number;
+}
 
 const DONE: ClientResponse = { kind: "boolean", value: true };
 
 /** Decides on an operator's request to split a group. The response waits until the metadata has both groups. */
 export function decideSplit(
-  membership: Pick<Membership, "metadata">,
+  { membership, isResponsive, deadlineMs }: SplitRequestDependencies,
   { at, isForced }: SplitGroup,
 ): ClientResponse | Proposal {
   const set = membership.metadata.shards[at];
@@ -25,7 +35,24 @@ export function decideSplit(
   const fault = (): ErrorResponse | undefined =>
     membership.metadata.shards[at]!.split?.at === at
       ? undefined
-      : errorResponse("UNAVAILABLE", "the request was withdrawn, or another split came first; try again");
-  const command = { kind: "requestSplit", shards: set.shards, split: { at, isForced } } as const;
-  return answer() ?? { kind: "proposal", command, answer, fault };
+      : errorResponse("UNAVAILABLE", "the request expired, or another split came first; try again");
+  const split = { at, isForced, isAutomatic: false, deadlineMs };
+  const command = { kind: "requestSplit", shards: set.shards, split } as const;
+  return answer() ?? obstacleTo(set, at, isResponsive) ?? { kind: "proposal", command, answer, fault };
+}
+
+function obstacleTo(
+  set: ReplicaSet,
+  at: number,
+  isResponsive: (node: NodeId) => boolean,
+): ErrorResponse | undefined {
+  const notNow = (reason: string) =>
+    errorResponse("UNAVAILABLE", `cannot split the group of ${formatRange(set.shards)} now: ${reason}`);
+  const down = replicaNodesOf(set).find((node) => !isResponsive(node));
+  if (down !== undefined)
+    return notNow(`its member ${down} is down; start or replace ${down}, then try again`);
+  if (isMoving(set)) return notNow("it is moving to other nodes; try again when that is done");
+  if (set.split !== undefined && set.split.at !== at)
+    return notNow("another split is in progress; try again");
+  return undefined;
 }

@@ -97,7 +97,8 @@ export class Replicas {
       const replica = host.group(groupOfShard(set.shards.first));
       const isOurs = isReplicaNode(set, self);
       if (replica !== undefined) {
-        if (set.split !== undefined) replica.requestSplit(set.split);
+        if (set.split !== undefined && this.#deps.clock.wallMs() < set.split.deadlineMs)
+          replica.requestSplit(set.split);
         if (!isOurs && replica.canBeRemoved(set.current) && this.#areSplitsFlushed())
           this.#destroy(replica, set);
       } else if (host.canTake(set.shards)) {

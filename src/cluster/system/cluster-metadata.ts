@@ -46,11 +46,18 @@ export interface NodeFact {
   readonly successor: NodeId | "";
 }
 
+export interface RequestedSplit extends SplitRequest {
+  /** `false`: an operator asked for it. */
+  readonly isAutomatic: boolean;
+  /** No attempt starts after this time, in milliseconds since the epoch, even if a leader has missed the withdrawal. */
+  readonly deadlineMs: number;
+}
+
 /** A Raft group of shards. */
 export interface ReplicaSet {
   readonly shards: ShardRange;
   /** The split that the group's leader should carry out. */
-  readonly split?: SplitRequest | undefined;
+  readonly split?: RequestedSplit | undefined;
   /** Whether a client has used several of its shards atomically, as its leader has reported. */
   readonly isPinned?: boolean | undefined;
   /** The first voters of the group. They never change. */
@@ -147,7 +154,7 @@ export type SystemCommand =
   | { readonly kind: "changeReplicas"; readonly changes: readonly ReplicaChange[] }
   | { readonly kind: "systemVoters"; readonly voters: readonly NodeId[] }
   /** Asks the group with exactly these shards to split. Without `split`, withdraws the request. */
-  | { readonly kind: "requestSplit"; readonly shards: ShardRange; readonly split?: SplitRequest }
+  | { readonly kind: "requestSplit"; readonly shards: ShardRange; readonly split?: RequestedSplit }
   /** Records the current members of groups, their pins, and the children of splits. Old reports are ignored. */
   | { readonly kind: "reportMembers"; readonly reports: readonly ConfigurationReport[] }
   /** Raises the feature level. `programs` has every node that receives the log; all of them support the level. */

@@ -36,13 +36,13 @@ import {
 import { shardRange, widthOf } from "../../../protocol/shard-range.ts";
 import type { CommittedMembers } from "../../raft/configuration.ts";
 import { tokensSchema, type UserCommand, usersSchema } from "../../security/user-facts.ts";
-import type { SplitRequest } from "../../shard/split/split-proposer.ts";
 import { type KeyspaceCommand, keyspaceMetadataSchema } from "../../shard/state/keyspaces.ts";
 import type {
   ClusterMetadata,
   NodeFact,
   ReplicaChange,
   ReplicaSet,
+  RequestedSplit,
   SystemCommand,
 } from "./cluster-metadata.ts";
 import { groupsOf } from "./cluster-metadata.ts";
@@ -282,7 +282,12 @@ export const storedMetadataSchema: Schema<StoredMetadata> = record<StoredMetadat
     record<StoredSet>({
       width: optional(whole(2, SHARDS_MAX)),
       split: optional(
-        record<SplitRequest>({ at: (value, path) => shardId(count(value, path)), isForced: boolean }),
+        record<RequestedSplit>({
+          at: (value, path) => shardId(count(value, path)),
+          isForced: boolean,
+          isAutomatic: boolean,
+          deadlineMs: count,
+        }),
       ),
       isPinned: optional(boolean),
       first: nodes,
