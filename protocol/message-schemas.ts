@@ -329,12 +329,19 @@ export const clusterStatusSchema: Schema<ClusterStatus> = record<ClusterStatus>(
   available: number,
 });
 
+export const clusterSettingsSchema: Schema<PeerHello["settings"]> = record<PeerHello["settings"]>({
+  shards: number,
+  replicas: number,
+  virtualNodes: number,
+  groups: optional((value, path) => (value === "auto" ? value : whole(1, SHARDS_MAX)(value, path))),
+});
+
 export const helloSchema: Schema<PeerHello> = record<PeerHello>({
   node,
   clusterId: text,
   incarnation: text,
   members: list(node),
-  settings: record<PeerHello["settings"]>({ shards: number, replicas: number, virtualNodes: number }),
+  settings: clusterSettingsSchema,
   address: text,
   labels: dictionary(text, text),
   leaseMs: whole(0, 86_400_000),

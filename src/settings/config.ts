@@ -32,7 +32,7 @@ export interface NodeConfig {
   readonly shards?: number | undefined;
   readonly replicas?: number | undefined;
   readonly virtualNodes?: number | undefined;
-  readonly groups?: number | undefined;
+  readonly groups?: number | "auto" | undefined;
   /** Bandwidth limit of the whole cluster for moving replicas, if it differs from the default. */
   readonly moveMibPerSecond?: number | undefined;
   /** For a Redis command on a key of another node: `forward` it, or answer MOVED. */

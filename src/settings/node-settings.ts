@@ -106,7 +106,7 @@ export const NODE_SETTINGS = {
   }),
   groups: setting<number | "auto">({
     placeholder: "number",
-    help: "fixed number of Raft groups of a new cluster, or auto: groups split as nodes join (default: auto; with --shards, one per shard)",
+    help: "fixed number of Raft groups of a new cluster, or auto: groups split as nodes join (default: auto; with --shards or --redirect moved, one per shard)",
     parse: (text) => (text === "auto" ? text : numberFrom(1, SHARDS_MAX)(text)),
   }),
   replicas: setting<number>({

@@ -68,7 +68,7 @@ export class Bootstrap {
     return this.#state.offers?.[node];
   }
 
-  /** Records the first incarnation of an initial member, and its latest offer. Returns `false` if the disk is full. */
+  /** Records the first incarnation of an initial member, and its latest offer. Returns `false` if the incarnation cannot be saved. */
   record(node: NodeId, incarnation: string, offer: Offer): boolean {
     if (!this.#others.includes(node) || Bun.deepEquals(this.offerOf(node), offer)) return true;
     const state = {
@@ -76,7 +76,7 @@ export class Bootstrap {
       incarnations: { [node]: incarnation, ...this.incarnations },
       offers: { ...this.#state.offers, [node]: offer },
     };
-    if (!this.#deps.write(state)) return false;
+    if (!this.#deps.write(state) && this.incarnations[node] === undefined) return false;
     this.#state = state;
     return true;
   }

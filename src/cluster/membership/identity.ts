@@ -248,7 +248,8 @@ export function readIdentity(
 
 function newIdentity(env: Pick<Env, "random">, config: NodeConfig): Identity {
   const { id, members, seeds = [], shards, replicas, virtualNodes } = config;
-  const groups = config.groups ?? (shards === undefined ? "auto" : undefined);
+  // Tools for Redis Cluster expect several masters, and one group has only one leader.
+  const groups = config.groups ?? (shards === undefined && config.redirect !== "moved" ? "auto" : undefined);
   const listed = members.map((member) => ({ id: member.id, address: member.address }));
   const alone = seeds.length === 0 ? [{ id, address: addressOf(config) }] : [];
   const settings: ClusterSettings = {

@@ -148,7 +148,8 @@ test("the moves are listed with their totals", () => {
     ...given,
     host: { systemReplica: {} as Replica },
     membership: { metadata, lost: new Set() },
-    clock: { nowMs: () => NOW_MS },
+    clock: { nowMs: () => NOW_MS, wallMs: () => NOW_MS },
+    isConnected: () => true,
     log: { info: () => {} },
     limits: MOVE_LIMITS,
   });
