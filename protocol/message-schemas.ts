@@ -26,6 +26,7 @@ import type {
   RequestStatus,
   ShardPlace,
   ShardStatus,
+  SplittingStatus,
   StorageStatus,
   TlsStatus,
   Topology,
@@ -313,10 +314,14 @@ export const clusterStatusSchema: Schema<ClusterStatus> = record<ClusterStatus>(
     }),
   ),
   outlook: record<MoveOutlook>({ underWay: number, toCome: number, bytes: number, seconds: number }),
+  splitting: optional(
+    record<SplittingStatus>({ groups: number, isPinned: boolean, reason: text, explanation: list(text) }),
+  ),
   redundancy: optional(
     record<Redundancy>({
       replicas: number,
       missing: number,
+      missingInGroups: optional(number),
       toleratedFailures: number,
       toleratedLosses: number,
     }),

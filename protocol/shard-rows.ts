@@ -29,3 +29,19 @@ export function onePerShard<Row extends ShardRow>(groups: readonly Row[]): Row[]
 export function onePerGroup<Row extends ShardRow>(rows: readonly Row[]): Row[] {
   return rows.filter(({ shard, group }) => group === undefined || group.first === shard);
 }
+
+/** Whether any of the groups serves several shards. */
+export function isGrouped(rows: readonly ShardRow[]): boolean {
+  return rows.some(({ group }) => group !== undefined);
+}
+
+/** The row's group in a table: `system`, `5` or `0-31`. */
+export function shardsLabel({ shard, group }: ShardRow): string {
+  if (group !== undefined) return `${group.first}-${group.end - 1}`;
+  return shard < 0 ? "system" : String(shard);
+}
+
+/** The heading of the column of `shardsLabel`. */
+export function shardsHeading(rows: readonly ShardRow[]): string {
+  return isGrouped(rows) ? "shards" : "shard";
+}

@@ -275,6 +275,8 @@ export interface ClusterStatus {
     readonly bytes: number | null;
   }[];
   readonly outlook: MoveOutlook;
+  /** Missing before 0.3.0, and until the cluster has bootstrapped. */
+  readonly splitting?: SplittingStatus;
   /** The first release does not send it. */
   readonly redundancy?: Redundancy;
   /** The cluster's feature level. The first release does not send it. */
@@ -285,12 +287,26 @@ export interface ClusterStatus {
   readonly available: number;
 }
 
+/** The number of Raft groups, and why they do or do not split. */
+export interface SplittingStatus {
+  /** Without the system group. */
+  readonly groups: number;
+  /** Whether a client has used several shards of the only group atomically. */
+  readonly isPinned: boolean;
+  /** `groupPerShard`, `fixed` (by `--groups`), `enoughGroups`, or for a split that is due: `pinned`, `memberDown`, `splitting`. */
+  readonly reason: string;
+  /** The same for people, as lines of text. */
+  readonly explanation: readonly string[];
+}
+
 /** What the cluster can lose. A node counts as failed while the leaders do not hear from it, or while its replicas are far behind. */
 export interface Redundancy {
   /** The number of voters that each shard should have: `--replicas`. */
   readonly replicas: number;
   /** How many of these are missing or have failed, in all shards together. */
   readonly missing: number;
+  /** The same, with each Raft group counted once. Omitted if it equals `missing`. */
+  readonly missingInGroups?: number;
   /** How many more nodes may fail, whichever they are, until something is not served. */
   readonly toleratedFailures: number;
   /** How many more nodes may lose their disks, whichever they are, until an acknowledged write may be lost. */

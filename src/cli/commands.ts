@@ -10,6 +10,7 @@ import { RECOVER_COMMAND } from "./commands/recover.ts";
 import { REPAIR_COMMAND } from "./commands/repair.ts";
 import { REPLICA_COMMANDS } from "./commands/replicas.ts";
 import { REQUIRE_COMMAND } from "./commands/require.ts";
+import { SPLIT_COMMAND } from "./commands/split.ts";
 import { STATUS_COMMANDS } from "./commands/status.ts";
 import { USER_COMMANDS } from "./commands/users.ts";
 import { DOCTOR_COMMAND } from "./doctor/doctor.ts";
@@ -29,6 +30,7 @@ export const COMMAND_GROUPS: readonly CommandGroup[] = [
       REQUIRE_COMMAND,
       ...MEMBER_COMMANDS,
       ...REPLICA_COMMANDS,
+      SPLIT_COMMAND,
       REPAIR_COMMAND,
       RECOVER_COMMAND,
     ],

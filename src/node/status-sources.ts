@@ -5,6 +5,7 @@ import type { Membership } from "../cluster/membership/membership.ts";
 import type { Placement } from "../cluster/placement/placement.ts";
 import { listedMembers, StatusCollector } from "../cluster/status/cluster-status.ts";
 import { nodeStatus } from "../cluster/status/node-status.ts";
+import { splittingStatus } from "../cluster/status/splitting-status.ts";
 import { addressOf } from "../settings/config.ts";
 import type { Components } from "./components.ts";
 import type { Services } from "./services.ts";
@@ -81,6 +82,7 @@ export function collectClusterStatus(
       upgrade: upgradeOf(membership.metadata, membership.programs),
     },
     requirements: membership.metadata.requirements,
+    splitting: splittingStatus(membership.metadata, services.peerEvents.isUp),
     deadlineMs: services.timings.statusTimeoutMs,
     sink,
     requestId,

@@ -41,6 +41,7 @@ const COMMANDS_OF: Readonly<Record<string, readonly string[]>> = {
   "ring key": ["ring key k"],
   explain: ["explain k"],
   rebalance: ["rebalance --dry-run"],
+  split: ["split", "split --at 999"],
   "transfer-leader": ["transfer-leader n1"],
   "user set": ["user set app off"],
   "user list": ["user list"],

@@ -1,5 +1,7 @@
 /** Changes that reduce redundancy: what they cost, and whether the user accepts that. */
 import type { ClusterStatus } from "../../../protocol/messages.ts";
+import { hasShard } from "../../../protocol/shard-range.ts";
+import { rangeOf } from "../../../protocol/shard-rows.ts";
 import { FlotillaError } from "../../client/client.ts";
 import { counted } from "../../lib/counted.ts";
 import type { CommandContext, CommandOption, Options } from "../command.ts";
@@ -92,9 +94,10 @@ export function costOfLearners(
 ): string | undefined {
   if (redundancy === undefined) return undefined;
   const { replicas } = redundancy;
-  const short = shards.filter(({ shard: number, copies, lag }) => {
+  const short = shards.filter((each) => {
+    const { copies, lag } = each;
     const others = lag.filter((row) => row.node !== node && row.entries !== null);
-    const isMeant = shard === undefined || shard === number;
+    const isMeant = shard === undefined || hasShard(rangeOf(each), shard);
     return isMeant && copies.some((id) => id === node) && others.length < replicas;
   });
   if (short.length === 0) return undefined;

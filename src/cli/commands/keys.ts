@@ -116,9 +116,11 @@ export const KEY_COMMANDS: readonly Command[] = [
     name: "mput",
     alias: "mset",
     arguments: [{ syntax: "<pairs...>", summary: "key, value, key, value, ..." }],
-    options: [{ flags: "--atomic", summary: "write all or none; the keys must share a shard (a {tag})" }],
+    options: [
+      { flags: "--atomic", summary: "write all or none; with several groups, keys need the same {tag}" },
+    ],
     summary: "set several keys",
-    details: ["Keys in the same shard are written together, other shards separately."],
+    details: ["Without --atomic, a failure may leave only some of the keys written."],
     examples: ["mput a 1 b 2 c 3", "mput {cart}:1 apple {cart}:2 pear --atomic"],
     takesKeys: true,
     plan: planManyPuts,

@@ -95,7 +95,7 @@ export const MEMBER_COMMANDS: readonly Command[] = [
     name: "transfer-leader",
     arguments: [
       { syntax: "<node>", summary: "the id or address of the new leader" },
-      { syntax: "[shard]", summary: "the shard's number; default: all that the asked node leads" },
+      { syntax: "[shard]", summary: "a shard of the group; default: all that the asked node leads" },
     ],
     options: [{ flags: "--from <node>", summary: "the id or address of the node to ask; default: any node" }],
     summary: "make a node the leader of shards",

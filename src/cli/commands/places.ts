@@ -1,6 +1,7 @@
 /** The commands that show where keys are: in which shard, on which nodes, and where in a node's engine. */
 
-import type { KeyExplanation, Topology } from "../../../protocol/messages.ts";
+import type { KeyExplanation } from "../../../protocol/messages.ts";
+import { formatRange } from "../../../protocol/shard-range.ts";
 import { locateSlot, type SlotLocation } from "../../../protocol/slot-location.ts";
 import { slotOf } from "../../../protocol/slots.ts";
 import type { Client } from "../../client/client.ts";
@@ -11,6 +12,7 @@ import type { Look } from "../look.ts";
 import { quote } from "../quoting.ts";
 import type { Reply } from "../reply.ts";
 import { plainTable } from "../table.ts";
+import { ringReply } from "../views/ring.ts";
 import { KEY } from "./arguments.ts";
 import { showTime } from "./duration.ts";
 
@@ -23,7 +25,7 @@ export const PLACE_COMMANDS: readonly Command[] = [
     ],
     options: [],
     summary: "show how much of the keys each node holds",
-    details: ["With a key: its slot, shard, leader and replicas, whether the key exists or not."],
+    details: ["With a key: its slot, shard, group, leader and replicas, even if it is missing."],
     examples: ["ring", "ring key user:1"],
     takesKeys: false,
     plan: ([what, key]) => {
@@ -70,18 +72,21 @@ function placeReply(place: Place): Reply {
   return { ok: place.leader !== null, text: () => placeText(place), json: () => placeJson(place) };
 }
 
-function placeText({ key, slot, shard, shards, leader, replicas }: Place): string {
+function placeText({ key, slot, shard, shards, group, leader, replicas }: Place): string {
   const lines: [string, string][] = [
     ["key", quote(key)],
     ["slot", String(slot)],
-    ["shard", `${shard} of ${shards}`],
+    [
+      "shard",
+      `${shard} of ${shards}${group === undefined ? "" : `, in the Raft group of ${formatRange(group)}`}`,
+    ],
     ["leader", leader ?? "none"],
     ["replicas", replicas.map(({ id, address }) => `${id} at ${address ?? "?"}`).join(", ")],
   ];
   return lines.map(([name, fact]) => `${name.padEnd(9)} ${fact}`).join("\n");
 }
 
-const placeJson = ({ slot, shard, leader, replicas }: Place) => ({ slot, shard, leader, replicas });
+const placeJson = ({ key: _key, shards: _shards, ...location }: Place): SlotLocation => location;
 
 function explanationReply(place: Place, explanation: KeyExplanation): Reply {
   return {
@@ -132,25 +137,4 @@ function versionsTable({ versions }: KeyExplanation, look: Look): readonly strin
     table.push([node, state === "unknown" ? "no response" : state, since, version ?? "-"]);
   }
   return [table.toString()];
-}
-
-function ringReply(topology: Topology): Reply {
-  const rows = topology.nodes.map(({ id, address }) => {
-    const held = topology.shards.filter(({ replicas }) => replicas.includes(id)).length;
-    const led = topology.shards.filter(({ leader }) => leader === id).length;
-    return { id, address, held, led };
-  });
-  const share = (count: number) => `${((100 * count) / topology.shards.length).toFixed(1)}%`;
-  return {
-    ok: true,
-    text: (look) => {
-      const head = ["node", "address", "replicas", "of all keys", "leads", "of all keys"];
-      const table = plainTable(head, look, { right: [2, 3, 4, 5], optional: [1] });
-      for (const { id, address, held, led } of rows) {
-        table.push([id, address, String(held), share(held), String(led), share(led)]);
-      }
-      return `${counted(topology.shards.length, "shard")} of ${16_384 / topology.shards.length} slots\n\n${table.toString()}`;
-    },
-    json: () => ({ shards: topology.shards.length, nodes: rows }),
-  };
 }

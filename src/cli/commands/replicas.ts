@@ -1,5 +1,7 @@
 /** The command that changes what a node holds of a shard: a learner, a voter, or nothing. */
 import type { ClusterStatus } from "../../../protocol/messages.ts";
+import { formatRange, hasShard } from "../../../protocol/shard-range.ts";
+import { groupRanges } from "../../../protocol/slot-location.ts";
 import type { Client } from "../../client/client.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
 import { type Action, type Command, type Options, UsageError } from "../command.ts";
@@ -45,10 +47,10 @@ export const REPLICA_COMMANDS: readonly Command[] = [
     arguments: [
       { syntax: "<action>", summary: "add, promote, demote or remove", choices: Object.keys(CHANGES) },
       NODE,
-      { syntax: "[shard]", summary: "the shard's number; default: every shard to which it applies" },
+      { syntax: "[shard]", summary: "a shard of the group; default: every group to which it applies" },
     ],
     options: [YES],
-    summary: "change a node's role in a shard",
+    summary: "change a node's role in a Raft group",
     details: [
       "add      makes the node a learner: it gets the data, and serves stale reads",
       "promote  makes the learner a voter; another voter leaves if there are already as",
@@ -80,8 +82,10 @@ function planMember(args: readonly Uint8Array[], options: Options): Action {
       const costOf = (status: ClusterStatus) => costOfLearners(status, node, shard);
       if (!(await isAccepted(context, options, costOf))) return DECLINED;
     }
+    const groups = groupRanges(await context.client.topology());
     await change.ask(context.client, node, shard === undefined ? {} : { shard });
-    const where = shard === undefined ? change.everywhere : `shard ${shard}`;
+    const group = groups.find((range) => shard !== undefined && hasShard(range, shard));
+    const where = group === undefined ? change.everywhere : formatRange(group);
     return textReply(true, `${node} ${change.done} ${where}`, { node, action, shard: shard ?? null });
   };
 }

@@ -25,7 +25,7 @@ export const STATUS_COMMANDS: readonly Command[] = [
         cliOnly: true,
       },
     ],
-    summary: "show nodes, shards, leaders and lag",
+    summary: "show nodes, Raft groups, leaders and lag",
     details: [
       "lag: how many log entries each replica is behind its leader; ? where the leader",
       "has not heard from the replica yet. Exit code 1 if a shard has no leader.",
@@ -93,7 +93,7 @@ export const STATUS_COMMANDS: readonly Command[] = [
     arguments: [],
     options: [],
     summary: "show in how many groups each node votes",
-    details: ["A group is a shard's Raft group, or the system group. A learner has no vote."],
+    details: ["A Raft group serves a range of shards, or the metadata. A learner has no vote."],
     examples: ["members"],
     takesKeys: false,
     plan:
@@ -103,7 +103,10 @@ export const STATUS_COMMANDS: readonly Command[] = [
   },
   {
     name: "log",
-    arguments: [{ syntax: "[shard]", summary: "the shard's number; default: the system group" }, ASKED_NODE],
+    arguments: [
+      { syntax: "[shard]", summary: "any shard of the group; default: the system group" },
+      ASKED_NODE,
+    ],
     options: [{ flags: "--limit <n>", summary: `show at most this many entries, default ${LOG_ENTRIES}` }],
     summary: "show a replica and the end of its Raft log",
     examples: ["log 3", "log 3 n2 --limit 100"],

@@ -1,8 +1,10 @@
 /** The checks of `flotilla doctor`. Each one reads the cluster's status, in which older nodes leave some fields out. */
 import type { ClusterStatus, NodeStatus } from "../../../protocol/messages.ts";
+import { onePerGroup } from "../../../protocol/shard-rows.ts";
 import { counted } from "../../lib/counted.ts";
 import { expiryWarning } from "../views/certificates.ts";
 import { ago, bytes, clockError, percent } from "../views/figures.ts";
+import { snapshotSpaceWarning } from "../views/snapshot-space.ts";
 import { upgradeText } from "../views/version.ts";
 
 /** A `note` needs no action, and does not affect the exit code. */
@@ -21,7 +23,8 @@ type Check = (status: ClusterStatus, nowMs: number) => Iterable<Finding>;
 export const CHECKS: Readonly<Record<string, Check>> = {
   nodes: checkNodes,
   redundancy: checkRedundancy,
-  disks: onEachNode(checkDisk),
+  groups: checkGroups,
+  disks: checkDisks,
   clocks: onEachNode(checkClock),
   versions: checkVersions,
   certificates: onEachNode(checkCertificate),
@@ -143,7 +146,8 @@ function* checkRedundancy({ clusterId, nodes, redundancy, shards }: ClusterStatu
       "To survive a failure, add two nodes with: flotilla node --join <address>",
     );
   } else if (redundancy.missing > 0) {
-    const { missing, replicas, toleratedFailures } = redundancy;
+    const { replicas, toleratedFailures } = redundancy;
+    const missing = redundancy.missingInGroups ?? redundancy.missing;
     const margin =
       toleratedFailures === 0
         ? "one more failure makes shards unavailable"
@@ -155,7 +159,7 @@ function* checkRedundancy({ clusterId, nodes, redundancy, shards }: ClusterStatu
     yield finding(
       "warning",
       null,
-      `${missing} of ${replicas * shards.length} replicas missing or behind; ${margin}`,
+      `${missing} of ${replicas * onePerGroup(shards).length} replicas missing or behind; ${margin}`,
       remedy,
     );
   } else if (redundancy.replicas < 3) {
@@ -172,6 +176,24 @@ function* checkRedundancy({ clusterId, nodes, redundancy, shards }: ClusterStatu
       "one more failure leaves a Raft group without a majority",
       "Start the nodes that are down, and let moves finish: flotilla status --watch",
     );
+  }
+}
+
+function* checkGroups({ splitting }: ClusterStatus): Iterable<Finding> {
+  if (splitting?.reason !== "pinned") return;
+  yield finding(
+    "note",
+    null,
+    "some nodes are only spares: the only Raft group is pinned, as clients use several shards atomically",
+    "To use all nodes, give related keys a {hash tag}, then run: flotilla split",
+  );
+}
+
+function* checkDisks(cluster: ClusterStatus): Iterable<Finding> {
+  for (const node of cluster.nodes) {
+    if (node.status !== null) yield* checkDisk(node.status);
+    const cause = snapshotSpaceWarning(cluster, node);
+    if (cause !== undefined) yield finding("warning", node.id, cause, MAKE_SPACE);
   }
 }
 

@@ -26,7 +26,7 @@ export const DOCTOR_COMMAND: Command = {
   options: [],
   summary: "check the cluster, and say what to fix",
   details: [
-    "Checks nodes, redundancy, disks, clocks, versions, certificates and access.",
+    "Checks nodes, redundancy, groups, disks, clocks, versions, certificates, access.",
     "Exit code 0: healthy; 1: warnings; 2: critical, or the check could not run.",
   ],
   examples: ["doctor"],

@@ -7,9 +7,6 @@ export const NONE = "-";
 export const clusterName = (id: string): string =>
   id === "" ? "new cluster, still forming" : `cluster ${id}`;
 
-/** The system group is listed as shard -1. */
-export const shardName = (shard: number): string => (shard < 0 ? "system" : String(shard));
-
 export const roleName = (role: ShardStatus["role"]): string =>
   role === "preCandidate" ? "pre-candidate" : role;
 

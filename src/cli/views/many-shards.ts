@@ -1,16 +1,16 @@
-/** How `status` and `info` sum up the shards of a cluster that has too many for a table in a terminal. */
+/** How `status` and `info` sum up the shards of a cluster that has too many groups for a table in a terminal. */
 import pc from "picocolors";
 import type { ClusterStatus, NodeStatus, ShardStatus } from "../../../protocol/messages.ts";
 import type { Look } from "../look.ts";
 import { roleName } from "./figures.ts";
 
-/** With more shards, there is a summary instead of a table. */
-const SHARDS_IN_TABLE_MAX = 16;
+/** With more groups, there is a summary instead of a table. */
+const GROUPS_IN_TABLE_MAX = 16;
 /** A replica that is less behind catches up within moments. */
 const CLOSE_ENTRIES = 1000;
 const LIST_LENGTH_MAX = 40;
 
-export const hasMany = (shards: readonly unknown[]): boolean => shards.length > SHARDS_IN_TABLE_MAX;
+export const hasMany = (groups: readonly unknown[]): boolean => groups.length > GROUPS_IN_TABLE_MAX;
 
 /** The shards without a leader, and by node those whose replica there is silent or far behind. */
 export function shardsSummary({ nodes, shards }: ClusterStatus, look: Look): string {

@@ -1,6 +1,8 @@
 /** The replies to `members` and `log`. */
 import type { MemberState } from "../../../protocol/gossip-messages.ts";
 import type { ClusterStatus, GroupLogStatus, NodeStanding, ShardStatus } from "../../../protocol/messages.ts";
+import { formatRange } from "../../../protocol/shard-range.ts";
+import { onePerGroup, rangeOf } from "../../../protocol/shard-rows.ts";
 import { counted } from "../../lib/counted.ts";
 import type { Reply } from "../reply.ts";
 import { plainTable } from "../table.ts";
@@ -50,7 +52,7 @@ export function membersReply(status: ClusterStatus): Reply {
 function leadersViews(status: ClusterStatus): readonly ShardStatus[] {
   const best = new Map<number, ShardStatus>();
   for (const node of status.nodes) {
-    for (const view of node.status?.shards ?? []) {
+    for (const view of onePerGroup(node.status?.shards ?? [])) {
       const known = best.get(view.shard);
       if (view.role === "leader" && (known === undefined || view.term > known.term))
         best.set(view.shard, view);
@@ -76,7 +78,7 @@ export function groupLogReply(log: GroupLogStatus): Reply {
 }
 
 function facts(log: GroupLogStatus): string {
-  const name = log.shard < 0 ? "system group" : `shard ${log.shard}`;
+  const name = log.shard < 0 ? "system group" : formatRange(rangeOf(log));
   const members = [
     `voters ${log.voters.join(", ")}`,
     ...(log.outgoing.length === 0 ? [] : [`leaving ${log.outgoing.join(", ")}`]),

@@ -1,22 +1,13 @@
 /** The reply to `info`. */
 import pc from "picocolors";
 import type { NodeStatus, ShardStatus } from "../../../protocol/messages.ts";
+import { onePerGroup, shardsHeading, shardsLabel } from "../../../protocol/shard-rows.ts";
 import { counted } from "../../lib/counted.ts";
 import type { Look } from "../look.ts";
 import type { Reply } from "../reply.ts";
 import { plainTable } from "../table.ts";
 import { dayOf } from "./certificates.ts";
-import {
-  ago,
-  bytes,
-  clockError,
-  duration,
-  fullLatency,
-  NONE,
-  percent,
-  roleName,
-  shardName,
-} from "./figures.ts";
+import { ago, bytes, clockError, duration, fullLatency, NONE, percent, roleName } from "./figures.ts";
 import { hasMany, rolesSummary } from "./many-shards.ts";
 import { serviceText } from "./node-service.ts";
 import { stateWord } from "./state-word.ts";
@@ -28,7 +19,7 @@ export function nodeStatusReply(status: NodeStatus): Reply {
       [
         facts(status),
         peersTable(status, look),
-        hasMany(status.shards) ? rolesSummary(status) : replicasTable(status, look),
+        hasMany(onePerGroup(status.shards)) ? rolesSummary(status) : replicasTable(status, look),
       ].join("\n\n"),
     json: () => status,
   };
@@ -120,11 +111,20 @@ function peersTable(status: NodeStatus, look: Look): string {
 }
 
 function replicasTable(status: NodeStatus, look: Look): string {
-  const head = ["shard", "role", "leader", "term", "last", "commit", "applied", "replicas"];
+  const head = [
+    shardsHeading(status.shards),
+    "role",
+    "leader",
+    "term",
+    "last",
+    "commit",
+    "applied",
+    "replicas",
+  ];
   const table = plainTable(head, look, { right: [0, 3, 4, 5, 6], optional: [4] });
-  for (const shard of status.shards) {
+  for (const shard of onePerGroup(status.shards)) {
     table.push([
-      shardName(shard.shard),
+      shardsLabel(shard),
       roleName(shard.role),
       shard.leader ?? "none",
       String(shard.term),

@@ -1,5 +1,7 @@
 /** The reply to `rebalance`: the replicas that are moving, and those that will. */
 import type { PlacementStatus } from "../../../protocol/messages.ts";
+import { widthOf } from "../../../protocol/shard-range.ts";
+import { onePerGroup, rangeOf, shardsHeading, shardsLabel } from "../../../protocol/shard-rows.ts";
 import type { Look } from "../look.ts";
 import type { Reply } from "../reply.ts";
 import { plainTable } from "../table.ts";
@@ -10,16 +12,23 @@ const SHOWN_MAX = 40;
 const NONE = "-";
 
 export function placementReply(placement: PlacementStatus): Reply {
-  return { ok: true, text: (look) => textOf(placement, look), json: () => placement };
+  const byGroup = {
+    ...placement,
+    underWay: onePerGroup(placement.underWay),
+    toCome: onePerGroup(placement.toCome),
+  };
+  return { ok: true, text: (look) => textOf(byGroup, look), json: () => placement };
 }
 
 function textOf(placement: PlacementStatus, look: Look): string {
   const { underWay, toCome, bytes: all, seconds } = placement;
   const moves = [...underWay, ...toCome];
   if (moves.length === 0) return `${nodesTable(placement, look)}\n\nevery replica is where it belongs`;
-  const table = plainTable(["shard", "from", "to", "size", "reason"], look, { right: [0, 3] });
-  for (const { shard, remove, add, bytes: size, reason } of moves.slice(0, SHOWN_MAX)) {
-    table.push([String(shard), remove ?? NONE, add ?? NONE, bytes(size), reason ?? "in flight"]);
+  const table = plainTable([shardsHeading(moves), "from", "to", "size", "reason"], look, { right: [0, 3] });
+  for (const move of moves.slice(0, SHOWN_MAX)) {
+    const { remove, add, reason } = move;
+    const size = move.bytes * widthOf(rangeOf(move));
+    table.push([shardsLabel(move), remove ?? NONE, add ?? NONE, bytes(size), reason ?? "in flight"]);
   }
   const more = moves.length > SHOWN_MAX ? [`... and ${moves.length - SHOWN_MAX} more`] : [];
   const sum =

@@ -1,24 +1,24 @@
 /** The reply to `status`. */
 import pc from "picocolors";
 import type { ClusterStatus, NodeStatus } from "../../../protocol/messages.ts";
+import { widthOf } from "../../../protocol/shard-range.ts";
+import {
+  isGrouped,
+  onePerGroup,
+  rangeOf,
+  type ShardRow,
+  shardsHeading,
+  shardsLabel,
+} from "../../../protocol/shard-rows.ts";
 import { counted } from "../../lib/counted.ts";
 import type { Look } from "../look.ts";
 import type { Reply } from "../reply.ts";
 import { plainTable } from "../table.ts";
 import { expiryWarning } from "./certificates.ts";
-import {
-  ago,
-  bytes,
-  clockError,
-  clusterName,
-  duration,
-  latency,
-  NONE,
-  percent,
-  shardName,
-} from "./figures.ts";
+import { ago, bytes, clockError, clusterName, duration, latency, NONE, percent } from "./figures.ts";
 import { hasMany, shardsSummary } from "./many-shards.ts";
 import { requirementsText } from "./requirements.ts";
+import { snapshotSpaceWarning } from "./snapshot-space.ts";
 import { memberWord } from "./state-word.ts";
 import { levelOf, upgradeText } from "./version.ts";
 
@@ -34,13 +34,14 @@ export function statusReply(status: ClusterStatus): Reply {
         [
           summary(status, look),
           ...redundancyText(status, look),
+          ...(status.splitting?.explanation ?? []),
           ...leaderlessText(status),
           ...requirementsText(status, look),
         ].join("\n"),
         [nodesTable(status, look), ...upgradeText(status)].join("\n"),
         loadTable(status, look),
         ...movesText(status, look),
-        hasMany(status.shards) ? shardsSummary(status, look) : shardsTable(status, look),
+        hasMany(onePerGroup(status.shards)) ? shardsSummary(status, look) : shardsTable(status, look),
       ].join("\n\n"),
     json: () => status,
   };
@@ -71,9 +72,10 @@ function summary(status: ClusterStatus, look: Look): string {
 /** How many replicas are missing, and what may still fail. */
 function redundancyText({ nodes, redundancy, shards }: ClusterStatus, look: Look): readonly string[] {
   if (redundancy === undefined) return [];
-  const { replicas, missing, toleratedFailures, toleratedLosses } = redundancy;
+  const { replicas, toleratedFailures, toleratedLosses } = redundancy;
+  const missing = redundancy.missingInGroups ?? redundancy.missing;
   const colors = pc.createColors(look.colors);
-  const all = replicas * shards.length;
+  const all = replicas * onePerGroup(shards).length;
   const held =
     missing === 0
       ? all === 1
@@ -120,29 +122,47 @@ function leaderlessText({ nodes }: ClusterStatus): readonly string[] {
 function nodesTable(status: ClusterStatus, look: Look): string {
   const head = ["node", "address", "state", "seen", "up for", "replicas", "leads", "version"];
   const table = plainTable(head, look, { right: [5, 6], optional: [7, 4, 6, 5] });
-  const shards = status.shards.filter(({ shard }) => shard >= 0).length;
+  const groups = onePerGroup(status.shards);
   for (const node of status.nodes) {
     const own = node.status;
-    // A node that does not answer is shown with what it last told the others.
-    const held = own === null ? node.load?.shards : own.shards.filter(({ shard }) => shard >= 0).length;
-    const led = status.shards.filter(({ leader, shard }) => shard >= 0 && leader === node.id).length;
+    const led = groups.filter(({ leader, shard }) => shard >= 0 && leader === node.id).length;
     table.push([
       node.id,
       node.address,
       memberWord(node.state, node.standing, look),
       ago(node.lastSeenMs),
       own === null ? NONE : duration(own.uptimeMs),
-      held === undefined || shards === 0 ? NONE : `${held} (${percent(held / shards)})`,
+      replicasText(status, node),
       String(led),
       own?.version ?? node.load?.version ?? NONE,
     ]);
   }
-  return [table.toString(), ...status.nodes.flatMap((node) => notesOn(node, look))].join("\n");
+  return [table.toString(), ...status.nodes.flatMap((node) => notesOn(status, node, look))].join("\n");
+}
+
+/** The number of groups that a node holds, and their share of the keys. */
+function replicasText(
+  { shards }: ClusterStatus,
+  { id, load, status }: ClusterStatus["nodes"][number],
+): string {
+  const all = shards.filter(({ shard }) => shard >= 0).length;
+  if (all === 0) return NONE;
+  // A node that does not answer last reported its number of shards, but not that of its groups.
+  if (status === null && !isGrouped(shards))
+    return load === null ? NONE : `${load.shards} (${percent(load.shards / all)})`;
+  const held: readonly ShardRow[] =
+    status?.shards.filter(({ shard }) => shard >= 0) ??
+    shards.filter(({ lag }) => lag.some(({ node }) => node === id));
+  return `${onePerGroup(held).length} (${percent(held.length / all)})`;
 }
 
 /** What is wrong with a node, or why it does not answer; mostly nothing. */
-function notesOn(node: ClusterStatus["nodes"][number], look: Look): readonly string[] {
-  const trouble = troubleOf(node.status);
+function notesOn(
+  cluster: ClusterStatus,
+  node: ClusterStatus["nodes"][number],
+  look: Look,
+): readonly string[] {
+  const trouble = troubleOf(node.status, snapshotSpaceWarning(cluster, node));
   if (trouble !== undefined) return [pc.createColors(look.colors).yellow(`${node.id}: ${trouble}`)];
   if (node.error !== null) return [`${node.id}: ${node.error.replace(`${node.id} is `, "")}`];
   const isEmpty = node.status?.shards.every(({ shard }) => shard < 0) === true;
@@ -150,10 +170,11 @@ function notesOn(node: ClusterStatus["nodes"][number], look: Look): readonly str
 }
 
 /** What is wrong with a node that answers. */
-function troubleOf(status: NodeStatus | null): string | undefined {
+function troubleOf(status: NodeStatus | null, lackOfSpace: string | undefined): string | undefined {
   const troubles: string[] = [];
   if (status?.readOnly === true) troubles.push("read-only: disk full");
   else if (status?.storage.slowDisk === true) troubles.push("slow disk, gives up its leaderships");
+  if (lackOfSpace !== undefined) troubles.push(lackOfSpace);
   if (status?.clock?.isWrong === true) troubles.push(`its clock is ${clockError(status.clock)}`);
   if (status?.access?.isOpen === true && status.access.isExposed)
     troubles.push("open to the network: clients need no password");
@@ -187,9 +208,9 @@ function loadTable(status: ClusterStatus, look: Look): string {
 function movesText(status: ClusterStatus, look: Look): readonly string[] {
   const { moves, outlook } = status;
   const { underWay, toCome, bytes: size, seconds } = outlook;
-  const table = moves.length === 0 ? [] : [movesTable(moves, look)];
+  const table = moves.length === 0 ? [] : [movesTable(onePerGroup(moves), look)];
   if (underWay + toCome === 0) return table;
-  const count = `moves: ${underWay} in flight, ${toCome} planned`;
+  const count = `${isGrouped(status.shards) ? "moves of shards" : "moves"}: ${underWay} in flight, ${toCome} planned`;
   const obstacles = obstaclesTo(status);
   const rest = obstacles === "" ? `about ${bytes(size)} in ${duration(seconds * 1000)}` : obstacles;
   return [[...table, `${count}; ${rest}`].join("\n")];
@@ -207,16 +228,17 @@ function obstaclesTo({ nodes, moves }: ClusterStatus): string {
 }
 
 function movesTable(moves: ClusterStatus["moves"], look: Look): string {
-  const table = plainTable(["moving shard", "to", "from", "entries behind", "size"], look, {
+  const table = plainTable([`moving ${shardsHeading(moves)}`, "to", "from", "entries behind", "size"], look, {
     right: [0, 3, 4],
   });
-  for (const { shard, joining, leaving, entriesBehind, bytes: size } of moves.slice(0, MOVES_SHOWN_MAX)) {
+  for (const move of moves.slice(0, MOVES_SHOWN_MAX)) {
+    const { joining, leaving, entriesBehind, bytes: size } = move;
     table.push([
-      shardName(shard),
+      shardsLabel(move),
       joining.join(", "),
       leaving.join(", "),
       entriesBehind === null ? NONE : String(entriesBehind),
-      size === null ? NONE : bytes(size),
+      size === null ? NONE : bytes(size * widthOf(rangeOf(move))),
     ]);
   }
   return table.toString();
@@ -224,12 +246,16 @@ function movesTable(moves: ClusterStatus["moves"], look: Look): string {
 
 function shardsTable(status: ClusterStatus, look: Look): string {
   const colors = pc.createColors(look.colors);
-  const table = plainTable(["shard", "leader", "term", "commit", "applied", "lag"], look, {
-    right: [0, 2, 3, 4],
-  });
-  for (const shard of status.shards) {
+  const table = plainTable(
+    [shardsHeading(status.shards), "leader", "term", "commit", "applied", "lag"],
+    look,
+    {
+      right: [0, 2, 3, 4],
+    },
+  );
+  for (const shard of onePerGroup(status.shards)) {
     table.push([
-      shardName(shard.shard),
+      shardsLabel(shard),
       shard.leader ?? colors.red("none"),
       String(shard.term),
       String(shard.commitIndex),

@@ -53,6 +53,7 @@ export class StatusCollector implements ReplySink {
   readonly #replicas: number;
   readonly #levels: Required<Pick<ClusterStatus, "featureLevel" | "upgrade">>;
   readonly #requirements: ClusterRequirements;
+  readonly #splitting: ClusterStatus["splitting"];
   readonly #outlook: (heldOf: (node: NodeId) => Held | undefined) => MoveOutlook;
   readonly #statuses: (NodeStatus | undefined)[];
   readonly #errors: (string | undefined)[];
@@ -75,6 +76,7 @@ export class StatusCollector implements ReplySink {
     readonly own: NodeStatus;
     readonly levels: Required<Pick<ClusterStatus, "featureLevel" | "upgrade">>;
     readonly requirements: ClusterRequirements;
+    readonly splitting: ClusterStatus["splitting"];
     readonly deadlineMs: number;
     readonly sink: ReplySink;
     readonly requestId: number;
@@ -85,6 +87,7 @@ export class StatusCollector implements ReplySink {
     this.#replicas = deps.replicas;
     this.#levels = deps.levels;
     this.#requirements = deps.requirements;
+    this.#splitting = deps.splitting;
     this.#outlook = deps.outlook;
     this.#statuses = members.map((member) => (member.id === own.id ? own : undefined));
     this.#errors = members.map(({ state }) => (isGone(state) ? GONE[state] : undefined));
@@ -127,7 +130,12 @@ export class StatusCollector implements ReplySink {
     );
     this.#sink.reply(this.#requestId, {
       kind: "clusterStatus",
-      status: { ...status, ...this.#levels, requirements: this.#requirements },
+      status: {
+        ...status,
+        ...this.#levels,
+        requirements: this.#requirements,
+        ...(this.#splitting && { splitting: this.#splitting }),
+      },
     });
   }
 }
@@ -148,7 +156,11 @@ export function clusterStatus(
   outlook: MoveOutlook,
 ): ClusterStatus {
   const answered = statuses.filter((status) => status !== undefined);
-  const groups = sets.map((_, shard) => groupView(shard, answered));
+  const groups: GroupView[] = [];
+  for (const {
+    shards: { first },
+  } of sets)
+    groups.push(groups[first] ?? groupView(first, answered));
   const shards = sets.map((set, shard) => ({
     ...shardRow(set.shards, shard),
     ...shardSummary(members, groups[shard]!),

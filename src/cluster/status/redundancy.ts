@@ -17,8 +17,8 @@ export interface GroupView {
 const LAG_ENTRIES_MAX = 1000;
 
 /**
- * `shards`: the groups of all shards. `system`: the system group, which has a number of voters of its own. `full`: the nodes whose disks
- * are full, so that their replicas take no writes.
+ * `shards`: by shard; the shards of a group share one object. `system`: the system group, which has a number of voters of its own.
+ * `full`: the nodes whose disks are full, so that their replicas take no writes.
  */
 export function redundancyOf(
   replicas: number,
@@ -28,9 +28,14 @@ export function redundancyOf(
 ): Redundancy {
   const working = (group: GroupView) => workingVoters(group).filter((node) => !full.includes(node));
   const groups = [...shards, system];
+  const missingIn = (views: readonly GroupView[]): number =>
+    views.reduce((sum, group) => sum + Math.max(0, replicas - working(group).length), 0);
+  const missing = missingIn(shards);
+  const missingInGroups = missingIn([...new Set(shards)]);
   return {
     replicas,
-    missing: shards.reduce((sum, group) => sum + Math.max(0, replicas - working(group).length), 0),
+    missing,
+    ...(missingInGroups !== missing && { missingInGroups }),
     toleratedFailures: Math.min(...groups.map((group) => toleratedFailures(group, working(group)))),
     toleratedLosses: Math.min(...groups.map(toleratedLosses)),
   };

@@ -2,6 +2,7 @@ import type { NodeId } from "../../../protocol/ids.ts";
 import type { NodeStatus } from "../../../protocol/messages.ts";
 import type { Membership } from "../../cluster/membership/membership.ts";
 import { hasMajority } from "../../cluster/status/redundancy.ts";
+import { groupsOf } from "../../cluster/system/cluster-metadata.ts";
 import { gauge, type Metric, seconds } from "./metric.ts";
 
 export function clusterMetrics(
@@ -9,7 +10,7 @@ export function clusterMetrics(
   { nodes, replicaSets }: Membership,
   isUp: (node: NodeId) => boolean,
 ): Metric[] {
-  const { id: self, leaderless, shards: groups } = status;
+  const { id: self, leaderless, shards } = status;
   const peers = nodes.map(({ id }) => id).filter((id) => id !== self);
   return [
     gauge("flotilla_feature_level", "The cluster's feature level.", status.featureLevel),
@@ -20,6 +21,16 @@ export function clusterMetrics(
       peers.map((peer) => [{ peer }, isUp(peer)]),
     ),
     gauge("flotilla_shards", "Shards of the cluster.", replicaSets.length),
+    gauge(
+      "flotilla_groups",
+      "Raft groups of the cluster, without the system group.",
+      groupsOf(replicaSets).length,
+    ),
+    gauge(
+      "flotilla_group_pinned",
+      "1 if the only group is pinned, and so does not split automatically.",
+      replicaSets.some(({ isPinned }) => isPinned),
+    ),
     gauge(
       "flotilla_shards_without_majority",
       "Shards of the cluster of whose voters the node reaches no majority.",
@@ -43,7 +54,7 @@ export function clusterMetrics(
     gauge(
       "flotilla_leaderless_repair_time_seconds",
       "When the least recently repaired shard was repaired, in Unix time; 0: never.",
-      leaderless && groups.length > 1 ? seconds(leaderless.repairedAtMs ?? 0) : undefined,
+      leaderless && shards.length > 1 ? seconds(leaderless.repairedAtMs ?? 0) : undefined,
     ),
   ];
 }

@@ -1,5 +1,6 @@
 import { machine, release, totalmem, type } from "node:os";
 import type { NodeStatus } from "../../../../protocol/messages.ts";
+import { onePerGroup } from "../../../../protocol/shard-rows.ts";
 import { REDIS_VERSION } from "../../../redis/version.ts";
 import type { ServerContext } from "../context.ts";
 import { percentile } from "./command-times.ts";
@@ -72,7 +73,8 @@ function allSections(
   const { subscriptions, times, traffic, trafficPerSecond: rates } = server;
   const peak = process.resourceUsage().maxRSS * 1024;
   const processor = process.cpuUsage();
-  const led = shards.filter(({ role, shard }) => role === "leader" && shard >= 0);
+  const held = shards.filter(({ shard }) => shard >= 0);
+  const led = held.filter(({ role }) => role === "leader");
   return [
     [
       "Server",
@@ -177,7 +179,9 @@ function allSections(
         ["role", "master"],
         ["connected_slaves", 0],
         ["flotilla_shards_led", led.length],
-        ["flotilla_shards_held", shards.filter(({ shard }) => shard >= 0).length],
+        ["flotilla_shards_held", held.length],
+        ["flotilla_groups_led", onePerGroup(led).length],
+        ["flotilla_groups_held", onePerGroup(held).length],
         ["flotilla_peers", peers.length],
         ["flotilla_peers_connected", peers.filter(({ connected }) => connected).length],
       ],

@@ -1,6 +1,7 @@
 import type { ClusterStatus } from "../../../../protocol/messages.ts";
+import { onePerGroup, shardsHeading, shardsLabel } from "../../../../protocol/shard-rows.ts";
 
-/** The reply of STATUS: the cluster's nodes and shards as tables, for people who use redis-cli. */
+/** The reply of STATUS: the cluster's nodes and Raft groups as tables, for people who use redis-cli. */
 export function statusText(status: ClusterStatus): string {
   const nodes = status.nodes.map(({ id, address, state, lastSeenMs, error }) => [
     id,
@@ -9,20 +10,26 @@ export function statusText(status: ClusterStatus): string {
     lastSeenMs === null ? "never seen" : `seen ${lastSeenMs} ms ago`,
     error ?? "",
   ]);
-  const shards = status.shards.map(({ shard, leader, term, commitIndex, appliedIndex, lag }) => [
-    String(shard),
-    leader ?? "none",
-    String(term),
-    String(commitIndex),
-    String(appliedIndex),
-    lag.map(({ node, entries }) => `${node}:${entries ?? "?"}`).join(" "),
-  ]);
+  const groups = onePerGroup(status.shards).map(
+    ({ leader, term, commitIndex, appliedIndex, lag, ...row }) => [
+      shardsLabel(row),
+      leader ?? "none",
+      String(term),
+      String(commitIndex),
+      String(appliedIndex),
+      lag.map(({ node, entries }) => `${node}:${entries ?? "?"}`).join(" "),
+    ],
+  );
   return [
     `cluster ${status.clusterId}: ${percent(status.available)} of the key space is available`,
+    ...(status.splitting?.explanation ?? []),
     "",
     ...table([["node", "address", "state", "last seen", "error"], ...nodes]),
     "",
-    ...table([["shard", "leader", "term", "commit", "applied", "lag (entries)"], ...shards]),
+    ...table([
+      [shardsHeading(status.shards), "leader", "term", "commit", "applied", "lag (entries)"],
+      ...groups,
+    ]),
     "",
   ].join("\n");
 }

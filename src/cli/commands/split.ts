@@ -1,0 +1,106 @@
+/** The command that splits a Raft group. Its arguments alone determine the split point, so repeating it never splits twice. */
+import type { ClusterStatus } from "../../../protocol/messages.ts";
+import { formatRange, type ShardRange, shardRange, widthOf } from "../../../protocol/shard-range.ts";
+import { rangeOf } from "../../../protocol/shard-rows.ts";
+import { FlotillaError } from "../../client/client.ts";
+import { fromUtf8 } from "../../lib/bytes.ts";
+import { type Action, type Command, type CommandContext, type Options, UsageError } from "../command.ts";
+import { failureJson } from "../failure.ts";
+import { type Reply, textReply } from "../reply.ts";
+import { bytesOf, numberOf } from "./arguments.ts";
+import { DECLINED, isConfirmed } from "./consent.ts";
+import { settledStatus } from "./waiting.ts";
+
+export const SPLIT_COMMAND: Command = {
+  name: "split",
+  arguments: [{ syntax: "[shards]", summary: "the group to halve, such as 0-31; default: the only group" }],
+  options: [
+    { flags: "--at <shard>", summary: "begin the new group at this shard instead" },
+    { flags: "--yes", summary: "do not ask, and split a pinned group too" },
+  ],
+  summary: "split a Raft group in two, for good",
+  details: [
+    "Groups never merge. Once a cluster has two, the keys of a transaction or script",
+    "must share a {hash tag}, or be in a database from 1 to 15.",
+    "Repeating the command is safe: it does not split again.",
+  ],
+  examples: ["split", "split 32-63", "split --at 8"],
+  takesKeys: false,
+  plan: planSplit,
+};
+
+const LEAVES_ONE_GROUP =
+  "warning: groups never merge, so this cannot be undone. After the split, a transaction, script or atomic batch " +
+  "fails unless its keys share a {hash tag} or are in a database from 1 to 15.";
+const REMOVES_PIN =
+  "warning: the group is pinned: clients have used several shards atomically. Such requests will fail with CROSSSLOT.";
+
+function planSplit([shards]: readonly Uint8Array[], options: Options): Action {
+  const named = shards && parseRange(fromUtf8(shards));
+  const atText = bytesOf(options.at);
+  const chosen = atText && numberOf(atText, "--at");
+  if (named !== undefined && chosen !== undefined)
+    throw new UsageError("a range of shards and --at exclude each other.");
+  if (chosen === 0) throw new UsageError("--at is 0: it must be at least 1.");
+  return async (context) => {
+    const status = await settledStatus(context.client);
+    const count = status.shards.length;
+    if (status.clusterId === "" || count === 0) return refused("the cluster has not bootstrapped yet");
+    if (count === 1) return refused("the cluster has only one shard, and shards do not split");
+    const range = named ?? shardRange(0, count);
+    const at = chosen ?? range.first + Math.floor(widthOf(range) / 2);
+    if (at >= count || range.end > count) return refused(`the cluster has only the shards 0-${count - 1}`);
+    const group = rangeOf(status.shards[at]!);
+    if (group.first === at) {
+      const text = `already split at shard ${at}; status lists the groups`;
+      return textReply(true, text, { changed: false, at });
+    }
+    if (chosen === undefined && (group.first !== range.first || group.end !== range.end))
+      return refused(`${formatRange(range)} are not one group; name one that status lists, or use --at`);
+    return split(context, status, at, options.yes !== undefined);
+  };
+}
+
+async function split(
+  { ask, client, warn }: CommandContext,
+  { nodes, shards, splitting }: ClusterStatus,
+  at: number,
+  yes: boolean,
+): Promise<Reply> {
+  const row = shards[at]!;
+  const group = rangeOf(row);
+  const silent = nodes
+    .filter(({ id, status }) => status === null && row.lag.some(({ node }) => node === id))
+    .map(({ id }) => id);
+  if (silent.length > 0)
+    return refused(`a split needs all replicas of the group; start or replace ${silent.join(", ")}`);
+  const isPinned = splitting?.isPinned === true;
+  if (widthOf(group) === shards.length) {
+    warn(LEAVES_ONE_GROUP);
+    if (isPinned) warn(REMOVES_PIN);
+    if (!yes && isPinned && ask === undefined) return refused("the group is pinned; --yes splits it anyway");
+    const question = isPinned ? "Remove the pin and split?" : "Split?";
+    if (!yes && ask !== undefined && !(await isConfirmed(ask, question))) return DECLINED;
+  }
+  try {
+    await client.splitGroup(at, { force: yes || isPinned });
+  } catch (error) {
+    if (!(error instanceof FlotillaError && error.code === "TIMEOUT")) throw error;
+    const text = "timed out; the split may still happen. Check status, or repeat the command";
+    return textReply(false, text, failureJson(error));
+  }
+  const parts = [shardRange(group.first, at), shardRange(at, group.end)].map(formatRange).join(" and ");
+  return textReply(true, `split ${formatRange(group)} into ${parts}`, { changed: true, at });
+}
+
+function parseRange(text: string): ShardRange {
+  const [, first, last] = /^(\d{1,4})-(\d{1,4})$/.exec(text) ?? [];
+  if (Number(first) < Number(last)) return shardRange(Number(first), Number(last) + 1);
+  throw new UsageError(
+    `"${text}" is not a range of several shards, such as 0-31. To split at a shard, use --at.`,
+  );
+}
+
+function refused(reason: string): Reply {
+  return textReply(false, reason, { changed: false, reason });
+}

@@ -1,0 +1,53 @@
+import type { NodeId } from "../../../protocol/ids.ts";
+import type { SplittingStatus } from "../../../protocol/messages.ts";
+import { counted } from "../../lib/counted.ts";
+import { type SplitChoice, splitChoice } from "../placement/split-policy.ts";
+import { type ClusterMetadata, groupsOf } from "../system/cluster-metadata.ts";
+
+/** Explains the cluster's number of Raft groups to operators; `undefined` before the bootstrap. */
+export function splittingStatus(
+  metadata: Pick<ClusterMetadata, "settings" | "nodes" | "shards">,
+  isUp: (node: NodeId) => boolean,
+): SplittingStatus | undefined {
+  const groups = groupsOf(metadata.shards).length;
+  if (groups === 0) return undefined;
+  const choice = splitChoice(metadata, isUp);
+  const facts = { groups, isPinned: metadata.shards.some(({ isPinned }) => isPinned), reason: choice.reason };
+  const scope =
+    groups === 1 ? "any keys can be used atomically" : "keys need the same {hash tag} to be used atomically";
+  return {
+    ...facts,
+    explanation: [`groups: ${groups}, so ${scope}`, ...outlook(facts, choice, metadata.settings)],
+  };
+}
+
+const PINNED = "splits: none; the group is pinned, as clients use several shards atomically";
+
+function outlook(
+  { groups, isPinned }: Pick<SplittingStatus, "groups" | "isPinned">,
+  { down, nodes, reason, targetGroups }: SplitChoice,
+  settings: ClusterMetadata["settings"],
+): string[] {
+  if (reason === "groupPerShard" || groups === settings.shards)
+    return ["splits: none; each shard has its own group"];
+  switch (reason) {
+    case "fixed":
+      return [
+        `splits: only on request (created with --groups ${settings.groups})${isPinned ? "; the group is pinned" : ""}`,
+      ];
+    case "enoughGroups":
+      if (isPinned) return [PINNED];
+      return groups === 1
+        ? [`splits: automatic and permanent, with more than ${counted(settings.replicas, "node")}`]
+        : [`splits: automatic; none is needed for ${counted(nodes, "node")}`];
+    case "pinned":
+      return [
+        PINNED,
+        `  to use all ${nodes} nodes, give related keys a {hash tag}, then run: flotilla split`,
+      ];
+    case "memberDown":
+      return [`splits: waiting for all replicas; start or replace ${down.join(", ")}`];
+    case "splitting":
+      return [`splits: in progress, to ${targetGroups} groups for ${counted(nodes, "node")}`];
+  }
+}
