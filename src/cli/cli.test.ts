@@ -173,10 +173,10 @@ describe("forms of output", () => {
 
   test("--json also prints errors as JSON", async () => {
     const { run } = commandLine();
-    const { code, out, errors } = await run("mput", "a", "1", "b", "2", "c", "3", "--atomic", "--json");
+    const { code, out, errors } = await run("put", "k".repeat(70_000), "v", "--json");
     expect({ code, errors }).toEqual({ code: 1, errors: "" });
     expect(JSON.parse(out)).toMatchObject({
-      error: { code: "CROSS_SHARD", outcome: "notDone", retryable: false },
+      error: { code: "TOO_LARGE", outcome: "notDone", retryable: false },
     });
   });
 

@@ -1,0 +1,48 @@
+import { expect, test } from "bun:test";
+import { logIndex, nodeId, term } from "../../../protocol/ids.ts";
+import { evenRangeOf } from "../../../protocol/shard-range.ts";
+import { NO_METADATA, type ReplicaSet } from "../system/cluster-metadata.ts";
+import { splittingStatus } from "./splitting-status.ts";
+
+/** Eight shards on n1 to n3. */
+function explanation({ nodes = 3, groups = 1, isFixed = false, isPinned = false, down = "" }): string {
+  const ids = Array.from({ length: nodes }, (_, i) => nodeId(`n${i + 1}`));
+  const voters = ids.slice(0, 3);
+  const setOf = (shard: number): ReplicaSet => ({
+    shards: evenRangeOf(shard, 8, groups),
+    isPinned,
+    initialVoters: voters,
+    desiredVoters: voters,
+    desiredLearners: [],
+    promoted: [],
+    version: 1,
+    current: { voters, outgoing: [], learners: [], index: logIndex(0), term: term(0) },
+  });
+  const member = { address: "", labels: {}, state: "member", successor: "" } as const;
+  const metadata = {
+    settings: { shards: 8, replicas: 3, virtualNodes: 1, groups: isFixed ? groups : ("auto" as const) },
+    nodes: Object.fromEntries(ids.map((id) => [id, member])),
+    shards: Array.from({ length: 8 }, (_, shard) => setOf(shard)),
+  };
+  return splittingStatus(metadata, (node) => node !== down)!.explanation.join("\n");
+}
+
+test.each([
+  ["automatic and permanent, with more than 3 nodes", {}],
+  ["pinned, as clients use several shards atomically", { isPinned: true }],
+  [
+    "to use all 4 nodes, give related keys a {hash tag}, then run: flotilla split",
+    { isPinned: true, nodes: 4 },
+  ],
+  ["only on request (created with --groups 2)", { isFixed: true, groups: 2, nodes: 6 }],
+  ["in progress, to 8 groups for 4 nodes", { nodes: 4 }],
+  ["waiting for all replicas; start or replace n2", { nodes: 5, down: "n2" }],
+  ["none is needed for 3 nodes", { groups: 2 }],
+  ["each shard has its own group", { groups: 8 }],
+])("splits: %s", (text, cluster) => {
+  expect(explanation(cluster)).toEndWith(text);
+});
+
+test("a cluster has no groups before its bootstrap", () => {
+  expect(splittingStatus(NO_METADATA, () => true)).toBeUndefined();
+});
