@@ -1,5 +1,5 @@
 import { type ErrorName, errorResponse } from "../../protocol/errors.ts";
-import type { GroupId, NodeId } from "../../protocol/ids.ts";
+import { type GroupId, type NodeId, SYSTEM_GROUP } from "../../protocol/ids.ts";
 import type { ConfigurationReport, GroupMessage, PeerHello } from "../../protocol/peer-messages.ts";
 import type { PeerListener } from "../../protocol/peer-network.ts";
 import type { ClusterGossip } from "../cluster/cluster-gossip.ts";
@@ -46,7 +46,13 @@ export class PeerEvents implements PeerListener {
   }
 
   received(group: GroupId, message: GroupMessage, sentMs: number): void {
-    this.#node.components?.host.received(group, message, sentMs);
+    if (this.#node.components === undefined) return;
+    const { host, router } = this.#node.components;
+    const replica = group === SYSTEM_GROUP ? undefined : host.group(group);
+    const leader = replica?.leader;
+    host.received(group, message, sentMs);
+    if (replica?.leader !== undefined && replica.leader !== leader)
+      router.leaderChanged(replica.shards.first);
   }
 
   reported(reports: readonly ConfigurationReport[]): void {

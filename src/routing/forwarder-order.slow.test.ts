@@ -43,7 +43,7 @@ function forwardersOf(hosts: Hosts, random: Random): Map<NodeId, Forwarder> {
       });
     };
     const mode = new RaftMode({
-      recordedGroupOf: (shard) => shardRange(shard),
+      recordedGroupOf: () => undefined,
       self: id,
       clock,
       host,

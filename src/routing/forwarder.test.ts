@@ -9,7 +9,7 @@ import {
   type SessionStamp,
 } from "../../protocol/messages.ts";
 import type { ReplySink, Routing } from "../../protocol/request-handler.ts";
-import { shardRange } from "../../protocol/shard-range.ts";
+import { evenRangeOf } from "../../protocol/shard-range.ts";
 import type { Clock } from "../env/env.ts";
 import { utf8 } from "../lib/bytes.ts";
 import { SESSION_WINDOW_MAX } from "../shard/state/sessions.ts";
@@ -55,6 +55,7 @@ function setUp(
       answered(id);
     },
   };
+  const layout = { shards: 1, groups: 1 };
   let refusing = false;
   let together = 0;
   const gathered: number[] = [];
@@ -71,7 +72,7 @@ function setUp(
     for (const one of gathered.splice(0)) sink.reply(one, errorResponse("NOT_LEADER", "hands over"));
   };
   const mode: Mode = {
-    groupOf: (shard) => shardRange(shard),
+    groupOf: (shard) => evenRangeOf(shard, layout.shards, layout.groups),
     nodeFor: () => leader,
     relayFor: () => options.relay,
     refused: () => {},
@@ -99,14 +100,15 @@ function setUp(
     sent,
     answers,
     silent,
+    layout,
     forwarder,
     execute: (id: number, consistency: Consistency, routing: Routing) =>
       forwarder.execute(shardId(0), { ...get, consistency }, client, id, routing),
     forward: (id: number, request: ShardRequest = get) =>
       forwarder.execute(shardId(0), request, client, id, "forward"),
-    put: (id: number, key: string, value = "v") =>
+    put: (id: number, key: string, value = "v", shard = 0) =>
       forwarder.execute(
-        shardId(0),
+        shardId(shard),
         { kind: "put", stamp: NO_SESSION, key: utf8(key), value: utf8(value), condition: "always" },
         client,
         id,
@@ -629,4 +631,39 @@ test("a request that another node relays is refused if this node knows no leader
   execute(2, "linearizable", "relay");
   expect(sent[1]).toMatchObject({ node: nodeId("n2"), isRelayed: false });
   expect(answers).toEqual([]);
+});
+
+const keysOf = (sent: readonly Sent[]) =>
+  sent.map(({ request }) => "key" in request && Buffer.from(request.key).toString());
+
+test("a new leader gets the requests of all shards of a group at once, in their order", () => {
+  const { sent, layout, forwarder, put, elect } = setUp();
+  layout.shards = 4;
+  elect("n2");
+  put(1, "first", "v", 3);
+  put(2, "second", "v", 0);
+  for (const one of sent.splice(0).reverse()) answer(one, errorResponse("NOT_LEADER", "deposed"));
+  elect("n3");
+  forwarder.leaderChanged(shardId(0));
+  expect(keysOf(sent)).toEqual(["first", "second"]);
+});
+
+test("the sessions of a group open together, and a split keeps them and waits for the requests in flight", () => {
+  const { sent, layout, put, elect } = setUp({ hasSessions: true });
+  layout.shards = 4;
+  elect("n2");
+  put(1, "first", "v", 3);
+  expect(sent.map(({ request }) => request.kind === "openSession" && Number(request.shard))).toEqual([
+    3, 0, 1, 2,
+  ]);
+  for (const [i, one] of sent.splice(0).entries()) answer(one, { kind: "integer", value: BigInt(10 + i) });
+  layout.groups = 2;
+  put(2, "second", "v", 3);
+  expect(keysOf(sent)).toEqual(["first"]);
+  answer(sent.pop()!, errorResponse("TIMEOUT", "the response was lost"));
+  expect(keysOf(sent)).toEqual(["first", "second"]);
+  expect(sent.map(({ stamp }) => stamp)).toMatchObject([
+    { session: 10, sequence: 1 },
+    { session: 10, sequence: 2 },
+  ]);
 });

@@ -109,6 +109,11 @@ export class Forwarder {
     );
   }
 
+  /** To be called when the shard's group has a new leader, so that its requests need not wait for the next retry. */
+  leaderChanged(shard: ShardId): void {
+    for (const [mode, queues] of this.#queues) if (mode.hasLeader) queues[shard]?.leaderChanged();
+  }
+
   #wouldOvertake(mode: Mode, shard: ShardId, request: ShardRequest): boolean {
     return this.#queues.get(mode)?.[shard]?.isEmpty === false && isWrite(request);
   }

@@ -6,7 +6,7 @@ import type { PeerNetwork } from "../../protocol/peer-network.ts";
 import type { ReplySink } from "../../protocol/request-handler.ts";
 import { isWrite } from "../../protocol/request-kinds.ts";
 import { unpinned } from "../../protocol/request-memory.ts";
-import { type ShardRange, shardsIn, widthOf } from "../../protocol/shard-range.ts";
+import { type ShardRange, shardsIn } from "../../protocol/shard-range.ts";
 import type { Clock } from "../env/env.ts";
 import type { Mode } from "./mode.ts";
 import { PendingRequest, RequestsInFlight } from "./pending-requests.ts";
@@ -16,7 +16,7 @@ import type { WriteSession } from "./write-session.ts";
 export interface QueueLimits {
   /** How long a request may wait for a node that accepts it. */
   readonly waitMs: number;
-  /** The maximum number of waiting requests in a queue, for each of its shards. */
+  /** The maximum number of waiting requests in one queue. */
   readonly waitingMax: number;
 }
 
@@ -60,8 +60,10 @@ export class ForwardingQueue {
   #nextOrder = 0;
   /** The `openSession` requests in flight. */
   readonly #opening = new Map<ShardId, PendingRequest>();
-  /** An attempt failed, so sending waits for `retry` or for a new leader. */
+  /** An attempt failed, so sending waits for `retry`. */
   #isSuspended = false;
+  /** The cause of the failure is gone, so sending resumes as soon as no request is in flight. */
+  #mayResume = false;
   #isSendScheduled = false;
   /** The node that has the requests in flight. */
   #target: NodeId | undefined;
@@ -105,6 +107,12 @@ export class ForwardingQueue {
     this.#waiting.push(pending);
     this.#scheduleSend();
     this.#deps.scheduleRetry();
+  }
+
+  leaderChanged(): void {
+    if (this.isEmpty) return;
+    this.#mayResume = true;
+    this.#scheduleSend();
   }
 
   /** Detects a lost node, expires old requests and resumes sending. */
@@ -170,6 +178,10 @@ export class ForwardingQueue {
     this.#isSendScheduled = false;
     if (this.#inFlight.count === 0 && this.#hasSplit)
       this.#deps.divide(this.#mode, this, this.#waiting.splice(0));
+    if (this.#inFlight.count === 0 && this.#mayResume) {
+      this.#mayResume = false;
+      this.#isSuspended = false;
+    }
     while (this.#waiting.length > 0) {
       // A node may reject a request during the call, which suspends the queue.
       const target = this.#nextTarget();
@@ -255,6 +267,7 @@ export class ForwardingQueue {
         pending !== this.#opening.get(pending.shard) && clock.nowMs() >= pending.startedMs + limits.waitMs;
       if (isExpired) this.#finish(pending, response);
       else this.#requeue(pending);
+      if (this.#mayResume || this.#hasSplit) this.#scheduleSend();
       return;
     }
     if (this.#target === this.#relay) this.#isRelayProven = true;
@@ -286,6 +299,7 @@ export class ForwardingQueue {
       case "SESSION_EXPIRED":
         if (pending.session === 0) return false;
         this.#deps.sessionOf(pending.shard).expired(pending.session);
+        this.#mayResume = true;
         return !pending.mayHaveHappened;
       default:
         return false;
@@ -320,7 +334,7 @@ export class ForwardingQueue {
   #wait(pending: PendingRequest): void {
     const waiting = this.#waiting;
     this.#failsFast &&= this.#isCutOff;
-    if (this.#failsFast || waiting.length >= this.#deps.limits.waitingMax * widthOf(this.#shards)) {
+    if (this.#failsFast || waiting.length >= this.#deps.limits.waitingMax) {
       this.#finish(pending, this.#mode.unavailable(this.#shards.first));
       return;
     }

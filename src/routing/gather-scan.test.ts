@@ -1,9 +1,9 @@
 import { expect, test } from "bun:test";
 import { errorResponse } from "../../protocol/errors.ts";
 import type { ClientResponse, Scan } from "../../protocol/messages.ts";
+import { mergeParts, PAGE_ENTRIES_MAX, partLimit } from "../data/scan-pages.ts";
 import { fromUtf8, utf8 } from "../lib/bytes.ts";
-import { PAGE_ENTRIES_MAX } from "../shard/read/scan-page.ts";
-import { GatherScan, mergeParts, partLimit } from "./gather-scan.ts";
+import { GatherScan } from "./gather-scan.ts";
 
 const part = (keys: string, more = false) => ({
   entries: [...keys].map((key) => ({ key: utf8(key), value: utf8(key) })),

@@ -1,8 +1,6 @@
 import type { ClientResponse, ErrorResponse, KeyValue, Scan } from "../../protocol/messages.ts";
 import type { ReplySink } from "../../protocol/request-handler.ts";
-import { compareBytes } from "../lib/bytes.ts";
-import { Heap } from "../lib/heap.ts";
-import { PAGE_BYTES_MAX, PAGE_ENTRIES_MAX } from "../shard/read/scan-page.ts";
+import { mergeParts } from "../data/scan-pages.ts";
 
 /**
  * Gathers a scan of all shards. Each group or shard responds with its part, and the caller gets the parts merged in key order. If one
@@ -30,49 +28,4 @@ export class GatherScan implements ReplySink {
     if (this.#missing > 0) return;
     this.#sink.reply(this.#requestId, this.#error ?? mergeParts(this.#parts, this.#scan.limit));
   }
-}
-
-/**
- * How many entries to request for one of `parts` equal parts of a scan of `limit` entries. Keys are spread evenly by their hash, so twice a
- * part's share and a few more almost always suffice; otherwise the answer ends early. Requesting `limit` from each would waste
- * most.
- */
-export function partLimit(limit: number, parts: number): number {
-  const most = Math.min(limit, PAGE_ENTRIES_MAX);
-  return Math.min(most, PART_ENTRIES_MIN + Math.ceil((2 * most) / parts));
-}
-
-const PART_ENTRIES_MIN = 64;
-
-interface Part {
-  readonly entries: readonly KeyValue[];
-  /** Further keys follow. */
-  readonly more: boolean;
-}
-
-interface Cursor {
-  readonly part: Part;
-  at: number;
-}
-
-const keyAt = ({ part, at }: Cursor): Uint8Array => part.entries[at]!.key;
-
-/** Merges sorted parts. If a part is incomplete, the result ends at its last key, since its next keys are not known. */
-export function mergeParts(parts: readonly Part[], limit: number): ClientResponse {
-  const heap = new Heap<Cursor>((a, b) => compareBytes(keyAt(a), keyAt(b)));
-  for (const part of parts) if (part.entries.length > 0) heap.add({ part, at: 0 });
-  const most = Math.min(limit, PAGE_ENTRIES_MAX);
-  const entries: KeyValue[] = [];
-  let bytes = 0;
-  for (let first = heap.top; first !== undefined; first = heap.top) {
-    if (entries.length === most || bytes >= PAGE_BYTES_MAX) return { kind: "entries", entries, more: true };
-    const { part } = first;
-    const entry = part.entries[first.at++]!;
-    entries.push(entry);
-    bytes += entry.key.length + entry.value.length;
-    if (first.at < part.entries.length) heap.topChanged();
-    else if (part.more) return { kind: "entries", entries, more: true };
-    else heap.takeTop();
-  }
-  return { kind: "entries", entries, more: false };
 }

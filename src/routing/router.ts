@@ -26,11 +26,12 @@ import { shardOfSlot, slotOf } from "../../protocol/slots.ts";
 import type { AccessControl } from "../cluster/access/access-control.ts";
 import type { Administration } from "../cluster/administration.ts";
 import type { Keyspaces } from "../cluster/keyspaces.ts";
+import { partLimit } from "../data/scan-pages.ts";
 import type { Clock } from "../env/env.ts";
 import { unreachable } from "../lib/assert.ts";
 import type { ScanSnapshots } from "../shard/read/scan-snapshots.ts";
 import type { Forwarder } from "./forwarder.ts";
-import { GatherScan, partLimit } from "./gather-scan.ts";
+import { GatherScan } from "./gather-scan.ts";
 import { NewKeyspaces } from "./new-keyspaces.ts";
 import { ScanLimiter, type ScanLimits } from "./scan-limiter.ts";
 
@@ -214,6 +215,11 @@ export class Router implements RequestHandler {
   /** To be called when the cluster metadata has changed: administration requests may wait for that. */
   metadataChanged(): void {
     this.#deps.administration.metadataChanged();
+  }
+
+  /** See `Forwarder.leaderChanged`. */
+  leaderChanged(shard: ShardId): void {
+    this.#deps.forwarder.leaderChanged(shard);
   }
 
   #answerHere(request: RequestTo<"node">, sink: ReplySink, requestId: number): void {

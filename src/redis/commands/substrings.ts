@@ -70,7 +70,7 @@ export const SUBSTRING_COMMANDS: readonly CommandRow[] = [
     group: "string",
     categories: ["string"],
     tips: ["request_policy:multi_shard", "response_policy:agg_min"],
-    summary: "Sets the values of keys if none of them exists. All must lie in one shard.",
+    summary: "Sets the values of keys if none of them exists.",
     syntax: "(key value) ...",
     execute: (transaction, args, reply) => {
       if (args.length % 2 === 0) throw new CommandError(wrongArity("msetnx"));

@@ -6,7 +6,8 @@ import type { Call, ClientResponse, Query } from "../../../protocol/messages.ts"
 import { isRead } from "../../../protocol/request-kinds.ts";
 import type { RespWriter } from "../../../protocol/resp.ts";
 import { DataError, TransactionAborted } from "../../data/errors.ts";
-import { executeRead, executeWrite } from "../../data/requests.ts";
+import { type DataRead, executeRead, executeWrite } from "../../data/requests.ts";
+import { mergeParts, partLimit } from "../../data/scan-pages.ts";
 import type { Transaction } from "../../data/transaction.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import type { Permissions } from "../../security/permissions.ts";
@@ -245,13 +246,22 @@ export class Execution implements Environment, ScriptCaller {
       this.#logDenial(denial, nesting);
       throw new CommandError(`NOPERM ${denial.message}`);
     }
-    const response = isRead(request)
-      ? executeRead(this.#transaction, request)
-      : executeWrite(this.#transaction, request);
+    const response = isRead(request) ? this.#read(request) : executeWrite(this.#transaction, request);
     if (response.kind === "error") throw new CommandError(errorText(response));
     if (request.kind === "get" && response.kind === "value")
       this.node.statistics.lookedUp(response.value !== undefined);
     return response;
+  }
+
+  #read(request: DataRead): ClientResponse {
+    if (request.kind !== "scan" || request.shard !== undefined)
+      return executeRead(this.#transaction, request);
+    const shards = this.shards();
+    const range = { ...request, limit: partLimit(request.limit, shards.length) };
+    return mergeParts(
+      shards.map((shard) => this.#transaction.scan(shard, range)),
+      request.limit,
+    );
   }
 
   #authorize(command: Command, args: Arguments): MissingPermission | undefined {

@@ -1,14 +1,9 @@
 import type { KeyValue } from "../../../protocol/messages.ts";
+import { PAGE_BYTES_MAX, PAGE_ENTRIES_MAX } from "../../data/scan-pages.ts";
 import type { KeyRange, ScanPage } from "../../data/transaction.ts";
 import { concatBytes } from "../../lib/bytes.ts";
 import type { Engine, EngineIterator, Snapshot } from "../../storage/engine.ts";
 
-/**
- * A page ends here, long before the limits of the protocol: a node reads one page without a pause, and other clients wait
- * meanwhile.
- */
-export const PAGE_ENTRIES_MAX = 1000;
-export const PAGE_BYTES_MAX = 512 * 1024;
 const NOTHING = new Uint8Array(0);
 
 /**

@@ -4,10 +4,10 @@ import { SHARDS_MAX } from "../../../protocol/limits.ts";
 import type { KeyValue } from "../../../protocol/messages.ts";
 import { hasExpired } from "../../data/deadlines.ts";
 import { EditedEntry } from "../../data/edited-entry.ts";
+import { PAGE_ENTRIES_MAX } from "../../data/scan-pages.ts";
 import type { KeyEntry, KeyRange, ScanPage } from "../../data/transaction.ts";
 import { broken } from "../../lib/assert.ts";
 import { bytesOfName, compareBytes, concatBytes, nameOfBytes } from "../../lib/bytes.ts";
-import { PAGE_ENTRIES_MAX } from "../read/scan-page.ts";
 import type { GroupData } from "../state/group-data.ts";
 
 /** The result of a key's pending mutations. */
