@@ -3,8 +3,10 @@
  * run, `RUNS` sets the number of pipelines.
  */
 import { afterAll, describe, expect, test } from "bun:test";
+import { testSeed } from "../../../../test/support/seed.ts";
 import { compareWithRedis, sendBoth, sendCommands } from "../../../../test/support/server/random/compare.ts";
 import { LIBRARY_SCRIPTS } from "../../../../test/support/server/random/library-scripts.ts";
+import { randomUntaggedPipeline } from "../../../../test/support/server/random/pipeline.ts";
 import { RawClient } from "../../../../test/support/server/raw-client.ts";
 import { type RedisServer, startRedisServer } from "../../../../test/support/server/redis-server.ts";
 import { answerInAnyOrder } from "../../../../test/support/server/slow-store.ts";
@@ -35,6 +37,14 @@ describe.skipIf(program === null)("random commands have Redis' replies", () => {
       [port, port],
       Number(process.env.RUNS ?? 400),
     );
+  });
+
+  test("without hash tags, on 64 shards in one group", async () => {
+    const random = seededRandom(testSeed("untagged commands"));
+    redis ??= await startRedisServer(program!);
+    const { port } = await start({}, { shards: 64, groups: 1 });
+    const runs = Number(process.env.RUNS ?? 200);
+    await compareWithRedis(random, "3", redis.port, [port, port], runs, "0", randomUntaggedPipeline);
   });
 
   test("also for everything that scripts find in Lua", async () => {

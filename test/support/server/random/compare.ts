@@ -25,6 +25,7 @@ export async function compareWithRedis(
   ourPorts: readonly number[],
   pipelines: number,
   database: "0" | "1" = "1",
+  next = database === "0" ? randomSpreadPipeline : randomPipeline,
 ): Promise<void> {
   const pairs: Pair[] = [];
   for (const port of ourPorts) {
@@ -33,8 +34,6 @@ export async function compareWithRedis(
     await sendBoth(pair, [...begin, ...SCRIPTS.map((script) => ["SCRIPT", "LOAD", script])]);
     pairs.push(pair);
   }
-  // In database 0 of a cluster, not all keys work together.
-  const next = database === "0" ? randomSpreadPipeline : randomPipeline;
   const history: string[] = [];
   for (let i = 0; i < pipelines; i++) {
     const at = random.below(pairs.length);

@@ -36,11 +36,14 @@ function randomCommand(random: Random, family = FAMILIES[random.below(FAMILIES.l
 const WORKS_ACROSS_SHARDS =
   /^(P?EXPIRE(AT|TIME)?|(GET|SET)(RANGE|BIT|EX)?|SETNX|PSETEX|GETSET|GETDEL|M[GS]ET|STRLEN|APPEND|SUBSTR|(INCR|DECR)(BY)?|INCRBYFLOAT|BITCOUNT|BITPOS|BITFIELD(_RO)?|DEL|UNLINK|EXISTS|TOUCH|TYPE|PERSIST|DBSIZE|KEYS|SCAN|PING|ECHO|FLUSHDB|PUBLISH)$/;
 
-/** Commands on keys that lie in different slots. */
+/** Commands on keys of different slots that work in a cluster with several groups. */
 export function randomSpreadPipeline(random: Random): readonly Command[] {
-  return randomPipeline(random)
-    .filter(([name]) => WORKS_ACROSS_SHARDS.test(name!))
-    .map((command) => command.map((argument) => argument.replace("{t}", "k")));
+  return randomUntaggedPipeline(random).filter(([name]) => WORKS_ACROSS_SHARDS.test(name!));
+}
+
+/** Any commands on keys of different slots. */
+export function randomUntaggedPipeline(random: Random): readonly Command[] {
+  return randomPipeline(random).map((command) => command.map((argument) => argument.replaceAll("{t}", "k")));
 }
 
 /** Up to a dozen commands, sometimes as a transaction, which may stay open. */

@@ -1,0 +1,115 @@
+import { afterEach, expect, test } from "bun:test";
+import { keyPerShard, split } from "../support/server/groups.ts";
+import { type MemoryNode, startMemoryNodes } from "../support/server/memory-node.ts";
+import { RespClient } from "../support/server/resp-client.ts";
+
+const SHARDS = 4;
+const KEYS = keyPerShard(SHARDS);
+const [A, B, C, D] = KEYS as [string, string, string, string];
+const list = (...items: string[]) =>
+  [`*${items.length}`, ...items.map((item) => `$${item.length}\r\n${item}`)].join("\r\n");
+
+let nodes: MemoryNode[] = [];
+afterEach(() => Promise.all(nodes.map(({ node }) => node.stop())));
+
+/** Starts a cluster with one group. `entry` is a follower, if there is one. */
+async function start(count: number): Promise<{ leader: MemoryNode; entry: MemoryNode }> {
+  nodes = await startMemoryNodes(count, { shards: SHARDS, groups: 1 });
+  const { leader } = (await nodes[0]!.handler.ownTopology()).shards[0]!;
+  const at = Math.max(
+    0,
+    nodes.findIndex((_, i) => `n${i + 1}` === leader),
+  );
+  return { leader: nodes[at]!, entry: nodes[(at + 1) % count]! };
+}
+
+test("FLUSHDB, DEL and pipelines use one request for all shards of a group", async () => {
+  const { entry } = await start(1);
+  const kinds: string[] = [];
+  const release = entry.handler.release.bind(entry.handler);
+  entry.handler.release = (held) => {
+    if ("stamp" in held.request) kinds.push(held.request.kind);
+    release(held);
+  };
+  using client = await RespClient.connect(entry.port);
+  await client.call("FLUSHDB");
+  await client.call("DEL", ...KEYS);
+  expect(kinds.splice(0)).toEqual(["call", "call"]);
+  await client.pipeline(KEYS.map((key) => ["SET", key, "1"]));
+  // A slow leader may end the pipeline early, but separate commands would be sent as puts.
+  expect(kinds[0]).toBe("call");
+});
+
+test("a node that has not heard of a split divides what it can, and fails atomic steps as a whole", async () => {
+  const { entry } = await start(1);
+  entry.handler.topology = await entry.handler.ownTopology();
+  await split(entry, 2);
+  using client = await RespClient.connect(entry.port);
+  const crossSlot = expect.stringMatching(/^-CROSSSLOT/);
+  const steps: [command: string[], reply: string][] = [
+    [["MSET", A, "1", D, "1"], "+OK"],
+    [["INCR", A], ":2"],
+    [["INCR", D], ":2"],
+    [["MGET", A, D], list("2", "2")],
+    [["MULTI"], "+OK"],
+    [["INCR", A], "+QUEUED"],
+    [["INCR", D], "+QUEUED"],
+    [["EXEC"], crossSlot],
+    [["EVAL", "return redis.call('incr', KEYS[1])", "2", D, A], crossSlot],
+    [["RENAME", A, B], crossSlot],
+    [["MGET", D, A], list("2", "2")],
+    [["DEL", D, C, A], ":2"],
+    [["MSET", C, "3", B, "3"], "+OK"],
+    [["FLUSHDB"], "+OK"],
+    [["EXISTS", ...KEYS], ":0"],
+  ];
+  expect(await client.pipeline(steps.map(([command]) => command))).toEqual(steps.map(([, reply]) => reply));
+  for (const [command, reply] of steps) expect(await client.call(...command)).toEqual(reply);
+});
+
+test("through a follower: notifications and counts cover all shards, and a stale script pins the group", async () => {
+  const { entry } = await start(3);
+  using client = await RespClient.connect(entry.port);
+  using subscriber = await RespClient.connect(entry.port);
+  await subscriber.call("SUBSCRIBE", "__keyevent@0__:set");
+  await client.call("MSET", ...KEYS.flatMap((key) => [key, "1"]));
+  for (const key of KEYS) expect(await subscriber.next()).toEndWith(key);
+  await client.call("READONLY");
+  expect(await client.call("EVAL_RO", "return redis.call('dbsize')", "0")).toBe(":4");
+  expect(await split(entry, 2).catch(String)).toMatch(/pinned/);
+});
+
+test("pipelines through a follower keep their order across splits and a change of leader", async () => {
+  const { leader, entry } = await start(3);
+  let isDone = false;
+  const writers = ["a", "b"].map(async (prefix) => {
+    using client = await RespClient.connect(entry.port);
+    const keys = keyPerShard(SHARDS, prefix);
+    for (let n = 0; !isDone; n += 10) {
+      const replies = await client.pipeline([
+        ["MSET", ...keys.flatMap((key) => [key, String(n)])],
+        ...keys.map((key) => ["INCR", key]),
+        ...keys.map((key) => ["EVAL", "return redis.call('incr', KEYS[1])", "1", key]),
+        ["MGET", ...keys],
+        ["DEL", ...keys],
+      ]);
+      const all = (text: string) => keys.map(() => text);
+      expect(replies).toEqual([
+        "+OK",
+        ...all(`:${n + 1}`),
+        ...all(`:${n + 2}`),
+        list(...all(`${n + 2}`)),
+        ":4",
+      ]);
+    }
+  });
+  try {
+    await split(entry, 2);
+    await split(entry, 3);
+    nodes = nodes.filter((node) => node !== leader);
+    await leader.node.stop();
+  } finally {
+    isDone = true;
+    await Promise.all(writers);
+  }
+});
