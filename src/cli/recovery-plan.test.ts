@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { type NodeId, nodeId } from "../../protocol/ids.ts";
 import type { ClusterStatus, NodeStatus, ShardStatus } from "../../protocol/messages.ts";
+import { shardRange } from "../../protocol/shard-range.ts";
 import { planRecovery } from "./recovery-plan.ts";
 import { recoveryText } from "./views/recovery.ts";
 
@@ -184,4 +185,43 @@ test("says what may be missing, and what is gone", () => {
     n2, n3 can never come back, not even with their old disks. If you can start enough of them again, do that instead.
     "
   `);
+});
+
+const BOTH = shardRange(0, 2);
+const unsplit = [0, 1].map((shard) => replica(shard, all, { group: BOTH, lastIndex: 9 }));
+
+test.each<[string, ShardStatus[], ShardStatus[], boolean, object]>([
+  [
+    "a child wins over its parent",
+    unsplit,
+    [replica(1, all, { lastTerm: 2 })],
+    true,
+    { groups: [{}, { from: n1 }, { from: n4 }] },
+  ],
+  [
+    "a parent wins over an empty child",
+    unsplit,
+    [replica(1, all, { lastIndex: 0 })],
+    true,
+    { groups: [{}, { from: n1 }, { from: n1 }], gone: [] },
+  ],
+  [
+    "an empty child alone is reported as lost",
+    [replica(0, all), replica(1, all, { lastIndex: 0 })],
+    [],
+    true,
+    { gone: [1] },
+  ],
+  ["a parent waits until its child is recorded", unsplit, [replica(1, all)], false, { deferred: [0] }],
+  [
+    "a child is not lost while a parent may still split",
+    unsplit,
+    [replica(0, all)],
+    true,
+    { deferred: [1], gone: [] },
+  ],
+])("%s", (_, onN1, onN4, isRecorded, expected) => {
+  const status = statusOf({ n1: [replica(-1, all), ...onN1], n2: "dead", n3: "dead", n4: onN4 }, 2);
+  const shards = status.shards.map((row) => (isRecorded ? row : { ...row, group: BOTH }));
+  expect(planRecovery({ ...status, shards }, [])).toMatchObject(expected);
 });

@@ -1,11 +1,16 @@
 /**
  * What `recover` will do, worked out from the status of the cluster: which groups have lost their majority, and which surviving replica of
  * each has the newest log. By Raft's election rule (§5.4.1) that log has everything that another survivor may know to be committed.
+ *
+ * The plan has one row per shard, because survivors may disagree about the ranges. A child is newer than any parent that missed its split.
  */
+
 import type { NodeId } from "../../protocol/ids.ts";
 import type { ClusterStatus, ShardStatus } from "../../protocol/messages.ts";
+import { shardsIn } from "../../protocol/shard-range.ts";
+import { rangeOf, type ShardRow, shardRow } from "../../protocol/shard-rows.ts";
 
-export interface RecoveredGroup {
+export interface RecoveredGroup extends ShardRow {
   /** The shard's number; -1: the system group. */
   readonly shard: number;
   /** The node whose replica continues the group, and its address. */
@@ -26,6 +31,8 @@ export interface RecoveryPlan {
   readonly groups: readonly RecoveredGroup[];
   /** Shards of which no replica is left. They start again without data. */
   readonly gone: readonly number[];
+  /** Shards that a later plan decides, when the survivors have finished a split. */
+  readonly deferred?: readonly number[];
   /** The address of the node that leads the system group, now or after its recovery. */
   readonly coordinator: string;
 }
@@ -37,6 +44,9 @@ interface Survivor {
 }
 
 const SYSTEM_SHARD = -1;
+
+export const SPLIT_UNFINISHED =
+  "the surviving nodes have not finished a split yet. Try again in a few seconds.";
 
 /** `named`: the nodes that the operator calls lost; none: all that are down. Returns a sentence if recovery is impossible or pointless. */
 export function planRecovery(
@@ -62,27 +72,49 @@ export function planRecovery(
   const lost = new Set(silent.map(({ id }) => id).filter(isNamed));
   const groups: RecoveredGroup[] = [];
   const gone: number[] = [];
-  for (const shard of [SYSTEM_SHARD, ...shards.map((row) => row.shard)]) {
-    const survivors = answering.flatMap(({ id, address, status }): Survivor[] => {
-      const replica = status!.shards.find((row) => row.shard === shard);
-      // A replica without members never had the data.
-      return replica === undefined || replica.voters.length === 0 ? [] : [{ id, address, replica }];
-    });
-    const newest = survivors.sort(byLog)[0];
-    if (newest === undefined) {
+  const deferred: number[] = [];
+  const sources = new Map(
+    [SYSTEM_SHARD, ...shards.map((row) => row.shard)].map((shard) => [shard, newestOf(shard, answering)]),
+  );
+  for (const [shard, newest] of sources) {
+    if (
+      newest === undefined ||
+      (isEmpty(newest) &&
+        shard !== SYSTEM_SHARD &&
+        newest.replica.voters.some((id) => !answering.some((node) => node.id === id)))
+    ) {
       const holder = silent.find(({ id }) => !lost.has(id));
       if (holder !== undefined) {
         return `${holder.id} is down, and may have ${nameOf(shard)}. Start it, or name it as lost too.`;
       }
       gone.push(shard);
+      // An empty voter restarts the group itself.
+      if (newest !== undefined)
+        groups.push({
+          ...shardRow(rangeOf(newest.replica), shard),
+          from: newest.id,
+          address: newest.address,
+          completeUntilMs: 0,
+          isComplete: false,
+        });
       continue;
     }
     const { id: from, address, replica } = newest;
     const members = [...replica.voters, ...replica.outgoing, ...replica.learners];
     // An interrupted recovery may have removed some of the lost nodes already.
     const isLost = (id: NodeId) => lost.has(id) || !nodes.some((node) => node.id === id);
-    if (![replica.voters, replica.outgoing].some((voters) => isMajority(voters.filter(isLost), voters)))
+    const hasLostMajority = [replica.voters, replica.outgoing].some((voters) =>
+      isMajority(voters.filter(isLost), voters),
+    );
+    const hasMissedSplit =
+      replica.group !== undefined && replica.group.end > rangeOf(shards[replica.group.first]!).end;
+    // An interrupted recovery may have left a replica that leads alone, but has not repeated its splits.
+    const isUnfinished = hasMissedSplit && members.join() === from;
+    if (!hasLostMajority && !isUnfinished) continue;
+    if (mustWait(newest, sources, shards)) {
+      deferred.push(shard);
       continue;
+    }
     const missing = members.find((id) => !isLost(id) && !answering.some((node) => node.id === id));
     if (missing !== undefined) {
       return `${missing} is down, and may have newer data of ${nameOf(shard)}. Start it, or name it as lost too.`;
@@ -90,10 +122,18 @@ export function planRecovery(
     for (const id of members) if (isLost(id)) lost.add(id);
     // While the voters change, the outgoing ones have every earlier write.
     const voters = replica.outgoing.length > 0 ? replica.outgoing : replica.voters;
-    const isComplete = 2 * voters.filter(isLost).length <= voters.length;
-    groups.push({ shard, from, address, completeUntilMs: replica.logTimeMs ?? 0, isComplete });
+    const isComplete = !hasMissedSplit && 2 * voters.filter(isLost).length <= voters.length;
+    groups.push({
+      shard,
+      ...(replica.group && { group: replica.group }),
+      from,
+      address,
+      completeUntilMs: replica.logTimeMs ?? 0,
+      isComplete,
+    });
   }
   if (groups.length === 0 && gone.length === 0) {
+    if (deferred.length > 0) return SPLIT_UNFINISHED;
     return "every shard still has a majority, so there is nothing to recover. Use remove or replace for a node that is lost.";
   }
   const leader = answering.find(({ status }) =>
@@ -107,9 +147,45 @@ export function planRecovery(
     survivors: answering.map(({ address }) => address),
     groups,
     gone,
+    ...(deferred.length > 0 && { deferred }),
     coordinator,
   };
 }
+
+function newestOf(shard: number, answering: ClusterStatus["nodes"]): Survivor | undefined {
+  const survivors = answering.flatMap(({ id, address, status }): Survivor[] => {
+    const replica = status!.shards.find((row) => row.shard === shard);
+    // A replica without members never had the data.
+    return replica === undefined || replica.voters.length === 0 ? [] : [{ id, address, replica }];
+  });
+  return survivors.sort(
+    (a, b) => Number(isEmpty(a)) - Number(isEmpty(b)) || firstShardOf(b) - firstShardOf(a) || byLog(a, b),
+  )[0];
+}
+
+/**
+ * Whether a replica must not continue yet. Either its group continues from another survivor, whose log may still give this one its child.
+ * Or a child lives elsewhere and is not in the metadata, so this replica would accept writes for the child's shards.
+ */
+function mustWait(
+  { id, replica: { group } }: Survivor,
+  sources: ReadonlyMap<number, Survivor | undefined>,
+  recorded: ClusterStatus["shards"],
+): boolean {
+  if (group === undefined) return false;
+  return (
+    sources.get(group.first)!.id !== id ||
+    shardsIn(group).some(
+      (shard) =>
+        shard > group.first &&
+        firstShardOf(sources.get(shard)!) === shard &&
+        rangeOf(recorded[shard]!).first !== shard,
+    )
+  );
+}
+
+const isEmpty = ({ replica }: Survivor): boolean => replica.lastIndex === 0;
+const firstShardOf = ({ replica }: Survivor): number => replica.group?.first ?? replica.shard;
 
 /** Whether so many of `voters` are in `some` that the others can't decide. */
 function isMajority(some: readonly NodeId[], voters: readonly NodeId[]): boolean {

@@ -1,11 +1,15 @@
 /** The command that brings back a cluster whose majority is lost for good. */
+import { setTimeout as sleep } from "node:timers/promises";
 import type { Client } from "../../client/client.ts";
 import { FlotillaError } from "../../client/client.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
 import type { Action, Command, CommandContext, Options } from "../command.ts";
-import { planRecovery, type RecoveryPlan } from "../recovery-plan.ts";
+import { planRecovery, type RecoveryPlan, SPLIT_UNFINISHED } from "../recovery-plan.ts";
 import { textReply } from "../reply.ts";
 import { recoveredReply, recoveryText } from "../views/recovery.ts";
+
+const SPLIT_WAIT_MS = 15_000;
+const POLL_MS = 200;
 
 export const RECOVER_COMMAND: Command = {
   name: "recover",
@@ -43,16 +47,27 @@ function planCommand(args: readonly Uint8Array[], options: Options): Action {
     // A node that has restarted without a majority may not know the shards before the system group goes on.
     while (typeof plan !== "string") {
       if (!(await isConfirmed(context, options, plan))) {
-        return refused(done.length === 0 ? "nothing was changed" : "only the system group was recovered");
+        return refused(done.length === 0 ? "nothing was changed" : "only some groups were recovered");
       }
       await recover(client, plan);
       done.push(plan);
-      plan = planRecovery(await client.status({ address: plan.coordinator }), []);
+      plan = await nextPlan(client, plan.coordinator);
     }
+    if (plan === SPLIT_UNFINISHED) return refused(plan);
     const first = done[0]!;
-    const groups = done.flatMap((each) => each.groups);
-    return recoveredReply({ ...first, groups, gone: done.flatMap((each) => each.gone) }, true);
+    const groups = done
+      .flatMap((each) => each.groups)
+      .filter(({ shard }, at, all) => all.findIndex((row) => row.shard === shard) === at);
+    return recoveredReply({ ...first, groups, gone: [...new Set(done.flatMap((each) => each.gone))] }, true);
   };
+}
+
+async function nextPlan(client: Client, coordinator: string): Promise<RecoveryPlan | string> {
+  for (let waitedMs = 0; ; waitedMs += POLL_MS) {
+    const plan = planRecovery(await client.status({ address: coordinator }), []);
+    if (plan !== SPLIT_UNFINISHED || waitedMs >= SPLIT_WAIT_MS) return plan;
+    await sleep(POLL_MS);
+  }
 }
 
 /** A lost node that answers all the same. Another node may have its address by now. */
@@ -93,7 +108,8 @@ async function isConfirmed(
  * others. After an interruption the same steps can run again.
  */
 export async function recover(client: Pick<Client, "recover">, plan: RecoveryPlan): Promise<void> {
-  const { lost, survivors, groups, gone, coordinator } = plan;
+  const { lost, survivors, groups, coordinator } = plan;
+  const gone = plan.gone.filter((shard) => !groups.some((row) => row.shard === shard));
   await Promise.all(survivors.map((address) => client.recover(address, lost, [])));
   const [system, shards] = [
     groups.filter(({ shard }) => shard < 0),

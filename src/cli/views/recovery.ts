@@ -1,3 +1,4 @@
+import { onePerGroup } from "../../../protocol/shard-rows.ts";
 import type { Look } from "../look.ts";
 import type { RecoveryPlan } from "../recovery-plan.ts";
 import type { Reply } from "../reply.ts";
@@ -5,7 +6,7 @@ import { plainTable } from "../table.ts";
 import { ranges } from "./many-shards.ts";
 
 /** What a recovery does, and what may be missing after it. */
-export function recoveryText({ lost, groups, gone }: RecoveryPlan, look: Look): string {
+export function recoveryText({ lost, groups, gone, deferred }: RecoveryPlan, look: Look): string {
   const table = plainTable(["group", "continues from", "complete until"], look);
   // Shards with the same time from the same node share a row.
   const rows = new Map<
@@ -22,16 +23,21 @@ export function recoveryText({ lost, groups, gone }: RecoveryPlan, look: Look): 
   for (const [key, { from, until, shards }] of rows) {
     table.push([key === "system" ? "system group" : `shard ${ranges(shards)}`, from, until]);
   }
+  const count = onePerGroup(groups).length;
   const nodes = lost.join(", ");
   const lines = [
-    `${nodes} ${lost.length === 1 ? "is" : "are"} down, and ${groups.length === 1 ? "a group has" : `${groups.length} groups have`} no majority without ${lost.length === 1 ? "it" : "them"}.`,
+    `${nodes} ${lost.length === 1 ? "is" : "are"} down, and ${count === 1 ? "a group has" : `${count} groups have`} no majority without ${lost.length === 1 ? "it" : "them"}.`,
     "",
     table.toString(),
     "",
-    groups.every(({ isComplete }) => isComplete)
+    deferred === undefined && gone.length === 0 && groups.every(({ isComplete }) => isComplete)
       ? "No acknowledged write is missing."
       : "Writes that were acknowledged after these times may be missing.",
   ];
+  if (deferred !== undefined)
+    lines.push(
+      `Shard ${ranges(deferred)} follows in a second step, because a survivor missed a split. Its keys may be lost.`,
+    );
   if (gone.length > 0)
     lines.push(`Nothing is left of shard ${ranges(gone)}: all keys in it are lost, and it starts empty.`);
   lines.push(
@@ -43,8 +49,9 @@ export function recoveryText({ lost, groups, gone }: RecoveryPlan, look: Look): 
 /** The reply to `recover`; `isDone`: it was no dry run. */
 export function recoveredReply(plan: RecoveryPlan, isDone: boolean): Reply {
   const { lost, groups, gone } = plan;
+  const count = onePerGroup(groups).length;
   const done = [
-    `recovered ${groups.length} ${groups.length === 1 ? "group" : "groups"} without ${lost.join(", ")}`,
+    `recovered ${count} ${count === 1 ? "group" : "groups"} without ${lost.join(", ")}`,
     "Now add nodes until status shows no missing replicas: flotilla node --id <new id> --join <address>",
   ];
   return {

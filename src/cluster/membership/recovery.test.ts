@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { groupId, type LogIndex, type NodeId, nodeId, SYSTEM_GROUP } from "../../../protocol/ids.ts";
 import type { Configuration } from "../../../protocol/peer-messages.ts";
+import { shardRange } from "../../../protocol/shard-range.ts";
 import type { Replica } from "../../shard/replica.ts";
 import { type ClusterMetadata, NO_METADATA, type ReplicaSet } from "../system/cluster-metadata.ts";
 import { decodeSystemCommand } from "../system/system-encoding.ts";
@@ -17,7 +18,10 @@ function setUp() {
   const connected = new Set<NodeId>();
   let isDiskFull = false;
   const fact = { address: "", labels: {}, state: "member", successor: "" } as const;
-  const set = { current: { term: 1, index: 40, voters: [n1, n2, n3], outgoing: [], learners: [] } };
+  const set = {
+    shards: shardRange(0),
+    current: { term: 1, index: 40, voters: [n1, n2, n3], outgoing: [], learners: [] },
+  };
   const metadata: ClusterMetadata = {
     ...NO_METADATA,
     clusterId: "c",
@@ -49,6 +53,7 @@ function setUp() {
   const recovery = new Recovery({
     self: n1,
     host: {
+      replicas: [],
       group: (group) => replicas.get(group) as unknown as Replica,
       systemReplica: {
         proposeRaw: (bytes: Uint8Array) => events.push(JSON.stringify(decodeSystemCommand(bytes.slice()))),

@@ -4,16 +4,20 @@
  *
  * 1. Every surviving node records the lost nodes on its disk, and refuses them from then on. A lost node may come back with its old disk,
  *    and could otherwise vote for, or lead, a group that has gone on without it.
- * 2. The survivor with the newest log of a group continues it alone (`RaftCore.continueAlone`).
+ * 2. The survivor with the newest log of a group continues it alone (`RaftCore.continueAlone`), and repeats the splits that it missed.
  * 3. A shard of which no replica is left starts again, without its data, on the leader of the system group.
  * 4. The leader of the system group removes the lost nodes from the cluster (`Membership.missingMetadata`), and placement gives the groups new
  *    members, as after any removal.
  *
+ * A request has the group id of each shard to recover, whether a group begins there or not: the survivors may disagree about the ranges.
+ *
  * Every step can be repeated, and a crash between two of them loses nothing.
  */
+
 import { errorResponse } from "../../../protocol/errors.ts";
 import {
   type GroupId,
+  groupId,
   logIndex,
   type NodeId,
   nodeId,
@@ -22,15 +26,19 @@ import {
   shardOfGroup,
 } from "../../../protocol/ids.ts";
 import type { ClientResponse, Recover } from "../../../protocol/messages.ts";
+import { formatRange, hasShard } from "../../../protocol/shard-range.ts";
 import type { Log } from "../../env/env.ts";
 import { hasLostMajority, membersOf } from "../../raft/configuration.ts";
+import type { Replica } from "../../shard/replica.ts";
 import type { ReplicaHost } from "../../shard/replica-host.ts";
+import type { SystemCommand } from "../system/cluster-metadata.ts";
 import { encodeSystemCommand } from "../system/system-encoding.ts";
 import type { Membership } from "./membership.ts";
+import { repeatMissedSplits } from "./missed-splits.ts";
 
 export interface RecoveryDependencies {
   readonly self: NodeId;
-  readonly host: Pick<ReplicaHost, "group" | "systemReplica">;
+  readonly host: Pick<ReplicaHost, "group" | "replicas" | "systemReplica">;
   readonly membership: Pick<Membership, "metadata" | "lost" | "shutOut">;
   readonly log: Pick<Log, "warn">;
   readonly isConnected: (node: NodeId) => boolean;
@@ -52,21 +60,47 @@ export class Recovery {
   /** Begins a recovery. Returns what to call for its answer: that returns `undefined` until all groups have a committed configuration. */
   begin({ lost, groups }: Recover): () => ClientResponse | undefined {
     let refusal = this.#refusalOf(lost) ?? this.#shutOut(lost);
-    for (const group of groups) refusal ??= this.#continueAlone(group);
+    for (const group of groups) if (!this.#isInside(group, groups)) refusal ??= this.#continueAlone(group);
     if (refusal !== undefined) return () => refusal;
-    const { host, membership } = this.#deps;
+    const { self, host, membership } = this.#deps;
     const isRemoved = (node: NodeId) => membership.metadata.nodes[node]?.state === "removed";
+    const isOtherSurvivor = (node: NodeId) => node !== self && !membership.lost.has(node);
+    const unrecorded = groups.filter(
+      (group) =>
+        host.group(group) === undefined && !this.#isRecorded(group) && !this.#isInside(group, groups),
+    );
     const isDone = (group: GroupId) => {
+      // The next request restarts such a group, on a node that the metadata then names.
+      if (unrecorded.includes(group)) return this.#isRecorded(group);
       const replica = host.group(group);
-      // The metadata may have created it just now, for a shard that starts again.
-      if (replica?.members.voters.length === 0) this.#continueAlone(group);
-      return replica?.committedMembers !== undefined;
+      if (replica === undefined) return this.#isInside(group, groups);
+      // The metadata may have created it just now for a shard that starts again, or a split in its parent's log.
+      if (replica.members.voters.length === 0 || hasLostMajority(replica.members, membership.lost))
+        this.#continueAlone(group);
+      if (replica.committedMembers === undefined) return false;
+      if (group === SYSTEM_GROUP || !replica.isOnlyMember) return true;
+      return repeatMissedSplits(replica, membership.metadata.shards, groups, isOtherSurvivor);
     };
     return () => {
       const areDone = groups.filter(isDone).length === groups.length;
       const isKnown = !groups.includes(SYSTEM_GROUP) || lost.every(isRemoved);
       return areDone && isKnown ? DONE : undefined;
     };
+  }
+
+  /** Whether the id stands for a later shard of another group, which needs no step of its own. */
+  #isInside(group: GroupId, requested: readonly GroupId[]): boolean {
+    const { host } = this.#deps;
+    if (host.group(group) !== undefined) return false;
+    const shard = shardOfGroup(group);
+    if (host.replicas.some((replica) => replica.group !== SYSTEM_GROUP && hasShard(replica.shards, shard)))
+      return true;
+    return shard > 0 && !this.#isRecorded(group) && requested.includes(groupId(group - 1));
+  }
+
+  #isRecorded(group: GroupId): boolean {
+    const shard = shardOfGroup(group);
+    return this.#deps.membership.metadata.shards[shard]?.shards.first === shard;
   }
 
   #refusalOf(lost: readonly NodeId[]): ClientResponse | undefined {
@@ -105,6 +139,7 @@ export class Recovery {
     const { self, host, membership, log } = this.#deps;
     const name = group === SYSTEM_GROUP ? "the system group" : `shard ${shardOfGroup(group)}`;
     const replica = host.group(group);
+    if (replica === undefined && !this.#isRecorded(group)) return this.#recordSplit(shardOfGroup(group));
     if (replica === undefined || replica.members.voters.length === 0) {
       const holder = this.#holderOf(group);
       if (holder !== undefined) {
@@ -117,7 +152,7 @@ export class Recovery {
     } else if (replica.isLeader && replica.members.voters.join() === self) {
       // An earlier attempt has succeeded without an answer.
       return undefined;
-    } else if (!hasLostMajority(replica.members, membership.lost)) {
+    } else if (!hasLostMajority(replica.members, membership.lost) && !isEmptyVoter(replica)) {
       return errorResponse("BAD_REQUEST", `a majority of ${name} is not lost`);
     }
     // The metadata may know a later change of members than this replica. The leader's reports only count if it is newer.
@@ -142,18 +177,45 @@ export class Recovery {
     return members.find((node) => !membership.lost.has(node));
   }
 
-  /** Assigns a shard without any replica to this node, which then creates an empty one. */
+  /** Assigns a group without any replica to this node, which then creates an empty one. */
   #createEmpty(shard: ShardId): ClientResponse | undefined {
-    const { self, host, membership, log } = this.#deps;
-    const { version } = membership.metadata.shards[shard]!;
-    const command = { kind: "changeReplicas", changes: [{ shard, version, desiredVoters: [self] }] } as const;
-    if (host.systemReplica.proposeRaw(encodeSystemCommand(command)) === undefined) {
-      return errorResponse(
-        "UNAVAILABLE",
-        `${self} does not lead the system group, which has to place shard ${shard}; try again`,
-      );
-    }
-    log.warn("starts a shard again without its data: all its replicas are lost", { shard });
-    return undefined;
+    const { self, membership, log } = this.#deps;
+    const { version, shards } = membership.metadata.shards[shard]!;
+    const refusal = this.#propose(shard, {
+      kind: "changeReplicas",
+      changes: [{ shard, version, desiredVoters: [self] }],
+    });
+    if (refusal === undefined)
+      log.warn("starts a group again without its data: all its replicas are lost", {
+        group: formatRange(shards),
+      });
+    return refusal;
   }
+
+  /** Reports a child of which no replica is left, and whose split the recovered metadata lacks. */
+  #recordSplit(shard: ShardId): ClientResponse | undefined {
+    const { metadata, lost } = this.#deps.membership;
+    const parent = metadata.shards[shard];
+    if (lost.size === 0) return errorResponse("BAD_REQUEST", `a majority of shard ${shard} is not lost`);
+    if (parent === undefined)
+      return errorResponse("BAD_REQUEST", `${this.#deps.self} knows no shard ${shard}`);
+    return this.#propose(shard, {
+      kind: "reportMembers",
+      reports: [{ ...parent.current, shard, width: parent.shards.end - shard }],
+    });
+  }
+
+  #propose(shard: ShardId, command: SystemCommand): ClientResponse | undefined {
+    const { self, host } = this.#deps;
+    if (host.systemReplica.proposeRaw(encodeSystemCommand(command)) !== undefined) return undefined;
+    return errorResponse(
+      "UNAVAILABLE",
+      `${self} does not lead the system group, which has to place shard ${shard}; try again`,
+    );
+  }
+}
+
+/** A voter that skipped its group's split has no data. Even a majority of such voters elects no leader. */
+function isEmptyVoter(replica: Replica): boolean {
+  return replica.appliedIndex === 0 && !replica.hasFormerLog && replica.leader === undefined;
 }

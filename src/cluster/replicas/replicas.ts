@@ -16,6 +16,7 @@ import type { Replica } from "../../shard/replica.ts";
 import type { KeyValueMachine } from "../../shard/state/key-value-machine.ts";
 import { firstVoters } from "../membership/membership.ts";
 import { groupsOf, initialRangeOf, isReplicaNode, type ReplicaSet } from "../system/cluster-metadata.ts";
+import { compactFirstEntry } from "./first-entry.ts";
 import { GroupReports } from "./group-reports.ts";
 import { ReplicaFactory, type ReplicasDependencies } from "./replica-factory.ts";
 
@@ -97,6 +98,7 @@ export class Replicas {
       const replica = host.group(groupOfShard(set.shards.first));
       const isOurs = isReplicaNode(set, self);
       if (replica !== undefined) {
+        if (widthOf(initialRangeOf(metadata, set.shards.first)) > 1) compactFirstEntry(this.#deps, replica);
         if (set.split !== undefined && this.#deps.clock.wallMs() < set.split.deadlineMs)
           replica.requestSplit(set.split);
         if (!isOurs && replica.canBeRemoved(set.current) && this.#areSplitsFlushed())

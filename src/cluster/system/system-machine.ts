@@ -123,7 +123,7 @@ export function applied(metadata: ClusterMetadata, command: SystemCommand): Clus
         ? metadata
         : { ...metadata, systemVoters: command.voters };
     case "reportMembers":
-      return withShards(command.reports.reduce(withChild, metadata), command.reports, reported);
+      return withShards(command.reports.reduce(withSplits, metadata), command.reports, reported);
     case "requestSplit":
       return withShards(metadata, [{ shard: command.shards.first }], (set) => ({
         ...set,
@@ -162,17 +162,31 @@ function store(sets: ReplicaSet[], set: ReplicaSet): void {
   for (const shard of shardsIn(set.shards)) sets[shard] = set;
 }
 
-/** A report of the upper part of a recorded range comes from the child of a split. It counts whether the split was requested or not. */
-function withChild(metadata: ClusterMetadata, report: ConfigurationReport): ClusterMetadata {
+/**
+ * A report that starts inside a recorded range comes from the child of a split, requested or not. A parent's report does not record its
+ * split, because the child may not have a majority yet, unless the parent has only one member. After a recovery the metadata may lack
+ * several splits, so both ends of the reported range count.
+ */
+function withSplits(metadata: ClusterMetadata, report: ConfigurationReport): ClusterMetadata {
   const { shard, width = 1, term, index, voters, outgoing, learners } = report;
-  const parent = metadata.shards[shard]!;
+  const isChild = metadata.shards[shard]!.shards.first !== shard;
+  if (!isChild && voters.length + learners.length > 1) return metadata;
+  return splitAt(splitAt(metadata, shard + width), shard, { term, index, voters, outgoing, learners });
+}
+
+/** Records that a group begins at the shard `at`. Without `members`, it has those of its parent until its leader reports. */
+function splitAt(metadata: ClusterMetadata, at: number, members?: ReplicaSet["current"]): ClusterMetadata {
+  const parent = metadata.shards[at];
+  if (parent === undefined || parent.shards.first === at) return metadata;
   const { first, end } = parent.shards;
-  if (shard === first || shard + width !== end) return metadata;
   const both = { ...parent, split: undefined, isPinned: undefined, version: metadata.version + 1 };
-  const current = { term, index, voters, outgoing, learners };
+  const current = members ?? parent.current;
   const shards = [...metadata.shards];
-  store(shards, { ...both, shards: shardRange(first, shard) });
-  store(shards, withoutPromoted({ ...both, shards: shardRange(shard, end), initialVoters: voters, current }));
+  store(shards, { ...both, shards: shardRange(first, at) });
+  store(
+    shards,
+    withoutPromoted({ ...both, shards: shardRange(at, end), initialVoters: current.voters, current }),
+  );
   return { ...metadata, shards };
 }
 

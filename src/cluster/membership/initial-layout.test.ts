@@ -1,0 +1,38 @@
+import { expect, test } from "bun:test";
+import { THIS_PROGRAM } from "../../../protocol/features.ts";
+import { nodeId } from "../../../protocol/ids.ts";
+import type { PeerHello } from "../../../protocol/peer-messages.ts";
+import { conflictOfGroups, initialLayout, type Offer } from "./initial-layout.ts";
+
+const SETTINGS = { shards: 64, replicas: 3, virtualNodes: 150 };
+const AUTO: Offer = { program: THIS_PROGRAM, groups: "auto" };
+const FIXED: Offer = { program: THIS_PROGRAM, groups: 4 };
+const OLD: Offer = { program: { version: "0.2.0", featureLevel: 2 } };
+
+function hello(node: string, { program, ...groups }: Offer, clusterId = ""): PeerHello {
+  const rest = { incarnation: "i", members: [], address: "a:1", labels: {}, leaseMs: 0, promiseMs: 0 };
+  return { ...rest, node: nodeId(node), clusterId, program, settings: { ...SETTINGS, ...groups } };
+}
+
+test.each<[string, Offer | undefined, "auto" | undefined, number | undefined]>([
+  ["the same flags", AUTO, "auto", THIS_PROGRAM.featureLevel],
+  ["--shards", { program: THIS_PROGRAM }, undefined, THIS_PROGRAM.featureLevel],
+  ["an older version", OLD, undefined, undefined],
+  ["an unknown version", undefined, undefined, undefined],
+])("the layout if another initial member has %s", (_, other, groups, level) => {
+  const offers = new Map([
+    [nodeId("n1"), AUTO],
+    [nodeId("n2"), other],
+  ]);
+  const { settings, start } = initialLayout({ ...SETTINGS, groups: "auto" }, offers);
+  expect([settings.groups, start?.featureLevel.level]).toEqual([groups, level]);
+});
+
+test("only initial members must agree on a fixed number of groups", () => {
+  const fixed = hello("n1", FIXED);
+  expect(conflictOfGroups(fixed, hello("n2", FIXED))).toBeUndefined();
+  expect(conflictOfGroups(hello("n2", AUTO), fixed)).toBe("n1 was started with --groups 4, n2 without it");
+  expect(conflictOfGroups(fixed, hello("n2", OLD))).toContain("--groups needs Flotilla 0.3.0");
+  expect(conflictOfGroups(fixed, hello("n2", AUTO, "joined"))).toBeUndefined();
+  expect(conflictOfGroups(hello("n1", AUTO), hello("n2", OLD))).toBeUndefined();
+});

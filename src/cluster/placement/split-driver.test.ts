@@ -1,0 +1,91 @@
+import { expect, test } from "bun:test";
+import { nodeId, shardId } from "../../../protocol/ids.ts";
+import { firstShardsOf, oneGroup, reported } from "../../../test/support/group-metadata.ts";
+import { type ClusterMetadata, groupsOf, type SystemCommand } from "../system/cluster-metadata.ts";
+import { applied } from "../system/system-machine.ts";
+import { SETTLE_MS, SplitDriver } from "./split-driver.ts";
+import { type SplitReason, splitChoice } from "./split-policy.ts";
+import { decideSplit } from "./split-request.ts";
+
+function setUp(metadata: ClusterMetadata, down = "") {
+  const state = { metadata, down, nowMs: 0 };
+  const isResponsive = (node: string) => node !== state.down;
+  const propose = (command: SystemCommand) => {
+    state.metadata = applied(state.metadata, command);
+  };
+  const clock = { nowMs: () => state.nowMs, wallMs: () => state.nowMs };
+  const driver = new SplitDriver({
+    clock,
+    log: { info: () => {} },
+    metadata: () => state.metadata,
+    isResponsive,
+    isApplied: () => true,
+    propose,
+  });
+  driver.turn();
+  return {
+    state,
+    /** The requested split points. */
+    turnAfter(ms: number): number[] {
+      state.nowMs += ms;
+      driver.turn();
+      return groupsOf(state.metadata.shards).flatMap(({ split }) => split?.at ?? []);
+    },
+    /** Returns the error message, if any. */
+    force(at: number): string | undefined {
+      const request = { kind: "splitGroup", at: shardId(at), isForced: true, forwarded: false } as const;
+      const decision = decideSplit({ membership: state, isResponsive, deadlineMs: 5000 }, request);
+      if (decision.kind === "proposal") propose(decision.command!);
+      return decision.kind === "error" ? decision.message : undefined;
+    },
+  };
+}
+
+const DRAIN: SystemCommand = { kind: "changeState", node: nodeId("n3"), state: "draining", successor: "" };
+
+test.each([
+  [4, 8],
+  [6, 16],
+  [100, 64],
+])("%i nodes get %i equal groups", (nodes, groups) => {
+  const { state, turnAfter } = setUp(oneGroup(nodes));
+  expect(turnAfter(SETTLE_MS - 1)).toEqual([]);
+  for (let points = turnAfter(1); points.length > 0; points = turnAfter(1)) {
+    for (const at of points)
+      state.metadata = reported(state.metadata, at, state.metadata.shards[at]!.shards.end);
+  }
+  expect(firstShardsOf(state.metadata)).toEqual(
+    Array.from({ length: groups }, (_, at) => (at * 64) / groups),
+  );
+});
+
+test.each<[string, ClusterMetadata, string, SplitReason]>([
+  ["with three nodes", oneGroup(3), "", "enoughGroups"],
+  ["for the successor of a dead node", oneGroup(4), "n3", "enoughGroups"],
+  ["for the successor of a draining node", applied(oneGroup(4), DRAIN), "", "enoughGroups"],
+  ["while a member is down", oneGroup(6), "n3", "memberDown"],
+  ["with --groups", oneGroup(6, 1), "", "fixed"],
+  ["while the group is pinned", reported(oneGroup(6), 0, 64, { isPinned: true }), "", "pinned"],
+])("nothing splits %s", (_, metadata, down, reason) => {
+  expect(setUp(metadata, down).turnAfter(SETTLE_MS)).toEqual([]);
+  expect(splitChoice(metadata, (node) => node !== down).reason).toBe(reason);
+});
+
+test("an automatic request is withdrawn when the cluster shrinks again", () => {
+  const { state, turnAfter } = setUp(oneGroup(4));
+  expect(turnAfter(SETTLE_MS)).toEqual([32]);
+  state.metadata = applied(state.metadata, DRAIN);
+  expect(turnAfter(1)).toEqual([]);
+});
+
+test("an operator's request excludes others until it times out", () => {
+  const { force, turnAfter } = setUp(oneGroup(3));
+  expect(force(5)).toBeUndefined();
+  expect(force(6)).toContain("another split is in progress");
+  expect(turnAfter(4999)).toEqual([5]);
+  expect(turnAfter(1)).toEqual([]);
+});
+
+test("a refusal names the member that is down", () => {
+  expect(setUp(oneGroup(3), "n2").force(5)).toContain("its member n2 is down");
+});
