@@ -260,6 +260,20 @@ describe("a new leader", () => {
     },
   );
 
+  test("a long backlog leaves a silent leader only when another leader is known", async () => {
+    const { world, cluster, client } = await connected(3, 1);
+    await world.until(client.put("a", "1"));
+    cluster.nodes[0]!.behave(() => "ignore");
+    const writes = Promise.all(Array.from({ length: 600 }, () => client.put("a", "2")));
+    await world.pass(500);
+    expect(kinds(cluster.nodes[1]!, "put").length).toBe(0);
+    cluster.leaders[0] = 1;
+    cluster.term++;
+    const startMs = world.clock.nowMs();
+    await world.until(writes);
+    expect(world.clock.nowMs() - startMs).toBeLessThan(400);
+  });
+
   test("a write with a session leaves a leader that became silent", async () => {
     const { world, cluster, client } = await connected(3, 1);
     await world.until(client.put("a", "1"));

@@ -73,6 +73,11 @@ const BACKOFF_MAX_MS = 250;
 const REDIRECTS_AT_ONCE = 3;
 /** More redirects to a lost leader than a failover explains mean that only this client has lost it. */
 const REDIRECTS_BEFORE_FORWARDING = 8;
+/**
+ * A silent leader with more unanswered calls may just be busy, so they stay until another leader is known. Otherwise followers would
+ * redirect them back, and each stall would double the leader's work.
+ */
+const BACKLOG_CALLS = 512;
 /** Failures cause a fetch of the topology, but no more often than this. */
 const REFRESH_EVERY_MS = 50;
 /** While other nodes serve the client, it tries this often to reach the nodes that are down. */
@@ -261,11 +266,13 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     if (!others) return;
     // The silent node counts as no leader. The other nodes will elect a new one if it is down.
     if (call.slot >= 0) this.#topology.forgetLeader(this.#shardOf(call), address);
+    this.#refreshSoon();
+    const hasBacklog = this.#connections.get(address)!.waiting > BACKLOG_CALLS;
+    if (isSent && hasBacklog && !isForAnyReplica(call) && this.#lacksLeader(call)) return;
     if (mayHaveHappened) this.#doubt(call);
     call.problemCode = "TIMEOUT";
     call.problem = `${address} is silent`;
     call.connection!.forget(call);
-    this.#refreshSoon();
     this.#dispatch(call);
   }
 

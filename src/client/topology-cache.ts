@@ -1,5 +1,6 @@
 import type { Topology } from "../../protocol/messages.ts";
-import { hasShard, type ShardRange, shardRange, shardsIn } from "../../protocol/shard-range.ts";
+import { hasShard, type ShardRange, shardsIn } from "../../protocol/shard-range.ts";
+import { groupRanges } from "../../protocol/slot-location.ts";
 
 const NONE: readonly string[] = [];
 
@@ -82,10 +83,10 @@ export class TopologyCache {
       before !== undefined &&
       (before.clusterId !== topology.clusterId || before.shards.length !== topology.shards.length);
     if (isOther) this.#leaders = [];
-    const firsts = topology.groups ?? [...topology.shards.keys()];
+    const groups = groupRanges(topology);
     // Groups never merge, so a topology with fewer groups is outdated.
-    if (isOther || firsts.length > this.#groups.length) {
-      this.#groups = firsts.map((first, i) => shardRange(first, firsts[i + 1] ?? topology.shards.length));
+    if (isOther || groups.length > this.#groups.length) {
+      this.#groups = groups;
       // Redirects since the split were applied to both halves.
       this.#terms = [];
       this.#forgotten = [];
