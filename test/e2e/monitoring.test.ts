@@ -88,7 +88,7 @@ describe("doctor", () => {
     await monitor.untilReadiness("200");
     const found = await cluster().status();
     const node = found.nodes[0]!;
-    const disk = { freeBytes: 10, totalBytes: 100 };
+    const disk = { freeBytes: 10e9, totalBytes: 100e9 };
     const status = {
       ...node.status!,
       ...change,

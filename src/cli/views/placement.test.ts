@@ -1,6 +1,8 @@
 import { expect, test } from "bun:test";
 import { nodeId } from "../../../protocol/ids.ts";
 import type { PlacementStatus } from "../../../protocol/messages.ts";
+import { shardRange } from "../../../protocol/shard-range.ts";
+import { onePerShard, shardRow } from "../../../protocol/shard-rows.ts";
 import { placementReply } from "./placement.ts";
 
 const PLAIN = { tables: true, colors: false };
@@ -41,4 +43,18 @@ test("lists the first of many moves", () => {
 test("says so if there is nothing to move", () => {
   const none = placementReply({ ...placement, underWay: [], toCome: [] });
   expect(none.text(PLAIN)).toEndWith("every replica is where it belongs");
+});
+
+test("the move of a group is one line with the size of all its shards", () => {
+  const move = { ...shardRow(shardRange(32, 64)), add: null, remove: null, bytes: 1024, reason: "balance" };
+  const reply = placementReply({
+    nodes: [],
+    underWay: [],
+    toCome: onePerShard([move]),
+    bytes: 32 * 1024,
+    seconds: 1,
+  });
+  expect(reply.text({ tables: false, colors: false })).toMatch(
+    /reason\n +32-63 .* 32.0 KiB +balance\nmoves: 0 in flight, 1 planned/,
+  );
 });
