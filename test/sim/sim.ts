@@ -1,7 +1,8 @@
 /**
  * `bun run sim` runs the simulator once, or many times on all cores. The last line is JSON:
  * `{"seed","ok","trace","events","simulated_s","faults"}` for one run, `{"runs","failed","seeds_failed","simulated_h"}`
- * for many. A run that fails prints the problem, and the command that shows the run event by event.
+ * for many. Both end with the fields of `SplitCounts`.
+ * A run that fails prints the problem, and the command that shows the run event by event.
  */
 import { CommanderError } from "commander";
 import { EXIT_USAGE, parseSimArguments, type SimArguments } from "./runs/arguments.ts";
@@ -36,8 +37,8 @@ async function runOne({ options, trace, shrink: shrinks }: SimArguments): Promis
       console.log(`the smallest run that fails: bun run sim ${flagsOf(smallest)} --trace`);
     }
   }
-  const { seed, ok, trace: hash, events, simulatedS, faults } = result;
-  console.log(JSON.stringify({ seed, ok, trace: hash, events, simulated_s: simulatedS, faults }));
+  const { seed, ok, trace: hash, events, simulatedS, faults, splits } = result;
+  console.log(JSON.stringify({ seed, ok, trace: hash, events, simulated_s: simulatedS, faults, ...splits }));
   return ok;
 }
 
@@ -45,6 +46,7 @@ async function runAll({ options, runs, workers, bail }: SimArguments): Promise<b
   const failed: number[] = [];
   let done = 0;
   let simulatedS = 0;
+  const totals: Record<string, number> = {};
   await runMany({
     options,
     runs,
@@ -52,6 +54,8 @@ async function runAll({ options, runs, workers, bail }: SimArguments): Promise<b
     done: (result) => {
       done++;
       simulatedS += result.simulatedS;
+      for (const [name, count] of Object.entries(result.splits ?? {}))
+        totals[name] = (totals[name] ?? 0) + count;
       if (!result.ok) {
         failed.push(result.seed);
         report({ ...options, seed: result.seed }, result);
@@ -64,6 +68,7 @@ async function runAll({ options, runs, workers, bail }: SimArguments): Promise<b
     failed: failed.length,
     seeds_failed: failed.sort((a, b) => a - b),
     simulated_h: Math.round(simulatedS / 3.6) / 1000,
+    ...totals,
   };
   console.log(JSON.stringify(summary));
   return failed.length === 0;

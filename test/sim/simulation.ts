@@ -24,6 +24,7 @@ import { assertLinearizable } from "../support/linearizability.ts";
 import { VirtualClock } from "../support/virtual-clock.ts";
 import { ElectionChecks } from "./checks/election-checks.ts";
 import { ExpiryChecks } from "./checks/expiry-checks.ts";
+import type { SplitCounts } from "./checks/split-checks.ts";
 import { StateChecks } from "./checks/state-checks.ts";
 import { SimulatedClients } from "./clients/clients.ts";
 import { allKeys, isInSecondKeyspace, nameOf, shardOf } from "./clients/keys.ts";
@@ -31,11 +32,13 @@ import { SimulatedKeyspaces } from "./clients/keyspaces.ts";
 import { LeaderlessClients } from "./clients/leaderless-clients.ts";
 import { LibraryClient, type NetworkClientOptions } from "./clients/library-client.ts";
 import { RedisClient } from "./clients/redis-client.ts";
+import { SplitRequests } from "./clients/split-requests.ts";
 import { TransactionClients } from "./clients/transaction-clients.ts";
 import { FAULT_KINDS } from "./faults/fault-kinds.ts";
 import { SimulatedFaults } from "./faults/faults.ts";
 import { MemberChanges } from "./faults/member-changes.ts";
 import { type PlannedFault, planFaults } from "./faults/plan.ts";
+import { SplitFaults } from "./faults/split-faults.ts";
 import { NODE_LOGS } from "./faults/triggers.ts";
 import type { SimulationOptions } from "./runs/options.ts";
 import { drawProfile, type Profile } from "./runs/profile.ts";
@@ -49,6 +52,7 @@ import { LeaderLoss } from "./scenarios/leader-loss.ts";
 import { loseMajority } from "./scenarios/lost-majority.ts";
 import { QuiescedLeader } from "./scenarios/quiesced-leader.ts";
 import { RollingUpgrade } from "./scenarios/rolling-upgrade.ts";
+import { SPLITS_FROM_MS } from "./scenarios/scenarios.ts";
 import { InterruptedSnapshots } from "./scenarios/snapshots.ts";
 import { assertStrictlySerializable } from "./serializability/serializability.ts";
 import { SimulatedMachine } from "./world/machine.ts";
@@ -68,6 +72,7 @@ const QUIET_MS = 40_000;
 const ELECTION_TIMEOUT_MS = DEFAULT_TIMINGS.electionTicks * DEFAULT_TIMINGS.tickMs;
 /** How often replicas of a shard are compared. */
 const CONTENT_MS = 150;
+const POLL_MS = 50;
 const SCAN_LIMIT = 1000;
 const TRANSACTION_CLIENTS_MAX = 3;
 /** Most clients of leaderless keyspaces. */
@@ -91,6 +96,7 @@ export interface RunResult {
   readonly lastEvents: readonly string[];
   readonly operations: number;
   readonly snapshots: number;
+  readonly splits?: SplitCounts;
   /** The number of planned faults, with those that `only` left out. */
   readonly planned: number;
   readonly profile: Profile | undefined;
@@ -122,6 +128,8 @@ class Simulation {
   readonly #plan: readonly PlannedFault[];
   readonly #faults: SimulatedFaults;
   readonly #snapshotFaults: InterruptedSnapshots;
+  readonly #splitFaults: SplitFaults | undefined;
+  readonly #splitRequests: SplitRequests;
   readonly #figure8: Figure8 | undefined;
   readonly #leaderLoss: LeaderLoss | undefined;
   readonly #upgrade: RollingUpgrade | undefined;
@@ -155,7 +163,13 @@ class Simulation {
           member,
           members: all.slice(0, founders.length),
           joins: joiners.includes(member.host),
-          shards: profile.shards,
+          ...(profile.groups === "automatic"
+            ? { shards: undefined }
+            : { shards: profile.shards, groups: profile.groups }),
+          onSplit: (machine, group, index) => {
+            this.#checks.appliesSplit(machine, group, index);
+            this.#splitFaults?.onApply(machine);
+          },
           replicas: profile.replicas,
           leaseDriftPercent: profile.leaseDriftPercent,
           lostAfterMs: profile.lostAfterMs,
@@ -171,6 +185,7 @@ class Simulation {
     this.#elections = new ElectionChecks({
       clock: this.#clock,
       machines: this.#machines,
+      inheritedTerm: (group) => this.#checks.splits.inheritedTerm(group),
       hasLeases: profile.leaseDriftPercent > 0,
       fail: (problem) => this.#problems.push(problem),
     });
@@ -233,10 +248,12 @@ class Simulation {
       // With fewer nodes than replicas, some shard could not lose any node.
       atLeast: profile.replicas,
       scenario: profile.scenario,
+      sharesGroups: profile.groups !== undefined,
       faults: () => this.#faults,
       trace: this.#traceEvent,
     });
-    const planned = planFaults(streamOf(seed, "faults"), profile.kinds, profile.faultsMs);
+    const faultsFromMs = profile.scenario === "splits" ? SPLITS_FROM_MS : 0;
+    const planned = planFaults(streamOf(seed, "faults"), profile.kinds, faultsFromMs, profile.faultsMs);
     const { only } = options;
     this.#plan = planned;
     this.#faults = new SimulatedFaults({
@@ -249,7 +266,7 @@ class Simulation {
       shards: profile.shards,
       normal: profile.normal,
       hasOneWrongClock,
-      endangersDiskWork: profile.scenario === "churn" || profile.scenario === "snapshots",
+      endangersDiskWork: ["churn", "snapshots", "splits"].includes(profile.scenario),
       plan: only === undefined ? planned : planned.filter(({ number }) => only.includes(number)),
       trace: this.#traceEvent,
     });
@@ -264,6 +281,19 @@ class Simulation {
       faults: this.#faults,
       trace: this.#traceEvent,
     });
+    const splitting = {
+      clock: this.#clock,
+      random: streamOf(seed, "splits"),
+      machines: this.#machines,
+      trace: this.#traceEvent,
+    };
+    this.#splitRequests = new SplitRequests({
+      ...splitting,
+      shards: profile.shards,
+      checks: this.#checks.splits,
+    });
+    if (profile.groups !== undefined && options.faults?.length !== 0)
+      this.#splitFaults = new SplitFaults({ ...splitting, network: this.#network, faults: this.#faults });
     this.#idleLearners = new IdleLearners({
       clock: this.#clock,
       random: streamOf(seed, "quiet"),
@@ -327,13 +357,15 @@ class Simulation {
       lastEvents: this.#trace.last,
       operations: this.#clients.history.length,
       snapshots: this.#snapshots,
+      splits: this.#checks.splits.counts,
       planned: this.#plan.length,
       profile: this.#profile,
     };
   }
 
   async #run(): Promise<void> {
-    const { faultsMs, clients, kinds, scenario, nodes } = this.#profile;
+    const { faultsMs, clients, kinds, scenario, nodes, groups } = this.#profile;
+    const isShort = scenario === "splits";
     this.#traceEvent(`profile ${JSON.stringify(this.#profile)}`);
     for (const machine of this.#machines) machine.boot();
     if (scenario === "bootstrap") {
@@ -356,13 +388,15 @@ class Simulation {
     }
     this.#leaderLoss?.start();
     this.#upgrade?.start();
+    if (typeof groups === "number")
+      void this.#splitRequests.run(isShort ? SPLITS_FROM_MS : faultsMs / 3, faultsMs);
     this.#clients.start(clients);
-    this.#transactions.start(Math.min(clients, TRANSACTION_CLIENTS_MAX));
+    this.#transactions.start(isShort ? 1 : Math.min(clients, TRANSACTION_CLIENTS_MAX));
     // Without client operations the cluster must be quiescent.
     if (this.#options.operationsMax > 0) {
       this.#keyspaces.start();
       const clientsMax = scenario === "hints" ? HINTS_CLIENTS_MAX : LEADERLESS_CLIENTS_MAX;
-      this.#leaderless?.start(1 + streamOf(this.#options.seed, "quorum").below(clientsMax));
+      this.#leaderless?.start(isShort ? 1 : 1 + streamOf(this.#options.seed, "quorum").below(clientsMax));
     }
     this.#compareContents();
     if (kinds.includes("members")) this.#members.start();
@@ -385,9 +419,13 @@ class Simulation {
     this.#faults.healAll();
     this.#off = [];
     await this.#until(() => this.#areUp(), ANSWERS_MS, "all nodes run again");
-    if (kinds.includes("members") || scenario === "bootstrap") this.#members.removeLost();
+    if (kinds.includes("members") || scenario === "bootstrap" || groups !== undefined)
+      this.#members.removeLost();
     await this.#until(() => this.#members.isDone, ANSWERS_MS, "nodes with lost disks are removed");
-    await this.#until(() => this.#members.areSettled(), FOLLOW_MS, "every shard is on the right nodes");
+    await this.#until(() => this.#splitRequests.isDone, ANSWERS_MS, "all requested splits are recorded");
+    if (isShort)
+      await this.#until(() => this.#checks.splits.counts.splits > 0, FOLLOW_MS, "a group has split");
+    await this.#poll(() => this.#members.areSettled(), FOLLOW_MS, "every shard is on the right nodes");
     if (this.#upgrade !== undefined) {
       await this.#until(
         this.#isUpgraded,
@@ -395,10 +433,14 @@ class Simulation {
         "all nodes know that the cluster has the newest feature level",
       );
     }
-    if (kinds.includes("members")) await this.#drainWithoutWrites();
+    if (!isShort && kinds.includes("members")) await this.#drainWithoutWrites();
     // Otherwise the node that is cut off would be replaced.
-    if (this.#profile.lostAfterMs === DEFAULT_TIMING_OPTIONS.lostAfterMs) await this.#cutOffQuiescedLeader();
+    if (!isShort && this.#profile.lostAfterMs === DEFAULT_TIMING_OPTIONS.lostAfterMs)
+      await this.#cutOffQuiescedLeader();
     await this.#compareReplicas();
+    const isClean = (machine: SimulatedMachine) =>
+      machine.components !== undefined && this.#checks.splits.strayShard(machine) === undefined;
+    await this.#poll(() => this.healthy.every(isClean), EQUAL_MS, "no node stores keys of other shards");
     if (this.#leaderless !== undefined) await this.#compareLeaderless(this.#leaderless);
     // A node that was removed while it was busy notices that only by a timeout.
     const isDone = () => this.#machines.every(({ oldestCall }) => oldestCall === undefined);
@@ -430,7 +472,7 @@ class Simulation {
     if (!this.#members.drainAny()) return;
     this.#idleLearners.begin();
     await this.#until(() => this.#members.isDone, ANSWERS_MS, "a node is drained without client writes");
-    await this.#until(() => this.#members.areSettled(), QUIET_MS, "its replicas are on other nodes");
+    await this.#poll(() => this.#members.areSettled(), QUIET_MS, "its replicas are on other nodes");
     this.#idleLearners.end();
   }
 
@@ -578,6 +620,17 @@ class Simulation {
     this.#traceEvent(what);
   }
 
+  /** Like `#until`, for a condition that is too expensive to evaluate after every event. */
+  #poll(condition: () => boolean, limitMs: number, what: string): Promise<void> {
+    let dueMs = 0;
+    const holds = (): boolean => {
+      if (this.#clock.nowMs() < dueMs) return false;
+      dueMs = this.#clock.nowMs() + POLL_MS;
+      return condition();
+    };
+    return this.#until(holds, limitMs, what);
+  }
+
   readonly #traceEvent = (event: string): void => {
     if (event.endsWith(NODE_LOGS.installedSnapshot)) this.#snapshots++;
     this.#trace.add(event);
@@ -615,10 +668,12 @@ class Simulation {
       this.#elections.sent(group, message);
       this.#faults.onMessage(message);
       this.#snapshotFaults.onMessage(group, message);
+      this.#splitFaults?.onMessage(group, message);
       this.#figure8?.onMessage(group, message);
       this.#leaderLoss?.onMessage(group, message);
       this.#idleLearners.onMessage(group, message);
     });
+    if (this.#profile.spansShards) for (const machine of this.#machines) this.#checks.splits.notePin(machine);
     visitReports(bytes, (report) => this.#checks.reported(from, report));
     this.#faults.runTriggered();
   }
@@ -645,15 +700,8 @@ class Simulation {
     while (!this.#clients.isDone) {
       await this.#sleep(random.float() * 2 * CONTENT_MS);
       const shard = shardId(random.below(this.#profile.shards));
-      for (const machine of this.#machines) this.#checkContent(machine, shard);
+      for (const machine of this.#machines) this.#checks.checkContent(machine, shard);
     }
-  }
-
-  /** Returns the digest of a node's replica, or `undefined` if it can't be read now. */
-  #checkContent(machine: SimulatedMachine, shard: number): string | undefined {
-    const found = machine.digest(shardId(shard));
-    if (found !== undefined) this.#checks.sawContent(machine.name, shard, found.appliedIndex, found.digest);
-    return found?.digest;
   }
 
   async #openUntilServed(machine: SimulatedMachine, shard: number): Promise<void> {
@@ -734,7 +782,7 @@ class Simulation {
   /** Whether all nodes that hold a shard have the same data for it. */
   #isEqual(shard: number, members: readonly SimulatedMachine[]): boolean {
     const holders = members.filter((machine) => machine.describe(shardId(shard), 0) !== undefined);
-    const contents = holders.map((machine) => this.#checkContent(machine, shard));
+    const contents = holders.map((machine) => this.#checks.checkContent(machine, shardId(shard)));
     return (
       contents.length > 0 && contents.every((content) => content !== undefined && content === contents[0])
     );

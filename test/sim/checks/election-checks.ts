@@ -7,7 +7,7 @@
  *
  * A violation of these rules does harm only in rare histories, so the rules themselves are checked.
  */
-import { type GroupId, type ShardId, shardOfGroup } from "../../../protocol/ids.ts";
+import type { GroupId } from "../../../protocol/ids.ts";
 import type { GroupLogStatus } from "../../../protocol/messages.ts";
 import type {
   AppendRequest,
@@ -21,7 +21,9 @@ import type { SimulatedMachine } from "../world/machine.ts";
 
 export interface ElectionChecksOptions {
   readonly clock: Pick<VirtualClock, "nowMs">;
-  readonly machines: readonly Pick<SimulatedMachine, "name" | "hasBadDisk" | "describe">[];
+  readonly machines: readonly Pick<SimulatedMachine, "name" | "hasBadDisk" | "describeGroup">[];
+  /** The term in which a split created the group. Its leader was elected in the parent. */
+  readonly inheritedTerm: (group: GroupId) => number | undefined;
   readonly hasLeases: boolean;
   readonly fail: (problem: string) => void;
 }
@@ -104,7 +106,8 @@ export class ElectionChecks {
     if (first !== undefined && !this.#firstEntries.has(name)) {
       this.#firstEntries.set(name, first.index);
       const log = this.#describe(from, group);
-      if (log?.role === "leader" && log.term === term && log.membersIndex < first.index)
+      const isElected = term !== this.#options.inheritedTerm(group);
+      if (isElected && log?.role === "leader" && log.term === term && log.membersIndex < first.index)
         this.#checkMajority(
           log,
           this.#votes.get(`${group} ${term} ${from}`),
@@ -153,8 +156,7 @@ export class ElectionChecks {
   }
 
   #describe(node: string, group: GroupId): GroupLogStatus | undefined {
-    const shard: ShardId | undefined = group === 0 ? undefined : shardOfGroup(group);
-    return this.#machine(node)?.describe(shard, 0);
+    return this.#machine(node)?.describeGroup(group, 0);
   }
 
   #machine(node: string): ElectionChecksOptions["machines"][number] | undefined {

@@ -17,8 +17,19 @@ export class GroupHistory {
   /** By term of a leader: the terms of the entries that it sent, by index. */
   readonly #entriesSent = new Map<number, Map<number, number>>();
 
+  /** The last entry of the parent, if a split created the group. */
+  origin: { readonly index: number; readonly term: number } | undefined;
+
   constructor(name: string) {
     this.name = name;
+  }
+
+  /** Begins the history of a child: it shares the entries up to the split at `index`, and the leader of that entry's term. */
+  inherit(parent: GroupHistory, index: number): void {
+    const term = parent.committedTerm(index)!;
+    this.origin = { index, term };
+    this.#committed.push(...parent.#committed.slice(0, index));
+    this.leaders.set(term, parent.leaders.get(term)!);
   }
 
   /** The last entry that is known to be committed. */

@@ -20,15 +20,18 @@
  * since voters without it count votes by the old set alone (thesis §4.3).
  */
 import { levelOf } from "../../../protocol/features.ts";
-import { type GroupId, groupId, type ShardId, shardOfGroup } from "../../../protocol/ids.ts";
+import { type GroupId, groupOfShard, type ShardId, SYSTEM_GROUP } from "../../../protocol/ids.ts";
 import type { GroupLogStatus } from "../../../protocol/messages.ts";
 import type { ConfigurationReport, GroupMessage } from "../../../protocol/peer-messages.ts";
+import { widthOf } from "../../../protocol/shard-range.ts";
 import { majority } from "../../../src/raft/quorum.ts";
+import type { Replica } from "../../../src/shard/replica.ts";
 import type { SimulatedMachine } from "../world/machine.ts";
 import type { SimulatedProcess } from "../world/process.ts";
 import type { DurableGroup } from "./durable-log.ts";
 import { GroupHistory } from "./group-history.ts";
 import { MessageChecks } from "./message-checks.ts";
+import { SplitChecks } from "./split-checks.ts";
 
 /** The last seen state of a replica. */
 interface SeenReplica {
@@ -41,7 +44,7 @@ interface SeenReplica {
 interface SeenNode {
   process: SimulatedProcess | undefined;
   turns: number;
-  groups: (SeenReplica | undefined)[];
+  readonly replicas: Map<Replica, SeenReplica>;
 }
 
 /** How much slower than real time a clock may run. */
@@ -50,6 +53,7 @@ const DRIFT_MAX = 0.11;
 const PAUSE_MS_MAX = 100;
 
 export class StateChecks {
+  readonly splits: SplitChecks;
   readonly #machines: readonly SimulatedMachine[];
   readonly #nowMs: () => number;
   readonly #histories: readonly GroupHistory[];
@@ -76,8 +80,14 @@ export class StateChecks {
       { length: shards + 1 },
       (_, group) => new GroupHistory(group === 0 ? "the system group" : `shard ${group - 1}`),
     );
-    this.#nodes = machines.map(() => ({ process: undefined, turns: 0, groups: [] }));
+    this.#nodes = machines.map(() => ({ process: undefined, turns: 0, replicas: new Map() }));
     this.#trace = trace;
+    this.splits = new SplitChecks({
+      shards,
+      history: (group) => this.#histories[group]!,
+      checkContent: (machine, shard) => this.checkContent(machine, shard),
+      fail: (problem) => this.problems.push(problem),
+    });
     this.#messages = new MessageChecks({
       machines,
       history: (group) => this.#histories[group]!,
@@ -103,14 +113,27 @@ export class StateChecks {
       const { process } = machine;
       if (process === undefined || process.isPaused || node.turns === process.turns) continue;
       node.turns = process.turns;
-      for (let group = 0; group < this.#histories.length; group++)
-        this.#checkReplica(number, groupId(group), true);
+      for (const { group } of machine.components?.host.replicas ?? [])
+        this.#checkReplica(number, group, true);
     }
+  }
+
+  /** Called while `machine` applies the split at `index` of `group`. Its replica has shrunk already. */
+  appliesSplit(machine: SimulatedMachine, group: GroupId, index: number): void {
+    this.#checkReplica(this.#machines.indexOf(machine), group, false);
+    this.splits.applies(machine, group, index);
+  }
+
+  /** The history of the latest group that serves a shard. It includes the entries of that group's ancestors. */
+  #historyOf(shard: ShardId): GroupHistory {
+    let group: number = groupOfShard(shard);
+    while (group > 1 && this.#histories[group]!.commit === 0 && this.splits.isInnerShard(group - 1)) group--;
+    return this.#histories[group]!;
   }
 
   /** The known commit index of a shard. */
   commitOf(shard: ShardId): number {
-    return this.#histories[shard + 1]!.commit;
+    return this.#historyOf(shard).commit;
   }
 
   /**
@@ -134,7 +157,7 @@ export class StateChecks {
     if (machine.program.featureLevel < levelOf("commitAges").level) return;
     const applied = machine.describe(shard, 0)?.appliedIndex;
     if (applied === undefined) return;
-    const missedAtMs = this.#histories[shard + 1]!.committedAtMs(applied + 1);
+    const missedAtMs = this.#historyOf(shard).committedAtMs(applied + 1);
     if (missedAtMs === undefined) return;
     const realMs = this.#nowMs() - missedAtMs;
     const unnoticedMs = machine.wasSuspended ? PAUSE_MS_MAX : 0;
@@ -151,8 +174,15 @@ export class StateChecks {
     this.#sessions.add(name);
   }
 
-  /** Called with the digest of a replica's data when exactly the entries up to `appliedIndex` were applied. */
-  sawContent(machine: string, shard: number, appliedIndex: number, digest: string): void {
+  /** Compares a node's data of a shard with that of other replicas at the same index. Returns its digest, if it can be read now. */
+  checkContent(machine: SimulatedMachine, shard: ShardId): string | undefined {
+    const found = machine.digest(shard);
+    if (found !== undefined && found.appliedIndex > 0)
+      this.#sawContent(machine.name, shard, found.appliedIndex, found.digest);
+    return found?.digest;
+  }
+
+  #sawContent(machine: string, shard: number, appliedIndex: number, digest: string): void {
     const key = `${shard} ${appliedIndex}`;
     const known = this.#contents.get(key);
     if (known === undefined) this.#contents.set(key, { machine, digest });
@@ -170,33 +200,33 @@ export class StateChecks {
     if (node.process !== process) {
       node.process = process;
       node.turns = 0;
-      node.groups = [];
+      node.replicas.clear();
     }
     return node;
   }
 
   #checkReplica(number: number, group: GroupId, isSettled: boolean): void {
     const machine = this.#machines[number]!;
-    const { groups } = this.#seenOf(number);
-    const shard = group === 0 ? undefined : shardOfGroup(group);
-    const before = groups[group];
-    let log = machine.describe(shard, 0);
-    if (log === undefined) {
-      // The node has no replica now. The next one will be a new one.
-      if (machine.process?.isPaused === false) groups[group] = undefined;
-      return;
-    }
+    const replica = machine.components?.host.group(group);
+    if (replica === undefined) return;
+    const { replicas } = this.#seenOf(number);
+    const before = replicas.get(replica);
+    let log = machine.describeGroup(group, 0)!;
+    if (isSettled && group !== SYSTEM_GROUP) this.splits.check(machine, replica, log);
     if (before !== undefined && isSame(before.status, log)) return;
     // A single voter leads before its vote for itself is durable. A crash would undo what it does until then.
     const { voters, outgoing, role, term } = log;
     const isAlone = role === "leader" && voters.length === 1 && outgoing.length === 0;
     if (isAlone && machine.durableLog.group(group).term < term) return;
     const history = this.#histories[group]!;
+    // The log of a new group with several shards begins after entry 1 of term 1.
+    if (history.commit === 0 && group !== SYSTEM_GROUP && widthOf(replica.shards) > 1)
+      history.commits(1, 1, this.#nowMs());
     const seen = { status: log, checked: before?.checked ?? log.firstIndex - 1 };
     const known = Math.min(seen.checked, history.commit);
     const entries = log.lastIndex - Math.max(known, log.firstIndex) + 1;
-    if (entries > 0) log = machine.describe(shard, entries)!;
-    groups[group] = seen;
+    if (entries > 0) log = machine.describeGroup(group, entries)!;
+    replicas.set(replica, seen);
     const fail = (problem: string) => this.problems.push(`${machine.name}: ${history.name}: ${problem}`);
     // A node's promises also bind the replica that follows a deleted one.
     const promised = before === undefined && !machine.hasBadDisk ? machine.durableLog.group(group).term : 0;

@@ -102,6 +102,10 @@ export class SimulatedFaults {
     this.#restart();
   }
 
+  get isHealed(): boolean {
+    return this.#isHealed;
+  }
+
   /** How many machines may lose their disk without a loss of acknowledged data. */
   get #lossesAllowed(): number {
     const { founders, replicas } = this.#options;
@@ -220,7 +224,7 @@ export class SimulatedFaults {
       isOver = true;
     };
     set("stalled");
-    this.#after(durationMs, letBack);
+    this.after(durationMs, letBack);
     return letBack;
   }
 
@@ -271,7 +275,7 @@ export class SimulatedFaults {
       const { network } = this.#options;
       network.latencyMsMax = 1 + random.below(100);
       this.#trace(`the network takes ${network.latencyMsMax} ms`, durationMs);
-      this.#after(durationMs, () => {
+      this.after(durationMs, () => {
         network.latencyMsMax = this.#options.normal.latencyMs;
       });
     },
@@ -299,7 +303,7 @@ export class SimulatedFaults {
       }
       const downMs = 1000 + 4 * durationMs;
       this.#trace(`${machine.name} is down`, downMs);
-      this.#after(downMs, () => this.#down.delete(machine));
+      this.after(downMs, () => this.#down.delete(machine));
     },
     triggered: (_, durationMs, random) => this.#setTrigger(durationMs, random),
     restart: (machine) => machine.stop(),
@@ -307,7 +311,7 @@ export class SimulatedFaults {
       if (random.below(2) === 0) this.#move(machine, durationMs, random, () => machine.pause());
       else {
         machine.pause();
-        this.#after(durationMs, () => machine.resume());
+        this.after(durationMs, () => machine.resume());
       }
     },
     suspend: (machine, durationMs, random) => {
@@ -317,14 +321,14 @@ export class SimulatedFaults {
       if (random.below(4) > 0) this.#move(machine, 1_500 + durationMs, random, () => machine.suspend());
       else {
         machine.suspend();
-        this.#after(durationMs, () => machine.resume());
+        this.after(durationMs, () => machine.resume());
       }
     },
     drift: (machine, durationMs, random) => {
       const rate = 1 + (2 * random.float() - 1) * DRIFT_MAX;
       machine.drift(rate);
       this.#trace(`the clock of ${machine.name} runs ${rate.toFixed(3)} times as fast`, 4 * durationMs);
-      this.#after(4 * durationMs, () => machine.drift(1));
+      this.after(4 * durationMs, () => machine.drift(1));
     },
     jump: (machine, _, random) => {
       if (this.#options.hasOneWrongClock === true) {
@@ -337,20 +341,20 @@ export class SimulatedFaults {
     },
     overload: (machine, durationMs, random) => {
       const { clock, machines, trace } = this.#options;
-      const after = (delayMs: number, action: () => void) => this.#after(delayMs, action);
+      const after = (delayMs: number, action: () => void) => this.after(delayMs, action);
       overload({ clock, after, machine, machines, random, durationMs, trace });
     },
     slowdisk: (machine, durationMs, random) => {
       machine.syncMsMax = 1 + random.below(300);
       this.#trace(`${machine.name} takes ${machine.syncMsMax} ms to sync`, durationMs);
-      this.#after(durationMs, () => {
+      this.after(durationMs, () => {
         machine.syncMsMax = this.#options.normal.syncMs;
       });
     },
     fsync: (machine) => machine.failNextSync(),
     diskfull: (machine, durationMs, random) => {
       machine.limitDisk(random.below(4096));
-      this.#after(durationMs, () => machine.limitDisk(undefined));
+      this.after(durationMs, () => machine.limitDisk(undefined));
     },
     bitflip: (machine, _, random) => {
       if (!this.#mayDamage(machine)) return;
@@ -418,7 +422,7 @@ export class SimulatedFaults {
     // Other files become durable before the Raft log entries that were written earlier.
     machine.holdLog(HELD_MS);
     const { process } = machine;
-    this.#after(this.#random.float() * HELD_MS, () => {
+    this.after(this.#random.float() * HELD_MS, () => {
       if (machine.process === process) machine.end("powerLost");
     });
   }
@@ -463,12 +467,12 @@ export class SimulatedFaults {
       else if (choice === 3) this.#isolate(machine, durationMs);
       else if (choice === 4) this.#partition(machine, durationMs, random);
       // A process may crash while it works, but it can pause only afterwards.
-      else this.#after(0, () => this.#faults.pause(machine, durationMs, random));
+      else this.after(0, () => this.#faults.pause(machine, durationMs, random));
     };
     const trigger: Trigger = {
       event,
       fault: (message) =>
-        delayMs === undefined ? fault(message) : this.#after(delayMs, () => fault(message)),
+        delayMs === undefined ? fault(message) : this.after(delayMs, () => fault(message)),
     };
     this.#options.trace(`a fault is set for a node that ${event}`);
     this.#triggers = [...this.#triggers, trigger];
@@ -483,7 +487,7 @@ export class SimulatedFaults {
     const set = (to: LinkState): void => network.setLinks(machine.name, machines, to);
     this.#trace(`${machine.name} is cut off from the others`, durationMs);
     set("stalled");
-    this.#after(durationMs, () => set("open"));
+    this.after(durationMs, () => set("open"));
   }
 
   #degradeNetwork(
@@ -494,7 +498,7 @@ export class SimulatedFaults {
     const { network } = this.#options;
     network[what] = percent;
     this.#trace(`${what} is ${percent}`, durationMs);
-    this.#after(durationMs, () => {
+    this.after(durationMs, () => {
       network[what] = 0;
     });
   }
@@ -514,8 +518,8 @@ export class SimulatedFaults {
     this.#trace(`${machine.name} is cut off from the others`, networkMs);
     for (const { name } of others) network.setLink(name, machine.name, "stalled");
     halt();
-    this.#after(pauseMs, () => machine.resume());
-    this.#after(networkMs, () => {
+    this.after(pauseMs, () => machine.resume());
+    this.after(networkMs, () => {
       for (const { name } of others) network.setLink(name, machine.name, "open");
     });
   }
@@ -547,7 +551,7 @@ export class SimulatedFaults {
       }
     };
     set(state);
-    this.#after(durationMs, () => set("open"));
+    this.after(durationMs, () => set("open"));
   }
 
   /** Cuts machines off one after the other, and reconnects them in another order. */
@@ -557,8 +561,8 @@ export class SimulatedFaults {
     const set = ({ name }: SimulatedMachine, to: LinkState): void => network.setLinks(name, machines, to);
     this.#trace(`${chosen.map(({ name }) => name)} are cut off one after the other`, durationMs);
     for (const machine of chosen) {
-      this.#after((random.float() * durationMs) / 2, () => set(machine, "stalled"));
-      this.#after((0.5 + random.float() / 2) * durationMs, () => set(machine, "open"));
+      this.after((random.float() * durationMs) / 2, () => set(machine, "stalled"));
+      this.after((0.5 + random.float() / 2) * durationMs, () => set(machine, "open"));
     }
   }
 
@@ -575,7 +579,8 @@ export class SimulatedFaults {
     this.#options.trace(`${event} for ${durationMs.toFixed(0)} ms`);
   }
 
-  #after(delayMs: number, action: () => void): void {
+  /** Runs `action` later, unless the faults have ended by then. */
+  after(delayMs: number, action: () => void): void {
     this.#options.clock.timer(delayMs, () => {
       if (!this.#isHealed) action();
     });

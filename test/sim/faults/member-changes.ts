@@ -2,7 +2,7 @@ import { nodeId, shardId } from "../../../protocol/ids.ts";
 import type { ChangeMember, ChangeReplica } from "../../../protocol/messages.ts";
 import type { Random } from "../../../src/lib/prng.ts";
 import type { VirtualClock } from "../../support/virtual-clock.ts";
-import type { Scenario } from "../scenarios/scenarios.ts";
+import { type Scenario, SPLITS_FROM_MS } from "../scenarios/scenarios.ts";
 import type { SimulatedMachine } from "../world/machine.ts";
 import type { SimulatedFaults } from "./faults.ts";
 
@@ -18,6 +18,8 @@ export interface MemberChangesOptions {
   /** At least this many nodes stay in the cluster and are not drained. */
   readonly atLeast: number;
   readonly scenario: Scenario;
+  /** Whether shards share groups, so that a change of one shard may change any other. */
+  readonly sharesGroups?: boolean;
   /** Faults that may hit nodes while the members change. None by default. */
   readonly faults?: () => Pick<SimulatedFaults, "takeDown" | "bringUp" | "cutOff" | "end">;
   readonly trace: (event: string) => void;
@@ -203,6 +205,10 @@ export class MemberChanges {
       await this.#rejoin();
       return;
     }
+    if (scenario === "splits") {
+      await this.#moveAtOnce();
+      return;
+    }
     if (scenario === "churn") await this.#churn();
     const joiners = machines.slice(founders);
     if (joiners.length > 1 && random.below(3) === 0 && (await this.#exchange(joiners))) return;
@@ -214,6 +220,20 @@ export class MemberChanges {
         await this.#join(joiner);
       } else await this.#changeAny();
     }
+  }
+
+  /** Moves replicas while a group splits: nodes join, or one is drained and may soon get its replicas back. */
+  async #moveAtOnce(): Promise<void> {
+    const { random, machines, founders, atLeast } = this.#options;
+    await this.#sleep(SPLITS_FROM_MS - 200 + random.float() * 500);
+    await Promise.all(machines.slice(founders).map((joiner) => this.#join(joiner)));
+    if (founders > atLeast) {
+      const { name } = machines[random.below(founders)]!;
+      await this.#change("drain", name);
+      await this.#sleep(random.float() * 1000);
+      if (random.below(2) === 0) await this.#change("undrain", name);
+    }
+    if (random.below(3) === 0) await this.#changeAny();
   }
 
   /**
@@ -377,8 +397,8 @@ export class MemberChanges {
       shard: which === undefined ? undefined : shardId(which),
     };
     const concerned = which === undefined ? this.#learners : [this.#learners[which]!];
-    if (action === "add" || action === "demote") for (const copies of concerned) copies.add(name);
-    const meant = which === undefined ? [...this.#learners.keys()] : [which];
+    const meant = which === undefined || this.#options.sharesGroups ? [...this.#learners.keys()] : [which];
+    if (action === "add" || action === "demote") for (const shard of meant) this.#learners[shard]!.add(name);
     const ends = action === "promote" || action === "remove";
     if (ends) for (const shard of meant) this.#lastingLearners[shard]!.delete(name);
     const deadlineMs = clock.nowMs() + PATIENCE_MS;

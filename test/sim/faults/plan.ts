@@ -18,15 +18,20 @@ export interface PlannedFault {
 }
 
 /** Draws how often each of `kinds` happens, and when. */
-export function planFaults(random: Random, kinds: readonly FaultKind[], durationMs: number): PlannedFault[] {
+export function planFaults(
+  random: Random,
+  kinds: readonly FaultKind[],
+  fromMs: number,
+  untilMs: number,
+): PlannedFault[] {
   const weights = FAULT_KINDS.map(() => 1 + random.below(1 << random.below(4)));
   const chosen = kinds.filter((kind) => kind !== "members");
   const meanPauseMs = 100 << random.below(4);
   const planned: PlannedFault[] = [];
   if (chosen.length === 0) return planned;
   const bag = chosen.flatMap((kind) => Array<FaultKind>(weights[FAULT_KINDS.indexOf(kind)]!).fill(kind));
-  let atMs = random.float() * 2 * meanPauseMs;
-  for (let number = 0; atMs < durationMs; number++) {
+  let atMs = fromMs + random.float() * 2 * meanPauseMs;
+  for (let number = 0; atMs < untilMs; number++) {
     const kind = bag[random.below(bag.length)]!;
     const durationMs = random.float() * (random.below(4) === 0 ? 5000 : 800);
     planned.push({ number, atMs, kind, durationMs, seed: random.below(2 ** 31) });

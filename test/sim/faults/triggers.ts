@@ -22,6 +22,7 @@ export const NODE_LOGS = {
   sendsSnapshot: "sends a snapshot",
   installsSnapshot: "installs a snapshot",
   installedSnapshot: "installed a snapshot",
+  splits: "splits a group",
   deletesReplica: "destroys a replica that others have taken over",
 } as const;
 

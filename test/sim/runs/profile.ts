@@ -5,6 +5,7 @@ import { DEFAULT_SNAPSHOT_SIZES, type SnapshotSizes } from "../../../src/shard/s
 import { FAULT_KINDS, type FaultKind } from "../faults/fault-kinds.ts";
 import type { Scenario } from "../scenarios/scenarios.ts";
 import type { SimulationOptions } from "./options.ts";
+import { drawSplits } from "./splits-profile.ts";
 
 /** The properties of a run, except for the single faults. */
 export interface Profile {
@@ -15,6 +16,10 @@ export interface Profile {
   /** The number of replicas of each shard. */
   readonly replicas: number;
   readonly shards: number;
+  /** The number of initial groups, which split on request. `automatic`: the cluster decides. `undefined`: one group per shard. */
+  readonly groups?: number | "automatic" | undefined;
+  /** Whether clients use keys of several shards atomically, which pins a single group. */
+  readonly spansShards?: boolean;
   readonly clients: number;
   readonly keys: number;
   readonly rows: number;
@@ -95,12 +100,19 @@ export function drawProfile(random: Random, scenarioRandom: Random, options: Sim
   };
   return {
     ...changed,
+    ...(options.scenario === undefined && drawGroups(scenarioRandom, changed)),
     nodes: options.nodes || changed.nodes,
-    clients: options.clients || drawn.clients,
+    clients: options.clients || (scenario === "splits" ? changed : drawn).clients,
     faultsMs: options.minutes * 60_000 || changed.faultsMs,
     kinds: options.faults ?? changed.kinds,
     isLeaderless: options.isLeaderless ?? changed.isLeaderless,
   };
+}
+
+/** Lets the groups split in two thirds of the runs whose scenario does not depend on one group per shard. */
+function drawGroups(random: Random, { scenario, shards }: Profile): Partial<Profile> {
+  if (!["any", "churn", "snapshots"].includes(scenario) || random.below(3) === 0) return {};
+  return { shards: Math.max(2, shards), groups: 1, spansShards: random.below(3) === 0 };
 }
 
 function drawScenario(random: Random, kinds: readonly FaultKind[], nodes: number): Scenario {
@@ -112,7 +124,8 @@ function drawScenario(random: Random, kinds: readonly FaultKind[], nodes: number
   if (random.below(9) === 0) return "figure-8";
   if (random.below(5) === 0) return "snapshots";
   if (random.below(12) === 0) return "leader-loss";
-  return random.below(8) === 0 ? "upgrade" : "any";
+  if (random.below(8) === 0) return "upgrade";
+  return random.below(4) === 0 ? "splits" : "any";
 }
 
 /** The fault kinds that a scenario needs. */
@@ -129,6 +142,7 @@ const FAULTS_NEEDED: Readonly<Record<Scenario, readonly FaultKind[]>> = {
   hints: ["partition"],
   "late-return": [],
   upgrade: [],
+  splits: [],
   "lost-majority": [],
 };
 
@@ -140,6 +154,7 @@ const PROFILE_CHANGES: Readonly<Record<Scenario, (random: Random, drawn: Profile
   any: () => ({}),
   // It has a simulation of its own.
   "lost-majority": () => ({}),
+  splits: drawSplits,
   churn: (random, { sizes }) => ({
     nodes: SPARSE_NODES + random.below(2),
     joiners: 1,

@@ -26,6 +26,11 @@ export const SCENARIOS = [
   "upgrade",
   /** A majority loses its disks for good, and an operator recovers the cluster from the rest. */
   "lost-majority",
+  /** A short run in which groups split, with faults and moves at the steps of each split. It fails unless a group splits. */
+  "splits",
 ] as const;
+
+/** In the scenario `splits`, the cluster has data by this time, and splits and faults begin. */
+export const SPLITS_FROM_MS = 900;
 
 export type Scenario = (typeof SCENARIOS)[number];

@@ -3,7 +3,7 @@
  * the real one. Its clock, disk, network and threads are simulated and can fail at any operation.
  */
 import { type Program, THIS_PROGRAM } from "../../../protocol/features.ts";
-import type { ShardId } from "../../../protocol/ids.ts";
+import type { GroupId, ShardId } from "../../../protocol/ids.ts";
 import {
   ASK_TOPOLOGY,
   type ClientRequest,
@@ -16,6 +16,7 @@ import type { ReplySink, Routing } from "../../../protocol/request-handler.ts";
 import { type Env, FileError } from "../../../src/env/env.ts";
 import { fromUtf8 } from "../../../src/lib/bytes.ts";
 import { type Random, seededRandom } from "../../../src/lib/prng.ts";
+import type { Components } from "../../../src/node/components.ts";
 import { createNode, type FlotillaNode } from "../../../src/node/node.ts";
 import type { NodeOptions } from "../../../src/node/node-options.ts";
 import type { Member, NodeConfig } from "../../../src/settings/config.ts";
@@ -24,6 +25,7 @@ import { inlineBackground } from "../../support/inline-background.ts";
 import { MemoryFileSystem } from "../../support/memory-fs.ts";
 import { DurableLog } from "../checks/durable-log.ts";
 import { digestOfReplica, type ReplicaDigest } from "../checks/replica-digest.ts";
+import { NODE_LOGS } from "../faults/triggers.ts";
 import { type Damage, damageDisk, mustRefuse } from "./disk-damage.ts";
 import type { MemoryNetwork } from "./network.ts";
 import { SimulatedProcess } from "./process.ts";
@@ -38,7 +40,12 @@ export interface MachineOptions {
   readonly members: readonly Member[];
   /** Whether the node joins an existing cluster, once it is installed. */
   readonly joins: boolean;
-  readonly shards: number;
+  /** `undefined`: the default number, in groups that split automatically. */
+  readonly shards: number | undefined;
+  /** The number of initial groups, if not one per shard. */
+  readonly groups?: number | undefined;
+  /** Called while the node applies the split at `index` of `group`, before the child exists. */
+  readonly onSplit?: (machine: SimulatedMachine, group: GroupId, index: number) => void;
   /** The number of replicas of each shard, if it is not the default. */
   readonly replicas?: number;
   /** The clock drift that the node is configured for. Without it there are no leases. */
@@ -164,7 +171,7 @@ export class SimulatedMachine implements ReplySink {
     // A start may replace files.
     this.#durableLog = undefined;
     this.#mayFail = this.#disk.capacityBytes !== Number.POSITIVE_INFINITY || this.#damages.length > 0;
-    const { network, random, member, members, joins, shards, replicas, sizes } = this.#options;
+    const { network, random, member, members, joins, shards, groups, replicas, sizes } = this.#options;
     const { leaseDriftPercent = 0, lostAfterMs = DEFAULT_TIMING_OPTIONS.lostAfterMs } = this.#options;
     const process = new SimulatedProcess(network.clock, (error) => this.#failed("uncaught", error));
     process.wallOffsetMs = this.#wallOffsetMs;
@@ -190,7 +197,11 @@ export class SimulatedMachine implements ReplySink {
         debug: silent,
         warn: silent,
         error: silent,
-        info: (message) => {
+        info: (message, fields) => {
+          if (message === NODE_LOGS.splits && !process.isDead) {
+            this.#trace(`splits off ${fields!.upper} at index ${fields!.index}`);
+            this.#options.onSplit?.(this, fields!.group as GroupId, fields!.index as number);
+          }
           if (message.includes("snapshot") || message.includes("replica")) this.#trace(message);
         },
       },
@@ -202,7 +213,7 @@ export class SimulatedMachine implements ReplySink {
       dataDirectory: "/data",
       members: joins ? [] : members,
       ...(joins ? { seeds: members.filter(({ id }) => id !== member.id).map(({ address }) => address) } : {}),
-      ...(joins ? {} : { shards, replicas }),
+      ...(joins ? {} : { shards, groups, replicas }),
       logLevel: "error",
       timings: { leaseDriftPercent, lostAfterMs },
     };
@@ -467,6 +478,17 @@ export class SimulatedMachine implements ReplySink {
       if (response.kind === "groupLog") log = response.log;
     });
     return log;
+  }
+
+  /** The parts of the node, if it can answer now. */
+  get components(): Components | undefined {
+    return this.#isServing && !this.isPaused ? this.#node?.components : undefined;
+  }
+
+  /** Like `describe`, but by group: a replica that has not applied a split still serves the first shard of the child. */
+  describeGroup(group: GroupId, limit: number): GroupLogStatus | undefined {
+    const log = this.components?.host.group(group)?.describeLog(limit);
+    return log && Object.assign(log, { node: this.#options.member.id });
   }
 
   /** The state of the node's replica, if the node can answer now and its disk is intact. */

@@ -86,12 +86,13 @@ export function visitReports(bytes: Uint8Array, visit: (report: ConfigurationRep
 const ANY_NODE = nodeId("x");
 
 /** Splits a frame of Raft messages into one frame for each message. */
-export function singleMessages(frame: Uint8Array): Uint8Array[] {
+export function singleMessages(frame: Uint8Array, isLost: (group: GroupId) => boolean): Uint8Array[] {
   const reader = new FrameReader(PEER_FRAME_BYTES_MAX);
   reader.push(frame);
   const single: Uint8Array[] = [];
   const bundle = reader.next()!;
   decodeBundle(bundle, ANY_NODE, ANY_NODE, (group, message) => {
+    if (isLost(group)) return;
     const writer = new ByteWriter();
     const mark = beginBundle(writer, bundle.flags, bundle.requestId);
     appendMessage(writer, group, message);

@@ -8,6 +8,7 @@
  * and nodes drop messages when a queue is full. So single Raft messages can be lost, duplicated and reordered on
  * demand. The amount of data in flight has no bound.
  */
+import type { GroupId } from "../../../protocol/ids.ts";
 import {
   type Connection,
   type ConnectionHandler,
@@ -37,6 +38,8 @@ const CONNECT_TIMEOUT_MS = 1_000;
 /** How long a finished connection waits for the other side. */
 const FINISH_STALL_MS = 5_000;
 
+export type MessageFilter = (group: GroupId, from: string, to: string) => boolean;
+
 export class MemoryNetwork {
   readonly clock: VirtualClock;
   readonly random: Random;
@@ -48,6 +51,8 @@ export class MemoryNetwork {
   lossPercent = 0;
   repeatPercent = 0;
   reorderPercent = 0;
+  /** A Raft message is lost if one of these filters matches it. */
+  readonly filters = new Set<MessageFilter>();
   /** Called with the frames that a process sends at once, before anything happens to them. The bytes are borrowed. */
   onSend: Observer | undefined;
   /** Called with all bytes that arrive. */
@@ -70,7 +75,7 @@ export class MemoryNetwork {
 
   /** Whether messages may be lost, duplicated or reordered now. */
   get isUnreliable(): boolean {
-    return this.lossPercent > 0 || this.repeatPercent > 0 || this.reorderPercent > 0;
+    return this.lossPercent > 0 || this.repeatPercent > 0 || this.reorderPercent > 0 || this.filters.size > 0;
   }
 
   /** True in `percent` of all cases. */
@@ -122,11 +127,13 @@ export class MemoryNetwork {
   }
 
   link(from: string, to: string): LinkState {
+    if (this.#links.size === 0) return "open";
     return this.#links.get(`${from} ${to}`) ?? "open";
   }
 
   healAll(): void {
     this.#links.clear();
+    this.filters.clear();
     this.packetLossPercent = 0;
     this.lossPercent = 0;
     this.repeatPercent = 0;
@@ -283,9 +290,12 @@ class Endpoint implements Connection {
       if (isGossip || isLeaderless) this.#sendMessage(frame);
       else if (!isRaft) this.#transmit(frame);
       // A node with a full queue may drop one message and keep the next.
-      else for (const message of singleMessages(frame)) this.#sendMessage(message);
+      else for (const message of singleMessages(frame, this.#isFiltered)) this.#sendMessage(message);
     }
   }
+
+  readonly #isFiltered = (group: GroupId): boolean =>
+    this.#network.filters.values().some((matches) => matches(group, this.host, this.otherHost));
 
   /** Sends one message in its own frame. It may be lost, duplicated or delayed. */
   #sendMessage(bytes: Uint8Array): void {

@@ -12,7 +12,7 @@ export class SimulatedProcess implements Clock {
   #phase: "running" | "paused" | "dead" = "running";
   /** Events that arrived while the process was paused, in order. */
   #held: (() => void)[] = [];
-  /** The number of events so far. */
+  /** The number of turns that ended with work. Replicas act only in those. */
   turns = 0;
   /** The error of the machine's wall clock, in milliseconds. */
   wallOffsetMs = 0;
@@ -48,7 +48,6 @@ export class SimulatedProcess implements Clock {
       this.#held.push(callback);
       return;
     }
-    this.turns++;
     try {
       callback();
     } catch (error) {
@@ -118,7 +117,12 @@ export class SimulatedProcess implements Clock {
   }
 
   endOfTurn(callback: () => void): void {
-    this.#world.endOfTurn(() => this.run(callback));
+    this.#world.endOfTurn(() =>
+      this.run(() => {
+        this.turns++;
+        callback();
+      }),
+    );
   }
 
   /** Resolves after `delayMs`, if the process is still alive. */

@@ -1,0 +1,203 @@
+/**
+ * The invariants of groups that serve several shards and split:
+ *
+ * - The ranges of a node's replicas are disjoint, and each is the range of its group at the applied index. So only one group applies writes to
+ *   a shard at any index.
+ * - All replicas of a child start from the same state. A shard's index, term, revision and log time never fall.
+ * - A node whose disk has a log of a child can rebuild that child without any other node.
+ * - A configuration that follows a split does not count for the shards of the child.
+ * - No group splits in a joint configuration, and a pinned one only by force.
+ * - In the end, a node stores no keys of other shards than its own.
+ */
+import {
+  type GroupId,
+  groupOfShard,
+  type ShardId,
+  SYSTEM_GROUP,
+  shardId,
+  shardOfGroup,
+} from "../../../protocol/ids.ts";
+import type { GroupLogStatus } from "../../../protocol/messages.ts";
+import { formatRange, hasShard, shardRange, shardsIn } from "../../../protocol/shard-range.ts";
+import { decodeMeta } from "../../../src/shard/group-meta.ts";
+import type { Replica } from "../../../src/shard/replica.ts";
+import { spanOfShards } from "../../../src/shard/state/engine-keys.ts";
+import type { SimulatedMachine } from "../world/machine.ts";
+import type { GroupHistory } from "./group-history.ts";
+
+export interface SplitChecksOptions {
+  readonly shards: number;
+  readonly history: (group: GroupId) => GroupHistory;
+  readonly checkContent: (machine: SimulatedMachine, shard: ShardId) => void;
+  readonly fail: (problem: string) => void;
+}
+
+/** `replays`: a node applied a split again after a restart. `skips`: a replica passed a split by a snapshot. */
+export type SplitCounts = Record<"splits" | "replays" | "skips" | "pins", number>;
+
+interface KnownSplit {
+  readonly parent: GroupId;
+  readonly index: number;
+  readonly at: ShardId;
+  readonly appliedBy: Set<SimulatedMachine>;
+}
+
+const PROGRESS = ["revision", "logTimeMs", "latestDeadlineMs"] as const;
+type Progress = Readonly<Record<"index" | (typeof PROGRESS)[number], number>>;
+type Fail = (problem: string) => void;
+
+const FIRST_GROUP = groupOfShard(shardId(0));
+
+export class SplitChecks {
+  readonly counts: SplitCounts = { splits: 0, replays: 0, skips: 0, pins: 0 };
+  /** Whether an operator has asked to split a group even if it is pinned. */
+  isForced = false;
+  readonly #options: SplitChecksOptions;
+  readonly #splits: KnownSplit[] = [];
+  /** By group: its state at the highest applied index. */
+  readonly #progress = new Map<GroupId, Progress>();
+  /** The end of each replica's range at its last check. */
+  readonly #ends = new Map<Replica, ShardId>();
+  readonly #innerShards = new Set<number>();
+
+  constructor(options: SplitChecksOptions) {
+    this.#options = options;
+  }
+
+  /** Whether the shard has ever been in one group with the shard before it. */
+  isInnerShard(shard: number): boolean {
+    return this.#innerShards.has(shard);
+  }
+
+  inheritedTerm(group: GroupId): number | undefined {
+    return this.#options.history(group).origin?.term;
+  }
+
+  /** See `StateChecks.appliesSplit`. */
+  applies(machine: SimulatedMachine, parent: GroupId, index: number): void {
+    const replica = machine.components?.host.group(parent);
+    const known = this.#splits.find((split) => split.parent === parent && split.index === index);
+    const { appliedBy, at } = known ?? this.#addSplit(machine, replica!);
+    if (appliedBy.has(machine)) this.counts.replays++;
+    appliedBy.add(machine);
+    if (replica !== undefined) this.#ends.set(replica, at);
+  }
+
+  /** Called whenever a node sends something, because it may crash right after a reply. */
+  notePin(machine: SimulatedMachine): void {
+    if (machine.components?.host.group(FIRST_GROUP)?.isPinned) this.counts.pins = 1;
+  }
+
+  /** Called when a client has the reply to an atomic step over several shards. */
+  usedSeveralShards(what: string): void {
+    if (this.counts.pins === 0)
+      this.#options.fail(`no group is pinned after a step over several shards: ${what}`);
+  }
+
+  /** Checks a replica of a data group between the turns of its node. */
+  check(machine: SimulatedMachine, replica: Replica, log: GroupLogStatus): void {
+    const { shards, group } = replica;
+    const fail: Fail = (problem) => this.#options.fail(`${machine.name}: ${formatRange(shards)}: ${problem}`);
+    const end = this.#ends.get(replica);
+    if (end === undefined) this.#checkNew(machine, replica, fail);
+    else if (shards.end < end) this.counts.skips++;
+    this.#ends.set(replica, shards.end);
+    for (const split of this.#splits) {
+      if (split.parent === group) this.#checkParent(machine, replica, log, split, fail);
+    }
+    if (log.appliedIndex > 0) this.#checkProgress(machine, replica, fail);
+  }
+
+  /** A shard of which the node stores keys although none of its replicas serves it. */
+  strayShard(machine: SimulatedMachine): ShardId | undefined {
+    const { host, engine } = machine.components!;
+    return shardsIn(shardRange(0, this.#options.shards)).find((shard) => {
+      if (host.replicaOf(shard) !== undefined) return false;
+      const [gte, lt] = spanOfShards(shardRange(shard));
+      using keys = engine.iterate({ gte, lt, limit: 1, keysOnly: true });
+      return keys.next();
+    });
+  }
+
+  #addSplit(machine: SimulatedMachine, replica: Replica): KnownSplit {
+    const { history, fail } = this.#options;
+    const {
+      group: parent,
+      appliedIndex: index,
+      shards: { end: at },
+    } = replica;
+    const child = groupOfShard(at);
+    const what = `${machine.name} splits the group of shard ${shardOfGroup(parent)} at shard ${at}`;
+    if (history(child).commit > 0) fail(`${what}, but that group exists already`);
+    if (decodeMeta(replica.metaForSeal()).membership.configuration.outgoing.length > 0)
+      fail(`${what} in a joint configuration`);
+    if (this.counts.pins > 0 && !this.isForced) fail(`${what} although it is pinned`);
+    history(child).inherit(history(parent), index);
+    this.#progress.set(child, progressOf(machine, replica));
+    this.counts.splits++;
+    this.#splits.push({ parent, index, at, appliedBy: new Set() });
+    return this.#splits.at(-1)!;
+  }
+
+  #checkNew(machine: SimulatedMachine, replica: Replica, fail: Fail): void {
+    const { first, end } = replica.shards;
+    for (let shard = first + 1; shard < end; shard++) this.#innerShards.add(shard);
+    for (const other of machine.components!.host.replicas) {
+      if (other === replica || other.group === SYSTEM_GROUP) continue;
+      if (other.shards.first < end && first < other.shards.end)
+        fail(`overlaps the replica of ${formatRange(other.shards)}`);
+    }
+    if (replica.appliedIndex !== this.#options.history(replica.group).origin?.index) return;
+    for (const shard of shardsIn(replica.shards)) this.#options.checkContent(machine, shard);
+  }
+
+  #checkParent(
+    machine: SimulatedMachine,
+    replica: Replica,
+    log: GroupLogStatus,
+    { at, index }: KnownSplit,
+    fail: Fail,
+  ): void {
+    const { appliedIndex, commitIndex, membersIndex } = log;
+    const coversChild = hasShard(replica.shards, at);
+    if (appliedIndex > 0 && coversChild !== appliedIndex < index)
+      fail(`has this range at index ${appliedIndex}, but entry ${index} splits the group at shard ${at}`);
+    if (!coversChild) return;
+    if (
+      commitIndex < index &&
+      !machine.hasBadDisk &&
+      machine.durableLog.group(groupOfShard(at)).lastIndex > 0
+    )
+      fail(
+        `the disk has a log of the child, but the commit index ${commitIndex} is before the split at ${index}`,
+      );
+    const hasSplit =
+      machine.durableLog.group(replica.group).termOf(index) === this.inheritedTerm(groupOfShard(at));
+    if (hasSplit && membersIndex > index && machine.components!.host.replicaOf(at) === replica)
+      fail(
+        `uses the members of entry ${membersIndex} for shard ${at}, which left the group with entry ${index}`,
+      );
+  }
+
+  #checkProgress(machine: SimulatedMachine, replica: Replica, fail: Fail): void {
+    const { group, term, appliedIndex } = replica;
+    const { origin } = this.#options.history(group);
+    if (origin !== undefined && (appliedIndex < origin.index || term < origin.term))
+      fail(
+        `is at index ${appliedIndex} in term ${term}, before its split at index ${origin.index} in term ${origin.term}`,
+      );
+    const known = this.#progress.get(group);
+    if (known !== undefined && appliedIndex < known.index) return;
+    const now = progressOf(machine, replica);
+    for (const name of PROGRESS) {
+      if (known !== undefined && now[name] < known[name])
+        fail(`${name} falls from ${known[name]} to ${now[name]} at index ${appliedIndex}`);
+    }
+    this.#progress.set(group, now);
+  }
+}
+
+function progressOf(machine: SimulatedMachine, { group, appliedIndex, logTimeMs }: Replica): Progress {
+  const { revision, latestDeadlineMs } = machine.components!.replicas.machineOf(group)!.data;
+  return { index: appliedIndex, revision, logTimeMs, latestDeadlineMs };
+}
