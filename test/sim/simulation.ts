@@ -29,7 +29,9 @@ import { StateChecks } from "./checks/state-checks.ts";
 import { SimulatedClients } from "./clients/clients.ts";
 import { allKeys, isInSecondKeyspace, nameOf, shardOf } from "./clients/keys.ts";
 import { SimulatedKeyspaces } from "./clients/keyspaces.ts";
+import { LastingKeys } from "./clients/lasting-keys.ts";
 import { LeaderlessClients } from "./clients/leaderless-clients.ts";
+import { type Library, releasedLibrary, THIS_LIBRARY } from "./clients/libraries.ts";
 import { LibraryClient, type NetworkClientOptions } from "./clients/library-client.ts";
 import { RedisClient } from "./clients/redis-client.ts";
 import { SplitRequests } from "./clients/split-requests.ts";
@@ -107,9 +109,10 @@ export async function simulate(
   options: SimulationOptions,
   show?: (line: string) => void,
 ): Promise<RunResult> {
+  const library = options.library === undefined ? THIS_LIBRARY : await releasedLibrary(options.library);
   return options.scenario === "lost-majority"
     ? loseMajority(options, show)
-    : new Simulation(options, show).run();
+    : new Simulation(options, library, show).run();
 }
 
 class Simulation {
@@ -122,6 +125,7 @@ class Simulation {
   readonly #machines: readonly SimulatedMachine[];
   readonly #clients: SimulatedClients;
   readonly #transactions: TransactionClients;
+  readonly #lastingKeys: LastingKeys | undefined;
   readonly #keyspaces: SimulatedKeyspaces;
   readonly #leaderless: LeaderlessClients | undefined;
   readonly #members: MemberChanges;
@@ -141,7 +145,7 @@ class Simulation {
   #snapshots = 0;
   #off: readonly SimulatedMachine[] = [];
 
-  constructor(options: SimulationOptions, showLine: ((line: string) => void) | undefined) {
+  constructor(options: SimulationOptions, library: Library, showLine: ((line: string) => void) | undefined) {
     this.#options = options;
     const { seed } = options;
     const profile = drawProfile(streamOf(seed, "profile"), streamOf(seed, "theme"), options);
@@ -163,9 +167,8 @@ class Simulation {
           member,
           members: all.slice(0, founders.length),
           joins: joiners.includes(member.host),
-          ...(profile.groups === "automatic"
-            ? { shards: undefined }
-            : { shards: profile.shards, groups: profile.groups }),
+          shards: profile.shards,
+          groups: profile.groups,
           onSplit: (machine, group, index) => {
             this.#checks.appliesSplit(machine, group, index);
             this.#splitFaults?.onApply(machine);
@@ -215,7 +218,7 @@ class Simulation {
       operationsMax: options.operationsMax,
       checks: this.#checks,
       expiry: this.#expiry,
-      networkClient: (number) => this.#networkClient(number),
+      networkClient: (number) => this.#networkClient(number, library),
       observe: (operation) => this.#observe(operation.key, show(operation)),
     });
     this.#transactions = new TransactionClients({
@@ -223,10 +226,19 @@ class Simulation {
       random: streamOf(seed, "transactions"),
       networkOf: (host) => this.#networkOf(host),
       transactionsMax: options.operationsMax,
+      spanning: profile.spansShards ? { shards: profile.shards, checks: this.#checks.splits } : undefined,
       isUpgraded: this.#isUpgraded,
       observe: (transaction) => this.#observe("transaction", transaction),
       fail: (problem) => this.#problems.push(problem),
     });
+    if (profile.groups !== undefined && options.operationsMax > 0) {
+      this.#lastingKeys = new LastingKeys({
+        networkOf: (host) => this.#networkOf(host),
+        shards: profile.shards,
+        isAtomic: profile.spansShards === true && streamOf(seed, "atomic").below(2) === 0,
+        checks: this.#checks.splits,
+      });
+    }
     if (profile.isLeaderless) {
       this.#leaderless = new LeaderlessClients({
         clock: this.#clock,
@@ -390,6 +402,7 @@ class Simulation {
     this.#upgrade?.start();
     if (typeof groups === "number")
       void this.#splitRequests.run(isShort ? SPLITS_FROM_MS : faultsMs / 3, faultsMs);
+    void this.#lastingKeys?.start();
     this.#clients.start(clients);
     this.#transactions.start(isShort ? 1 : Math.min(clients, TRANSACTION_CLIENTS_MAX));
     // Without client operations the cluster must be quiescent.
@@ -409,11 +422,13 @@ class Simulation {
     this.#clients.stop();
     this.#transactions.stop();
     this.#keyspaces.stop();
+    this.#lastingKeys?.stop();
     this.#leaderless?.stop();
     const haveEnded = () =>
       this.#clients.isDone &&
       this.#transactions.isDone &&
       this.#keyspaces.isDone &&
+      this.#lastingKeys?.isDone !== false &&
       this.#leaderless?.isDone !== false;
     await this.#until(haveEnded, ANSWERS_MS, "all clients have their answers");
     this.#faults.healAll();
@@ -426,6 +441,7 @@ class Simulation {
     if (isShort)
       await this.#until(() => this.#checks.splits.counts.splits > 0, FOLLOW_MS, "a group has split");
     await this.#poll(() => this.#members.areSettled(), FOLLOW_MS, "every shard is on the right nodes");
+    if (groups !== undefined) await this.#restartOne();
     if (this.#upgrade !== undefined) {
       await this.#until(
         this.#isUpgraded,
@@ -465,6 +481,19 @@ class Simulation {
       trace: this.#traceEvent,
       fail: (problem) => this.#problems.push(problem),
     }).start();
+  }
+
+  /** A node must recover whichever mix of parents, children and removed replicas the run has left on its disk. */
+  async #restartOne(): Promise<void> {
+    const { healthy } = this;
+    const machine = healthy[streamOf(this.#options.seed, "last restart").below(healthy.length)]!;
+    machine.end("killed");
+    machine.boot();
+    await this.#poll(
+      () => machine.components !== undefined && this.#members.areSettled(),
+      FOLLOW_MS,
+      `${machine.name} has recovered`,
+    );
   }
 
   /** Drains a node while no client writes. */
@@ -638,10 +667,10 @@ class Simulation {
   };
 
   /** Every third client has its own connections. Half of these use the Redis protocol. */
-  #networkClient(number: number): LibraryClient | RedisClient | undefined {
+  #networkClient(number: number, library: Library): LibraryClient | RedisClient | undefined {
     if (number % 3 !== 2) return undefined;
     const options = this.#networkOf(`c${number}`);
-    return number % 2 === 0 ? new LibraryClient(options) : new RedisClient(options);
+    return number % 2 === 0 ? new LibraryClient(options, library) : new RedisClient(options);
   }
 
   #networkOf(host: string, keyspace?: string): NetworkClientOptions {
@@ -722,9 +751,10 @@ class Simulation {
     for (const [number, key] of keys.entries()) {
       this.#readInTheEnd(members[number % members.length]!, key).then(() => done++);
     }
+    void this.#lastingKeys?.readAll(members.map(({ name }) => name));
     this.#transactions.readAll(members.map(({ name }) => name));
     await this.#until(
-      () => done === keys.length && this.#transactions.isDone,
+      () => done === keys.length && this.#transactions.isDone && this.#lastingKeys?.isDone !== false,
       EQUAL_MS,
       "every key was read",
     );

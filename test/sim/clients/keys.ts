@@ -44,6 +44,10 @@ export function shardOf(key: string, shards: number): ShardId {
   return shardOfSlot(slotOf(utf8(nameOf(key))), shards);
 }
 
+export function spansShards(keys: readonly string[], shards: number): boolean {
+  return new Set(keys.map((key) => shardOf(key, shards))).size > 1;
+}
+
 function nameInKeyspace(key: string): string {
   return isInSecondKeyspace(key) ? key.slice(OTHER.length) : key;
 }

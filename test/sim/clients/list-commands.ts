@@ -21,21 +21,30 @@ const TTL_MS_MAX = 100;
 
 /** Every second key is only appended to, which leaves complete evidence. The others are also set, deleted and expired. */
 export class ListCommands {
-  /** All keys so far. They share a hash tag, and sort before the ranges that other clients scan. */
+  /** All keys so far. They sort before the ranges that other clients scan. */
   readonly keys: string[] = [];
   /** Whether reads may use MGET, which is not atomic at the first feature level. */
   readsSeveralKeys = false;
   readonly #random: Random;
   readonly #active: { readonly key: string; elements: number }[];
   #serial = 0;
+  #hasHashTag: boolean;
 
-  constructor(random: Random) {
+  constructor(random: Random, hasHashTag: boolean) {
+    this.#hasHashTag = hasHashTag;
     this.#random = random;
     this.#active = Array.from({ length: ACTIVE_KEYS }, () => this.#newKey());
   }
 
+  /** Continues with new keys that share a hash tag. */
+  useHashTag(): void {
+    if (this.#hasHashTag) return;
+    this.#hasHashTag = true;
+    for (const at of this.#active.keys()) this.#active[at] = this.#newKey();
+  }
+
   read(): ListCommand {
-    const count = this.#random.below(3) === 0 && this.readsSeveralKeys ? 2 : 1;
+    const count = this.#random.below(3) === 0 && this.readsSeveralKeys && this.#hasHashTag ? 2 : 1;
     return readOf(Array.from({ length: count }, () => this.#active[this.#random.below(ACTIVE_KEYS)]!.key));
   }
 
@@ -76,7 +85,7 @@ export class ListCommands {
   }
 
   #newKey(): { readonly key: string; elements: number } {
-    this.keys.push(`a{l}${this.keys.length}`);
+    this.keys.push(`a${this.#hasHashTag ? "{l}" : "_"}${this.keys.length}`);
     return { key: this.keys.at(-1)!, elements: 0 };
   }
 

@@ -1,7 +1,9 @@
-/** Redis clients that pipeline transactions on the keys of one shard, through any node, and record a history of them. */
+/** Redis clients that pipeline transactions through any node, and record a history of them. */
 import type { Random } from "../../../src/lib/prng.ts";
 import type { VirtualClock } from "../../support/virtual-clock.ts";
+import type { SplitChecks } from "../checks/split-checks.ts";
 import { formatTransaction, type ListOperation, type ListTransaction } from "../serializability/history.ts";
+import { spansShards } from "./keys.ts";
 import type { NetworkClientOptions } from "./library-client.ts";
 import { ListCommands, readOf } from "./list-commands.ts";
 import { NO_REPLY, RedisConnection } from "./redis-connection.ts";
@@ -22,6 +24,10 @@ export interface TransactionClientsOptions {
   readonly transactionsMax: number;
   /** Whether the nodes use the newest feature level. Earlier levels may lose a long reply. */
   readonly isUpgraded: () => boolean;
+  /** If present, the keys have no hash tag until a split separates them. */
+  readonly spanning:
+    | { readonly shards: number; readonly checks: Pick<SplitChecks, "counts" | "usedSeveralShards"> }
+    | undefined;
   readonly observe: (transaction: string) => void;
   readonly fail: (problem: string) => void;
 }
@@ -44,7 +50,7 @@ export class TransactionClients {
 
   constructor(options: TransactionClientsOptions) {
     this.#options = options;
-    this.#commands = new ListCommands(options.random);
+    this.#commands = new ListCommands(options.random, options.spanning === undefined);
     this.#database = options.random.below(3) === 0 ? 1 : 0;
   }
 
@@ -84,7 +90,7 @@ export class TransactionClients {
       () => unread.size === 0,
       async (connection) => {
         // A cluster that loses a founder early stays at the first feature level, which has no MULTI.
-        if (this.#isUpgraded) await read(connection, [...unread]);
+        if (this.#isUpgraded && this.#options.spanning === undefined) await read(connection, [...unread]);
         else await Promise.all([...unread].map((key) => read(connection, [key])));
       },
     );
@@ -148,7 +154,8 @@ export class TransactionClients {
     const { random } = this.#options;
     if (this.#database !== 0 && random.below(60) === 0) return FLUSH;
     if (random.below(2) === 0) return single(this.#commands.readOrWrite());
-    const isReadOnly = random.below(5) === 0;
+    // Reads must pin a group too, which shows only as long as no write has pinned it.
+    const isReadOnly = random.below(this.#options.spanning?.checks.counts.pins === 0 ? 2 : 5) === 0;
     const commands = Array.from({ length: 1 + random.below(COMMANDS_MAX) }, () =>
       isReadOnly ? this.#commands.read() : this.#commands.readOrWrite(),
     );
@@ -187,7 +194,21 @@ export class TransactionClients {
     };
     this.#history[position] = transaction;
     observe(formatTransaction(transaction) + (error === undefined ? "" : ` (${error.message})`));
+    if (outcome === "committed") this.#checkPin({ ...transaction, operations: own });
     return transaction;
+  }
+
+  /** Database 1 is colocated, so its keys share a shard. */
+  #checkPin(transaction: ListTransaction): void {
+    const { spanning } = this.#options;
+    if (spanning === undefined || this.#database !== 0) return;
+    if (
+      spansShards(
+        transaction.operations.map(({ key }) => key),
+        spanning.shards,
+      )
+    )
+      spanning.checks.usedSeveralShards(formatTransaction(transaction));
   }
 
   /** Throws for an error that no fault explains. */
@@ -195,6 +216,11 @@ export class TransactionClients {
     if (reply === NO_REPLY) return "unknown";
     if (!(reply instanceof ErrorReply)) return "committed";
     if (reply.code !== "INTERNAL") return reply.code === "TIMEOUT" ? "unknown" : "aborted";
+    const hasSplit = this.#database === 0 && (this.#options.spanning?.checks.counts.splits ?? 0) > 0;
+    if (hasSplit && reply.message.includes("CROSSSLOT")) {
+      this.#commands.useHashTag();
+      return "aborted";
+    }
     if (mayLoseReply && reply.message.includes("its reply was lost")) return "unknown";
     // A new cluster, too, begins at the first feature level.
     if (reply.message.includes("needs feature level")) return "aborted";

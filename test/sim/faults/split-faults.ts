@@ -68,7 +68,7 @@ export class SplitFaults {
     const leader = machines.find(({ name }) => name === from)!;
     const follower = machines.find(({ name }) => name === to)!;
     const all = Object.entries(this.#faults);
-    for (let left = 1 + random.below(FAULTS_PER_SPLIT_MAX); left > 0; left--) {
+    for (let left = random.below(FAULTS_PER_SPLIT_MAX + 1); left > 0; left--) {
       const [name, fault] = all[random.below(all.length)]!;
       const durationMs = DURATION_MS_MIN + random.below(DURATION_MS_MAX - DURATION_MS_MIN);
       trace(`${from} sends a split to ${to}: ${name} (${durationMs} ms)`);

@@ -19,6 +19,7 @@ import { FOUND_MUTANTS } from "./regressions.ts";
 import { REPLICA_MUTANTS } from "./replicas.ts";
 import { SESSION_MUTANTS } from "./sessions.ts";
 import { SNAPSHOT_MUTANTS } from "./snapshots.ts";
+import { SPLIT_MUTANTS } from "./splits.ts";
 import { WAITING_MUTANTS } from "./waiting.ts";
 import { WRITE_PATH_MUTANTS } from "./write-path.ts";
 
@@ -34,6 +35,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...LEADERLESS_MUTANTS,
   ...SNAPSHOT_MUTANTS,
   ...REPLICA_MUTANTS,
+  ...SPLIT_MUTANTS,
   ...PLACEMENT_MUTANTS,
   ...CLIENT_MUTANTS,
   ...DISK_DAMAGE_MUTANTS,

@@ -1,5 +1,6 @@
 /** The command line of `bun run sim`. */
 import { Command, InvalidArgumentError, Option } from "commander";
+import { RELEASES } from "../../compatibility/earlier-release.ts";
 import { FAULT_KINDS } from "../faults/fault-kinds.ts";
 import { SCENARIOS } from "../scenarios/scenarios.ts";
 import { withCurrentNames } from "./former-names.ts";
@@ -41,6 +42,11 @@ export function parseSimArguments(argv: readonly string[]): SimArguments {
     )
     .option("--leaderless", "with leaderless keyspaces beside the others (default: the seed decides)")
     .option("--no-leaderless", "without them")
+    .addOption(
+      new Option("--library <version>", "use a released client library (default: the current one)").choices(
+        RELEASES.map(({ version }) => version),
+      ),
+    )
     .option("--minutes <m>", "how many simulated minutes faults happen (0: the seed decides)", fraction)
     .option("--clients <n>", "number of clients (0: the seed decides)", atLeast(0))
     .option("--operations <n>", "most operations that the clients start", atLeast(0))
@@ -58,6 +64,7 @@ export function parseSimArguments(argv: readonly string[]): SimArguments {
     faults: given.faults,
     scenario: given.scenario,
     isLeaderless: given.leaderless,
+    library: given.library,
     minutes: given.minutes ?? DEFAULT_OPTIONS.minutes,
     clients: given.clients ?? DEFAULT_OPTIONS.clients,
     operationsMax: given.operations ?? DEFAULT_OPTIONS.operationsMax,

@@ -62,7 +62,8 @@ async function runProcess(
   const child = Bun.spawn([process.execPath, join(import.meta.dir, "worker.ts")], {
     stdio: ["ignore", "inherit", "inherit"],
     // Each node has a Lua instance. Bun has few "fast" WebAssembly memories, and collects all garbage whenever none is free.
-    env: { ...process.env, BUN_JSC_useWasmFastMemory: "0" },
+    // A run has no hot loop, so the top tier of the JIT compiler costs more CPU time than it saves.
+    env: { ...process.env, BUN_JSC_useFTLJIT: "0", BUN_JSC_useWasmFastMemory: "0" },
     ipc: (message: "ready" | RunResult) => {
       clearTimeout(timer);
       if (message !== "ready") report(message);

@@ -13,6 +13,8 @@ export interface SimulationOptions {
   readonly scenario: Scenario | undefined;
   /** Whether there are leaderless keyspaces beside the others. With `undefined` the seed decides. */
   readonly isLeaderless: boolean | undefined;
+  /** The released version of the client library to use, instead of the current one. */
+  readonly library?: string | undefined;
   /** How long faults happen, in simulated minutes. With 0 the seed decides on some seconds. */
   readonly minutes: number;
   /** How many clients there are. With 0 the seed decides. */
@@ -46,6 +48,7 @@ export function flagsOf(options: SimulationOptions): string {
   if (options.scenario !== undefined) flags.push(`--scenario ${options.scenario}`);
   if (options.isLeaderless !== undefined)
     flags.push(options.isLeaderless ? "--leaderless" : "--no-leaderless");
+  if (options.library !== undefined) flags.push(`--library ${options.library}`);
   if (options.minutes !== DEFAULT_OPTIONS.minutes) flags.push(`--minutes ${options.minutes}`);
   if (options.clients !== DEFAULT_OPTIONS.clients) flags.push(`--clients ${options.clients}`);
   if (Number.isFinite(options.operationsMax)) flags.push(`--operations ${options.operationsMax}`);

@@ -16,8 +16,8 @@ export interface Profile {
   /** The number of replicas of each shard. */
   readonly replicas: number;
   readonly shards: number;
-  /** The number of initial groups, which split on request. `automatic`: the cluster decides. `undefined`: one group per shard. */
-  readonly groups?: number | "automatic" | undefined;
+  /** The number of initial groups, which split on request. `auto`: the cluster decides. `undefined`: one group per shard. */
+  readonly groups?: number | "auto" | undefined;
   /** Whether clients use keys of several shards atomically, which pins a single group. */
   readonly spansShards?: boolean;
   readonly clients: number;

@@ -7,6 +7,7 @@ export function drawSplits(random: Random, { sizes, kinds }: Profile): Partial<P
   const [nodes, joiners, replicas] = CLUSTERS[random.below(CLUSTERS.length)]!;
   const shards = random.below(4) === 0 ? 2 : 4;
   const groups = shards > 2 && random.below(6) === 0 ? 2 : 1;
+  const hasMoves = nodes + joiners > replicas;
   const planned = kinds.filter((kind) => kind !== "members" && random.below(3) === 0);
   // A large memtable keeps a split unflushed, so that a restart replays it. A small one lets the log be compacted, so that a member skips it.
   const memtableBytes = random.below(3) === 0 ? 1 << 17 : 2048 << random.below(2);
@@ -20,9 +21,9 @@ export function drawSplits(random: Random, { sizes, kinds }: Profile): Partial<P
     clients: 3,
     keys: 6 + random.below(10),
     valueBytesMax: 200,
-    faultsMs: SPLITS_FROM_MS + 1200 + random.below(1200),
+    faultsMs: SPLITS_FROM_MS + (hasMoves ? 1800 : 1000) + random.below(1200),
     normal: { syncMs: 4 << random.below(2), latencyMs: 2 << random.below(3) },
-    kinds: nodes + joiners > replicas ? [...planned, "members"] : planned,
+    kinds: hasMoves ? [...planned, "members"] : planned,
     isLeaderless: random.below(3) === 0,
     sizes: {
       ...sizes,

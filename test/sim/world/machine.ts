@@ -40,10 +40,9 @@ export interface MachineOptions {
   readonly members: readonly Member[];
   /** Whether the node joins an existing cluster, once it is installed. */
   readonly joins: boolean;
-  /** `undefined`: the default number, in groups that split automatically. */
-  readonly shards: number | undefined;
+  readonly shards: number;
   /** The number of initial groups, if not one per shard. */
-  readonly groups?: number | undefined;
+  readonly groups?: NodeConfig["groups"];
   /** Called while the node applies the split at `index` of `group`, before the child exists. */
   readonly onSplit?: (machine: SimulatedMachine, group: GroupId, index: number) => void;
   /** The number of replicas of each shard, if it is not the default. */
