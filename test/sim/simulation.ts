@@ -415,15 +415,12 @@ class Simulation {
     if (kinds.includes("members")) this.#members.start();
     const haveFaultsEnded = () => this.#clock.nowMs() >= faultsMs && this.#upgrade?.isDone !== false;
     await this.#until(haveFaultsEnded, 4 * faultsMs, "the faults have ended");
+    if (isShort) this.#stopClients();
     if (!(await this.#checkLiveness())) {
       this.#endUnfounded();
       return;
     }
-    this.#clients.stop();
-    this.#transactions.stop();
-    this.#keyspaces.stop();
-    this.#lastingKeys?.stop();
-    this.#leaderless?.stop();
+    this.#stopClients();
     const haveEnded = () =>
       this.#clients.isDone &&
       this.#transactions.isDone &&
@@ -467,6 +464,14 @@ class Simulation {
     this.#throwProblems();
     assertLinearizable(this.#clients.history);
     assertStrictlySerializable(this.#transactions.history);
+  }
+
+  #stopClients(): void {
+    this.#clients.stop();
+    this.#transactions.stop();
+    this.#keyspaces.stop();
+    this.#lastingKeys?.stop();
+    this.#leaderless?.stop();
   }
 
   #startAvailability(): void {

@@ -53,3 +53,6 @@ export const FAULT_KINDS = [
 ] as const;
 
 export type FaultKind = (typeof FAULT_KINDS)[number];
+
+/** Faults after which a node may never start again. */
+export const DAMAGING: readonly FaultKind[] = ["bitflip", "misdirect", "diskloss"];

@@ -232,8 +232,8 @@ export class MemberChanges {
       await this.#change("drain", name);
       await this.#sleep(random.float() * 1000);
       if (random.below(2) === 0) await this.#change("undrain", name);
+      if (random.below(3) === 0) await this.#changeAny();
     }
-    if (random.below(3) === 0) await this.#changeAny();
   }
 
   /**

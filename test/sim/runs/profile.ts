@@ -2,7 +2,7 @@ import type { Random } from "../../../src/lib/prng.ts";
 import type { NodeOptions } from "../../../src/node/node-options.ts";
 import { DEFAULT_TIMING_OPTIONS } from "../../../src/settings/timings.ts";
 import { DEFAULT_SNAPSHOT_SIZES, type SnapshotSizes } from "../../../src/shard/snapshot/snapshot-format.ts";
-import { FAULT_KINDS, type FaultKind } from "../faults/fault-kinds.ts";
+import { DAMAGING, FAULT_KINDS, type FaultKind } from "../faults/fault-kinds.ts";
 import type { Scenario } from "../scenarios/scenarios.ts";
 import type { SimulationOptions } from "./options.ts";
 import { drawSplits } from "./splits-profile.ts";
@@ -105,6 +105,8 @@ export function drawProfile(random: Random, scenarioRandom: Random, options: Sim
     clients: options.clients || (scenario === "splits" ? changed : drawn).clients,
     faultsMs: options.minutes * 60_000 || changed.faultsMs,
     kinds: options.faults ?? changed.kinds,
+    // Automatic splits need a cluster that grows from three nodes and loses none.
+    ...(changed.groups === "auto" && (options.faults !== undefined || options.nodes > 0) && { groups: 1 }),
     isLeaderless: options.isLeaderless ?? changed.isLeaderless,
   };
 }
@@ -313,9 +315,6 @@ const PROFILE_CHANGES: Readonly<Record<Scenario, (random: Random, drawn: Profile
 
 /** Faults that would prevent the loss of a founder's disk from having its effect. */
 const UNFOUNDED: readonly FaultKind[] = ["diskloss", "outage", "members"];
-
-/** Faults after which a node may never start again. */
-const DAMAGING: readonly FaultKind[] = ["bitflip", "misdirect", "diskloss"];
 
 /** Faults that end no process and cause no election. */
 const UNTIMED: readonly FaultKind[] = ["duplicate", "reorder"];
