@@ -43,7 +43,7 @@ export async function releasedSources(releases: readonly Release[] = RELEASES): 
   return sources;
 }
 
-async function unpack(release: Release): Promise<ReleasedSource | undefined> {
+export async function unpack(release: Release): Promise<ReleasedSource | undefined> {
   const { commit, nodeFile } = release;
   const archive = Bun.spawnSync(["sh", "-c", 'git archive "$0"', commit], { cwd: ROOT, stderr: "ignore" });
   if (archive.exitCode !== 0) {

@@ -6,6 +6,7 @@
  * - All replicas of a child start from the same state. A shard's index, term, revision and log time never fall.
  * - A node whose disk has a log of a child can rebuild that child without any other node.
  * - A configuration that follows a split does not count for the shards of the child.
+ * - Until the cluster metadata has recorded a split, neither group changes its members, and the parent keeps the entry for all of them.
  * - No group splits in a joint configuration, and a pinned one only by force.
  * - In the end, a node stores no keys of other shards than its own.
  */
@@ -26,6 +27,7 @@ import type { SimulatedMachine } from "../world/machine.ts";
 import type { GroupHistory } from "./group-history.ts";
 
 export interface SplitChecksOptions {
+  readonly machines: readonly SimulatedMachine[];
   readonly shards: number;
   readonly history: (group: GroupId) => GroupHistory;
   readonly checkContent: (machine: SimulatedMachine, shard: ShardId) => void;
@@ -40,6 +42,8 @@ interface KnownSplit {
   readonly index: number;
   readonly at: ShardId;
   readonly appliedBy: Set<SimulatedMachine>;
+  /** Whether the cluster metadata of any node has had the child. */
+  isRecorded: boolean;
 }
 
 const PROGRESS = ["revision", "logTimeMs", "latestDeadlineMs"] as const;
@@ -103,6 +107,11 @@ export class SplitChecks {
     else if (shards.end < end) this.counts.skips++;
     this.#ends.set(replica, shards.end);
     for (const split of this.#splits) {
+      split.isRecorded ||= this.#options.machines.some(
+        ({ components }) => components?.membership.metadata.shards[split.at]?.shards.first === split.at,
+      );
+      if (!split.isRecorded && (split.parent === group || split.at === shards.first))
+        this.#checkUnrecorded(log, split, fail);
       if (split.parent === group) this.#checkParent(machine, replica, log, split, fail);
     }
     if (log.appliedIndex > 0) this.#checkProgress(machine, replica, fail);
@@ -135,7 +144,7 @@ export class SplitChecks {
     history(child).inherit(history(parent), index);
     this.#progress.set(child, progressOf(machine, replica));
     this.counts.splits++;
-    this.#splits.push({ parent, index, at, appliedBy: new Set() });
+    this.#splits.push({ parent, index, at, appliedBy: new Set(), isRecorded: false });
     return this.#splits.at(-1)!;
   }
 
@@ -177,6 +186,21 @@ export class SplitChecks {
       fail(
         `uses the members of entry ${membersIndex} for shard ${at}, which left the group with entry ${index}`,
       );
+  }
+
+  #checkUnrecorded(log: GroupLogStatus, { parent, index, at }: KnownSplit, fail: Fail): void {
+    if (log.appliedIndex < index) return;
+    if (log.membersIndex > index)
+      fail(`entry ${log.membersIndex} changes the members before the split at ${index} is recorded`);
+    if (log.shard === at || log.firstIndex <= index) return;
+    for (const { name, hasBadDisk, durableLog } of this.#options.machines) {
+      if (
+        !hasBadDisk &&
+        log.voters.some((voter) => voter === name) &&
+        durableLog.group(parent).lastIndex < index
+      )
+        fail(`has compacted the split at ${index}, which is not recorded and which ${name} lacks`);
+    }
   }
 
   #checkProgress(machine: SimulatedMachine, replica: Replica, fail: Fail): void {

@@ -83,6 +83,7 @@ export class StateChecks {
     this.#nodes = machines.map(() => ({ process: undefined, turns: 0, replicas: new Map() }));
     this.#trace = trace;
     this.splits = new SplitChecks({
+      machines,
       shards,
       history: (group) => this.#histories[group]!,
       checkContent: (machine, shard) => this.checkContent(machine, shard),

@@ -134,7 +134,7 @@ class Run {
       replicas: this.#replicas,
       shards: SHARDS,
       normal: NORMAL,
-      plan: planFaults(this.#random, KINDS, faultsMs),
+      plan: planFaults(this.#random, KINDS, 0, faultsMs),
       trace: this.#trace,
     });
     const endMs = this.#clock.nowMs() + faultsMs;
