@@ -2,6 +2,7 @@ import { expect, test } from "bun:test";
 import { nodeId, shardId } from "../../protocol/ids.ts";
 import { type ClientResponse, NO_SESSION } from "../../protocol/messages.ts";
 import type { ReplySink } from "../../protocol/request-handler.ts";
+import { shardRange } from "../../protocol/shard-range.ts";
 import { utf8 } from "../lib/bytes.ts";
 import { RaftMode, type RaftModeDependencies } from "./raft-mode.ts";
 
@@ -55,4 +56,13 @@ test("a replica answers stale reads once it has joined, and names the leader bef
   expect(mode.canAnswerHere(shardId(0), { ...read, consistency: "linearizable" })).toBe(false);
   mode.execute(shardId(0), read, sink, 2);
   expect(answers).toMatchObject([{ error: "NOT_LEADER", leader: { node: n2 } }, { kind: "value" }]);
+});
+
+test("the ranges of groups are disjoint on a node that skipped a split which its metadata lacks", () => {
+  const mode = new RaftMode({
+    host: { replicaOf: (shard: number) => (shard < 2 ? { shards: shardRange(0, 2) } : undefined) },
+    recordedGroupOf: () => shardRange(0, 4),
+  } as unknown as RaftModeDependencies);
+  expect(mode.groupOf(shardId(1))).toEqual(shardRange(0, 2));
+  expect(mode.groupOf(shardId(3))).toEqual(shardRange(2, 4));
 });

@@ -1,7 +1,7 @@
 /** The `raft` mode: the leader of a shard's Raft group executes the shard's requests. Any replica can answer a stale read. */
 import { errorResponse } from "../../protocol/errors.ts";
 import type { Features } from "../../protocol/features.ts";
-import type { NodeId, ShardId } from "../../protocol/ids.ts";
+import { type NodeId, type ShardId, shardId } from "../../protocol/ids.ts";
 import type { ClientResponse, ErrorResponse, SessionStamp, WriteRequest } from "../../protocol/messages.ts";
 import type { ReplySink } from "../../protocol/request-handler.ts";
 import { isRead } from "../../protocol/request-kinds.ts";
@@ -70,7 +70,13 @@ export class RaftMode implements Mode {
   groupOf(shard: ShardId): ShardRange {
     const recorded = this.#deps.recordedGroupOf(shard) ?? shardRange(shard);
     const local = this.#deps.host.replicaOf(shard)?.shards;
-    return local !== undefined && widthOf(local) < widthOf(recorded) ? local : recorded;
+    if (local !== undefined) return widthOf(local) < widthOf(recorded) ? local : recorded;
+    // A node that skipped a split by a snapshot has the narrow parent, but no replica of the child.
+    for (let { first } = recorded; ; ) {
+      const end = Math.min(this.#deps.host.replicaOf(first)?.shards.end ?? recorded.end, recorded.end);
+      if (shard < end) return shardRange(first, end);
+      first = shardId(end);
+    }
   }
 
   nodeFor(shard: ShardId): NodeId | undefined {
