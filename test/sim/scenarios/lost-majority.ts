@@ -25,12 +25,15 @@ import { MemoryNetwork } from "../world/network.ts";
 interface Written {
   readonly key: string;
   readonly shard: ShardId;
+  /** The first shard of the group. */
+  readonly first: number;
   readonly index: number;
   readonly term: number;
 }
 
 const WRITERS = 3;
 const WRITES_MS = 800;
+const SPLIT_MS = 50;
 const LAG_MS_MAX = 400;
 /** How far apart the disks are lost. */
 const LOSS_MS_MAX = 40;
@@ -55,6 +58,7 @@ class LostMajority {
   readonly #trace: Trace;
   readonly #network: MemoryNetwork;
   readonly #shards: number;
+  readonly #splits: boolean;
   readonly #machines: readonly SimulatedMachine[];
   readonly #written: Written[] = [];
   #areWriting = true;
@@ -69,6 +73,7 @@ class LostMajority {
       this.#trace.mix(bytes.length),
     );
     this.#shards = 1 << random.below(3);
+    this.#splits = this.#shards > 1 && random.below(4) > 0;
     // With five replicas, two survivors may have logs of different lengths.
     const count = nodes || [3, 4, 5, 5, 5][random.below(5)]!;
     const replicas = random.below(3) === 0 ? 3 : 5;
@@ -82,6 +87,7 @@ class LostMajority {
           members,
           joins: false,
           shards: this.#shards,
+          groups: this.#splits ? 1 : undefined,
           replicas,
           sizes: { engine: { memtableBytes: 1024 << random.below(6) }, logBytesMax: 4096 << random.below(8) },
           stopsWhenRemoved: true,
@@ -128,7 +134,9 @@ class LostMajority {
     for (const machine of this.#machines) machine.boot();
     await this.#until(async () => (await this.#status(this.#machines[0]!))?.available === 1);
     const writers = Array.from({ length: WRITERS }, (_, number) => this.#write(number));
+    if (this.#splits && random.below(3) === 0) await this.#requestSplit();
     await this.#sleep(WRITES_MS * random.float());
+    if (this.#splits) await this.#requestSplit();
 
     const count = this.#machines.length;
     const order = this.#machines.map((machine) => ({ machine, place: random.float() }));
@@ -162,6 +170,14 @@ class LostMajority {
     await this.#expect([...kept, ...accepted], survivors);
   }
 
+  /** Resolves at any step of the split. */
+  async #requestSplit(): Promise<void> {
+    const at = shardId(1 + this.#random.below(this.#shards - 1));
+    const leader = this.#machines.find((machine) => machine.describe(undefined, 0)?.role === "leader");
+    void leader?.execute({ kind: "splitGroup", at, isForced: false, forwarded: false }, "redirect");
+    await this.#sleep(SPLIT_MS * this.#random.float());
+  }
+
   /** Writes new keys, one after the other. */
   async #write(writer: number): Promise<void> {
     for (let number = 0; this.#areWriting; number++) {
@@ -190,7 +206,9 @@ class LostMajority {
     const leader = logs.filter(({ role }) => role === "leader").sort((a, b) => b.term - a.term)[0];
     const last = leader?.entries.at(-1);
     // Without a leader it is not known which entry has the write.
-    return last === undefined ? undefined : { key, shard, index: last.index, term: last.term };
+    return last === undefined
+      ? undefined
+      : { key, shard, first: leader!.group?.first ?? shard, index: last.index, term: last.term };
   }
 
   async #lose(lost: readonly SimulatedMachine[], survivors: readonly SimulatedMachine[]): Promise<void> {
@@ -216,9 +234,11 @@ class LostMajority {
   }
 
   /** Whether the machine's replica has the last entry that the leader had when it acknowledged the write. */
-  #has(machine: SimulatedMachine, { shard, index, term }: Written): boolean {
+  #has(machine: SimulatedMachine, { shard, first, index, term }: Written): boolean {
     const log = machine.describe(shard, ENTRIES_MAX);
     if (log === undefined || log.voters.length === 0) return false;
+    // The entries of a parent after a split have the same indexes and term as those of the child.
+    if ((log.group?.first ?? shard) < first) return false;
     return (
       index < log.firstIndex || log.entries.some((entry) => entry.index === index && entry.term === term)
     );
