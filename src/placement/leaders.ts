@@ -4,8 +4,10 @@
  * lead. Balancing overrides as few choices as possible. So a shard that changes its replicas, or a node that
  * comes back, moves few other leaders, and the same facts give the same result on every node.
  */
+
 import type { NodeId } from "../../protocol/ids.ts";
 import { type Assignment, balanceLoads } from "./balance.ts";
+import { areUnequal, balanceWidths } from "./balance-widths.ts";
 import { cappedShares, shareOf } from "./shares.ts";
 
 /** A shard, for choosing its leader. */
@@ -24,10 +26,11 @@ export interface LeaderCandidate {
   readonly mayLead: boolean;
 }
 
-/** The node that should lead each shard; `undefined` where no voter may. */
+/** The node that should lead each shard; `undefined` where no voter may. `widths`: see `RingOptions`. */
 export function preferredLeaders(
   shards: readonly LedShard[],
   candidates: readonly LeaderCandidate[],
+  widths: readonly number[] = [],
 ): readonly (NodeId | undefined)[] {
   const able = candidates.filter(({ mayLead }) => mayLead).sort((a, b) => (a.id < b.id ? -1 : 1));
   const placeOf = new Map(able.map(({ id }, at) => [id, at]));
@@ -41,7 +44,8 @@ export function preferredLeaders(
   for (const nodes of electable) for (const node of nodes) could[node]!++;
   const led = choices.filter((choice) => choice !== undefined).length;
   const weights = able.map(({ weight }) => weight);
-  balanceLoads(leaders, leaders.loads, [...cappedShares(weights, could, led)].map(shareOf));
+  if (areUnequal(widths)) balanceWidths(leaders, widths, weights);
+  else balanceLoads(leaders, leaders.loads, [...cappedShares(weights, could, led)].map(shareOf));
   return leaders.leaders.map((leader) => (leader === undefined ? undefined : able[leader]!.id));
 }
 
@@ -85,8 +89,17 @@ class Leaders implements Assignment {
     return best;
   }
 
+  holdersOf(shard: number): readonly number[] {
+    const leader = this.leaders[shard];
+    return leader === undefined ? [] : [leader];
+  }
+
+  canMove(from: number, to: number, shard: number): boolean {
+    return this.leaders[shard] === from && this.#electable[shard]!.includes(to);
+  }
+
   move(from: number, to: number, shard: number): boolean {
-    if (this.leaders[shard] !== from || !this.#electable[shard]!.includes(to)) return false;
+    if (!this.canMove(from, to, shard)) return false;
     this.leaders[shard] = to;
     this.#led[from]!.delete(shard);
     this.#led[to]!.add(shard);

@@ -27,6 +27,8 @@ export interface RingOptions {
   readonly virtualNodes: number;
   /** The number of members of each set, or all nodes if there are fewer. */
   readonly replicas: number;
+  /** By set: the number of shards in its group. Default: all are equal. */
+  readonly widths?: readonly number[];
 }
 
 export const VIRTUAL_NODES = 150;
@@ -47,7 +49,7 @@ export function placeShards(
   previous: readonly (readonly NodeId[])[] = [],
   avoided: readonly (readonly NodeId[])[] = [],
 ): readonly (readonly NodeId[])[] {
-  const { virtualNodes, replicas } = options;
+  const { virtualNodes, replicas, widths = [] } = options;
   assert(replicas >= 1 && virtualNodes >= 1, "there is at least one replica and one virtual node");
   const sorted = [...nodes].sort((a, b) => (a.id < b.id ? -1 : 1));
   const placeOf = new Map(sorted.map(({ id }, at) => [id, at]));
@@ -64,9 +66,9 @@ export function placeShards(
   const placement = new ReplicaSets(sets, sorted, size, virtualNodes, without);
   placement.fill();
   placement.spread();
-  placement.balance();
+  placement.balance(widths);
   const named = placement.sets.map((set) => set.map((node) => sorted[node]!.id));
-  return named.some((_, shard) => isNew[shard]) ? withLeaders(named, sorted, isNew) : named;
+  return named.some((_, shard) => isNew[shard]) ? withLeaders(named, sorted, isNew, widths) : named;
 }
 
 /**
@@ -99,11 +101,13 @@ function withLeaders(
   sets: readonly (readonly NodeId[])[],
   nodes: readonly RingNode[],
   isNew: readonly boolean[],
+  widths: readonly number[],
 ): readonly (readonly NodeId[])[] {
   const shards = sets.map((voters, shard) => ({ voters, preferred: isNew[shard] ? undefined : voters[0] }));
   const leaders = preferredLeaders(
     shards,
     nodes.map((node) => ({ ...node, mayLead: true })),
+    widths,
   );
   return sets.map((set, shard) => (isNew[shard] ? ledBy(set, leaders[shard]) : set));
 }

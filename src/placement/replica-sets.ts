@@ -1,5 +1,6 @@
 import { assert } from "../lib/assert.ts";
 import { type Assignment, balanceLoads } from "./balance.ts";
+import { areUnequal, balanceWidths } from "./balance-widths.ts";
 import { FailureDomains, type RingNode } from "./failure-domains.ts";
 import { HashRing } from "./hash-ring.ts";
 import { replicaShares, type Share, shareOf } from "./shares.ts";
@@ -80,8 +81,23 @@ export class ReplicaSets implements Assignment {
   }
 
   /** Brings every node's load within its bounds. */
-  balance(): void {
-    balanceLoads(this, this.#loads, this.#shares);
+  balance(widths: readonly number[]): void {
+    if (areUnequal(widths))
+      balanceWidths(
+        this,
+        widths,
+        this.#shares.map(({ share }) => share),
+      );
+    else balanceLoads(this, this.#loads, this.#shares);
+  }
+
+  holdersOf(shard: number): readonly number[] {
+    return this.#sets[shard]!;
+  }
+
+  canMove(from: number, to: number, shard: number): boolean {
+    const set = this.#sets[shard]!;
+    return this.#mayGet(set, to) && !this.#isAvoided(shard, to) && this.#canExchange(set, from, to);
   }
 
   /** Returns -1 if no node can be added. */
@@ -157,8 +173,7 @@ export class ReplicaSets implements Assignment {
     let best = -1;
     let bestRank = 0;
     for (const shard of this.#held[from]!) {
-      const set = this.#sets[shard]!;
-      if (set.includes(to) || this.#isAvoided(shard, to) || !this.#canExchange(set, from, to)) continue;
+      if (!this.canMove(from, to, shard)) continue;
       const isNew = !this.#before[shard]!.includes(from);
       const rank = this.#ring().ranks(shard)[to]! - (isNew ? this.#loads.length : 0);
       if (best >= 0 && (rank > bestRank || (rank === bestRank && shard > best))) continue;

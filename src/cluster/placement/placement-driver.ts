@@ -149,6 +149,7 @@ export class PlacementDriver {
     const leaders = preferredLeaders(
       shards.map(({ desiredVoters }) => ({ voters: desiredVoters, preferred: desiredVoters[0] })),
       nodes.map((node) => ({ ...node, mayLead: isEligible(node) })),
+      view.ring.widths,
     );
     const isAtRest = this.#isAtRest(view);
     const able = new Set(nodes.filter(isEligible).map(({ id }) => id));

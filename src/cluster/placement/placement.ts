@@ -5,7 +5,7 @@ import type { GossipView } from "../../../protocol/gossip-view.ts";
 import { type NodeId, nodeId } from "../../../protocol/ids.ts";
 import type { ClientResponse, MoveOutlook, PlacementStatus, SplitGroup } from "../../../protocol/messages.ts";
 import type { Configuration } from "../../../protocol/peer-messages.ts";
-import { widthOf } from "../../../protocol/shard-range.ts";
+import { evenRangeOf, widthOf } from "../../../protocol/shard-range.ts";
 import { onePerShard, shardRow } from "../../../protocol/shard-rows.ts";
 import type { Clock, Log } from "../../env/env.ts";
 import { parseAddress } from "../../lib/address.ts";
@@ -180,7 +180,10 @@ export function initialReplicaSets(
 ): readonly (readonly NodeId[])[] {
   const { groups = settings.shards } = settings;
   const count = groups === "auto" ? groupCountFor(nodes.length, settings) : groups;
-  return placeShards(count, nodes.map(ringNode), settings);
+  const widths: number[] = [];
+  for (let first = 0; first < settings.shards; first += widths.at(-1)!)
+    widths.push(widthOf(evenRangeOf(first, settings.shards, count)));
+  return placeShards(count, nodes.map(ringNode), { ...settings, widths });
 }
 
 /** The input of placement. `system` are the members of the system group. */
@@ -213,7 +216,7 @@ export function placementInput(
         bytes: widthOf(range) * Math.max(0, ...current.voters.map((id) => bytes.get(id) ?? 0)),
       };
     }),
-    ring: settings,
+    ring: { ...settings, widths: groupsOf(shards).map((set) => widthOf(set.shards)) },
     isSplitting:
       splitChoice({ nodes, shards, settings }, (id) => healthOf(id, sources) === "up").due.length > 0,
     systemVoters,
