@@ -27,7 +27,7 @@ const CASES: readonly (readonly [command: string, ...events: string[]])[] = [
 ];
 
 test("clients that subscribe to keys hear of their changes on all nodes, and of keys that expire", async () => {
-  await withCluster({}, async (cluster) => {
+  await withCluster({ shards: "default" }, async (cluster) => {
     const [first, second] = cluster.nodes.map(({ port }) => `redis://127.0.0.1:${port}/1`);
     const writer = await createClient({ url: second! }).connect();
     const subscriber = await createClient({ url: first! }).connect();

@@ -43,7 +43,7 @@ class Repeated {
 }
 
 test("sessions, rate limits, locks and caches work on while a leader is killed", async () => {
-  await withCluster({ shards: 4 }, async (cluster) => {
+  await withCluster({ shards: 4, groups: 1 }, async (cluster) => {
     const leader = await cluster.busiestLeader();
     const [first, second] = cluster.others(leader);
     const url = `redis://127.0.0.1:${first!.port}`;
