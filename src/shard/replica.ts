@@ -620,6 +620,8 @@ export class Replica {
    */
   followMembers(desired: Members): boolean {
     if (!this.isLeader || this.#installer.isInProgress || !this.isRangeRecorded) return false;
+    // A member that is removed now might never learn that the split is committed, and the child may need its vote.
+    if (this.#splitter?.pending.isInLog) return false;
     if (!this.#memberChanges.step(desired)) return false;
     this.#idleTicks = 0;
     if (this.#core.hasOutput) this.#deps.wake(this);

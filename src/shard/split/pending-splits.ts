@@ -61,6 +61,11 @@ export class PendingSplits {
     return this.#splits.some(({ isReplayed }) => isReplayed);
   }
 
+  /** Whether the log has a split that is not applied yet. */
+  get isInLog(): boolean {
+    return this.#splits.some(({ index, term }) => this.#log.term(index) === term);
+  }
+
   /** Whether the shard's members may differ from the replica's latest configuration. Leaderless keyspaces use that before it is applied. */
   separates(shard: ShardId): boolean {
     for (const { at, index, isReplayed } of this.#splits) {

@@ -121,6 +121,7 @@ export const SPLIT_MUTANTS: readonly Mutant[] = [
     " && !splitter.pending.separates(shard)",
     "",
   ),
+  mutant("members-change-before-the-split-is-applied", REPLICA, "this.#splitter?.pending.isInLog", "false"),
   mutant("pinned-group-splits", PROPOSER, "(isForced || !machine.isPinned)", "true"),
   mutant("read-does-not-pin", READER, "transaction.scope.needsPin && !machine.isPinned", "false"),
   mutant("write-does-not-pin", EXECUTOR, "scope.needsPin && !machine.isPinned", "false"),

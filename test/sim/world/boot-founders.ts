@@ -3,14 +3,18 @@ import { nodeId } from "../../../protocol/ids.ts";
 import { memberAt } from "../../../src/settings/config.ts";
 import { type MachineOptions, SimulatedMachine } from "./machine.ts";
 
-type Choices = Pick<MachineOptions, "network" | "random" | "shards" | "replicas" | "leaseDriftPercent">;
+type Choices = Pick<
+  MachineOptions,
+  "network" | "random" | "shards" | "groups" | "replicas" | "leaseDriftPercent"
+> &
+  Partial<Pick<MachineOptions, "sizes">>;
 
-/** Boots machines with these names and the default sizes. All of them are founders. */
+/** Boots machines with these names. All of them are founders. */
 export function bootFounders(names: readonly string[], choices: Choices): readonly SimulatedMachine[] {
   const members = names.map((name) => memberAt(nodeId(name), name, 7001));
   const machines = members.map(
     (member) =>
-      new SimulatedMachine({ ...choices, member, members, joins: false, sizes: {}, trace: () => {} }),
+      new SimulatedMachine({ sizes: {}, ...choices, member, members, joins: false, trace: () => {} }),
   );
   for (const machine of machines) machine.boot();
   return machines;

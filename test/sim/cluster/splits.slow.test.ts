@@ -1,0 +1,180 @@
+/** Steps of a split that random runs reach too rarely. The tests hold each step open by dropping the messages of single groups. */
+import { expect, spyOn, test } from "bun:test";
+import { groupId, logIndex, nodeId, SYSTEM_GROUP, shardId } from "../../../protocol/ids.ts";
+import type { SnapshotPart } from "../../../protocol/peer-messages.ts";
+import { seededRandom } from "../../../src/lib/prng.ts";
+import type { Replica } from "../../../src/shard/replica.ts";
+import { splitIn } from "../../../src/shard/state/command-batch.ts";
+import { testSeed } from "../../support/seed.ts";
+import { VirtualClock } from "../../support/virtual-clock.ts";
+import { bootFounders } from "../world/boot-founders.ts";
+import type { SimulatedMachine } from "../world/machine.ts";
+import { visitMessages } from "../world/message-frames.ts";
+import { MemoryNetwork, type MessageFilter } from "../world/network.ts";
+
+const SEED = testSeed("splits");
+const [PARENT, CHILD] = [groupId(1), groupId(2)];
+const UPPER = shardId(1);
+const SPLIT = { at: UPPER, isForced: false };
+
+const parentOn = (machine: SimulatedMachine): Replica | undefined => machine.components?.host.group(PARENT);
+const childOn = (machine: SimulatedMachine): Replica | undefined => machine.components?.host.group(CHILD);
+const idsOf = (...machines: SimulatedMachine[]) => machines.map(({ name }) => nodeId(name)).sort();
+
+/** Keeps a node from applying entries, as a long backlog does. Returns a function that lets it continue. */
+function holdTurns({ process }: SimulatedMachine): () => void {
+  const held: (() => void)[] = [];
+  const spy = spyOn(process!, "endOfTurn").mockImplementation((turn) => void held.push(turn));
+  return () => {
+    spy.mockRestore();
+    for (const turn of held) process!.endOfTurn(turn);
+  };
+}
+
+/** Starts three nodes with one group of two shards. Their logs are compacted after each flush of the engine. */
+async function start() {
+  const clock = new VirtualClock();
+  const random = seededRandom(SEED);
+  const network = new MemoryNetwork(clock, random);
+  const machines = bootFounders(["n1", "n2", "n3"], {
+    network,
+    random,
+    shards: 2,
+    groups: 1,
+    sizes: { logBytesMax: 0 },
+  });
+  const until = async (condition: () => unknown): Promise<void> => {
+    await clock.until(
+      () => Boolean(condition()) || machines.some(({ failures }) => failures.length > 0),
+      10_000,
+    );
+    expect(machines.flatMap(({ failures }) => failures)).toEqual([]);
+  };
+  const wait = (delayMs: number): Promise<void> => {
+    const endMs = clock.nowMs() + delayMs;
+    return until(() => clock.nowMs() >= endMs);
+  };
+  await until(() => machines.every((machine) => (parentOn(machine)?.appliedIndex ?? 0) > 1));
+  const leader = machines.find((machine) => parentOn(machine)!.isLeader)!;
+  const [follower, other] = machines.filter((machine) => machine !== leader) as [
+    SimulatedMachine,
+    SimulatedMachine,
+  ];
+  /** Resolves to the index of the split when its entry is sent. `filter` applies from that message on. */
+  const propose = async (filter: MessageFilter = () => false): Promise<number> => {
+    let index: number | undefined;
+    network.onSend = (from, to, bytes) =>
+      visitMessages(from, to, bytes, (group, message) => {
+        if (group !== PARENT || message.kind !== "append" || index !== undefined) return;
+        index = message.entries.find((entry) => splitIn(entry) !== undefined)?.index;
+        if (index !== undefined) network.filters.add(filter);
+      });
+    parentOn(leader)!.requestSplit(SPLIT);
+    await until(() => index);
+    return index!;
+  };
+  const compactPast = async (index: number): Promise<void> => {
+    parentOn(leader)!.proposeRaw(undefined);
+    await wait(200);
+    for (const machine of [leader, other]) void machine.components!.engine.flush();
+    await until(() =>
+      [leader, other].every((machine) => machine.describeGroup(PARENT, 0)!.firstIndex > index + 1),
+    );
+  };
+  return { network, leader, follower, other, until, wait, propose, compactPast };
+}
+
+test("a leader changes no members between the proposal of a split and its commit", async () => {
+  const { leader, other, propose } = await start();
+  await propose((group, _from, to) => group === PARENT && to === leader.name);
+  const parent = parentOn(leader)!;
+  parent.followMembers({ voters: idsOf(leader, other), learners: [] });
+  expect(parent.membersIndex).toBe(logIndex(0));
+});
+
+test("a voter that skipped the split elects a leader of the child, and then gets its data", async () => {
+  const { network, leader, follower, other, until, propose, compactPast } = await start();
+  await compactPast(await propose((group, _from, to) => group !== SYSTEM_GROUP && to === follower.name));
+  [leader, other].find((machine) => childOn(machine)!.isLeader)!.end("killed");
+  network.filters.clear();
+  await until(() => childOn(follower)?.hasJoined);
+});
+
+test("a voter that skipped the split does not campaign in the child", async () => {
+  const { network, follower, until, propose, compactPast } = await start();
+  await compactPast(await propose((group, _from, to) => group !== SYSTEM_GROUP && to === follower.name));
+  network.filters.clear();
+  network.filters.add((group, _from, to) => group === CHILD && to === follower.name);
+  await until(() => childOn(follower));
+  childOn(follower)!.campaign();
+  expect(childOn(follower)!.status().role).toBe("follower");
+});
+
+test("a parent that replays a split accepts neither its removal nor a snapshot", async () => {
+  const { network, leader, follower, other, until, wait, propose, compactPast } = await start();
+  await propose();
+  await wait(200);
+  const deafness: MessageFilter = (group, _from, to) => group === PARENT && to === follower.name;
+  network.filters.add(deafness);
+  await compactPast(parentOn(leader)!.appliedIndex);
+  const parts: SnapshotPart[] = [];
+  network.filters.clear();
+  network.onSend = (from, to, bytes) =>
+    visitMessages(from, to, bytes.slice(), (group, message) => {
+      if (group !== PARENT || message.kind !== "snapshotPart") return;
+      parts.push(message);
+      network.filters.add(deafness);
+    });
+  await until(() => parts.length > 0);
+  follower.end("killed");
+  follower.boot();
+  const release = holdTurns(follower);
+  await until(() => parentOn(follower));
+  const parent = parentOn(follower)!;
+  expect(childOn(follower)).toBeUndefined();
+  const members = {
+    term: parent.term,
+    index: logIndex(100),
+    voters: idsOf(leader, other),
+    outgoing: [],
+    learners: [],
+  };
+  expect(parent.canBeRemoved(members)).toBe(false);
+  for (const part of parts) parent.receive(part);
+  release();
+  await until(() => childOn(follower)?.hasJoined);
+});
+
+test("a configuration that follows an unapplied split does not count for the upper shards", async () => {
+  const { leader, follower, other, until, propose } = await start();
+  const index = logIndex(await propose((_group, _from, to) => to === follower.name));
+  const parent = parentOn(leader)!;
+  await until(() => parent.appliedIndex > index && parent.isRangeRecorded);
+  parent.followMembers({ voters: idsOf(leader, other), learners: [] });
+  const log = leader.components!.logStore.group(PARENT);
+  await until(() => parent.membersIndex > index && log.lastIndex >= parent.membersIndex);
+  const { term } = parent;
+  parentOn(follower)!.receive({
+    kind: "append",
+    from: nodeId(leader.name),
+    to: nodeId(follower.name),
+    term,
+    prevIndex: logIndex(index - 1),
+    prevTerm: term,
+    commit: index,
+    entries: log.entries(index, logIndex(log.lastIndex + 1), Number.MAX_SAFE_INTEGER),
+  });
+  expect([...follower.components!.host.heldShards()]).toEqual([shardId(0)]);
+});
+
+test("a group does not split while leaderless keyspaces keep it in a joint configuration", async () => {
+  const { leader, other, wait } = await start();
+  spyOn(leader.components!.leaderless, "hasMerged").mockReturnValue(false);
+  const parent = parentOn(leader)!;
+  parent.followMembers({ voters: idsOf(leader, other), learners: [] });
+  await wait(100);
+  parent.requestSplit(SPLIT);
+  await wait(100);
+  expect(parent.members.outgoing).toHaveLength(3);
+  expect(childOn(leader)).toBeUndefined();
+});
