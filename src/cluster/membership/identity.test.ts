@@ -308,3 +308,20 @@ test("above the first feature level, older versions refuse the file, and this on
   write({ level: 9, since: "3.1.0" });
   expect(() => readIdentity(env, config())).toThrow("start Flotilla 3.1.0 or later");
 });
+
+test.each<[Partial<NodeConfig>, NodeConfig["groups"]]>([
+  [{ shards: undefined }, "auto"],
+  [{ shards: undefined, redirect: "moved" }, undefined],
+  [{ shards: 64 }, undefined],
+  [{ groups: "auto" }, "auto"],
+  [{ groups: 2 }, 2],
+])("%j chooses the groups %p, which a restart cannot change", (flags, groups) => {
+  const env = directory();
+  writeIdentity(env.fs, DIRECTORY, readIdentity(env, config(flags)).identity);
+  expect(readIdentity(env, config(flags)).identity.settings.groups).toBe(groups);
+  expect(() => readIdentity(env, config({ ...flags, groups: 3 }))).toThrow("Omit --groups");
+});
+
+test("a cluster cannot have more groups than shards", () => {
+  expect(() => readIdentity(directory(), config({ groups: 9 }))).toThrow("number of shards (8), found 9");
+});

@@ -16,6 +16,7 @@ const RING: RingOptions = { virtualNodes: 20, replicas: 3 };
 class Metadata {
   nowMs = 1_000_000;
   isLeader = true;
+  isSplitting = false;
   ring: RingOptions = RING;
   nodes: PlanNode[];
   shards: PlacementInputShard[];
@@ -104,6 +105,30 @@ const nodeOf = (id: string): PlanNode => {
 };
 
 describe("replicas", () => {
+  test("moves for balance wait for splits, but a drain does not", () => {
+    const metadata = new Metadata(3);
+    metadata.turn();
+    metadata.isSplitting = true;
+    metadata.nodes.push(nodeOf("n4"));
+    expect(metadata.turn()).toEqual([]);
+    metadata.set("n1", { isLeaving: true });
+    expect(metadata.turn()).not.toEqual([]);
+  });
+
+  test("the abandoned copy of a huge group does not delay the next one", () => {
+    const metadata = new Metadata(3, 1);
+    metadata.shards[0] = { ...metadata.shards[0]!, bytes: 1e9 };
+    metadata.turn();
+    metadata.nodes.push(nodeOf("n4"));
+    metadata.set("n1", { isLeaving: true });
+    metadata.apply(metadata.turn());
+    metadata.set("n4", { health: "down" });
+    metadata.nodes.push(nodeOf("n5"));
+    metadata.apply(metadata.turn());
+    metadata.apply(metadata.turn());
+    expect(metadata.held("n5")).toBe(1);
+  });
+
   test("a new node gets its share, a few replicas at a time", () => {
     const metadata = new Metadata(4);
     expect(metadata.turn()).toEqual([]);
