@@ -49,7 +49,7 @@ const ONLY: Readonly<Record<string, readonly string[]>> = {
   "src/quorum/": ["src/data/", "src/storage/", PROTOCOL, LIB, ENV],
   "src/raft/": [PROTOCOL, LIB],
   "src/gossip/": [PROTOCOL, LIB],
-  "src/placement/": ["protocol/ids.ts", "protocol/slots.ts", LIB],
+  "src/placement/": ["protocol/ids.ts", "protocol/shard-range.ts", "protocol/slots.ts", LIB],
   "src/storage/": [LIB, ENV],
   "src/env/": [LIB],
 };
