@@ -66,7 +66,9 @@ async function main(): Promise<boolean> {
     // All mutants are prepared first, so that one that does not apply is reported at once.
     const texts = tree.textsOf(tasks.map(({ mutant }) => mutant));
     for (const [number, { mutant, flags }] of tasks.entries()) {
-      const { caught, seeds, seed, problem } = await tree.hunt(mutant.file, texts[number]!, flags);
+      const { caught, seeds, seed, problem } = await (mutant.test === undefined
+        ? tree.hunt(mutant.file, texts[number]!, flags)
+        : tree.test(mutant.file, texts[number]!, mutant.test));
       if (!caught) missed++;
       console.log(JSON.stringify({ mutant: mutant.name, caught, seeds, seed, problem }));
     }

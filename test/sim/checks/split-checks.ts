@@ -19,7 +19,13 @@ import {
   shardOfGroup,
 } from "../../../protocol/ids.ts";
 import type { GroupLogStatus } from "../../../protocol/messages.ts";
-import { formatRange, hasShard, shardRange, shardsIn } from "../../../protocol/shard-range.ts";
+import {
+  formatRange,
+  hasShard,
+  type ShardRange,
+  shardRange,
+  shardsIn,
+} from "../../../protocol/shard-range.ts";
 import { decodeMeta } from "../../../src/shard/group-meta.ts";
 import type { Replica } from "../../../src/shard/replica.ts";
 import { spanOfShards } from "../../../src/shard/state/engine-keys.ts";
@@ -104,7 +110,11 @@ export class SplitChecks {
     const fail: Fail = (problem) => this.#options.fail(`${machine.name}: ${formatRange(shards)}: ${problem}`);
     const end = this.#ends.get(replica);
     if (end === undefined) this.#checkNew(machine, replica, fail);
-    else if (shards.end < end) this.counts.skips++;
+    else if (shards.end < end) {
+      this.counts.skips++;
+      if (!machine.hasBadDisk && storesKeys(machine, shardRange(shards.end, end)))
+        fail("keeps keys of the upper shards after a narrower snapshot");
+    }
     this.#ends.set(replica, shards.end);
     for (const split of this.#splits) {
       split.isRecorded ||= this.#options.machines.some(
@@ -119,13 +129,10 @@ export class SplitChecks {
 
   /** A shard of which the node stores keys although none of its replicas serves it. */
   strayShard(machine: SimulatedMachine): ShardId | undefined {
-    const { host, engine } = machine.components!;
-    return shardsIn(shardRange(0, this.#options.shards)).find((shard) => {
-      if (host.replicaOf(shard) !== undefined) return false;
-      const [gte, lt] = spanOfShards(shardRange(shard));
-      using keys = engine.iterate({ gte, lt, limit: 1, keysOnly: true });
-      return keys.next();
-    });
+    const { host } = machine.components!;
+    return shardsIn(shardRange(0, this.#options.shards)).find(
+      (shard) => host.replicaOf(shard) === undefined && storesKeys(machine, shardRange(shard)),
+    );
   }
 
   #addSplit(machine: SimulatedMachine, replica: Replica): KnownSplit {
@@ -219,6 +226,12 @@ export class SplitChecks {
     }
     this.#progress.set(group, now);
   }
+}
+
+function storesKeys(machine: SimulatedMachine, shards: ShardRange): boolean {
+  const [gte, lt] = spanOfShards(shards);
+  using keys = machine.components!.engine.iterate({ gte, lt, limit: 1, keysOnly: true });
+  return keys.next();
 }
 
 function progressOf(machine: SimulatedMachine, { group, appliedIndex, logTimeMs }: Replica): Progress {

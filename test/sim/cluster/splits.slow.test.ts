@@ -2,7 +2,9 @@
 import { expect, spyOn, test } from "bun:test";
 import { groupId, logIndex, nodeId, SYSTEM_GROUP, shardId } from "../../../protocol/ids.ts";
 import type { SnapshotPart } from "../../../protocol/peer-messages.ts";
+import { utf8 } from "../../../src/lib/bytes.ts";
 import { seededRandom } from "../../../src/lib/prng.ts";
+import { readMeta } from "../../../src/shard/group-meta.ts";
 import type { Replica } from "../../../src/shard/replica.ts";
 import { splitIn } from "../../../src/shard/state/command-batch.ts";
 import { testSeed } from "../../support/seed.ts";
@@ -176,5 +178,57 @@ test("a group does not split while leaderless keyspaces keep it in a joint confi
   parent.requestSplit(SPLIT);
   await wait(100);
   expect(parent.members.outgoing).toHaveLength(3);
+  expect(childOn(leader)).toBeUndefined();
+});
+
+test("a leader of a later term commits the split, but does not inherit the child", async () => {
+  const { leader, follower, other, until, wait, propose } = await start();
+  const { term } = parentOn(leader)!;
+  await propose((group, _from, to) => group === PARENT && to === leader.name);
+  await wait(50);
+  leader.end("killed");
+  const childLeader = () => [follower, other].map(childOn).find((child) => child?.isLeader);
+  await until(childLeader);
+  expect(childLeader()!.term).toBeGreaterThan(term);
+});
+
+test("the parent refuses a read of an upper shard that has waited across the split", async () => {
+  const { leader, until, propose } = await start();
+  await propose();
+  // The parent answers nothing until the acknowledgements of the split have arrived.
+  const release = holdTurns(leader);
+  const answer = leader.execute({ kind: "get", key: utf8("a"), consistency: "linearizable" }, "redirect");
+  await until(() =>
+    parentOn(leader)!
+      .status()
+      .replicas.every(({ matchIndex }) => matchIndex > parentOn(leader)!.appliedIndex),
+  );
+  release();
+  await until(() => leader.oldestCall === undefined);
+  expect(await answer).toMatchObject({ error: "UNAVAILABLE" });
+});
+
+test("a node removes neither replica before its engine has the split", async () => {
+  const { leader, follower, other, until, propose } = await start();
+  await propose();
+  await until(() => childOn(follower)?.isRangeRecorded);
+  const drain = {
+    kind: "changeMember",
+    action: "drain",
+    node: nodeId(follower.name),
+    successor: "",
+    forwarded: false,
+  } as const;
+  for (const machine of [leader, other]) void machine.execute(drain, "redirect");
+  await until(() => !parentOn(follower) || !childOn(follower));
+  expect(readMeta(follower.components!.engine, CHILD)).toBeDefined();
+});
+
+test("a pin that is still pending prevents a split", async () => {
+  const { leader, wait } = await start();
+  parentOn(leader)!.proposeRaw({ kind: "pin", width: 2 });
+  parentOn(leader)!.requestSplit(SPLIT);
+  await wait(100);
+  expect(parentOn(leader)!.isPinned).toBe(true);
   expect(childOn(leader)).toBeUndefined();
 });

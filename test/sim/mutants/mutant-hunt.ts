@@ -34,16 +34,36 @@ export class MutantTree {
 
   /** Runs the simulator with `flags` while `text` replaces `file`. Throws if the simulator does not run. */
   async hunt(file: string, text: string, flags: readonly string[]): Promise<Hunt> {
+    const { output, exitCode } = await this.#run(file, text, ["test/sim/sim.ts", ...flags]);
+    return huntOf(output, exitCode);
+  }
+
+  /** Like `hunt`, with one test instead of random runs. */
+  async test(file: string, text: string, [path, name]: NonNullable<Mutant["test"]>): Promise<Hunt> {
+    const { errors } = await this.#run(file, text, ["test", "--timeout=60000", path, "-t", name], "pipe");
+    const problem = /\(fail\) (.{0,100})/.exec(errors)?.[1];
+    return { caught: problem !== undefined, seeds: 1, seed: undefined, problem };
+  }
+
+  async #run(
+    file: string,
+    text: string,
+    words: readonly string[],
+    stderr: "inherit" | "pipe" = "inherit",
+  ): Promise<{ output: string; errors: string; exitCode: number }> {
     const path = join(this.#directory, file);
     const sound = readFileSync(path);
     writeFileSync(path, text);
     try {
-      const child = Bun.spawn([process.execPath, "test/sim/sim.ts", ...flags], {
+      const child = Bun.spawn([process.execPath, ...words], {
         cwd: this.#directory,
-        stdio: ["ignore", "pipe", "inherit"],
+        stdio: ["ignore", "pipe", stderr],
       });
-      const output = await new Response(child.stdout).text();
-      return huntOf(output, await child.exited);
+      const [output, errors] = await Promise.all([
+        new Response(child.stdout).text(),
+        new Response(child.stderr).text(),
+      ]);
+      return { output, errors, exitCode: await child.exited };
     } finally {
       writeFileSync(path, sound);
     }

@@ -8,6 +8,8 @@ export interface Mutant {
   readonly edits: readonly { readonly find: string; readonly replace: string }[];
   /** The scenario that finds it, if no seed draws that scenario by itself. */
   readonly scenario?: Scenario;
+  /** The test that finds it, if random runs reach its situation too rarely: a file, and a part of the test's name. */
+  readonly test?: readonly [file: string, name: string];
   /** Whether it is a bug of leaderless keyspaces, which only half of the seeds have. */
   readonly isLeaderless?: boolean;
 }
