@@ -1,4 +1,5 @@
 import { afterEach, expect, test } from "bun:test";
+import { eventually } from "../support/eventually.ts";
 import { keyPerShard, split } from "../support/server/groups.ts";
 import { type MemoryNode, startMemoryNodes } from "../support/server/memory-node.ts";
 import { RespClient } from "../support/server/resp-client.ts";
@@ -23,14 +24,20 @@ async function start(count: number): Promise<{ leader: MemoryNode; entry: Memory
   return { leader: nodes[at]!, entry: nodes[(at + 1) % count]! };
 }
 
-test("FLUSHDB, DEL and pipelines use one request for all shards of a group", async () => {
-  const { entry } = await start(1);
+/** Collects the kinds of the write requests that the node's connections send from now on. */
+function recordWrites({ handler }: MemoryNode): string[] {
   const kinds: string[] = [];
-  const release = entry.handler.release.bind(entry.handler);
-  entry.handler.release = (held) => {
+  const release = handler.release.bind(handler);
+  handler.release = (held) => {
     if ("stamp" in held.request) kinds.push(held.request.kind);
     release(held);
   };
+  return kinds;
+}
+
+test("FLUSHDB, DEL and pipelines use one request for all shards of a group", async () => {
+  const { entry } = await start(1);
+  const kinds = recordWrites(entry);
   using client = await RespClient.connect(entry.port);
   await client.call("FLUSHDB");
   await client.call("DEL", ...KEYS);
@@ -65,6 +72,30 @@ test("a node that has not heard of a split divides what it can, and fails atomic
   ];
   expect(await client.pipeline(steps.map(([command]) => command))).toEqual(steps.map(([, reply]) => reply));
   for (const [command, reply] of steps) expect(await client.call(...command)).toEqual(reply);
+});
+
+test("commands that are queued during a split are sent in batches for the new groups", async () => {
+  const { entry } = await start(1);
+  const { handler } = entry;
+  using client = await RespClient.connect(entry.port);
+  using other = await RespClient.connect(entry.port);
+  const increments = Array.from({ length: 200 }, (_, i) => ["INCR", i % 2 === 0 ? A : D]);
+  const counts = increments.map((_, i) => `:${1 + (i >> 1)}`);
+  handler.held = [];
+  const { held } = handler;
+  const replies = client.pipeline([...increments, ["DEL", A, D], ...increments]);
+  await eventually("the first batch", 10_000, () => held.length > 0);
+  handler.held = undefined;
+  await split(entry, 2);
+  await eventually(
+    "the node knows the split",
+    10_000,
+    async () => (await other.call("WATCH", A, B)) !== "+OK",
+  );
+  const writes = recordWrites(entry);
+  handler.release(held[0]!);
+  expect(await replies).toEqual([...counts, ":2", ...counts]);
+  expect(writes.length).toBeLessThan(100);
 });
 
 test("through a follower: notifications and counts cover all shards, and a stale script pins the group", async () => {

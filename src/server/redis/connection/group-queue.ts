@@ -1,5 +1,7 @@
 import type { Script } from "../../../redis/lua/script.ts";
+import { type GroupMap, SEVERAL_GROUPS } from "../cluster/group-map.ts";
 import type { PendingCommand } from "./pending-command.ts";
+import { isBefore } from "./reply-position.ts";
 
 /** The limits of a batch. A larger command is sent alone. */
 const BATCH_BYTES_MAX = 1024 * 1024;
@@ -35,10 +37,29 @@ export class GroupQueue {
   /** Takes the next batch: a write and what follows it, or else the reads before the first write, which need not enter the log. */
   take(): readonly PendingCommand[] {
     const waiting = this.#waiting;
-    this.#inFlight = waiting.length === 1 ? 1 : this.#batchLength();
+    this.#inFlight = waiting.length === 1 ? 1 : this.#batchLength(waiting);
     if (this.#inFlight < waiting.length) return waiting.splice(0, this.#inFlight);
     this.#waiting = [];
     return waiting;
+  }
+
+  /** Like `take`, but skips the commands of other groups, at each of which the leader would end the batch. */
+  takeAfterSplit(groups: GroupMap): readonly PendingCommand[] {
+    const first = this.#waiting[0]!;
+    const group = first.groupIn(groups);
+    // A separate read must not skip commands, because a long reply waits for all earlier ones.
+    if (!first.writes || group === SEVERAL_GROUPS) return this.take();
+    const batch: PendingCommand[] = [];
+    for (const pending of this.#waiting) {
+      const next = pending.groupIn(groups);
+      if (next === SEVERAL_GROUPS) break;
+      if (next === group) batch.push(pending);
+    }
+    batch.length = this.#batchLength(batch);
+    const taken = new Set(batch);
+    this.#waiting = this.#waiting.filter((pending) => !taken.has(pending));
+    this.#inFlight = batch.length;
+    return batch;
   }
 
   /** A command of the batch in flight has replied. */
@@ -51,15 +72,15 @@ export class GroupQueue {
   putBack(rest: readonly PendingCommand[]): void {
     this.#inFlight -= rest.length;
     this.#stepsMax = Math.min(BATCH_STEPS_MAX, BATCH_GROWTH * this.#inFlight);
-    this.#waiting = [...rest, ...this.#waiting];
+    this.#waiting = [...rest, ...this.#waiting].sort((a, b) => (isBefore(a.position, b.position) ? -1 : 1));
   }
 
-  #batchLength(): number {
-    const isRead = !this.#waiting[0]!.writes;
+  #batchLength(commands: readonly PendingCommand[]): number {
+    const isRead = !commands[0]!.writes;
     const named: Script[] = [];
     let bytes = 0;
     let length = 0;
-    for (const pending of this.#waiting) {
+    for (const pending of commands) {
       bytes += pending.bytes;
       // The leader may ask for the texts.
       for (const script of pending.scripts) {

@@ -3,6 +3,7 @@ import type { ReadRequest } from "../../../../protocol/messages.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
 import { type Access, keysIn } from "../../../redis/command.ts";
 import type { Script } from "../../../redis/lua/script.ts";
+import { type GroupMap, SEVERAL_GROUPS } from "../cluster/group-map.ts";
 import type { Command } from "../commands/server-command.ts";
 import type { ReplyFormat } from "../context.ts";
 import type { OrderedRead } from "./read-order.ts";
@@ -56,6 +57,13 @@ export class PendingCommand {
     this.step = args;
     this.access = command.access;
     this.isReadOnly = command.isRead;
+  }
+
+  groupIn(groups: GroupMap): number {
+    const { key, keys, homeKey } = this;
+    if (homeKey !== undefined) return groups.groupOfKey(homeKey);
+    if (key === undefined) return SEVERAL_GROUPS;
+    return keys === undefined ? groups.groupOfKey(key) : groups.groupOfKeys(keys);
   }
 
   get writes(): boolean {

@@ -99,7 +99,9 @@ export class Scheduler {
 
   /** See `GroupQueue.take`. */
   takeBatch(): readonly PendingCommand[] {
-    const batch = this.#ready.pop()!.take();
+    const queue = this.#ready.pop()!;
+    const groups = this.#client.server.cluster.groupsOf(this.#client.database);
+    const batch = groups === this.#groups ? queue.take() : queue.takeAfterSplit(groups);
     for (const { bytes } of batch) this.#waitingBytes -= bytes;
     return batch;
   }
@@ -137,13 +139,7 @@ export class Scheduler {
   }
 
   groupOf(pending: PendingCommand): number {
-    pending.group ??= this.#findGroup(pending);
+    pending.group ??= pending.groupIn(this.#groups);
     return pending.group;
-  }
-
-  #findGroup({ key, keys, homeKey }: PendingCommand): number {
-    if (homeKey !== undefined) return this.#groups.groupOfKey(homeKey);
-    if (key === undefined) return SEVERAL_GROUPS;
-    return keys === undefined ? this.#groups.groupOfKey(key) : this.#groups.groupOfKeys(keys);
   }
 }
