@@ -240,6 +240,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
   }
 
   *ledShards(): Generator<ShardId> {
+    if (this.#stopped) return;
     for (const shard of this.heldShards()) if (this.#byShard[shard]?.isLeader) yield shard;
   }
 
