@@ -17,7 +17,7 @@ const REQUESTS_MAX = 3;
 const RETRY_MS = 30;
 const TIMEOUT_MS = 500;
 
-/** An operator who splits groups at random shards, and insists if a group is pinned. */
+/** Requests splits at random shards, by force if a group is pinned. */
 export class SplitRequests {
   readonly #options: SplitRequestsOptions;
   #isDone = true;
