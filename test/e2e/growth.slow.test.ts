@@ -9,6 +9,8 @@ import { keyOfEachShard } from "../support/keys.ts";
 
 const KEYS = keyOfEachShard(64, "key");
 const WAIT_MS = 90_000;
+/** The status of six nodes with 64 shards is expensive, and frequent polls would slow the moves. */
+const POLL_MS = 1000;
 
 /** By node: the number of shards that it stores. */
 function sharesOf({ nodes }: ClusterStatus): number[] {
@@ -16,15 +18,20 @@ function sharesOf({ nodes }: ClusterStatus): number[] {
 }
 
 async function untilPlaced(cluster: TestCluster, groups: number, shares: readonly number[]): Promise<void> {
-  await eventually("the replicas are placed", WAIT_MS, async () => {
-    const status = await cluster.status();
-    expect([onePerGroup(status.shards).length, sharesOf(status), status.moves]).toEqual([
-      groups,
-      [...shares],
-      [],
-    ]);
-    return true;
-  });
+  await eventually(
+    "the replicas are placed",
+    WAIT_MS,
+    async () => {
+      const status = await cluster.status();
+      expect([onePerGroup(status.shards).length, sharesOf(status), status.moves]).toEqual([
+        groups,
+        [...shares],
+        [],
+      ]);
+      return true;
+    },
+    POLL_MS,
+  );
 }
 
 /** Counts up all keys in rounds, and fails if a write is lost. The last round starts after `isDone`. */
@@ -54,6 +61,7 @@ test("a cluster grows from one node to three to six, splits by itself, and fails
         "every node leads a group",
         WAIT_MS,
         async () => new Set((await cluster.untilServing()).shards.map(({ leader }) => leader)).size === 6,
+        POLL_MS,
       );
       isDone = true;
     };

@@ -9,6 +9,7 @@ export async function eventually<T>(
   what: string,
   timeoutMs: number,
   condition: () => T | undefined | false | Promise<T | undefined | false>,
+  intervalMs = LOOK_EVERY_MS,
 ): Promise<T> {
   const deadline = performance.now() + timeoutMs;
   let problem: unknown;
@@ -23,7 +24,7 @@ export async function eventually<T>(
     if (performance.now() > deadline) {
       throw new Error(`timed out after ${timeoutMs} ms waiting for: ${what}`, { cause: problem });
     }
-    await Bun.sleep(LOOK_EVERY_MS);
+    await Bun.sleep(intervalMs);
   }
 }
 
