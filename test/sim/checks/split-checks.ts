@@ -40,7 +40,7 @@ export interface SplitChecksOptions {
   readonly fail: (problem: string) => void;
 }
 
-/** `replays`: a node applied a split again after a restart. `skips`: a replica passed a split by a snapshot. */
+/** `replays`: a node applied a split again after a restart. `skips`: a replica with data passed a split by a snapshot. */
 export type SplitCounts = Record<"splits" | "replays" | "skips" | "pins", number>;
 
 interface KnownSplit {
@@ -68,6 +68,7 @@ export class SplitChecks {
   readonly #progress = new Map<GroupId, Progress>();
   /** The end of each replica's range at its last check. */
   readonly #ends = new Map<Replica, ShardId>();
+  readonly #withData = new Set<Replica>();
   readonly #innerShards = new Set<number>();
 
   constructor(options: SplitChecksOptions) {
@@ -111,7 +112,7 @@ export class SplitChecks {
     const end = this.#ends.get(replica);
     if (end === undefined) this.#checkNew(machine, replica, fail);
     else if (shards.end < end) {
-      this.counts.skips++;
+      if (this.#withData.has(replica)) this.counts.skips++;
       if (!machine.hasBadDisk && storesKeys(machine, shardRange(shards.end, end)))
         fail("keeps keys of the upper shards after a narrower snapshot");
     }
@@ -124,7 +125,9 @@ export class SplitChecks {
         this.#checkUnrecorded(log, split, fail);
       if (split.parent === group) this.#checkParent(machine, replica, log, split, fail);
     }
-    if (log.appliedIndex > 0) this.#checkProgress(machine, replica, fail);
+    if (log.appliedIndex === 0) return;
+    this.#withData.add(replica);
+    this.#checkProgress(machine, replica, fail);
   }
 
   /** A shard of which the node stores keys although none of its replicas serves it. */

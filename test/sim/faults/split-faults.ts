@@ -26,7 +26,9 @@ interface Target {
   readonly durationMs: number;
 }
 
-/** Logs are compacted once a second, so a member must be away for about that long to need a snapshot. */
+const FLUSH_MS = 100;
+/** Logs are compacted once a second. */
+const COMPACTION_MS = 1100;
 const DURATION_MS_MIN = 700;
 const DURATION_MS_MAX = 1800;
 const FAULTS_PER_SPLIT_MAX = 2;
@@ -67,6 +69,11 @@ export class SplitFaults {
     const { random, machines, trace } = this.#options;
     const leader = machines.find(({ name }) => name === from)!;
     const follower = machines.find(({ name }) => name === to)!;
+    if (random.below(3) === 0) {
+      trace(`${from} sends a split to ${to}, which will need a snapshot`);
+      this.#forceSkip(parent, follower);
+      if (random.below(2) === 0) return;
+    }
     const all = Object.entries(this.#faults);
     for (let left = random.below(FAULTS_PER_SPLIT_MAX + 1); left > 0; left--) {
       const [name, fault] = all[random.below(all.length)]!;
@@ -105,6 +112,19 @@ export class SplitFaults {
       faults.after(durationMs, () => machine.limitDisk(undefined));
     },
   };
+
+  /** The follower hears nothing from the parent while the others flush their engines and compact their logs. */
+  #forceSkip(parent: GroupId, follower: SimulatedMachine): void {
+    const { machines, faults } = this.#options;
+    this.#lose(FLUSH_MS + COMPACTION_MS, (group, _from, to) => group === parent && to === follower.name);
+    faults.after(FLUSH_MS, () => {
+      // The node itself reports a flush that an injected fault fails.
+      for (const machine of machines) {
+        if (machine !== follower && !machine.isStopping)
+          machine.process?.run(() => machine.components?.engine.flush().catch(() => {}));
+      }
+    });
+  }
 
   #withinRoundTrip(action: () => void): void {
     const { random, network, faults } = this.#options;

@@ -19,6 +19,17 @@ const RUNS_PER_PROCESS = 200;
 /** A run that takes longer is stuck, even on a busy machine. */
 const RUN_MS_MAX = 600_000;
 
+const ENGINE_OPTIONS = {
+  // Each node has a Lua instance. Bun has few "fast" WebAssembly memories, and collects all garbage whenever none is free.
+  BUN_JSC_useWasmFastMemory: "0",
+  // A run has no hot loop, so the top tier of the JIT compiler costs more CPU time than it saves.
+  BUN_JSC_useFTLJIT: "0",
+  // The workers use all cores, so the garbage collector gains nothing from threads.
+  BUN_JSC_useConcurrentGC: "0",
+  BUN_JSC_numberOfGCMarkers: "1",
+  BUN_JSC_largeHeapSize: String(256 * 1024 * 1024),
+} as const;
+
 /** Runs many seeds in worker processes. If a process ends or hangs during a run, that run has failed. */
 export async function runMany(parts: ManyRuns): Promise<void> {
   const { options, runs, workers, done, runMsMax = RUN_MS_MAX } = parts;
@@ -61,9 +72,7 @@ async function runProcess(
   };
   const child = Bun.spawn([process.execPath, join(import.meta.dir, "worker.ts")], {
     stdio: ["ignore", "inherit", "inherit"],
-    // Each node has a Lua instance. Bun has few "fast" WebAssembly memories, and collects all garbage whenever none is free.
-    // A run has no hot loop, so the top tier of the JIT compiler costs more CPU time than it saves.
-    env: { ...process.env, BUN_JSC_useFTLJIT: "0", BUN_JSC_useWasmFastMemory: "0" },
+    env: { ...process.env, ...ENGINE_OPTIONS },
     ipc: (message: "ready" | RunResult) => {
       clearTimeout(timer);
       if (message !== "ready") report(message);

@@ -28,7 +28,7 @@ export function drawSplits(random: Random, { sizes, kinds }: Profile): Partial<P
     clients: 3,
     keys: 6 + random.below(10),
     valueBytesMax: 200,
-    faultsMs: SPLITS_FROM_MS + (isAutomatic ? GROWTH_MS : 0) + (hasMoves ? 1800 : 1000) + random.below(1200),
+    faultsMs: SPLITS_FROM_MS + (isAutomatic ? GROWTH_MS : 0) + (hasMoves ? 1600 : 1200) + random.below(800),
     normal: { syncMs: 4 << random.below(2), latencyMs: 2 << random.below(3) },
     kinds: hasMoves ? [...planned, "members"] : planned,
     isLeaderless: random.below(3) === 0,
