@@ -160,9 +160,15 @@ export class TransactionClients {
       isReadOnly ? this.#commands.read() : this.#commands.readOrWrite(),
     );
     if (random.below(2) === 0) return multi(commands);
+    // A script keeps its earlier writes when an undeclared key gets CROSSSLOT, and a history has no such outcome.
+    const mayFailHalfway =
+      spansShards(
+        commands.flatMap(({ keys }) => keys),
+        this.#options.spanning?.shards ?? 1,
+      ) && commands.slice(0, -1).some(({ writes }) => writes.length > 0);
     return script(
       commands,
-      random.below(2) === 0,
+      random.below(2) === 0 || mayFailHalfway,
       random.below(isReadOnly ? 2 : 12) === 0 ? LONG_REPLY_BYTES : 0,
     );
   }
