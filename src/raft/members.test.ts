@@ -308,6 +308,13 @@ describe("a broken connection to the leader", () => {
     expect([3, 4, 5, 6].map((inTerm) => afterTicks(inTerm))).toEqual([0, 3, 5, 0]);
   });
 
+  test("lets the only remaining voter lead and accept proposals", () => {
+    const solo = new Solo({ membership: foundedBy(n1) });
+    solo.hearFrom(n2, 3);
+    solo.core.unreachable(n2);
+    expect([solo.core.role, solo.core.acceptsProposals]).toEqual(["leader", true]);
+  });
+
   test("has no effect once the leader is heard again", () => {
     const solo = new Solo();
     solo.hearFrom(n2, 3);

@@ -334,6 +334,7 @@ class Raft implements RaftCore {
     this.wake();
     this.#leadership?.onUnreachable(node);
     this.#election.onUnreachable(node);
+    this.#updateRole();
   }
 
   forgetProgress(node: NodeId): void {
