@@ -115,6 +115,16 @@ describe("replicas", () => {
     expect(metadata.turn()).not.toEqual([]);
   });
 
+  test("moves for balance stop waiting for splits that make no progress", () => {
+    const metadata = new Metadata(3);
+    metadata.turn();
+    metadata.isSplitting = true;
+    metadata.nodes.push(nodeOf("n4"));
+    expect(metadata.turn(600)).toEqual([]);
+    expect(metadata.turn(29)).toEqual([]);
+    expect(metadata.turn(1)).not.toEqual([]);
+  });
+
   test("the abandoned copy of a huge group does not delay the next one", () => {
     const metadata = new Metadata(3, 1);
     metadata.shards[0] = { ...metadata.shards[0]!, bytes: 1e9 };

@@ -66,6 +66,8 @@ interface Proposal extends VoterChange {
 const PROPOSAL_MS = 5000;
 /** Most leaders to change in one turn, so that clients get few redirects at a time. */
 const LEADERS_MAX = 16;
+/** Moves for balance wait this long for the next split. A member with a full disk prevents splits, and may need those moves. */
+const SPLIT_WAIT_MS = 30_000;
 
 export class PlacementDriver {
   readonly #deps: PlacementDriverDependencies;
@@ -75,6 +77,8 @@ export class PlacementDriver {
   /** The input of the last turn, if that turn found nothing to do. */
   #restingState: string | undefined;
   #groups = 0;
+  /** Since when splits have been due without one succeeding. */
+  #splittingSinceMs: number | undefined;
   #budgetBytes = 0;
   #turnMs: number | undefined;
 
@@ -94,8 +98,12 @@ export class PlacementDriver {
       // A split has shifted the positions by which the plan and the proposals name their groups.
       this.#groups = metadata.shards.length;
       this.#proposed.clear();
+      this.#splittingSinceMs = undefined;
       this.reconsider();
     }
+    this.#splittingSinceMs = metadata.isSplitting ? (this.#splittingSinceMs ?? nowMs) : undefined;
+    const isSplitting =
+      this.#splittingSinceMs !== undefined && nowMs < this.#splittingSinceMs + SPLIT_WAIT_MS;
     const { limits } = this.#deps;
     // The budget of a long pause is not made up for.
     const seconds = this.#turnMs === undefined ? 0 : Math.min(1, (nowMs - this.#turnMs) / 1000);
@@ -104,7 +112,7 @@ export class PlacementDriver {
     // Usually nothing has changed.
     const state = JSON.stringify([metadata.version, metadata.nodes, metadata.systemMembers]);
     if (state === this.#restingState) return;
-    const view = this.#foreseen(metadata, nowMs);
+    const view = this.#foreseen({ ...metadata, isSplitting }, nowMs);
     const moved = this.#moveReplicas(view);
     const changes = [...moved, ...this.#moveLeaders(view, new Set(moved.map(({ shard }) => shard)))];
     for (const change of changes) this.#proposed.set(change.shard, { ...change, atMs: nowMs });
@@ -222,6 +230,7 @@ export class PlacementDriver {
     this.#needed = undefined;
     this.#restingState = undefined;
     this.#turnMs = undefined;
+    this.#splittingSinceMs = undefined;
     this.#budgetBytes = 0;
   }
 }
