@@ -32,6 +32,8 @@ export class SplitProposer {
   #request: SplitRequest | undefined;
   #ticksLeft = 0;
   #holdTicks = HOLD_TICKS_MIN;
+  /** The end of the log when the last attempt failed. */
+  #failedIndex = 0;
 
   constructor(deps: ProposerDependencies) {
     this.#deps = deps;
@@ -46,7 +48,10 @@ export class SplitProposer {
     const { core } = this.#deps;
     if (this.holdsWrites || !this.#isAllowed(request)) return;
     core.wake();
-    if (!core.status().replicas.every(({ active, state }) => active && state !== "snapshot")) return;
+    const { lastIndex, replicas } = core.status();
+    if (replicas.some(({ active, state }) => !active || state === "snapshot")) return;
+    // A member with a full disk still answers heartbeats. It must not delay writes again and again.
+    if (replicas.some(({ matchIndex }) => matchIndex < Math.min(this.#failedIndex, lastIndex))) return;
     this.#request = request;
     this.#ticksLeft = this.#holdTicks;
   }
@@ -54,6 +59,7 @@ export class SplitProposer {
   tick(): void {
     if (this.#request === undefined || this.#ticksLeft-- > 0) return;
     this.#request = undefined;
+    this.#failedIndex = this.#deps.core.lastIndex;
     this.#holdTicks = Math.min(2 * this.#holdTicks, this.#deps.electionTicks);
   }
 
