@@ -192,6 +192,7 @@ export async function buildComponents(
     log: env.log,
     isConnected: (node) => services.peers.isConnected(node),
     save: (lost) => identityFile.saveLost(lost),
+    storeRange: (replica) => replicas.storeRange(replica),
     shutOut: () => reconciler.followMetadata(),
   });
   const administrators = new Administrators(

@@ -89,8 +89,8 @@ export function readMeta(engine: Pick<Engine, "getSync">, group: GroupId): Group
   return bytes && decodeMeta(bytes);
 }
 
-/** The shards of a data group according to its stored meta. */
-export function shardsInMeta(group: GroupId, { dump }: GroupMeta): ShardRange {
+/** The shards of a data group according to its stored meta, or to the head of a snapshot. */
+export function shardsInMeta(group: GroupId, { dump }: Pick<GroupMeta, "dump">): ShardRange {
   const first = shardOfGroup(group);
   return shardRange(first, first + decodeDump(dump).sessions.length);
 }

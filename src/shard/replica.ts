@@ -81,6 +81,8 @@ export interface HostedReplicaDependencies extends ReplicaDependencies {
     readonly machine: KeyValueMachine;
     /** The range that contains the group's first shard according to the cluster metadata. */
     readonly recordedShards: () => ShardRange;
+    /** Whether the group has, or descends from one that had, several shards. New members must then start from a snapshot. */
+    readonly needsSnapshots: boolean;
     /** Builds the replica of a child, and adds it to the host. */
     readonly addChild: (child: ChildState) => Replica;
   };
@@ -180,9 +182,17 @@ export class Replica {
   serves(shard: ShardId): boolean {
     if (shard >= this.shards.end) return false;
     const splitter = this.#splitter;
+    if (splitter === undefined) return true;
+    if (this.#installer.excludes(shard)) return false;
+    return shard < this.#deps.splits!.recordedShards().end && !splitter.pending.separates(shard);
+  }
+
+  /** After a recovery, a leader may lack a recorded split. It executes nothing then, because a request could use the child's shards. */
+  get #mustRepeatSplit(): boolean {
     return (
-      splitter === undefined ||
-      (shard < this.#deps.splits!.recordedShards().end && !splitter.pending.separates(shard))
+      this.#splitter !== undefined &&
+      this.isLeader &&
+      this.#deps.splits!.recordedShards().end < this.shards.end
     );
   }
 
@@ -545,7 +555,7 @@ export class Replica {
 
   /** Answers the reads that are ready, and postpones long ones. Applied entries must be visible in the engine. */
   serveReads(nowMs: number, turn: ReadTurn): void {
-    this.#reads.serve(nowMs, turn, this.#moveLogTime);
+    if (!this.#mustRepeatSplit) this.#reads.serve(nowMs, turn, this.#moveLogTime);
   }
 
   /** Whether reads wait for `servePostponedRead`. */
@@ -622,6 +632,7 @@ export class Replica {
     if (!this.isLeader || this.#installer.isInProgress || !this.isRangeRecorded) return false;
     // A member that is removed now might never learn that the split is committed, and the child may need its vote.
     if (this.#splitter?.pending.isInLog) return false;
+    if (this.#deps.splits?.needsSnapshots && this.#log.compacted.index === 0) return false;
     if (!this.#memberChanges.step(desired)) return false;
     this.#idleTicks = 0;
     if (this.#core.hasOutput) this.#deps.wake(this);
@@ -703,7 +714,7 @@ export class Replica {
 
   /** Executes and proposes queued writes. `advance` must follow in the same turn. */
   proposeWrites(): void {
-    if (!this.#writes.hasQueued || this.#splitter?.proposer.holdsWrites) return;
+    if (!this.#writes.hasQueued || this.#splitter?.proposer.holdsWrites || this.#mustRepeatSplit) return;
     this.#idleTicks = 0;
     this.#writes.propose();
   }

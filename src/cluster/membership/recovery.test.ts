@@ -66,6 +66,8 @@ function setUp() {
       events.push(`saved ${nodes}`);
       return !isDiskFull;
     },
+    // The flush ends between the first call and the second.
+    storeRange: () => events.push("flushing") > events.indexOf("flushing") + 1,
     shutOut: () => events.push("disconnected"),
   });
   return {
@@ -122,6 +124,15 @@ test("a node that answers is not lost, and a group with a majority is refused", 
   fillDisk();
   expect(refusal([n2], GROUP)).toContain("the disk of n1 is full");
   expect(events.at(-1)).toBe("saved n3,n2");
+});
+
+test("a voter without data restarts its group although most of its outdated members are alive", () => {
+  const { begin, events, replicas } = setUp();
+  const replica = Object.assign(replicas.get(GROUP)!, { appliedIndex: 0, hasFormerLog: false, leader: n2 });
+  expect(begin([n3], GROUP)()).toMatchObject({ error: "BAD_REQUEST" });
+  Object.assign(replica, { leader: undefined });
+  begin([n3], GROUP)();
+  expect(events.slice(2)).toEqual(["flushing", "flushing", "group 1 after 40"]);
 });
 
 test("a shard of which nothing is left starts again on this node, unless another node may have it", () => {

@@ -44,6 +44,8 @@ export interface RecoveryDependencies {
   readonly isConnected: (node: NodeId) => boolean;
   /** Saves all lost nodes durably. Returns `false` if the disk is full. */
   readonly save: (lost: readonly NodeId[]) => boolean;
+  /** See `Replicas.storeRange`. */
+  readonly storeRange: (replica: Replica) => boolean;
   /** The membership has shut out nodes: closes their connections. */
   readonly shutOut: () => void;
 }
@@ -75,7 +77,11 @@ export class Recovery {
       const replica = host.group(group);
       if (replica === undefined) return this.#isInside(group, groups);
       // The metadata may have created it just now for a shard that starts again, or a split in its parent's log.
-      if (replica.members.voters.length === 0 || hasLostMajority(replica.members, membership.lost))
+      if (
+        replica.members.voters.length === 0 ||
+        isEmptyVoter(replica) ||
+        hasLostMajority(replica.members, membership.lost)
+      )
         this.#continueAlone(group);
       if (replica.committedMembers === undefined) return false;
       if (group === SYSTEM_GROUP || !replica.isOnlyMember) return true;
@@ -155,6 +161,8 @@ export class Recovery {
     } else if (!hasLostMajority(replica.members, membership.lost) && !isEmptyVoter(replica)) {
       return errorResponse("BAD_REQUEST", `a majority of ${name} is not lost`);
     }
+    // The caller tries again while it waits for its answer.
+    if (replica.appliedIndex === 0 && !this.#deps.storeRange(replica)) return undefined;
     // The metadata may know a later change of members than this replica. The leader's reports only count if it is newer.
     const known =
       group === SYSTEM_GROUP ? 0 : (membership.metadata.shards[shardOfGroup(group)]?.current.index ?? 0);

@@ -2,7 +2,7 @@ import type { Program } from "../../../protocol/features.ts";
 import { featuresAt } from "../../../protocol/features.ts";
 import type { GroupId, KeyspaceId, NodeId, ShardId } from "../../../protocol/ids.ts";
 import type { GroupMessage } from "../../../protocol/peer-messages.ts";
-import { type ShardRange, shardsIn } from "../../../protocol/shard-range.ts";
+import { type ShardRange, shardsIn, widthOf } from "../../../protocol/shard-range.ts";
 import type { CommandRunner } from "../../data/command-runner.ts";
 import type { Env } from "../../env/env.ts";
 import type { QuorumService } from "../../quorum/quorum-service.ts";
@@ -32,6 +32,7 @@ import { Executor } from "../../shard/write/executor.ts";
 import type { Engine } from "../../storage/engine.ts";
 import type { ClusterClock } from "../cluster-clock.ts";
 import type { Membership } from "../membership/membership.ts";
+import { initialRangeOf } from "../system/cluster-metadata.ts";
 import type { SystemMachine } from "../system/system-machine.ts";
 import { SYSTEM_READER } from "../system/system-requests.ts";
 
@@ -195,6 +196,7 @@ export class ReplicaFactory {
       splits: {
         machine,
         recordedShards: () => membership.replicaSets[first]!.shards,
+        needsSnapshots: widthOf(initialRangeOf(membership.savedMetadata, first)) > 1,
         addChild: this.#addChild,
       },
     };

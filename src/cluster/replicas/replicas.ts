@@ -41,6 +41,7 @@ export class Replicas {
   readonly #machines = new Map<GroupId, KeyValueMachine>();
   /** Shards without a replica whose leaderless records are deleted. */
   readonly #erased = new Set<ShardId>();
+  readonly #isRangeStored = new WeakMap<Replica, boolean>();
   /** The splits on this node since its start: all, those before the last flush of the engine began, and those that are flushed. */
   readonly #splits = { applied: 0, flushing: 0, flushed: 0 };
 
@@ -87,6 +88,19 @@ export class Replicas {
   /** The state machine of this node's replica of a group. */
   machineOf(group: GroupId): KeyValueMachine | undefined {
     return this.#machines.get(group);
+  }
+
+  /**
+   * Starts to store the range of an empty replica, and returns whether it is durable. Without it, `recover` would take a log for that of
+   * the initial group.
+   */
+  storeRange(replica: Replica): boolean {
+    if (replica.group === SYSTEM_GROUP || this.#isInitialRange(replica.shards)) return true;
+    if (!this.#isRangeStored.has(replica)) {
+      this.#isRangeStored.set(replica, false);
+      this.#deps.engine.flush().then(() => this.#isRangeStored.set(replica, true), this.#deps.fail);
+    }
+    return this.#isRangeStored.get(replica)!;
   }
 
   /** Creates, splits and destroys replicas as the metadata demands. Call it between turns. */

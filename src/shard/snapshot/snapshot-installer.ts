@@ -1,7 +1,9 @@
+import type { ShardId } from "../../../protocol/ids.ts";
 import type { GroupMessage, SnapshotPart } from "../../../protocol/peer-messages.ts";
 import { assert } from "../../lib/assert.ts";
 import type { Output, RaftCore } from "../../raft/types.ts";
 import type { AppliedState } from "../applied-state.ts";
+import { shardsInMeta } from "../group-meta.ts";
 import type { ReplicaDependencies } from "../replica-dependencies.ts";
 import type { SnapshotExchange } from "./snapshot-exchange.ts";
 import type { WholeSnapshot } from "./snapshot-receiver.ts";
@@ -36,6 +38,11 @@ export class SnapshotInstaller {
 
   get isInProgress(): boolean {
     return this.#installing !== undefined;
+  }
+
+  /** Whether the received snapshot is from after a split that took the shard away. The core has its members before `begin`. */
+  excludes(shard: ShardId): boolean {
+    return this.#arrived !== undefined && shard >= shardsInMeta(this.#deps.group, this.#arrived.head).end;
   }
 
   receive(part: SnapshotPart): void {
