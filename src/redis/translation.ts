@@ -46,6 +46,8 @@ export interface Scope {
   shards(): readonly ShardId[];
   /** The shards that SCAN, KEYS and DBSIZE cover. A cluster client asks every node, so it gets those that this node leads. */
   listedShards(): readonly ShardId[];
+  /** Whether one scan of all shards covers exactly the listed ones, and saves a round trip for each. */
+  prefersMergedScans(): boolean;
   shardOf(key: Uint8Array): ShardId;
 }
 

@@ -1,4 +1,5 @@
 /** Commands on ranges of keys. */
+import type { ShardId } from "../../../protocol/ids.ts";
 import type { KeyRange } from "../../../protocol/key-after.ts";
 import { SCAN_ENTRIES_MAX } from "../../../protocol/limits.ts";
 import { parseInt64 } from "../../data/integer.ts";
@@ -120,7 +121,7 @@ function listKeys(args: Arguments, scope: Scope): Translation {
   const range = rangeOfPattern(pattern);
   return scanSeries(function* (keep) {
     const found = new MergedKeys();
-    for (const shard of scope.listedShards()) {
+    for (const shard of shardsToScan(scope)) {
       yield* scanRange({ ...range, shard }, ({ key }) => {
         if (globMatches(pattern, key)) found.add(keep(key));
       });
@@ -132,7 +133,7 @@ function listKeys(args: Arguments, scope: Scope): Translation {
 function countKeys(_args: Arguments, scope: Scope): Translation {
   return scanSeries(function* () {
     let count = 0;
-    for (const shard of scope.listedShards()) yield* scanRange({ ...ALL_KEYS, shard }, () => void count++);
+    for (const shard of shardsToScan(scope)) yield* scanRange({ ...ALL_KEYS, shard }, () => void count++);
     return (reply: Reply) => reply.integer(count);
   });
 }
@@ -179,6 +180,11 @@ function listRange(
     });
     return found;
   }, "ask for less with SCAN or LIMIT");
+}
+
+/** `undefined` stands for all shards. */
+function shardsToScan(scope: Scope): readonly (ShardId | undefined)[] {
+  return scope.prefersMergedScans() ? [undefined] : scope.listedShards();
 }
 
 function rangeOfPattern(pattern: Uint8Array): KeyRange {

@@ -40,8 +40,6 @@ const NOT_ALLOWED = "ERR This Redis command is not allowed from script";
 const READ_ONLY = "ERR Write commands are not allowed from read-only scripts.";
 /** An upper bound of what a result needs for a message besides its channel and content. */
 const MESSAGE_HEADER_BYTES = 20;
-/** Beyond this, the client's node reads the keys of a single MGET one by one, and writes the reply as the client reads it. */
-const ATOMIC_READ_BYTES_MAX = 4 * 1024 * 1024;
 
 /** Checks and executes the commands of one request, including those that its scripts call. */
 export class Execution implements Environment, ScriptCaller {
@@ -158,6 +156,10 @@ export class Execution implements Environment, ScriptCaller {
     return this.shards();
   }
 
+  prefersMergedScans(): boolean {
+    return false;
+  }
+
   shardOf(key: Uint8Array): ShardId {
     return this.#transaction.scope.shardOf(key);
   }
@@ -230,7 +232,8 @@ export class Execution implements Environment, ScriptCaller {
     let bytes = 0;
     for (let index = 0, request = series.next(); request !== undefined; request = series.next()) {
       bytes += series.collect(index++, this.#request(request, nesting));
-      if (isAlone && bytes > Math.min(ATOMIC_READ_BYTES_MAX, replyBytesMax))
+      // The client's node then reads the keys of an MGET one by one, and writes the reply as the client reads it.
+      if (isAlone && bytes > Math.min(CALL_BYTES_MAX, replyBytesMax))
         throw new TransactionAborted("TOO_LARGE", "the reply is too large for one request");
       if (bytes > replyBytesMax) throw new CommandError("ERR the replies of the transaction are too large");
       this.keepAlive();

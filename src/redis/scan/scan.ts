@@ -3,6 +3,7 @@ import type { ShardId } from "../../../protocol/ids.ts";
 import { type KeyRange, keyAfter, legalRange } from "../../../protocol/key-after.ts";
 import { SCAN_ENTRIES_MAX } from "../../../protocol/limits.ts";
 import type { KeyValue, Scan } from "../../../protocol/messages.ts";
+import { PAGE_ENTRIES_MAX } from "../../data/scan-pages.ts";
 import type { ScanPage } from "../../data/transaction.ts";
 import type { RequestSeries, Scope } from "../translation.ts";
 import { type HashedPosition, hashOfKey, type ScanPosition } from "./scan-cursors.ts";
@@ -92,6 +93,8 @@ export function* scanFrom(
   limit: number,
   visit: (key: Uint8Array) => void,
 ): Scanning<ScanPosition | undefined> {
+  const isStart = position.shard === 0 && !("hash" in position) && position.after === undefined;
+  if (isStart && scope.prefersMergedScans() && (yield* scanAtOnce(range, limit, visit))) return undefined;
   const listed = scope.listedShards();
   let shard = listed.find((id) => id >= position.shard);
   let after: Uint8Array | undefined;
@@ -118,4 +121,13 @@ export function* scanFrom(
     if (after === undefined) shard = listed.find((id) => id > shard!);
   }
   return shard === undefined ? undefined : { shard, after };
+}
+
+/** Visits the keys of all shards if there are at most `limit`. Otherwise visits none, because a cursor is a position within one shard. */
+function* scanAtOnce(range: KeyRange, limit: number, visit: (key: Uint8Array) => void): Scanning<boolean> {
+  const keys: Uint8Array[] = [];
+  const options = { ...range, shard: undefined, limit: Math.min(limit, PAGE_ENTRIES_MAX) };
+  const last = yield* scanRange(options, ({ key }) => void keys.push(new Uint8Array(key)));
+  if (last === undefined) keys.forEach(visit);
+  return last === undefined;
 }

@@ -77,6 +77,11 @@ export class DatabaseScope implements Scope {
     );
   }
 
+  prefersMergedScans(): boolean {
+    if (this.#database?.mode === "quorum" || this.listedShards().length < 2) return false;
+    return this.node.cluster.groupsOf(this.#database).count === 1;
+  }
+
   shardOf(key: Uint8Array): ShardId {
     const { length } = this.#allShards();
     return shardOfDatabase(this.#database, length) ?? shardOfSlot(slotOf(key), length);
