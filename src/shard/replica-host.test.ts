@@ -35,6 +35,14 @@ test("every member leads the groups that prefer it, and an acknowledged write is
   }
 });
 
+test("a stopped host lists no led shards, so that timers do not read its closed engine", async () => {
+  const hosts = new Hosts(1);
+  const { host } = await hosts.leaderOf(1);
+  expect([...host.ledShards()]).toContain(shardId(0));
+  await Promise.all([host.stop(), hosts.pass(100)]);
+  expect([...host.ledShards()]).toEqual([]);
+});
+
 test("a get does not wait for scans, and the scans of several shards take turns", async () => {
   const hosts = new Hosts(1);
   const member = await hosts.leaderOf(1);
