@@ -274,6 +274,22 @@ describe("a new leader", () => {
     expect(world.clock.nowMs() - startMs).toBeLessThan(400);
   });
 
+  test("a long backlog does not flood the followers during an election", async () => {
+    const { world, cluster, client } = await connected(3, 1);
+    await world.until(client.put("a", "1"));
+    cluster.nodes[0]!.behave(() => "ignore");
+    const reads = Promise.all(Array.from({ length: 600 }, () => client.get("a")));
+    await world.pass(10);
+    cluster.nodes[0]!.stop();
+    await world.pass(200);
+    expect(cluster.nodes.slice(1).flatMap((node) => kinds(node, "get")).length).toBeLessThan(1200);
+    cluster.leaders[0] = 1;
+    cluster.term++;
+    const startMs = world.clock.nowMs();
+    await world.until(reads);
+    expect(world.clock.nowMs() - startMs).toBeLessThan(50);
+  });
+
   test("a write with a session leaves a leader that became silent", async () => {
     const { world, cluster, client } = await connected(3, 1);
     await world.until(client.put("a", "1"));

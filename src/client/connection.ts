@@ -89,7 +89,7 @@ export class NodeConnection implements ConnectionHandler {
   /** The attempts to connect, until one of them succeeds. */
   #attempts: Connection[] = [];
   /** Calls to be sent when the connection is ready. */
-  #waiting: Call[] = [];
+  #waiting = new Set<Call>();
   #pending = new Map<number, Call>();
   #nextRequestId = 0;
   /** The request id under which the node sends new topologies; -1: there is no subscription. */
@@ -148,7 +148,7 @@ export class NodeConnection implements ConnectionHandler {
 
   /** The number of unanswered calls. */
   get waiting(): number {
-    return this.#pending.size + this.#waiting.length;
+    return this.#pending.size + this.#waiting.size;
   }
 
   /** Tries to connect again if the connection was lost. Until that succeeds, the node stays down. */
@@ -164,7 +164,7 @@ export class NodeConnection implements ConnectionHandler {
       this.#encode(call);
     } else if (this.#state === "connecting" || this.#state === "authenticating") {
       call.connection = this;
-      this.#waiting.push(call);
+      this.#waiting.add(call);
     } else {
       this.#owner.undelivered(call, this.address, false, this.#failure);
     }
@@ -178,7 +178,7 @@ export class NodeConnection implements ConnectionHandler {
   /** Ignores the answer to a call. */
   forget(call: Call): void {
     if (this.has(call)) this.#pending.delete(call.requestId);
-    else this.#waiting = this.#waiting.filter((other) => other !== call);
+    else this.#waiting.delete(call);
     call.connection = undefined;
   }
 
@@ -190,7 +190,7 @@ export class NodeConnection implements ConnectionHandler {
     this.#stopTimers();
     const connection = this.#connection;
     this.#connection = undefined;
-    this.#waiting = [];
+    this.#waiting = new Set();
     this.#pending.clear();
     if (wasReady) connection?.finish();
     else connection?.destroy();
@@ -304,8 +304,9 @@ export class NodeConnection implements ConnectionHandler {
       this.#ready();
       return;
     }
-    const calls = response.error === "UNAUTHENTICATED" ? this.#waiting.filter(({ settled }) => !settled) : [];
-    if (calls.length > 0) this.#waiting = [];
+    const calls =
+      response.error === "UNAUTHENTICATED" ? [...this.#waiting].filter(({ settled }) => !settled) : [];
+    if (calls.length > 0) this.#waiting = new Set();
     this.#abort(new Error(`${this.address} refused the user: ${response.message}`));
     for (const call of calls) this.#owner.answered(call, response);
   }
@@ -316,7 +317,7 @@ export class NodeConnection implements ConnectionHandler {
     this.#failedMs = Number.NEGATIVE_INFINITY;
     this.#stopTimers();
     const calls = this.#waiting;
-    this.#waiting = [];
+    this.#waiting = new Set();
     for (const call of calls) if (!call.settled) this.#encode(call);
   }
 
@@ -453,7 +454,7 @@ export class NodeConnection implements ConnectionHandler {
     this.#writer.reset();
     const waiting = this.#waiting;
     const pending = this.#pending;
-    this.#waiting = [];
+    this.#waiting = new Set();
     this.#pending = new Map();
     this.#owner.unreachable(this.address);
     for (const call of waiting) {

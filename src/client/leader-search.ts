@@ -5,6 +5,8 @@ import type { Call } from "./call.ts";
 const INTERVAL_SHARE = 0.05;
 const INTERVAL_MS_MIN = 3;
 const INTERVAL_MS_MAX = 250;
+/** Only this many waiting calls keep retrying. More would slow down the nodes that are electing a leader. */
+const PROBES_MAX = 128;
 
 /**
  * The calls that wait for a leader. While there are any, `look` is called again and again. One look serves all of them, so the
@@ -14,6 +16,7 @@ export class LeaderSearch {
   readonly #clock: Clock;
   readonly #look: () => void;
   readonly #calls = new Set<Call>();
+  readonly #probes = new Set<Call>();
   #waitedMs = 0;
   #timer: Timer | undefined;
 
@@ -28,11 +31,18 @@ export class LeaderSearch {
 
   add(call: Call): void {
     this.#calls.add(call);
+    if (this.#probes.size < PROBES_MAX) this.#probes.add(call);
     if (this.#timer === undefined) this.#lookLater();
+  }
+
+  /** Whether the call should leave the retries to others until a leader is known. */
+  isParked(call: Call): boolean {
+    return this.#calls.has(call) && !this.#probes.has(call);
   }
 
   delete(call: Call): void {
     this.#calls.delete(call);
+    this.#probes.delete(call);
   }
 
   stop(): void {

@@ -69,6 +69,8 @@ export interface RunnerOptions {
 
 const BACKOFF_FIRST_MS = 5;
 const BACKOFF_MAX_MS = 250;
+/** A parked call retries after this time even without a known leader, because a node may forward it. */
+const PARKED_MS = 2000;
 /** After this many redirects in a row the client waits before it follows the next one, since the hints may be outdated too. */
 const REDIRECTS_AT_ONCE = 3;
 /** More redirects to a lost leader than a failover explains mean that only this client has lost it. */
@@ -297,11 +299,13 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
   }
 
   #learn(topology: Topology | undefined): void {
-    if (topology === undefined) return;
-    this.#time.heard(topology.timeMs ?? 0, this.#env.clock.nowMs());
-    // Another cluster does not know the sessions of this one.
-    if (this.#topology.replace(topology)) this.#sessions = [];
-    this.#closeOldConnections();
+    if (topology !== undefined) {
+      this.#time.heard(topology.timeMs ?? 0, this.#env.clock.nowMs());
+      // Another cluster does not know the sessions of this one.
+      if (this.#topology.replace(topology)) this.#sessions = [];
+      this.#closeOldConnections();
+    }
+    // Even if the topology is unchanged, a known leader may be reachable again.
     this.#retryFound();
   }
 
@@ -523,7 +527,7 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     if (call.slot >= 0 && to !== undefined && to !== from && !isLost) {
       const isFound = this.#lacksLeader(call) && this.#isUsable(to);
       this.#topology.learnLeader(this.#shardOf(call), to);
-      this.#retryFound();
+      if (isFound) this.#retryFound();
       if (isFound || call.redirects <= REDIRECTS_AT_ONCE) {
         this.#dispatch(call);
         return;
@@ -541,13 +545,16 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
 
   /** Retries after a delay that grows with each attempt. It is partly random, so that clients do not all retry at the same time. */
   #retryLater(call: Call, retry = this.#dispatchAgain): void {
-    const ceilingMs = Math.min(BACKOFF_MAX_MS, BACKOFF_FIRST_MS * 2 ** Math.min(call.attempts, 10));
+    if (retry === this.#dispatchAgain && this.#lacksLeader(call)) this.#search.add(call);
+    const isParked = this.#search.isParked(call) && !isForAnyReplica(call);
+    const ceilingMs = isParked
+      ? Math.min(PARKED_MS, this.#options.requestTimeoutMs / 4)
+      : Math.min(BACKOFF_MAX_MS, BACKOFF_FIRST_MS * 2 ** Math.min(call.attempts, 10));
     const delayMs = ceilingMs * (0.5 + 0.5 * this.#env.random.float());
     call.backoff = this.#env.clock.timer(delayMs, () => {
       this.#endBackoff(call);
       retry(call);
     });
-    if (retry === this.#dispatchAgain && this.#lacksLeader(call)) this.#search.add(call);
   }
 
   #endBackoff(call: Call): void {
