@@ -7,13 +7,6 @@ import { CommandError, NOT_AN_INTEGER } from "./errors.ts";
 /** The command's name first. Views of received bytes: nothing may write to them. */
 export type Arguments = readonly Uint8Array[];
 
-/** Where a command's keys stand among its arguments, as in Redis' COMMAND: last -1 is the last argument; all 0: no keys. */
-export interface KeyPositions {
-  readonly firstKey: number;
-  readonly lastKey: number;
-  readonly keyStep: number;
-}
-
 /** Whether `args` has as many arguments as `arity` asks for: `n` is exactly n with the name, `-n` is at least n. */
 export function hasArity(args: Arguments, arity: number): boolean {
   return arity >= 0 ? args.length === arity : args.length >= -arity;

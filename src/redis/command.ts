@@ -7,7 +7,7 @@
 import type { FeatureName } from "../../protocol/features.ts";
 import type { Transaction } from "../data/transaction.ts";
 import type { KeyUse } from "../security/permissions.ts";
-import { type Arguments, hasArity, type KeyPositions, optionName, shownText } from "./arguments.ts";
+import { type Arguments, hasArity, optionName, shownText } from "./arguments.ts";
 import type { Environment } from "./environment.ts";
 import { wrongArity } from "./errors.ts";
 import type { KeySpec } from "./key-specs.ts";
@@ -134,8 +134,12 @@ export type CommandCategory = (typeof CATEGORIES)[number];
 export type Access = "none" | "afterWrites" | "readKeys" | "writeKeys" | "updateKeys" | "readAll" | "barrier";
 
 /** A row, and what follows from it. The key positions leave out movable keys; `keysIn` finds all. */
-export interface Command extends KeyPositions {
+export interface Command {
   readonly row: CommandRow;
+  /** As in Redis' COMMAND: a last key of -1 is the last argument, and all three are 0 without keys. */
+  readonly firstKey: number;
+  readonly lastKey: number;
+  readonly keyStep: number;
   /** A subcommand's includes its container: `client|id`. */
   readonly name: string;
   readonly arity: number;
