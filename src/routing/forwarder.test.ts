@@ -648,6 +648,13 @@ test("a new leader gets the requests of all shards of a group at once, in their 
   expect(keysOf(sent)).toEqual(["first", "second"]);
 });
 
+test("during an election, a group's queue holds as many requests as its shards would separately", () => {
+  const { answers, layout, forward } = setUp();
+  layout.shards = 4;
+  for (let id = 1; id <= 9; id++) forward(id);
+  expect(answers).toHaveLength(1);
+});
+
 test("the sessions of a group open together, and a split keeps them and waits for the requests in flight", () => {
   const { sent, layout, put, elect } = setUp({ hasSessions: true });
   layout.shards = 4;

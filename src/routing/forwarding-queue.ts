@@ -6,17 +6,17 @@ import type { PeerNetwork } from "../../protocol/peer-network.ts";
 import type { ReplySink } from "../../protocol/request-handler.ts";
 import { isWrite } from "../../protocol/request-kinds.ts";
 import { unpinned } from "../../protocol/request-memory.ts";
-import { type ShardRange, shardsIn } from "../../protocol/shard-range.ts";
+import { type ShardRange, shardsIn, widthOf } from "../../protocol/shard-range.ts";
 import type { Clock } from "../env/env.ts";
 import type { Mode } from "./mode.ts";
-import { PendingRequest, RequestsInFlight } from "./pending-requests.ts";
+import { insertInOrder, PendingRequest, RequestsInFlight } from "./pending-requests.ts";
 import { isOvertaken, isRejection, OVERTAKEN, UNKNOWN_OUTCOME } from "./write-outcomes.ts";
 import type { WriteSession } from "./write-session.ts";
 
 export interface QueueLimits {
   /** How long a request may wait for a node that accepts it. */
   readonly waitMs: number;
-  /** The maximum number of waiting requests in one queue. */
+  /** The maximum number of waiting requests in a queue, for each of its shards. */
   readonly waitingMax: number;
 }
 
@@ -334,13 +334,13 @@ export class ForwardingQueue {
   #wait(pending: PendingRequest): void {
     const waiting = this.#waiting;
     this.#failsFast &&= this.#isCutOff;
-    if (this.#failsFast || waiting.length >= this.#deps.limits.waitingMax) {
+    if (this.#failsFast || waiting.length >= this.#deps.limits.waitingMax * widthOf(this.#shards)) {
       this.#finish(pending, this.#mode.unavailable(this.#shards.first));
       return;
     }
     // The requests that arrived in the same buffer may be answered long before this one.
     pending.request = unpinned(pending.request);
-    waiting.splice(waiting.findLastIndex(({ order }) => order < pending.order) + 1, 0, pending);
+    insertInOrder(waiting, pending);
     this.#deps.scheduleRetry();
   }
 

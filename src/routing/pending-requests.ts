@@ -48,6 +48,17 @@ export class PendingRequest {
   }
 }
 
+/** Uses a binary search, because a failover puts thousands of requests back in front of thousands of others. */
+export function insertInOrder(requests: PendingRequest[], pending: PendingRequest): void {
+  let low = 0;
+  for (let high = requests.length; low < high; ) {
+    const middle = (low + high) >>> 1;
+    if (requests[middle]!.order < pending.order) low = middle + 1;
+    else high = middle;
+  }
+  requests.splice(low, 0, pending);
+}
+
 /** Matches responses to the requests in flight. */
 export class RequestsInFlight implements ReplySink {
   readonly #byId: (PendingRequest | undefined)[] = [];

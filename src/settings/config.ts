@@ -84,7 +84,7 @@ export interface ReplicationLimits {
 
 /** How many requests may wait inside a node. */
 export interface WaitingLimits {
-  /** Most writes, and most reads, of one shard that wait for a majority. */
+  /** Most writes of a group, and most reads for each of its shards, that wait for a majority. */
   readonly requestsMax: number;
   /** Most bytes of forwarded requests without an answer. */
   readonly forwardedBytesMax: number;

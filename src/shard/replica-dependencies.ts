@@ -52,7 +52,7 @@ export interface ReplicaDependencies {
 export interface ReplicaLimits {
   /** An entry ends after the write with which it reaches this size. */
   readonly entryBytesMax: number;
-  /** Most writes of a replica, and most reads, that may wait at the same time. */
+  /** Most writes of a replica, and most reads for each of its shards, that may wait at the same time. */
   readonly waitingRequestsMax: number;
   /** This long after it was deposed, a leader answers the writes in its log with an unknown outcome. */
   readonly electionTicks: number;

@@ -290,14 +290,15 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
   get queues(): readonly QueueStatus[] {
     const { waitingRequestsMax: max, logStore } = this.#deps;
     let writes = 0;
-    let reads = 0;
+    let reads = { used: 0, max };
     for (const replica of this.#replicas) {
       writes = Math.max(writes, replica.waitingWrites);
-      reads = Math.max(reads, replica.waitingReads);
+      if (replica.waitingReads / replica.waitingReadsMax >= reads.used / reads.max)
+        reads = { used: replica.waitingReads, max: replica.waitingReadsMax };
     }
     return [
       { name: "waitingWrites", unit: "requests", used: writes, max },
-      { name: "waitingReads", unit: "requests", used: reads, max },
+      { name: "waitingReads", unit: "requests", ...reads },
       { name: "unsyncedLog", unit: "bytes", used: logStore.gatheredBytes, max: GATHERED_BYTES_MAX },
     ];
   }

@@ -281,7 +281,7 @@ export class Replica {
 
   /** Takes a linearizable read, or one that accepts a lease. Only on the leader. */
   read(home: ShardId, request: ReadRequest, sink: ReplySink, requestId: number, nowMs: number): void {
-    if (this.#reads.waiting >= this.#deps.limits.waitingRequestsMax) {
+    if (this.#reads.waiting >= this.waitingReadsMax) {
       this.#refuseOverload(sink, requestId);
       return;
     }
@@ -327,7 +327,7 @@ export class Replica {
     }
     if (!this.#hasStaleReaders(nowMs)) this.#core.askForCommit();
     this.#lastStaleReadMs = nowMs;
-    const mayWait = this.#reads.waiting < this.#deps.limits.waitingRequestsMax;
+    const mayWait = this.#reads.waiting < this.waitingReadsMax;
     if (!this.#reads.readStale(home, request, sink, requestId, nowMs, mayWait))
       this.#refuseOverload(sink, requestId);
     if (this.#reads.hasPostponed || this.#core.hasOutput) this.#deps.wake(this);
@@ -454,6 +454,12 @@ export class Replica {
   /** Writes that wait to be answered. */
   get waitingWrites(): number {
     return this.#writes.waiting;
+  }
+
+  /** The limit grows with the shards, because each read of a Redis pipeline is a request, and Redis clients do not retry. */
+  get waitingReadsMax(): number {
+    const { limits, space } = this.#deps;
+    return limits.waitingRequestsMax * (space === undefined ? 1 : widthOf(space.shards));
   }
 
   /** Reads that wait to be answered. */

@@ -1,4 +1,5 @@
 import { afterEach, expect, test } from "bun:test";
+import { utf8 } from "../../src/lib/bytes.ts";
 import { eventually } from "../support/eventually.ts";
 import { keyPerShard, split } from "../support/server/groups.ts";
 import { type MemoryNode, startMemoryNodes } from "../support/server/memory-node.ts";
@@ -143,4 +144,16 @@ test("pipelines through a follower keep their order across splits and a change o
     isDone = true;
     await Promise.all(writers);
   }
+});
+
+test("a group admits as many waiting reads as its shards would separately", async () => {
+  const waiting = { requestsMax: 8, forwardedBytesMax: 1024 * 1024 };
+  nodes = await startMemoryNodes(2, { shards: SHARDS, groups: 1, waiting });
+  const reads = Array.from({ length: SHARDS * waiting.requestsMax }, (_, n) =>
+    nodes[0]!.handler.send(
+      { kind: "exists", key: utf8(KEYS[n % SHARDS]!), consistency: "linearizable" },
+      "boolean",
+    ),
+  );
+  for (const response of await Promise.all(reads)) expect(response.value).toBe(false);
 });

@@ -26,7 +26,7 @@ export interface MemoryNode {
 
 export interface MemoryNodeOptions
   extends Partial<Pick<NodeConfig, "shards" | "groups" | "redirect" | "timings">>,
-    Pick<NodeOptions, "server" | "program"> {
+    Pick<NodeOptions, "server" | "program" | "waiting"> {
   readonly clock?: Clock;
   readonly transport?: Transport;
 }
