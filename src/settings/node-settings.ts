@@ -107,7 +107,7 @@ export const NODE_SETTINGS = {
   groups: setting<number | "auto">({
     placeholder: "number",
     help: "fixed number of Raft groups of a new cluster, or auto: groups split as nodes join (default: auto; with --shards or --redirect moved, one per shard)",
-    parse: (text) => (text === "auto" ? text : numberFrom(1, SHARDS_MAX)(text)),
+    parse: parseGroups,
   }),
   replicas: setting<number>({
     placeholder: "number",
@@ -294,6 +294,13 @@ function parseLabels(text: string): Readonly<Record<string, string>> {
   const fault = faultOfLabels(labels);
   if (fault !== undefined) throw new SettingError(`is invalid: ${fault}`);
   return labels;
+}
+
+function parseGroups(text: string): number | "auto" {
+  if (text.toLowerCase() === "auto") return "auto";
+  const groups = wholeNumber(text);
+  if (groups !== undefined && groups >= 1 && groups <= SHARDS_MAX) return groups;
+  throw new SettingError(`must be auto or a number from 1 to the number of shards, found "${text}"`);
 }
 
 function parseShards(text: string): number {

@@ -152,6 +152,10 @@ describe("flags", () => {
     ["--data must name a directory", ["--id", "n1", "--data", ""]],
     ['--shards must be a power of two from 1 to 1024, found "12"', ["--id", "n1", "--shards", "12"]],
     [
+      '--groups must be auto or a number from 1 to the number of shards, found "0"',
+      ["--id", "n1", "--groups", "0"],
+    ],
+    [
       '--log-level must be one of debug, info, warn, error, found "loud"',
       ["--id", "n1", "--log-level", "loud"],
     ],
