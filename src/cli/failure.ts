@@ -10,7 +10,7 @@ const ADVICE: Partial<Record<ErrorName, string>> = {
   OVERLOADED: "Try again in a moment.",
   NOT_AN_INTEGER: "incr needs a value that is a whole number of 64 bits.",
   SESSION_EXPIRED: READ_FIRST,
-  CROSS_SHARD: "Give the keys the same {tag}, or leave out --atomic.",
+  CROSS_SHARD: "To write the keys separately, omit --atomic.",
   READ_ONLY: "Free space on the node's disk; reads still work.",
 };
 

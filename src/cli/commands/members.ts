@@ -3,8 +3,9 @@ import { fromUtf8 } from "../../lib/bytes.ts";
 import { type Command, UsageError } from "../command.ts";
 import { textReply } from "../reply.ts";
 import { placementReply } from "../views/placement.ts";
-import { bytesOf, shardOf, textOf } from "./arguments.ts";
+import { bytesOf, textOf } from "./arguments.ts";
 import { costOfLeaving, DECLINED, isAccepted, YES } from "./consent.ts";
+import { parseGroup, resolveShard } from "./group-argument.ts";
 import { addressOfNode, idOfNode, NODE } from "./nodes.ts";
 import { untilVacated, WAIT } from "./waiting.ts";
 
@@ -95,16 +96,20 @@ export const MEMBER_COMMANDS: readonly Command[] = [
     name: "transfer-leader",
     arguments: [
       { syntax: "<node>", summary: "the id or address of the new leader" },
-      { syntax: "[shard]", summary: "a shard of the group; default: all that the asked node leads" },
+      {
+        syntax: "[shard]",
+        summary: "a shard, or a group such as 0-31; default: all that the asked node leads",
+      },
     ],
     options: [{ flags: "--from <node>", summary: "the id or address of the node to ask; default: any node" }],
     summary: "make a node the leader of shards",
     examples: ["transfer-leader n2 3", "transfer-leader n2 --from n1"],
     takesKeys: false,
     plan: ([node, shard], options) => {
-      const number = shard === undefined ? undefined : shardOf(shard);
+      const group = parseGroup(shard);
       const from = textOf(bytesOf(options.from));
       return async ({ client }) => {
+        const number = await resolveShard(client, group);
         await client.transferLeader(await idOfNode(client, fromUtf8(node!)), {
           ...(number === undefined ? {} : { shard: number }),
           ...(from === undefined ? {} : { address: await addressOfNode(client, from) }),

@@ -6,8 +6,8 @@ import type { Client } from "../../client/client.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
 import { type Action, type Command, type Options, UsageError } from "../command.ts";
 import { textReply } from "../reply.ts";
-import { shardOf } from "./arguments.ts";
 import { costOfLearners, DECLINED, isAccepted, YES } from "./consent.ts";
+import { parseGroup, resolveShard } from "./group-argument.ts";
 import { idOfNode, NODE } from "./nodes.ts";
 
 interface Change {
@@ -47,7 +47,10 @@ export const REPLICA_COMMANDS: readonly Command[] = [
     arguments: [
       { syntax: "<action>", summary: "add, promote, demote or remove", choices: Object.keys(CHANGES) },
       NODE,
-      { syntax: "[shard]", summary: "a shard of the group; default: every group to which it applies" },
+      {
+        syntax: "[shard]",
+        summary: "a shard, or a group such as 0-31; default: every group to which it applies",
+      },
     ],
     options: [YES],
     summary: "change a node's role in a Raft group",
@@ -74,8 +77,9 @@ function planMember(args: readonly Uint8Array[], options: Options): Action {
     const known = Object.keys(CHANGES).join(", ");
     throw new UsageError(`member has no action "${action}": it must be one of ${known}.`);
   }
-  const shard = args[2] === undefined ? undefined : shardOf(args[2]);
+  const named = parseGroup(args[2]);
   return async (context) => {
+    const shard = await resolveShard(context.client, named);
     const node = await idOfNode(context.client, name!);
     // The other actions keep the number of replicas, or are refused.
     if (action === "remove") {

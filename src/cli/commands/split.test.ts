@@ -1,5 +1,6 @@
 /** The tests follow one cluster from a single group to four. */
 import { afterAll, expect, test } from "bun:test";
+import { shardId } from "../../../protocol/ids.ts";
 import type { ClusterStatus } from "../../../protocol/messages.ts";
 import { onePerGroup, shardsLabel } from "../../../protocol/shard-rows.ts";
 import { eventually } from "../../../test/support/eventually.ts";
@@ -7,6 +8,7 @@ import { startMemoryNodes } from "../../../test/support/server/memory-node.ts";
 import { connect } from "../../client/client.ts";
 import { doctorReply } from "../doctor/doctor.ts";
 import { Repl } from "../repl.ts";
+import { ringReply } from "../views/ring.ts";
 import { statusReply } from "../views/status.ts";
 
 const WAIT_MS = 20_000;
@@ -108,6 +110,34 @@ test("later splits ask nothing, and repeating a command does not split again", a
   for (const line of ["split", "split 32-63", "split --at 1"])
     expect(await run(line)).toStartWith("already split");
   expect(await run("status")).toContain("groups: 4, so keys need the same {hash tag}");
+});
+
+test("split without arguments says how to split further", async () => {
+  expect(await run("split")).toBe(
+    "already split into 4 groups; to split further, name one, such as: split 1-31",
+  );
+});
+
+test("commands accept a group as status shows it", async () => {
+  await shows("log 32-47", /^shards 32-47 on n/);
+  await shows("transfer-leader n2 32-47", /^OK$/);
+  await shows("status", /32-47 +n2 /);
+});
+
+test.each(["log 32-63", "log 64-70", "transfer-leader n2 32-40", "member demote n2 0-63"])(
+  "%s is refused, because those shards are not one group",
+  async (line) => expect(await run(line)).toContain("are not one group"),
+);
+
+test("ring lists the groups even if there are too many for status", async () => {
+  const groups = Array.from({ length: 32 }, (_, index) => shardId(index * 2));
+  expect(ringReply({ ...(await store.topology()), groups }).text(look)).toMatch(/62-63 +15872-16383/);
+});
+
+test("a refused atomic write names each remedy once", async () => {
+  const text = await run("mput a 1 b 2 --atomic");
+  expect(text.match(/tag\}/g)).toHaveLength(1);
+  expect(text).toContain("omit --atomic");
 });
 
 test("status and doctor warn if a snapshot of the largest group would not fit", async () => {

@@ -1,7 +1,7 @@
 /** The command that splits a Raft group. Its arguments alone determine the split point, so repeating it never splits twice. */
 import type { ClusterStatus } from "../../../protocol/messages.ts";
 import { formatRange, type ShardRange, shardRange, widthOf } from "../../../protocol/shard-range.ts";
-import { rangeOf } from "../../../protocol/shard-rows.ts";
+import { onePerGroup, rangeOf, shardsLabel } from "../../../protocol/shard-rows.ts";
 import { FlotillaError } from "../../client/client.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
 import { type Action, type Command, type CommandContext, type Options, UsageError } from "../command.ts";
@@ -9,6 +9,7 @@ import { failureJson } from "../failure.ts";
 import { type Reply, textReply } from "../reply.ts";
 import { bytesOf, numberOf } from "./arguments.ts";
 import { DECLINED, isConfirmed } from "./consent.ts";
+import { parseRange } from "./group-argument.ts";
 import { settledStatus } from "./waiting.ts";
 
 export const SPLIT_COMMAND: Command = {
@@ -36,7 +37,7 @@ const REMOVES_PIN =
   "warning: the group is pinned: clients have used several shards atomically. Such requests will fail with CROSSSLOT.";
 
 function planSplit([shards]: readonly Uint8Array[], options: Options): Action {
-  const named = shards && parseRange(fromUtf8(shards));
+  const named = shards && requireRange(fromUtf8(shards));
   const atText = bytesOf(options.at);
   const chosen = atText && numberOf(atText, "--at");
   if (named !== undefined && chosen !== undefined)
@@ -51,12 +52,16 @@ function planSplit([shards]: readonly Uint8Array[], options: Options): Action {
     const at = chosen ?? range.first + Math.floor(widthOf(range) / 2);
     if (at >= count || range.end > count) return refused(`the cluster has only the shards 0-${count - 1}`);
     const group = rangeOf(status.shards[at]!);
+    if (named === undefined && chosen === undefined && widthOf(group) < count) {
+      const text = alreadySplit(status.shards);
+      return group.first === at ? textReply(true, text, { changed: false, at }) : refused(text);
+    }
     if (group.first === at) {
-      const text = `already split at shard ${at}; status lists the groups`;
+      const text = `already split at shard ${at}; ring lists the groups`;
       return textReply(true, text, { changed: false, at });
     }
     if (chosen === undefined && (group.first !== range.first || group.end !== range.end))
-      return refused(`${formatRange(range)} are not one group; name one that status lists, or use --at`);
+      return refused(`${formatRange(range)} are not one group; name one that ring lists, or use --at`);
     return split(context, status, at, options.yes !== undefined);
   };
 }
@@ -93,9 +98,18 @@ async function split(
   return textReply(true, `split ${formatRange(group)} into ${parts}`, { changed: true, at });
 }
 
-function parseRange(text: string): ShardRange {
-  const [, first, last] = /^(\d{1,4})-(\d{1,4})$/.exec(text) ?? [];
-  if (Number(first) < Number(last)) return shardRange(Number(first), Number(last) + 1);
+function alreadySplit(shards: ClusterStatus["shards"]): string {
+  const groups = onePerGroup(shards);
+  const divisible = groups.find((row) => widthOf(rangeOf(row)) > 1);
+  const advice = divisible
+    ? `to split further, name one, such as: split ${shardsLabel(divisible)}`
+    : "each shard has its own";
+  return `already split into ${groups.length} groups; ${advice}`;
+}
+
+function requireRange(text: string): ShardRange {
+  const range = parseRange(text);
+  if (range !== undefined) return range;
   throw new UsageError(
     `"${text}" is not a range of several shards, such as 0-31. To split at a shard, use --at.`,
   );

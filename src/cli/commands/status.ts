@@ -7,7 +7,8 @@ import { nodeStatusReply } from "../views/node-status.ts";
 import { statusReply } from "../views/status.ts";
 import { topologyReply } from "../views/topology.ts";
 import { versionReply } from "../views/version.ts";
-import { bytesOf, numberOf, shardOf } from "./arguments.ts";
+import { bytesOf, numberOf } from "./arguments.ts";
+import { parseGroup, resolveShard } from "./group-argument.ts";
 import { ASKED_NODE, addressOfNode } from "./nodes.ts";
 import { settledStatus } from "./waiting.ts";
 
@@ -104,7 +105,7 @@ export const STATUS_COMMANDS: readonly Command[] = [
   {
     name: "log",
     arguments: [
-      { syntax: "[shard]", summary: "any shard of the group; default: the system group" },
+      { syntax: "[shard]", summary: "a shard, or a group such as 0-31; default: the system group" },
       ASKED_NODE,
     ],
     options: [{ flags: "--limit <n>", summary: `show at most this many entries, default ${LOG_ENTRIES}` }],
@@ -132,16 +133,18 @@ function planStatus(_args: readonly Uint8Array[], { watch }: Options): Action {
 }
 
 function planLog([shard, node]: readonly Uint8Array[], options: Options): Action {
-  const number = shard === undefined ? undefined : shardOf(shard);
+  const group = parseGroup(shard);
   const limitText = bytesOf(options.limit);
   const limit = limitText === undefined ? LOG_ENTRIES : numberOf(limitText, "--limit");
   if (limit === 0) throw new UsageError("--limit is 0: it must be at least 1.");
-  return async ({ client }) =>
-    groupLogReply(
+  return async ({ client }) => {
+    const number = await resolveShard(client, group);
+    return groupLogReply(
       await client.groupLog({
         limit,
         ...(number === undefined ? {} : { shard: number }),
         ...(node === undefined ? {} : { address: await addressOfNode(client, fromUtf8(node)) }),
       }),
     );
+  };
 }

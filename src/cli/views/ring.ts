@@ -7,7 +7,6 @@ import { counted } from "../../lib/counted.ts";
 import type { Look } from "../look.ts";
 import type { Reply } from "../reply.ts";
 import { plainTable } from "../table.ts";
-import { hasMany } from "./many-shards.ts";
 
 export function ringReply(topology: Topology): Reply {
   const { nodes, shards } = topology;
@@ -20,7 +19,7 @@ export function ringReply(topology: Topology): Reply {
       [
         isGrouped ? `${title} in ${counted(groups.length, "Raft group")}` : title,
         nodesTable(topology, look),
-        ...(isGrouped && !hasMany(groups) ? [groupsTable(topology, look)] : []),
+        ...(isGrouped ? [groupsTable(topology, look)] : []),
       ].join("\n\n"),
     json: () => ({
       shards: shards.length,
