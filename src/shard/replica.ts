@@ -99,6 +99,8 @@ const STALE_READERS_MS = 1_000;
 
 export class Replica {
   readonly group: GroupId;
+  /** Proportional to the initial shards, because each read of a Redis pipeline is a request, and Redis clients do not retry. */
+  readonly waitingReadsMax: number;
   readonly #deps: HostedReplicaDependencies;
   readonly #core: RaftCore;
   readonly #log: GroupLog;
@@ -130,6 +132,8 @@ export class Replica {
   private constructor(deps: HostedReplicaDependencies, core: RaftCore, log: GroupLog, meta: GroupMeta) {
     this.group = deps.group;
     this.#deps = deps;
+    this.waitingReadsMax =
+      deps.limits.waitingRequestsMax * (deps.space === undefined ? 1 : widthOf(deps.space.shards));
     this.#core = core;
     this.#log = log;
     this.#state = new AppliedState(deps, meta);
@@ -454,12 +458,6 @@ export class Replica {
   /** Writes that wait to be answered. */
   get waitingWrites(): number {
     return this.#writes.waiting;
-  }
-
-  /** The limit grows with the shards, because each read of a Redis pipeline is a request, and Redis clients do not retry. */
-  get waitingReadsMax(): number {
-    const { limits, space } = this.#deps;
-    return limits.waitingRequestsMax * (space === undefined ? 1 : widthOf(space.shards));
   }
 
   /** Reads that wait to be answered. */
