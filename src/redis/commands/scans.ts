@@ -1,5 +1,4 @@
 /** Commands on ranges of keys. */
-import type { ShardId } from "../../../protocol/ids.ts";
 import type { KeyRange } from "../../../protocol/key-after.ts";
 import { SCAN_ENTRIES_MAX } from "../../../protocol/limits.ts";
 import { parseInt64 } from "../../data/integer.ts";
@@ -12,7 +11,7 @@ import { CommandError, NOT_AN_INTEGER, SYNTAX_ERROR } from "../errors.ts";
 import type { Reply } from "../reply.ts";
 import { writeItems } from "../reply.ts";
 import { MergedKeys } from "../scan/merged-keys.ts";
-import { ALL_KEYS, scanFrom, scanRange, scanSeries } from "../scan/scan.ts";
+import { ALL_KEYS, scanFrom, scanListed, scanRange, scanSeries } from "../scan/scan.ts";
 import type { Scope, Translation } from "../translation.ts";
 
 export const SCAN_COMMANDS: readonly CommandRow[] = [
@@ -121,11 +120,9 @@ function listKeys(args: Arguments, scope: Scope): Translation {
   const range = rangeOfPattern(pattern);
   return scanSeries(function* (keep) {
     const found = new MergedKeys();
-    for (const shard of shardsToScan(scope)) {
-      yield* scanRange({ ...range, shard }, ({ key }) => {
-        if (globMatches(pattern, key)) found.add(keep(key));
-      });
-    }
+    yield* scanListed(scope, range, ({ key }) => {
+      if (globMatches(pattern, key)) found.add(keep(key));
+    });
     return found;
   });
 }
@@ -133,7 +130,7 @@ function listKeys(args: Arguments, scope: Scope): Translation {
 function countKeys(_args: Arguments, scope: Scope): Translation {
   return scanSeries(function* () {
     let count = 0;
-    for (const shard of shardsToScan(scope)) yield* scanRange({ ...ALL_KEYS, shard }, () => void count++);
+    yield* scanListed(scope, ALL_KEYS, () => void count++);
     return (reply: Reply) => reply.integer(count);
   });
 }
@@ -180,11 +177,6 @@ function listRange(
     });
     return found;
   }, "ask for less with SCAN or LIMIT");
-}
-
-/** `undefined` stands for all shards. */
-function shardsToScan(scope: Scope): readonly (ShardId | undefined)[] {
-  return scope.prefersMergedScans() ? [undefined] : scope.listedShards();
 }
 
 function rangeOfPattern(pattern: Uint8Array): KeyRange {

@@ -85,6 +85,21 @@ export function* scanRange(
   return undefined;
 }
 
+/** Visits the keys of the listed shards. Only the first page is merged: that saves round trips, but costs more CPU time per key. */
+export function* scanListed(
+  scope: Scope,
+  range: KeyRange,
+  visit: (entry: KeyValue) => undefined,
+): Scanning<void> {
+  let start: Uint8Array | undefined = range.start;
+  if (scope.prefersMergedScans()) {
+    const last = yield* scanRange({ ...range, shard: undefined, limit: PAGE_ENTRIES_MAX }, visit);
+    start = last && keyAfter(last);
+  }
+  if (start === undefined) return;
+  for (const shard of scope.listedShards()) yield* scanRange({ start, end: range.end, shard }, visit);
+}
+
 /** Visits up to `limit` keys from a cursor's position, shard by shard. Returns the next position, or `undefined` at the end. */
 export function* scanFrom(
   position: ScanPosition | HashedPosition,
