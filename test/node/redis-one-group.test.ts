@@ -31,12 +31,13 @@ async function inOneRequest(...command: string[]): Promise<string> {
 const pairs = (keys: readonly string[], value: string) => keys.flatMap((key) => [key, value]);
 
 test.each([
-  [12_000, 1],
+  [10_000, 1],
   [5, MIB],
 ])("MSET, MGET and DEL are atomic for %d values of %d bytes", async (count, bytes) => {
   const keys = Array.from({ length: count }, (_, n) => `key${n}`);
   expect(await inOneRequest("MSET", ...pairs(keys, "v".repeat(bytes)))).toBe("+OK");
   expect((await inOneRequest("MGET", ...keys)).split(`$${bytes}\r\n`).length).toBe(count + 1);
+  expect(await client.call("DBSIZE")).toBe(`:${count}`);
   expect(await inOneRequest("DEL", ...keys)).toBe(`:${count}`);
 });
 

@@ -107,7 +107,7 @@ test("a command that fails with requests in flight gets only one reply", async (
   using client = await RespClient.connect(port);
   plantBug(ScatterGather, "reply");
   // These keys are too long for one request.
-  const keys = Array<string>(20).fill("k".repeat(60_000));
+  const keys = Array<string>(210).fill("k".repeat(60_000));
   expect(await client.call("DEL", ...keys)).toBe(INTERNAL);
   expect(await client.call("SET", "a", "1")).toBe("+OK");
 });

@@ -1,6 +1,6 @@
 import { decodeResult, encodeStep } from "../../../../protocol/call-codec.ts";
 import { ByteWriter } from "../../../../protocol/cbor.ts";
-import { CALL_BYTES_MAX } from "../../../../protocol/limits.ts";
+import { BATCH_KEYS_MAX, CALL_BYTES_MAX } from "../../../../protocol/limits.ts";
 import type { ClientResponse } from "../../../../protocol/messages.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
 import { type Command, keysIn } from "../../../redis/command.ts";
@@ -10,8 +10,6 @@ import { sizeOfStep } from "../connection/step-size.ts";
 import type { CommandContext } from "../context.ts";
 import { sendTranslation } from "./dispatch.ts";
 
-/** A larger command is split into several requests, so that other clients are served meanwhile. */
-const KEYS_MAX = 100_000;
 /** Room for the longest CBOR header, which the writer reserves before each item. */
 const HEADER_BYTES_MAX = 9;
 
@@ -26,7 +24,8 @@ export function sendForSeveralKeys(
   const sendEach = (): void => sendTranslation(context, command.translate!, args, position);
   const keys = keysIn(command, args);
   const bytes = sizeOfStep(args);
-  const fits = keys.length !== 1 && keys.length <= KEYS_MAX && bytes <= CALL_BYTES_MAX;
+  // A larger command is divided into several requests, so that other clients are served meanwhile.
+  const fits = keys.length !== 1 && keys.length <= BATCH_KEYS_MAX && bytes <= CALL_BYTES_MAX;
   if (
     !fits ||
     database?.mode === "quorum" ||

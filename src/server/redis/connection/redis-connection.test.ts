@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from "../../../../protocol/limits.ts";
+import { BATCH_KEYS_MAX, KEY_BYTES_MAX, VALUE_BYTES_MAX } from "../../../../protocol/limits.ts";
 import type { HeldRequest } from "../../../../test/support/server/interceptor.ts";
 import type { MemoryNode } from "../../../../test/support/server/memory-node.ts";
 import { pushableClock } from "../../../../test/support/server/pushable-clock.ts";
@@ -336,8 +336,11 @@ test("keys of the greatest length work, also as a scan's cursor, and longer ones
 });
 
 test.each([
-  ["a long pipeline", Array.from({ length: 3000 }, (_, i) => `GET k${i}\r\n`).join("")],
-  ["a command on many keys", `MGET ${Array.from({ length: 3000 }, (_, i) => `k${i}`).join(" ")}\r\n`],
+  ["a long pipeline", Array.from({ length: BATCH_KEYS_MAX + 1 }, (_, i) => `GET k${i}\r\n`).join("")],
+  [
+    "a command on many keys",
+    `MGET ${Array.from({ length: BATCH_KEYS_MAX + 1 }, (_, i) => `k${i}`).join(" ")}\r\n`,
+  ],
 ])("%s is executed in short steps, between which other clients are served", async (_what, text) => {
   const clock = systemClock();
   const { port, handler } = await start({}, { clock });
@@ -356,7 +359,7 @@ test.each([
   };
   const client = await RawClient.connect(port);
   client.write(text);
-  await waitFor(() => steps.reduce((sum, count) => sum + count, 0) === 3000);
+  await waitFor(() => steps.reduce((sum, count) => sum + count, 0) === BATCH_KEYS_MAX + 1);
   expect(Math.max(...steps)).toBeLessThanOrEqual(256);
 });
 
