@@ -64,7 +64,7 @@ export const FOUND_MUTANTS: readonly Mutant[] = [
   mutant(
     "mget-sees-half-of-a-transaction",
     "src/server/redis/commands/several-keys.ts",
-    "KEYS_MAX = 1000;",
+    "KEYS_MAX = 100_000;",
     "KEYS_MAX = 1;",
   ),
   mutant(
