@@ -64,8 +64,8 @@ export const FOUND_MUTANTS: readonly Mutant[] = [
   mutant(
     "mget-sees-half-of-a-transaction",
     "src/server/redis/commands/several-keys.ts",
-    "KEYS_MAX = 100_000;",
-    "KEYS_MAX = 1;",
+    "keys.length <= BATCH_KEYS_MAX",
+    "keys.length <= 1",
   ),
   mutant(
     "pipelined-reads-go-back-in-time",
