@@ -1,6 +1,7 @@
 /** Steps of a split that random runs reach too rarely. The tests hold each step open by dropping the messages of single groups. */
 import { expect, spyOn, test } from "bun:test";
-import { groupId, logIndex, nodeId, SYSTEM_GROUP, shardId } from "../../../protocol/ids.ts";
+import { type GroupId, groupId, logIndex, nodeId, SYSTEM_GROUP, shardId } from "../../../protocol/ids.ts";
+import { type ClientRequest, NO_SESSION } from "../../../protocol/messages.ts";
 import type { SnapshotPart } from "../../../protocol/peer-messages.ts";
 import { utf8 } from "../../../src/lib/bytes.ts";
 import { seededRandom } from "../../../src/lib/prng.ts";
@@ -18,6 +19,13 @@ const SEED = testSeed("splits");
 const [PARENT, CHILD] = [groupId(1), groupId(2)];
 const UPPER = shardId(1);
 const SPLIT = { at: UPPER, isForced: false };
+const PUT_UPPER = {
+  kind: "put",
+  stamp: NO_SESSION,
+  key: utf8("a"),
+  value: utf8("v"),
+  condition: "always",
+} as const;
 
 const parentOn = (machine: SimulatedMachine): Replica | undefined => machine.components?.host.group(PARENT);
 const childOn = (machine: SimulatedMachine): Replica | undefined => machine.components?.host.group(CHILD);
@@ -231,4 +239,126 @@ test("a pin that is still pending prevents a split", async () => {
   await wait(100);
   expect(parentOn(leader)!.isPinned).toBe(true);
   expect(childOn(leader)).toBeUndefined();
+});
+
+test("the members of a narrower snapshot do not count for the upper shards before its installation", async () => {
+  const { network, follower, until, propose, compactPast } = await start();
+  await compactPast(await propose((_group, _from, to) => to === follower.name));
+  const parent = parentOn(follower)!;
+  const receive = parent.receive.bind(parent);
+  let held: number[] | undefined;
+  spyOn(parent, "receive").mockImplementation((message, sentMs) => {
+    receive(message, sentMs);
+    if (message.kind === "snapshotPart" && message.last) held ??= [...follower.components!.host.heldShards()];
+  });
+  network.filters.clear();
+  network.filters.add((group, _from, to) => group === SYSTEM_GROUP && to === follower.name);
+  await until(() => held);
+  expect(held).toEqual([0]);
+});
+
+test("a member that accepts no entries delays writes for one attempt to split, not for each", async () => {
+  const { leader, follower, until, wait } = await start();
+  const parent = parentOn(leader)!;
+  const { host } = follower.components!;
+  Object.defineProperty(host, "isOverwhelmed", { value: true, configurable: true });
+  parent.proposeRaw(undefined);
+  parent.requestSplit(SPLIT);
+  await wait(300);
+  parent.requestSplit(SPLIT);
+  void leader.execute(PUT_UPPER, "redirect");
+  await wait(50);
+  expect(parent.hasQueuedWrites).toBe(false);
+  Reflect.deleteProperty(host, "isOverwhelmed");
+  await wait(1000);
+  parent.requestSplit(SPLIT);
+  await until(() => childOn(leader));
+});
+
+test("a recovered leader that has missed a split executes nothing until it has repeated the split", async () => {
+  const { leader, follower, other, until, wait, propose } = await start();
+  await propose((group, _from, to) => group !== SYSTEM_GROUP && to === follower.name);
+  const parent = parentOn(follower)!;
+  await until(() => !parent.isRangeRecorded);
+  for (const machine of [leader, other]) machine.end("killed");
+  parent.continueAlone(logIndex(0));
+  const entries = ["b", "a"].map((key) => ({ key: utf8(key), value: utf8(key) }));
+  const scan = {
+    start: utf8(""),
+    end: undefined,
+    limit: 9,
+    keysOnly: true,
+    shard: shardId(0),
+    shardEnd: shardId(2),
+  };
+  const answers: unknown[] = [];
+  const sink = { reply: (_id: number, response: unknown) => void answers.push(response) };
+  parent.write(shardId(0), { kind: "batch", stamp: NO_SESSION, entries }, sink, 1, Number.MAX_SAFE_INTEGER);
+  parent.read(
+    shardId(0),
+    { kind: "scan", consistency: "linearizable", ...scan },
+    sink,
+    2,
+    Number.MAX_SAFE_INTEGER,
+  );
+  await wait(200);
+  parent.proposeRaw({ kind: "split", at: UPPER, discardsChild: true });
+  await until(() => answers.length === 2);
+  expect(answers).toMatchObject([{ error: "CROSS_SHARD" }, { error: "CROSS_SHARD" }]);
+});
+
+/** Leaves one node, which has skipped the split and has no data of the child. Its system group is recovered. */
+async function loseChild({ isRecorded }: { isRecorded: boolean }) {
+  const cluster = await start();
+  const { network, leader, follower, other, until, wait, propose, compactPast } = cluster;
+  await compactPast(await propose((_group, _from, to) => to === follower.name));
+  network.filters.clear();
+  network.filters.add(
+    (group, _from, to) =>
+      to === follower.name && (group === CHILD || (group === SYSTEM_GROUP && !isRecorded)),
+  );
+  await until(() => (isRecorded ? childOn(follower) : parentOn(follower)!.shards.end === UPPER));
+  for (const machine of [leader, other]) machine.end("killed");
+  await wait(500);
+  const execute = async (request: ClientRequest) => {
+    const answer = follower.execute(request, "redirect");
+    await until(() => follower.oldestCall === undefined);
+    expect(await answer).toMatchObject({ kind: "boolean" });
+  };
+  const recover = (group: GroupId) =>
+    execute({ kind: "recover", lost: idsOf(leader, other), groups: [group] });
+  await recover(SYSTEM_GROUP);
+  return { ...cluster, execute, recover };
+}
+
+test("a recovery records a lost child that the metadata lacks, and restarts it", async () => {
+  const { follower, until, execute, recover } = await loseChild({ isRecorded: false });
+  await recover(CHILD);
+  await until(() => childOn(follower));
+  await recover(CHILD);
+  await execute(PUT_UPPER);
+});
+
+test("a group that restarts empty stores its range before its first entry", async () => {
+  const { follower, recover } = await loseChild({ isRecorded: true });
+  const child = childOn(follower)!;
+  const continueAlone = child.continueAlone.bind(child);
+  const hasMeta: boolean[] = [];
+  spyOn(child, "continueAlone").mockImplementation((index) => {
+    hasMeta.push(readMeta(follower.components!.engine, CHILD) !== undefined);
+    return continueAlone(index);
+  });
+  await recover(CHILD);
+  expect(hasMeta).toEqual([true]);
+});
+
+test("a group that restarts empty adds no member that could replay its log from the start", async () => {
+  const { follower, until, recover } = await loseChild({ isRecorded: true });
+  const compact = spyOn(follower.components!.logStore, "compact").mockImplementation(() => {});
+  await recover(CHILD);
+  const addsLearner = () =>
+    childOn(follower)!.followMembers({ voters: idsOf(follower), learners: [nodeId("n4")] });
+  expect(addsLearner()).toBe(false);
+  compact.mockRestore();
+  await until(addsLearner);
 });
