@@ -6,6 +6,11 @@ const TLS_CODE = /^ERR_(OSSL|SSL|TLS|BORINGSSL)/;
 const TLS_REASONS: readonly (readonly [RegExp, string])[] = [
   [/wrong.version.number|packet.length.too.long/i, "the server does not use TLS"],
   [/bad.decrypt|bad.password.read/i, "the key is encrypted, and its passphrase is missing or wrong"],
+  // About one wrong passphrase in 256 yields valid padding, and then fails like a damaged key.
+  [
+    /EVP_DECODE_ERROR|DECODER routines/,
+    "the key is encrypted with another passphrase, or is not a valid PEM key",
+  ],
   [/key.values.mismatch/i, "the key does not belong to the certificate"],
 ];
 
