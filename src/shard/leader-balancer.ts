@@ -36,6 +36,11 @@ export class LeaderBalancer {
     this.#settleMs = settleMs;
   }
 
+  /** The other nodes that decline to lead. */
+  get declining(): ReadonlySet<NodeId> {
+    return this.#declining;
+  }
+
   added(replica: Replica, nowMs: number): void {
     this.#young.set(replica, nowMs);
   }

@@ -34,7 +34,7 @@ export class MemberChanges {
   }
 
   /** On a leader: takes the next step towards the desired members, unless a change is in progress. Returns whether steps remain. */
-  step(desired: Members): boolean {
+  step(desired: Members, declining?: ReadonlySet<NodeId>): boolean {
     const members = this.#core.membership.configuration;
     const isReached =
       sameNodes(members.voters, desired.voters) && sameNodes(members.learners, desired.learners);
@@ -44,7 +44,7 @@ export class MemberChanges {
     // The core leaves a joint configuration by itself (Raft §6).
     if (isJoint(members)) return true;
     const next = stepTowards(members, desired, (node) => this.#mayVote(node));
-    if (next === undefined || this.#yieldsTo(next.voters)) return true;
+    if (next === undefined || this.#yieldsTo(next.voters, declining)) return true;
     if (typeof this.#core.changeMembers(next) !== "number") return true;
     this.#deps.log.debug("changes the members of a group", { group: this.#deps.group, ...next });
     return true;
@@ -75,10 +75,10 @@ export class MemberChanges {
    * A leader that will lose its vote transfers leadership to a remaining voter, because only that voter can tell whether it reaches a
    * majority without this node. If no voter takes over in time, this node changes the members itself.
    */
-  #yieldsTo(voters: readonly NodeId[]): boolean {
+  #yieldsTo(voters: readonly NodeId[], declining: ReadonlySet<NodeId> | undefined): boolean {
     const to = voters.includes(this.#deps.self)
       ? undefined
-      : caughtUp(this.#core.status()).find((node) => voters.includes(node));
+      : caughtUp(this.#core.status()).find((node) => voters.includes(node) && !declining?.has(node));
     if (to === undefined || ++this.#yieldingTicks > YIELDING_TIMEOUTS * this.#deps.limits.electionTicks) {
       return false;
     }

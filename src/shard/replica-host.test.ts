@@ -607,3 +607,16 @@ describe("a member that lacks compacted entries", () => {
     await hosts.clock.until(() => isEqual(n3, leader, 10), 10_000);
   });
 });
+
+test("a leader removes itself if all remaining voters decline to lead and would hand the group back", async () => {
+  const hosts = new Hosts(3);
+  const leader = await hosts.leaderOf(1);
+  const others = [...hosts.members.values()].filter((member) => member !== leader);
+  for (const { host } of others) void host.handOver();
+  await hosts.pass(300);
+  const replica = leader.host.group(groupId(1))!;
+  const { term } = replica;
+  hosts.desired = { voters: others.map(({ id }) => id), learners: [] };
+  await hosts.clock.until(() => !replica.members.voters.includes(leader.id), 20_000);
+  expect(replica.term).toBe(term);
+});

@@ -554,7 +554,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
 
   #followMembersOf(replica: Replica): void {
     const desired = replica.isLeader ? this.#deps.desiredMembers(replica.group) : undefined;
-    if (desired === undefined || !replica.followMembers(desired)) {
+    if (desired === undefined || !replica.followMembers(desired, this.#balancer.declining)) {
       this.#changingMembers.delete(replica);
       return;
     }

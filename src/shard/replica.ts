@@ -630,14 +630,14 @@ export class Replica {
 
   /**
    * On a leader: takes the next step from the current members to the desired ones, unless a change is in progress.
-   * Returns true while steps remain: call it again soon.
+   * Returns true while steps remain: call it again soon. `declining`: the nodes that decline to lead.
    */
-  followMembers(desired: Members): boolean {
+  followMembers(desired: Members, declining?: ReadonlySet<NodeId>): boolean {
     if (!this.isLeader || this.#installer.isInProgress || !this.isRangeRecorded) return false;
     // A member that is removed now might never learn that the split is committed, and the child may need its vote.
     if (this.#splitter?.pending.isInLog) return false;
     if (this.#deps.splits?.needsSnapshots && this.#log.compacted.index === 0) return false;
-    if (!this.#memberChanges.step(desired)) return false;
+    if (!this.#memberChanges.step(desired, declining)) return false;
     this.#idleTicks = 0;
     if (this.#core.hasOutput) this.#deps.wake(this);
     return true;
