@@ -9,7 +9,7 @@ import type { ReplicaDependencies } from "./replica-dependencies.ts";
  */
 export function recoverLog(
   { group, logStore, space }: Pick<ReplicaDependencies, "group" | "logStore" | "space">,
-  { applied, base, generation }: GroupMeta,
+  { applied, base, generation, dump }: GroupMeta,
 ): GroupLog {
   const log = logStore.group(group);
   // The group is new, or the node stopped after the engine had installed a snapshot and before the log was restarted behind it.
@@ -27,6 +27,7 @@ export function recoverLog(
     );
   }
   space?.use(generation);
-  space?.clearInactive();
+  // Only a stored replica can have leftovers of a snapshot.
+  if (dump !== null) space?.clearInactive();
   return log;
 }

@@ -1,7 +1,8 @@
-import { afterAll, expect, test } from "bun:test";
+import { afterAll, expect, spyOn, test } from "bun:test";
 import { shardOfSlot, slotOf } from "../../protocol/slots.ts";
 import { connect } from "../../src/client/client.ts";
 import { utf8 } from "../../src/lib/bytes.ts";
+import { Memtable } from "../../src/storage/memtable/memtable.ts";
 import { startMemoryNodes } from "../support/server/memory-node.ts";
 
 const nodes = await startMemoryNodes(3, { shards: 8, groups: 1 });
@@ -14,6 +15,8 @@ afterAll(async () => {
 test("each increment happens once while a group splits down to single shards", async () => {
   const keys = Array.from({ length: 32 }, (_, n) => `counter:${n}`);
   expect(new Set(keys.map((key) => shardOfSlot(slotOf(utf8(key)), 8))).size).toBe(8);
+  // An ordered read sorts the memtable, which would pause all writes.
+  using orderedReads = spyOn(Memtable.prototype, "cursor");
   let isDone = false;
   const writers = keys.map(async (key) => {
     for (let count = 1; !isDone; count++) {
@@ -27,4 +30,5 @@ test("each increment happens once while a group splits down to single shards", a
     isDone = true;
     await Promise.all(writers);
   }
+  expect(orderedReads).not.toHaveBeenCalled();
 });

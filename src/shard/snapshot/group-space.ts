@@ -41,7 +41,12 @@ export class GroupSpace {
     this.use(this.#inactive);
   }
 
-  /** Clears the inactive generation, which may hold a failed transfer or the data from before a switch. */
+  /** Whether entries were added since the last `clearInactive`. */
+  get hasReceived(): boolean {
+    return this.#batch !== undefined;
+  }
+
+  /** Clears the inactive generation, which may hold a failed transfer or the data from before a switch. Expensive: it sorts the memtable. */
   clearInactive(): void {
     // May hold entries of a damaged part.
     this.#batch = undefined;

@@ -109,7 +109,7 @@ export class SnapshotExchange {
   /** Drops the snapshot that is being received. */
   stopReceiving(): void {
     this.#receiver.forget();
-    this.#deps.space?.clearInactive();
+    if (this.#deps.space?.hasReceived) this.#deps.space.clearInactive();
   }
 
   refuse(part: SnapshotPart): void {
