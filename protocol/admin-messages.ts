@@ -64,7 +64,9 @@ export type ClientsSubject =
   | "shardChannels"
   | "patterns"
   | "commands"
-  | "keyEvents";
+  | "keyEvents"
+  | "listClients"
+  | "killClients";
 
 /**
  * Concerns the Redis clients of `node`, which alone knows them. `publish` and `publishToShard`: sends the message `content` to the
@@ -72,7 +74,8 @@ export type ClientsSubject =
  * subscribed to, as far as the glob `name` matches it: a CBOR array of each name and its number of subscribers. `commands` returns the
  * commands that clients have sent since the same question before, as lines of MONITOR. It waits until there are some, for a second at
  * most. `name` identifies the monitor; `content` has its options (`command-list.ts`). `keyEvents` does the same for what happens to
- * keys: each event is a command of the database, the key and Redis' name for the event.
+ * keys: each event is a command of the database, the key and Redis' name for the event. `listClients` returns the lines of CLIENT LIST,
+ * and `killClients` the number of connections that CLIENT KILL has closed; `content` has the options of the command.
  */
 export interface RedisClients {
   readonly kind: "redisClients";

@@ -33,6 +33,8 @@ const CLIENTS_SUBJECTS = [
   "patterns",
   "commands",
   "keyEvents",
+  "listClients",
+  "killClients",
 ] as const satisfies readonly ClientsSubject[];
 const KEYSPACE_MODES = ["raft", "quorum"] as const satisfies readonly KeyspaceMode[];
 const STATUS_SCOPES = ["node", "cluster"] as const;

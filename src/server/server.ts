@@ -18,8 +18,9 @@ import { FlushQueue } from "./flush-queue.ts";
 import { Handshake, type ProtocolAcceptor } from "./handshake.ts";
 import { assertServerLimits, type ServerLimits } from "./limits.ts";
 import type { NodeInfo } from "./node-info.ts";
+import { answerClientList } from "./redis/cluster/client-list.ts";
 import type { RedirectMode } from "./redis/cluster/cluster-map.ts";
-import { answerOtherNode, concernsSubscriptions } from "./redis/cluster/other-nodes.ts";
+import { answerOtherNode } from "./redis/cluster/other-nodes.ts";
 import type { RedisPreset } from "./redis/connection/redis-preset.ts";
 import type { CommandTimes } from "./redis/diagnostics/command-times.ts";
 import type { KeyNotifications } from "./redis/pubsub/key-notifications.ts";
@@ -174,9 +175,12 @@ class PortServer implements Server, ConnectionHandler, ProtocolAcceptor {
 
   askRedisClients(request: RedisClients, sink: ReplySink, requestId: number): void {
     const { keyNotifications, monitors, subscriptions } = this.#redis;
-    if (concernsSubscriptions(request)) sink.reply(requestId, answerOtherNode(subscriptions, request));
-    else if (request.subject === "keyEvents") keyNotifications.answer(request, sink, requestId);
-    else monitors.answer(request, sink, requestId);
+    const { subject } = request;
+    if (subject === "keyEvents") keyNotifications.answer(request, sink, requestId);
+    else if (subject === "commands") monitors.answer(request, sink, requestId);
+    else if (subject === "listClients" || subject === "killClients")
+      sink.reply(requestId, answerClientList(this.#redis, subject, request.content));
+    else sink.reply(requestId, answerOtherNode(subscriptions, subject, request));
   }
 
   serveRedis(connection: Connection, preset: RedisPreset): ServerConnection {

@@ -33,7 +33,7 @@ export type ReplyFormat = Shape | ((response: ClientResponse) => void);
 /** One connection. Each command has a position in the order of replies, at which it replies exactly once, now or later. */
 export interface CommandContext extends Subscriber {
   readonly server: ServerContext;
-  /** Counted from 1. */
+  /** Unique in the cluster; see `client-ids.ts`. */
   readonly id: number;
   /** The user for which the connection acts. */
   readonly identity: Pick<ClientIdentity, "user" | "client" | "hasFailed" | "logIn" | "reset">;

@@ -13,6 +13,7 @@ import type { FlushQueue } from "../flush-queue.ts";
 import type { ServerLimits } from "../limits.ts";
 import type { NodeInfo } from "../node-info.ts";
 import type { ServerConnection } from "../server-connection.ts";
+import { ClientIds } from "./cluster/client-ids.ts";
 import { ClusterMap, type RedirectMode } from "./cluster/cluster-map.ts";
 import { createRunner } from "./commands/create-runner.ts";
 import { ClientPause } from "./connection/client-pause.ts";
@@ -70,7 +71,7 @@ export class RedisServer implements RedisConnectionServer {
   readonly #flushQueue: FlushQueue;
   readonly #port: () => number;
   readonly #connections = new Map<number, RedisConnection>();
-  #lastId = 0;
+  readonly #ids: ClientIds;
   #shards = 0;
   #sendsPipelines = false;
   /** Of connections that are closed. */
@@ -105,6 +106,7 @@ export class RedisServer implements RedisConnectionServer {
     this.keyCounts = new KeyCounts(this);
     this.commandRunner = createRunner(this, this.log);
     this.runId = Array.from({ length: 40 }, () => this.random.below(16).toString(16)).join("");
+    this.#ids = new ClientIds(deps.info.node, this.random);
     this.#rated = { atMs: this.clock.nowMs(), traffic: NO_TRAFFIC, rates: NO_TRAFFIC };
     this.#flushQueue = flushQueue;
     this.#port = port;
@@ -112,7 +114,8 @@ export class RedisServer implements RedisConnectionServer {
 
   /** `deadlineMs`: when the first complete command must have arrived, on the monotonic clock. */
   accept(connection: Connection, deadlineMs: number, preset?: RedisPreset): ServerConnection {
-    const accepted = new RedisConnection(++this.#lastId, connection, this, this.#flushQueue, deadlineMs);
+    const id = this.#ids.next(this.#connections);
+    const accepted = new RedisConnection(id, connection, this, this.#flushQueue, deadlineMs);
     if (preset !== undefined) accepted.applyPreset(preset);
     this.#connections.set(accepted.id, accepted);
     return accepted.connection;
@@ -137,7 +140,7 @@ export class RedisServer implements RedisConnectionServer {
   }
 
   get accepted(): number {
-    return this.#lastId;
+    return this.#ids.issued;
   }
 
   connections(): Iterable<ConnectedClient> {

@@ -10,8 +10,7 @@ import type {
 } from "../../../../protocol/messages.ts";
 import type { ReplySink } from "../../../../protocol/request-handler.ts";
 import type { ServerContext } from "../context.ts";
-import type { Subscriptions } from "../pubsub/subscriptions.ts";
-import type { FeedSubject } from "./node-feeds.ts";
+import type { Subscriptions, Topic } from "../pubsub/subscriptions.ts";
 
 /**
  * Sends a request to all other nodes that are up. `collect` gets each answer, borrowed during the call, and `done` is called after the
@@ -63,17 +62,13 @@ export function publishToAll(
   askOtherNodes(server, subject, channel, content, collect, () => done(refusal ?? count));
 }
 
-/** All subjects but those of feeds. */
-export type SubscriptionRequest = RedisClients & { readonly subject: Exclude<ClientsSubject, FeedSubject> };
+type SubscriptionSubject = "publish" | "publishToShard" | Topic;
 
-export function concernsSubscriptions(request: RedisClients): request is SubscriptionRequest {
-  return request.subject !== "commands" && request.subject !== "keyEvents";
-}
-
-/** Answers such a request of another node. */
+/** Answers a request of another node about subscriptions. */
 export function answerOtherNode(
   subscriptions: Subscriptions,
-  { subject, name, content }: SubscriptionRequest,
+  subject: SubscriptionSubject,
+  { name, content }: RedisClients,
 ): ClientResponse {
   switch (subject) {
     case "publish":

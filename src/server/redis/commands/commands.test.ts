@@ -130,9 +130,11 @@ test("SCAN returns all matching keys in steps, over several connections", async 
 test("HELLO describes the server, and changes how null is written", async () => {
   const { port } = await start();
   const client = await RawClient.connect(port);
+  client.write("CLIENT ID\r\n");
+  const id = await client.take(await client.until(() => client.received.indexOf("\n") + 1 || undefined));
   const fields = (version: number): string =>
     `$6\r\nserver\r\n$5\r\nredis\r\n$7\r\nversion\r\n$5\r\n7.2.0\r\n$5\r\nproto\r\n:${version}\r\n` +
-    "$2\r\nid\r\n:1\r\n$4\r\nmode\r\n$10\r\nstandalone\r\n$4\r\nrole\r\n$6\r\nmaster\r\n$7\r\nmodules\r\n*0\r\n";
+    `$2\r\nid\r\n${id}$4\r\nmode\r\n$10\r\nstandalone\r\n$4\r\nrole\r\n$6\r\nmaster\r\n$7\r\nmodules\r\n*0\r\n`;
   for (const [command, reply] of [
     ["HELLO", `*14\r\n${fields(2)}`],
     ["HELLO 3 AUTH default secret SETNAME me", `%7\r\n${fields(3)}`],
@@ -235,14 +237,14 @@ test("CLIENT LIST and CLIENT INFO describe connections", async () => {
     .split("\n")
     .filter((line) => line.startsWith("id="));
   expect(lines[0]).toMatch(
-    /^id=1 addr=127\.0\.0\.1:\d+ name=first age=0 idle=0 .*cmd=client\|list .*resp=2 /,
+    /^id=\d+ addr=127\.0\.0\.1:\d+ name=first age=0 idle=0 .*cmd=client\|list .*resp=2 /,
   );
-  expect(lines[1]).toMatch(/^id=2 addr=127\.0\.0\.1:\d+ name=second .*resp=3 lib-name=mine/);
+  expect(lines[1]).toMatch(/^id=\d+ addr=127\.0\.0\.1:\d+ name=second .*resp=3 lib-name=mine/);
   first.received = Buffer.alloc(0);
   clock.push(5_000);
-  first.write("CLIENT LIST ID 2 17\r\n");
+  first.write(`CLIENT LIST ID ${/\d+/.exec(lines[1]!)![0]} 17\r\n`);
   await first.until(() => first.received.toString().includes("\n\r\n"));
-  expect(first.received.toString()).not.toContain("id=1 ");
+  expect(first.received.toString()).not.toContain("name=first");
   expect(first.received.toString()).toContain("age=5 idle=5 ");
   first.received = Buffer.alloc(0);
   first.write("CLIENT INFO\r\n");

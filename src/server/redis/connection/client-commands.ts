@@ -1,11 +1,10 @@
 /** CLIENT: commands about connections. */
-import type { RespWriter } from "../../../../protocol/resp.ts";
 import { fromUtf8 } from "../../../lib/bytes.ts";
 import { type Arguments, optionName, parseCount, shownText } from "../../../redis/arguments.ts";
 import { SYNTAX_ERROR } from "../../../redis/errors.ts";
-import { DEFAULT_USER_NAME } from "../../../security/user.ts";
+import { killClients, listClients } from "../cluster/client-list.ts";
 import type { CommandRow } from "../commands/server-command.ts";
-import type { CommandContext, ConnectedClient } from "../context.ts";
+import type { CommandContext } from "../context.ts";
 
 export const CLIENT_COMMAND: CommandRow = {
   name: "client",
@@ -62,9 +61,9 @@ export const CLIENT_COMMAND: CommandRow = {
       group: "connection",
       categories: ["connection"],
       tips: ["nondeterministic_output"],
-      summary: "Lists the Redis connections of this node.",
+      summary: "Lists the Redis connections of all nodes.",
       syntax: "[TYPE (NORMAL | MASTER | REPLICA | PUBSUB)] [ID client-id:integer ...]",
-      run: list,
+      run: listClients,
     },
     {
       name: "info",
@@ -75,7 +74,7 @@ export const CLIENT_COMMAND: CommandRow = {
       tips: ["nondeterministic_output"],
       summary: "Describes the connection.",
       run: (context, _args, position) => {
-        context.begin(position).text(`${context.describe()}\n`);
+        context.begin(position).verbatim(`${context.describe()}\n`);
         context.end(position);
       },
     },
@@ -85,11 +84,11 @@ export const CLIENT_COMMAND: CommandRow = {
       flags: ["admin", "noscript", "loading", "stale"],
       group: "connection",
       categories: ["connection"],
-      summary: "Closes Redis connections of this node.",
+      summary: "Closes Redis connections on all nodes.",
       syntax:
         "(address | [ID client-id:integer] [TYPE (NORMAL | MASTER | REPLICA | PUBSUB)] [USER username] [ADDR address] " +
         "[SKIPME (YES | NO)])",
-      run: kill,
+      run: killClients,
     },
     {
       name: "pause",
@@ -194,102 +193,10 @@ function setInfo(context: CommandContext, args: Arguments, position: number): vo
   context.simple(position, "OK");
 }
 
-function list(context: CommandContext, args: Arguments, position: number): void {
-  let connections = [...context.server.connections()];
-  if (args.length > 2) {
-    const option = optionName(args[2]!);
-    if (option === "TYPE" && args.length === 4) {
-      const type = optionName(args[3]!);
-      if (!TYPES.includes(type)) {
-        context.error(position, `ERR Unknown client type '${shownText(args[3]!)}'`);
-        return;
-      }
-      connections = connections.filter((client) => typeOf(client) === type);
-    } else if (option === "ID" && args.length > 3) {
-      const ids = args.slice(3).map(parseCount);
-      if (ids.some((id) => id === undefined || id < 1)) {
-        context.error(position, "ERR Invalid client ID");
-        return;
-      }
-      connections = connections.filter(({ id }) => ids.includes(id));
-    } else {
-      context.error(position, SYNTAX_ERROR);
-      return;
-    }
-  }
-  context.begin(position).text(connections.map((connection) => `${connection.describe()}\n`).join(""));
-  context.end(position);
-}
-
-const TYPES = ["NORMAL", "MASTER", "REPLICA", "SLAVE", "PUBSUB"];
-
-function typeOf({ isSubscribed }: CommandContext): string {
-  return isSubscribed ? "PUBSUB" : "NORMAL";
-}
-
 function acceptSwitch(context: CommandContext, args: Arguments, position: number): void {
   const mode = optionName(args[2]!);
   if (mode === "ON" || mode === "OFF") context.simple(position, "OK");
   else context.error(position, SYNTAX_ERROR);
-}
-
-function kill(context: CommandContext, args: Arguments, position: number): void {
-  const all = [...context.server.connections()];
-  if (args.length === 3) {
-    const address = fromUtf8(args[2]!);
-    const found = all.filter(({ remote }) => remote === address);
-    if (found.length === 0) context.error(position, "ERR No such client");
-    else killAll(context, found, (writer) => writer.simple("OK"), position);
-    return;
-  }
-  let found: readonly ConnectedClient[] = all;
-  let skipsSelf = true;
-  for (let i = 2; i < args.length; i += 2) {
-    const value = args[i + 1] === undefined ? undefined : fromUtf8(args[i + 1]!);
-    const option = value === undefined ? "" : optionName(args[i]!);
-    const word = value?.toUpperCase() ?? "";
-    let fault: string | undefined;
-    if (option === "ID") {
-      const id = parseCount(args[i + 1]!);
-      if (id === undefined || id < 1) fault = "ERR client-id should be greater than 0";
-      found = found.filter((client) => client.id === id);
-    } else if (option === "TYPE") {
-      if (!TYPES.includes(word)) fault = `ERR Unknown client type '${value}'`;
-      found = found.filter((client) => typeOf(client) === word);
-    } else if (option === "ADDR") {
-      found = found.filter(({ remote }) => remote === value);
-    } else if (option === "USER") {
-      const isKnown =
-        value === DEFAULT_USER_NAME || context.server.access.users.some(({ name }) => name === value);
-      if (!isKnown) fault = `ERR No such user '${value}'`;
-      found = found.filter(({ identity }) => (identity.user ?? DEFAULT_USER_NAME) === value);
-    } else if (option === "SKIPME" && (word === "YES" || word === "NO")) {
-      skipsSelf = word === "YES";
-    } else {
-      fault = SYNTAX_ERROR;
-    }
-    if (fault !== undefined) {
-      context.error(position, fault);
-      return;
-    }
-  }
-  found = found.filter((client) => !skipsSelf || client !== context);
-  killAll(context, found, (writer) => writer.integer(found.length), position);
-}
-
-/** The client itself still gets the reply. */
-function killAll(
-  context: CommandContext,
-  clients: readonly ConnectedClient[],
-  reply: (writer: RespWriter) => void,
-  position: number,
-): void {
-  reply(context.begin(position));
-  context.end(position);
-  for (const client of clients) {
-    if (client === context) context.quit();
-    else client.kill();
-  }
 }
 
 function pause(context: CommandContext, args: Arguments, position: number): void {
