@@ -491,6 +491,25 @@ describe("log store on a failing disk", () => {
     expect(fs.list("/data/log").filter((name) => name.includes("spare"))).toEqual([]);
   });
 
+  test("a steady log reuses its segments instead of allocating new files", async () => {
+    const fs = new MemoryFileSystem();
+    const options = { segmentBytes: 4096, cacheBytes: 1 << 20 };
+    const store = LogStore.open({ fs, background: inlineBackground(fs) }, "/data/log", options);
+    let created = 0;
+    fs.onOperation = (operation) => {
+      if (operation === "create") created++;
+    };
+    for (let i = 1; i <= 400; i++) {
+      if (i === 100) created = 0;
+      store.append(G1, undefined, [entry(i, 1, "x".repeat(200))]);
+      if (i > 8) store.compact(G1, logIndex(i - 8));
+      await store.flush();
+      for (let step = 0; step < 20; step++) await Promise.resolve();
+    }
+    expect(created).toBe(0);
+    expect(contents(openOn(fs.crash(forgetful)))).toEqual(contents(store));
+  });
+
   test("a closed segment without its end is damage, even if it ends behind a record", async () => {
     const fs = new MemoryFileSystem();
     const store = openOn(fs);

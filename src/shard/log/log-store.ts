@@ -66,6 +66,8 @@ export const DEFAULT_LOG_STORE_OPTIONS: LogStoreOptions = {
 
 /** Once a log has filled this part of a segment, the file of the next one is allocated ahead. */
 const SPARE_FROM = 1 / 32;
+/** With only one, a new file of zeros would nearly always hold the place of the next old segment, which doubles the bytes written. */
+const SPARES_MAX = 2;
 
 export class LogStore {
   readonly #env: LogStoreEnv;
@@ -127,7 +129,7 @@ export class LogStore {
     this.#heldDirectory = heldDirectory;
     this.#directory = directory;
     this.#options = options;
-    this.#spare = new SpareFiles(env, directory, { fileBytes: options.segmentBytes, max: 1 });
+    this.#spare = new SpareFiles(env, directory, { fileBytes: options.segmentBytes, max: SPARES_MAX });
     this.#cache = new EntryCache(options.cacheBytes);
     beginRecord(this.#gathering);
     const { segments, nextNumber, durableEnd } = recoverSegments(env, directory, (group) =>
