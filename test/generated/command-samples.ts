@@ -52,6 +52,9 @@ const ARGUMENTS: Readonly<Record<string, readonly string[]>> = {
   bitop: ["OR <write> <read>"],
   bitfield: ["<read> GET u8 0", "<both> SET u8 0 55", "<both> INCRBY u8 0 1"],
   bitfield_ro: ["<read> GET u8 0"],
+  pfadd: ["<write> 7"],
+  pfcount: ["<read> <read>"],
+  pfmerge: ["<both> <read>"],
   "del unlink delete": ["<write> <write>"],
   "exists touch watch": ["<some> <some>"],
   scan: ["0 COUNT 100"],
@@ -103,6 +106,7 @@ const ARGUMENTS: Readonly<Record<string, readonly string[]>> = {
 const ERRORS: Readonly<Record<string, RegExp>> = {
   "exec discard": /without MULTI/,
   "object|freq": /LFU/,
+  "pfadd pfcount pfmerge": /not a valid HyperLogLog/,
   "script|kill": /NOTBUSY/,
   "config|rewrite acl|load": /file/,
   "cluster|replicas cluster|slaves": /Unknown node/,

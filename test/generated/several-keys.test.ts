@@ -28,12 +28,18 @@ const CASES = COMMAND_SAMPLES.filter(
     commands: commandsFor(sample.args({ keys: [A, B], prefix: "k", channel: "c" })),
   })),
 );
-const UNCHANGED = "*2\r\n$1\r\n1\r\n$1\r\n2";
 
 async function run(client: RespClient, commands: readonly (readonly Word[])[]) {
-  await client.call("MSET", A, "1", B, "2");
+  const isHyperLogLog = commands.flat().some((word) => /^pf/.test(Buffer.from(word).toString()));
+  const create = isHyperLogLog ? "PFADD" : "SET";
+  await client.pipeline([
+    ["DEL", A, B],
+    [create, A, "1"],
+    [create, B, "2"],
+  ]);
+  const before = await client.call("MGET", A, B);
   const reply = (await client.pipeline(commands)).at(-1)!;
-  return { reply, values: await client.call("MGET", A, B) };
+  return { reply, before, values: await client.call("MGET", A, B) };
 }
 
 test("one group of several shards behaves like one shard", async () => {
@@ -51,9 +57,9 @@ test("one group of several shards behaves like one shard", async () => {
 test("with several groups, an atomic step fails even on shards of one group", async () => {
   using client = await RespClient.connect((await start({}, { shards: SHARDS, groups: 2 })).port);
   for (const { name, commands, pins } of CASES) {
-    const { reply, values } = await run(client, commands);
+    const { reply, before, values } = await run(client, commands);
     if (pins)
-      expect([reply, values], name).toEqual([expect.stringMatching(/^-CROSSSLOT .*--groups 1/m), UNCHANGED]);
+      expect([reply, values], name).toEqual([expect.stringMatching(/^-CROSSSLOT .*--groups 1/m), before]);
     else expect(reply, name).not.toMatch(/^-/m);
   }
 });
@@ -100,7 +106,7 @@ test("a user needs permission for the keys of every shard, and a denied step doe
   for (const { name, commands, hasKeys } of CASES) {
     if (hasKeys) expect((await client.pipeline(commands)).join(), name).toMatch(/No permissions/);
   }
-  expect(await admin.call("MGET", A, B)).toBe(UNCHANGED);
+  expect(await admin.call("MGET", A, B)).toBe("*2\r\n$1\r\n1\r\n$1\r\n2");
   await split(node, 1);
 });
 

@@ -113,6 +113,14 @@ export const STRING_CASES: readonly TextCase[] = [
   ["bitop xor d x1 x2", ":4\r\n"],
   ["bitop not d x1", ":3\r\n"],
   ["bitop not d x1 x2", "-ERR BITOP NOT must be called with a single source key.\r\n"],
+
+  ["pfadd visitors a b c", ":1\r\n"],
+  ["pfadd visitors b", ":0\r\n"],
+  ["pfmerge everyone visitors", "+OK\r\n"],
+  ["pfcount everyone", ":3\r\n"],
+  ["pfcount x1", "-WRONGTYPE Key is not a valid HyperLogLog string value.\r\n"],
+  ["del visitors everyone", ":2\r\n"],
+
   ["bitop bogus d x1", "-ERR syntax error\r\n"],
   ["bitop and d none1 none2", ":0\r\n"],
   ["exists d", ":0\r\n"],

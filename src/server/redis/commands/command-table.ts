@@ -7,6 +7,7 @@ import { BIT_COMMANDS } from "../../../redis/commands/bits.ts";
 import { COPY_COMMANDS } from "../../../redis/commands/copies.ts";
 import { EVAL_COMMANDS } from "../../../redis/commands/eval.ts";
 import { EXPIRY_COMMANDS } from "../../../redis/commands/expiry.ts";
+import { HYPERLOGLOG_COMMANDS } from "../../../redis/commands/hyperloglog.ts";
 import { KEY_COMMANDS } from "../../../redis/commands/keys.ts";
 import { SCAN_COMMANDS } from "../../../redis/commands/scans.ts";
 import { STRING_COMMANDS } from "../../../redis/commands/strings.ts";
@@ -33,6 +34,7 @@ export const COMMANDS: readonly Command[] = [
   ...SUBSTRING_COMMANDS,
   ...BIT_COMMANDS,
   ...BITFIELD_COMMANDS,
+  ...HYPERLOGLOG_COMMANDS,
   ...KEY_COMMANDS,
   ...SCAN_COMMANDS,
   ...COPY_COMMANDS,

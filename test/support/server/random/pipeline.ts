@@ -2,6 +2,7 @@
 import type { Random } from "../../../../src/lib/prng.ts";
 import { BIT_SHAPES } from "./bits.ts";
 import { CONNECTION_SHAPES, OUTSIDE_SHAPES } from "./connection.ts";
+import { HYPERLOGLOG_SHAPES } from "./hyperloglog.ts";
 import { KEY_SHAPES } from "./keys.ts";
 import { key, several } from "./parts.ts";
 import { SCRIPT_SHAPES } from "./scripts.ts";
@@ -15,6 +16,7 @@ const FAMILIES = [
   STRING_SHAPES,
   STRING_SHAPES,
   BIT_SHAPES,
+  HYPERLOGLOG_SHAPES,
   KEY_SHAPES,
   KEY_SHAPES,
   SCRIPT_SHAPES,
