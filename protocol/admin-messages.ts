@@ -2,6 +2,7 @@
 
 import type { Consistency, QuorumLevel } from "./data-messages.ts";
 import type { Program } from "./features.ts";
+import type { FunctionChange } from "./function-libraries.ts";
 import type { GroupId, KeyspaceId, NodeId, ShardId } from "./ids.ts";
 import type { Requirement } from "./requirements.ts";
 
@@ -66,7 +67,8 @@ export type ClientsSubject =
   | "commands"
   | "keyEvents"
   | "listClients"
-  | "killClients";
+  | "killClients"
+  | "revokeFunctions";
 
 /**
  * Concerns the Redis clients of `node`, which alone knows them. `publish` and `publishToShard`: sends the message `content` to the
@@ -297,5 +299,23 @@ export interface SplitGroup {
   readonly at: ShardId;
   /** Whether to split a pinned group too. */
   readonly isForced: boolean;
+  readonly forwarded: boolean;
+}
+
+/** Changes the function libraries. Succeeds once no node can use the former ones. */
+export interface ChangeFunctions {
+  readonly kind: "changeFunctions";
+  readonly change: FunctionChange;
+  readonly forwarded: boolean;
+}
+
+/**
+ * Returns the `FunctionCatalog`, or `unchanged` if it has `version`. `node` may use it for `FUNCTION_LEASE_MS`, or until it gets
+ * `RedisClients` with the subject `revokeFunctions`.
+ */
+export interface ReadFunctions {
+  readonly kind: "readFunctions";
+  readonly node: NodeId;
+  readonly version: string;
   readonly forwarded: boolean;
 }

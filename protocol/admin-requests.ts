@@ -1,4 +1,6 @@
 /** Requests about the cluster and its nodes, as rows of the table of request kinds. */
+import { decodeObject, encodeObject } from "./cbor-object.ts";
+import { functionChangeSchema } from "./function-libraries.ts";
 import { type GroupId, groupId, isKeyspaceName, isNodeId, type NodeId } from "./ids.ts";
 import { SHARDS_MAX } from "./limits.ts";
 import type {
@@ -35,6 +37,7 @@ const CLIENTS_SUBJECTS = [
   "keyEvents",
   "listClients",
   "killClients",
+  "revokeFunctions",
 ] as const satisfies readonly ClientsSubject[];
 const KEYSPACE_MODES = ["raft", "quorum"] as const satisfies readonly KeyspaceMode[];
 const STATUS_SCOPES = ["node", "cluster"] as const;
@@ -564,6 +567,47 @@ export const ADMIN_REQUESTS = {
       };
     },
     describe: ({ at }) => `split at shard ${at}`,
+  },
+  changeFunctions: {
+    type: 62,
+    ...ADMIN,
+    feature: "functions",
+    target: "administration",
+    needsShards: false,
+    encode(writer, { change, forwarded }) {
+      writer.arrayHeader(2);
+      writer.bytes(encodeObject(change));
+      writer.bool(forwarded);
+    },
+    decode(reader) {
+      expectItems(reader, 2);
+      const change = functionChangeSchema(decodeObject(reader.bytes()), "change");
+      return { kind: "changeFunctions", change, forwarded: reader.bool() };
+    },
+    describe: () => "change of the function libraries",
+  },
+  readFunctions: {
+    type: 63,
+    ...ADMIN,
+    feature: "functions",
+    target: "administration",
+    needsShards: false,
+    encode(writer, { node, version, forwarded }) {
+      writer.arrayHeader(3);
+      writer.text(node);
+      writer.text(version);
+      writer.bool(forwarded);
+    },
+    decode(reader) {
+      expectItems(reader, 3);
+      return {
+        kind: "readFunctions",
+        node: decodeNode(reader),
+        version: reader.text(),
+        forwarded: reader.bool(),
+      };
+    },
+    describe: () => "read of the function libraries",
   },
 } as const satisfies {
   readonly [Kind in AdminRequest["kind"]]: RequestKind<Extract<AdminRequest, { readonly kind: Kind }>>;

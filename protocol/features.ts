@@ -48,6 +48,8 @@ export const LEVELS = [
       "effects",
       /** A Raft group may serve several shards, and may split. */
       "groups",
+      /** The system group stores the libraries of Redis' FUNCTION commands. */
+      "functions",
       /** Nodes list and close each other's Redis clients. */
       "clientLists",
     ],

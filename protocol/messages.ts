@@ -2,6 +2,7 @@
 
 import type {
   Authenticate,
+  ChangeFunctions,
   ChangeMember,
   ChangeReplica,
   ChangeRequirement,
@@ -13,6 +14,7 @@ import type {
   Keyspace,
   KeyspaceRequest,
   ListUsers,
+  ReadFunctions,
   Rebalance,
   Recover,
   RedisClients,
@@ -97,6 +99,8 @@ export type AdminRequest =
   | ListUsers
   | CreateToken
   | ChangeRequirement
+  | ChangeFunctions
+  | ReadFunctions
   | SplitGroup;
 
 export type ClientRequest = WriteRequest | ReadRequest | AdminRequest;

@@ -303,6 +303,12 @@ const requests: Record<string, ClientRequest> = {
   listUsers: { kind: "listUsers" },
   createToken: { kind: "createToken", forwarded: false },
   splitGroup: { kind: "splitGroup", at: shardId(32), isForced: false, forwarded: false },
+  changeFunctions: {
+    kind: "changeFunctions",
+    change: { token: "t", action: "flush", libraries: [] },
+    forwarded: false,
+  },
+  readFunctions: { kind: "readFunctions", node: nodeId("n1"), version: "t", forwarded: false },
   changeRequirement: { kind: "changeRequirement", name: "tls", isRequired: false, forwarded: false },
   "recover shard 3 without n2": { kind: "recover", lost: [N2], groups: [groupId(4)] },
   "groupLog of the system group, 10 entries": { kind: "groupLog", shard: undefined, limit: 10 },

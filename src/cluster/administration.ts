@@ -35,6 +35,7 @@ import { tokenOf } from "./access/access-control.ts";
 import type { Administrators } from "./access/administrators.ts";
 import type { Requirements } from "./access/requirements.ts";
 import type { Users } from "./access/users.ts";
+import { FunctionRequests, type FunctionRequestsDependencies } from "./function-requests.ts";
 import { type Keyspaces, keyspaceHandlers } from "./keyspaces.ts";
 import type { LeaderHints } from "./leader-hints.ts";
 import { LeaderTransfer } from "./leader-transfer.ts";
@@ -73,6 +74,7 @@ export interface AdministrationDependencies {
   readonly users: Users;
   readonly administrators: Pick<Administrators, "approve">;
   readonly requirements: Requirements;
+  readonly sendToClients: FunctionRequestsDependencies["send"];
   /** How long a request may wait until its effect is visible. */
   readonly timeoutMs: number;
 }
@@ -95,7 +97,7 @@ export class Administration {
     this.#pending = new PendingAnswers(deps.clock, deps.timeoutMs);
     this.#systemRequests = new SystemRequests({ ...deps, pending: this.#pending });
     this.#leaderTransfer = new LeaderTransfer({ ...deps, pending: this.#pending });
-    this.#handlers = handlers(deps);
+    this.#handlers = handlers(deps, this.#pending);
   }
 
   execute(request: AdministrationRequest, sink: ReplySink, requestId: number): void {
@@ -179,9 +181,18 @@ export class Administration {
   }
 }
 
-function handlers(deps: AdministrationDependencies): Handlers {
+function handlers(deps: AdministrationDependencies, pending: PendingAnswers): Handlers {
   const { administrators, keyspaces, membership, placement, requirements, users } = deps;
+  const functions = new FunctionRequests({
+    clock: deps.clock,
+    metadata: () => membership.metadata,
+    term: () => deps.host.systemReplica.term,
+    send: deps.sendToClients,
+    onRevoked: () => deps.clock.endOfTurn(() => pending.check()),
+  });
   return {
+    readFunctions: { decide: (request) => functions.read(request) },
+    changeFunctions: { decide: (request) => functions.change(request) },
     ...keyspaceHandlers(keyspaces),
     ...users.handlers,
     changeUser: {

@@ -82,6 +82,9 @@ export async function buildComponents(
   services.access.learn(membership.metadata.users, membership.knowsUsers);
   const systemMachine = new SystemMachine((metadata) => {
     keyspaces.learn(metadata.keyspaces);
+    // FUNCTION LOAD must not wait for the next tick.
+    if (metadata.functions !== membership.metadata.functions)
+      env.clock.endOfTurn(() => services.components?.router.metadataChanged());
     if (membership.learn(metadata)) identityFile.saveMetadata(membership.savedMetadata);
     if (membership.knowsUsers && services.inherit(requiredIn(membership.metadata.requirements))) {
       identityFile.saveLastStart(services.lastStart);

@@ -122,6 +122,7 @@ export function buildRouter(
         faultOfPeers: () => validatePeers(services, membership),
         randomText: () => `${randomId(services.env.random)}${randomId(services.env.random)}`,
       }),
+      sendToClients: (request, sink) => router.execute(request, sink, 0, "forward"),
       timeoutMs: services.timings.requestTimeoutMs,
     }),
     access: services.access,

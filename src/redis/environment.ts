@@ -3,6 +3,7 @@ import { DEFAULT_KEYSPACE } from "../../protocol/ids.ts";
 import type { RespWriter } from "../../protocol/resp.ts";
 import { fromUtf8 } from "../lib/bytes.ts";
 import type { Arguments } from "./arguments.ts";
+import type { ScriptRun } from "./lua/interpreter.ts";
 import type { Script } from "./lua/script.ts";
 import type { Scope } from "./translation.ts";
 
@@ -21,8 +22,8 @@ export interface Environment extends Scope {
   findScript(hash: Uint8Array): Script | undefined;
   /** The error for a script that does not compile. */
   validateScript(script: Script): string | undefined;
-  /** Runs a script on the transaction, and writes its result to `output`. */
-  runScript(script: Script, keys: Arguments, argv: Arguments, isRead: boolean): void;
+  /** Runs a script or function on the transaction, and writes its result to `output`. */
+  runScript(run: Omit<ScriptRun, "caller">): void;
 }
 
 /** Whether an argument of SELECT or COPY names `database`. */

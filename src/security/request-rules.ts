@@ -80,6 +80,8 @@ export const REQUEST_RULES: {
   groupLog: { command: "manage|replicas" },
   recover: { command: "manage|recovery" },
   redisClients: { command: undefined, isInternal: true },
+  changeFunctions: { command: undefined, isInternal: true },
+  readFunctions: { command: undefined, isInternal: true },
   authenticate: ANYONE,
   changeUser: { command: ({ rules }) => (rules === undefined ? "acl|deluser" : "acl|setuser") },
   listUsers: { command: "acl|list" },

@@ -5,6 +5,7 @@
 import { slotOf } from "../../protocol/slots.ts";
 import { utf8 } from "../../src/lib/bytes.ts";
 import { dumpOf } from "../../src/redis/rdb/dump-format.ts";
+import { dumpOfCodes } from "../../src/redis/rdb/function-dump.ts";
 import type { KeyUse } from "../../src/security/permissions.ts";
 import { COMMANDS } from "../../src/server/redis/commands/command-table.ts";
 import type { Command } from "../../src/server/redis/commands/server-command.ts";
@@ -31,8 +32,15 @@ export interface SampleNames {
   readonly channel: string;
 }
 
-/** The samples of EVALSHA succeed after this script has been loaded. */
-export const SAMPLE_SCRIPT = "return redis.call('get', KEYS[1])";
+const SAMPLE_SCRIPT = "return redis.call('get', KEYS[1])";
+const SAMPLE_LIBRARY = `#!lua name=sample
+redis.register_function{function_name='sample', callback=function(KEYS) ${SAMPLE_SCRIPT} end, flags={'no-writes'}}`;
+
+/** The samples of the group `scripting` succeed after these commands. */
+export const LOAD_SAMPLE_CODE = [
+  ["SCRIPT", "LOAD", SAMPLE_SCRIPT],
+  ["FUNCTION", "LOAD", "REPLACE", SAMPLE_LIBRARY],
+];
 
 /** The arguments by command names. `<read>`, `<write>`, `<both>` and `<some>` stand for the next key. */
 const ARGUMENTS: Readonly<Record<string, readonly string[]>> = {
@@ -75,9 +83,15 @@ const ARGUMENTS: Readonly<Record<string, readonly string[]>> = {
   eval_ro: ["<script> 1 <read>"],
   evalsha: ["<sha> 1 <both>"],
   evalsha_ro: ["<sha> 1 <read>"],
+  fcall: ["sample 1 <both>"],
+  fcall_ro: ["sample 1 <read>"],
+  "function|load": ["REPLACE <library>"],
+  "function|restore": ["<libraries> REPLACE"],
+  "function|delete": ["sample"],
+  "function|list": ["WITHCODE"],
   "script|load": ["<script>"],
   "script|exists": ["<sha>"],
-  "flushdb flushall script|flush": ["SYNC"],
+  "flushdb flushall script|flush function|flush": ["SYNC"],
   "ping echo client|setname cluster|keyslot cluster|replicas cluster|slaves": ["sample"],
   "hello select": ["2"],
   auth: ["default password"],
@@ -107,7 +121,7 @@ const ERRORS: Readonly<Record<string, RegExp>> = {
   "exec discard": /without MULTI/,
   "object|freq": /LFU/,
   "pfadd pfcount pfmerge": /not a valid HyperLogLog/,
-  "script|kill": /NOTBUSY/,
+  "script|kill function|kill": /NOTBUSY/,
   "config|rewrite acl|load": /file/,
   "cluster|replicas cluster|slaves": /Unknown node/,
 };
@@ -151,6 +165,10 @@ function substitute(word: string, { keys, prefix, channel }: SampleNames): strin
       return channel;
     case "<script>":
       return SAMPLE_SCRIPT;
+    case "<library>":
+      return SAMPLE_LIBRARY;
+    case "<libraries>":
+      return dumpOfCodes([utf8(SAMPLE_LIBRARY)]);
     case "<sha>":
       return Bun.SHA1.hash(SAMPLE_SCRIPT, "hex");
     case "<dump>":

@@ -7,7 +7,7 @@ import { eventually } from "../support/eventually.ts";
 import { HttpClient, type HttpResult } from "../support/http-client.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
 import { recordedWarnings } from "../support/warnings.ts";
-import { COMMAND_SAMPLES, SAMPLE_SCRIPT } from "./command-samples.ts";
+import { COMMAND_SAMPLES, LOAD_SAMPLE_CODE } from "./command-samples.ts";
 import {
   createKeyspaceOf,
   EXPIRES_AT_MS,
@@ -119,7 +119,8 @@ describe("permissions", () => {
         const keys = [keyOf(prefix, 0), keyOf(prefix, 1)] as const;
         return http.as(user).command(sample.args({ keys, prefix, channel: "own" }), "?keyspace=1");
       };
-      if (text.startsWith("evalsha")) await http.command(["SCRIPT", "LOAD", SAMPLE_SCRIPT]);
+      if (/^(evalsha|fcall|function delete)/.test(text))
+        for (const load of LOAD_SAMPLE_CODE) await http.command(load);
       const denied = await run("powerless", "own");
       if (denied.text.includes("needs a Redis connection")) {
         expect(sample.command.row.group).toMatch(/connection|transactions|pubsub|cluster|server/);

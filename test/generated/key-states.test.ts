@@ -9,7 +9,7 @@ import { RespClient } from "../support/server/resp-client.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
 import { recordedWarnings } from "../support/warnings.ts";
 import { invoke, type KeySample, keySamples, storedIn } from "./client-samples.ts";
-import { COMMAND_SAMPLES, type CommandSample, SAMPLE_SCRIPT } from "./command-samples.ts";
+import { COMMAND_SAMPLES, type CommandSample, LOAD_SAMPLE_CODE } from "./command-samples.ts";
 import {
   createKeyspaceOf,
   EXPIRES_AT_MS,
@@ -63,7 +63,7 @@ beforeAll(async () => {
   redis = await startRedisServer(program);
   for (const { port } of [redis, ...cluster().nodes]) {
     using connection = await RespClient.connect(port);
-    await connection.call("SCRIPT", "LOAD", SAMPLE_SCRIPT);
+    await connection.pipeline(LOAD_SAMPLE_CODE);
   }
 });
 afterAll(() => redis?.stop());

@@ -13,7 +13,12 @@ import { askNode, RawConnection } from "../support/raw-connection.ts";
 import { RespClient } from "../support/server/resp-client.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
 import { commandPaths } from "./command-paths.ts";
-import { COMMAND_SAMPLES, type CommandSample, SAMPLE_SCRIPT, type SampleNames } from "./command-samples.ts";
+import {
+  COMMAND_SAMPLES,
+  type CommandSample,
+  LOAD_SAMPLE_CODE,
+  type SampleNames,
+} from "./command-samples.ts";
 import {
   ALLOWED_USES,
   FOREIGN_KEYSPACE,
@@ -52,7 +57,7 @@ interface Outcome {
 const REFUSED: Outcome = { status: "refused", changed: [] };
 /** As in Redis, key patterns do not limit these commands. SECURITY.md lists them. */
 const IGNORES_KEY_PATTERNS = /^(scan|keys|randomkey|cluster\|getkeysinslot|slowlog\|get|flushdb|flushall)$/;
-const NEEDS_FOREIGN_KEYSPACE = /^(monitor|slowlog\|get|flushall)$/;
+const NEEDS_FOREIGN_KEYSPACE = /^(monitor|slowlog\|get|flushall|function\|(load|restore|delete|flush))$/;
 
 /** Checks that a limited user has neither seen nor changed foreign data. */
 function expectIsolation(user: string, name: string, reply: string, changed: readonly string[]): void {
@@ -91,11 +96,8 @@ describe("Redis commands", () => {
     names = OWN,
   ): Promise<Outcome> {
     const { name } = sample.command;
-    if (name.startsWith("evalsha"))
-      await fixture.admin.pipeline([
-        ["SELECT", "0"],
-        ["SCRIPT", "LOAD", SAMPLE_SCRIPT],
-      ]);
+    if (/^(evalsha|fcall|function.delete)/.test(name))
+      await fixture.admin.pipeline([["SELECT", "0"], ...LOAD_SAMPLE_CODE]);
     using own = sample.changesConnection ? await RespClient.connect(cluster().node("n1").port) : undefined;
     const commands = PATHS[path](sample.args(names)).slice(0, name === "quit" ? 2 : undefined);
     const [, selected, loggedIn, ...replies] = await (own ?? shared).pipeline([
@@ -178,7 +180,7 @@ describe("Redis commands", () => {
 
   test.each(COMMAND_SAMPLES.map((sample) => [sample.text, sample] as const))("%s", async (_text, sample) => {
     await limitByCommand(sample.command.name);
-    if (sample.command.name.startsWith("eval")) await fixture.admin.call("ACL", "SETUSER", "only", "+get");
+    if (sample.command.isScript) await fixture.admin.call("ACL", "SETUSER", "only", "+get");
     for (const keyspace of usesData(sample) &&
     (sample.command.execute === undefined || sample.command.row.run !== undefined || sample.command.isScript)
       ? KEYSPACES

@@ -108,6 +108,10 @@ export function requestSamples({ key, keyspace, managed, address }: RequestNames
     groupLog: [{ request: { shard, limit: 100 }, command: "manage|replicas" }],
     recover: [{ request: { lost: [node], groups: [] }, command: "manage|recovery" }],
     redisClients: [{ request: { node, subject: "channels", name: key, content: value }, isInternal: true }],
+    changeFunctions: [
+      { request: { change: { token: "t", action: "flush", libraries: [] }, forwarded }, isInternal: true },
+    ],
+    readFunctions: [{ request: { node, version: "", forwarded }, isInternal: true }],
     authenticate: [{ request: { user: "default", password: value } }],
     changeUser: [
       { request: { user: "sample", rules: ["off"], forwarded }, command: "acl|setuser" },

@@ -4,7 +4,7 @@ import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from "../../protocol/limits.ts";
 import { RespClient } from "../support/server/resp-client.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
 import { commandPaths } from "./command-paths.ts";
-import { COMMAND_SAMPLES, type CommandSample, SAMPLE_SCRIPT } from "./command-samples.ts";
+import { COMMAND_SAMPLES, type CommandSample, LOAD_SAMPLE_CODE } from "./command-samples.ts";
 
 const cluster = sharedCluster({ nodes: 1, shards: 2 });
 const SAMPLES = COMMAND_SAMPLES.filter(
@@ -19,7 +19,7 @@ const TOO_LONG = Buffer.alloc(KEY_BYTES_MAX + 1, "k");
 
 async function open(): Promise<RespClient> {
   const redis = await RespClient.connect(cluster().nodes[0]!.port);
-  await redis.pipeline([["SELECT", "1"], ["FLUSHDB"], ["SCRIPT", "LOAD", SAMPLE_SCRIPT]]);
+  await redis.pipeline([["SELECT", "1"], ["FLUSHDB"], ...LOAD_SAMPLE_CODE]);
   return redis;
 }
 

@@ -18,6 +18,7 @@ const FAILURES_PER_MINUTE_MAX = 100;
 /** Which requests of operators are changes. TypeScript asks for an answer for each new one. */
 const IS_CHANGE: Readonly<Record<AdminRequest["kind"], boolean>> = {
   authenticate: false,
+  changeFunctions: true,
   changeKeyspace: true,
   changeMember: true,
   changeReplica: true,
@@ -33,6 +34,7 @@ const IS_CHANGE: Readonly<Record<AdminRequest["kind"], boolean>> = {
   listKeyspaces: false,
   listUsers: false,
   ping: false,
+  readFunctions: false,
   rebalance: true,
   recover: true,
   redisClients: false,
@@ -122,6 +124,10 @@ export class AuditLog implements Audit {
   }
 
   #detailsOf(request: AdminRequest): Readonly<Record<string, unknown>> {
+    if (request.kind === "changeFunctions") {
+      const { action, name, libraries } = request.change;
+      return { action, libraries: name === undefined ? libraries.map((library) => library.name) : [name] };
+    }
     const { kind: _kind, ...fields } = request;
     const details: Record<string, unknown> = fields;
     // What only concerns the way of the request.

@@ -8,6 +8,7 @@
 
 import { CONFIGURATION_NODES_MAX } from "../../../protocol/configuration-codec.ts";
 import { type FeatureLevel, FIRST_LEVEL, type Program } from "../../../protocol/features.ts";
+import type { FunctionChange } from "../../../protocol/function-libraries.ts";
 import type { NodeId } from "../../../protocol/ids.ts";
 import { REPLICAS_MAX } from "../../../protocol/limits.ts";
 import type { ConfigurationReport } from "../../../protocol/peer-messages.ts";
@@ -29,6 +30,7 @@ import {
   type KeyspaceMetadata,
   NO_KEYSPACES,
 } from "../../shard/state/keyspaces.ts";
+import { NO_FUNCTIONS, type StoredFunctions } from "./stored-functions.ts";
 
 /**
  * `draining`: the node gets no new replicas, and its replicas move to other nodes. `removed`: the same, and once it has no replicas the
@@ -100,6 +102,7 @@ export interface ClusterMetadata {
   readonly users: readonly User[];
   readonly tokens: readonly JoinToken[];
   readonly requirements: ClusterRequirements;
+  readonly functions: StoredFunctions;
 }
 
 export type Programs = Readonly<Record<string, Program>>;
@@ -118,6 +121,7 @@ export const NO_METADATA: ClusterMetadata = {
   users: [],
   tokens: [],
   requirements: NO_REQUIREMENTS,
+  functions: NO_FUNCTIONS,
 };
 
 export type SystemCommand =
@@ -167,6 +171,7 @@ export type SystemCommand =
       readonly from: RequirementState;
       readonly to: RequirementState;
     }
+  | { readonly kind: "changeFunctions"; readonly change: FunctionChange }
   | KeyspaceCommand
   | UserCommand;
 
@@ -229,6 +234,7 @@ export function faultOf(metadata: ClusterMetadata, command: SystemCommand): stri
     case "notePrograms":
     case "addToken":
     case "changeRequirement":
+    case "changeFunctions":
       return undefined;
   }
 }

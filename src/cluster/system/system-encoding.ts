@@ -46,6 +46,7 @@ import type {
   SystemCommand,
 } from "./cluster-metadata.ts";
 import { groupsOf } from "./cluster-metadata.ts";
+import { NO_FUNCTIONS, storedFunctionsSchema } from "./stored-functions.ts";
 
 type Command<Kind extends SystemCommand["kind"]> = Extract<SystemCommand, { kind: Kind }>;
 
@@ -60,6 +61,7 @@ type StoredCommand =
   | Command<"raiseLevel">
   | Command<"notePrograms">
   | Command<"changeRequirement">
+  | Command<"changeFunctions">
   | UserCommand
   | KeyspaceCommand;
 
@@ -71,6 +73,7 @@ const NEW_COMMANDS: Partial<Record<SystemCommand["kind"], FeatureName>> = {
   addToken: "users",
   requestSplit: "groups",
   changeRequirement: "requirements",
+  changeFunctions: "functions",
 };
 
 interface StoredChange {
@@ -95,7 +98,7 @@ interface StoredSet extends Pick<ReplicaSet, "split" | "isPinned"> {
 export interface StoredMetadata
   extends Omit<
     ClusterMetadata,
-    "shards" | "featureLevel" | "programs" | "users" | "tokens" | "requirements"
+    "shards" | "featureLevel" | "programs" | "users" | "tokens" | "requirements" | "functions"
   > {
   /** By group. */
   readonly shards: readonly StoredSet[];
@@ -105,6 +108,8 @@ export interface StoredMetadata
   readonly users?: ClusterMetadata["users"];
   readonly tokens?: ClusterMetadata["tokens"];
   readonly requirements?: ClusterMetadata["requirements"];
+  /** Missing until the first change. */
+  readonly functions?: ClusterMetadata["functions"];
 }
 
 /** What `SystemMachine` applies. Borrowed until the next call of `encodeObject`. */
@@ -193,12 +198,14 @@ export function dumpMetadata({
   users,
   tokens,
   requirements,
+  functions,
   ...metadata
 }: ClusterMetadata): StoredMetadata {
   const dump = {
     ...metadata,
     shards: groupsOf(metadata.shards).map(toStoredSet),
     ...storedRequirements(requirements),
+    ...(functions.tokens.length > 0 && { functions }),
   };
   return featureLevel.level === FIRST_LEVEL.level ? dump : { ...dump, featureLevel, programs, users, tokens };
 }
@@ -210,6 +217,7 @@ export function restoreMetadata(dump: StoredMetadata): ClusterMetadata {
     users = [],
     tokens = [],
     requirements = NO_REQUIREMENTS,
+    functions = NO_FUNCTIONS,
   } = dump;
   return {
     ...dump,
@@ -219,6 +227,7 @@ export function restoreMetadata(dump: StoredMetadata): ClusterMetadata {
     users,
     tokens,
     requirements,
+    functions,
   };
 }
 
@@ -311,4 +320,5 @@ export const storedMetadataSchema: Schema<StoredMetadata> = record<StoredMetadat
   users: optional(usersSchema),
   tokens: optional(tokensSchema),
   requirements: optional(requirementsSchema),
+  functions: optional(storedFunctionsSchema),
 });

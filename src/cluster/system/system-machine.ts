@@ -20,6 +20,7 @@ import {
   type ReplicaSet,
   type SystemCommand,
 } from "./cluster-metadata.ts";
+import { afterFunctionChange } from "./stored-functions.ts";
 import {
   decodeSystemCommand,
   dumpMetadata,
@@ -145,6 +146,12 @@ export function applied(metadata: ClusterMetadata, command: SystemCommand): Clus
       const { name, from, to } = command;
       if (metadata.requirements[name] !== from) return metadata;
       return { ...metadata, requirements: { ...metadata.requirements, [name]: to } };
+    }
+    case "changeFunctions": {
+      const functions = afterFunctionChange(metadata.functions, command.change);
+      return typeof functions === "string" || functions === metadata.functions
+        ? metadata
+        : { ...metadata, functions };
     }
     case "addToken":
       return { ...metadata, tokens: afterToken(metadata.tokens, command) };

@@ -1,4 +1,5 @@
-/** A Lua 5.1 state that runs scripts as Redis does. `docs/decisions/lua-sandbox.md` describes the design. */
+/** A Lua 5.1 state that runs scripts and functions as Redis does. `docs/decisions/lua-sandbox.md` describes the design. */
+import type { RegisteredFunction } from "../../../protocol/function-libraries.ts";
 import type { RespWriter } from "../../../protocol/resp.ts";
 import { TransactionAborted } from "../../data/errors.ts";
 import { fromUtf8, utf8 } from "../../lib/bytes.ts";
@@ -16,20 +17,23 @@ import { LuaStack } from "./lua-values.ts";
 import { MSGPACK_LIBRARY } from "./msgpack.ts";
 import { PRELUDE } from "./prelude.ts";
 import { REDIS_LIBRARY } from "./redis-library.ts";
+import { type CompiledFunction, readFunctions } from "./registered-functions.ts";
 import { beforeZero, writeError, writeList, writeResult } from "./results.ts";
 import type { Script } from "./script.ts";
 import { type ScriptLimits, ScriptTimer } from "./script-limits.ts";
 import { ScriptRandom } from "./script-random.ts";
-import { parseShebang } from "./shebang.ts";
+import { parseLibraryShebang, parseShebang } from "./shebang.ts";
 import { STRING_OVERRIDES } from "./string-library.ts";
 import { STRUCT_LIBRARY } from "./struct.ts";
 
 export interface ScriptRun {
   readonly caller: ScriptCaller;
   readonly script: Script;
+  /** For FCALL: the function to call, in lower case. `script` is then its library. */
+  readonly functionName?: string | undefined;
   readonly keys: readonly Uint8Array[];
   readonly argv: readonly Uint8Array[];
-  /** The command is EVAL_RO or EVALSHA_RO. */
+  /** The command is EVAL_RO, EVALSHA_RO or FCALL_RO. */
   readonly isRead: boolean;
 }
 
@@ -37,7 +41,10 @@ interface CompiledScript {
   /** The function's index in Lua's registry. */
   readonly reference: number;
   readonly mayWrite: boolean | undefined;
+  readonly registered?: RegisteredFunction;
 }
+
+export const NO_FUNCTION = "ERR Function not found";
 
 /** WebAssembly memory never shrinks, so an instance that has grown beyond this is replaced. */
 const INSTANCE_BYTES_MAX = 96 * 1024 * 1024;
@@ -52,9 +59,11 @@ export class LuaInterpreter {
   readonly #json: JsonLibrary;
   readonly #collector = new CollectorSettings();
   readonly #scripts = new Map<string, CompiledScript>();
-  /** References to the functions `run` and `compile` of the prelude. */
+  readonly #libraries = new Map<string, ReadonlyMap<string, CompiledFunction>>();
+  /** References to the functions of the prelude. */
   readonly #run: number;
   readonly #compile: number;
+  readonly #loadLibrary: number;
   #running: RunningScript | undefined;
   /** The interpreter must not be used again: a script was stopped in the middle, or it holds too much memory. */
   needsReset = false;
@@ -77,6 +86,7 @@ export class LuaInterpreter {
     this.#json = new JsonLibrary(this.#stack);
     this.#openLibraries();
     this.#runPrelude();
+    this.#loadLibrary = instance.module.luaL_ref(this.#stack.state, REGISTRY);
     this.#compile = instance.module.luaL_ref(this.#stack.state, REGISTRY);
     this.#run = instance.module.luaL_ref(this.#stack.state, REGISTRY);
     timer.stop();
@@ -85,7 +95,7 @@ export class LuaInterpreter {
   /** Runs a script and writes its result or its error. Throws `TransactionAborted` if it exceeds a limit. */
   run(run: ScriptRun, writer: RespWriter): void {
     this.#withLimits(run.caller.keepAlive, () => {
-      const script = this.#compiled(run.script);
+      const script = run.functionName === undefined ? this.#compiled(run.script) : this.#function(run);
       if (script instanceof Uint8Array) writeError(writer, script);
       else if (run.isRead && script.mayWrite === true) writer.error(WRITE_FLAG);
       else this.#execute(script, run, writer);
@@ -98,6 +108,16 @@ export class LuaInterpreter {
     return compiled instanceof Uint8Array ? fromUtf8(compiled) : undefined;
   }
 
+  /** The functions that a library registers, or the error reply. */
+  checkLibrary(library: Script, keepAlive?: () => void): RegisteredFunction[] | string {
+    const functions = this.#withLimits(
+      keepAlive,
+      () => this.#libraries.get(library.sha) ?? this.#load(library),
+    );
+    if (functions instanceof Uint8Array) return fromUtf8(functions);
+    return Array.from(functions.values(), ({ registered }) => registered);
+  }
+
   #withLimits<Result>(keepAlive: (() => void) | undefined, work: () => Result): Result {
     const { module, state, timer, instance } = this.#stack;
     this.needsReset = true;
@@ -107,7 +127,7 @@ export class LuaInterpreter {
       timer.stop();
       module.lua_settop(state, 0);
       this.needsReset =
-        this.#scripts.size > this.#limits.scriptsMax ||
+        this.#scripts.size + this.#libraries.size > this.#limits.scriptsMax ||
         instance.heap.length > INSTANCE_BYTES_MAX ||
         this.#heap.exceeds(this.#limits.bytesMax / 4);
       return result;
@@ -122,7 +142,7 @@ export class LuaInterpreter {
     }
   }
 
-  #execute({ reference, mayWrite }: CompiledScript, run: ScriptRun, writer: RespWriter): void {
+  #execute({ reference, mayWrite, registered }: CompiledScript, run: ScriptRun, writer: RespWriter): void {
     const stack = this.#stack;
     const { module, state } = stack;
     const reply = this.#reply;
@@ -131,33 +151,38 @@ export class LuaInterpreter {
     this.#random.reset();
     this.#json.reset();
     this.#collector.reset();
-    this.#setArguments(run);
+    this.#setArguments(registered === undefined ? run : undefined);
     module.lua_rawgeti(state, REGISTRY, this.#run);
     module.lua_rawgeti(state, REGISTRY, reference);
-    this.#callPrelude(3);
-    if (!stack.boolean(-3)) writeError(writer, this.#errorText(run.script));
+    if (registered !== undefined) {
+      stack.pushList(run.keys);
+      stack.pushList(run.argv);
+    }
+    this.#callPrelude(3, registered === undefined ? 1 : 3);
+    if (!stack.boolean(-3)) writeError(writer, this.#errorText(registered?.name ?? run.script.sha));
     else if (stack.boolean(-2)) writeList(stack, writer, reply.protocolVersion);
     else writeResult(stack, writer, reply.protocolVersion);
   }
 
-  #setArguments({ keys, argv }: ScriptRun): void {
+  /** Without `run`, removes the arguments of the last script, which a function must not see. */
+  #setArguments(run: ScriptRun | undefined): void {
     const stack = this.#stack;
     stack.pushCopy(GLOBALS);
     stack.setReadOnly(-1, false);
-    stack.setField("KEYS", () => stack.pushList(keys));
-    stack.setField("ARGV", () => stack.pushList(argv));
+    stack.setField("KEYS", () => (run === undefined ? stack.pushNil() : stack.pushList(run.keys)));
+    stack.setField("ARGV", () => (run === undefined ? stack.pushNil() : stack.pushList(run.argv)));
     stack.setReadOnly(-1, true);
   }
 
   /** The error on top of the stack, with the line where it happened. */
-  #errorText({ sha }: Script): Uint8Array {
+  #errorText(name: string): Uint8Array {
     const stack = this.#stack;
     // Lua reports a string if it could not call the prelude's error handler.
     if (stack.type(-1) !== LUA_TYPE.table) return Buffer.concat([utf8("ERR "), stack.bytes(-1)]);
     const text = stack.stringField(-1, "err") ?? utf8("ERR unknown error");
     const position = stack.stringField(-1, "position");
     if (position === undefined) return text;
-    return Buffer.concat([beforeZero(text), utf8(` script: ${sha}, on `), position, utf8(".")]);
+    return Buffer.concat([beforeZero(text), utf8(` script: ${name}, on `), position, utf8(".")]);
   }
 
   /** The compiled script, or the text of the error. */
@@ -179,10 +204,37 @@ export class LuaInterpreter {
     return script;
   }
 
-  /** Calls a function of the prelude with one argument. These functions return the errors of scripts as values. */
-  #callPrelude(results: number): void {
+  #function({ script, functionName, caller }: ScriptRun): CompiledScript | Uint8Array {
+    let functions: ReadonlyMap<string, CompiledFunction> | Uint8Array | undefined = this.#libraries.get(
+      script.sha,
+    );
+    if (functions === undefined) {
+      functions = this.#load(script);
+      // Otherwise the first call of a library that loads slowly could never succeed.
+      this.#stack.timer.start(caller.keepAlive);
+    }
+    return functions instanceof Uint8Array ? functions : (functions.get(functionName!) ?? utf8(NO_FUNCTION));
+  }
+
+  /** Runs the code of a library. Returns its functions, or the text of the error. */
+  #load({ sha, text }: Script): ReadonlyMap<string, CompiledFunction> | Uint8Array {
+    const source = parseLibraryShebang(text);
+    if (typeof source === "string") return utf8(source);
     const stack = this.#stack;
-    if (stack.module.lua_pcall(stack.state, 1, results, 0) !== 0) throw new Error(stack.latin1(-1));
+    stack.module.lua_rawgeti(stack.state, REGISTRY, this.#loadLibrary);
+    stack.pushBytes(source.code);
+    this.#callPrelude(2);
+    if (stack.type(-2) === LUA_TYPE.nil) return stack.bytes(-1);
+    stack.pop(1);
+    const functions = readFunctions(stack);
+    this.#libraries.set(sha, functions);
+    return functions;
+  }
+
+  /** Calls a function of the prelude. These functions return the errors of scripts as values. */
+  #callPrelude(results: number, args = 1): void {
+    const stack = this.#stack;
+    if (stack.module.lua_pcall(stack.state, args, results, 0) !== 0) throw new Error(stack.latin1(-1));
   }
 
   #openLibraries(): void {
@@ -223,6 +275,6 @@ export class LuaInterpreter {
         return 0;
       },
     });
-    this.#callPrelude(2);
+    this.#callPrelude(3);
   }
 }

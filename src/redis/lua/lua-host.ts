@@ -1,9 +1,11 @@
+import { type FunctionLibrary, validateLibrarySizes } from "../../../protocol/function-libraries.ts";
 import type { RespWriter } from "../../../protocol/resp.ts";
 import { TransactionAborted } from "../../data/errors.ts";
 import type { Random } from "../../lib/prng.ts";
 import { LuaInterpreter, type ScriptRun } from "./interpreter.ts";
-import type { Script } from "./script.ts";
-import { SCRIPT_LIMITS, type ScriptLimits } from "./script-limits.ts";
+import { type Script, scriptOf } from "./script.ts";
+import { SCRIPT_LIMITS, type ScriptLimits, ScriptTimeout } from "./script-limits.ts";
+import { parseLibraryShebang } from "./shebang.ts";
 
 /** Creates a Lua interpreter for the first script, and replaces it when it needs a reset. */
 export class LuaHost {
@@ -30,6 +32,27 @@ export class LuaHost {
     }
   }
 
+  /** Loads a library to find its functions. A string is the error reply. */
+  checkLibrary(text: Uint8Array, keepAlive?: () => void): FunctionLibrary | string {
+    const source = parseLibraryShebang(text);
+    if (typeof source === "string") return source;
+    const library = { name: source.name, code: Buffer.from(text).toString("latin1"), functions: [] };
+    const error = sizeError(library);
+    if (error !== undefined) return error;
+    try {
+      const functions = this.#use(keepAlive, (interpreter) =>
+        interpreter.checkLibrary(scriptOf(text), keepAlive),
+      );
+      return typeof functions === "string"
+        ? functions
+        : (sizeError({ ...library, functions }) ?? { ...library, functions });
+    } catch (error) {
+      if (!(error instanceof TransactionAborted)) throw error;
+      const reason = error instanceof ScriptTimeout ? "FUNCTION LOAD timeout" : error.message;
+      return `ERR Error registering functions: ERR ${reason}`;
+    }
+  }
+
   #use<Result>(keepAlive: (() => void) | undefined, work: (interpreter: LuaInterpreter) => Result): Result {
     this.#interpreter ??= this.#create(keepAlive);
     try {
@@ -38,4 +61,9 @@ export class LuaHost {
       if (this.#interpreter.needsReset) this.#interpreter = undefined;
     }
   }
+}
+
+function sizeError(library: FunctionLibrary): string | undefined {
+  const excess = validateLibrarySizes([library]);
+  return excess && `ERR ${excess}`;
 }

@@ -57,7 +57,15 @@ export interface LuaModule {
   lua_type(state: Pointer, index: number): number;
 }
 
-export const LUA_TYPE = { nil: 0, boolean: 1, pointer: 2, number: 3, string: 4, table: 5 } as const;
+export const LUA_TYPE = {
+  nil: 0,
+  boolean: 1,
+  pointer: 2,
+  number: 3,
+  string: 4,
+  table: 5,
+  function: 6,
+} as const;
 /** Pseudo-indexes of the stack. */
 export const REGISTRY = -10_000;
 export const GLOBALS = -10_002;

@@ -1,8 +1,9 @@
 import { REDIS_VERSION } from "../version.ts";
+import { FUNCTION_PRELUDE } from "./function-prelude.ts";
 
 /**
  * The part of the sandbox that is written in Lua. It runs once, after the libraries are installed, and makes every table that scripts
- * can reach read-only. It returns the function that runs a script, and the one that compiles it.
+ * can reach read-only. It returns the functions that run a script, compile one, and load a library.
  */
 
 const VERSION_NUMBER = REDIS_VERSION.split(".").reduce((number, part) => 256 * number + Number(part), 0);
@@ -10,7 +11,7 @@ const VERSION_NUMBER = REDIS_VERSION.split(".").reduce((number, part) => 256 * n
 export const PRELUDE = `
 local host = ...
 local getinfo = debug.getinfo
-local rawget, type, xpcall = rawget, type, xpcall
+local rawget, setfenv, type, xpcall = rawget, setfenv, type, xpcall
 
 for name in ('debug dofile loadfile print getfenv setfenv newproxy'):gmatch('%a+') do _G[name] = nil end
 
@@ -71,8 +72,8 @@ local function located(err)
   return failure
 end
 
-local function run(script)
-  local ok, result = xpcall(script, located)
+local function run(script, keys, args)
+  local ok, result = xpcall(keys and function() return script(keys, args) end or script, located)
   -- Most tables are lists. Lua finds that out faster than the host.
   local isList = type(result) == 'table'
     and rawget(result, 'err') == nil and rawget(result, 'ok') == nil and rawget(result, 'double') == nil
@@ -84,6 +85,6 @@ end
 local function compile(text)
   return loadstring(text, '@user_script')
 end
-
-return run, compile
+${FUNCTION_PRELUDE}
+return run, compile, loadLibrary
 `;

@@ -15,6 +15,12 @@ export function outOfMemory(): TransactionAborted {
   return new TransactionAborted("BAD_REQUEST", "the script needs too much memory; nothing was changed");
 }
 
+export class ScriptTimeout extends TransactionAborted {
+  constructor(runMsMax: number) {
+    super("BAD_REQUEST", `the script ran for more than ${runMsMax} ms; nothing was changed`);
+  }
+}
+
 /** The clock is read after this many bytes were processed. Each step also counts as `STEP_BYTES`. */
 const BYTES_PER_CHECK = 256 * 1024;
 const STEP_BYTES = 128;
@@ -58,11 +64,6 @@ export class ScriptTimer {
       this.#keptAliveMs = nowMs;
       this.#keepAlive?.();
     }
-    if (nowMs > this.#deadlineMs) {
-      throw new TransactionAborted(
-        "BAD_REQUEST",
-        `the script ran for more than ${this.#runMsMax} ms; nothing was changed`,
-      );
-    }
+    if (nowMs > this.#deadlineMs) throw new ScriptTimeout(this.#runMsMax);
   }
 }

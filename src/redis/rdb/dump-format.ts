@@ -16,30 +16,38 @@ const INT16 = 0xc1;
 const INT32 = 0xc2;
 const COMPRESSED = 0xc3;
 
-const BAD_FOOTER = "ERR DUMP payload version or checksum are wrong";
+export const BAD_FOOTER = "ERR DUMP payload version or checksum are wrong";
 const BAD_DATA = "ERR Bad data format";
 
 export function dumpOf(value: Uint8Array): Uint8Array {
   const body = smallIntegerOf(value) ?? [...lengthPrefix(value.length)];
   const isInteger = body[0]! >= INT8;
-  const bytes = Buffer.alloc(1 + body.length + (isInteger ? 0 : value.length) + FOOTER_BYTES);
-  bytes[0] = STRING_TYPE;
-  bytes.set(body, 1);
-  if (!isInteger) bytes.set(value, 1 + body.length);
+  return withFooter([Uint8Array.of(STRING_TYPE, ...body), ...(isInteger ? [] : [value])]);
+}
+
+export function withFooter(parts: readonly Uint8Array[]): Uint8Array {
+  const bytes = Buffer.concat([...parts, new Uint8Array(FOOTER_BYTES)]);
   bytes.writeUInt16LE(VERSION, bytes.length - FOOTER_BYTES);
   bytes.writeBigUInt64LE(crc64(bytes.subarray(0, -8)), bytes.length - 8);
   return bytes;
 }
 
+/** A view of a dump without its footer; `undefined`: the version or the checksum is wrong. */
+export function bodyOf(dump: Uint8Array): Buffer | undefined {
+  const bytes = Buffer.from(dump.buffer, dump.byteOffset, dump.length);
+  if (bytes.length < FOOTER_BYTES) return undefined;
+  const isKnown = bytes.readUInt16LE(bytes.length - FOOTER_BYTES) <= VERSION_MAX;
+  if (!isKnown || bytes.readBigUInt64LE(bytes.length - 8) !== crc64(bytes.subarray(0, -8))) return undefined;
+  return bytes.subarray(0, -FOOTER_BYTES);
+}
+
 /** The value in a dump, or the error that Redis returns. */
 export function valueOfDump(dump: Uint8Array): Uint8Array | string {
-  const bytes = Buffer.from(dump.buffer, dump.byteOffset, dump.length);
-  if (bytes.length < FOOTER_BYTES) return BAD_FOOTER;
-  const isKnown = bytes.readUInt16LE(bytes.length - FOOTER_BYTES) <= VERSION_MAX;
-  if (!isKnown || bytes.readBigUInt64LE(bytes.length - 8) !== crc64(bytes.subarray(0, -8))) return BAD_FOOTER;
-  if (bytes.length === FOOTER_BYTES || bytes[0] !== STRING_TYPE) return BAD_DATA;
+  const body = bodyOf(dump);
+  if (body === undefined) return BAD_FOOTER;
+  if (body[0] !== STRING_TYPE) return BAD_DATA;
   try {
-    return readString(bytes.subarray(1, -FOOTER_BYTES)) ?? BAD_DATA;
+    return readString(body.subarray(1)) ?? BAD_DATA;
   } catch (error) {
     // A read beyond the end.
     if (error instanceof RangeError) return BAD_DATA;
@@ -58,13 +66,13 @@ function smallIntegerOf(value: Uint8Array): number[] | undefined {
   return [INT32, ...[0, 8, 16, 24].map((shift) => (integer >> shift) & 0xff)];
 }
 
-function lengthPrefix(length: number): readonly number[] {
+export function lengthPrefix(length: number): readonly number[] {
   if (length < 64) return [length];
   if (length < 16_384) return [0x40 | (length >> 8), length & 0xff];
   return [0x80, length >>> 24, (length >> 16) & 0xff, (length >> 8) & 0xff, length & 0xff];
 }
 
-function readString(bytes: Buffer): Uint8Array | undefined {
+export function readString(bytes: Buffer): Uint8Array | undefined {
   const first = bytes.readUInt8(0);
   if (first === INT8) return utf8(String(bytes.readInt8(1)));
   if (first === INT16) return utf8(String(bytes.readInt16LE(1)));
@@ -79,7 +87,7 @@ function readString(bytes: Buffer): Uint8Array | undefined {
   return end + length === bytes.length ? new Uint8Array(bytes.subarray(end)) : undefined;
 }
 
-function readLength(bytes: Buffer, at: number): { readonly length: number; readonly end: number } {
+export function readLength(bytes: Buffer, at: number): { readonly length: number; readonly end: number } {
   const first = bytes.readUInt8(at);
   if (first < 0x40) return { length: first, end: at + 1 };
   if (first < 0x80) return { length: bytes.readUInt16BE(at) & 0x3fff, end: at + 2 };

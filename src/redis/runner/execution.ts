@@ -18,6 +18,7 @@ import { type Command, commandIn, keysIn, subcommandError } from "../command.ts"
 import type { Environment } from "../environment.ts";
 import { CommandError, errorText } from "../errors.ts";
 import type { ScriptCaller } from "../lua/command-library.ts";
+import type { ScriptRun } from "../lua/interpreter.ts";
 import type { LuaHost } from "../lua/lua-host.ts";
 import { type Script, scriptOf } from "../lua/script.ts";
 import { type Reply, writeItems } from "../reply.ts";
@@ -144,8 +145,8 @@ export class Execution implements Environment, ScriptCaller {
     return this.#lua.check(script, this.keepAlive);
   }
 
-  runScript(script: Script, keys: Arguments, argv: Arguments, isRead: boolean): void {
-    this.#lua.run({ script, keys, argv, isRead, caller: this }, this.output);
+  runScript({ script, functionName, keys, argv, isRead }: Omit<ScriptRun, "caller">): void {
+    this.#lua.run({ script, functionName, keys, argv, isRead, caller: this }, this.output);
   }
 
   shards(): readonly ShardId[] {

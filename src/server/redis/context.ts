@@ -2,6 +2,7 @@
 
 import type { Step } from "../../../protocol/call-codec.ts";
 import type { Features } from "../../../protocol/features.ts";
+import type { FunctionLibrary } from "../../../protocol/function-libraries.ts";
 import type { ClientRequest, ClientResponse, Keyspace } from "../../../protocol/messages.ts";
 import type { ReplySink, RequestHandler } from "../../../protocol/request-handler.ts";
 import type { RespWriter } from "../../../protocol/resp.ts";
@@ -24,6 +25,7 @@ import type { CommandTimes } from "./diagnostics/command-times.ts";
 import type { KeyCounts } from "./diagnostics/key-counts.ts";
 import type { Monitors } from "./diagnostics/monitors.ts";
 import type { Settings } from "./diagnostics/settings.ts";
+import type { FunctionCache } from "./functions/function-cache.ts";
 import type { KeyNotifications } from "./pubsub/key-notifications.ts";
 import type { Subscriber, Subscriptions } from "./pubsub/subscriptions.ts";
 
@@ -120,6 +122,9 @@ export interface ServerContext {
   readonly cluster: Pick<ClusterMap, keyof ClusterMap>;
   readonly cursors: ScanCursors;
   readonly scripts: ScriptCache;
+  readonly functions: FunctionCache;
+  /** See `LuaHost.checkLibrary`. */
+  readonly checkLibrary: (text: Uint8Array) => FunctionLibrary | string;
   readonly subscriptions: Subscriptions;
   readonly monitors: Monitors;
   readonly keyNotifications: Pick<KeyNotifications, "follow">;

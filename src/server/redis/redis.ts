@@ -25,6 +25,7 @@ import { CommandTimes } from "./diagnostics/command-times.ts";
 import { KeyCounts } from "./diagnostics/key-counts.ts";
 import { Monitors } from "./diagnostics/monitors.ts";
 import { Settings } from "./diagnostics/settings.ts";
+import { FunctionCache } from "./functions/function-cache.ts";
 import { KeyNotifications } from "./pubsub/key-notifications.ts";
 import { Subscriptions } from "./pubsub/subscriptions.ts";
 
@@ -56,6 +57,8 @@ export class RedisServer implements RedisConnectionServer {
   readonly cluster: ClusterMap;
   readonly cursors: ScanCursors;
   readonly scripts: ScriptCache;
+  readonly functions: FunctionCache;
+  readonly checkLibrary: RedisConnectionServer["checkLibrary"];
   readonly subscriptions: Subscriptions;
   readonly monitors: Monitors;
   readonly keyNotifications: KeyNotifications;
@@ -94,6 +97,8 @@ export class RedisServer implements RedisConnectionServer {
     this.cursors = new ScanCursors(deps.limits.scanCursorsMax);
     const compiler = new LuaHost(() => this.clock.nowMs(), this.random);
     this.scripts = new ScriptCache((script) => compiler.check(script, deps.keepAlive));
+    this.checkLibrary = (text) => compiler.checkLibrary(text, deps.keepAlive);
+    this.functions = new FunctionCache(this);
     this.subscriptions = new Subscriptions();
     this.redirect = deps.redirect ?? "forward";
     this.monitors = new Monitors(this);

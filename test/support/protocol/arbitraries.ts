@@ -259,6 +259,21 @@ export const anyRequest: fc.Arbitrary<ClientRequest> = fc.oneof(
     isForced: fc.boolean(),
     forwarded: fc.boolean(),
   }),
+  fc.record({
+    kind: fc.constant("changeFunctions" as const),
+    change: fc.string().map((code) => ({
+      token: "t",
+      action: "replace" as const,
+      libraries: [{ name: "a", code, functions: [{ name: "f", flags: ["no-writes"] }] }],
+    })),
+    forwarded: fc.boolean(),
+  }),
+  fc.record({
+    kind: fc.constant("readFunctions" as const),
+    node,
+    version: fc.string(),
+    forwarded: fc.boolean(),
+  }),
   fc.constantFrom({ kind: "listUsers" } as const, { kind: "createToken", forwarded: true } as const),
   fc.record({ kind: fc.constant("groupLog" as const), shard: optional(shard), limit: wholeNumber }),
   fc.record({

@@ -2,6 +2,11 @@
 import type { TextCase } from "./redis-cases.ts";
 
 export const SCRIPT_CASES: readonly TextCase[] = [
+  ["function flush", "+OK\r\n"],
+  ["fcall f 0", "-ERR Function not found\r\n"],
+  [`function load "#!lua name=a\\nredis.register_function('f', function(k) return #k end)"`, "$1\r\na\r\n"],
+  ["fcall f 1 k", ":1\r\n"],
+  ["fcall_ro f 0", "-ERR Can not execute a script with write flag using *_ro command.\r\n"],
   ["eval 'return 1' 0", ":1\r\n"],
   ["eval \"return 'a'\" 0", "$1\r\na\r\n"],
   ["eval 'return 3.99' 0", ":3\r\n"],

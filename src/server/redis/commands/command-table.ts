@@ -21,6 +21,7 @@ import { DATABASE_COMMANDS } from "../databases/database-commands.ts";
 import { CONFIG_COMMAND } from "../diagnostics/config-commands.ts";
 import { DIAGNOSTIC_COMMANDS } from "../diagnostics/diagnostics-commands.ts";
 import { SERVER_COMMANDS } from "../diagnostics/server-commands.ts";
+import { FUNCTION_COMMAND } from "../functions/function-commands.ts";
 import { PUBSUB_COMMANDS } from "../pubsub/pubsub-commands.ts";
 import { aclCommand } from "./acl.ts";
 import { commandCommand } from "./command.ts";
@@ -43,6 +44,7 @@ export const COMMANDS: readonly Command[] = [
   ...TRANSACTION_COMMANDS,
   ...EVAL_COMMANDS,
   ...SCRIPT_COMMANDS,
+  FUNCTION_COMMAND,
   ...DATABASE_COMMANDS,
   CLIENT_COMMAND,
   ...PUBSUB_COMMANDS,

@@ -1,4 +1,4 @@
-import { fromUtf8 } from "../../../lib/bytes.ts";
+import { fromUtf8, utf8 } from "../../../lib/bytes.ts";
 import { type Arguments, optionName } from "../../../redis/arguments.ts";
 import type { Command } from "../../../redis/command.ts";
 import { NO_SCRIPT, parseKeyCount } from "../../../redis/commands/eval.ts";
@@ -6,7 +6,7 @@ import { CommandError } from "../../../redis/errors.ts";
 import type { Script } from "../../../redis/lua/script.ts";
 import { scriptOf } from "../../../redis/lua/script.ts";
 import type { ScriptCache } from "../../../redis/lua/script-cache.ts";
-import type { CommandContext } from "../context.ts";
+import type { CommandContext, ServerContext } from "../context.ts";
 import type { CommandRow } from "./server-command.ts";
 
 export const SCRIPT_COMMANDS: readonly CommandRow[] = [
@@ -89,12 +89,28 @@ export const SCRIPT_COMMANDS: readonly CommandRow[] = [
   },
 ];
 
-/** Caches the script of EVAL or SCRIPT LOAD, or finds that of EVALSHA. A string is the error reply; `undefined`: another command. */
-export function resolveScript(
-  scripts: ScriptCache,
+/**
+ * The arguments that the leader gets for a command, or the error reply. Adds the script or library that they name by hash to `named`.
+ */
+export function prepareCall(
+  { scripts, functions }: Pick<ServerContext, "scripts" | "functions">,
   command: Command,
   args: Arguments,
-): Script | string | undefined {
+  named: Script[],
+): Arguments | string {
+  if (command.row.group !== "scripting") return args;
+  const isFunction = command.name.startsWith("fcall");
+  const script = isFunction
+    ? (functions.error ?? functions.find(args[1]!))
+    : resolveScript(scripts, command, args);
+  if (typeof script === "string") return script;
+  const isNamed = isFunction || command.name.startsWith("evalsha");
+  if (isNamed && script !== undefined && !named.includes(script)) named.push(script);
+  return isFunction ? [...args, utf8(script?.sha ?? "")] : args;
+}
+
+/** Caches the script of EVAL or SCRIPT LOAD, or finds that of EVALSHA. A string is the error reply; `undefined`: another command. */
+function resolveScript(scripts: ScriptCache, command: Command, args: Arguments): Script | string | undefined {
   if (!command.isScript) return command.name === "script|load" ? scripts.add(args[2]!) : undefined;
   const isHash = command.name.startsWith("evalsha");
   const count = parseKeyCount(args, isHash);

@@ -2,6 +2,7 @@ import { CALL_BYTES_MAX } from "../../../../protocol/limits.ts";
 import type { Keyspace } from "../../../../protocol/messages.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
 import { type Command, keysIn } from "../../../redis/command.ts";
+import { readsFunctions } from "../functions/function-cache.ts";
 import { sizeOfStep } from "./step-size.ts";
 
 /** The commands that a connection has queued since MULTI. */
@@ -13,6 +14,7 @@ export class QueuedCommands {
   isReadOnly = true;
   /** A command such as PUBLISH must follow the connection's earlier writes to all groups. */
   followsWrites = false;
+  readsFunctions = false;
   #bytes = 0;
 
   /** Returns the error if the command does not fit. */
@@ -22,6 +24,7 @@ export class QueuedCommands {
     this.#bytes = bytes;
     this.commands.push({ command, args });
     this.isReadOnly &&= !command.isWrite;
+    this.readsFunctions ||= readsFunctions(command);
     this.followsWrites ||= command.access === "afterWrites";
     for (const key of keysIn(command, args)) this.keys.push(key);
     return undefined;

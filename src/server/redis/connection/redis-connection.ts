@@ -15,8 +15,9 @@ import { ClientIdentity } from "../../client-identity.ts";
 import type { FlushQueue } from "../../flush-queue.ts";
 import { failureResponse } from "../../request-failure.ts";
 import { findCommand, isHttp, unknownCommand } from "../commands/command-table.ts";
-import { resolveScript } from "../commands/scripts.ts";
+import { prepareCall } from "../commands/scripts.ts";
 import type { ReplyFormat } from "../context.ts";
+import { readsFunctions } from "../functions/function-cache.ts";
 import { Admission } from "./admission.ts";
 import type { Client, ClientServer } from "./client.ts";
 import { Dispatcher } from "./dispatcher.ts";
@@ -158,12 +159,19 @@ export class RedisConnection implements ConnectionProtocol, Client {
     if (pause.isActive && pause.holds(pending.command, pending.homeKey !== undefined && !pending.isReadOnly))
       return false;
     const route = this.#scheduler.routeOf(pending);
-    if (route === undefined) return false;
+    if (route === undefined || this.#waitsForFunctions(pending)) return false;
     this.#lastCommand = pending.command;
     if (monitors.areWatching) this.#showToMonitors(pending);
     this.#dispatcher.start(pending, route);
     return true;
   }
+
+  #waitsForFunctions({ command, args }: PendingCommand): boolean {
+    const reads = command.name === "exec" ? this.transaction?.readsFunctions : readsFunctions(command);
+    return reads === true && !this.server.functions.isReadyFor(args, this.#resume);
+  }
+
+  readonly #resume = (): void => this.connection.queueFlush();
 
   #showToMonitors(pending: PendingCommand): void {
     const runsBlock = pending.command.name === "exec" && this.transaction?.isAborted === false;
@@ -219,14 +227,10 @@ export class RedisConnection implements ConnectionProtocol, Client {
   }
 
   call(command: Command, args: Arguments, position: number): void {
-    const script = resolveScript(this.server.scripts, command, args);
-    if (typeof script === "string") this.error(position, script);
-    else
-      this.callStep(
-        args,
-        script !== undefined && command.name.startsWith("evalsha") ? [script] : [],
-        position,
-      );
+    const scripts: Script[] = [];
+    const step = prepareCall(this.server, command, args, scripts);
+    if (typeof step === "string") this.error(position, step);
+    else this.callStep(step, scripts, position);
   }
 
   callStep(step: Step, scripts: readonly Script[], position: number): void {

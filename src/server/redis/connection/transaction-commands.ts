@@ -10,7 +10,7 @@ import { keysFrom } from "../../../redis/key-specs.ts";
 import type { Script } from "../../../redis/lua/script.ts";
 import { writeOk } from "../../../redis/translation.ts";
 import { validateAtomicKeys } from "../commands/dispatch.ts";
-import { resolveScript } from "../commands/scripts.ts";
+import { prepareCall } from "../commands/scripts.ts";
 import type { CommandRow } from "../commands/server-command.ts";
 import type { CommandContext } from "../context.ts";
 import { QueuedCommands } from "./queued-commands.ts";
@@ -142,20 +142,18 @@ function exec(context: CommandContext, _args: Arguments, position: number): void
   }
   const keys = [...transaction.keys, ...watched.map(({ key }) => key)];
   const isElsewhere = watched.some(({ database }) => database?.id !== context.database?.id);
-  const error = isElsewhere ? WATCHED_ELSEWHERE : validateAtomicKeys(context, keys);
+  const error =
+    (isElsewhere ? WATCHED_ELSEWHERE : validateAtomicKeys(context, keys)) ??
+    (transaction.readsFunctions ? context.server.functions.error : undefined);
   if (error !== undefined) {
     context.error(position, error);
     return;
   }
-  const scripts = new Set<Script>();
-  for (const { command, args } of transaction.commands) {
+  const scripts: Script[] = [];
+  const commands = transaction.commands.map(({ command, args }) => {
+    const prepared = prepareCall(context.server, command, args, scripts);
     // The leader reports an error in the reply of the command.
-    const script = resolveScript(context.server.scripts, command, args);
-    if (typeof script === "object" && command.name.startsWith("evalsha")) scripts.add(script);
-  }
-  context.callStep(
-    { watched, commands: transaction.commands.map(({ args }) => args) },
-    [...scripts],
-    position,
-  );
+    return typeof prepared === "string" ? args : prepared;
+  });
+  context.callStep({ watched, commands }, scripts, position);
 }

@@ -1,0 +1,107 @@
+/**
+ * Reads and changes of the function libraries, on the leader of the system group.
+ *
+ * A node that reads the libraries gets a lease, during which it serves FCALL without asking again. A change is acknowledged only when
+ * every earlier lease is revoked or has expired. So no call that starts after the acknowledgement runs the old code.
+ */
+import { encodeObject } from "../../protocol/cbor-object.ts";
+import { errorResponse } from "../../protocol/errors.ts";
+import { FUNCTION_LEASE_MS, type FunctionCatalog } from "../../protocol/function-libraries.ts";
+import { type NodeId, nodeId } from "../../protocol/ids.ts";
+import type {
+  ChangeFunctions,
+  ClientResponse,
+  ReadFunctions,
+  RedisClients,
+} from "../../protocol/messages.ts";
+import type { ReplySink } from "../../protocol/request-handler.ts";
+import type { Clock } from "../env/env.ts";
+import type { ClusterMetadata } from "./system/cluster-metadata.ts";
+import { afterFunctionChange } from "./system/stored-functions.ts";
+import type { Proposal } from "./system/system-requests.ts";
+
+export interface FunctionRequestsDependencies {
+  readonly clock: Pick<Clock, "nowMs">;
+  readonly metadata: () => Pick<ClusterMetadata, "functions" | "nodes">;
+  /** The term of the system group. */
+  readonly term: () => number;
+  readonly send: (request: RedisClients, sink: ReplySink) => void;
+  /** A node has confirmed a revocation, so a pending change may be complete. */
+  readonly onRevoked: () => void;
+}
+
+interface Lease {
+  untilMs: number;
+}
+
+/** The margin covers clocks that run at different rates. */
+const LEASE_WITH_MARGIN_MS = 1.1 * FUNCTION_LEASE_MS;
+const EMPTY = new Uint8Array(0);
+const DONE: ClientResponse = { kind: "boolean", value: true };
+const LOST = errorResponse("UNAVAILABLE", "the system group has elected another leader; try again");
+
+export class FunctionRequests {
+  readonly #deps: FunctionRequestsDependencies;
+  readonly #leases = new Map<NodeId, Lease>();
+  #term = 0;
+
+  constructor(deps: FunctionRequestsDependencies) {
+    this.#deps = deps;
+  }
+
+  read({ node, version: known }: ReadFunctions): ClientResponse {
+    this.#grant(node);
+    const { libraries, tokens } = this.#deps.metadata().functions;
+    const catalog: FunctionCatalog = { version: tokens.at(-1) ?? "", libraries };
+    if (catalog.version === known) return { kind: "unchanged" };
+    return { kind: "value", value: new Uint8Array(encodeObject(catalog)), ageMs: 0 };
+  }
+
+  change({ change }: ChangeFunctions): ClientResponse | Proposal {
+    const { clock, metadata } = this.#deps;
+    const isApplied = () => metadata().functions.tokens.includes(change.token);
+    const refusal = () => {
+      const after = afterFunctionChange(metadata().functions, change);
+      return typeof after === "string" ? errorResponse("BAD_REQUEST", after) : undefined;
+    };
+    let revoked: readonly Lease[] | undefined;
+    const answer = () => {
+      if (revoked === undefined && !isApplied()) return undefined;
+      revoked ??= this.#revokeAll();
+      const nowMs = clock.nowMs();
+      return revoked.every(({ untilMs }) => untilMs <= nowMs) ? DONE : undefined;
+    };
+    const command = isApplied() ? undefined : ({ kind: "changeFunctions", change } as const);
+    const fault = () => (revoked === undefined ? (refusal() ?? LOST) : undefined);
+    return refusal() ?? { kind: "proposal", command, answer, fault };
+  }
+
+  #grant(node: NodeId): void {
+    this.#leases.set(node, { untilMs: this.#deps.clock.nowMs() + LEASE_WITH_MARGIN_MS });
+  }
+
+  /** Returns the leases that the caller must wait for. A confirmation ends a lease early. */
+  #revokeAll(): readonly Lease[] {
+    const { clock, metadata, onRevoked, send, term } = this.#deps;
+    if (this.#term !== term()) {
+      // Any node may hold a lease from an earlier leader.
+      this.#term = term();
+      for (const [node, { state }] of Object.entries(metadata().nodes)) {
+        if (state !== "removed") this.#grant(nodeId(node));
+      }
+    }
+    const held = [...this.#leases].filter(([, { untilMs }]) => untilMs > clock.nowMs());
+    for (const [node, lease] of held) {
+      const reply = (_id: number, response: ClientResponse): void => {
+        if (response.kind === "error") return;
+        lease.untilMs = Number.NEGATIVE_INFINITY;
+        onRevoked();
+      };
+      send(
+        { kind: "redisClients", node, subject: "revokeFunctions", name: EMPTY, content: EMPTY },
+        { reply },
+      );
+    }
+    return held.map(([, lease]) => lease);
+  }
+}

@@ -1,0 +1,126 @@
+import { withCaller } from "../../../../protocol/caller.ts";
+import { decodeObject } from "../../../../protocol/cbor-object.ts";
+import {
+  FUNCTION_LEASE_MS,
+  FUNCTION_NAME_BYTES_MAX,
+  type FunctionCatalog,
+  type FunctionLibrary,
+  functionCatalogSchema,
+} from "../../../../protocol/function-libraries.ts";
+import type { ClientResponse } from "../../../../protocol/messages.ts";
+import { fromUtf8 } from "../../../lib/bytes.ts";
+import type { Arguments } from "../../../redis/arguments.ts";
+import type { Command } from "../../../redis/command.ts";
+import { errorText } from "../../../redis/errors.ts";
+import { type Script, scriptOf } from "../../../redis/lua/script.ts";
+import { SERVER } from "../../access.ts";
+import { askSystemGroup, type SystemClient, validateFeature } from "./system-client.ts";
+
+/** This node's copy of the function libraries. It is valid during a lease from the leader of the system group. */
+export class FunctionCache {
+  readonly #server: SystemClient;
+  #catalog: FunctionCatalog = { version: "", libraries: [] };
+  /** By the name of a function, in lower case. A library is hashed at its first call. */
+  #byFunction = new Map<string, { readonly library: FunctionLibrary; script?: Script }>();
+  #leaseUntilMs = Number.NEGATIVE_INFINITY;
+  #revocations = 0;
+  #isReading = false;
+  /** Why the last read failed. */
+  #failure: string | undefined;
+  /** The commands that wait for a read, each with the function that resumes its connection. */
+  readonly #waiting = new Map<Arguments, () => void>();
+  /** Commands that arrived before a finished read began. They need no lease, which may have ended during a slow read. */
+  readonly #served = new WeakSet<Arguments>();
+
+  constructor(server: SystemClient) {
+    this.#server = server;
+  }
+
+  /** Whether a command may use the cache now. If not, `resume` is called when the connection should ask again. */
+  isReadyFor(command: Arguments, resume: () => void): boolean {
+    const leftMs = this.#leaseUntilMs - this.#server.clock.nowMs();
+    if (leftMs <= 0) {
+      if (this.#served.has(command) || validateFeature(this.#server) !== undefined) return true;
+      this.#waiting.set(command, resume);
+    }
+    if (leftMs < FUNCTION_LEASE_MS / 2 && !this.#isReading) this.#read();
+    return leftMs > 0;
+  }
+
+  /** The error reply for a command that is ready, if the libraries could not be read. */
+  get error(): string | undefined {
+    return validateFeature(this.#server) ?? this.#failure;
+  }
+
+  get libraries(): readonly FunctionLibrary[] {
+    return this.#catalog.libraries;
+  }
+
+  /** The library that has registered a function. */
+  find(name: Uint8Array): Script | undefined {
+    if (name.length > FUNCTION_NAME_BYTES_MAX) return undefined;
+    const entry = this.#byFunction.get(fromUtf8(name).toLowerCase());
+    if (entry !== undefined) entry.script ??= scriptOf(Buffer.from(entry.library.code, "latin1"));
+    return entry?.script;
+  }
+
+  /** Ends the lease, and the one that a response in flight may bring. */
+  revoke(): ClientResponse {
+    this.#leaseUntilMs = Number.NEGATIVE_INFINITY;
+    this.#revocations++;
+    return { kind: "boolean", value: true };
+  }
+
+  #read(): void {
+    const { clock, handler, info } = this.#server;
+    const { version } = this.#catalog;
+    const request = withCaller({ kind: "readFunctions", node: info.node, version, forwarded: false }, SERVER);
+    let attempt = { startMs: 0, revocations: 0, commands: [] as Arguments[] };
+    this.#isReading = true;
+    askSystemGroup(
+      clock,
+      (sink) => {
+        attempt = {
+          startMs: clock.nowMs(),
+          revocations: this.#revocations,
+          commands: [...this.#waiting.keys()],
+        };
+        handler.execute(request, sink, 0, "forward");
+      },
+      (response) => {
+        this.#isReading = false;
+        this.#failure = response.kind === "error" ? errorText(response) : undefined;
+        if (response.kind === "value")
+          this.#learn(functionCatalogSchema(decodeObject(response.value!), "functions"));
+        const isLeased = this.#failure === undefined && attempt.revocations === this.#revocations;
+        this.#leaseUntilMs = isLeased ? attempt.startMs + FUNCTION_LEASE_MS : Number.NEGATIVE_INFINITY;
+        for (const command of attempt.commands) this.#served.add(command);
+        const waiting = [...this.#waiting.values()];
+        this.#waiting.clear();
+        for (const resume of waiting) resume();
+      },
+    );
+  }
+
+  #learn(catalog: FunctionCatalog): void {
+    this.#catalog = catalog;
+    this.#byFunction = new Map();
+    for (const library of catalog.libraries) {
+      const entry = { library };
+      for (const { name } of library.functions) this.#byFunction.set(name.toLowerCase(), entry);
+    }
+  }
+}
+
+const READERS: ReadonlySet<string> = new Set([
+  "fcall",
+  "fcall_ro",
+  "function|list",
+  "function|dump",
+  "function|stats",
+]);
+
+/** Whether a command must wait until the node's `FunctionCache` is ready. */
+export function readsFunctions({ name, row }: Command): boolean {
+  return row.group === "scripting" && READERS.has(name);
+}

@@ -1,0 +1,48 @@
+/** Sends the requests of FUNCTION and FCALL to the system group. */
+import { ERRORS, errorResponse } from "../../../../protocol/errors.ts";
+import { type Features, levelOf } from "../../../../protocol/features.ts";
+import type { ClientResponse, ErrorResponse } from "../../../../protocol/messages.ts";
+import type { ReplySink, RequestHandler } from "../../../../protocol/request-handler.ts";
+import type { Clock } from "../../../env/env.ts";
+import type { NodeInfo } from "../../node-info.ts";
+
+export interface SystemClient {
+  readonly clock: Clock;
+  readonly handler: RequestHandler;
+  readonly features: Features;
+  readonly info: NodeInfo;
+}
+
+/** Long enough for an election. */
+const RETRY_MS_MAX = 5000;
+const RETRY_DELAY_MS = 25;
+
+/** The error reply while the cluster cannot store functions. */
+export function validateFeature({ features }: Pick<SystemClient, "features">): string | undefined {
+  if (features.isActive("functions")) return undefined;
+  return `ERR functions need feature level ${levelOf("functions").level}, which not all nodes of the cluster support yet`;
+}
+
+/** Calls `send` until the response is final or the time is over, because Redis clients do not retry. The request must be idempotent. */
+export function askSystemGroup(
+  clock: Clock,
+  send: (sink: ReplySink) => void,
+  done: (response: ClientResponse) => void,
+): void {
+  const deadlineMs = clock.nowMs() + RETRY_MS_MAX;
+  let mayBeApplied = false;
+  const sink: ReplySink = {
+    reply: (_id, response) => {
+      if (response.kind !== "error" || !isTransient(response)) return done(response);
+      mayBeApplied ||= ERRORS[response.error].outcome === "unknown";
+      if (clock.nowMs() < deadlineMs && response.error !== "SHUTTING_DOWN")
+        clock.timer(RETRY_DELAY_MS, () => send(sink));
+      else done(mayBeApplied ? errorResponse("TIMEOUT", response.message) : response);
+    },
+  };
+  send(sink);
+}
+
+function isTransient({ error }: ErrorResponse): boolean {
+  return error === "TIMEOUT" || ERRORS[error].retryable;
+}
