@@ -16,7 +16,13 @@ import { createPeers, type Peers } from "../peers/peers.ts";
 import { DEFAULT_SERVER_LIMITS } from "../server/limits.ts";
 import { NAMED_COMMANDS } from "../server/redis/commands/command-table.ts";
 import { createServer, type Server } from "../server/server.ts";
-import { addressOf, DEFAULT_LIMITS, type NodeConfig, type WaitingLimits } from "../settings/config.ts";
+import {
+  addressOf,
+  DEFAULT_LIMITS,
+  DEFAULT_SENTINEL_NAMES,
+  type NodeConfig,
+  type WaitingLimits,
+} from "../settings/config.ts";
 import { DEFAULT_TIMING_OPTIONS, type NodeTimings, timingsOf } from "../settings/timings.ts";
 import { RequestStats } from "../shard/request-stats.ts";
 import type { Components } from "./components.ts";
@@ -145,6 +151,12 @@ export class Services {
       peers: this.peers,
       info,
       redirect: config.redirect ?? "forward",
+      sentinel: {
+        names: config.sentinelNames ?? DEFAULT_SENTINEL_NAMES,
+        isUp: this.peerEvents.isUp,
+        isSilent: (node) =>
+          node !== config.id && this.peers.silentMs(node) >= this.timings.electionTicks * this.timings.tickMs,
+      },
       keepAlive: () => this.components?.host.keepAlive(),
       requiresTls: () => this.enforcement.has("tls"),
       limits: serverLimits,

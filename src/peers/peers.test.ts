@@ -118,6 +118,7 @@ class Node {
       limits: all,
     });
     this.server = createServer({
+      sentinel: { names: [], isUp: () => true, isSilent: () => false },
       env,
       handler: this.handler,
       access: OPEN_ACCESS,

@@ -25,6 +25,7 @@ import type { RedisPreset } from "./redis/connection/redis-preset.ts";
 import type { CommandTimes } from "./redis/diagnostics/command-times.ts";
 import type { KeyNotifications } from "./redis/pubsub/key-notifications.ts";
 import { RedisServer } from "./redis/redis.ts";
+import type { SentinelOptions } from "./redis/sentinel/sentinel.ts";
 import type { ClientProtocol, ServerConnection } from "./server-connection.ts";
 import { TopologyFeed } from "./topology-feed.ts";
 
@@ -66,6 +67,7 @@ export interface ServerParts {
   readonly limits: ServerLimits;
   /** How Redis commands reach the node that leads their keys; `forward` without it. */
   readonly redirect?: RedirectMode;
+  readonly sentinel: SentinelOptions;
   /** Whether to refuse connections without TLS. When this becomes true, the next sweep closes the open ones. */
   readonly requiresTls?: () => boolean;
   /** Sends the node's overdue heartbeats. Called while compiling a script blocks the event loop. */
@@ -310,6 +312,7 @@ class PortServer implements Server, ConnectionHandler, ProtocolAcceptor {
   /** A client that leaks connections must not fill the log. */
   #logRefusal({ remote }: Connection): void {
     this.#refusals++;
+    this.#redis.times.rejectedConnections++;
     const { clock, log } = this.#parts.env;
     if (clock.nowMs() < this.#nextRefusalLogMs) return;
     this.#nextRefusalLogMs = clock.nowMs() + REFUSAL_LOG_MS;
@@ -347,6 +350,7 @@ class PortServer implements Server, ConnectionHandler, ProtocolAcceptor {
       } else owner.sweep(nowMs);
     }
     this.#boundUnfinishedRequests();
+    this.#redis.sentinel.sweep();
     if (this.#phase === "serving") this.#feed.sweep();
   }
 

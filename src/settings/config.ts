@@ -37,6 +37,8 @@ export interface NodeConfig {
   readonly moveMibPerSecond?: number | undefined;
   /** For a Redis command on a key of another node: `forward` it, or answer MOVED. */
   readonly redirect?: "forward" | "moved";
+  /** The master names that SENTINEL MASTERS lists, if they differ from the default. */
+  readonly sentinelNames?: readonly string[] | undefined;
   /** The paths of this node's certificate, its key, and the certificates of the authority. */
   readonly tls?: { readonly cert: string; readonly key: string; readonly ca: string } | undefined;
   /** Has the secret with which nodes without certificates prove their identity. */
@@ -51,6 +53,8 @@ export interface NodeConfig {
   /** Timings that differ from the defaults. */
   readonly timings?: Partial<TimingOptions>;
 }
+
+export const DEFAULT_SENTINEL_NAMES: readonly string[] = ["mymaster"];
 
 export interface HttpConfig {
   /** The name or address to listen on. */

@@ -127,6 +127,12 @@ export const NODE_SETTINGS = {
     default: "forward",
     parse: oneOf(["forward", "moved"]),
   }),
+  sentinelNames: setting<readonly string[]>({
+    placeholder: "list",
+    help: "master names that SENTINEL MASTERS lists: name,name,... (default: mymaster)",
+    isRepeatable: true,
+    parse: parseSentinelNames,
+  }),
   moveMibPerSecond: setting<number>({
     placeholder: "number",
     help: "bandwidth limit of the whole cluster for moving replicas to other nodes",
@@ -222,6 +228,13 @@ function parseHostNames(text: string): readonly string[] {
   const invalid = names.find((name) => !/^[\w.-]+$/.test(name));
   if (invalid === undefined) return names;
   throw new SettingError(`must list host names without scheme or port, found "${invalid}"`);
+}
+
+function parseSentinelNames(text: string): readonly string[] {
+  const names = text.split(",").map((name) => name.trim());
+  const invalid = names.find((name) => !/^[!-~]+$/.test(name));
+  if (invalid === undefined) return [...new Set(names)];
+  throw new SettingError(`must list names of visible ASCII characters, found ${JSON.stringify(invalid)}`);
 }
 
 function parseDirectory(text: string): string {

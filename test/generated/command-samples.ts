@@ -111,6 +111,8 @@ const ARGUMENTS: Readonly<Record<string, readonly string[]>> = {
   "cluster|getkeysinslot": ["<slot> 10"],
   "command|info command|docs latency|histogram": ["get"],
   "command|getkeys": ["get sample"],
+  "sentinel|get-master-addr-by-name sentinel|master sentinel|ckquorum": ["sample"],
+  "sentinel|replicas sentinel|slaves sentinel|sentinels": ["sample"],
   "acl|setuser": ["sample off"],
   "acl|getuser acl|deluser": ["sample"],
   "acl|dryrun": ["default get sample"],

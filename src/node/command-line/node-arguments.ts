@@ -141,6 +141,7 @@ function configOf(settings: Settings, knownIn: (directory: string) => KnownNode 
     virtualNodes: settings.get("virtualNodes"),
     moveMibPerSecond: settings.get("moveMibPerSecond"),
     redirect: settings.getOrDefault("redirect"),
+    sentinelNames: settings.get("sentinelNames"),
     ...securityOf(settings, known?.security),
     logLevel: settings.getOrDefault("logLevel"),
     logFormat: settings.get("logFormat"),

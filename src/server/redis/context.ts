@@ -28,6 +28,7 @@ import type { Settings } from "./diagnostics/settings.ts";
 import type { FunctionCache } from "./functions/function-cache.ts";
 import type { KeyNotifications } from "./pubsub/key-notifications.ts";
 import type { Subscriber, Subscriptions } from "./pubsub/subscriptions.ts";
+import type { Sentinel } from "./sentinel/sentinel.ts";
 
 /** How a response becomes a reply: in a fixed shape, or through a function that replies itself. */
 export type ReplyFormat = Shape | ((response: ClientResponse) => void);
@@ -126,6 +127,7 @@ export interface ServerContext {
   /** See `LuaHost.checkLibrary`. */
   readonly checkLibrary: (text: Uint8Array) => FunctionLibrary | string;
   readonly subscriptions: Subscriptions;
+  readonly sentinel: Sentinel;
   readonly monitors: Monitors;
   readonly keyNotifications: Pick<KeyNotifications, "follow">;
   readonly settings: Settings;

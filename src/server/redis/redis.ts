@@ -28,6 +28,7 @@ import { Settings } from "./diagnostics/settings.ts";
 import { FunctionCache } from "./functions/function-cache.ts";
 import { KeyNotifications } from "./pubsub/key-notifications.ts";
 import { Subscriptions } from "./pubsub/subscriptions.ts";
+import { Sentinel, type SentinelOptions } from "./sentinel/sentinel.ts";
 
 export interface RedisServerDependencies {
   readonly env: Pick<Env, "clock" | "log">;
@@ -37,6 +38,7 @@ export interface RedisServerDependencies {
   readonly info: NodeInfo;
   readonly limits: ServerLimits;
   readonly redirect?: RedirectMode;
+  readonly sentinel: SentinelOptions;
   readonly keepAlive?: () => void;
 }
 
@@ -60,6 +62,7 @@ export class RedisServer implements RedisConnectionServer {
   readonly functions: FunctionCache;
   readonly checkLibrary: RedisConnectionServer["checkLibrary"];
   readonly subscriptions: Subscriptions;
+  readonly sentinel: Sentinel;
   readonly monitors: Monitors;
   readonly keyNotifications: KeyNotifications;
   readonly settings: Settings;
@@ -100,6 +103,7 @@ export class RedisServer implements RedisConnectionServer {
     this.checkLibrary = (text) => compiler.checkLibrary(text, deps.keepAlive);
     this.functions = new FunctionCache(this);
     this.subscriptions = new Subscriptions();
+    this.sentinel = new Sentinel(this, deps.sentinel);
     this.redirect = deps.redirect ?? "forward";
     this.monitors = new Monitors(this);
     this.settings = new Settings(this);

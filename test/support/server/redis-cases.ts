@@ -418,6 +418,12 @@ export const REDIS_CASES: readonly TextCase[] = [
 ];
 
 export const OWN_CASES: readonly TextCase[] = [
+  ["sentinel sentinels any", "*0\r\n"],
+  ["sentinel master", arity("sentinel|master")],
+  [
+    "sentinel remove any",
+    `${ERR}SENTINEL REMOVE is not supported: the cluster monitors its own nodes and elects its leaders\r\n`,
+  ],
   ["put a 1", OK],
   ["get a", bulk("1")],
   ["cas a 1 2", ":1\r\n"],

@@ -23,6 +23,7 @@ import { DIAGNOSTIC_COMMANDS } from "../diagnostics/diagnostics-commands.ts";
 import { SERVER_COMMANDS } from "../diagnostics/server-commands.ts";
 import { FUNCTION_COMMAND } from "../functions/function-commands.ts";
 import { PUBSUB_COMMANDS } from "../pubsub/pubsub-commands.ts";
+import { SENTINEL_COMMAND } from "../sentinel/sentinel-commands.ts";
 import { aclCommand } from "./acl.ts";
 import { commandCommand } from "./command.ts";
 import { REFUSED_COMMANDS } from "./refused.ts";
@@ -52,6 +53,7 @@ export const COMMANDS: readonly Command[] = [
   CONFIG_COMMAND,
   ...DIAGNOSTIC_COMMANDS,
   ...CLUSTER_COMMANDS,
+  SENTINEL_COMMAND,
   ...REFUSED_COMMANDS,
   commandCommand(() => COMMANDS),
   aclCommand(

@@ -59,6 +59,8 @@ export class CommandTimes {
   /** Keys that were read with GET, MGET and STRLEN, and did exist or not. */
   hits = 0;
   misses = 0;
+  /** Connections of any protocol that were refused because too many were open. */
+  rejectedConnections = 0;
   readonly #clock: Pick<Clock, "nowMs" | "wallMs" | "endOfTurn">;
   readonly #settings: Settings;
   /** By name; a subcommand's has its container's before it. */
@@ -151,6 +153,7 @@ export class CommandTimes {
     this.total = 0;
     this.hits = 0;
     this.misses = 0;
+    this.rejectedConnections = 0;
     this.#counts.clear();
   }
 

@@ -156,6 +156,7 @@ function allSections(
         ["total_net_output_bytes", traffic.sentBytes],
         ["instantaneous_input_kbps", (rates.receivedBytes / 1024).toFixed(2)],
         ["instantaneous_output_kbps", (rates.sentBytes / 1024).toFixed(2)],
+        ["rejected_connections", times.rejectedConnections],
         ["evicted_keys", 0],
         ["keyspace_hits", times.hits],
         ["keyspace_misses", times.misses],

@@ -94,10 +94,13 @@ async function info(context: CommandContext, args: Arguments, position: number):
     context.end(position);
     return;
   }
+  const hidesRole = sections.length === 0 && server.sentinel.isReadyCheck(context);
   const databases = await server.keyCounts.latest();
-  replyWithStatus(context, position, "node", (response) =>
-    response.kind === "nodeStatus" ? infoText(response.status, server, databases, sections) : undefined,
-  );
+  replyWithStatus(context, position, "node", (response) => {
+    if (response.kind !== "nodeStatus") return undefined;
+    const text = infoText(response.status, server, databases, sections);
+    return hidesRole ? text.replace("role:master\r\n", "") : text;
+  });
 }
 
 function status(context: CommandContext, _args: Arguments, position: number): void {

@@ -73,6 +73,11 @@ export class Subscriptions {
     return this.#topics[topic].size;
   }
 
+  /** The clients that have subscribed to `channel` by its name; `undefined` if there are none. */
+  subscribersOf(channel: Uint8Array): ReadonlySet<Subscriber> | undefined {
+    return this.#topics.channels.get(nameOfBytes(channel))?.subscribers;
+  }
+
   has(subscriber: Subscriber): boolean {
     return this.#ofSubscriber.has(subscriber);
   }

@@ -1,0 +1,167 @@
+/** SENTINEL: lets clients without cluster support find a node that is up. Every master name stands for the whole cluster. */
+import type { TopologyNode } from "../../../../protocol/messages.ts";
+import type { RespWriter } from "../../../../protocol/resp.ts";
+import { parseAddress } from "../../../lib/address.ts";
+import { fromUtf8 } from "../../../lib/bytes.ts";
+import { notSupported } from "../../../redis/errors.ts";
+import type { CommandRow } from "../commands/server-command.ts";
+import type { ServerContext } from "../context.ts";
+import type { SentinelView } from "./sentinel-view.ts";
+
+/** Replies to a question. `name`: the master name in the command, if it has one. */
+type Answer = (writer: RespWriter, view: SentinelView, server: ServerContext, name: string) => void;
+type Fields = Readonly<Record<string, string | number>>;
+
+const NO_MASTER = "this node is starting, or reaches no leader; ask another node";
+const AUTOMATIC = "the cluster monitors its own nodes and elects its leaders";
+const REFUSED: Readonly<Record<string, string>> = {
+  config: AUTOMATIC,
+  debug: AUTOMATIC,
+  failover: "every node accepts writes; use flotilla transfer-leader to move a leader",
+  flushconfig: AUTOMATIC,
+  "info-cache": "send INFO to each node",
+  "is-master-down-by-addr": AUTOMATIC,
+  monitor: "start the nodes with --sentinel-names to list another master name",
+  "pending-scripts": AUTOMATIC,
+  remove: AUTOMATIC,
+  reset: AUTOMATIC,
+  set: AUTOMATIC,
+  "simulate-failure": AUTOMATIC,
+};
+
+export const SENTINEL_COMMAND: CommandRow = {
+  name: "sentinel",
+  arity: -2,
+  flags: [],
+  group: "sentinel",
+  summary: "Commands with which Sentinel clients find a node.",
+  subcommands: [
+    question("get-master-addr-by-name", 3, "Returns the host and port of the master.", masterAddress),
+    question("master", 3, "Describes the master.", oneMaster),
+    question("masters", 2, "Describes the master once for each name in --sentinel-names.", allMasters),
+    question("replicas", 3, "Describes the available nodes other than the master.", replicas),
+    question("slaves", 3, "The same as SENTINEL REPLICAS.", replicas),
+    question("sentinels", 3, "Describes the available nodes other than this one.", sentinels),
+    question("ckquorum", 3, "Checks that this node can name a master.", checkQuorum),
+    question("myid", 2, "Returns the id of this node.", (writer, _view, { cluster }) =>
+      writer.text(cluster.hexId(cluster.self)),
+    ),
+    ...Object.entries(REFUSED).map(([name, reason]) => refusal(name, reason)),
+  ],
+};
+
+/** Unlike in Redis, these are not `admin` commands: they change nothing, and the users of applications need them. */
+function question(name: string, arity: 2 | 3, summary: string, answer: Answer): CommandRow {
+  return {
+    name,
+    arity,
+    flags: ["noscript", "loading", "stale"],
+    group: "sentinel",
+    categories: ["connection"],
+    summary,
+    ...(arity === 3 && { syntax: "master-name" }),
+    run: (context, args, position) => {
+      const masterName = arity === 3 ? fromUtf8(args[2]!) : "";
+      context.server.sentinel.ask(masterName, (view) => {
+        answer(context.begin(position), view, context.server, masterName);
+        context.end(position);
+      });
+    },
+  };
+}
+
+function refusal(name: string, reason: string): CommandRow {
+  return {
+    name,
+    arity: -2,
+    flags: ["admin", "noscript", "loading", "stale"],
+    group: "sentinel",
+    summary: `Returns an error: ${reason}.`,
+    run: (context, _args, position) =>
+      context.error(position, `${notSupported(`SENTINEL ${name.toUpperCase()}`)}: ${reason}`),
+  };
+}
+
+// Without a master, each reply has the form that makes clients try their next address.
+
+function masterAddress(writer: RespWriter, { master }: SentinelView): void {
+  if (master === undefined) {
+    writer.nullArray();
+    return;
+  }
+  const { host, port } = parseAddress(master.address)!;
+  writer.arrayHeader(2);
+  writer.text(host);
+  writer.text(String(port));
+}
+
+function oneMaster(writer: RespWriter, view: SentinelView, server: ServerContext, name: string): void {
+  if (view.master === undefined) writer.error(`CLUSTERDOWN ${NO_MASTER}`);
+  else writeFields(writer, masterFields(view, server, name));
+}
+
+function allMasters(writer: RespWriter, view: SentinelView, server: ServerContext): void {
+  const names = view.master === undefined ? [] : server.sentinel.names;
+  writer.arrayHeader(names.length);
+  for (const name of names) writeFields(writer, masterFields(view, server, name));
+}
+
+function replicas(writer: RespWriter, view: SentinelView, server: ServerContext): void {
+  writer.arrayHeader(view.replicas.length);
+  for (const node of view.replicas) {
+    const { host, port } = parseAddress(view.master!.address)!;
+    writeFields(writer, {
+      ...nodeFields(node, server, "slave"),
+      "role-reported": "slave",
+      "master-link-down-time": 0,
+      "master-link-status": "ok",
+      "master-host": host,
+      "master-port": port,
+      "slave-priority": 100,
+      "slave-repl-offset": 0,
+      "replica-announced": 1,
+    });
+  }
+}
+
+function sentinels(writer: RespWriter, { available }: SentinelView, server: ServerContext): void {
+  const nodes = available.filter(({ id }) => id !== server.cluster.self);
+  writer.arrayHeader(nodes.length);
+  for (const node of nodes)
+    writeFields(writer, { ...nodeFields(node, server, "sentinel"), name: server.cluster.hexId(node.id) });
+}
+
+function checkQuorum(writer: RespWriter, { master, available }: SentinelView): void {
+  if (master === undefined) writer.error(`NOQUORUM ${available.length} usable Sentinels. ${NO_MASTER}`);
+  else
+    writer.simple(
+      `OK ${available.length} usable Sentinels. Quorum and failover authorization can be reached`,
+    );
+}
+
+function masterFields(view: SentinelView, server: ServerContext, name: string): Fields {
+  return {
+    ...nodeFields(view.master!, server, "master"),
+    name,
+    "role-reported": "master",
+    "config-epoch": view.epoch,
+    "num-slaves": view.replicas.length,
+    "num-other-sentinels": view.members.filter(({ id }) => id !== server.cluster.self).length,
+    quorum: Math.floor(view.members.length / 2) + 1,
+  };
+}
+
+function nodeFields({ id, address }: TopologyNode, { cluster }: ServerContext, flags: string): Fields {
+  const { host, port } = parseAddress(address)!;
+  return { name: address, ip: host, port, runid: cluster.hexId(id), flags };
+}
+
+/** Sentinel sends all values as strings. */
+function writeFields(writer: RespWriter, fields: Fields): void {
+  const entries = Object.entries(fields);
+  writer.mapHeader(entries.length);
+  for (const [name, value] of entries) {
+    writer.text(name);
+    writer.text(String(value));
+  }
+}

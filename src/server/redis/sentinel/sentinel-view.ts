@@ -1,0 +1,49 @@
+/** The cluster as a Redis Sentinel would describe it: one master, and the other nodes as both replicas and sentinels. */
+import type { NodeId } from "../../../../protocol/ids.ts";
+import type { ShardPlace, Topology, TopologyNode } from "../../../../protocol/messages.ts";
+
+export interface NodeHealth {
+  /** Whether a node is this one, or is connected and not known to be dead. */
+  readonly isUp: (node: NodeId) => boolean;
+  /** Whether nothing was heard from a node for an election timeout. It may hang, although it still counts as up. */
+  readonly isSilent: (node: NodeId) => boolean;
+}
+
+export interface SentinelView {
+  /** The node that clients should use. `undefined` during an election, and while this node is starting or cut off. */
+  readonly master: TopologyNode | undefined;
+  /** A master is expected soon. */
+  readonly isElecting: boolean;
+  /** The nodes that clients may use, including the master. */
+  readonly available: readonly TopologyNode[];
+  /** Empty without a master. A single node is its own replica, so that clients that read from replicas work with it too. */
+  readonly replicas: readonly TopologyNode[];
+  /** All nodes that are not leaving the cluster, whether they are up or not. */
+  readonly members: readonly TopologyNode[];
+  /** The Raft term of the master's group. */
+  readonly epoch: number;
+}
+
+/**
+ * Any node could be the master. The leader of the first group is chosen because it saves a hop, because all nodes agree on it, and
+ * because its election shows that it reaches a majority. Groups without a reachable majority are skipped.
+ */
+export function sentinelView(topology: Topology | undefined, { isUp, isSilent }: NodeHealth): SentinelView {
+  const members = topology?.nodes.filter(({ standing }) => standing === "member") ?? [];
+  const place = topology?.shards.find((shard) => reachesMajority(shard, isUp));
+  const available = place === undefined ? [] : members.filter(({ id }) => isUp(id));
+  const responsive = available.filter(({ id }) => !isSilent(id));
+  const leader = place?.leader ?? undefined;
+  const hasLeader = leader !== undefined && isUp(leader);
+  // A draining node may lead until its replicas have moved.
+  const master = hasLeader ? (available.find(({ id }) => id === leader) ?? available[0]) : undefined;
+  const others = responsive.filter((node) => node !== master);
+  const replicas = master === undefined ? [] : others.length > 0 ? others : [master];
+  const isElecting = place !== undefined && !hasLeader;
+  return { master, isElecting, available, replicas, members, epoch: place?.term ?? 0 };
+}
+
+function reachesMajority({ replicas, copies }: ShardPlace, isUp: (node: NodeId) => boolean): boolean {
+  const voters = replicas.filter((node) => !copies.includes(node));
+  return 2 * voters.filter(isUp).length > voters.length;
+}
