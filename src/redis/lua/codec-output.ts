@@ -24,6 +24,14 @@ export class CodecOutput {
     else this.#bytes.append(part);
   }
 
+  /** Appends the low `bytes` bytes of an integer, in big-endian order and two's complement. */
+  writeInteger(value: number, bytes: number): void {
+    this.#stack.timer.charge(bytes);
+    this.#stack.checkSize(this.#bytes.length + bytes);
+    const high = Math.floor(value / 2 ** 32);
+    for (let i = bytes - 1; i >= 0; i--) this.#bytes.u8(((i < 4 ? value : high) >> (8 * (i & 3))) & 0xff);
+  }
+
   /** Pushes the string on Lua's stack. */
   push(): void {
     this.#stack.pushBytes(this.#bytes.view());

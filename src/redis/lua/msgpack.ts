@@ -30,18 +30,29 @@ export const MSGPACK_LIBRARY: Library = {
 const DEPTH_MAX = 16;
 const UNPACKED_DEPTH_MAX = 1000;
 
+type LengthCodes = readonly [
+  short: number,
+  shortMax: number,
+  one: number | undefined,
+  two: number,
+  four: number,
+];
+const STRING: LengthCodes = [0xa0, 32, 0xd9, 0xda, 0xdb];
+const ARRAY: LengthCodes = [0x90, 16, undefined, 0xdc, 0xdd];
+const MAP: LengthCodes = [0x80, 16, undefined, 0xde, 0xdf];
+
 /** Adds the value at `index`, which is counted from the bottom, to `output`. */
 function pack(stack: LuaStack, index: number, depth: number, output: CodecOutput): void {
   switch (stack.type(index)) {
     case LUA_TYPE.boolean:
-      output.write(Uint8Array.of(stack.boolean(index) ? 0xc3 : 0xc2));
+      output.writeInteger(stack.boolean(index) ? 0xc3 : 0xc2, 1);
       return;
     case LUA_TYPE.number:
-      output.write(packNumber(stack.number(index)));
+      packNumber(output, stack.number(index));
       return;
     case LUA_TYPE.string: {
       const bytes = stack.bytes(index);
-      output.write(header(bytes.length, 0xa0, 32, [0xd9, 0xda, 0xdb]));
+      packLength(output, bytes.length, STRING);
       output.write(bytes);
       return;
     }
@@ -51,17 +62,17 @@ function pack(stack: LuaStack, index: number, depth: number, output: CodecOutput
         return;
       }
   }
-  output.write(Uint8Array.of(0xc0));
+  output.writeInteger(0xc0, 1);
 }
 
 function packTable(stack: LuaStack, index: number, depth: number, output: CodecOutput): void {
   const { count, length } = stack.measureTable(index);
   if (length === count) {
-    output.write(header(count, 0x90, 16, [undefined, 0xdc, 0xdd]));
+    packLength(output, count, ARRAY);
     stack.eachItem(index, count, (item) => pack(stack, item, depth + 1, output));
     return;
   }
-  output.write(header(count, 0x80, 16, [undefined, 0xde, 0xdf]));
+  packLength(output, count, MAP);
   stack.eachField(index, (key) => {
     pack(stack, key, depth + 1, output);
     pack(stack, key + 1, depth + 1, output);
@@ -69,41 +80,37 @@ function packTable(stack: LuaStack, index: number, depth: number, output: CodecO
 }
 
 /** The length of something: in the first byte below `shortMax`, else behind the code for its one, two or four bytes. */
-function header(
+function packLength(
+  output: CodecOutput,
   length: number,
-  short: number,
-  shortMax: number,
-  [one, two, four]: readonly [number | undefined, number, number],
-): Uint8Array {
-  if (length < shortMax) return Uint8Array.of(short | length);
-  if (length < 0x100 && one !== undefined) return Uint8Array.of(one, length);
-  if (length < 0x10000) return Uint8Array.of(two, length >> 8, length & 0xff);
-  return withCode(four, 4, (bytes) => bytes.writeUInt32BE(length, 1));
+  [short, shortMax, one, two, four]: LengthCodes,
+): void {
+  if (length < shortMax) output.writeInteger(short | length, 1);
+  else if (length < 0x100 && one !== undefined) packCoded(output, one, length, 1);
+  else if (length < 0x10000) packCoded(output, two, length, 2);
+  else packCoded(output, four, length, 4);
 }
 
-function packNumber(value: number): Uint8Array {
+function packNumber(output: CodecOutput, value: number): void {
   if (!Number.isInteger(value) || value < -(2 ** 63) || value >= 2 ** 63) {
-    return Math.fround(value) === value
-      ? withCode(0xca, 4, (bytes) => bytes.writeFloatBE(value, 1))
-      : withCode(0xcb, 8, (bytes) => bytes.writeDoubleBE(value, 1));
+    const isSingle = Math.fround(value) === value;
+    const bytes = Buffer.allocUnsafe(isSingle ? 5 : 9);
+    bytes[0] = isSingle ? 0xca : 0xcb;
+    if (isSingle) bytes.writeFloatBE(value, 1);
+    else bytes.writeDoubleBE(value, 1);
+    output.write(bytes);
+  } else if (value >= -32 && value < 0x80) output.writeInteger(value, 1);
+  else {
+    // A negative number needs a bit for its sign.
+    const magnitude = value < 0 ? -2 * value - 1 : value;
+    const size = magnitude < 2 ** 8 ? 0 : magnitude < 2 ** 16 ? 1 : magnitude < 2 ** 32 ? 2 : 3;
+    packCoded(output, (value < 0 ? 0xd0 : 0xcc) + size, value, 1 << size);
   }
-  if (value >= -32 && value < 0x80) return Uint8Array.of(value & 0xff);
-  const bits = value < 0 ? [-(2 ** 7), -(2 ** 15), -(2 ** 31)] : [2 ** 8 - 1, 2 ** 16 - 1, 2 ** 32 - 1];
-  const size = bits.findIndex((limit) => (value < 0 ? value >= limit : value <= limit));
-  const code = (value < 0 ? 0xd0 : 0xcc) + (size < 0 ? 3 : size);
-  const length = size < 0 ? 8 : 2 ** size;
-  return withCode(code, length, (bytes) => {
-    const all = Buffer.alloc(8);
-    all.writeBigInt64BE(BigInt(value));
-    all.copy(bytes, 1, 8 - length);
-  });
 }
 
-function withCode(code: number, length: number, write: (bytes: Buffer) => void): Uint8Array {
-  const bytes = Buffer.alloc(1 + length);
-  bytes[0] = code;
-  write(bytes);
-  return bytes;
+function packCoded(output: CodecOutput, code: number, value: number, bytes: number): void {
+  output.writeInteger(code, 1);
+  output.writeInteger(value, bytes);
 }
 
 function offsetOf(stack: LuaStack, index: number, name: string): number {
@@ -183,9 +190,9 @@ class MsgpackReader {
       case 0xc6:
         return this.#take(this.#uint(2 ** (code - 0xc4)));
       case 0xca:
-        return Buffer.from(this.#take(4)).readFloatBE();
+        return this.#bytes.readFloatBE(this.#skip(4));
       case 0xcb:
-        return Buffer.from(this.#take(8)).readDoubleBE();
+        return this.#bytes.readDoubleBE(this.#skip(8));
       case 0xcc:
       case 0xcd:
       case 0xce:
@@ -193,11 +200,11 @@ class MsgpackReader {
       case 0xd0:
       case 0xd1:
       case 0xd2:
-        return Buffer.from(this.#take(2 ** (code - 0xd0))).readIntBE(0, 2 ** (code - 0xd0));
+        return this.#bytes.readIntBE(this.#skip(2 ** (code - 0xd0)), 2 ** (code - 0xd0));
       // Redis reads an unsigned 64-bit integer as a signed one.
       case 0xcf:
       case 0xd3:
-        return Number(Buffer.from(this.#take(8)).readBigInt64BE());
+        return Number(this.#bytes.readBigInt64BE(this.#skip(8)));
       case 0xd9:
       case 0xda:
       case 0xdb:
@@ -213,14 +220,19 @@ class MsgpackReader {
     }
   }
 
-  #take(length: number): Uint8Array {
+  /** Returns the offset of the skipped bytes. */
+  #skip(length: number): number {
     if (this.offset + length > this.#bytes.length) throw new LuaError("Missing bytes in input.");
     this.offset += length;
-    return this.#bytes.subarray(this.offset - length, this.offset);
+    return this.offset - length;
+  }
+
+  #take(length: number): Uint8Array {
+    return this.#bytes.subarray(this.#skip(length), this.offset);
   }
 
   #uint(length: number): number {
-    return this.#take(length).reduce((value, byte) => value * 256 + byte, 0);
+    return this.#bytes.readUIntBE(this.#skip(length), length);
   }
 
   #pushList(length: number, depth: number): void {
