@@ -56,6 +56,8 @@ export function commandLibrary(running: () => RunningScript): Library {
 /** Runs the command in the arguments, and pushes its reply. Returns whether that is an error. */
 function runCommand(stack: LuaStack, { caller, reply, isReadOnly }: RunningScript): boolean {
   const args = commandArguments(stack);
+  // The arguments may fill the stack.
+  stack.pop(stack.top);
   reply.begin();
   const error = typeof args === "string" ? `ERR ${args}` : caller.call(args, reply, isReadOnly);
   if (error !== undefined) {

@@ -46,6 +46,13 @@ test("starting the interpreter sends heartbeats, and does not count towards the 
   expect(heartbeats).toBeGreaterThan(5);
 });
 
+test("a command may take as many arguments as fit on Lua's stack", () => {
+  const run = scriptHost({}, (args, reply) => void reply.arrayHeader(args.length > 8000 ? 0 : 1));
+  expect(run("local t = {} for i = 1, 7999 do t[i] = i end return redis.call('a', 'b', unpack(t))")).toBe(
+    "*0",
+  );
+});
+
 describe("the memory limit", () => {
   const run = scriptHost({ bytesMax: 2 * MIB });
   const copies = "local s, t = ('x'):rep(1e5), {} for i = 1, 400 do t[i] = s end";
