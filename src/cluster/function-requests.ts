@@ -6,7 +6,11 @@
  */
 import { encodeObject } from "../../protocol/cbor-object.ts";
 import { errorResponse } from "../../protocol/errors.ts";
-import { FUNCTION_LEASE_MS, type FunctionCatalog } from "../../protocol/function-libraries.ts";
+import {
+  FUNCTION_LEASE_MS,
+  type FunctionCatalog,
+  type FunctionLibrary,
+} from "../../protocol/function-libraries.ts";
 import { type NodeId, nodeId } from "../../protocol/ids.ts";
 import type {
   ChangeFunctions,
@@ -59,21 +63,28 @@ export class FunctionRequests {
 
   change({ change }: ChangeFunctions): ClientResponse | Proposal {
     const { clock, metadata } = this.#deps;
-    const isApplied = () => metadata().functions.tokens.includes(change.token);
-    const refusal = () => {
-      const after = afterFunctionChange(metadata().functions, change);
-      return typeof after === "string" ? errorResponse("BAD_REQUEST", after) : undefined;
-    };
+    const before = metadata().functions;
+    const after = afterFunctionChange(before, change);
+    if (typeof after === "string") return errorResponse("BAD_REQUEST", after);
+    // Programs load their libraries at each start. Leases are still revoked, because an earlier attempt may have failed to do so.
+    const isRedundant = haveSameCode(before.libraries, after.libraries);
     let revoked: readonly Lease[] | undefined;
     const answer = () => {
-      if (revoked === undefined && !isApplied()) return undefined;
-      revoked ??= this.#revokeAll();
+      if (isRedundant || metadata().functions.tokens.includes(change.token)) revoked ??= this.#revokeAll();
       const nowMs = clock.nowMs();
-      return revoked.every(({ untilMs }) => untilMs <= nowMs) ? DONE : undefined;
+      return revoked?.every(({ untilMs }) => untilMs <= nowMs) ? DONE : undefined;
     };
-    const command = isApplied() ? undefined : ({ kind: "changeFunctions", change } as const);
-    const fault = () => (revoked === undefined ? (refusal() ?? LOST) : undefined);
-    return refusal() ?? { kind: "proposal", command, answer, fault };
+    const fault = () => {
+      if (revoked !== undefined) return undefined;
+      const refusal = afterFunctionChange(metadata().functions, change);
+      return typeof refusal === "string" ? errorResponse("BAD_REQUEST", refusal) : LOST;
+    };
+    return {
+      kind: "proposal",
+      command: isRedundant ? undefined : { kind: "changeFunctions", change },
+      answer,
+      fault,
+    };
   }
 
   #grant(node: NodeId): void {
@@ -104,4 +115,9 @@ export class FunctionRequests {
     }
     return held.map(([, lease]) => lease);
   }
+}
+
+function haveSameCode(a: readonly FunctionLibrary[], b: readonly FunctionLibrary[]): boolean {
+  const codes = new Map(a.map(({ name, code }) => [name, code]));
+  return a.length === b.length && b.every(({ name, code }) => codes.get(name) === code);
 }

@@ -1,5 +1,6 @@
 import { afterEach, expect, spyOn, test } from "bun:test";
 import { errorResponse } from "../../protocol/errors.ts";
+import * as encoding from "../../src/cluster/system/system-encoding.ts";
 import { LuaStack } from "../../src/redis/lua/lua-values.ts";
 import { FunctionCache } from "../../src/server/redis/functions/function-cache.ts";
 import { eventually } from "../support/eventually.ts";
@@ -73,6 +74,14 @@ test("a change whose response is lost is applied once", async () => {
   await handler.send(held.request, "boolean");
   held.sink.reply(held.requestId, errorResponse("TIMEOUT", "lost"));
   expect(await reply).toBe("$3\r\nlib");
+});
+
+test("loading the same code again adds nothing to the log", async () => {
+  const { clients } = await start(1);
+  using commands = spyOn(encoding, "encodeSystemCommand");
+  for (const result of [1, 1, 2, 2]) await load(clients[0]!, result);
+  expect(commands.mock.calls.filter(([{ kind }]) => kind === "changeFunctions")).toHaveLength(2);
+  await expectResult(clients, 2);
 });
 
 test("later calls do not load the library again", async () => {
