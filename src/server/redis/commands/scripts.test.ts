@@ -1,6 +1,7 @@
 import { expect, spyOn, test } from "bun:test";
 import { sendCommands } from "../../../../test/support/server/random/compare.ts";
 import { RawClient } from "../../../../test/support/server/raw-client.ts";
+import { RespClient } from "../../../../test/support/server/resp-client.ts";
 import { serverPerTest } from "../../../../test/support/server/test-server.ts";
 import { systemClock } from "../../../env/system-clock.ts";
 import { Replica } from "../../../shard/replica.ts";
@@ -18,4 +19,12 @@ test("the node that receives a script sends heartbeats while it compiles the scr
   client.close();
   expect(reply).toStartWith("$40");
   expect(heartbeats).toHaveBeenCalled();
+});
+
+test("as in Redis 7.2, WAIT returns at once in scripts and transactions", async () => {
+  using client = await RespClient.connect((await start()).port);
+  const wait = (timeout: string) =>
+    client.call("EVAL", "return redis.pcall('wait', 1, ARGV[1])", "0", timeout);
+  expect([await wait("0"), await wait("-1")]).toEqual([":0", "-ERR timeout is negative"]);
+  expect((await client.pipeline([["MULTI"], ["WAIT", "1", "0"], ["EXEC"]]))[2]).toBe("*1\r\n:0");
 });

@@ -83,7 +83,7 @@ export const CONNECTION_COMMANDS: readonly CommandRow[] = [
   {
     name: "wait",
     arity: 3,
-    flags: ["noscript"],
+    flags: [],
     isBarrier: true,
     group: "generic",
     categories: ["connection"],
@@ -92,6 +92,13 @@ export const CONNECTION_COMMANDS: readonly CommandRow[] = [
       "Returns how many other nodes have the writes of this connection at least. It never has to wait.",
     syntax: "numreplicas:integer timeout:integer",
     run: wait,
+    feature: "effects",
+    execute: (_transaction, args, reply) => {
+      const error = validateWait(args);
+      if (error !== undefined) throw new CommandError(error);
+      // No replica has the writes of the running transaction or script.
+      reply.integer(0);
+    },
   },
 ];
 
@@ -104,12 +111,17 @@ const NO_PASSWORD_SET =
   "ERR AUTH <password> called without any password configured for the default user. " +
   "Are you sure your configuration is correct?";
 
+function validateWait(args: Arguments): string | undefined {
+  if (parseInt64(args[1]!) === undefined) return NOT_AN_INTEGER;
+  const timeout = parseInt64(args[2]!);
+  if (timeout === undefined) return "ERR timeout is not an integer or out of range";
+  return timeout < 0n ? "ERR timeout is negative" : undefined;
+}
+
 /** A write is answered when a majority of its shard's replicas has it. */
 function wait(context: CommandContext, args: Arguments, position: number): void {
-  const timeout = parseInt64(args[2]!);
-  if (parseInt64(args[1]!) === undefined) context.error(position, NOT_AN_INTEGER);
-  else if (timeout === undefined) context.error(position, "ERR timeout is not an integer or out of range");
-  else if (timeout < 0n) context.error(position, "ERR timeout is negative");
+  const error = validateWait(args);
+  if (error !== undefined) context.error(position, error);
   else {
     const shards = context.server.cluster.topology()?.shards ?? [];
     const others = shards.map(({ replicas, copies }) => Math.floor((replicas.length - copies.length) / 2));

@@ -183,7 +183,6 @@ export const LIBRARY_SCRIPTS: readonly string[] = [
   "return redis.call('object', 'encoding', 'k')",
   "return redis.call('object', 'nosuch', 'k')",
   "return redis.call('object')",
-  "return redis.call('wait', 0, 0)",
   "return redis.call('keys', '*')",
   "return redis.call('lcs', 'k', 'k', 'idx')",
   "return redis.pcall('get')",
