@@ -279,6 +279,12 @@ describe("commands", () => {
       status: 400,
       outcome: "unknown",
     });
+    await http.command([
+      "FUNCTION",
+      "LOAD",
+      `#!lua name=a\nredis.register_function('f', function(KEYS) ${script} end)`,
+    ]);
+    expect((await http.command(["FCALL", "f", "1", "half"])).json).toMatchObject({ outcome: "unknown" });
     expect((await http.command(["ECHO", "x".repeat(VALUE_BYTES_MAX + 1)])).status).toBe(413);
   });
 

@@ -1,5 +1,6 @@
 import { afterEach, expect, spyOn, test } from "bun:test";
 import { errorResponse } from "../../protocol/errors.ts";
+import { FunctionRequests } from "../../src/cluster/function-requests.ts";
 import * as encoding from "../../src/cluster/system/system-encoding.ts";
 import { LuaStack } from "../../src/redis/lua/lua-values.ts";
 import { FunctionCache } from "../../src/server/redis/functions/function-cache.ts";
@@ -82,6 +83,26 @@ test("loading the same code again adds nothing to the log", async () => {
   for (const result of [1, 1, 2, 2]) await load(clients[0]!, result);
   expect(commands.mock.calls.filter(([{ kind }]) => kind === "changeFunctions")).toHaveLength(2);
   await expectResult(clients, 2);
+});
+
+test("if the libraries cannot be read, a pipeline fails after one attempt, and later calls succeed", async () => {
+  const { clients } = await start(1);
+  await load(clients[0]!, 1);
+  using reads = spyOn(FunctionRequests.prototype, "read");
+  reads.mockReturnValueOnce(errorResponse("SHUTTING_DOWN", "the leader stops"));
+  const call = ["FCALL", "f", "1", "a"];
+  const replies = await clients[0]!.pipeline([
+    call,
+    call,
+    ["FUNCTION", "LIST"],
+    ["MULTI"],
+    ["INCR", "a"],
+    call,
+    ["EXEC"],
+  ]);
+  expect(replies.filter((reply) => reply.startsWith("-CLUSTERDOWN"))).toHaveLength(4);
+  await eventually("the call succeeds", 5000, async () => (await clients[0]!.call(...call)) === ":1");
+  expect(await clients[0]!.call("GET", "a")).toBe("$1\r\n1");
 });
 
 test("later calls do not load the library again", async () => {

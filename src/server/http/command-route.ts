@@ -40,7 +40,7 @@ export const COMMAND_ROUTE: Route = {
 const NEEDS_CONNECTION =
   /^(auth|hello|quit|reset|select|multi|exec|discard|(un)?watch|[ps]?(un)?subscribe|monitor|readonly|readwrite|asking|client (reply|[gs]etname|setinfo|no-touch|no-evict))(?= |$)/;
 /** A script that fails keeps the writes that it has made. */
-const MAY_FAIL_HALFWAY = /^eval(sha)? /;
+const MAY_FAIL_HALFWAY = /^(eval|evalsha|fcall) /;
 
 /** By the first word of a Redis error. */
 const ERROR_CODES: ReadonlyMap<string, ProblemCode> = new Map([

@@ -27,6 +27,7 @@ const FREE: readonly (readonly [name: string, form: Form, value: string])[] = [
   ["appendonly", YES_NO, "yes"],
   ["auto-aof-rewrite-min-size", "memory", "67108864"],
   ["auto-aof-rewrite-percentage", "integer", "100"],
+  ["busy-reply-threshold", "integer", "5000"],
   [
     "client-output-buffer-limit",
     "text",

@@ -92,8 +92,10 @@ export class FunctionCache {
         this.#failure = response.kind === "error" ? errorText(response) : undefined;
         if (response.kind === "value")
           this.#learn(functionCatalogSchema(decodeObject(response.value!), "functions"));
-        const isLeased = this.#failure === undefined && attempt.revocations === this.#revocations;
-        this.#leaseUntilMs = isLeased ? attempt.startMs + FUNCTION_LEASE_MS : Number.NEGATIVE_INFINITY;
+        // A failure is cached too, or each command of a pipeline would wait for its own.
+        if (this.#failure !== undefined) this.#leaseUntilMs = clock.nowMs() + FUNCTION_LEASE_MS;
+        else if (attempt.revocations !== this.#revocations) this.#leaseUntilMs = Number.NEGATIVE_INFINITY;
+        else this.#leaseUntilMs = attempt.startMs + FUNCTION_LEASE_MS;
         for (const command of attempt.commands) this.#served.add(command);
         const waiting = [...this.#waiting.values()];
         this.#waiting.clear();
