@@ -43,6 +43,8 @@ export const ERRORS = {
   DENIED: { code: 21, retryable: false, outcome: "notDone" },
   /** This attempt of a write to a leaderless keyspace has reached the node after its limit: see `causal-clock.ts`. */
   TOO_LATE: { code: 22, retryable: true, outcome: "notDone" },
+  /** The request needs a string, and the key holds a collection. */
+  WRONG_TYPE: { code: 23, retryable: false, outcome: "notDone" },
   INTERNAL: { code: 16, retryable: false, outcome: "unknown" },
 } as const satisfies Record<string, { code: number; retryable: boolean; outcome: "notDone" | "unknown" }>;
 

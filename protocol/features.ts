@@ -52,6 +52,8 @@ export const LEVELS = [
       "functions",
       /** Nodes list and close each other's Redis clients. */
       "clientLists",
+      /** Hashes, lists, sets, sorted sets and streams. */
+      "collections",
     ],
   },
 ] as const satisfies readonly {

@@ -1,4 +1,4 @@
-import type { Edit } from "../../protocol/effects.ts";
+import type { Edit } from "../../protocol/mutations.ts";
 import type { KeyEntry } from "./transaction.ts";
 
 /** A copy of an entry to which edits are applied in place. A series of appends takes time in proportion to the appended bytes. */
@@ -42,4 +42,9 @@ export class EditedEntry implements KeyEntry {
 /** The length of a value of `before` bytes after up to `removed` bytes at `offset` are replaced with `inserted` bytes. */
 export function lengthAfterSplice(before: number, offset: number, removed: number, inserted: number): number {
   return offset + inserted + Math.max(0, before - offset - removed);
+}
+
+/** A value without a deadline, such as a page. */
+export function plainEntry(value: Uint8Array, revision: number): KeyEntry {
+  return { value, expiresAt: 0, revision, isCollection: false };
 }

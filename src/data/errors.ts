@@ -22,3 +22,17 @@ export class TransactionAborted extends Error {
     this.response = errorResponse(code, message);
   }
 }
+
+export function wrongType(): DataError {
+  return new DataError(
+    "WRONG_TYPE",
+    "the key holds another type of value; the Redis command TYPE returns it",
+  );
+}
+
+export function transactionTooLarge(bytesMax: number): TransactionAborted {
+  return new TransactionAborted(
+    "TOO_LARGE",
+    `the writes and replies of a transaction may have at most ${bytesMax} bytes; nothing was changed`,
+  );
+}

@@ -2,9 +2,11 @@
 
 import type { WriteResponse } from "../../protocol/effects.ts";
 import type { ClientResponse, Delete, Expire, Ttl } from "../../protocol/messages.ts";
+import { decodeHeader, encodeMetadata, headerBytesOf, pageBytesOf } from "./collection-header.ts";
 import { deadlineAllows, deadlineOf, deadlineOnWall, hasExpired } from "./deadlines.ts";
 import { copiedValue, FALSE, TRUE } from "./responses.ts";
-import type { Transaction } from "./transaction.ts";
+import { getStringEntry } from "./string.ts";
+import type { KeyEntry, Transaction } from "./transaction.ts";
 
 const NO_DEADLINE: ClientResponse = { kind: "integer", value: -1n };
 const NO_KEY: ClientResponse = { kind: "integer", value: -2n };
@@ -19,7 +21,7 @@ export function deleteKey(transaction: Transaction, { key }: Delete): WriteRespo
 export function expire(transaction: Transaction, request: Expire): WriteResponse {
   const { key, expiry, expiryMs, condition, answersOld } = request;
   const { nowMs, wallMs } = transaction;
-  const entry = transaction.get(key);
+  const entry = answersOld ? getStringEntry(transaction, key) : transaction.get(key);
   const old = answersOld ? copiedValue(entry?.value) : undefined;
   const deadline = deadlineOf(expiry, expiryMs, nowMs, wallMs);
   if (entry === undefined || !deadlineAllows(condition, entry.expiresAt, deadline)) return old ?? FALSE;
@@ -35,4 +37,43 @@ export function timeToLive(transaction: Transaction, { key, form }: Ttl): Client
   const { nowMs, wallMs } = transaction;
   const atMs = deadlineOnWall(entry.expiresAt, nowMs, wallMs);
   return { kind: "integer", value: BigInt(form === "at" ? atMs : Math.max(0, atMs - wallMs)) };
+}
+
+/** Copies an existing key with its deadline, and replaces `to`. */
+export function copyKey(transaction: Transaction, from: Uint8Array, to: Uint8Array): void {
+  store(transaction, to, duplicate(transaction, from, to, false), "copy_to");
+}
+
+/** Renames an existing key, and replaces `to`. Pages belong to the shard of their key, so only a rename within a shard keeps them. */
+export function renameKey(transaction: Transaction, from: Uint8Array, to: Uint8Array): void {
+  const keepsPages = transaction.scope.shardOf(from) === transaction.scope.shardOf(to);
+  const entry = duplicate(transaction, from, to, keepsPages);
+  transaction.delete(from, "rename_from", keepsPages);
+  store(transaction, to, entry, "rename_to");
+}
+
+/** The entry that `to` needs to hold the same as `from`. */
+function duplicate(
+  transaction: Transaction,
+  from: Uint8Array,
+  to: Uint8Array,
+  keepsPages: boolean,
+): KeyEntry {
+  const { value: borrowed, expiresAt, revision, isCollection } = transaction.get(from)!;
+  let value: Uint8Array = new Uint8Array(borrowed);
+  if (isCollection && !keepsPages) {
+    const { scope } = transaction;
+    const header = decodeHeader(value);
+    const { usage } = header;
+    const bytes = pageBytesOf(usage);
+    usage.id =
+      bytes === 0 ? 0 : transaction.copyPages(scope.shardOf(from), usage.id, scope.shardOf(to), bytes);
+    value = encodeMetadata(header, value.subarray(headerBytesOf(value)));
+  }
+  return { value, expiresAt, revision, isCollection };
+}
+
+function store(transaction: Transaction, key: Uint8Array, entry: KeyEntry, event: string): void {
+  if (entry.isCollection) transaction.putCollection(key, entry.value, entry.expiresAt, event);
+  else transaction.put(key, entry.value, entry.expiresAt, event);
 }

@@ -21,7 +21,7 @@ import { unreachable } from "../lib/assert.ts";
 import { deleteKey, expire, timeToLive } from "./keys.ts";
 import { FALSE, TRUE } from "./responses.ts";
 import { compareRevision, getWithRevision } from "./revisions.ts";
-import { compareAndSet, increment, put } from "./string.ts";
+import { compareAndSet, getStringEntry, increment, put } from "./string.ts";
 import type { Transaction } from "./transaction.ts";
 
 export type DataWrite = Exclude<WriteRequest, Call | OpenSession>;
@@ -58,7 +58,7 @@ export function executeWrite(transaction: Transaction, request: DataWrite): Writ
 export function executeRead(transaction: Transaction, request: DataRead, ageMs = 0): ClientResponse {
   switch (request.kind) {
     case "get":
-      return { kind: "value", value: transaction.get(request.key)?.value, ageMs };
+      return { kind: "value", value: getStringEntry(transaction, request.key)?.value, ageMs };
     case "getWithRevision":
       return getWithRevision(transaction, request, ageMs);
     case "exists":

@@ -3,7 +3,7 @@
 import type { WriteResponse } from "../../protocol/effects.ts";
 import type { ClientResponse, CompareRevision, GetWithRevision } from "../../protocol/messages.ts";
 import { FALSE, TRUE } from "./responses.ts";
-import { put } from "./string.ts";
+import { getStringEntry, put } from "./string.ts";
 import type { Transaction } from "./transaction.ts";
 
 export function getWithRevision(
@@ -11,7 +11,7 @@ export function getWithRevision(
   { key }: GetWithRevision,
   ageMs: number,
 ): ClientResponse {
-  const entry = transaction.get(key);
+  const entry = getStringEntry(transaction, key);
   return { kind: "value", value: entry?.value, ageMs, revision: entry?.revision ?? 0 };
 }
 

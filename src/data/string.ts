@@ -5,9 +5,10 @@ import { errorResponse } from "../../protocol/errors.ts";
 import type { CompareAndSet, Increment, Put, PutWith } from "../../protocol/messages.ts";
 import { equalBytes } from "../lib/bytes.ts";
 import { deadlineOf, hasExpired } from "./deadlines.ts";
+import { wrongType } from "./errors.ts";
 import { formatInt64, isInt64, parseInt64 } from "./integer.ts";
 import { copiedValue, FALSE, TRUE } from "./responses.ts";
-import type { Transaction } from "./transaction.ts";
+import type { KeyEntry, Transaction } from "./transaction.ts";
 
 type PutOptions = Pick<PutWith, "expiry" | "expiryMs" | "answersOld">;
 
@@ -15,12 +16,19 @@ const PLAIN_PUT: PutOptions = { expiry: "clear", expiryMs: 0, answersOld: false 
 const NOT_AN_INTEGER = errorResponse("NOT_AN_INTEGER", "value is not an integer or out of range");
 const OVERFLOW = errorResponse("NOT_AN_INTEGER", "the sum would overflow 64 bits");
 
+/** Like `Transaction.get`. Throws `DataError` (WRONG_TYPE) if the key holds a collection. */
+export function getStringEntry(transaction: Transaction, key: Uint8Array): KeyEntry | undefined {
+  const entry = transaction.get(key);
+  if (entry?.isCollection) throw wrongType();
+  return entry;
+}
+
 /** Sets a key, and reads it first only if an option needs that. A deadline in the past deletes the key. */
 export function put(transaction: Transaction, request: Put | PutWith): WriteResponse {
   const { key, value, condition } = request;
   const { expiry, expiryMs, answersOld } = request.kind === "put" ? PLAIN_PUT : request;
   const isBlind = condition === "always" && expiry !== "keep" && !answersOld;
-  const entry = isBlind ? undefined : transaction.get(key);
+  const entry = isBlind ? undefined : answersOld ? getStringEntry(transaction, key) : transaction.get(key);
   const old = answersOld ? copiedValue(entry?.value) : undefined;
   if (condition === (entry === undefined ? "ifPresent" : "ifAbsent")) return old ?? FALSE;
   const { nowMs, wallMs } = transaction;
@@ -34,7 +42,7 @@ export function put(transaction: Transaction, request: Put | PutWith): WriteResp
 }
 
 export function increment(transaction: Transaction, { key, delta }: Increment): WriteResponse {
-  const entry = transaction.get(key);
+  const entry = getStringEntry(transaction, key);
   const before = entry === undefined ? 0n : parseInt64(entry.value);
   if (before === undefined) return NOT_AN_INTEGER;
   const value = before + delta;
@@ -48,7 +56,7 @@ export function compareAndSet(
   transaction: Transaction,
   { key, expected, value }: CompareAndSet,
 ): WriteResponse {
-  const current = transaction.get(key)?.value;
+  const current = getStringEntry(transaction, key)?.value;
   const matches =
     current === undefined || expected === undefined ? current === expected : equalBytes(current, expected);
   if (!matches) return FALSE;

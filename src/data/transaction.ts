@@ -4,6 +4,7 @@
  */
 import type { KeyspaceId, ShardId } from "../../protocol/ids.ts";
 import type { KeyValue, Scan } from "../../protocol/messages.ts";
+import type { PageEdit } from "./tree/page.ts";
 
 /**
  * The keys of one keyspace in one group. A transaction sees its own writes, and its time does not advance.
@@ -14,7 +15,7 @@ import type { KeyValue, Scan } from "../../protocol/messages.ts";
  * Writes keep the bytes that they are given, so the caller must not modify or reuse them. `event` is the name under which Redis reports
  * the write in keyspace notifications, or `NO_EVENT`.
  */
-export interface Transaction {
+export interface Transaction extends PageStore {
   readonly scope: ShardScope;
   /** `undefined`: the default keyspace. */
   readonly keyspace: KeyspaceId | undefined;
@@ -28,8 +29,10 @@ export interface Transaction {
   /** Reads one page of a shard's keys in byte order. The page may be shorter than the limit. The caller owns it. */
   scan(shard: ShardId, range: KeyRange): ScanPage;
 
-  /** Sets a key. `deadline` must be after `nowMs`, or 0 for none. */
+  /** Sets a key to a string, and deletes the pages of a collection that it held. `deadline` must be after `nowMs`, or 0 for none. */
   put(key: Uint8Array, value: Uint8Array, deadline: number, event: string): void;
+  /** Like `put`, for the metadata of a collection. The pages that `metadata` names remain. */
+  putCollection(key: Uint8Array, metadata: Uint8Array, deadline: number, event: string): void;
   /**
    * Replaces up to `length` bytes at `offset` with `bytes`, and keeps the deadline. A missing key counts as empty, and a value shorter than
    * `offset` is padded with zeros. The log holds only the change.
@@ -37,7 +40,8 @@ export interface Transaction {
   splice(key: Uint8Array, offset: number, length: number, bytes: Uint8Array, event: string): void;
   /** Changes the deadline of a key, if it exists. `deadline` must be after `nowMs`, or 0 for none. */
   setDeadline(key: Uint8Array, deadline: number, event: string): void;
-  delete(key: Uint8Array, event: string): void;
+  /** `keepsPages`: the caller has deleted the pages of the key's collection, or gives them to another key. */
+  delete(key: Uint8Array, event: string, keepsPages?: boolean): void;
   /** Deletes all keys of a shard. */
   clear(shard: ShardId): void;
   /** Reports a further event for a key that the transaction has written. */
@@ -56,6 +60,22 @@ export interface Transaction {
   reserve(replyBytes: number): void;
   /** Whether the writes and replies so far are enough for one log record. A pipeline must end then. */
   readonly isFull: boolean;
+}
+
+/**
+ * The pages of collections, by the shard of their key, the collection's id and their number. `collection.ts` is the only user, besides the
+ * functions that copy keys. A page must exist, except for `putPage`.
+ */
+export interface PageStore {
+  /** An id that the shards of this group have never used. */
+  newCollectionId(): number;
+  /** Borrowed until the next call of any method. */
+  getPage(shard: ShardId, id: number, page: number): Uint8Array;
+  putPage(shard: ShardId, id: number, page: number, value: Uint8Array): void;
+  editPage(shard: ShardId, id: number, page: number, edits: readonly PageEdit[]): void;
+  deletePage(shard: ShardId, id: number, page: number): void;
+  /** Copies all pages of a collection, and returns the id of the copy. The log holds no pages: each replica copies its own. */
+  copyPages(fromShard: ShardId, fromId: number, shard: ShardId, estimatedBytes: number): number;
 }
 
 /**

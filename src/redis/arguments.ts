@@ -1,7 +1,7 @@
 /** The arguments of a Redis command: how many and which are keys, and how options and numbers are read from them. */
 
 import { parseInt64 } from "../data/integer.ts";
-import { fromUtf8 } from "../lib/bytes.ts";
+import { fromUtf8, nameOfBytes } from "../lib/bytes.ts";
 import { CommandError, NOT_AN_INTEGER } from "./errors.ts";
 
 /** The command's name first. Views of received bytes: nothing may write to them. */
@@ -40,4 +40,22 @@ export function integer(argument: Uint8Array): number {
   const value = parseCount(argument);
   if (value === undefined) throw new CommandError(NOT_AN_INTEGER);
   return value;
+}
+
+const DECIMAL = /^[+-]?(\d+(\.\d*)?|\.\d+)(e[+-]?\d+)?$/i;
+const HEXADECIMAL = /^([+-]?)0x(?=\.?[\da-f])([\da-f]*)(?:\.([\da-f]*))?(?:p([+-]?\d+))?$/i;
+const INFINITY = /^[+-]?inf(inity)?$/i;
+
+/** Parses a double as Redis does. `undefined`: the text is not a number, has spaces, or is beyond the range of the type. */
+export function parseDouble(bytes: Uint8Array): number | undefined {
+  const text = nameOfBytes(bytes);
+  if (DECIMAL.test(text)) {
+    const value = Number(text);
+    return Number.isFinite(value) && (value !== 0 || !/^[^e]*[1-9]/i.test(text)) ? value : undefined;
+  }
+  if (INFINITY.test(text)) return text.startsWith("-") ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY;
+  const [, sign, whole, fraction = "", power = "0"] = HEXADECIMAL.exec(text) ?? [];
+  const value =
+    Number.parseInt(`${sign}${whole}${fraction}`, 16) * 2 ** (Number(power) - 4 * fraction.length);
+  return Number.isFinite(value) ? value : undefined;
 }

@@ -53,13 +53,15 @@ export interface CommandRow {
   readonly subcommands?: readonly CommandRow[];
   /** Executes the command atomically, in the group of its keys. */
   readonly execute?: Execute;
-  /** Instead of `execute`, for a command that must work in leaderless keyspaces or across groups. */
+  /** Instead of `execute`, for a command that must work in leaderless keyspaces or across groups. With it, for where only strings exist. */
   readonly translate?: Translate;
+  /** For a command with the flag `blocking` that blocks only with certain arguments. */
+  readonly mayBlock?: (args: Arguments) => boolean;
   /** See `Command.isDivisible`. `translate` implies it. */
   readonly isDivisible?: true;
   /** Runs at once after MULTI, instead of being queued. */
   readonly runsInTransaction?: true;
-  /** MULTI refuses the command until the cluster has this feature, because an older leader could not execute it. */
+  /** The command is refused until the cluster has this feature, because an older leader could not execute it. */
   readonly feature?: FeatureName;
   /** For a command that MULTI can queue only with certain arguments. `database`: the name of the connection's keyspace. */
   readonly allowsMulti?: (args: Arguments, database: string) => boolean;
@@ -74,11 +76,20 @@ export type Execute = (
   args: Arguments,
   reply: Reply,
   environment: Environment,
-) => void;
+  // biome-ignore lint/suspicious/noConfusingVoidType: most commands return nothing
+) => Steps | void;
+
+/**
+ * A command whose work depends on the size of its keys is a generator that yields after each element. A long read pauses there while other
+ * clients are served, and continues on a snapshot. Every other command runs to its end. A command must not throw `CommandError` after it
+ * has yielded.
+ */
+export type Steps = Generator<void, void>;
 
 export type CommandFlag =
   | "admin"
   | "allow_busy"
+  | "blocking"
   | "denyoom"
   | "fast"
   | "loading"

@@ -3,12 +3,13 @@ import { DEFAULT_KEYSPACE } from "../../protocol/ids.ts";
 import type { RespWriter } from "../../protocol/resp.ts";
 import { fromUtf8 } from "../lib/bytes.ts";
 import type { Arguments } from "./arguments.ts";
+import type { Blocking } from "./blocking.ts";
 import type { ScriptRun } from "./lua/interpreter.ts";
 import type { Script } from "./lua/script.ts";
 import type { Scope } from "./translation.ts";
 
 /** What a command can use besides its transaction. Few commands need it. */
-export interface Environment extends Scope {
+export interface Environment extends Scope, Blocking {
   readonly node: Scope["node"] & { info(sections: Arguments): string };
   /** The name of the transaction's keyspace, "0" for the default one. `undefined`: unknown below feature level 3. */
   readonly database: string | undefined;

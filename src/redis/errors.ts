@@ -9,6 +9,7 @@
  * | READ_ONLY | MISCONF | Redis' code for writes while its disk is full |
  * | UNAUTHENTICATED, DENIED | NOAUTH, NOPERM | the same meanings |
  * | CROSS_SHARD | CROSSSLOT | the same meaning |
+ * | WRONG_TYPE | WRONGTYPE | the same meaning |
  * | NOT_AN_INTEGER | ERR | with Redis' own texts |
  * | all others | ERR | |
  */
@@ -39,7 +40,9 @@ export const CROSS_SLOT = "CROSSSLOT Keys in request don't hash to the same slot
 /** While the node does not know the shards yet, because it has just started or joined. Clients wait and try again. */
 export const LOADING = "LOADING Redis is loading the dataset in memory";
 export const OTHER_SHARD = `${CROSS_SLOT}; give them a common {hash tag}, or use a database from 1 to 15 (redis://host:port/1) or a cluster created with --groups 1`;
-const OVERFLOW = "ERR increment or decrement would overflow";
+export const WRONG_TYPE = "WRONGTYPE Operation against a key holding the wrong kind of value";
+export const NO_SUCH_KEY = "ERR no such key";
+export const OVERFLOW = "ERR increment or decrement would overflow";
 
 /** The error line, without its `-`, for a response that is an error, or of a kind that the command did not expect. */
 export function errorText(response: ClientResponse): string {
@@ -47,6 +50,7 @@ export function errorText(response: ClientResponse): string {
   const { error, message } = response;
   if (error === "NOT_AN_INTEGER") return message.includes("overflow") ? OVERFLOW : NOT_AN_INTEGER;
   if (error === "CROSS_SHARD") return OTHER_SHARD;
+  if (error === "WRONG_TYPE") return WRONG_TYPE;
   return `${CODES[error] ?? "ERR"} ${message}`;
 }
 

@@ -27,9 +27,11 @@ export interface ListItems {
 
 export function writeItems(reply: Reply, items: ListItems): void {
   reply.arrayHeader(items.length);
-  for (let i = 0; i < items.length; i++) {
-    const item = items.at(i);
-    if (item === undefined) reply.nullBulk();
-    else reply.bulk(item);
-  }
+  for (let i = 0; i < items.length; i++) writeValue(reply, items.at(i));
+}
+
+/** `undefined` is a missing value. */
+export function writeValue(reply: Reply, value: Uint8Array | undefined): void {
+  if (value === undefined) reply.nullBulk();
+  else reply.bulk(value);
 }

@@ -31,6 +31,8 @@ export interface RequestSeries {
   collect(index: number, response: ClientResponse): number;
   /** Valid after the last response. A connection writes a long list in steps. */
   readonly reply: ListItems | WriteReply;
+  /** A key of another type is no error: `collect` is not called for it. */
+  readonly skipsCollections?: true;
   /** Ends the error message for a reply that is too large. */
   readonly advice?: string;
 }

@@ -494,6 +494,8 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
       if (replicas.size > 0 && this.#isSilent(leader))
         for (const replica of replicas) replica.unreachable(leader);
     }
+    if (mayTakePart && this.readOnlyReason === undefined && !this.isOverwhelmed)
+      for (const replica of this.#replicas) replica.expireKeys();
     this.#busyMs = 0;
     this.#deps.stats.tick(nowMs);
     this.#flusher.tick(nowMs);

@@ -117,6 +117,8 @@ export class Replica {
   #unapplied = NO_ENTRIES;
   /** Whether the last turn left committed entries unapplied. They wait while the engine is behind. */
   #hasBacklog = false;
+  /** Whether the leader has expired keys to delete. */
+  #isExpiring = false;
   /** Ticks since this group last had work. */
   #idleTicks = 0;
   /** Ticks since this replica last led the group or had no writes to answer. */
@@ -397,6 +399,13 @@ export class Replica {
     if (this.#core.hasOutput || this.#unapplied.length > 0) this.#deps.wake(this);
   }
 
+  /** To be called with every tick, also while the replica is idle. A leader then deletes the keys that have expired. */
+  expireKeys(): void {
+    if (!this.isLeader || !this.#writes.hasDueKeys) return;
+    this.#isExpiring = true;
+    this.#deps.wake(this);
+  }
+
   /**
    * Tells the other members that this one is alive, while a long transaction blocks the event loop. `wakes`: a quiescent replica does so too,
    * because its leader may have woken up meanwhile, and would step down without a reply.
@@ -445,9 +454,9 @@ export class Replica {
     return this.isQuiescent && !this.#hasWork && !this.#core.hasOutput && !this.#installer.isInProgress;
   }
 
-  /** Whether writes wait to be executed. */
+  /** Whether writes wait to be executed, including the deletion of expired keys. */
   get hasQueuedWrites(): boolean {
-    return this.#writes.hasQueued;
+    return this.#writes.hasQueued || this.#isExpiring;
   }
 
   /** Whether this replica has added to the log store since the last flush began. */
@@ -553,7 +562,12 @@ export class Replica {
     this.#unapplied = this.#hasBacklog ? committed.slice(count) : NO_ENTRIES;
     this.#writes.applied();
     this.#splitter?.pending.applied(this.#state.index);
-    if (this.#hasBacklog || this.#writes.isBlocked || this.#splitter?.proposer.holdsWrites)
+    if (
+      this.#hasBacklog ||
+      this.#writes.isBlocked ||
+      this.#isExpiring ||
+      this.#splitter?.proposer.holdsWrites
+    )
       this.#deps.wake(this);
   }
 
@@ -718,9 +732,11 @@ export class Replica {
 
   /** Executes and proposes queued writes. `advance` must follow in the same turn. */
   proposeWrites(): void {
-    if (!this.#writes.hasQueued || this.#splitter?.proposer.holdsWrites || this.#mustRepeatSplit) return;
-    this.#idleTicks = 0;
-    this.#writes.propose();
+    if (!this.hasQueuedWrites || this.#splitter?.proposer.holdsWrites || this.#mustRepeatSplit) return;
+    const { lastIndex } = this.#core;
+    this.#isExpiring &&= this.#writes.proposeExpiry();
+    if (this.#writes.hasQueued) this.#writes.propose();
+    if (this.#writes.hasQueued || this.#core.lastIndex !== lastIndex) this.#idleTicks = 0;
   }
 
   #submitReads(): void {

@@ -11,7 +11,7 @@ import { readU32, readU64, writeU32, writeU64 } from "./encoding.ts";
 export interface Attributes {
   /** The time from which the value is gone, in milliseconds since the Unix epoch; 0: never. */
   expiresAt: number;
-  /** The writer's version number of the value; 0: none. The engine does not interpret it. */
+  /** The writer's version number of the value; 0: none. The engine never expires a value with a revision: its writer deletes it. */
   revision: number;
   /** Whether the value is the metadata of a collection rather than a string. The engine does not interpret it. */
   isCollection: boolean;
@@ -44,6 +44,20 @@ export function isExtended(kind: number): boolean {
 /** Whether the attributes begin with a time of expiry. */
 export function isExpiring(kind: number): boolean {
   return (kind & KIND_MASK) === KIND_PUT_EXPIRING;
+}
+
+/** Whether the engine hides and drops a value of this kind at its time of expiry. */
+export function expiresByItself(kind: number): boolean {
+  return (kind & ~COLLECTION_FLAG) === KIND_PUT_EXPIRING;
+}
+
+/** The time from which the engine hides a value; 0: never. */
+export function goneAt({ expiresAt, revision }: Readonly<Attributes>): number {
+  return revision === 0 ? expiresAt : 0;
+}
+
+export function hasExpired(attributes: Readonly<Attributes>, now: number): boolean {
+  return attributes.expiresAt !== 0 && attributes.expiresAt <= now && attributes.revision === 0;
 }
 
 /** Length of the encoded attributes. */

@@ -31,7 +31,8 @@ export interface PlainBatch {
 /** A batch whose values may have all `Attributes`. The embedded store offers only `PlainBatch`. */
 export interface WriteBatch extends PlainBatch {
   /**
-   * `revision` is a non-negative safe integer; 0, the default, means none. A batch with a revision or a collection is for
+   * `revision` is a non-negative safe integer; 0, the default, means none. A value with a revision outlives `expiresAt`, until its writer
+   * deletes it. A batch with a revision or a collection is for
    * writers that have their own log: `Engine.write` rejects it with `INVALID` unless `wal` is false.
    */
   put(

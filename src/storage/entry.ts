@@ -2,7 +2,9 @@
  * Entries and their order in the engine: by key, and versions of a key from the newest (highest sequence number) to
  * the oldest. So the first version that a reader may see is the one that counts.
  */
+
 import type { Attributes } from "./attributes.ts";
+import { hasExpired } from "./attributes.ts";
 
 /** Above all sequence numbers: a read at it sees everything. */
 export const SEQUENCE_MAX = Number.MAX_SAFE_INTEGER;
@@ -33,9 +35,7 @@ export class Entry implements Attributes {
  * expired at `now`, or an entry older than the range tombstone with the sequence number `coveringSequence` (0: none).
  */
 export function isGone(entry: Entry, coveringSequence: number, now: number): boolean {
-  return (
-    entry.tombstone || entry.sequence < coveringSequence || (entry.expiresAt !== 0 && entry.expiresAt <= now)
-  );
+  return entry.tombstone || entry.sequence < coveringSequence || hasExpired(entry, now);
 }
 
 /** The entry of a cursor that is not at one. */

@@ -21,7 +21,7 @@
 import {
   type Attributes,
   attributeBytes,
-  isExpiring,
+  expiresByItself,
   readAttributes,
   valueKind,
   writeAttributes,
@@ -108,7 +108,7 @@ export class ValueCache {
         kind,
         attributes,
       );
-      if (isExpiring(kind) && attributes.expiresAt <= now) return undefined;
+      if (expiresByItself(kind) && attributes.expiresAt <= now) return undefined;
       return this.#bytes.slice(start, start + (lengthAndKind >> 8));
     }
     return undefined;

@@ -2,6 +2,7 @@
  * Valid invocations of every Redis command and subcommand. A command without arguments needs no entry. Any other command fails the
  * generated tests until it has an entry in `ARGUMENTS`.
  */
+
 import { slotOf } from "../../protocol/slots.ts";
 import { utf8 } from "../../src/lib/bytes.ts";
 import { dumpOf } from "../../src/redis/rdb/dump-format.ts";
@@ -9,6 +10,7 @@ import { dumpOfCodes } from "../../src/redis/rdb/function-dump.ts";
 import type { KeyUse } from "../../src/security/permissions.ts";
 import { COMMANDS } from "../../src/server/redis/commands/command-table.ts";
 import type { Command } from "../../src/server/redis/commands/server-command.ts";
+import { HASH_LIST_AND_SET_ARGUMENTS } from "./collection-samples.ts";
 
 export interface CommandSample {
   readonly command: Command;
@@ -79,6 +81,7 @@ const ARGUMENTS: Readonly<Record<string, readonly string[]>> = {
   "setex psetex": ["<write> 1000000 7"],
   getex: ["<both>", "<both> EX 1000"],
   move: ["<both> 2"],
+  ...HASH_LIST_AND_SET_ARGUMENTS,
   eval: ["<script> 1 <both>"],
   eval_ro: ["<script> 1 <read>"],
   evalsha: ["<sha> 1 <both>"],
@@ -152,7 +155,10 @@ function sampleOf(command: Command, args: string): CommandSample {
     command,
     text,
     keyUses: words.flatMap((word) => (KEY.exec(word)?.[1] as KeyUse | undefined) ?? []),
-    error: entryOf(ERRORS, command.name) ?? (isUnsupported ? /not supported/ : undefined),
+    error:
+      command.row.feature === "collections"
+        ? /WRONGTYPE/
+        : (entryOf(ERRORS, command.name) ?? (isUnsupported ? /not supported/ : undefined)),
     changesConnection: CHANGES_CONNECTION.test(command.name),
     args: (names) => {
       const keys = [...names.keys];

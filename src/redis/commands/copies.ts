@@ -1,5 +1,6 @@
 import { deadlineOf, hasExpired } from "../../data/deadlines.ts";
 import { parseInt64 } from "../../data/integer.ts";
+import { copyKey, renameKey } from "../../data/keys.ts";
 import type { Transaction } from "../../data/transaction.ts";
 import { equalBytes } from "../../lib/bytes.ts";
 import { type Arguments, integer, optionName } from "../arguments.ts";
@@ -9,6 +10,7 @@ import { namesDatabase } from "../environment.ts";
 import {
   CommandError,
   NO_DATABASE,
+  NO_SUCH_KEY,
   NOT_AN_INTEGER,
   notSupported,
   SAME_OBJECTS,
@@ -88,60 +90,7 @@ export const COPY_COMMANDS: readonly CommandRow[] = [
       "key ttl:integer serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds:integer] [FREQ frequency:integer]",
     execute: restore,
   },
-  {
-    name: "object",
-    arity: -2,
-    flags: [],
-    group: "generic",
-    summary: "Tells how Redis would store a value.",
-    subcommands: [
-      objectCommand("encoding", "Returns int, embstr or raw.", (reply, value) => {
-        reply.text(parseInt64(value) === undefined ? (value.length <= 44 ? "embstr" : "raw") : "int");
-      }),
-      objectCommand("refcount", "Returns 1, or how Redis counts a small integer.", (reply, value) =>
-        reply.integer(isShared(value) ? SHARED : 1),
-      ),
-      objectCommand("idletime", "Returns 0: Flotilla never evicts a key.", (reply) => reply.integer(0)),
-      objectCommand("freq", "Returns an error, as Redis does unless it evicts by frequency.", () => {
-        throw new CommandError(
-          "ERR An LFU maxmemory policy is not selected, access frequency not tracked. " +
-            "Please note that when switching between policies at runtime LRU and LFU data will take some time to adjust.",
-        );
-      }),
-    ],
-  },
 ];
-
-/** Redis keeps one object for each small integer, which all keys share, and does not count its references. */
-const SHARED = 2 ** 31 - 1;
-
-function isShared(value: Uint8Array): boolean {
-  const integer = parseInt64(value);
-  return integer !== undefined && integer >= 0n && integer < 10_000n;
-}
-
-function objectCommand(
-  name: string,
-  summary: string,
-  write: (reply: Reply, value: Uint8Array) => void,
-): CommandRow {
-  return {
-    name,
-    arity: 3,
-    flags: ["readonly"],
-    keys: [keyAt(2, "RO")],
-    group: "generic",
-    categories: ["keyspace"],
-    tips: ["nondeterministic_output"],
-    summary,
-    syntax: "key",
-    execute: (transaction, args, reply) => {
-      const value = getString(transaction, args[2]!);
-      if (value === undefined) reply.nullBulk();
-      else write(reply, value);
-    },
-  };
-}
 
 export interface CopyOptions {
   readonly replaces: boolean;
@@ -172,21 +121,17 @@ function copy(transaction: Transaction, args: Arguments, reply: Reply, environme
   }
   const [, from, to] = args as [Uint8Array, Uint8Array, Uint8Array];
   if (equalBytes(from, to)) throw new CommandError(SAME_OBJECTS);
-  const source = replaces || transaction.get(to) === undefined ? transaction.get(from) : undefined;
-  if (source !== undefined) transaction.put(to, new Uint8Array(source.value), source.expiresAt, "copy_to");
-  reply.integer(source === undefined ? 0 : 1);
+  const copies = transaction.get(from) !== undefined && (replaces || transaction.get(to) === undefined);
+  if (copies) copyKey(transaction, from, to);
+  reply.integer(Number(copies));
 }
 
 /** Returns whether the key was renamed. */
 function rename(transaction: Transaction, from: Uint8Array, to: Uint8Array, replaces: boolean): boolean {
   const isTaken = transaction.get(to) !== undefined;
-  const source = transaction.get(from);
-  if (source === undefined) throw new CommandError("ERR no such key");
+  if (transaction.get(from) === undefined) throw new CommandError(NO_SUCH_KEY);
   if (equalBytes(from, to) || (isTaken && !replaces)) return false;
-  const { expiresAt } = source;
-  const value = new Uint8Array(source.value);
-  transaction.delete(from, "rename_from");
-  transaction.put(to, value, expiresAt, "rename_to");
+  renameKey(transaction, from, to);
   return true;
 }
 

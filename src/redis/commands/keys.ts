@@ -1,7 +1,7 @@
 import { NO_SESSION } from "../../../protocol/messages.ts";
 import type { Arguments } from "../arguments.ts";
 import type { CommandRow } from "../command.ts";
-import { keyAt, keysFrom } from "../key-specs.ts";
+import { keysFrom } from "../key-specs.ts";
 import { SHAPE } from "../reply-shapes.ts";
 import type { NativeRequest, Translation } from "../translation.ts";
 import { fanOut } from "../translation.ts";
@@ -70,20 +70,6 @@ export const KEY_COMMANDS: readonly CommandRow[] = [
     summary: "Returns how many of the keys exist.",
     syntax: "key ...",
     translate: countExisting,
-  },
-  {
-    name: "type",
-    arity: 2,
-    flags: ["readonly", "fast"],
-    keys: [keyAt(1, "RO")],
-    group: "generic",
-    categories: ["keyspace"],
-    summary: "Returns string, or none if the key does not exist.",
-    syntax: "key",
-    translate: (args) => ({
-      request: { kind: "exists", key: args[1]!, consistency: "linearizable" },
-      shape: SHAPE.type,
-    }),
   },
 ];
 

@@ -261,7 +261,7 @@ function compareAndSet(args: Arguments, value: Uint8Array | undefined): Translat
 
 function getMany(args: Arguments): Translation {
   const values: (Uint8Array | undefined)[] = new Array(args.length - 1);
-  return fanOut(
+  const series = fanOut(
     args.slice(1),
     (key) => ({ kind: "get", key, consistency: "linearizable" }),
     values,
@@ -271,6 +271,7 @@ function getMany(args: Arguments): Translation {
       return response.value.length;
     },
   );
+  return { ...series, skipsCollections: true };
 }
 
 function setMany(args: Arguments, scope: Scope): Translation {

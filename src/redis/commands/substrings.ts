@@ -1,4 +1,5 @@
 import { parseInt64 } from "../../data/integer.ts";
+import { getStringEntry } from "../../data/string.ts";
 import type { Transaction } from "../../data/transaction.ts";
 import { fromUtf8, utf8 } from "../../lib/bytes.ts";
 import { type Arguments, integer, optionName } from "../arguments.ts";
@@ -50,7 +51,7 @@ export const SUBSTRING_COMMANDS: readonly CommandRow[] = [
     summary: "Adds a floating point number to the one in a key.",
     syntax: "key increment:double",
     execute: (transaction, args, reply) => {
-      const entry = transaction.get(args[1]!);
+      const entry = getStringEntry(transaction, args[1]!);
       const before = parseLongDouble(fromUtf8(entry?.value ?? ZERO));
       const change = parseLongDouble(fromUtf8(args[2]!));
       if (before === undefined || change === undefined)
@@ -169,6 +170,8 @@ function lcsOptionsOf(args: Arguments): LcsOptions {
 
 function commonSubsequence(transaction: Transaction, args: Arguments, reply: Reply): void {
   // The first value is borrowed.
+  if (transaction.get(args[1]!)?.isCollection || transaction.get(args[2]!)?.isCollection)
+    throw new CommandError("ERR The specified keys must contain string values");
   const a = new Uint8Array(getString(transaction, args[1]!) ?? NOTHING);
   const b = getString(transaction, args[2]!) ?? NOTHING;
   const { wantsLength, wantsMatches, withLengths, lengthMin } = lcsOptionsOf(args);

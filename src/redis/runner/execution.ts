@@ -14,7 +14,7 @@ import type { Permissions } from "../../security/permissions.ts";
 import { authorizeKeys } from "../../security/request-rules.ts";
 import { authorize, type MissingPermission, permissionError, validate } from "../admission.ts";
 import { type Arguments, hasArity } from "../arguments.ts";
-import { type Command, commandIn, keysIn, subcommandError } from "../command.ts";
+import { type Command, commandIn, keysIn, type Steps, subcommandError } from "../command.ts";
 import type { Environment } from "../environment.ts";
 import { CommandError, errorText } from "../errors.ts";
 import type { ScriptCaller } from "../lua/command-library.ts";
@@ -41,6 +41,8 @@ const NOT_ALLOWED = "ERR This Redis command is not allowed from script";
 const READ_ONLY = "ERR Write commands are not allowed from read-only scripts.";
 /** An upper bound of what a result needs for a message besides its channel and content. */
 const MESSAGE_HEADER_BYTES = 20;
+/** A long command reads the clock after this many elements. */
+const STEPS_PER_CHECK = 256;
 
 /** Checks and executes the commands of one request, including those that its scripts call. */
 export class Execution implements Environment, ScriptCaller {
@@ -52,6 +54,8 @@ export class Execution implements Environment, ScriptCaller {
   readonly messages: PublishedMessage[] = [];
   /** Whether no command since the savepoint could write or publish. */
   isRead = true;
+  readonly mayBlock = false;
+  readonly isRetry = false;
   readonly #lua: LuaHost;
   readonly #transaction: Transaction;
   readonly #scripts: readonly Script[];
@@ -89,7 +93,7 @@ export class Execution implements Environment, ScriptCaller {
 
   /** Executes a command of the request, and writes its reply or its error to `output`. */
   run(args: Arguments, nesting: "multi" | undefined): void {
-    const { output, node } = this;
+    const { output } = this;
     const command = this.find(args);
     if (!command?.isTransactional) throw new TransactionAborted("UNSUPPORTED_VERSION", NEWER_COMMAND);
     if (changesState(command)) this.isRead = false;
@@ -99,12 +103,7 @@ export class Execution implements Environment, ScriptCaller {
       output.truncate(start);
       output.error(error);
     }
-    if (output.length > node.replyBytesMax) {
-      throw new TransactionAborted(
-        "TOO_LARGE",
-        `the replies are larger than ${node.replyBytesMax} bytes; nothing was changed`,
-      );
-    }
+    this.#checkOutput();
   }
 
   call(args: Arguments, reply: Reply, isReadOnly: boolean): string | undefined {
@@ -136,6 +135,8 @@ export class Execution implements Environment, ScriptCaller {
     this.messages.push(message);
     return this.node.receiversOf(message);
   }
+
+  block(): void {}
 
   findScript(hash: Uint8Array): Script | undefined {
     return this.#scripts.find(({ sha }) => isSameHash(sha, hash));
@@ -210,14 +211,33 @@ export class Execution implements Environment, ScriptCaller {
         // A key of another shard must fail the command before its first write. Outside of scripts, `enterStep` has checked that.
         for (const key of keysIn(command, args)) this.#transaction.scope.use(this.shardOf(key));
       }
-      if (execute !== undefined) execute(this.#transaction, args, reply, this);
-      else this.#runTranslation(translate!(args, this), reply, nesting);
+      if (execute === undefined) this.#runTranslation(translate!(args, this), reply, nesting);
+      else {
+        const steps = execute(this.#transaction, args, reply, this);
+        if (typeof steps === "object") this.#finish(steps);
+      }
       return undefined;
     } catch (error) {
       if (error instanceof CommandError) return error.message;
       if (error instanceof DataError) return errorText(error.response);
       throw error;
     }
+  }
+
+  #finish(steps: Steps): void {
+    for (let count = 1; !steps.next().done; count++) {
+      this.#checkOutput();
+      if (count % STEPS_PER_CHECK === 0) this.keepAlive();
+    }
+  }
+
+  #checkOutput(): void {
+    const { replyBytesMax } = this.node;
+    if (this.output.length <= replyBytesMax) return;
+    throw new TransactionAborted(
+      "TOO_LARGE",
+      `the replies are larger than ${replyBytesMax} bytes; nothing was changed`,
+    );
   }
 
   #runTranslation(translation: Translation, reply: Reply, nesting: Nesting | undefined): void {
@@ -231,8 +251,10 @@ export class Execution implements Environment, ScriptCaller {
     const { replyBytesMax } = this.node;
     const isAlone = nesting === undefined && !this.isPipeline;
     let bytes = 0;
-    for (let index = 0, request = series.next(); request !== undefined; request = series.next()) {
-      bytes += series.collect(index++, this.#request(request, nesting));
+    for (let index = 0, request = series.next(); request !== undefined; request = series.next(), index++) {
+      const isSkipped =
+        series.skipsCollections && "key" in request && this.#transaction.get(request.key)?.isCollection;
+      if (!isSkipped) bytes += series.collect(index, this.#request(request, nesting));
       // The client's node then reads the keys of an MGET one by one, and writes the reply as the client reads it.
       if (isAlone && bytes > Math.min(CALL_BYTES_MAX, replyBytesMax))
         throw new TransactionAborted("TOO_LARGE", "the reply is too large for one request");

@@ -1,5 +1,5 @@
-import type { Mutation } from "../../../protocol/effects.ts";
 import type { KeyspaceId } from "../../../protocol/ids.ts";
+import { isKeyMutation, type Mutation } from "../../../protocol/mutations.ts";
 import { NO_EVENT } from "../../data/transaction.ts";
 import type { ExpiringKeys } from "./expiring-keys.ts";
 
@@ -7,7 +7,7 @@ import type { ExpiringKeys } from "./expiring-keys.ts";
  * Receives the mutations of each committed transaction in log order, on the node that proposed it. It is the only way in which a change
  * leaves a shard, so no consumer sees an uncommitted write, a retry or a failed condition. The bytes are borrowed.
  */
-export type EffectsReader = (mutations: readonly Mutation[]) => void;
+export type EffectsReader = (mutations: readonly Mutation[], revision: number) => void;
 
 /** The consumer of keyspace events. */
 export interface KeyObserver {
@@ -22,11 +22,11 @@ export function keyEventReader(
   observer: KeyObserver,
   expiring: Pick<ExpiringKeys, "committed">,
 ): EffectsReader {
-  return (mutations) => {
+  return (mutations, revision) => {
     if (!observer.isWatching) return;
     for (const mutation of mutations) {
-      expiring.committed(mutation);
-      if (mutation.kind !== "clear" && mutation.event !== NO_EVENT)
+      expiring.committed(mutation, revision === 0);
+      if (isKeyMutation(mutation) && mutation.event !== NO_EVENT)
         observer.happened(mutation.keyspace, mutation.key, mutation.event);
     }
   };

@@ -34,7 +34,10 @@ function setUp() {
     const batch = engine.newBatch();
     batch.put(keys.of(SHARD, target.keyspace, target.key), utf8("v"), deadline);
     engine.writeUnlogged(batch);
-    expiring.committed({ kind: "setDeadline", ...target, deadline, event: "expire" });
+    expiring.committed(
+      { kind: "setDeadline", ...target, deadline, event: "expire", indexedDeadline: 0 },
+      true,
+    );
   };
   return { clock, expired, state, expiring, set };
 }
@@ -85,7 +88,7 @@ test("the keys of a flushed keyspace do not expire", () => {
   expiring.start();
   set("flushed", SECOND);
   set("other", SECOND, 1);
-  expiring.committed({ kind: "clear", shard: SHARD, keyspace: undefined });
+  expiring.committed({ kind: "clear", shard: SHARD, keyspace: undefined }, true);
   clock.advance(2 * SECOND);
   expect(expired).toEqual(["1 other"]);
 });

@@ -1,13 +1,13 @@
 /**
- * Reports the expiry of keys while a client subscribes to it. Otherwise nothing notices expiry: reads ignore expired keys, and the engine
- * drops them later.
+ * Reports the expiry of keys from before feature level 3 while a client subscribes to it. They are not in the expiry index, so nothing else
+ * notices: reads ignore them, and the engine drops them later.
  *
  * Periodic scans of the shards that this node leads find the keys that expire soon, and committed effects update the result. So memory use
  * depends on how many keys expire within about a minute, not on the number of keys.
  */
 
-import type { Mutation } from "../../../protocol/effects.ts";
 import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
+import { isKeyMutation, type Mutation } from "../../../protocol/mutations.ts";
 import type { Clock } from "../../env/env.ts";
 import { bytesOfName, nameOfBytes } from "../../lib/bytes.ts";
 import { Heap } from "../../lib/heap.ts";
@@ -52,14 +52,16 @@ export class ExpiringKeys {
     this.#look();
   }
 
-  committed(mutation: Mutation): void {
+  /** `isLegacy`: the mutation gives its key no revision. */
+  committed(mutation: Mutation, isLegacy: boolean): void {
     const { keys } = this.#deps;
     const { shard, keyspace } = mutation;
     const expiring = this.#shards.get(shard);
     if (mutation.kind === "clear") expiring?.cleared(keys.keyspaceSpan(shard, keyspace)[0]);
-    else if (mutation.kind === "delete") expiring?.changed(keys.of(shard, keyspace, mutation.key), 0);
-    else if ("deadline" in mutation)
-      expiring?.changed(keys.of(shard, keyspace, mutation.key), mutation.deadline);
+    else if (isKeyMutation(mutation) && mutation.kind !== "notify") {
+      const deadline = isLegacy && "deadline" in mutation ? mutation.deadline : 0;
+      expiring?.changed(keys.of(shard, keyspace, mutation.key), deadline);
+    }
   }
 
   #look(): void {
@@ -157,7 +159,7 @@ class ExpiringShard {
     while (found.next()) {
       count++;
       if (count === KEYS_PER_STEP) last = new Uint8Array(found.key);
-      if (found.expiresAt !== 0) this.changed(found.key, found.expiresAt);
+      if (found.expiresAt !== 0 && found.revision === 0) this.changed(found.key, found.expiresAt);
     }
     this.#position = last;
     if (last === undefined) this.#passMs = clock.nowMs() - this.#startedMs;

@@ -83,7 +83,12 @@ export class GroupReader {
         break;
       default:
         transaction.begin(home, request.keyspace, time, undefined, deletedKeysMax);
-        response = executeRead(transaction, request, ageMs);
+        try {
+          response = executeRead(transaction, request, ageMs);
+        } catch (error) {
+          if (!(error instanceof DataError)) throw error;
+          response = error.response;
+        }
     }
     return transaction.metOverdueKey ? undefined : response;
   }

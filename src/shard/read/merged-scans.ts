@@ -53,7 +53,7 @@ export class MergedScans {
         }
         iterators.push(hasKey ? iterator : undefined);
       }
-      return merge(iterators, scan, prefixBytes, time.checksClockExpiry ? time.clockMs : time.logMs);
+      return merge(iterators, scan, prefixBytes, time);
     } finally {
       for (const iterator of iterators) iterator?.close();
     }
@@ -64,8 +64,9 @@ function merge(
   iterators: readonly (EngineIterator | undefined)[],
   scan: Scan,
   prefixBytes: number,
-  overdueMs: number,
+  { logMs, clockMs, checksClockExpiry }: Readonly<ReadTime>,
 ): ScanPage | undefined {
+  const overdueMs = checksClockExpiry ? clockMs : logMs;
   const heap = new Heap<EngineIterator>((a, b) =>
     compareRanges(
       a.keyBytes,
@@ -79,9 +80,11 @@ function merge(
   for (const iterator of iterators) if (iterator !== undefined) heap.add(iterator);
   const page = new PageBuilder(scan, prefixBytes);
   for (let first = heap.top; first !== undefined; first = heap.top) {
-    if (page.isFull) return page.finish(true);
-    if (hasExpired(first.expiresAt, overdueMs)) return undefined;
-    page.add(first);
+    if (!hasExpired(first.expiresAt, logMs)) {
+      if (page.isFull) return page.finish(true);
+      if (hasExpired(first.expiresAt, overdueMs)) return undefined;
+      page.add(first);
+    }
     if (first.next()) heap.topChanged();
     else if (first.isInterrupted) return page.finish(true);
     else heap.takeTop();

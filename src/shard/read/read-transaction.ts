@@ -70,6 +70,10 @@ export class ReadTransaction implements Transaction {
     return page ?? { kind: "entries", entries: [], more: false };
   }
 
+  getPage(shard: ShardId, id: number, page: number): Uint8Array {
+    return this.#data.getPage(shard, this.keyspace, id, page);
+  }
+
   watch(key: Uint8Array): string {
     const exists = this.get(key) !== undefined;
     const shard = this.scope.shardOf(key);
@@ -85,6 +89,12 @@ export class ReadTransaction implements Transaction {
   }
 
   readonly put = refuseWrite;
+  readonly putCollection = refuseWrite;
+  readonly newCollectionId = refuseWrite;
+  readonly putPage = refuseWrite;
+  readonly editPage = refuseWrite;
+  readonly deletePage = refuseWrite;
+  readonly copyPages = refuseWrite;
   readonly splice = refuseWrite;
   readonly setDeadline = refuseWrite;
   readonly delete = refuseWrite;

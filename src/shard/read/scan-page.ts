@@ -1,4 +1,5 @@
 import type { KeyValue } from "../../../protocol/messages.ts";
+import { hasExpired } from "../../data/deadlines.ts";
 import { PAGE_BYTES_MAX, PAGE_ENTRIES_MAX } from "../../data/scan-pages.ts";
 import type { KeyRange, ScanPage } from "../../data/transaction.ts";
 import { concatBytes } from "../../lib/bytes.ts";
@@ -32,6 +33,8 @@ export function readScanPage(
     ...as,
   });
   while (iterator.next()) {
+    // The engine keeps a value with a revision until the leader has logged its deletion.
+    if (hasExpired(iterator.expiresAt, as.now)) continue;
     if (page.isFull) return page.finish(true);
     if (isOverdue(iterator.expiresAt)) return undefined;
     page.add(iterator);

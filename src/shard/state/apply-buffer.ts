@@ -23,8 +23,12 @@ export class ApplyBuffer {
     this.#batch.delete(key);
   }
 
-  /** Deletes the keys in [gte, lt). */
-  deleteRange(gte: Uint8Array, lt: Uint8Array): void {
+  /** Deletes the keys in [gte, lt). Unless `isOccupied`, it first checks whether there are any, which sorts the memtable. */
+  deleteRange(gte: Uint8Array, lt: Uint8Array, isOccupied = false): void {
+    if (isOccupied) {
+      this.#batch.deleteRange(gte, lt);
+      return;
+    }
     using found = this.reader().iterate({ gte, lt, limit: 1, keysOnly: true });
     if (found.next()) this.#batch.deleteRange(gte, lt);
   }
@@ -37,7 +41,7 @@ export class ApplyBuffer {
   }
 
   /** Commits the batch and returns the engine, so that a read sees all writes. */
-  reader(): Pick<Engine, "getEntry" | "iterate" | "trace"> {
+  reader(): Pick<Engine, "getEntry" | "iterate" | "trace" | "snapshot"> {
     this.commit();
     return this.#engine;
   }

@@ -6,14 +6,18 @@
  * |---|---|
  * | 00 group(2) | the group's meta: its applied index and its state outside of the keys (`group-meta.ts`) |
  * | 01 shard(2) generation(1) keyspace(1 or 5) key | a value, in one generation of the shard's space (`group-space.ts`) |
+ * | 01 shard(2) generation(1) F1 keyspace id(7) page(6) | a page of a collection (`src/data/tree`) |
  * | 01 shard(2) generation(1) F3 session(8) sequence(8) | a long reply that a session keeps for a retry (`stored-replies.ts`) |
+ * | 01 shard(2) generation(1) F4 keyspace deadline(7) key | nothing: a row of the expiry index (`expiry-index.ts`) |
  *
  * A keyspace takes one byte up to EF; 00 is the default keyspace. Later ones take F0 and four bytes. So no keyspace's
  * prefix is a prefix of another one, and the common ones cost one byte.
  */
+
 import { type GroupId, type KeyspaceId, keyspaceId, type ShardId } from "../../../protocol/ids.ts";
 import { KEY_BYTES_MAX, SHARDS_MAX } from "../../../protocol/limits.ts";
 import type { ShardRange } from "../../../protocol/shard-range.ts";
+import { readUint, writeUint } from "../../lib/big-endian.ts";
 import { prefixEnd } from "../../lib/bytes.ts";
 import { copyBytes } from "../../storage/encoding.ts";
 
@@ -26,6 +30,14 @@ const LONG_KEYSPACE = 0xf0;
 const LONG_KEYSPACE_BYTES = 5;
 const REPLY = 0xf3;
 const PREFIX_BYTES_MAX = DATA_PREFIX_BYTES + LONG_KEYSPACE_BYTES;
+const ID_BYTES = 7;
+const PAGE_NUMBER_BYTES = 6;
+const DEADLINE_BYTES = 7;
+const ENGINE_KEY_BYTES_MAX = PREFIX_BYTES_MAX + 1 + DEADLINE_BYTES + KEY_BYTES_MAX;
+
+/** The ranges in which a keyspace has engine keys, by the byte that precedes the keyspace. */
+export const SECTIONS = { values: undefined, pages: 0xf1, expiry: 0xf4 } as const;
+export type Section = (typeof SECTIONS)[keyof typeof SECTIONS];
 
 /** One of the two generations of a shard's space: one is active, the other receives snapshots. */
 export type Generation = 0 | 1;
@@ -35,7 +47,7 @@ export type Generation = 0 | 1;
  * that the groups apply in one turn.
  */
 export const ENGINE_LIMITS = {
-  keyBytesMax: PREFIX_BYTES_MAX + KEY_BYTES_MAX,
+  keyBytesMax: ENGINE_KEY_BYTES_MAX,
   valueBytesMax: 512 * 1024 * 1024,
   batchBytesMax: 1024 * 1024 * 1024,
 } as const;
@@ -73,6 +85,19 @@ export function partsOf(engineKey: Uint8Array): {
   return { keyspace: keyspaceId(number), key: engineKey.subarray(PREFIX_BYTES_MAX) };
 }
 
+/** The key is borrowed. */
+export function parseExpiryRow(
+  engineKey: Uint8Array,
+  keyspace: KeyspaceId | undefined,
+): { readonly deadline: number; readonly key: Uint8Array } {
+  const at = prefixBytesOf(keyspace) + 1;
+  return { deadline: readUint(engineKey, at, DEADLINE_BYTES), key: engineKey.subarray(at + DEADLINE_BYTES) };
+}
+
+export function pageNumberOf(engineKey: Uint8Array): number {
+  return readUint(engineKey, engineKey.length - PAGE_NUMBER_BYTES, PAGE_NUMBER_BYTES);
+}
+
 /** Views of the buffer are kept for keys up to this length. */
 const VIEWS_KEY_BYTES_MAX = 128;
 
@@ -81,7 +106,7 @@ const VIEWS_KEY_BYTES_MAX = 128;
  * takes no memory.
  */
 export class EngineKeys {
-  readonly #scratch = new Uint8Array(PREFIX_BYTES_MAX + KEY_BYTES_MAX);
+  readonly #scratch = new Uint8Array(ENGINE_KEY_BYTES_MAX);
   /** The active generation of each shard. */
   readonly #generations = new Uint8Array(SHARDS_MAX);
   /** Views of the buffer, by the length after the generation. */
@@ -102,18 +127,24 @@ export class EngineKeys {
 
   /** The engine key of `key` in a keyspace. Valid until the next call, for any shard. */
   of(shard: ShardId, keyspace: KeyspaceId | undefined, key: Uint8Array): Uint8Array {
-    const scratch = this.#scratch;
-    scratch[1] = shard >> 8;
-    scratch[2] = shard & 0xff;
-    scratch[3] = this.#generations[shard]!;
-    if (keyspace === undefined || keyspace <= SHORT_KEYSPACE_MAX) {
-      scratch[DATA_PREFIX_BYTES] = keyspace ?? 0;
-      copyBytes(scratch, DATA_PREFIX_BYTES + 1, key, 0, key.length);
-      return this.#views[key.length + 1] ?? this.#view(key.length + 1);
-    }
-    writeLongKeyspace(scratch, keyspace);
-    scratch.set(key, PREFIX_BYTES_MAX);
-    return this.#view(key.length + LONG_KEYSPACE_BYTES);
+    return this.#endWith(this.#begin(shard, keyspace, SECTIONS.values), key);
+  }
+
+  /** Valid until the next call. */
+  ofPage(shard: ShardId, keyspace: KeyspaceId | undefined, id: number, page: number): Uint8Array {
+    const at = writeUint(this.#scratch, this.#begin(shard, keyspace, SECTIONS.pages), ID_BYTES, id);
+    return this.#endWith(writeUint(this.#scratch, at, PAGE_NUMBER_BYTES, page), NO_KEY);
+  }
+
+  /** Valid until the next call. */
+  ofExpiryRow(
+    shard: ShardId,
+    keyspace: KeyspaceId | undefined,
+    deadline: number,
+    key: Uint8Array,
+  ): Uint8Array {
+    const at = this.#begin(shard, keyspace, SECTIONS.expiry);
+    return this.#endWith(writeUint(this.#scratch, at, DEADLINE_BYTES, deadline), key);
   }
 
   /**
@@ -138,10 +169,23 @@ export class EngineKeys {
   }
 
   /** The range of a keyspace in the active generation. Owned by the caller. */
-  keyspaceSpan(shard: ShardId, keyspace: KeyspaceId | undefined): readonly [gte: Uint8Array, lt: Uint8Array] {
-    const gte = this.of(shard, keyspace, NO_KEY).slice();
+  keyspaceSpan(
+    shard: ShardId,
+    keyspace: KeyspaceId | undefined,
+    section: Section = SECTIONS.values,
+  ): readonly [gte: Uint8Array, lt: Uint8Array] {
+    const gte = this.#scratch.slice(0, this.#begin(shard, keyspace, section));
     // `prefixEnd` finds an end for every prefix that is not all FF, and this one never is.
     return [gte, prefixEnd(gte)!];
+  }
+
+  /** The range of a collection's pages. Owned by the caller. */
+  pageSpan(
+    shard: ShardId,
+    keyspace: KeyspaceId | undefined,
+    id: number,
+  ): readonly [gte: Uint8Array, lt: Uint8Array] {
+    return [this.ofPage(shard, keyspace, id, 0).slice(), this.ofPage(shard, keyspace, id + 1, 0).slice()];
   }
 
   /** The range of one generation. Owned by the caller. */
@@ -150,12 +194,29 @@ export class EngineKeys {
     return [at(generation), at(generation + 1)];
   }
 
+  /** Writes the prefix of a keyspace's section, and returns its length. */
+  #begin(shard: ShardId, keyspace: KeyspaceId | undefined, section: Section): number {
+    const scratch = this.#scratch;
+    scratch[1] = shard >> 8;
+    scratch[2] = shard & 0xff;
+    scratch[3] = this.#generations[shard]!;
+    let at = DATA_PREFIX_BYTES;
+    if (section !== undefined) scratch[at++] = section;
+    if (keyspace === undefined || keyspace <= SHORT_KEYSPACE_MAX) {
+      scratch[at] = keyspace ?? 0;
+      return at + 1;
+    }
+    scratch[at] = LONG_KEYSPACE;
+    return writeUint(scratch, at + 1, LONG_KEYSPACE_BYTES - 1, keyspace);
+  }
+
+  #endWith(at: number, key: Uint8Array): Uint8Array {
+    copyBytes(this.#scratch, at, key, 0, key.length);
+    const tailLength = at - DATA_PREFIX_BYTES + key.length;
+    return this.#views[tailLength] ?? this.#view(tailLength);
+  }
+
   #view(tailLength: number): Uint8Array {
     return this.#scratch.subarray(0, DATA_PREFIX_BYTES + tailLength);
   }
-}
-
-function writeLongKeyspace(bytes: Uint8Array, keyspace: KeyspaceId): void {
-  bytes[DATA_PREFIX_BYTES] = LONG_KEYSPACE;
-  for (let i = 0; i < 4; i++) bytes[DATA_PREFIX_BYTES + 1 + i] = keyspace >>> (24 - 8 * i);
 }

@@ -1,5 +1,5 @@
-import type { Edit, KeyMutation, Mutation } from "../../../protocol/effects.ts";
 import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
+import type { Edit, KeyMutation, Mutation, PageMutation } from "../../../protocol/mutations.ts";
 import { formatRange, hasShard, type ShardRange, shardsIn, widthOf } from "../../../protocol/shard-range.ts";
 import { EditedEntry } from "../../data/edited-entry.ts";
 import type { KeyEntry, KeyRange, ScanPage } from "../../data/transaction.ts";
@@ -9,15 +9,21 @@ import type { EngineIterator } from "../../storage/engine.ts";
 import type { KeyTrace } from "../../storage/key-trace.ts";
 import { readScanPage } from "../read/scan-page.ts";
 import type { ApplyBuffer } from "./apply-buffer.ts";
-import type { EngineKeys } from "./engine-keys.ts";
-import { spanOfShards } from "./engine-keys.ts";
+import { type EngineKeys, pageNumberOf, SECTIONS, spanOfShards } from "./engine-keys.ts";
+import { ExpiryIndex } from "./expiry-index.ts";
+import { keyspaceAt, positionOf, shardAt } from "./positions.ts";
 import { WatchedKeys } from "./watched-keys.ts";
 
 /** The revision of a group that has begun to log effects, and of the values that it had stored before. */
 export const FIRST_REVISION = 1;
+/** Up to this many pages are deleted one by one, because many range tombstones slow down all reads. */
+const SINGLE_DELETES_MAX = 128;
 
 /** The keys of a group after its applied log entries, in the node's engine. */
 export class GroupData {
+  readonly expiry: ExpiryIndex;
+  /** The positions whose keys may have pages or rows of the expiry index. A write elsewhere need not read what it replaces. */
+  withDependents = new Set<number>();
   #shards: ShardRange;
   /** By shard, from the first one on. */
   #watched: WatchedKeys[];
@@ -38,6 +44,7 @@ export class GroupData {
     this.#watched = shardsIn(shards).map(() => new WatchedKeys(replicaId));
     this.#keys = keys;
     this.#buffer = buffer;
+    this.expiry = new ExpiryIndex(keys, buffer);
     // A group of several shards never logs legacy commands, which name no shard.
     if (widthOf(shards) > 1) this.revision = FIRST_REVISION;
   }
@@ -57,6 +64,7 @@ export class GroupData {
     upper.#watched = this.#watched.splice(at - first);
     upper.revision = this.revision;
     upper.latestDeadlineMs = this.latestDeadlineMs;
+    upper.withDependents = new Set(this.#forget((position) => shardAt(position) >= at));
     this.#shards = { first, end: at };
     return upper;
   }
@@ -80,7 +88,17 @@ export class GroupData {
     return { value, expiresAt, revision: FIRST_REVISION, isCollection };
   }
 
-  /** Reads one page at the log time `now`. See `readScanPage`. */
+  /** A page of a collection. Borrowed until the next call into the engine. */
+  getPage(shard: ShardId, keyspace: KeyspaceId | undefined, id: number, page: number): Uint8Array {
+    return (
+      this.#buffer.reader().getEntry(this.#keys.ofPage(shard, keyspace, id, page))?.value ??
+      broken(
+        `shard ${shard}: page ${page} of collection ${id} is missing from this replica; replace the node`,
+      )
+    );
+  }
+
+  /** Reads one page of a scan at the log time `now`. See `readScanPage`. */
   scan(
     shard: ShardId,
     keyspace: KeyspaceId | undefined,
@@ -119,16 +137,25 @@ export class GroupData {
     switch (mutation.kind) {
       case "put": {
         const { value, deadline, isCollection } = mutation;
-        this.#buffer.put(this.#replace(mutation), value, deadline, this.revision, isCollection);
-        this.#noteDeadline(deadline);
+        this.#buffer.put(
+          this.#replace(this.#changing(mutation)),
+          value,
+          deadline,
+          this.revision,
+          isCollection,
+        );
+        this.#moveDeadline(mutation, mutation.indexedDeadline, deadline);
         return;
       }
       case "delete":
-        this.#buffer.delete(this.#replace(mutation));
+        this.#buffer.delete(this.#replace(this.#changing(mutation)));
+        this.#moveDeadline(mutation, mutation.indexedDeadline, 0);
         return;
       case "splice":
       case "setDeadline":
-        this.#edit(mutation);
+        this.#edit(this.#changing(mutation), mutation, this.revision);
+        if (mutation.kind === "setDeadline")
+          this.#moveDeadline(mutation, mutation.indexedDeadline, mutation.deadline);
         return;
       case "clear":
         this.deleteKeyspaces(mutation.shard, mutation.keyspace, mutation.keyspace);
@@ -136,7 +163,7 @@ export class GroupData {
       case "notify":
         return;
       default:
-        unreachable(mutation, "cannot apply a mutation");
+        this.#applyToPages(mutation);
     }
   }
 
@@ -153,39 +180,97 @@ export class GroupData {
   /** Deletes every key of the keyspaces from `first` to `last`. Watch tokens notice that as they notice expiry. */
   deleteKeyspaces(shard: ShardId, first: KeyspaceId | undefined, last: KeyspaceId | undefined): void {
     this.flushEdits();
-    const [gte] = this.#keys.keyspaceSpan(shard, first);
-    const [, lt] = this.#keys.keyspaceSpan(shard, last);
-    this.#buffer.deleteRange(gte, lt);
+    const forgotten = this.#forget((position) => {
+      const keyspace = keyspaceAt(position) ?? 0;
+      return shardAt(position) === shard && keyspace >= (first ?? 0) && keyspace <= (last ?? 0);
+    });
+    for (const section of forgotten.length > 0 ? Object.values(SECTIONS) : [SECTIONS.values]) {
+      const [gte] = this.#keys.keyspaceSpan(shard, first, section);
+      const [, lt] = this.#keys.keyspaceSpan(shard, last, section);
+      this.#buffer.deleteRange(gte, lt);
+    }
   }
 
-  /** Returns the engine key of a value that is being overwritten or deleted. */
-  #replace({ shard, keyspace, key }: KeyMutation): Uint8Array {
+  /** Removes positions from `withDependents`, and returns them. */
+  #forget(matches: (position: number) => boolean): readonly number[] {
+    const positions = [...this.withDependents].filter(matches);
+    for (const position of positions) this.withDependents.delete(position);
+    this.expiry.forget(matches);
+    return positions;
+  }
+
+  #applyToPages(mutation: PageMutation): void {
+    const { shard, keyspace, id } = mutation;
+    const keys = this.#keys;
+    switch (mutation.kind) {
+      case "putPage":
+        this.withDependents.add(positionOf(shard, keyspace));
+        this.#buffer.put(this.#replace(keys.ofPage(shard, keyspace, id, mutation.page)), mutation.value);
+        return;
+      case "splicePage":
+        this.#edit(keys.ofPage(shard, keyspace, id, mutation.page), mutation, 0);
+        return;
+      case "deletePage":
+        this.#buffer.delete(this.#replace(keys.ofPage(shard, keyspace, id, mutation.page)));
+        return;
+      case "deletePages":
+        if (mutation.end > SINGLE_DELETES_MAX) {
+          this.flushEdits();
+          this.#buffer.deleteRange(...keys.pageSpan(shard, keyspace, id), true);
+          return;
+        }
+        for (let page = 0; page < mutation.end; page++)
+          this.#buffer.delete(this.#replace(keys.ofPage(shard, keyspace, id, page)));
+        return;
+      case "copyPages": {
+        this.withDependents.add(positionOf(shard, keyspace));
+        this.flushEdits();
+        const [gte, lt] = keys.pageSpan(mutation.fromShard, keyspace, mutation.fromId);
+        using pages = this.#buffer.reader().iterate({ gte, lt });
+        while (pages.next()) {
+          this.#buffer.put(keys.ofPage(shard, keyspace, id, pageNumberOf(pages.key)), pages.value);
+          this.rewrittenBytes += pages.valueEnd - pages.valueStart;
+        }
+        return;
+      }
+      default:
+        unreachable(mutation, "cannot apply a mutation");
+    }
+  }
+
+  /** Returns the engine key of a key that is being written. */
+  #changing({ shard, keyspace, key }: KeyMutation): Uint8Array {
     const engineKey = this.engineKey(shard, keyspace, key);
     this.watched(shard).changed(engineKey);
+    return engineKey;
+  }
+
+  /** Discards the edits of a value that is being overwritten or deleted. Returns `engineKey`. */
+  #replace(engineKey: Uint8Array): Uint8Array {
     if (this.#edited.size > 0) this.#edited.delete(nameOfBytes(engineKey));
     return engineKey;
   }
 
-  #edit(edit: Edit): void {
-    const { shard, keyspace, key } = edit;
-    const engineKey = this.engineKey(shard, keyspace, key);
-    this.watched(shard).changed(engineKey);
+  #edit(engineKey: Uint8Array, edit: Edit, revision: number): void {
     const name = nameOfBytes(engineKey);
     let entry = this.#edited.get(name);
     if (entry === undefined) {
       entry = new EditedEntry(
-        this.get(shard, keyspace, key) ??
+        this.#buffer.reader().getEntry(engineKey) ??
           broken(
-            `shard ${shard}: revision ${this.revision} changes a key that this replica has lost; replace the node`,
+            `shard ${edit.shard}: revision ${this.revision} changes a key that this replica has lost; replace the node`,
           ),
       );
       this.#edited.set(name, entry);
     }
-    entry.apply(edit, this.revision);
-    this.#noteDeadline(entry.expiresAt);
+    entry.apply(edit, revision);
   }
 
-  #noteDeadline(deadline: number): void {
+  #moveDeadline(mutation: KeyMutation, indexed: number, deadline: number): void {
     if (deadline > this.latestDeadlineMs) this.latestDeadlineMs = deadline;
+    // Below feature level 3, the engine expires values by itself.
+    if (indexed === deadline || this.revision === 0) return;
+    this.withDependents.add(positionOf(mutation.shard, mutation.keyspace));
+    this.expiry.update(mutation, indexed, deadline);
   }
 }

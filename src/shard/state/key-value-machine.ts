@@ -5,17 +5,18 @@
  * (`write/executor.ts`), so a record holds their effects: mutations of keys, and the response for the client's session. The machine stores
  * both and decides nothing. Entries from below feature level 3 hold commands, which `legacy-replay.ts` turns into the same mutations.
  *
- * Keys, values and long replies live in the storage engine (`engine-keys.ts`). Sessions, the revision, the latest deadline and the known
+ * Keys, pages, the expiry index and long replies live in the storage engine (`engine-keys.ts`). Sessions, the revision, the latest deadline and the known
  * keyspaces live in memory. `dump` writes them beside the data and into snapshots, and `restore` reads them back.
  *
- * The machine does not serve reads (`read/`), does not decide what is committed (`src/raft`), and does not delete expired keys: reads ignore
- * them, and the engine drops them during compaction.
+ * The machine does not serve reads (`read/`), does not decide what is committed (`src/raft`), and does not decide when a key has
+ * expired: the leader logs its deletion.
  */
-import type { Effects, Mutation } from "../../../protocol/effects.ts";
+import type { Effects } from "../../../protocol/effects.ts";
 import { ProtocolError } from "../../../protocol/errors.ts";
 import type { ShardId } from "../../../protocol/ids.ts";
 import { shardId } from "../../../protocol/ids.ts";
 import type { KeepKeyspaces, Pin } from "../../../protocol/log-command.ts";
+import type { Mutation } from "../../../protocol/mutations.ts";
 import { formatRange, type ShardRange, shardsIn, widthOf } from "../../../protocol/shard-range.ts";
 import { broken } from "../../lib/assert.ts";
 import type { EffectsReader } from "../feed/effects-reader.ts";
@@ -134,13 +135,14 @@ export class KeyValueMachine implements StateMachine {
   }
 
   dump(): unknown {
-    const { latestDeadlineMs, revision } = this.data;
+    const { latestDeadlineMs, revision, withDependents } = this.data;
     return encodeDump({
       sessions: this.sessions.dump(),
       latestDeadlineMs,
       keyspaces: this.gate.dump(),
       revision,
       isPinned: this.#isPinned,
+      withDependents: [...withDependents],
     });
   }
 
@@ -160,7 +162,7 @@ export class KeyValueMachine implements StateMachine {
 
   /** If the dump is from after a split, this deletes the upper shards. */
   restore(dump: unknown): void {
-    const { sessions, latestDeadlineMs, keyspaces, revision, isPinned } = decodeDump(dump);
+    const { sessions, latestDeadlineMs, keyspaces, revision, isPinned, withDependents } = decodeDump(dump);
     const { data } = this;
     const end = shardId(data.shards.first + sessions.length);
     if (end < data.shards.end) data.splitOff(end).deleteAll();
@@ -169,6 +171,7 @@ export class KeyValueMachine implements StateMachine {
     this.#isPinned = isPinned;
     data.latestDeadlineMs = latestDeadlineMs;
     data.revision = revision;
+    data.withDependents = new Set(withDependents);
     for (const shard of shardsIn(data.shards)) data.watched(shard).forget();
   }
 
@@ -183,6 +186,6 @@ export class KeyValueMachine implements StateMachine {
 
   #applyMutations(mutations: readonly Mutation[], isOwn: boolean): void {
     for (const mutation of mutations) this.data.apply(mutation);
-    if (isOwn) this.#effectsReader?.(mutations);
+    if (isOwn) this.#effectsReader?.(mutations, this.data.revision);
   }
 }

@@ -2,9 +2,10 @@
  * Replays the log commands of feature levels 1 and 2, where every replica executes a write and detects retries by itself. The results must
  * equal those of versions 0.1.0 and 0.2.0, which apply the same entries during a rolling upgrade.
  */
-import type { Mutation, WriteResponse } from "../../../protocol/effects.ts";
+import type { WriteResponse } from "../../../protocol/effects.ts";
 import { errorResponse } from "../../../protocol/errors.ts";
 import type { LegacyEffects } from "../../../protocol/legacy-effects.ts";
+import type { Mutation } from "../../../protocol/mutations.ts";
 import { type DataWrite, executeWrite } from "../../data/requests.ts";
 import { NO_EVENT } from "../../data/transaction.ts";
 import { Overlay } from "../write/overlay.ts";
@@ -88,7 +89,7 @@ export class LegacyReplay {
     const shard = this.#data.shards.first;
     const mutations: Mutation[] = clears ? [{ kind: "clear", shard, keyspace }] : [];
     for (const { key, value, deadline } of changes) {
-      const target = { shard, keyspace, key, event: NO_EVENT };
+      const target = { shard, keyspace, key, event: NO_EVENT, indexedDeadline: 0 };
       mutations.push(
         value === undefined
           ? { kind: "delete", ...target }

@@ -9,6 +9,8 @@ export interface MachineDump {
   readonly keyspaces: unknown;
   readonly revision: number;
   readonly isPinned: boolean;
+  /** See `GroupData.withDependents`. */
+  readonly withDependents: readonly number[];
 }
 
 const count = whole(0, Number.MAX_SAFE_INTEGER);
@@ -20,23 +22,25 @@ export function encodeDump({
   keyspaces,
   revision,
   isPinned,
+  withDependents,
 }: MachineDump): unknown {
   const legacy = [sessions[0], latestDeadlineMs, keyspaces];
-  if (revision === 0) return legacy;
-  return sessions.length === 1 ? [...legacy, revision] : [...legacy, revision, sessions.slice(1), isPinned];
+  return revision === 0 ? legacy : [...legacy, revision, sessions.slice(1), isPinned, withDependents];
 }
 
 /** Throws `ProtocolError` (BAD_REQUEST). Does not validate the sessions and the keyspaces. */
 export function decodeDump(dump: unknown): MachineDump {
-  if (!Array.isArray(dump) || ![3, 4, 6].includes(dump.length)) {
+  if (!Array.isArray(dump) || ![3, 4, 6, 7].includes(dump.length)) {
     throw new ProtocolError("BAD_REQUEST", "malformed dump");
   }
-  const [first, latestDeadlineMs, keyspaces, revision, others = [], isPinned = false] = dump as unknown[];
+  const [first, latestDeadlineMs, keyspaces, revision, others = [], isPinned = false, positions = []] =
+    dump as unknown[];
   return {
     sessions: [first, ...list((table) => table)(others, "the session tables")],
     latestDeadlineMs: count(latestDeadlineMs, "the latest deadline"),
     keyspaces,
     revision: dump.length === 3 ? 0 : whole(1, Number.MAX_SAFE_INTEGER)(revision, "the revision"),
     isPinned: boolean(isPinned, "the pin"),
+    withDependents: list(count)(positions, "the positions with pages or deadlines"),
   };
 }

@@ -10,27 +10,35 @@
  * Below feature level 3 the log must hold commands that earlier versions understand (`legacy-encoding.ts`), and replicas may still reject
  * those. The overlay then lasts for one entry, and an entry with Redis commands waits until the one before it is applied.
  */
+
 import type { Effects, WriteResponse } from "../../../protocol/effects.ts";
 import type { Features } from "../../../protocol/features.ts";
 import type { LogIndex, ShardId } from "../../../protocol/ids.ts";
 import { CALL_BYTES_MAX } from "../../../protocol/limits.ts";
-import type { Call, ErrorResponse, SessionStamp, WriteRequest } from "../../../protocol/messages.ts";
+import {
+  type Call,
+  type ErrorResponse,
+  NO_SESSION,
+  type SessionStamp,
+  type WriteRequest,
+} from "../../../protocol/messages.ts";
 import { featureOf } from "../../../protocol/request-kinds.ts";
 import type { CommandRunner } from "../../data/command-runner.ts";
-import { DataError, TransactionAborted } from "../../data/errors.ts";
+import { DataError, TransactionAborted, transactionTooLarge } from "../../data/errors.ts";
 import { type DataWrite, executeWrite } from "../../data/requests.ts";
-import { copiedValue } from "../../data/responses.ts";
+import { copiedValue, TRUE } from "../../data/responses.ts";
 import type { Log } from "../../env/env.ts";
 import { failureResponse } from "../../server/request-failure.ts";
 import type { KeyLayout } from "../group-scope.ts";
 import type { CommandBatch } from "../state/command-batch.ts";
+import type { DueKeys } from "../state/expiry-index.ts";
 import { FIRST_REVISION } from "../state/group-data.ts";
 import type { KeyValueMachine } from "../state/key-value-machine.ts";
 import type { TurnBudget } from "../turn-budget.ts";
 import { legacyEffects, legacyWrite } from "./legacy-encoding.ts";
 import { Overlay } from "./overlay.ts";
 import { PendingCompletions } from "./pending-completions.ts";
-import { tooLarge, WriteTransaction } from "./write-transaction.ts";
+import { WriteTransaction } from "./write-transaction.ts";
 
 export interface ExecutorDependencies {
   readonly machine: Pick<KeyValueMachine, "data" | "sessions" | "gate" | "isPinned" | "pinCommand">;
@@ -101,6 +109,7 @@ export class Executor {
     if (previous === undefined) this.#revision = Math.max(FIRST_REVISION, this.#deps.machine.data.revision);
     this.#entries.push({ index: Number.POSITIVE_INFINITY, format, bytes: 0, completions: 0 });
     this.#transaction.setTime(nowMs, wallMs);
+    this.#transaction.allowsCollections = format === "effects";
     return true;
   }
 
@@ -141,6 +150,23 @@ export class Executor {
     return response;
   }
 
+  /** The expiry index has no key with an earlier deadline whose deletion is not pending. */
+  get nextDeadline(): number {
+    return this.#deps.machine.data.expiry.nextDeadline;
+  }
+
+  /** Some of the keys that have expired at `nowMs`. The caller must pass them to `expire`. */
+  takeDueKeys(nowMs: number): readonly DueKeys[] {
+    return this.#deps.machine.data.expiry.takeDue(nowMs);
+  }
+
+  /** Adds the deletion of expired keys to the current entry. */
+  expire({ shard, keyspace, keys }: DueKeys, batch: CommandBatch): void {
+    this.#transaction.begin(shard, keyspace, this.#revision + 1, undefined, Number.POSITIVE_INFINITY);
+    for (const key of keys) this.#transaction.deleteIfExpired(key);
+    this.#log(NO_SESSION, TRUE, batch);
+  }
+
   /** The current entry was proposed at `index`. */
   endEntry(index: LogIndex): void {
     const entry = this.#entries.at(-1)!;
@@ -165,6 +191,8 @@ export class Executor {
   reset(): void {
     this.#overlay.truncate(0);
     this.applied(Number.POSITIVE_INFINITY);
+    const { expiry, withDependents, latestDeadlineMs } = this.#deps.machine.data;
+    expiry.rewind(latestDeadlineMs > 0 ? withDependents : []);
   }
 
   /** A group never returns to legacy commands. Its log or a peer's request may prove level 3 before this node has learned of it. */
@@ -196,8 +224,9 @@ export class Executor {
     const completion =
       stamp.session === 0 ? undefined : { shard: this.#transaction.scope.home, stamp, response };
     if (mutations.length === 0 && completion === undefined) return;
-    const revision = mutations.length === 0 ? this.#revision : this.#revision + 1;
-    if (!batch.add({ kind: "effects", revision, completion, mutations })) throw tooLarge(CALL_BYTES_MAX);
+    const revision = mutations.length === 0 ? this.#revision : this.#transaction.finalRevision;
+    if (!batch.add({ kind: "effects", revision, completion, mutations }))
+      throw transactionTooLarge(CALL_BYTES_MAX);
     this.#revision = revision;
     if (completion === undefined) return;
     this.#completions.add(completion);
@@ -221,10 +250,10 @@ export class Executor {
     if (request.kind === "call") {
       const reply = this.#runCommands(request);
       if (!(reply instanceof Uint8Array)) return reply;
-      if (!batch.add(legacyEffects(transaction, stamp, reply))) throw tooLarge(CALL_BYTES_MAX);
+      if (!batch.add(legacyEffects(transaction, stamp, reply))) throw transactionTooLarge(CALL_BYTES_MAX);
     } else {
       if (format === "legacyMixed") executeWrite(transaction, request);
-      if (!batch.add(legacyWrite(request, stamp, transaction))) throw tooLarge(CALL_BYTES_MAX);
+      if (!batch.add(legacyWrite(request, stamp, transaction))) throw transactionTooLarge(CALL_BYTES_MAX);
     }
     return undefined;
   }

@@ -1,6 +1,8 @@
 /** The log commands that a leader writes below feature level 3. `state/legacy-replay.ts` applies them. */
+
 import type { Change, KeyEvent, LegacyEffects } from "../../../protocol/legacy-effects.ts";
 import type { SessionStamp } from "../../../protocol/messages.ts";
+import { isKeyMutation } from "../../../protocol/mutations.ts";
 import { deadlineInLog, lifetimeInLog } from "../../data/deadlines.ts";
 import type { DataWrite } from "../../data/requests.ts";
 import { NO_EVENT } from "../../data/transaction.ts";
@@ -30,7 +32,7 @@ export function legacyEffects(
   let clears = false;
   for (const mutation of transaction.mutations()) {
     if (mutation.kind === "clear") clears = true;
-    else {
+    else if (isKeyMutation(mutation)) {
       written.set(nameOfBytes(mutation.key), mutation.key);
       if (mutation.event !== NO_EVENT) events.push(mutation);
     }

@@ -1,7 +1,6 @@
-import type { KeyMutation, Mutation } from "../../../protocol/effects.ts";
 import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
-import { SHARDS_MAX } from "../../../protocol/limits.ts";
 import type { KeyValue } from "../../../protocol/messages.ts";
+import { isKeyMutation, type KeyMutation, type Mutation } from "../../../protocol/mutations.ts";
 import { hasExpired } from "../../data/deadlines.ts";
 import { EditedEntry } from "../../data/edited-entry.ts";
 import { PAGE_ENTRIES_MAX } from "../../data/scan-pages.ts";
@@ -9,6 +8,8 @@ import type { KeyEntry, KeyRange, ScanPage } from "../../data/transaction.ts";
 import { broken } from "../../lib/assert.ts";
 import { bytesOfName, compareBytes, concatBytes, nameOfBytes } from "../../lib/bytes.ts";
 import type { GroupData } from "../state/group-data.ts";
+import { positionOf } from "../state/positions.ts";
+import { PendingPages } from "./pending-pages.ts";
 
 /** The result of a key's pending mutations. */
 type PendingEntry = KeyEntry | { readonly value: undefined; readonly revision: number };
@@ -43,9 +44,13 @@ export class Overlay {
   readonly #index = new Map<number, PendingKeyspace>();
   /** How many mutations the index includes. */
   #indexed = 0;
+  readonly #pages: PendingPages;
+  /** The revision of the last mutation that gave a key a deadline or pages. */
+  #dependentsRevision = 0;
 
   constructor(data: GroupData) {
     this.#data = data;
+    this.#pages = new PendingPages(data);
   }
 
   get mutations(): readonly Mutation[] {
@@ -55,6 +60,15 @@ export class Overlay {
   add(mutation: Mutation, revision: number): void {
     this.#mutations.push(mutation);
     this.#revisions.push(revision);
+    const { kind } = mutation;
+    const hasDeadline = (kind === "put" || kind === "setDeadline") && mutation.deadline !== 0;
+    if (hasDeadline || kind === "putPage" || kind === "copyPages") this.#dependentsRevision = revision;
+  }
+
+  /** Whether a key of the keyspace may have pages or a row of the expiry index, which a write that replaces it must delete. */
+  mayHaveDependents(shard: ShardId, keyspace: KeyspaceId | undefined): boolean {
+    const { revision, withDependents } = this.#data;
+    return this.#dependentsRevision > revision || withDependents.has(positionOf(shard, keyspace));
   }
 
   /** Rolls back all mutations except the first `length`. */
@@ -63,6 +77,7 @@ export class Overlay {
     this.#revisions.length = length;
     if (this.#indexed <= length) return;
     this.#index.clear();
+    this.#pages.clear();
     this.#indexed = 0;
   }
 
@@ -80,6 +95,7 @@ export class Overlay {
     this.#mutations.splice(0, count);
     revisions.splice(0, count);
     this.#indexed = Math.max(0, this.#indexed - count);
+    this.#pages.discard(applied);
     for (const pending of this.#index.values()) {
       if (pending.clearedAt !== undefined && pending.clearedAt <= applied) pending.clearedAt = undefined;
       for (const [name, { revision }] of pending.entries)
@@ -93,6 +109,24 @@ export class Overlay {
     const entry = pending?.entries.get(nameOfBytes(key));
     if (entry !== undefined) return entry.value === undefined ? undefined : entry;
     return pending?.clearedAt === undefined ? this.#data.get(shard, keyspace, key) : undefined;
+  }
+
+  /** Borrowed until the next read. */
+  getPage(shard: ShardId, keyspace: KeyspaceId | undefined, id: number, page: number): Uint8Array {
+    this.#updateIndex();
+    return this.#pages.get(shard, keyspace, id, page);
+  }
+
+  /** Whether the transaction with this revision has written the page. */
+  writesPage(
+    shard: ShardId,
+    keyspace: KeyspaceId | undefined,
+    id: number,
+    page: number,
+    revision: number,
+  ): boolean {
+    this.#updateIndex();
+    return this.#pages.revisionOf(shard, keyspace, id, page) === revision;
   }
 
   /** Whether a pending mutation writes the key, or a pending `clear` may hide such a mutation. */
@@ -127,6 +161,11 @@ export class Overlay {
   }
 
   #pendingIn(shard: ShardId, keyspace: KeyspaceId | undefined): PendingKeyspace | undefined {
+    this.#updateIndex();
+    return this.#index.get(positionOf(shard, keyspace));
+  }
+
+  #updateIndex(): void {
     for (; this.#indexed < this.#mutations.length; this.#indexed++) {
       const mutation = this.#mutations[this.#indexed]!;
       const revision = this.#revisions[this.#indexed]!;
@@ -135,9 +174,9 @@ export class Overlay {
           entries: new Map(),
           clearedAt: revision,
         });
+      else if (!isKeyMutation(mutation)) this.#pages.add(mutation, revision);
       else if (mutation.kind !== "notify") this.#addToIndex(mutation, revision);
     }
-    return this.#index.get(positionOf(shard, keyspace));
   }
 
   #addToIndex(mutation: KeyMutation, revision: number): void {
@@ -161,10 +200,6 @@ export class Overlay {
       entries.set(name, entry);
     } else entries.set(name, { value: undefined, revision });
   }
-}
-
-function positionOf(shard: ShardId, keyspace: KeyspaceId | undefined): number {
-  return (keyspace ?? 0) * SHARDS_MAX + shard;
 }
 
 /** Copies of the first pending values in a range. The names of keys sort as their bytes do. */

@@ -14,10 +14,12 @@ export interface WaitingWrite {
   response: ClientResponse | undefined;
 }
 
-/** The requests of one entry that this node proposed, in the order of their execution. There is at least one. */
+/** The requests of one entry that this node proposed, in the order of their execution. An entry that deletes expired keys has none. */
 export class Proposal implements ResponseReceiver {
   readonly index: LogIndex;
   readonly term: Term;
+  /** When the first request arrived. */
+  readonly startedMs: number;
   /** See `CommandBatch.commands`. */
   readonly commands: readonly LogCommand[] | undefined;
   readonly #stats: RequestStats;
@@ -28,6 +30,7 @@ export class Proposal implements ResponseReceiver {
     stats: RequestStats,
     index: LogIndex,
     term: Term,
+    startedMs: number,
     writes: readonly WaitingWrite[],
     commands?: readonly LogCommand[],
   ) {
@@ -35,16 +38,12 @@ export class Proposal implements ResponseReceiver {
     this.#stats = stats;
     this.index = index;
     this.term = term;
+    this.startedMs = startedMs;
     this.#writes = writes;
   }
 
   get count(): number {
     return this.#writes.length;
-  }
-
-  /** When the first request arrived. */
-  get startedMs(): number {
-    return this.#writes[0]!.startedMs;
   }
 
   /** Sets the response of the next request that has none. */

@@ -73,6 +73,8 @@ export class WriteQueue {
   #term: Term | undefined;
   /** No write is executed before this entry is applied, because the overlay does not include its effects. */
   #barrier: LogIndex = INDEX_ZERO;
+  /** The last entry of this term that deletes expired keys. */
+  #expiryIndex: LogIndex = INDEX_ZERO;
   #isBlocked = false;
   /** The latest time that this node gave to an entry. */
   #proposedTimeMs = 0;
@@ -169,11 +171,34 @@ export class WriteQueue {
         this.#state.index < this.#barrier || !executor.beginEntry(this.#queue, timeMs, wallMs);
       if (this.#isBlocked) return;
       const writes = this.#take(this.#execute(executor));
-      const { commands } = this.#batch;
-      const index = this.#proposeBatch(timeMs);
-      executor.endEntry(index);
-      this.#proposals.push(new Proposal(this.#deps.stats, index, this.#core.term, writes, commands));
+      this.#proposeEntry(executor, timeMs, writes[0]!.startedMs, writes);
     }
+  }
+
+  /** Whether `proposeExpiry` may find expired keys. Only on the leader. */
+  get hasDueKeys(): boolean {
+    this.#followTerm();
+    const deadline = this.#deps.executor?.nextDeadline ?? Number.POSITIVE_INFINITY;
+    return deadline !== Number.POSITIVE_INFINITY && deadline <= this.timeMs;
+  }
+
+  /**
+   * Proposes the deletion of some expired keys, unless the previous one is still pending. Returns `true` if it should be called again
+   * before the next tick.
+   */
+  proposeExpiry(): boolean {
+    if (!this.#core.acceptsProposals) return false;
+    this.#followTerm();
+    const executor = this.#deps.executor!;
+    if (this.#state.index < Math.max(this.#barrier, this.#expiryIndex) || executor.isFull) return true;
+    const { timeMs, wallMs } = this;
+    const due = executor.takeDueKeys(timeMs);
+    if (due.length === 0) return false;
+    if (!executor.beginEntry([], timeMs, wallMs)) broken("a group with an expiry index logs legacy commands");
+    for (const keys of due) executor.expire(keys, this.#batch);
+    const startedMs = this.#queue[0]?.startedMs ?? this.#deps.clock.nowMs();
+    this.#expiryIndex = this.#proposeEntry(executor, timeMs, startedMs, []);
+    return executor.nextDeadline <= timeMs;
   }
 
   /**
@@ -236,6 +261,7 @@ export class WriteQueue {
     if (term === this.#term) return;
     this.#term = term;
     this.#barrier = this.#core.lastIndex;
+    this.#expiryIndex = INDEX_ZERO;
     this.#deps.executor?.reset();
   }
 
@@ -259,6 +285,19 @@ export class WriteQueue {
   /** Native writes are short, so they do not wait for the scripts of other groups. */
   #fitsBudget(write: QueuedWrite | undefined): boolean {
     return write !== undefined && (write.request.kind !== "call" || !this.#deps.budget.isSpent);
+  }
+
+  #proposeEntry(
+    executor: Executor,
+    timeMs: number,
+    startedMs: number,
+    writes: readonly WaitingWrite[],
+  ): LogIndex {
+    const { commands } = this.#batch;
+    const index = this.#proposeBatch(timeMs);
+    executor.endEntry(index);
+    this.#proposals.push(new Proposal(this.#deps.stats, index, this.#core.term, startedMs, writes, commands));
+    return index;
   }
 
   #proposeBatch(timeMs: number): LogIndex {

@@ -1,9 +1,10 @@
-import type { Mutation } from "../../../protocol/effects.ts";
 import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
 import { VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
+import type { Mutation } from "../../../protocol/mutations.ts";
+import { pageBytesOf, usageOf } from "../../data/collection-header.ts";
 import { hasExpired } from "../../data/deadlines.ts";
 import { lengthAfterSplice } from "../../data/edited-entry.ts";
-import { DataError, TransactionAborted } from "../../data/errors.ts";
+import { DataError, TransactionAborted, transactionTooLarge } from "../../data/errors.ts";
 import {
   type KeyEntry,
   type KeyRange,
@@ -11,30 +12,39 @@ import {
   type ScanPage,
   type Transaction,
 } from "../../data/transaction.ts";
-import { nameOfBytes } from "../../lib/bytes.ts";
+import type { PageEdit } from "../../data/tree/page.ts";
 import { GroupScope, type KeyLayout } from "../group-scope.ts";
-import type { GroupData } from "../state/group-data.ts";
+import { FIRST_REVISION, type GroupData } from "../state/group-data.ts";
+import { compactMutations, loggedBytesOf } from "./compact-mutations.ts";
 import type { Overlay } from "./overlay.ts";
 
 /** A pipeline ends once its record has this many bytes, or once it edits values of that many. */
 const FULL_LOGGED_BYTES = 512 * 1024;
 const FULL_EDITED_BYTES = 16 * 1024 * 1024;
+/** Each replica rewrites the pages that a transaction edits or copies without a pause. */
+const REWRITTEN_PAGE_BYTES_MAX = 128 * 1024 * 1024;
+const EDITED_PAGE_BYTES = 2048;
+const EXPIRED = "expired";
+const ANY_ID = -1;
 const NO_BYTES = new Uint8Array(0);
 
 /**
  * A read-write transaction: it reads through the overlay, and appends its mutations to it. One object serves all transactions of a group.
  *
  * The size limit applies to two sums: the bytes that the log must hold, and the length of the edited values, which every replica rewrites.
- * A key that is written several times counts with one value.
+ * A key that is written several times counts with one value. Edited and copied pages have a limit of their own.
  */
 export class WriteTransaction implements Transaction {
   readonly scope: GroupScope;
   keyspace: KeyspaceId | undefined;
   nowMs = 0;
   wallMs = 0;
+  /** `false` below feature level 3. */
+  allowsCollections = false;
   readonly #data: GroupData;
   readonly #overlay: Overlay;
   #revision = 0;
+  #newIds = 0;
   #bytesMax = 0;
   /** The positions of the first mutation and of the savepoint in the overlay. */
   #start = 0;
@@ -44,6 +54,7 @@ export class WriteTransaction implements Transaction {
   #savedEditedBytes = 0;
   #loggedBytes = 0;
   #editedBytes = 0;
+  #pageBytes = 0;
   #replyBytes = 0;
 
   constructor(data: GroupData, overlay: Overlay) {
@@ -67,6 +78,7 @@ export class WriteTransaction implements Transaction {
   ): void {
     this.keyspace = keyspace;
     this.#revision = revision;
+    this.#newIds = 0;
     this.scope.begin(home, keyspace, layout);
     this.#bytesMax = bytesMax;
     this.savepoint();
@@ -85,9 +97,14 @@ export class WriteTransaction implements Transaction {
     return this.#overlay.mutations.slice(this.#start);
   }
 
-  /** The length of the values that the overlay may copy for this transaction. */
+  /** The revision of the record. Collection ids come from the same counter, so it skips those that the transaction has taken. */
+  get finalRevision(): number {
+    return this.#revision + Math.max(0, this.#newIds - 1);
+  }
+
+  /** The length of the values and pages that the overlay may copy for this transaction. */
   get editedBytes(): number {
-    return this.#savedEditedBytes + this.#editedBytes;
+    return this.#savedEditedBytes + this.#editedBytes + this.#pageBytes;
   }
 
   get isFull(): boolean {
@@ -107,10 +124,12 @@ export class WriteTransaction implements Transaction {
   }
 
   put(key: Uint8Array, value: Uint8Array, deadline: number, event: string): void {
-    const { keyspace } = this;
-    const shard = this.scope.useKey(key);
-    validateLength(value.length);
-    this.#add({ kind: "put", shard, keyspace, key, event, value, deadline, isCollection: false });
+    this.#put(key, value, deadline, event, false);
+  }
+
+  putCollection(key: Uint8Array, metadata: Uint8Array, deadline: number, event: string): void {
+    this.#requireCollections();
+    this.#put(key, metadata, deadline, event, true);
   }
 
   splice(key: Uint8Array, offset: number, length: number, value: Uint8Array, event: string): void {
@@ -122,20 +141,69 @@ export class WriteTransaction implements Transaction {
     this.#countEdit(entry, after);
     // Replicas ignore deadlines, so they would edit an expired value.
     if (entry === undefined) this.put(key, NO_BYTES, 0, NO_EVENT);
+    // With its first revision, the key must enter the expiry index.
+    else if (entry.expiresAt !== indexedDeadlineOf(entry))
+      this.#setDeadline(shard, key, entry, entry.expiresAt, NO_EVENT);
     this.#add({ kind: "splice", shard, keyspace, key, event, offset, length, value });
   }
 
   setDeadline(key: Uint8Array, deadline: number, event: string): void {
-    const { keyspace } = this;
-    const shard = this.scope.useKey(key);
     const entry = this.get(key);
     if (entry === undefined) return;
     this.#countEdit(entry, entry.value.length);
-    this.#add({ kind: "setDeadline", shard, keyspace, key, event, deadline });
+    this.#setDeadline(this.scope.useKey(key), key, entry, deadline, event);
   }
 
-  delete(key: Uint8Array, event: string): void {
-    this.#add({ kind: "delete", shard: this.scope.useKey(key), keyspace: this.keyspace, key, event });
+  delete(key: Uint8Array, event: string, keepsPages = false): void {
+    const shard = this.scope.useKey(key);
+    const indexedDeadline = this.#release(shard, key, keepsPages ? ANY_ID : 0, event);
+    this.#add({ kind: "delete", shard, keyspace: this.keyspace, key, event, indexedDeadline });
+  }
+
+  /** Deletes a key of the expiry index, unless a pending write has changed it. */
+  deleteIfExpired(key: Uint8Array): void {
+    const entry = this.#overlay.get(this.scope.useKey(key), this.keyspace, key);
+    if (entry !== undefined && hasExpired(indexedDeadlineOf(entry), this.nowMs)) this.delete(key, EXPIRED);
+  }
+
+  newCollectionId(): number {
+    this.#requireCollections();
+    return this.#revision + this.#newIds++;
+  }
+
+  getPage(shard: ShardId, id: number, page: number): Uint8Array {
+    return this.#overlay.getPage(shard, this.keyspace, id, page);
+  }
+
+  putPage(shard: ShardId, id: number, page: number, value: Uint8Array): void {
+    this.#add({ kind: "putPage", shard, keyspace: this.keyspace, id, page, value });
+  }
+
+  editPage(shard: ShardId, id: number, page: number, edits: readonly PageEdit[]): void {
+    if (!this.#overlay.writesPage(shard, this.keyspace, id, page, this.#revision))
+      this.#countPages(EDITED_PAGE_BYTES);
+    for (const { offset, length, bytes } of edits)
+      this.#add({
+        kind: "splicePage",
+        shard,
+        keyspace: this.keyspace,
+        id,
+        page,
+        offset,
+        length,
+        value: bytes,
+      });
+  }
+
+  deletePage(shard: ShardId, id: number, page: number): void {
+    this.#add({ kind: "deletePage", shard, keyspace: this.keyspace, id, page });
+  }
+
+  copyPages(fromShard: ShardId, fromId: number, shard: ShardId, estimatedBytes: number): number {
+    this.#countPages(estimatedBytes);
+    const id = this.newCollectionId();
+    this.#add({ kind: "copyPages", shard, keyspace: this.keyspace, id, fromShard, fromId });
+    return id;
   }
 
   clear(shard: ShardId): void {
@@ -163,7 +231,7 @@ export class WriteTransaction implements Transaction {
   savepoint(): void {
     this.#savepoint = this.#overlay.mutations.length;
     this.#savedLoggedBytes += this.#loggedBytes + this.#replyBytes;
-    this.#savedEditedBytes += this.#editedBytes;
+    this.#savedEditedBytes += this.#editedBytes + this.#pageBytes;
     this.#resetSums();
   }
 
@@ -180,12 +248,57 @@ export class WriteTransaction implements Transaction {
   #resetSums(): void {
     this.#loggedBytes = 0;
     this.#editedBytes = 0;
+    this.#pageBytes = 0;
     this.#replyBytes = 0;
+  }
+
+  #put(key: Uint8Array, value: Uint8Array, deadline: number, event: string, isCollection: boolean): void {
+    const { keyspace } = this;
+    const shard = this.scope.useKey(key);
+    validateLength(value.length);
+    const indexedDeadline = this.#release(shard, key, isCollection ? usageOf(value).id : 0, event);
+    this.#add({ kind: "put", shard, keyspace, key, event, value, deadline, isCollection, indexedDeadline });
+  }
+
+  #setDeadline(shard: ShardId, key: Uint8Array, entry: KeyEntry, deadline: number, event: string): void {
+    const indexedDeadline = indexedDeadlineOf(entry);
+    this.#add({ kind: "setDeadline", shard, keyspace: this.keyspace, key, event, deadline, indexedDeadline });
+  }
+
+  /**
+   * Prepares the replacement of a key: deletes its pages unless they have the id `keptId`, and reports its expiry if that is overdue.
+   * Returns the deadline under which the expiry index lists the key.
+   */
+  #release(shard: ShardId, key: Uint8Array, keptId: number, event: string): number {
+    const { keyspace } = this;
+    if (!this.#overlay.mayHaveDependents(shard, keyspace)) return 0;
+    const entry = this.#overlay.get(shard, keyspace, key);
+    if (entry === undefined) return 0;
+    const deadline = indexedDeadlineOf(entry);
+    const usage = entry.isCollection && keptId !== ANY_ID ? usageOf(entry.value) : undefined;
+    if (usage !== undefined && usage.id !== keptId && pageBytesOf(usage) > 0)
+      this.#add({ kind: "deletePages", shard, keyspace, id: usage.id, end: usage.nextPage });
+    if (hasExpired(deadline, this.nowMs) && event !== EXPIRED) this.notify(key, EXPIRED);
+    return deadline;
+  }
+
+  #requireCollections(): void {
+    if (this.allowsCollections) return;
+    throw new DataError("UNAVAILABLE", "collections need feature level 3; upgrade all nodes of the cluster");
+  }
+
+  #countPages(bytes: number): void {
+    this.#pageBytes += bytes;
+    if (this.#pageBytes <= REWRITTEN_PAGE_BYTES_MAX) return;
+    throw new TransactionAborted(
+      "TOO_LARGE",
+      `a transaction may rewrite or copy at most ${REWRITTEN_PAGE_BYTES_MAX} bytes of collections; nothing was changed`,
+    );
   }
 
   #add(mutation: Mutation): void {
     this.#overlay.add(mutation, this.#revision);
-    this.#loggedBytes += bytesOf(mutation);
+    this.#loggedBytes += loggedBytesOf(mutation);
     // The slack keeps the cost of compaction linear. `reserve` enforces the exact limit at the end.
     if (this.#loggedBytes > 2 * this.#bytesMax) this.#compact();
   }
@@ -200,38 +313,20 @@ export class WriteTransaction implements Transaction {
     );
   }
 
-  /** Reduces each mutation that a later one overwrites to its event. Aborts the transaction if it still exceeds the limit. */
+  /** Aborts the transaction if it exceeds the limit even without its overwritten mutations. */
   #compact(): void {
     const overlay = this.#overlay;
-    const overwritten = new Set<string>();
-    const kept = overlay.mutations
-      .slice(this.#savepoint)
-      .reverse()
-      .map((mutation): Mutation => {
-        if (mutation.kind === "clear") return mutation;
-        const { kind, shard, keyspace, key, event } = mutation;
-        if (overwritten.has(nameOfBytes(key))) return { kind: "notify", shard, keyspace, key, event };
-        if (kind === "put" || kind === "delete") overwritten.add(nameOfBytes(key));
-        return mutation;
-      });
+    const kept = compactMutations(overlay.mutations.slice(this.#savepoint));
     overlay.truncate(this.#savepoint);
-    for (const mutation of kept.reverse()) overlay.add(mutation, this.#revision);
-    this.#loggedBytes = kept.reduce((sum, mutation) => sum + bytesOf(mutation), 0);
-    if (this.#loggedBytes + this.#replyBytes > this.#bytesMax) throw tooLarge(this.#bytesMax);
+    for (const mutation of kept) overlay.add(mutation, this.#revision);
+    this.#loggedBytes = kept.reduce((sum, mutation) => sum + loggedBytesOf(mutation), 0);
+    if (this.#loggedBytes + this.#replyBytes > this.#bytesMax) throw transactionTooLarge(this.#bytesMax);
   }
 }
 
-export function tooLarge(bytesMax: number): TransactionAborted {
-  return new TransactionAborted(
-    "TOO_LARGE",
-    `the writes and replies of a transaction may have at most ${bytesMax} bytes; nothing was changed`,
-  );
-}
-
-function bytesOf(mutation: Mutation): number {
-  if (mutation.kind === "put" || mutation.kind === "splice")
-    return mutation.key.length + mutation.value.length;
-  return mutation.kind === "clear" ? 0 : mutation.key.length;
+/** A value from before feature level 3 is not in the expiry index. */
+function indexedDeadlineOf({ revision, expiresAt }: KeyEntry): number {
+  return revision > FIRST_REVISION ? expiresAt : 0;
 }
 
 function validateLength(bytes: number): void {

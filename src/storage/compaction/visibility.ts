@@ -10,6 +10,7 @@
  *   it hides.
  */
 
+import { hasExpired } from "../attributes.ts";
 import { copyBytes } from "../encoding.ts";
 import { compareRanges, type Entry, SEQUENCE_MAX } from "../entry.ts";
 import { containsKey, endsBefore, type KeyRange, overlapping } from "../key-range.ts";
@@ -95,7 +96,7 @@ export class Visibility {
     }
     this.#stripe = stripe;
     if (this.#rangeTombstones.count > 0 && this.#newestCovering(entry, stripe) > entry.sequence) return false;
-    if (entry.expiresAt !== 0 && entry.expiresAt <= this.#now) entry.tombstone = true;
+    if (hasExpired(entry, this.#now)) entry.tombstone = true;
     if (entry.tombstone && stripe === 0 && this.#deeper !== undefined && !this.#isDeeper()) return false;
     this.#isFirstOfKey = !this.#kept;
     this.#kept = true;

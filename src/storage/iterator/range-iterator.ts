@@ -1,5 +1,5 @@
 import { compareBytes, prefixEnd } from "../../lib/bytes.ts";
-import { copyAttributes } from "../attributes.ts";
+import { copyAttributes, hasExpired } from "../attributes.ts";
 import type { EngineIterator, ScanRange } from "../engine.ts";
 import { compareEntryKey, compareRanges, isGone, NO_BYTES, SEQUENCE_MAX } from "../entry.ts";
 import type { TombstoneAggregator } from "../range-tombstones/tombstone-aggregator.ts";
@@ -301,7 +301,7 @@ export class RangeIterator implements EngineIterator {
   /** Whether the current entry, the newest visible one of its key, means that the key does not exist. */
   #isGone(): boolean {
     const { entry } = this.#cursor;
-    if (entry.expiresAt !== 0 && entry.expiresAt <= this.#now) this.#goneAt = this.#now;
+    if (hasExpired(entry, this.#now)) this.#goneAt = this.#now;
     const rangeTombstones = this.#rangeTombstones;
     if (rangeTombstones === undefined) return isGone(entry, 0, this.#now);
     const coveringSequence = rangeTombstones.newestOver(entry.keyBytes, entry.keyStart, entry.keyEnd);

@@ -1,4 +1,4 @@
-import { isExpiring, readAttributes } from "../attributes.ts";
+import { expiresByItself, readAttributes } from "../attributes.ts";
 import { readU64 } from "../encoding.ts";
 import type { Entry } from "../entry.ts";
 import { OPERATION_HEADER_BYTES } from "../write-batch.ts";
@@ -86,7 +86,7 @@ export class MemtableNodes {
   expiresAt(node: number): number {
     const { nodes, arena } = this;
     const keyStart = nodes[node + KEY_OFFSET]!;
-    if (!isExpiring(arena[keyStart - OPERATION_HEADER_BYTES]!)) return 0;
+    if (!expiresByItself(arena[keyStart - OPERATION_HEADER_BYTES]!)) return 0;
     return readU64(arena, keyStart + nodes[node + KEY_LENGTH]!);
   }
 

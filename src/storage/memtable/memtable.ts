@@ -21,7 +21,7 @@
 
 import { assert, broken } from "../../lib/assert.ts";
 import { xxh32Of } from "../../lib/hash.ts";
-import { type Attributes, isExpiring, readAttributes } from "../attributes.ts";
+import { type Attributes, expiresByItself, readAttributes } from "../attributes.ts";
 import { copyBytes, readU32, readU64 } from "../encoding.ts";
 import { Entry, SEQUENCE_MAX } from "../entry.ts";
 import type { Cursor } from "../iterator/cursor.ts";
@@ -190,7 +190,7 @@ export class Memtable {
         newest.set(slot, hash, node, at, keyLength);
         this.#set(node, at, keyLength, kind === OPERATION_DELETE ? -1 : valueLength, sequence + i);
         if (kind === OPERATION_DELETE) this.#deletions++;
-        else if (isExpiring(kind)) {
+        else if (expiresByItself(kind)) {
           this.#latestExpiry = Math.max(this.#latestExpiry, readU64(arena, keyEnd));
         }
       }
@@ -231,7 +231,7 @@ export class Memtable {
     if (kind === OPERATION_DELETE) return null;
     const keyEnd = keyStart + key.length;
     const start = readAttributes(arena, keyEnd, kind, attributes);
-    if (isExpiring(kind) && attributes.expiresAt <= now) return null;
+    if (expiresByItself(kind) && attributes.expiresAt <= now) return null;
     return arena.subarray(start, keyEnd + readU32(arena, operation + 5));
   }
 

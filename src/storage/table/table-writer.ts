@@ -1,6 +1,7 @@
 import type { FileHandle, FileSystem } from "../../env/env.ts";
 import { assert, broken } from "../../lib/assert.ts";
 import { compareBytes } from "../../lib/bytes.ts";
+import { goneAt } from "../attributes.ts";
 import { GrowingBytes } from "../encoding.ts";
 import { type Entry, NO_BYTES } from "../entry.ts";
 import { filePath } from "../files/file-names.ts";
@@ -127,7 +128,7 @@ export class TableWriter {
     if (this.#entries === 0) this.#smallestKey = keyBytes.slice(keyStart, keyEnd);
     if (entry.tombstone) {
       this.#tombstones++;
-    } else if (entry.expiresAt !== 0) {
+    } else if (goneAt(entry) !== 0) {
       this.#expiring++;
       if (entry.expiresAt > this.#latestExpiry) this.#latestExpiry = entry.expiresAt;
     }

@@ -2,8 +2,10 @@
  * Checks a whole table: every checksum, the order of its entries, its counts and bounds, and that a lookup finds each
  * key.
  */
+
 import type { FileSystem } from "../../env/env.ts";
 import { compareBytes, equalBytes } from "../../lib/bytes.ts";
+import { goneAt } from "../attributes.ts";
 import { containsKey } from "../key-range.ts";
 import type { TableMeta } from "../manifest/manifest.ts";
 import type { RangeTombstone } from "../range-tombstones/range-tombstone.ts";
@@ -122,7 +124,7 @@ class Check {
   entry(offset: number, entry: DataEntry): void {
     this.entries++;
     if (entry.tombstone) this.#tombstones++;
-    else if (entry.expiresAt !== 0) {
+    else if (goneAt(entry) !== 0) {
       this.#expiring++;
       this.#latestExpiry = Math.max(this.#latestExpiry, entry.expiresAt);
     }

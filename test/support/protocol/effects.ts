@@ -7,6 +7,7 @@ const bytes = fc.uint8Array({ maxLength: 30 });
 const shard = fc.nat(1023).map(shardId);
 const inShard = { shard, keyspace: fc.constantFrom(undefined, keyspaceId(1), keyspaceId(2 ** 32 - 1)) };
 const onKey = { ...inShard, key: bytes, event: fc.constantFrom("", "set", "incrby", "rename_to") };
+const onPage = { ...inShard, id: wholeNumber, page: wholeNumber };
 const stamp = fc.record({ session: wholeNumber, sequence: wholeNumber, acknowledgedBelow: wholeNumber });
 const response = anyResponse.filter(({ kind }) => ["boolean", "integer", "value", "error"].includes(kind));
 
@@ -22,6 +23,7 @@ export const anyEffects = fc.record({
         value: bytes,
         deadline: wholeNumber,
         isCollection: fc.boolean(),
+        indexedDeadline: wholeNumber,
       }),
       fc.record({
         kind: fc.constant("splice"),
@@ -30,8 +32,31 @@ export const anyEffects = fc.record({
         length: wholeNumber,
         value: bytes,
       }),
-      fc.record({ kind: fc.constant("setDeadline"), ...onKey, deadline: wholeNumber }),
-      fc.record({ kind: fc.constantFrom("delete", "notify"), ...onKey }),
+      fc.record({
+        kind: fc.constant("setDeadline"),
+        ...onKey,
+        deadline: wholeNumber,
+        indexedDeadline: wholeNumber,
+      }),
+      fc.record({ kind: fc.constant("delete"), ...onKey, indexedDeadline: wholeNumber }),
+      fc.record({ kind: fc.constant("notify"), ...onKey }),
+      fc.record({ kind: fc.constant("putPage"), ...onPage, value: bytes }),
+      fc.record({
+        kind: fc.constant("splicePage"),
+        ...onPage,
+        offset: wholeNumber,
+        length: wholeNumber,
+        value: bytes,
+      }),
+      fc.record({ kind: fc.constant("deletePage"), ...onPage }),
+      fc.record({ kind: fc.constant("deletePages"), ...inShard, id: wholeNumber, end: wholeNumber }),
+      fc.record({
+        kind: fc.constant("copyPages"),
+        ...inShard,
+        id: wholeNumber,
+        fromShard: shard,
+        fromId: wholeNumber,
+      }),
       fc.record({ kind: fc.constant("clear"), ...inShard }),
     ),
     { maxLength: 4 },

@@ -221,8 +221,8 @@ export class MemoryEngine implements Engine {
 
   async close(): Promise<void> {}
 
-  #hasExpired({ expiresAt }: Entry, now = 0): boolean {
-    return expiresAt !== 0 && expiresAt <= Math.max(now, this.#time);
+  #hasExpired({ expiresAt, revision }: Entry, now = 0): boolean {
+    return revision === 0 && expiresAt !== 0 && expiresAt <= Math.max(now, this.#time);
   }
 
   #at(snapshot: Snapshot | undefined): readonly Entry[] {

@@ -4,11 +4,13 @@ import { assert } from "../../../lib/assert.ts";
 import { type Arguments, shownText } from "../../../redis/arguments.ts";
 import { BITFIELD_COMMANDS } from "../../../redis/commands/bitfield.ts";
 import { BIT_COMMANDS } from "../../../redis/commands/bits.ts";
+import { COLLECTION_COMMANDS } from "../../../redis/commands/collection-commands.ts";
 import { COPY_COMMANDS } from "../../../redis/commands/copies.ts";
 import { EVAL_COMMANDS } from "../../../redis/commands/eval.ts";
 import { EXPIRY_COMMANDS } from "../../../redis/commands/expiry.ts";
 import { HYPERLOGLOG_COMMANDS } from "../../../redis/commands/hyperloglog.ts";
 import { KEY_COMMANDS } from "../../../redis/commands/keys.ts";
+import { OBJECT_COMMANDS } from "../../../redis/commands/object.ts";
 import { SCAN_COMMANDS } from "../../../redis/commands/scans.ts";
 import { STRING_COMMANDS } from "../../../redis/commands/strings.ts";
 import { SUBSTRING_COMMANDS } from "../../../redis/commands/substrings.ts";
@@ -37,7 +39,9 @@ export const COMMANDS: readonly Command[] = [
   ...BIT_COMMANDS,
   ...BITFIELD_COMMANDS,
   ...HYPERLOGLOG_COMMANDS,
+  ...COLLECTION_COMMANDS,
   ...KEY_COMMANDS,
+  ...OBJECT_COMMANDS,
   ...SCAN_COMMANDS,
   ...COPY_COMMANDS,
   ...EXPIRY_COMMANDS,

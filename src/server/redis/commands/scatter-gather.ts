@@ -44,8 +44,9 @@ export class ScatterGather implements ReplySink {
     this.#inFlight--;
     if (response.kind === "value") this.#context.server.times.lookedUp(response.value !== undefined);
     this.#mayHaveExecuted ||= response.kind !== "error" || ERRORS[response.error].outcome === "unknown";
-    if (response.kind === "error") this.#error ??= response;
-    else {
+    if (response.kind === "error") {
+      if (response.error !== "WRONG_TYPE" || !this.#series.skipsCollections) this.#error ??= response;
+    } else {
       const bytes = this.#series.collect(index, response);
       const { advice } = this.#series;
       this.#bytes += bytes;

@@ -34,7 +34,9 @@ export function defineServerCommand(row: CommandRow, container?: string): Comman
     row.subcommands?.map((sub) => [sub.name.toUpperCase(), defineServerCommand(sub, name)] as const),
   );
   const send: RunCommand = (context, args, position) => {
-    if (translate === undefined) callLeader(context, command, args, position);
+    const hasCollections =
+      row.execute !== undefined && context.server.sendsPipelines && context.database?.mode !== "quorum";
+    if (translate === undefined || hasCollections) callLeader(context, command, args, position);
     else if (command.hasSeveralKeys || (command.isWrite && row.keys === undefined))
       sendForSeveralKeys(context, command, args, position);
     else sendTranslation(context, translate, args, position);

@@ -13,6 +13,10 @@ export interface Pair {
 
 /** How many commands before a difference are shown. */
 const SHOWN = 25;
+/** The order of these replies depends on Redis' hash tables. */
+const UNORDERED = /^(HGETALL|HKEYS|HVALS|[HSZ]SCAN|.RAND(FIELD|MEMBER)|SMEMBERS|SPOP|SINTER|SUNION|SDIFF)$/;
+
+const sortedLines = (reply: string): string => reply.split("\r\n").sort().join();
 
 /**
  * Sends random pipelines to a real redis-server and to ours, one after the other, and expects the same replies, byte for byte. `version`: that
@@ -40,8 +44,17 @@ export async function compareWithRedis(
     const pipeline = next(random);
     const [expected, found] = await sendBoth(pairs[at]!, pipeline);
     for (const [j, command] of pipeline.entries()) {
-      history.push(`${at}> ${command.map((argument) => JSON.stringify(argument)).join(" ")}`);
+      history.push(
+        `${at}> ${command
+          .map((argument) => JSON.stringify(argument.replace(/p{99,}/, "p..")))
+          .join(" ")
+          .slice(0, 300)}`,
+      );
       if (found[j] === expected[j]) continue;
+      const isUnordered = (command[0] === "EXEC" ? pipeline.flat() : command).some((word) =>
+        UNORDERED.test(word),
+      );
+      if (isUnordered && sortedLines(found[j]!) === sortedLines(expected[j]!)) continue;
       console.log(`the last commands, by connection:\n${history.slice(-SHOWN).join("\n")}`);
       expect(found[j]).toBe(expected[j]!);
     }

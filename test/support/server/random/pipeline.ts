@@ -24,10 +24,10 @@ const FAMILIES = [
 ];
 
 const ODD = ["", "x", "-1", "0", " 1", "+1", "01", "1.5", "99999999999999999999", "\0", "NX", "GET"];
-/** Redis reads almost anything as a cursor, and returns keys in an order of its own. */
-const WITHOUT_MISTAKES = /^(SCAN|KEYS)$/;
+/** Redis reads almost anything as a cursor, and returns keys in an order of its own. A mistake could make the others block or pick at random. */
+const WITHOUT_MISTAKES = /^([HSZ]?SCAN|KEYS|B[LRZ].*|XREAD.*|SPOP|.RAND.*)$/;
 
-function randomCommand(random: Random, family = FAMILIES[random.below(FAMILIES.length)]!): Command {
+export function randomCommand(random: Random, family = FAMILIES[random.below(FAMILIES.length)]!): Command {
   const [name, ...parts] = family[random.below(family.length)]!;
   const args = parts.flatMap((part) => part(random));
   const isOdd = random.below(8) === 0 && !WITHOUT_MISTAKES.test(name);

@@ -1,0 +1,100 @@
+import type { Collection } from "./collection.ts";
+import { HASH_BYTES, hashedKey, type ScanStep, scanHashed } from "./hashed-keys.ts";
+import type { Cursor } from "./tree/cursor.ts";
+
+/** Redis keeps the order of hashes and integer sets up to this size, and programs have come to rely on that. */
+const COMPACT_FIELDS_MAX = 512;
+const HASHED = Uint8Array.of(1);
+
+/**
+ * The fields of a hash, or the members of a set. A small map is compact: its tree is positional, and a lookup is a linear search. A larger
+ * one is sorted by `hashedKey`, and never becomes compact again.
+ */
+export class FieldMap {
+  readonly collection: Collection;
+
+  constructor(collection: Collection) {
+    this.collection = collection;
+  }
+
+  get isCompact(): boolean {
+    return this.collection.state[0] !== HASHED[0];
+  }
+
+  get size(): number {
+    return this.collection.tree.size;
+  }
+
+  has(field: Uint8Array): boolean {
+    return this.isCompact ? this.#rankOf(field) >= 0 : this.collection.tree.has(hashedKey(field));
+  }
+
+  get(field: Uint8Array): Uint8Array | undefined {
+    const { tree } = this.collection;
+    if (!this.isCompact) return tree.get(hashedKey(field));
+    const rank = this.#rankOf(field);
+    return rank < 0 ? undefined : tree.valueAt(rank);
+  }
+
+  /** Returns whether the field is new. */
+  set(field: Uint8Array, value: Uint8Array): boolean {
+    const { tree } = this.collection;
+    if (!this.isCompact) return tree.set(hashedKey(field), value);
+    const rank = this.#rankOf(field);
+    if (rank >= 0) tree.setValueAt(rank, value);
+    else this.insertAt(tree.size, field, value);
+    return rank < 0;
+  }
+
+  /** Adds a new field to a compact map. */
+  insertAt(rank: number, field: Uint8Array, value: Uint8Array): void {
+    const { tree } = this.collection;
+    tree.insertAt(rank, field, value);
+    if (tree.size > COMPACT_FIELDS_MAX) this.#sortByHash();
+  }
+
+  /** Returns whether the field existed. */
+  delete(field: Uint8Array): boolean {
+    const { tree } = this.collection;
+    if (!this.isCompact) return tree.delete(hashedKey(field));
+    const rank = this.#rankOf(field);
+    if (rank >= 0) tree.removeRange(rank, rank + 1);
+    return rank >= 0;
+  }
+
+  /** Pass the cursor to `fieldOf`. */
+  range(from = 0, to = this.size): Cursor {
+    return this.collection.tree.range(from, to);
+  }
+
+  fieldOf(cursor: Cursor): Uint8Array {
+    return cursor.key(this.isCompact ? 0 : HASH_BYTES);
+  }
+
+  fieldAt(rank: number): Uint8Array {
+    return this.collection.tree.keyAt(rank, this.isCompact ? 0 : HASH_BYTES);
+  }
+
+  /** A compact map is scanned in one step. */
+  scan(cursor: number, count: number): ScanStep {
+    const { size } = this;
+    return this.isCompact
+      ? { from: 0, to: size, cursor: 0 }
+      : scanHashed(this.collection.tree, size, cursor, count);
+  }
+
+  #rankOf(field: Uint8Array): number {
+    const cursor = this.range();
+    for (let rank = 0; cursor.next(); rank++) if (cursor.hasKey(field)) return rank;
+    return -1;
+  }
+
+  #sortByHash(): void {
+    const { tree } = this.collection;
+    const items: (readonly [Uint8Array, Uint8Array])[] = [];
+    for (const cursor = this.range(); cursor.next(); ) items.push([hashedKey(cursor.key()), cursor.value()]);
+    tree.removeRange(0, items.length);
+    for (const [key, value] of items) tree.set(key, value);
+    this.collection.state = HASHED;
+  }
+}

@@ -1,0 +1,36 @@
+import { Collection } from "./collection.ts";
+import type { Transaction } from "./transaction.ts";
+import { NO_BYTES } from "./tree/page.ts";
+
+export type ListEnd = "left" | "right";
+
+/** A list is a positional tree whose values are the elements. See `Collection.open`. */
+export function openList(transaction: Transaction, key: Uint8Array): Collection | undefined {
+  return Collection.open(transaction, key, "list");
+}
+
+/** See `Collection.create`. */
+export function createList(transaction: Transaction, key: Uint8Array, deadline = 0): Collection {
+  return Collection.create(transaction, key, "list", deadline);
+}
+
+export function insertElement({ tree }: Collection, rank: number, element: Uint8Array): void {
+  tree.insertAt(rank, NO_BYTES, element);
+}
+
+export function pushElement(list: Collection, end: ListEnd, element: Uint8Array): void {
+  insertElement(list, end === "left" ? 0 : list.tree.size, element);
+}
+
+/** Removes `count` elements, at most as many as the list has. */
+export function removeElements({ tree }: Collection, end: ListEnd, count: number): void {
+  const from = end === "left" ? 0 : tree.size - count;
+  tree.removeRange(from, from + count);
+}
+
+/** The list must not be empty. */
+export function popElement(list: Collection, end: ListEnd): Uint8Array {
+  const element = list.tree.valueAt(end === "left" ? 0 : list.tree.size - 1);
+  removeElements(list, end, 1);
+  return element;
+}

@@ -1,0 +1,121 @@
+/** Splits and merges the pages of a tree. Both functions return the root, which may be a new page. */
+import { concatBytes } from "../../lib/bytes.ts";
+import { EMPTY_FIELD, encodeKey, readField, releaseField } from "./fields.ts";
+import { NO_BYTES, Page, ROOT } from "./page.ts";
+import type { PageCache } from "./page-cache.ts";
+import type { Path } from "./path.ts";
+
+/** A page is split when it exceeds one of its limits. The limits are not part of the format. */
+export interface PageLimits {
+  readonly leafBytes: number;
+  /** Lower, because each write to a large tree rewrites one inner page per level. */
+  readonly innerBytes: number;
+  readonly items: number;
+}
+
+export const PAGE_LIMITS: PageLimits = { leafBytes: 2048, innerBytes: 1024, items: 128 };
+/** A page that is less full than the first share merges with a sibling, if the result is less full than the second. */
+const UNDERFULL = 1 / 4;
+const MERGED_MAX = 3 / 4;
+
+/** To be called after the item at `path` was inserted or has grown. */
+export function splitOverfull(cache: PageCache, limits: PageLimits, path: Path): Page {
+  const { pages, indexes } = path;
+  const root = pages.at(-1)!;
+  if (fillOf(limits, path.leaf) <= 1) return root;
+  // Queues and logs grow at one end. Leaving their other pages full halves their size.
+  const isLast = pages.every((page, height) => indexes[height] === page.length - 1);
+  const isFirst = indexes.every((index) => index === 0);
+  for (const page of pages) {
+    if (fillOf(limits, page) <= 1 || page.length < 2) break;
+    const { height } = page;
+    const at = isLast ? page.length - 1 : isFirst ? 1 : middleOf(page);
+    const right = cache.create(height, page.items(at, page.length));
+    const bound = height === 0 ? encodeKey(cache, boundBefore(cache, page, at)) : takeFirstKey(right);
+    page.replaceItems(at, page.length - at, NO_BYTES);
+    const rightItem = Page.childItem(bound, right);
+    if (page === root) {
+      const left = cache.create(height, page.items(0, at));
+      return Page.create(ROOT, height + 1, concatBytes([Page.childItem(EMPTY_FIELD, left), rightItem]));
+    }
+    const parent = cache.editing(pages[height + 1]!);
+    parent.setChildWeight(indexes[height + 1]!, page.weight);
+    parent.replaceItems(indexes[height + 1]! + 1, 0, rightItem);
+  }
+  return root;
+}
+
+/** To be called after items were removed from the leaf of `path`. */
+export function mergeUnderfull(cache: PageCache, limits: PageLimits, { pages, indexes }: Path): Page {
+  for (let height = 1; height < pages.length; height++) {
+    const page = pages[height - 1]!;
+    const parent = pages[height]!;
+    const index = indexes[height]!;
+    if (page.length === 0) removeChild(cache, parent, index, page);
+    else if (fillOf(limits, page) > UNDERFULL) break;
+    else if (!merge(cache, limits, parent, index) && !merge(cache, limits, parent, index + 1)) break;
+  }
+  let root = pages.at(-1)!;
+  while (root.height > 0 && root.length === 1) {
+    const child = cache.load(root.childNumber(0));
+    cache.delete(child);
+    root = Page.create(ROOT, child.height, child.items(0, child.length));
+  }
+  return root;
+}
+
+function fillOf({ leafBytes, innerBytes, items }: PageLimits, page: Page): number {
+  return Math.max(page.size / (page.height === 0 ? leafBytes : innerBytes), page.length / items);
+}
+
+function middleOf(page: Page): number {
+  let index = 1;
+  while (index < page.length - 1 && page.keyAt(index + 1) <= page.size / 2) index++;
+  return index;
+}
+
+/** The shortest prefix of a leaf's key that is greater than the preceding key. */
+function boundBefore(cache: PageCache, leaf: Page, index: number): Uint8Array {
+  const previous = readField(cache, leaf, leaf.keyAt(index - 1));
+  const key = readField(cache, leaf, leaf.keyAt(index));
+  let common = 0;
+  while (common < key.length && key[common] === previous[common]) common++;
+  return key.subarray(0, common + 1);
+}
+
+/** Empties the first key of an inner page, and returns its field. */
+function takeFirstKey(page: Page): Uint8Array {
+  const field = page.view(page.keyAt(0), page.valueAt(0));
+  page.replace(0, page.keyAt(0), page.valueAt(0), EMPTY_FIELD);
+  return field;
+}
+
+function removeChild(cache: PageCache, parent: Page, index: number, child: Page): void {
+  cache.delete(child);
+  releaseField(cache, parent, parent.keyAt(index));
+  parent.replaceItems(index, 1, NO_BYTES);
+  if (index > 0 || parent.length === 0) return;
+  releaseField(cache, parent, parent.keyAt(0));
+  takeFirstKey(parent);
+}
+
+/** Appends the child `index` to its left sibling, if both exist and fit into one page. */
+function merge(cache: PageCache, limits: PageLimits, parent: Page, index: number): boolean {
+  if (index === 0 || index === parent.length) return false;
+  const left = cache.load(parent.childNumber(index - 1));
+  const right = cache.load(parent.childNumber(index));
+  if (fillOf(limits, left) + fillOf(limits, right) > MERGED_MAX) return false;
+  if (right.height === 0) releaseField(cache, parent, parent.keyAt(index));
+  else
+    right.replace(
+      0,
+      right.keyAt(0),
+      right.valueAt(0),
+      parent.view(parent.keyAt(index), parent.valueAt(index)),
+    );
+  cache.editing(left).replaceItems(left.length, 0, right.items(0, right.length));
+  cache.delete(right);
+  parent.setChildWeight(index - 1, left.weight);
+  parent.replaceItems(index, 1, NO_BYTES);
+  return true;
+}

@@ -1,0 +1,114 @@
+import type { ShardId } from "../../../protocol/ids.ts";
+import { CALL_BYTES_MAX } from "../../../protocol/limits.ts";
+import type { PageUsage } from "../collection-header.ts";
+import { transactionTooLarge } from "../errors.ts";
+import type { PageStore } from "../transaction.ts";
+import { Page, ROOT } from "./page.ts";
+
+const CLEAN_PAGES_MAX = 1024;
+/** A lower bound of the average size of new tree pages. */
+const NEW_PAGE_BYTES = 512;
+
+/** The pages of one collection during one command. Changes stay here until `save`, so a command that fails has written nothing. */
+export class PageCache {
+  readonly usage: PageUsage;
+  readonly #store: PageStore;
+  readonly #shard: ShardId;
+  /** Pages from this number on are not in the store yet. */
+  #firstUnsaved: number;
+  #unsavedBytes = 0;
+  #clean: Map<number, Page> | undefined;
+  /** Changed tree pages, new overflow pages, and `null` for deleted pages. */
+  #dirty: Map<number, Page | Uint8Array | null> | undefined;
+
+  /** Updates `usage` as pages come and go. */
+  constructor(store: PageStore, shard: ShardId, usage: PageUsage) {
+    this.#store = store;
+    this.#shard = shard;
+    this.usage = usage;
+    this.#firstUnsaved = usage.nextPage;
+  }
+
+  load(number: number): Page {
+    const cached = this.#dirty?.get(number) ?? this.#clean?.get(number);
+    if (cached instanceof Page) return cached;
+    const page = Page.load(number, this.#store.getPage(this.#shard, this.usage.id, number));
+    if (this.#clean === undefined || this.#clean.size === CLEAN_PAGES_MAX) this.#clean = new Map();
+    this.#clean.set(number, page);
+    return page;
+  }
+
+  create(height: number, items: Uint8Array): Page {
+    const page = Page.create(this.#allocate(NEW_PAGE_BYTES), height, items);
+    this.usage.treePages++;
+    return this.editing(page);
+  }
+
+  /** Must be called for each page that is edited. */
+  editing(page: Page): Page {
+    if (page.number !== ROOT) this.#changes.set(page.number, page);
+    return page;
+  }
+
+  delete(page: Page): void {
+    this.usage.treePages--;
+    this.#free(page.number);
+  }
+
+  /** The caller owns the result. */
+  loadOverflow(number: number): Uint8Array {
+    const cached = this.#dirty?.get(number);
+    if (cached instanceof Uint8Array) return cached;
+    return new Uint8Array(this.#store.getPage(this.#shard, this.usage.id, number));
+  }
+
+  /** Keeps `bytes`. Returns the number of their page. */
+  createOverflow(bytes: Uint8Array): number {
+    const number = this.#allocate(bytes.length);
+    this.usage.overflowBytes += bytes.length;
+    this.#changes.set(number, bytes);
+    return number;
+  }
+
+  deleteOverflow(number: number, length: number): void {
+    this.usage.overflowBytes -= length;
+    this.#free(number);
+  }
+
+  /** Writes the changes to the transaction. */
+  save(): void {
+    if (this.#dirty === undefined) return;
+    const store = this.#store;
+    const shard = this.#shard;
+    const { id } = this.usage;
+    for (const [number, page] of this.#dirty) {
+      if (page === null) store.deletePage(shard, id, number);
+      else if (page instanceof Uint8Array) store.putPage(shard, id, number, page);
+      else if (page.edits === undefined) store.putPage(shard, id, number, page.view(0, page.size));
+      else store.editPage(shard, id, number, page.edits);
+    }
+    this.#dirty = undefined;
+    this.#clean = undefined;
+    this.#firstUnsaved = this.usage.nextPage;
+    this.#unsavedBytes = 0;
+  }
+
+  get #changes(): Map<number, Page | Uint8Array | null> {
+    this.#dirty ??= new Map();
+    return this.#dirty;
+  }
+
+  /** Page numbers are never reused. The check ends a command early that the transaction would reject after `save`. */
+  #allocate(bytes: number): number {
+    this.#unsavedBytes += bytes;
+    if (this.#unsavedBytes > CALL_BYTES_MAX) throw transactionTooLarge(CALL_BYTES_MAX);
+    this.usage.id ||= this.#store.newCollectionId();
+    return this.usage.nextPage++;
+  }
+
+  #free(number: number): void {
+    this.#clean?.delete(number);
+    if (number >= this.#firstUnsaved) this.#changes.delete(number);
+    else this.#changes.set(number, null);
+  }
+}

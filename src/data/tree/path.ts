@@ -1,0 +1,101 @@
+import { compareKey, readField } from "./fields.ts";
+import type { Page } from "./page.ts";
+import type { PageCache } from "./page-cache.ts";
+
+/** The pages from the root to a position in a leaf. The position may be the end of the leaf. A change of the tree invalidates a path. */
+export class Path {
+  /** By height: the page, and the index of the item or child in it. */
+  readonly pages: Page[];
+  readonly indexes: number[];
+  readonly #cache: PageCache;
+
+  private constructor(cache: PageCache, root: Page) {
+    this.#cache = cache;
+    this.pages = [root];
+    this.indexes = [0];
+    for (let height = root.height; height > 0; height--) {
+      this.pages.push(root);
+      this.indexes.push(0);
+    }
+  }
+
+  /** The position at which `key` is, or would be inserted. */
+  static toKey(cache: PageCache, root: Page, key: Uint8Array): Path {
+    const path = new Path(cache, root);
+    for (let page = root; ; page = path.#descend(page)) {
+      const isLeaf = page.height === 0;
+      let low = isLeaf ? 0 : 1;
+      for (let high = page.length; low < high; ) {
+        const middle = (low + high) >>> 1;
+        const order = compareKey(cache, page, middle, key);
+        if (order < 0 || (order === 0 && !isLeaf)) low = middle + 1;
+        else high = middle;
+      }
+      path.indexes[page.height] = isLeaf ? low : low - 1;
+      if (isLeaf) return path;
+    }
+  }
+
+  /** `rank` may equal the number of items. */
+  static toRank(cache: PageCache, root: Page, rank: number): Path {
+    const path = new Path(cache, root);
+    let left = rank;
+    for (let page = root; page.height > 0; page = path.#descend(page)) {
+      let index = 0;
+      for (const last = page.length - 1; index < last; index++) {
+        const weight = page.childWeight(index);
+        if (left < weight) break;
+        left -= weight;
+      }
+      path.indexes[page.height] = index;
+    }
+    path.indexes[0] = left;
+    return path;
+  }
+
+  get leaf(): Page {
+    return this.pages[0]!;
+  }
+
+  get index(): number {
+    return this.indexes[0]!;
+  }
+
+  get rank(): number {
+    let rank = this.index;
+    for (let height = 1; height < this.pages.length; height++)
+      rank += this.pages[height]!.weightBefore(this.indexes[height]!);
+    return rank;
+  }
+
+  key(skip = 0): Uint8Array {
+    return readField(this.#cache, this.leaf, this.leaf.keyAt(this.index), skip);
+  }
+
+  value(): Uint8Array {
+    return readField(this.#cache, this.leaf, this.leaf.valueAt(this.index));
+  }
+
+  hasKey(key: Uint8Array): boolean {
+    const { leaf, index } = this;
+    return index < leaf.length && compareKey(this.#cache, leaf, index, key) === 0;
+  }
+
+  /** Moves to the next or the previous item, which must exist. */
+  move(step: 1 | -1): void {
+    const { pages, indexes } = this;
+    let height = 0;
+    while (indexes[height] === (step === 1 ? pages[height]!.length - 1 : 0)) height++;
+    indexes[height]! += step;
+    for (; height > 0; height--) {
+      const child = this.#descend(pages[height]!);
+      indexes[height - 1] = step === 1 ? 0 : child.length - 1;
+    }
+  }
+
+  #descend(parent: Page): Page {
+    const child = this.#cache.load(parent.childNumber(this.indexes[parent.height]!));
+    this.pages[parent.height - 1] = child;
+    return child;
+  }
+}

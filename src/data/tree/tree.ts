@@ -1,0 +1,142 @@
+/**
+ * A counted B+tree: a sequence of items, each a key and a value, with access by key and by rank in O(log n). Every collection is one such
+ * tree, and each page is one value of the storage engine (`docs/decisions/collections.md`).
+ *
+ * A tree is either sorted or positional. A sorted tree has unique keys in byte order, and grows through `set`. A positional tree, such as
+ * a list, grows through `insertAt`, and cannot be searched by `get`, `has` or `rankOf`.
+ *
+ * The tree may keep the bytes that it is given. The bytes that it returns stay valid, and must not be modified.
+ */
+import { mergeUnderfull, PAGE_LIMITS, type PageLimits, splitOverfull } from "./balance.ts";
+import { Cursor } from "./cursor.ts";
+import { encodeItem, encodeValue, releaseField } from "./fields.ts";
+import { NO_BYTES, type Page } from "./page.ts";
+import type { PageCache } from "./page-cache.ts";
+import { Path } from "./path.ts";
+
+export class Tree {
+  readonly #cache: PageCache;
+  readonly #limits: PageLimits;
+  #root: Page;
+
+  constructor(cache: PageCache, root: Page, limits: PageLimits = PAGE_LIMITS) {
+    this.#cache = cache;
+    this.#root = root;
+    this.#limits = limits;
+  }
+
+  get root(): Page {
+    return this.#root;
+  }
+
+  /** The number of items. */
+  get size(): number {
+    return this.#root.weight;
+  }
+
+  has(key: Uint8Array): boolean {
+    return this.#toKey(key).hasKey(key);
+  }
+
+  get(key: Uint8Array): Uint8Array | undefined {
+    const path = this.#toKey(key);
+    return path.hasKey(key) ? path.value() : undefined;
+  }
+
+  /** The number of keys that are less than `key`. */
+  rankOf(key: Uint8Array): number {
+    return this.#toKey(key).rank;
+  }
+
+  /** Returns whether the key is new. */
+  set(key: Uint8Array, value: Uint8Array): boolean {
+    const path = this.#toKey(key);
+    const isNew = !path.hasKey(key);
+    if (isNew) this.#insert(path, key, value);
+    else this.#setValue(path, value);
+    return isNew;
+  }
+
+  /** Returns whether the key existed. */
+  delete(key: Uint8Array): boolean {
+    const path = this.#toKey(key);
+    const exists = path.hasKey(key);
+    if (exists) this.#remove(path, 1);
+    return exists;
+  }
+
+  /** The key at a rank below `size`, without its first `skip` bytes. */
+  keyAt(rank: number, skip = 0): Uint8Array {
+    return this.#toRank(rank).key(skip);
+  }
+
+  valueAt(rank: number): Uint8Array {
+    return this.#toRank(rank).value();
+  }
+
+  /** The items with ranks from `from` up to `to`, which is excluded and at most `size`. In reverse, the cursor begins at `to - 1`. */
+  range(from: number, to: number, isReverse = false): Cursor {
+    if (from >= to) return new Cursor(undefined, 0, 1);
+    return new Cursor(this.#toRank(isReverse ? to - 1 : from), to - from, isReverse ? -1 : 1);
+  }
+
+  insertAt(rank: number, key: Uint8Array, value: Uint8Array): void {
+    this.#insert(this.#toRank(rank), key, value);
+  }
+
+  setValueAt(rank: number, value: Uint8Array): void {
+    this.#setValue(this.#toRank(rank), value);
+  }
+
+  /** Removes the items from `from` up to `to`, one leaf at a time. */
+  removeRange(from: number, to: number): void {
+    for (let left = to - from; left > 0; ) {
+      const path = this.#toRank(from);
+      const count = Math.min(left, path.leaf.length - path.index);
+      this.#remove(path, count);
+      left -= count;
+    }
+  }
+
+  #toKey(key: Uint8Array): Path {
+    return Path.toKey(this.#cache, this.#root, key);
+  }
+
+  #toRank(rank: number): Path {
+    return Path.toRank(this.#cache, this.#root, rank);
+  }
+
+  #insert(path: Path, key: Uint8Array, value: Uint8Array): void {
+    const cache = this.#cache;
+    cache.editing(path.leaf).replaceItems(path.index, 0, encodeItem(cache, key, value));
+    this.#addWeight(path, 1);
+    this.#root = splitOverfull(cache, this.#limits, path);
+  }
+
+  #setValue(path: Path, value: Uint8Array): void {
+    const cache = this.#cache;
+    const { leaf, index } = path;
+    releaseField(cache, leaf, leaf.valueAt(index));
+    cache.editing(leaf).replace(index, leaf.valueAt(index), leaf.keyAt(index + 1), encodeValue(cache, value));
+    this.#root = splitOverfull(cache, this.#limits, path);
+  }
+
+  #remove(path: Path, count: number): void {
+    const cache = this.#cache;
+    const { leaf, index } = path;
+    for (let i = index; i < index + count; i++) {
+      releaseField(cache, leaf, leaf.keyAt(i));
+      releaseField(cache, leaf, leaf.valueAt(i));
+    }
+    cache.editing(leaf).replaceItems(index, count, NO_BYTES);
+    this.#addWeight(path, -count);
+    this.#root = mergeUnderfull(cache, this.#limits, path);
+  }
+
+  #addWeight({ pages, indexes }: Path, change: number): void {
+    for (let height = 1; height < pages.length; height++) {
+      const page = this.#cache.editing(pages[height]!);
+      page.setChildWeight(indexes[height]!, page.childWeight(indexes[height]!) + change);
+    }
+  }
+}

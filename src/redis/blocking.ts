@@ -1,0 +1,68 @@
+/** How a command waits for a key. `docs/decisions/blocking-commands.md` describes the protocol. */
+import { type CollectionType, typeOf } from "../data/collection-header.ts";
+import { wrongType } from "../data/errors.ts";
+import type { Transaction } from "../data/transaction.ts";
+import { type Arguments, parseDouble } from "./arguments.ts";
+import { CommandError } from "./errors.ts";
+
+/** What a command that has found nothing waits for. The client's node repeats the command when one of the keys may be ready. */
+export interface Wait {
+  readonly keys: readonly Uint8Array[];
+  /** 0: no limit. */
+  readonly timeoutMs: number;
+  /** The command to repeat, if it differs from the original. XREAD replaces `$` with an id. */
+  readonly args?: Arguments;
+  /** For a command that takes what it finds. Without it, every committed change of a key repeats the command. */
+  readonly consumer?: Consumer;
+}
+
+export interface Consumer {
+  /** The waiters of a key with the same queue compete for its elements, and are served in the order of their arrival. */
+  readonly queue: string;
+  /** Whether the command would no longer block on this key. Must not write or throw. */
+  isReady(transaction: Transaction, key: Uint8Array): boolean;
+}
+
+export interface Blocking {
+  /** `false` in MULTI and in scripts. */
+  readonly mayBlock: boolean;
+  /** Whether the command has blocked before. It then keeps waiting for a key of another type. */
+  readonly isRetry: boolean;
+  /** Makes the client wait, if `mayBlock`. The command must then write its reply for a timeout. */
+  block(wait: Wait): void;
+}
+
+const TIMEOUT_MS_MAX = 2 ** 63;
+
+/** Parses seconds. Returns milliseconds. */
+export function parseTimeout(argument: Uint8Array): number {
+  const seconds = parseDouble(argument);
+  if (seconds === undefined) throw new CommandError("ERR timeout is not a float or out of range");
+  const timeoutMs = Math.ceil(seconds * 1000);
+  if (timeoutMs < 0) throw new CommandError("ERR timeout is negative");
+  if (timeoutMs >= TIMEOUT_MS_MAX - 2 ** 41) throw new CommandError("ERR timeout is out of range");
+  return Math.abs(timeoutMs);
+}
+
+/** The first key that holds a list or sorted set. If there is none, the client waits for one, unless `timeoutMs` is `undefined`. */
+export function firstReadyKey(
+  transaction: Transaction,
+  keys: readonly Uint8Array[],
+  type: CollectionType,
+  blocking: Blocking,
+  timeoutMs: number | undefined,
+): Uint8Array | undefined {
+  for (const key of keys) {
+    const entry = transaction.get(key);
+    if (entry === undefined) continue;
+    if (typeOf(entry) === type) return key;
+    if (!blocking.isRetry) throw wrongType();
+  }
+  if (timeoutMs === undefined) return undefined;
+  const isReady: Consumer["isReady"] = (current, key) => {
+    const entry = current.get(key);
+    return entry !== undefined && typeOf(entry) === type;
+  };
+  blocking.block({ keys, timeoutMs, consumer: { queue: type, isReady } });
+  return undefined;
+}

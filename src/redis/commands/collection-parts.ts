@@ -1,0 +1,154 @@
+/** What the commands of several collection types share. */
+import type { ScanStep } from "../../data/hashed-keys.ts";
+import type { Cursor } from "../../data/tree/cursor.ts";
+import { fromUtf8 } from "../../lib/bytes.ts";
+import { globMatches } from "../../lib/glob.ts";
+import type { Random } from "../../lib/prng.ts";
+import { type Arguments, integer, optionName, parseCount } from "../arguments.ts";
+import type { CommandCategory, CommandRow, Steps } from "../command.ts";
+import { CommandError, SYNTAX_ERROR } from "../errors.ts";
+import type { Reply } from "../reply.ts";
+
+export type CollectionRow = Omit<CommandRow, "group" | "feature">;
+
+export const NOT_POSITIVE = "ERR value is out of range, must be positive";
+/** The most elements that SRANDMEMBER, HRANDFIELD and ZRANDMEMBER return with repetitions. */
+const REPEATED_PICKS_MAX = 1_000_000;
+const SCAN_COUNT = 10;
+/** A larger COUNT has the same effect, because a step of a scan is not interrupted. */
+const SCAN_COUNT_MAX = 10_000;
+
+/** Completes the rows of one type. */
+export function collectionCommands(
+  group: string,
+  category: CommandCategory,
+  rows: readonly CollectionRow[],
+): readonly CommandRow[] {
+  return rows.map((row) => ({
+    ...row,
+    group,
+    feature: "collections",
+    categories: [
+      category,
+      ...(row.flags.includes("blocking") ? (["blocking"] as const) : []),
+      ...(row.categories ?? []),
+    ],
+  }));
+}
+
+/** Calls `write` for each item of a cursor. */
+export function* writeEach(cursor: Cursor, write: () => void): Steps {
+  while (cursor.next()) yield write();
+}
+
+/** Converts inclusive indexes, which count from the end if they are negative, to ranks from `from` up to `to`. */
+export function rankRange(start: number, stop: number, size: number): { from: number; to: number } {
+  const from = Math.min(size, start < 0 ? Math.max(0, size + start) : start);
+  return { from, to: Math.max(from, Math.min(size, (stop < 0 ? size + stop : stop) + 1)) };
+}
+
+/** Throws `error` unless the argument is an integer of at least `min`. */
+export function integerFrom(min: number, argument: Uint8Array, error: string): number {
+  const value = parseCount(argument);
+  if (value === undefined || value < min) throw new CommandError(error);
+  return value;
+}
+
+/** Parses `numkeys key ... where [COUNT count]` from the index `at` on, as LMPOP and ZMPOP have it. `where` is one of `ends`. */
+export function parseMultiPop<End extends string>(
+  args: Arguments,
+  at: number,
+  ends: readonly End[],
+): { readonly keys: Arguments; readonly end: End; readonly count: number } {
+  const endAt = at + 1 + integerFrom(1, args[at]!, "ERR numkeys should be greater than 0");
+  const end =
+    endAt < args.length ? ends.find((name) => name === optionName(args[endAt]!).toLowerCase()) : undefined;
+  if (end === undefined) throw new CommandError(SYNTAX_ERROR);
+  let count: number | undefined;
+  for (let i = endAt + 1; i < args.length; i += 2) {
+    if (count !== undefined || optionName(args[i]!) !== "COUNT" || i + 1 === args.length)
+      throw new CommandError(SYNTAX_ERROR);
+    count = integerFrom(1, args[i + 1]!, "ERR count should be greater than 0");
+  }
+  return { keys: args.slice(at + 1, endAt), end, count: count ?? 1 };
+}
+
+/** Parses the count of SRANDMEMBER and its relatives. A negative one allows repetitions. */
+export function parsePickCount(argument: Uint8Array): number {
+  const count = integer(argument);
+  if (count >= -REPEATED_PICKS_MAX) return count;
+  throw new CommandError(`ERR value is out of range, the count must be at least -${REPEATED_PICKS_MAX}`);
+}
+
+/** How many ranks `pickRanks` yields. */
+export function pickedCount(count: number, size: number): number {
+  return count < 0 && size > 0 ? -count : Math.min(Math.max(0, count), size);
+}
+
+/** Random ranks below `size`. They are distinct for a positive count (Floyd's algorithm), and in order if it covers all. */
+export function* pickRanks(random: Random, count: number, size: number): Generator<number, void> {
+  const picks = pickedCount(count, size);
+  const picked = new Set<number>();
+  for (let i = 0; i < picks; i++) {
+    if (count < 0) yield random.below(size);
+    else if (picks === size) yield i;
+    else {
+      const last = size - picks + i;
+      const drawn = random.below(last + 1);
+      const rank = picked.has(drawn) ? last : drawn;
+      picked.add(rank);
+      yield rank;
+    }
+  }
+}
+
+/** A collection as HSCAN, SSCAN and ZSCAN see it. */
+export interface Scannable {
+  scan(cursor: number, count: number): ScanStep;
+  range(from: number, to: number): Cursor;
+  fieldOf(cursor: Cursor): Uint8Array;
+}
+
+/** Executes `key cursor [MATCH pattern] [COUNT count]`. `valueAt` returns what follows each field in the reply. */
+export function* scanCollection(
+  args: Arguments,
+  reply: Reply,
+  open: () => Scannable | undefined,
+  valueAt?: (cursor: Cursor) => Uint8Array,
+): Steps {
+  const text = fromUtf8(args[2]!);
+  if (!/^[+-]?\d{1,20}$/.test(text) || Math.abs(Number(text)) > 2 ** 64)
+    throw new CommandError("ERR invalid cursor");
+  const collection = open();
+  const found: Uint8Array[] = [];
+  let next = 0;
+  if (collection !== undefined) {
+    const { pattern, count } = parseScanOptions(args);
+    const { from, to, cursor } = collection.scan(Math.abs(Number(text)), count);
+    next = cursor;
+    for (const item = collection.range(from, to); item.next(); yield) {
+      const field = collection.fieldOf(item);
+      if (pattern !== undefined && !globMatches(pattern, field)) continue;
+      found.push(field);
+      if (valueAt !== undefined) found.push(valueAt(item));
+    }
+  }
+  reply.arrayHeader(2);
+  reply.text(String(next));
+  reply.arrayHeader(found.length);
+  for (const item of found) yield reply.bulk(item);
+}
+
+function parseScanOptions(args: Arguments): { pattern: Uint8Array | undefined; count: number } {
+  let pattern: Uint8Array | undefined;
+  let count = SCAN_COUNT;
+  for (let i = 3; i < args.length; i += 2) {
+    const option = optionName(args[i]!);
+    const value = args[i + 1];
+    if (value !== undefined && option === "MATCH") pattern = value;
+    else if (value !== undefined && option === "COUNT" && integer(value) >= 1)
+      count = Math.min(integer(value), SCAN_COUNT_MAX);
+    else throw new CommandError(SYNTAX_ERROR);
+  }
+  return { pattern, count };
+}

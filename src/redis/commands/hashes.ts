@@ -1,0 +1,271 @@
+import type { FieldMap } from "../../data/field-map.ts";
+import { createHash, openHash } from "../../data/hash.ts";
+import { formatInt64, isInt64, parseInt64 } from "../../data/integer.ts";
+import type { Transaction } from "../../data/transaction.ts";
+import { fromUtf8, utf8 } from "../../lib/bytes.ts";
+import { type Arguments, optionName } from "../arguments.ts";
+import type { Execute, Steps } from "../command.ts";
+import type { Environment } from "../environment.ts";
+import { CommandError, NOT_AN_INTEGER, OVERFLOW, SYNTAX_ERROR, wrongArity } from "../errors.ts";
+import { keyAt } from "../key-specs.ts";
+import { addLongDoubles, formatLongDouble, parseLongDouble } from "../long-double.ts";
+import { type Reply, writeValue } from "../reply.ts";
+import {
+  type CollectionRow,
+  collectionCommands,
+  parsePickCount,
+  pickedCount,
+  pickRanks,
+  scanCollection,
+  writeEach,
+} from "./collection-parts.ts";
+
+const READ = [keyAt(1, "RO", "access")];
+const UPDATE = [keyAt(1, "RW", "update")];
+const INCREMENT = [keyAt(1, "RW", "access", "update")];
+
+export const HASH_COMMANDS = collectionCommands("hash", "hash", [
+  {
+    name: "hset",
+    arity: -4,
+    flags: ["write", "denyoom", "fast"],
+    keys: UPDATE,
+    summary: "Sets fields of a hash, and returns how many are new.",
+    syntax: "key (field value) ...",
+    execute: (transaction, args, reply) => reply.integer(setFields(transaction, args, "hset")),
+  },
+  {
+    name: "hmset",
+    arity: -4,
+    flags: ["write", "denyoom", "fast"],
+    keys: UPDATE,
+    summary: "Like HSET, but returns OK.",
+    syntax: "key (field value) ...",
+    execute: (transaction, args, reply) => {
+      setFields(transaction, args, "hmset");
+      reply.simple("OK");
+    },
+  },
+  {
+    name: "hsetnx",
+    arity: 4,
+    flags: ["write", "denyoom", "fast"],
+    keys: [keyAt(1, "RW", "insert")],
+    summary: "Sets a field of a hash if it does not exist.",
+    syntax: "key field value",
+    execute: (transaction, [, key, field, value], reply) => {
+      const hash = openOrCreate(transaction, key!);
+      const isNew = !hash.has(field!);
+      if (isNew) setField(hash, field!, value!, "hset");
+      reply.integer(Number(isNew));
+    },
+  },
+  {
+    name: "hget",
+    arity: 3,
+    flags: ["readonly", "fast"],
+    keys: READ,
+    summary: "Returns a field of a hash.",
+    syntax: "key field",
+    execute: (transaction, args, reply) => writeValue(reply, openHash(transaction, args[1]!)?.get(args[2]!)),
+  },
+  {
+    name: "hmget",
+    arity: -3,
+    flags: ["readonly", "fast"],
+    keys: READ,
+    summary: "Returns several fields of a hash.",
+    syntax: "key field ...",
+    execute: function* (transaction, args, reply) {
+      const hash = openHash(transaction, args[1]!);
+      reply.arrayHeader(args.length - 2);
+      for (let i = 2; i < args.length; i++) yield writeValue(reply, hash?.get(args[i]!));
+    },
+  },
+  {
+    name: "hdel",
+    arity: -3,
+    flags: ["write", "fast"],
+    keys: [keyAt(1, "RW", "delete")],
+    summary: "Deletes fields of a hash, and returns how many existed.",
+    syntax: "key field ...",
+    execute: (transaction, args, reply) =>
+      reply.integer(deleteFields(openHash(transaction, args[1]!), args, "hdel")),
+  },
+  {
+    name: "hexists",
+    arity: 3,
+    flags: ["readonly", "fast"],
+    keys: [keyAt(1, "RO")],
+    summary: "Returns whether a hash has a field.",
+    syntax: "key field",
+    execute: (transaction, args, reply) =>
+      reply.integer(openHash(transaction, args[1]!)?.has(args[2]!) ? 1 : 0),
+  },
+  {
+    name: "hlen",
+    arity: 2,
+    flags: ["readonly", "fast"],
+    keys: [keyAt(1, "RO")],
+    summary: "Returns the number of fields of a hash.",
+    syntax: "key",
+    execute: (transaction, args, reply) => reply.integer(openHash(transaction, args[1]!)?.size ?? 0),
+  },
+  {
+    name: "hstrlen",
+    arity: 3,
+    flags: ["readonly", "fast"],
+    keys: [keyAt(1, "RO")],
+    summary: "Returns the length of a field's value.",
+    syntax: "key field",
+    execute: (transaction, args, reply) =>
+      reply.integer(openHash(transaction, args[1]!)?.get(args[2]!)?.length ?? 0),
+  },
+  listing("hgetall", "Returns the fields and values of a hash.", true, true),
+  listing("hkeys", "Returns the fields of a hash.", true, false),
+  listing("hvals", "Returns the values of a hash.", false, true),
+  {
+    name: "hincrby",
+    arity: 4,
+    flags: ["write", "denyoom", "fast"],
+    keys: INCREMENT,
+    summary: "Adds an integer to a field of a hash.",
+    syntax: "key field increment:integer",
+    execute: incrementInteger,
+  },
+  {
+    name: "hincrbyfloat",
+    arity: 4,
+    flags: ["write", "denyoom", "fast"],
+    keys: INCREMENT,
+    summary: "Adds a floating point number to a field of a hash.",
+    syntax: "key field increment:double",
+    execute: incrementFloat,
+  },
+  {
+    name: "hrandfield",
+    arity: -2,
+    flags: ["readonly"],
+    keys: READ,
+    tips: ["nondeterministic_output"],
+    summary: "Returns random fields of a hash. A negative count allows repetitions.",
+    syntax: "key [count:integer [WITHVALUES]]",
+    execute: randomFields,
+  },
+  {
+    name: "hscan",
+    arity: -3,
+    flags: ["readonly"],
+    keys: READ,
+    tips: ["nondeterministic_output"],
+    summary: "Returns the fields and values of a hash in steps.",
+    syntax: "key cursor:integer [MATCH pattern:pattern] [COUNT count:integer]",
+    execute: (transaction, args, reply) =>
+      scanCollection(
+        args,
+        reply,
+        () => openHash(transaction, args[1]!),
+        (cursor) => cursor.value(),
+      ),
+  },
+]);
+
+/** Deletes the fields from the third argument on, and returns how many existed. */
+export function deleteFields(map: FieldMap | undefined, args: Arguments, event: string): number {
+  if (map === undefined) return 0;
+  let deleted = 0;
+  for (let i = 2; i < args.length; i++) if (map.delete(args[i]!)) deleted++;
+  if (deleted > 0) map.collection.save(event);
+  return deleted;
+}
+
+function openOrCreate(transaction: Transaction, key: Uint8Array): FieldMap {
+  return openHash(transaction, key) ?? createHash(transaction, key);
+}
+
+function setField(hash: FieldMap, field: Uint8Array, value: Uint8Array, event: string): void {
+  hash.set(field, value);
+  hash.collection.save(event);
+}
+
+function setFields(transaction: Transaction, args: Arguments, name: string): number {
+  if (args.length % 2 === 1) throw new CommandError(wrongArity(name));
+  const hash = openOrCreate(transaction, args[1]!);
+  let added = 0;
+  for (let i = 2; i < args.length; i += 2) if (hash.set(args[i]!, args[i + 1]!)) added++;
+  hash.collection.save("hset");
+  return added;
+}
+
+function listing(name: string, summary: string, hasFields: boolean, hasValues: boolean): CollectionRow {
+  const execute: Execute = (transaction, args, reply) => {
+    const hash = openHash(transaction, args[1]!);
+    if (hasFields && hasValues) reply.mapHeader(hash?.size ?? 0);
+    else reply.arrayHeader(hash?.size ?? 0);
+    if (hash === undefined) return;
+    const cursor = hash.range();
+    return writeEach(cursor, () => {
+      if (hasFields) reply.bulk(hash.fieldOf(cursor));
+      if (hasValues) reply.bulk(cursor.value());
+    });
+  };
+  return {
+    name,
+    arity: 2,
+    flags: ["readonly"],
+    keys: READ,
+    tips: ["nondeterministic_output_order"],
+    summary,
+    syntax: "key",
+    execute,
+  };
+}
+
+function incrementInteger(transaction: Transaction, [, key, field, amount]: Arguments, reply: Reply): void {
+  const increment = parseInt64(amount!);
+  if (increment === undefined) throw new CommandError(NOT_AN_INTEGER);
+  const hash = openOrCreate(transaction, key!);
+  const value = hash.get(field!);
+  const before = value === undefined ? 0n : parseInt64(value);
+  if (before === undefined) throw new CommandError("ERR hash value is not an integer");
+  if (!isInt64(before + increment)) throw new CommandError(OVERFLOW);
+  setField(hash, field!, formatInt64(before + increment), "hincrby");
+  reply.integer(before + increment);
+}
+
+function incrementFloat(transaction: Transaction, [, key, field, amount]: Arguments, reply: Reply): void {
+  const increment = parseLongDouble(fromUtf8(amount!));
+  if (increment === undefined) throw new CommandError("ERR value is not a valid float");
+  if (increment.isInfinite) throw new CommandError("ERR value is NaN or Infinity");
+  const hash = openOrCreate(transaction, key!);
+  const value = hash.get(field!);
+  const before = parseLongDouble(value === undefined ? "0" : fromUtf8(value));
+  if (before === undefined) throw new CommandError("ERR hash value is not a float");
+  const sum = addLongDoubles(before, increment);
+  if (sum === undefined) throw new CommandError("ERR increment would produce NaN or Infinity");
+  const text = utf8(formatLongDouble(sum));
+  setField(hash, field!, text, "hincrbyfloat");
+  reply.bulk(text);
+}
+
+function* randomFields(
+  transaction: Transaction,
+  args: Arguments,
+  reply: Reply,
+  { node }: Environment,
+): Steps {
+  const count = args.length === 2 ? undefined : parsePickCount(args[2]!);
+  const withValues = args.length === 4 && optionName(args[3]!) === "WITHVALUES";
+  if (args.length > 3 && !withValues) throw new CommandError(SYNTAX_ERROR);
+  const hash = openHash(transaction, args[1]!);
+  if (count === undefined) return writeValue(reply, hash?.fieldAt(node.random.below(hash.size)));
+  const size = hash?.size ?? 0;
+  const isNested = withValues && reply.protocolVersion === 3;
+  reply.arrayHeader(pickedCount(count, size) * (withValues && !isNested ? 2 : 1));
+  for (const rank of pickRanks(node.random, count, size)) {
+    if (isNested) reply.arrayHeader(2);
+    reply.bulk(hash!.fieldAt(rank));
+    if (withValues) reply.bulk(hash!.collection.tree.valueAt(rank));
+    yield;
+  }
+}

@@ -1,0 +1,103 @@
+/** TYPE and OBJECT. */
+import { Collection } from "../../data/collection.ts";
+import { typeOf } from "../../data/collection-header.ts";
+import { FieldMap } from "../../data/field-map.ts";
+import { parseInt64 } from "../../data/integer.ts";
+import { isIntegerSet } from "../../data/set.ts";
+import type { KeyEntry, Transaction } from "../../data/transaction.ts";
+import type { CommandRow } from "../command.ts";
+import { CommandError } from "../errors.ts";
+import { keyAt } from "../key-specs.ts";
+import type { Reply } from "../reply.ts";
+import { SHAPE } from "../reply-shapes.ts";
+
+/** Redis keeps one object for each small integer, which all keys share, and does not count its references. */
+const SHARED = 2 ** 31 - 1;
+const EMBEDDED_STRING_BYTES_MAX = 44;
+
+export const OBJECT_COMMANDS: readonly CommandRow[] = [
+  {
+    name: "type",
+    arity: 2,
+    flags: ["readonly", "fast"],
+    keys: [keyAt(1, "RO")],
+    group: "generic",
+    categories: ["keyspace"],
+    summary: "Returns the type of a key, or none if the key does not exist.",
+    syntax: "key",
+    execute: (transaction, args, reply) => {
+      const entry = transaction.get(args[1]!);
+      reply.simple(entry === undefined ? "none" : typeOf(entry));
+    },
+    translate: (args) => ({
+      request: { kind: "exists", key: args[1]!, consistency: "linearizable" },
+      shape: SHAPE.type,
+    }),
+  },
+  {
+    name: "object",
+    arity: -2,
+    flags: [],
+    group: "generic",
+    summary: "Tells how Redis would store a value.",
+    subcommands: [
+      objectCommand(
+        "encoding",
+        "Returns the Redis encoding that is closest to the stored one.",
+        (reply, entry, transaction, key) => reply.text(encodingOf(entry, transaction, key)),
+      ),
+      objectCommand("refcount", "Returns 1, or how Redis counts a small integer.", (reply, entry) =>
+        reply.integer(isShared(entry) ? SHARED : 1),
+      ),
+      objectCommand("idletime", "Returns 0: Flotilla never evicts a key.", (reply) => reply.integer(0)),
+      objectCommand("freq", "Returns an error, as Redis does unless it evicts by frequency.", () => {
+        throw new CommandError(
+          "ERR An LFU maxmemory policy is not selected, access frequency not tracked. " +
+            "Please note that when switching between policies at runtime LRU and LFU data will take some time to adjust.",
+        );
+      }),
+    ],
+  },
+];
+
+function encodingOf(entry: KeyEntry, transaction: Transaction, key: Uint8Array): string {
+  const type = typeOf(entry);
+  if (type === "stream") return type;
+  if (type === "string") {
+    if (parseInt64(entry.value) !== undefined) return "int";
+    return entry.value.length <= EMBEDDED_STRING_BYTES_MAX ? "embstr" : "raw";
+  }
+  const collection = Collection.open(transaction, key, type)!;
+  if (type === "list" || type === "zset")
+    return collection.tree.root.height === 0 ? "listpack" : type === "list" ? "quicklist" : "skiplist";
+  if (isIntegerSet(collection)) return "intset";
+  return new FieldMap(collection).isCompact ? "listpack" : "hashtable";
+}
+
+function isShared({ isCollection, value }: KeyEntry): boolean {
+  const integer = isCollection ? undefined : parseInt64(value);
+  return integer !== undefined && integer >= 0n && integer < 10_000n;
+}
+
+function objectCommand(
+  name: string,
+  summary: string,
+  write: (reply: Reply, entry: KeyEntry, transaction: Transaction, key: Uint8Array) => void,
+): CommandRow {
+  return {
+    name,
+    arity: 3,
+    flags: ["readonly"],
+    keys: [keyAt(2, "RO")],
+    group: "generic",
+    categories: ["keyspace"],
+    tips: ["nondeterministic_output"],
+    summary,
+    syntax: "key",
+    execute: (transaction, args, reply) => {
+      const entry = transaction.get(args[2]!);
+      if (entry === undefined) reply.nullBulk();
+      else write(reply, entry, transaction, args[2]!);
+    },
+  };
+}

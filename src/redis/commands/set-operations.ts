@@ -1,0 +1,92 @@
+/** Intersections, unions and differences of sets. */
+import {
+  addMember,
+  createSet,
+  intersect,
+  openSet,
+  type SetOperation,
+  subtract,
+  unite,
+} from "../../data/set.ts";
+import type { Transaction } from "../../data/transaction.ts";
+import { type Arguments, optionName } from "../arguments.ts";
+import type { Steps } from "../command.ts";
+import { CommandError, SYNTAX_ERROR } from "../errors.ts";
+import { keyAt, keysCountedAt, keysFrom } from "../key-specs.ts";
+import type { Reply } from "../reply.ts";
+import { type CollectionRow, collectionCommands, integerFrom } from "./collection-parts.ts";
+
+/** A reply begins with its length. A longer result is computed twice instead of being kept in memory. */
+const KEPT_MEMBERS_MAX = 10_000;
+
+export const SET_OPERATION_COMMANDS = collectionCommands("set", "set", [
+  ...operation("sinter", intersect, "the members that all sets have"),
+  ...operation("sunion", unite, "the members of any of the sets"),
+  ...operation("sdiff", subtract, "the members that only the first set has"),
+  {
+    name: "sintercard",
+    arity: -3,
+    flags: ["readonly", "movablekeys"],
+    keys: [keysCountedAt(1, "RO", "access")],
+    summary: "Returns the number of members that all sets have.",
+    syntax: "numkeys:integer key ... [LIMIT limit:integer]",
+    execute: countCommon,
+  },
+]);
+
+function operation(name: string, combine: SetOperation, result: string): CollectionRow[] {
+  return [
+    {
+      name,
+      arity: -2,
+      flags: ["readonly"],
+      keys: [keysFrom(1, 1, "RO", "access")],
+      tips: ["nondeterministic_output_order"],
+      summary: `Returns ${result}.`,
+      syntax: "key ...",
+      execute: function* (transaction, args, reply) {
+        const sets = args.slice(1).map((key) => openSet(transaction, key));
+        const kept: Uint8Array[] = [];
+        let count = 0;
+        for (const member of combine(sets)) {
+          if (member !== undefined && count++ < KEPT_MEMBERS_MAX) kept.push(member);
+          yield;
+        }
+        reply.setHeader(count);
+        for (const member of count === kept.length ? kept : combine(sets)) yield member && reply.bulk(member);
+      },
+    },
+    {
+      name: `${name}store`,
+      arity: -3,
+      flags: ["write", "denyoom"],
+      keys: [keyAt(1, name === "sinter" ? "RW" : "OW", "update"), keysFrom(2, 1, "RO", "access")],
+      alsoReads: true,
+      summary: `Stores ${result}, and returns their number.`,
+      syntax: "destination:key key ...",
+      execute: function* (transaction, args, reply) {
+        const sets = args.slice(2).map((key) => openSet(transaction, key));
+        const target = createSet(transaction, args[1]!);
+        for (const member of combine(sets)) yield void (member && addMember(target, member));
+        target.collection.save(`${name}store`);
+        reply.integer(target.size);
+      },
+    },
+  ];
+}
+
+function* countCommon(transaction: Transaction, args: Arguments, reply: Reply): Steps {
+  const end = 2 + integerFrom(1, args[1]!, "ERR numkeys should be greater than 0");
+  if (end > args.length) throw new CommandError("ERR Number of keys can't be greater than number of args");
+  let limit = 0;
+  for (let i = end; i < args.length; i += 2) {
+    if (optionName(args[i]!) !== "LIMIT" || i + 1 === args.length) throw new CommandError(SYNTAX_ERROR);
+    limit = integerFrom(0, args[i + 1]!, "ERR LIMIT can't be negative");
+  }
+  let count = 0;
+  for (const member of intersect(args.slice(2, end).map((key) => openSet(transaction, key)))) {
+    if (member !== undefined && ++count === limit) break;
+    yield;
+  }
+  reply.integer(count);
+}

@@ -1,0 +1,118 @@
+/**
+ * Lists the keys of a group by their deadline, so that the leader can delete them when they expire (`docs/decisions/expiry.md`).
+ *
+ * The rows are engine keys without a value. They are replicated state, and exact: each mutation names the row that it replaces. The cursors
+ * are local, and only tell the leader where to search.
+ */
+import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
+import type { KeyMutation } from "../../../protocol/mutations.ts";
+import { concatBytes } from "../../lib/bytes.ts";
+import type { ApplyBuffer } from "./apply-buffer.ts";
+import { type EngineKeys, parseExpiryRow, SECTIONS } from "./engine-keys.ts";
+import { keyspaceAt, positionOf, shardAt } from "./positions.ts";
+
+export interface DueKeys {
+  readonly shard: ShardId;
+  readonly keyspace: KeyspaceId | undefined;
+  readonly keys: readonly Uint8Array[];
+}
+
+/** The first row of a position that `takeDue` has not returned is this one or a later one. */
+interface RowCursor {
+  deadline: number;
+  key: Uint8Array;
+}
+
+const NO_BYTES = new Uint8Array(0);
+const ZERO = Uint8Array.of(0);
+/** The size of one call's result. A key counts with some bytes more than it has. */
+const DUE_BYTES_MAX = 128 * 1024;
+const BYTES_PER_KEY = 128;
+/** After this many deleted rows, the search for the next deadline is left for the next call. */
+const DELETED_ROWS_MAX = 256;
+
+export class ExpiryIndex {
+  /** No row that `takeDue` has yet to return has an earlier deadline. */
+  nextDeadline = Number.POSITIVE_INFINITY;
+  readonly #keys: EngineKeys;
+  readonly #buffer: ApplyBuffer;
+  /** By position. */
+  readonly #cursors = new Map<number, RowCursor>();
+
+  constructor(keys: EngineKeys, buffer: ApplyBuffer) {
+    this.#keys = keys;
+    this.#buffer = buffer;
+  }
+
+  /** Moves a key from one deadline to another; 0: none. */
+  update({ shard, keyspace, key }: KeyMutation, before: number, after: number): void {
+    if (before === after) return;
+    if (before !== 0) this.#buffer.delete(this.#keys.ofExpiryRow(shard, keyspace, before, key));
+    if (after === 0) return;
+    this.#buffer.put(this.#keys.ofExpiryRow(shard, keyspace, after, key), NO_BYTES);
+    const position = positionOf(shard, keyspace);
+    if (after <= (this.#cursors.get(position)?.deadline ?? after)) this.#moveBack(position, after);
+  }
+
+  /** Searches the given positions from their start. A new leader must call it, because removals of an earlier term may be lost. */
+  rewind(positions: Iterable<number>): void {
+    this.#cursors.clear();
+    this.nextDeadline = Number.POSITIVE_INFINITY;
+    for (const position of positions) this.#moveBack(position, 0);
+  }
+
+  /** Stops searching the positions that match. */
+  forget(matches: (position: number) => boolean): void {
+    for (const position of this.#cursors.keys()) if (matches(position)) this.#cursors.delete(position);
+  }
+
+  /** Some of the keys that have expired at `nowMs`. Each is returned once. */
+  takeDue(nowMs: number): readonly DueKeys[] {
+    const due: DueKeys[] = [];
+    const budget = { bytes: DUE_BYTES_MAX };
+    this.nextDeadline = Number.POSITIVE_INFINITY;
+    for (const [position, cursor] of this.#cursors) {
+      if (cursor.deadline <= nowMs && budget.bytes > 0) {
+        const found = this.#read(shardAt(position), keyspaceAt(position), cursor, nowMs, budget);
+        if (found.keys.length > 0) due.push(found);
+      }
+      if (cursor.deadline === Number.POSITIVE_INFINITY) this.#cursors.delete(position);
+      this.nextDeadline = Math.min(this.nextDeadline, cursor.deadline);
+    }
+    return due;
+  }
+
+  #moveBack(position: number, deadline: number): void {
+    this.#cursors.set(position, { deadline, key: NO_BYTES });
+    this.nextDeadline = Math.min(this.nextDeadline, deadline);
+  }
+
+  #read(
+    shard: ShardId,
+    keyspace: KeyspaceId | undefined,
+    cursor: RowCursor,
+    nowMs: number,
+    budget: { bytes: number },
+  ): DueKeys {
+    const engine = this.#buffer.reader();
+    const gte = this.#keys.ofExpiryRow(shard, keyspace, cursor.deadline, cursor.key).slice();
+    const notDue = this.#keys.ofExpiryRow(shard, keyspace, nowMs + 1, NO_BYTES).slice();
+    const keys: Uint8Array[] = [];
+    using rows = engine.iterate({ gte, lt: notDue, keysOnly: true });
+    while (rows.next()) {
+      const { deadline, key } = parseExpiryRow(rows.key, keyspace);
+      keys.push(new Uint8Array(key));
+      budget.bytes -= BYTES_PER_KEY + key.length;
+      if (budget.bytes > 0) continue;
+      cursor.deadline = deadline;
+      cursor.key = concatBytes([key, ZERO]);
+      return { shard, keyspace, keys };
+    }
+    const [, lt] = this.#keys.keyspaceSpan(shard, keyspace, SECTIONS.expiry);
+    using later = engine.iterate({ gte: notDue, lt, keysOnly: true, deletedKeysMax: DELETED_ROWS_MAX });
+    cursor.key = NO_BYTES;
+    if (later.next()) cursor.deadline = parseExpiryRow(later.key, keyspace).deadline;
+    else cursor.deadline = later.isInterrupted ? nowMs + 1 : Number.POSITIVE_INFINITY;
+    return { shard, keyspace, keys };
+  }
+}

@@ -1,0 +1,43 @@
+import { isKeyMutation, type Mutation } from "../../../protocol/mutations.ts";
+import { nameOfBytes } from "../../lib/bytes.ts";
+
+/** An upper bound of what a mutation of a page takes in the log, besides the page's bytes. */
+const PAGE_MUTATION_BYTES = 32;
+
+/** Reduces each mutation of a key that a later one overwrites to its event. */
+export function compactMutations(mutations: readonly Mutation[]): readonly Mutation[] {
+  const kept = [...mutations];
+  /** By key: the index of its last put or delete. */
+  const overwriting = new Map<string, number>();
+  for (let i = kept.length - 1; i >= 0; i--) {
+    const mutation = kept[i]!;
+    if (!isKeyMutation(mutation)) continue;
+    const { kind, shard, keyspace, key, event } = mutation;
+    const name = nameOfBytes(key);
+    const last = overwriting.get(name);
+    if (last === undefined) {
+      if (kind === "put" || kind === "delete") overwriting.set(name, i);
+      continue;
+    }
+    kept[i] = { kind: "notify", shard, keyspace, key, event };
+    if ("indexedDeadline" in mutation)
+      kept[last] = { ...kept[last], indexedDeadline: mutation.indexedDeadline } as Mutation;
+  }
+  return kept;
+}
+
+/** What a mutation counts toward the size limit of a transaction. */
+export function loggedBytesOf(mutation: Mutation): number {
+  switch (mutation.kind) {
+    case "put":
+    case "splice":
+      return mutation.key.length + mutation.value.length;
+    case "putPage":
+    case "splicePage":
+      return PAGE_MUTATION_BYTES + mutation.value.length;
+    case "clear":
+      return 0;
+    default:
+      return isKeyMutation(mutation) ? mutation.key.length : PAGE_MUTATION_BYTES;
+  }
+}

@@ -1,0 +1,90 @@
+import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
+import type { PageMutation } from "../../../protocol/mutations.ts";
+import { EditedEntry, plainEntry } from "../../data/edited-entry.ts";
+import type { KeyEntry } from "../../data/transaction.ts";
+import type { GroupData } from "../state/group-data.ts";
+import { positionOf } from "../state/positions.ts";
+
+interface PendingCollection {
+  readonly shard: ShardId;
+  readonly id: number;
+  readonly pages: Map<number, KeyEntry>;
+  /** A `copyPages` that creates the collection. Until it is applied, the applied pages of the source stand in for the copies. */
+  readonly copy: { readonly source: PendingCollection; readonly revision: number } | undefined;
+}
+
+/** The part of the overlay that holds pages. It ignores deletions: ids and page numbers are never reused, so nothing reads a deleted page. */
+export class PendingPages {
+  readonly #data: GroupData;
+  /** By position and id. */
+  readonly #collections = new Map<number, Map<number, PendingCollection>>();
+
+  constructor(data: GroupData) {
+    this.#data = data;
+  }
+
+  /** Borrowed until the next read. */
+  get(shard: ShardId, keyspace: KeyspaceId | undefined, id: number, page: number): Uint8Array {
+    const pending = this.#collections.get(positionOf(shard, keyspace))?.get(id);
+    if (pending === undefined) return this.#data.getPage(shard, keyspace, id, page);
+    return pending.pages.get(page)?.value ?? this.#applied(pending, keyspace, page);
+  }
+
+  /** The revision of the last pending write of a page. */
+  revisionOf(shard: ShardId, keyspace: KeyspaceId | undefined, id: number, page: number): number | undefined {
+    return this.#collections.get(positionOf(shard, keyspace))?.get(id)?.pages.get(page)?.revision;
+  }
+
+  add(mutation: PageMutation, revision: number): void {
+    const { shard, keyspace, id } = mutation;
+    if (mutation.kind === "putPage") {
+      this.#collection(shard, keyspace, id).pages.set(mutation.page, plainEntry(mutation.value, revision));
+    } else if (mutation.kind === "splicePage") {
+      const pending = this.#collection(shard, keyspace, id);
+      const { page } = mutation;
+      const before = pending.pages.get(page) ?? plainEntry(this.#applied(pending, keyspace, page), revision);
+      const entry = before instanceof EditedEntry ? before : new EditedEntry(before);
+      entry.apply(mutation, revision);
+      pending.pages.set(page, entry);
+    } else if (mutation.kind === "copyPages") {
+      const source = this.#collection(mutation.fromShard, keyspace, mutation.fromId);
+      const { pages } = this.#collection(shard, keyspace, id, { source, revision });
+      for (const [page, { value }] of source.pages)
+        pages.set(page, plainEntry(new Uint8Array(value), revision));
+    }
+  }
+
+  /** Removes the pages that were last written at the revision `applied` or earlier. */
+  discard(applied: number): void {
+    for (const collections of this.#collections.values()) {
+      for (const { id, pages, copy } of collections.values()) {
+        for (const [page, { revision }] of pages) if (revision <= applied) pages.delete(page);
+        if (pages.size === 0 && (copy?.revision ?? 0) <= applied) collections.delete(id);
+      }
+    }
+  }
+
+  clear(): void {
+    this.#collections.clear();
+  }
+
+  #applied(pending: PendingCollection, keyspace: KeyspaceId | undefined, page: number): Uint8Array {
+    let stored = pending;
+    while (stored.copy !== undefined && stored.copy.revision > this.#data.revision)
+      stored = stored.copy.source;
+    return this.#data.getPage(stored.shard, keyspace, stored.id, page);
+  }
+
+  #collection(
+    shard: ShardId,
+    keyspace: KeyspaceId | undefined,
+    id: number,
+    copy?: PendingCollection["copy"],
+  ): PendingCollection {
+    const position = positionOf(shard, keyspace);
+    const collections = this.#collections.get(position) ?? new Map<number, PendingCollection>();
+    const pending = collections.get(id) ?? { shard, id, pages: new Map(), copy };
+    this.#collections.set(position, collections.set(id, pending));
+    return pending;
+  }
+}
