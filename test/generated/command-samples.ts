@@ -5,7 +5,7 @@
 
 import { slotOf } from "../../protocol/slots.ts";
 import { utf8 } from "../../src/lib/bytes.ts";
-import { dumpOf } from "../../src/redis/rdb/dump-format.ts";
+import { encodePayload } from "../../src/redis/rdb/dump-payload.ts";
 import { dumpOfCodes } from "../../src/redis/rdb/function-dump.ts";
 import type { KeyUse } from "../../src/security/permissions.ts";
 import { COMMANDS } from "../../src/server/redis/commands/command-table.ts";
@@ -180,7 +180,7 @@ function substitute(word: string, { keys, prefix, channel }: SampleNames): strin
     case "<sha>":
       return Bun.SHA1.hash(SAMPLE_SCRIPT, "hex");
     case "<dump>":
-      return dumpOf(utf8("7"));
+      return encodePayload({ type: "string", bytes: utf8("7") });
     case "<slot>":
       return String(slotOf(bytesOf(keys[0])));
     default:

@@ -6,6 +6,7 @@ import { BITFIELD_COMMANDS } from "../../../redis/commands/bitfield.ts";
 import { BIT_COMMANDS } from "../../../redis/commands/bits.ts";
 import { COLLECTION_COMMANDS } from "../../../redis/commands/collection-commands.ts";
 import { COPY_COMMANDS } from "../../../redis/commands/copies.ts";
+import { DUMP_COMMANDS } from "../../../redis/commands/dump.ts";
 import { EVAL_COMMANDS } from "../../../redis/commands/eval.ts";
 import { EXPIRY_COMMANDS } from "../../../redis/commands/expiry.ts";
 import { HYPERLOGLOG_COMMANDS } from "../../../redis/commands/hyperloglog.ts";
@@ -44,6 +45,7 @@ export const COMMANDS: readonly Command[] = [
   ...OBJECT_COMMANDS,
   ...SCAN_COMMANDS,
   ...COPY_COMMANDS,
+  ...DUMP_COMMANDS,
   ...EXPIRY_COMMANDS,
   ...CONNECTION_COMMANDS,
   ...TRANSACTION_COMMANDS,

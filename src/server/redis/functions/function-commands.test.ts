@@ -1,10 +1,10 @@
 import { describe, expect, test } from "bun:test";
 import { FUNCTIONS_MAX, LIBRARY_BYTES_MAX } from "../../../../protocol/function-libraries.ts";
+import { compressedRun, payloadOf } from "../../../../test/support/server/rdb-payloads.ts";
 import { startRedisServer } from "../../../../test/support/server/redis-server.ts";
 import { RespClient, type Word } from "../../../../test/support/server/resp-client.ts";
 import { serverPerTest } from "../../../../test/support/server/test-server.ts";
 import { utf8 } from "../../../lib/bytes.ts";
-import { withFooter } from "../../../redis/rdb/dump-format.ts";
 import { dumpOfCodes } from "../../../redis/rdb/function-dump.ts";
 
 const start = serverPerTest();
@@ -103,7 +103,7 @@ const COMMANDS: readonly (readonly Word[])[] = [
     ["FUNCTION", "RESTORE", dumpOfCodes([utf8(library(register("return 7")))]), policy],
     words("FUNCTION STATS"),
   ]),
-  ["FUNCTION", "RESTORE", withFooter([Uint8Array.of(0)])],
+  ["FUNCTION", "RESTORE", payloadOf(0)],
   ...["FLUSHALL", "FCALL f 0", "FUNCTION DELETE lib", "FCALL f 0", "FUNCTION LIST"].map(words),
 ];
 
@@ -163,8 +163,8 @@ test("libraries beyond a limit are refused, and the others remain", async () => 
     [load(library(register("", "f".repeat(257)))), "a name may have at most"],
     [load(library(register("", "a") + register("", "A"))), "Function already exists in the library"],
     [load(library("while true do end")), "FUNCTION LOAD timeout"],
-    [["FUNCTION", "RESTORE", withFooter([Uint8Array.of(0xf5, 0xc3, 1, 0x80, 127, 0, 0, 0, 0)])], "at most"],
-    [["FUNCTION", "RESTORE", withFooter([Uint8Array.of(0xf5, 9, 1)]), "FLUSH"], "Failed loading"],
+    [["FUNCTION", "RESTORE", payloadOf(0xf5, compressedRun(20_000_000))], "at most"],
+    [["FUNCTION", "RESTORE", payloadOf(0xf5, 9, 1), "FLUSH"], "Failed loading"],
   ];
   for (const [command, error] of cases) expect(await client.call(...command)).toContain(error);
   expect(await client.pipeline([words("FCALL f1 0"), words("FCALL f5 0")])).toEqual([

@@ -1,0 +1,198 @@
+import { expect, test } from "bun:test";
+import { CALL_BYTES_MAX } from "../../../protocol/limits.ts";
+import { testSeed } from "../../../test/support/seed.ts";
+import { FOREIGN_PAYLOADS } from "../../../test/support/server/foreign-payloads.ts";
+import { compressedRun, type PayloadPart, payloadOf } from "../../../test/support/server/rdb-payloads.ts";
+import { nameOfBytes, utf8 } from "../../lib/bytes.ts";
+import { seededRandom } from "../../lib/prng.ts";
+import { CommandError } from "../errors.ts";
+import { BAD_FOOTER, decodePayload, encodePayload, withFooter } from "./dump-payload.ts";
+import { encodeListpack } from "./listpack.ts";
+import { RDB_TYPE, type RdbValue } from "./value.ts";
+
+const BAD_DATA = "ERR Bad data format";
+const HUGE = [0x81, 0x7f, 255, 255, 255, 255, 255, 255, 255];
+
+/** The value with text in place of bytes. */
+function describeValue(value: RdbValue): unknown {
+  const parts = value.type === "string" ? [value.bytes] : [...value.elements];
+  const whole = value.type === "stream" ? { entries: parts, ...value.state() } : parts;
+  return JSON.parse(
+    JSON.stringify(whole, function (this: Record<string, unknown>, key, converted) {
+      const item = this[key];
+      if (item instanceof Uint8Array) return nameOfBytes(item);
+      if (typeof item === "bigint")
+        return /id$/i.test(key) ? `${item >> 64n}-${BigInt.asUintN(64, item)}` : `${item}`;
+      return typeof item === "number" ? `${item}` : converted;
+    }),
+  );
+}
+
+function read(payload: Uint8Array): unknown {
+  try {
+    return decodePayload(payload, describeValue);
+  } catch (error) {
+    if (!(error instanceof CommandError)) throw error;
+    return error.message;
+  }
+}
+
+const packed = (...items: (string | number)[]): Uint8Array =>
+  encodeListpack(items.map((item) => (typeof item === "string" ? utf8(item) : item)));
+
+const EXPECTED: Readonly<Record<string, unknown>> = {
+  list: ["a", "7", "-300", "70000", "5000000000", "a".repeat(40)],
+  set: ["a"],
+  "set of integers": ["-70000", "1"],
+  hash: [
+    ["a", "1"],
+    ["b", "c"],
+  ],
+  "hash with a deadline": expect.stringContaining("HPERSIST"),
+  zset: [
+    ["a", "-Infinity"],
+    ["b", "1.5"],
+    ["c", "7"],
+  ],
+  stream: {
+    entries: [
+      { id: "1-5", fields: ["f", "a"] },
+      { id: "3-0", fields: ["g", "b", "h", "c"] },
+    ],
+    lastId: "3-0",
+    groups: [
+      {
+        name: "g",
+        lastId: "1-5",
+        entriesRead: "1",
+        consumers: [{ name: "c", pending: [{ id: "1-5", deliveredMs: "1000", deliveries: "3" }] }],
+      },
+    ],
+  },
+  "stream with IDMP and XNACK": {
+    groups: [
+      { consumers: [{ name: "", pending: [{ id: "9000000000000-0", deliveredMs: "0" }] }, { name: "c" }] },
+    ],
+  },
+};
+
+test.each(FOREIGN_PAYLOADS)("a payload of %s is read: %s", (_server, value, payload) => {
+  expect({ value: read(Buffer.from(payload, "base64")) }).toMatchObject({ value: EXPECTED[value] });
+});
+
+test("the encodings that Redis no longer writes are read", () => {
+  const scores = ["a", 254, "b", 3, [...utf8("2.5")]];
+  expect(read(payloadOf(RDB_TYPE.zsetWithTextScores, 2, scores))).toEqual([
+    ["a", "Infinity"],
+    ["b", "2.5"],
+  ]);
+  const ziplist = Uint8Array.of(13, 0, 0, 0, 10, 0, 0, 0, 1, 0, 0, 0xf8, 0xff);
+  expect(read(payloadOf(RDB_TYPE.listZiplist, ziplist))).toEqual(["7"]);
+});
+
+test("a list may have plain and empty nodes", () => {
+  expect(read(payloadOf(RDB_TYPE.listOfListpacks, 3, 1, "a", 2, packed(), 2, packed("b")))).toEqual([
+    "a",
+    "b",
+  ]);
+});
+
+test("both forms of the item size 16,383 are read", () => {
+  const value = "x".repeat(16_378);
+  const longer = packed(value);
+  const shorter = Uint8Array.of(longer[0]! - 1, ...longer.subarray(1, -4), 127, 255, 255);
+  for (const listpack of [longer, shorter])
+    expect(read(payloadOf(RDB_TYPE.setListpack, listpack))).toEqual([value]);
+});
+
+test("a wrong checksum or an unknown version is refused", () => {
+  expect(read(payloadOf(0, "a").with(2, 98))).toBe(BAD_FOOTER);
+  expect(read(withFooter((writer) => writer.append(Uint8Array.of(0, 0)), 1000))).toBe(BAD_FOOTER);
+});
+
+const id = (ms: number): number[] => [0, 0, 0, 0, 0, 0, 0, ms, 0, 0, 0, 0, 0, 0, 0, 0];
+const TIME = [0, 0, 0, 0, 0, 0, 0, 0];
+const node = (ms: number, live = 1): PayloadPart => [16, id(ms), packed(live, 0, 1, "f", 0, 2, 0, 0, "v", 4)];
+const withGroups = (...groups: PayloadPart[]): PayloadPart => [
+  RDB_TYPE.stream,
+  1,
+  node(1),
+  1,
+  1,
+  0,
+  groups.length,
+  groups,
+];
+const group = (pending: number[], ...consumers: [name: string, ...owned: number[]][]): PayloadPart => [
+  ["g", 1, 0, pending.length, pending.map((ms) => [id(ms), TIME, 1]), consumers.length],
+  consumers.map(([name, ...owned]) => [name, TIME, owned.length, owned.map(id)]),
+];
+
+test("the handmade stream from which the malformed ones derive is valid", () => {
+  expect(read(payloadOf(withGroups(group([1], ["c", 1], ["d"]))))).toMatchObject({ lastId: "1-0" });
+});
+
+test.each<[string, PayloadPart]>([
+  ["no value", []],
+  ["an unknown type", [8, 0]],
+  ["bytes after the value", [0, "a", 0]],
+  ["a string that is longer than the payload", [0, HUGE]],
+  ["more elements than the payload holds", [RDB_TYPE.set, HUGE, "a"]],
+  ["an impossible length of a compressed string", [0, 0xc3, 2, HUGE, 0, 97]],
+  ["a compressed string that is too short", [0, 0xc3, 2, 2, 0, 97]],
+  ["a compressed string that is too long", [0, 0xc3, 4, 2, 0, 97, 0x20, 0]],
+  ["a reference before a compressed string", [0, 0xc3, 4, 4, 0, 97, 0x20, 1]],
+  ["an empty hash", [RDB_TYPE.hash, 0]],
+  ["an empty listpack", [RDB_TYPE.zsetListpack, packed()]],
+  ["a list of empty nodes", [RDB_TYPE.listOfListpacks, 1, 2, packed()]],
+  ["an empty intset", [RDB_TYPE.intset, 8, 2, 0, 0, 0, 0, 0, 0, 0]],
+  ["a wrong count of an intset", [RDB_TYPE.intset, 10, 2, 0, 0, 0, 2, 0, 0, 0, 1, 0]],
+  ["a wrong count of a listpack", [RDB_TYPE.setListpack, packed("a").with(4, 2)]],
+  ["a wrong size of an item", [RDB_TYPE.setListpack, packed("a").with(-2, 3)]],
+  ["a field without a value", [RDB_TYPE.hashListpack, packed("a", "b", "c")]],
+  ["a binary NaN", [RDB_TYPE.zset, 1, "a", 0, 0, 0, 0, 0, 0, 0xf8, 0x7f]],
+  ["a NaN as text", [RDB_TYPE.zsetListpack, packed("a", "nan")]],
+  ["a NaN of the earliest encoding", [RDB_TYPE.zsetWithTextScores, 1, "a", 253]],
+  ["stream ids that repeat", [RDB_TYPE.stream, 2, node(1), node(1), 2, 1, 0, 0]],
+  ["a wrong count of a stream node", [RDB_TYPE.stream, 1, node(1, 2), 1, 1, 0, 0]],
+  ["a wrong length of a stream", [RDB_TYPE.stream, 1, node(1), 2, 1, 0, 0]],
+  ["an entry after the last id", [RDB_TYPE.stream, 1, node(2), 1, 1, 0, 0]],
+  ["a group twice", withGroups(group([]), group([]))],
+  ["a consumer twice", withGroups(group([], ["c"], ["c"]))],
+  ["a pending entry twice", withGroups(group([1, 1], ["c", 1]))],
+  ["a pending entry without a consumer", withGroups(group([1], ["c"]))],
+  ["a pending entry with two consumers", withGroups(group([1], ["c", 1], ["d", 1]))],
+])("a payload with %s is refused", (_name, parts) => {
+  expect(read(payloadOf(parts))).toBe(BAD_DATA);
+});
+
+test("the refusal of a valid payload names its cause", () => {
+  expect(read(payloadOf(RDB_TYPE.module, 0))).toContain("modules are not supported");
+  expect(read(payloadOf(RDB_TYPE.array, 1, 0, 0, 3, "a"))).toContain("arrays are not supported");
+  const half = compressedRun(CALL_BYTES_MAX / 2);
+  expect(read(payloadOf(RDB_TYPE.list, 2, half, half))).toContain(
+    `expands to more than ${CALL_BYTES_MAX} bytes`,
+  );
+});
+
+test("a damaged payload is refused, or is read as a value that can be written and read again", () => {
+  const random = seededRandom(testSeed("damaged payloads"));
+  const bodies = FOREIGN_PAYLOADS.map(([, , payload]) => [
+    ...Buffer.from(payload, "base64").subarray(0, -10),
+  ]);
+  const oddBytes = [0, 1, 2, 0x7f, 0x80, 0x81, 0xc3, 0xf0, 0xf4, 0xfe, 0xff];
+  let accepted = 0;
+  for (let run = Number(process.env.RUNS ?? 10_000); run > 0; run--) {
+    const body = [...bodies[random.below(bodies.length)]!];
+    for (let changes = 1 + random.below(2); changes > 0; changes--) {
+      const byte = random.below(2) === 0 ? random.below(256) : oddBytes[random.below(oddBytes.length)]!;
+      body.splice(random.below(body.length), random.below(8) === 0 ? random.below(4) : 1, byte);
+    }
+    const payload = payloadOf(body);
+    const value = read(payload);
+    if (typeof value === "string") continue;
+    accepted++;
+    expect(read(decodePayload(payload, (found) => encodePayload(found, 11)))).toEqual(value);
+  }
+  expect(accepted).toBeGreaterThan(100);
+});

@@ -1,0 +1,101 @@
+/**
+ * The listpack of Redis 7, which RDB stores as a string: its size in four bytes, the number of items in two, the items, and 0xff. Each item
+ * is followed by its own size, for readers that go backwards.
+ *
+ * | first byte | item |
+ * |---|---|
+ * | `0xxxxxxx`, `110xxxxx` | an unsigned integer of 7 bits, a signed one of 13 |
+ * | `10xxxxxx`, `1110xxxx`, 0xf0 | a string whose length has 6, 12 or 32 bits |
+ * | 0xf1 to 0xf4 | a signed integer of 16, 24, 32 or 64 bits |
+ */
+import { ByteWriter } from "../../../protocol/cbor.ts";
+import { formatInt64 } from "../../data/integer.ts";
+import { ArraySource, readSigned, readUnsigned } from "./byte-source.ts";
+import { writeLittleEndian } from "./primitives.ts";
+import { malformed } from "./value.ts";
+
+/** Redis packs a string of digits as an integer. */
+export type PackedItem = Uint8Array | number | bigint;
+
+const HEADER_BYTES = 6;
+const END = 0xff;
+const COUNT_UNKNOWN = 0xffff;
+const LONG_STRING = 0xf0;
+const INTEGER_BYTES = [2, 3, 4, 8];
+
+export function* listpackItems(bytes: Uint8Array): Generator<PackedItem, void> {
+  const source = new ArraySource(bytes);
+  if (readUnsigned(source, 4) !== bytes.length) malformed("a listpack declares a wrong size");
+  const declared = readUnsigned(source, 2);
+  let count = 0;
+  for (let first = source.byte(); first !== END; first = source.byte(), count++) {
+    const start = source.offset - 1;
+    const item = readItem(source, first);
+    const size = source.offset - start;
+    let stored = source.byte();
+    while (stored < size) stored = stored * 128 + (source.byte() & 127);
+    if (stored !== size) malformed("an item of a listpack declares a wrong size");
+    yield item;
+  }
+  if (source.remaining > 0 || (declared !== count && declared !== COUNT_UNKNOWN)) {
+    malformed("a listpack declares a wrong number of items");
+  }
+}
+
+export function bytesOf(item: PackedItem): Uint8Array {
+  return item instanceof Uint8Array ? item : formatInt64(BigInt(item));
+}
+
+function readItem(source: ArraySource, first: number): PackedItem {
+  if (first < 0x80) return first;
+  if (first < 0xc0) return source.bytes(first & 0x3f);
+  if (first < 0xe0) return ((((first & 0x1f) << 8) | source.byte()) << 19) >> 19;
+  if (first < LONG_STRING) return source.bytes(((first & 0x0f) << 8) | source.byte());
+  if (first === LONG_STRING) return source.bytes(readUnsigned(source, 4));
+  return readSigned(
+    source,
+    INTEGER_BYTES[first - 0xf1] ?? malformed(`a listpack has an item of type ${first}`),
+  );
+}
+
+export function encodeListpack(items: readonly PackedItem[]): Uint8Array {
+  const writer = new ByteWriter(256);
+  writer.append(new Uint8Array(HEADER_BYTES));
+  for (const item of items) {
+    const start = writer.length;
+    if (item instanceof Uint8Array) writeStringItem(writer, item);
+    else writeIntegerItem(writer, item);
+    const size = writer.length - start;
+    // Redis 7 expects a leading zero for the largest sizes that two and three bytes could hold. Redis 8.8 and Valkey 9 reject it.
+    const highest = size < 128 ? 0 : size < 16_383 ? 7 : size < 2_097_151 ? 14 : 21;
+    writer.u8(size >> highest);
+    for (let shift = highest - 7; shift >= 0; shift -= 7) writer.u8(128 | (size >> shift));
+  }
+  writer.u8(END);
+  const bytes = writer.view();
+  const header = new DataView(bytes.buffer, bytes.byteOffset);
+  header.setUint32(0, bytes.length, true);
+  header.setUint16(4, Math.min(items.length, COUNT_UNKNOWN), true);
+  return bytes;
+}
+
+function writeStringItem(writer: ByteWriter, bytes: Uint8Array): void {
+  if (bytes.length < 64) writer.u8(0x80 | bytes.length);
+  else if (bytes.length < 4096) writer.u16(0xe000 | bytes.length);
+  else {
+    writer.u8(LONG_STRING);
+    writeLittleEndian(writer, bytes.length, 4);
+  }
+  writer.append(bytes);
+}
+
+function writeIntegerItem(writer: ByteWriter, value: number | bigint): void {
+  if (value >= 0 && value < 128) writer.u8(Number(value));
+  else {
+    const form = INTEGER_BYTES.findIndex(
+      (bytes) => value >= -(2 ** (8 * bytes - 1)) && value < 2 ** (8 * bytes - 1),
+    );
+    writer.u8(0xf1 + form);
+    writeLittleEndian(writer, value, INTEGER_BYTES[form]!);
+  }
+}

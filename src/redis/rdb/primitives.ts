@@ -1,0 +1,115 @@
+/**
+ * The integers and strings of RDB. The first byte of either selects the form:
+ *
+ * | first byte | meaning |
+ * |---|---|
+ * | `00xxxxxx`, `01xxxxxx` | an integer or length of 6 or 14 bits |
+ * | 0x80, 0x81 | one of 32 or 64 bits follows, big-endian |
+ * | 0xc0, 0xc1, 0xc2 | a string of digits, as a little-endian integer of 8, 16 or 32 bits |
+ * | 0xc3 | a compressed string: its two lengths, and LZF |
+ */
+import type { ByteWriter } from "../../../protocol/cbor.ts";
+import { formatInt64, parseInt64 } from "../../data/integer.ts";
+import { type ByteSource, readSigned, viewOf } from "./byte-source.ts";
+import { decompress, LZF_RATIO_MAX } from "./lzf.ts";
+import { malformed, RdbError } from "./value.ts";
+
+const UINT32 = 0x80;
+const UINT64 = 0x81;
+const DIGITS = 0xc0;
+const COMPRESSED = 0xc3;
+
+/** Reads the parts of one value. Its methods throw `RdbError`. */
+export class RdbInput {
+  readonly source: ByteSource;
+  readonly #expandedBytesMax: number;
+  #expandedBytes = 0;
+
+  /** `expandedBytesMax` limits the total size of the strings that are decompressed. */
+  constructor(source: ByteSource, expandedBytesMax: number) {
+    this.source = source;
+    this.#expandedBytesMax = expandedBytesMax;
+  }
+
+  uint64(): bigint {
+    return BigInt(this.#integer(this.source.byte()));
+  }
+
+  /** A length or a number of elements. The source may hold fewer. */
+  count(): number {
+    return Number(this.#integer(this.source.byte()));
+  }
+
+  string(): Uint8Array {
+    const { source } = this;
+    const first = source.byte();
+    if (first < DIGITS || first > COMPRESSED) return source.bytes(Number(this.#integer(first)));
+    if (first < COMPRESSED) return formatInt64(BigInt(readSigned(source, 1 << (first - DIGITS))));
+    const packedLength = this.count();
+    const length = this.count();
+    const packed = source.bytes(packedLength);
+    if (length > packedLength * LZF_RATIO_MAX) malformed("a compressed string declares an impossible length");
+    this.#expandedBytes += length;
+    if (this.#expandedBytes > this.#expandedBytesMax) {
+      throw new RdbError("tooLarge", `the value expands to more than ${this.#expandedBytesMax} bytes`);
+    }
+    return decompress(packed, length);
+  }
+
+  #integer(first: number): number | bigint {
+    if (first < 0x40) return first;
+    if (first < 0x80) return ((first & 0x3f) << 8) | this.source.byte();
+    if (first === UINT32) return viewOf(this.source.bytes(4)).getUint32(0);
+    if (first === UINT64) return viewOf(this.source.bytes(8)).getBigUint64(0);
+    return malformed(`a length begins with the byte ${first}`);
+  }
+}
+
+export function writeCount(writer: ByteWriter, count: number): void {
+  if (count < 0x40) writer.u8(count);
+  else if (count < 0x4000) writer.u16(0x4000 | count);
+  else {
+    writer.u8(UINT32);
+    writer.u32(count);
+  }
+}
+
+/** Writes the lowest 64 bits of `value`. */
+export function writeUint64(writer: ByteWriter, value: bigint): void {
+  const bits = BigInt.asUintN(64, value);
+  if (bits < 2 ** 32) writeCount(writer, Number(bits));
+  else {
+    writer.u8(UINT64);
+    writeBigEndian(writer, bits, 8);
+  }
+}
+
+/** Never compresses. */
+export function writeString(writer: ByteWriter, bytes: Uint8Array): void {
+  const integer = parseInt64(bytes);
+  const form =
+    integer === undefined ? -1 : [8, 16, 32].findIndex((bits) => BigInt.asIntN(bits, integer) === integer);
+  if (form < 0) {
+    writeCount(writer, bytes.length);
+    writer.append(bytes);
+  } else {
+    writer.u8(DIGITS + form);
+    writeLittleEndian(writer, integer!, 1 << form);
+  }
+}
+
+export function writeLittleEndian(writer: ByteWriter, value: number | bigint, length: number): void {
+  if (length > 4) {
+    writeLittleEndian(writer, BigInt(value), 4);
+    writeLittleEndian(writer, BigInt(value) >> 32n, length - 4);
+    return;
+  }
+  const bits = typeof value === "number" ? value : Number(BigInt.asUintN(32, value));
+  for (let i = 0; i < length; i++) writer.u8(bits >> (8 * i));
+}
+
+/** `length` must be a multiple of 4. */
+export function writeBigEndian(writer: ByteWriter, value: bigint, length: number): void {
+  for (let rest = length - 4; rest >= 0; rest -= 4)
+    writer.u32(Number(BigInt.asUintN(32, value >> BigInt(8 * rest))));
+}

@@ -1,0 +1,151 @@
+/** Reads a stream: its nodes, its counters, and its consumer groups. Each newer `RDB_TYPE` of a stream adds fields to the previous one. */
+import { nameOfBytes } from "../../lib/bytes.ts";
+import { readSigned, viewOf } from "./byte-source.ts";
+import type { RdbInput } from "./primitives.ts";
+import { nodeEntries } from "./stream-node.ts";
+import {
+  malformed,
+  RDB_TYPE,
+  type RdbConsumer,
+  type RdbEntry,
+  type RdbGroup,
+  type RdbId,
+  type RdbPending,
+  type RdbStream,
+  type RdbStreamState,
+} from "./value.ts";
+
+const ID_BYTES = 16;
+
+/** The entries that were read. The ids are 0 without any. */
+interface Extent {
+  length: bigint;
+  firstId: RdbId;
+  topId: RdbId;
+}
+
+export function readStream(input: RdbInput, type: number): RdbStream {
+  const extent: Extent = { length: 0n, firstId: 0n, topId: 0n };
+  return {
+    type: "stream",
+    elements: readEntries(input, extent),
+    state: () => readState(input, type, extent),
+  };
+}
+
+function* readEntries(input: RdbInput, extent: Extent): Generator<RdbEntry, void> {
+  for (let nodes = input.count(); nodes > 0; nodes--) {
+    for (const entry of nodeEntries(idOf(input.string()), input.string())) {
+      if (entry.id <= extent.topId) malformed("the ids of the stream do not ascend");
+      if (extent.length++ === 0n) extent.firstId = entry.id;
+      extent.topId = entry.id;
+      yield entry;
+    }
+  }
+}
+
+function readState(input: RdbInput, type: number, { length, firstId, topId }: Extent): RdbStreamState {
+  if (input.uint64() !== length) malformed("the stream declares a wrong length");
+  const lastId = readId(input);
+  if (lastId < topId) malformed("the stream has an entry after its last id");
+  const hasCounters = type >= RDB_TYPE.streamWithCounters;
+  if (hasCounters) readId(input);
+  const maxDeletedId = hasCounters ? readId(input) : 0n;
+  const entriesAdded = hasCounters ? input.uint64() : length;
+
+  /** Without counters, only the position of a group at either end of the stream tells how much it has read. */
+  const entriesUpTo = (id: RdbId): bigint => {
+    if (length === 0n || id < firstId) return 0n;
+    if (id === lastId) return length;
+    return id === firstId ? 1n : -1n;
+  };
+  const groups: RdbGroup[] = [];
+  for (let rest = input.count(); rest > 0; rest--) {
+    const name = input.string();
+    const id = readId(input);
+    const entriesRead = hasCounters ? BigInt.asIntN(64, input.uint64()) : entriesUpTo(id);
+    if (entriesRead < -1n) malformed("a group has read a negative number of entries");
+    groups.push({ name, lastId: id, entriesRead, consumers: readConsumers(input, type) });
+  }
+  expectDistinctNames(groups);
+  if (type >= RDB_TYPE.streamWithProducers) skipProducers(input);
+  return { lastId, maxDeletedId, entriesAdded, groups };
+}
+
+/** The pending entries of a group come first. Each consumer then lists the ids of its own. */
+function readConsumers(input: RdbInput, type: number): RdbConsumer[] {
+  const { source } = input;
+  const readTime = (): number => Number(readSigned(source, 8));
+  // The keys are strings because the engine hashes wide bigints poorly.
+  const unowned = new Map<string, RdbPending>();
+  for (let rest = input.count(); rest > 0; rest--) {
+    const id = source.bytes(ID_BYTES);
+    if (unowned.has(nameOfBytes(id))) malformed("an entry is pending twice");
+    unowned.set(nameOfBytes(id), { id: idOf(id), deliveredMs: readTime(), deliveries: input.uint64() });
+  }
+  const takePending = (): RdbPending[] => {
+    const pending: RdbPending[] = [];
+    for (let rest = input.count(); rest > 0; rest--) {
+      const id = nameOfBytes(source.bytes(ID_BYTES));
+      pending.push(unowned.get(id) ?? malformed("a consumer has an entry that is not pending"));
+      unowned.delete(id);
+    }
+    return pending;
+  };
+
+  let consumers: RdbConsumer[] = [];
+  for (let rest = input.count(); rest > 0; rest--) {
+    const name = input.string();
+    const seenMs = readTime();
+    const activeMs = type >= RDB_TYPE.streamWithActiveTimes ? readTime() : seenMs;
+    consumers.push({ name, seenMs, activeMs, pending: takePending() });
+  }
+  expectDistinctNames(consumers);
+  if (type >= RDB_TYPE.streamWithReleasedEntries) consumers = withReleased(consumers, takePending());
+  if (unowned.size > 0) malformed("a pending entry has no consumer");
+  return consumers;
+}
+
+/** XNACK leaves entries without a consumer. XPENDING of Redis 8.8 shows an empty name for them, so that consumer gets them. */
+function withReleased(consumers: RdbConsumer[], released: RdbPending[]): RdbConsumer[] {
+  if (released.length === 0) return consumers;
+  const owner = consumers.find(({ name }) => name.length === 0) ?? {
+    name: new Uint8Array(0),
+    seenMs: 0,
+    activeMs: -1,
+    pending: [],
+  };
+  const others = consumers.filter((consumer) => consumer !== owner);
+  return [{ ...owner, pending: owner.pending.concat(released) }, ...others];
+}
+
+/** Redis 8.6 remembers recent messages of each producer for the IDMP option of XADD, which Flotilla does not have. */
+function skipProducers(input: RdbInput): void {
+  // Two settings precede the producers, and two statistics follow them.
+  input.count();
+  input.count();
+  for (let producers = input.count(); producers > 0; producers--) {
+    input.string();
+    for (let messages = input.count(); messages > 0; messages--) {
+      input.string();
+      readId(input);
+    }
+  }
+  input.count();
+  input.count();
+}
+
+function expectDistinctNames(named: readonly { readonly name: Uint8Array }[]): void {
+  const names = new Set(named.map(({ name }) => nameOfBytes(name)));
+  if (names.size < named.length) malformed("two groups or consumers have the same name");
+}
+
+function readId(input: RdbInput): RdbId {
+  return (input.uint64() << 64n) | input.uint64();
+}
+
+function idOf(bytes: Uint8Array): RdbId {
+  if (bytes.length !== ID_BYTES) malformed(`a stream id has ${bytes.length} bytes`);
+  const view = viewOf(bytes);
+  return (view.getBigUint64(0) << 64n) | view.getBigUint64(8);
+}

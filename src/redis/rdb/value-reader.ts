@@ -1,0 +1,158 @@
+/** Reads a value in any encoding of Redis 6.2 to 8 and Valkey 9. */
+import { nameOfBytes } from "../../lib/bytes.ts";
+import { ArraySource, readSigned, readUnsigned, viewOf } from "./byte-source.ts";
+import { bytesOf, listpackItems, type PackedItem } from "./listpack.ts";
+import type { RdbInput } from "./primitives.ts";
+import { readStream } from "./stream-reader.ts";
+import { malformed, RDB_TYPE, RdbError, type RdbValue } from "./value.ts";
+import { ziplistItems } from "./ziplist.ts";
+
+const PLAIN_NODE = 1;
+const PACKED_NODE = 2;
+const DECIMAL = /^[+-]?(\d+(\.\d*)?|\.\d+)(e[+-]?\d+)?$/i;
+/** Redis prints a score with fewer characters. */
+const SCORE_BYTES_MAX = 400;
+
+/**
+ * Begins to read a value of the given `RDB_TYPE`. The input is at the end of the value once the caller has taken all elements, and the
+ * state of a stream. Both this function and the iteration throw `RdbError`.
+ */
+export function readValue(input: RdbInput, type: number): RdbValue {
+  const string = (): Uint8Array => input.string();
+  switch (type) {
+    case RDB_TYPE.string:
+      return { type: "string", bytes: string() };
+    case RDB_TYPE.list:
+      return { type: "list", elements: counted(input, string) };
+    case RDB_TYPE.listZiplist:
+      return { type: "list", elements: strings(ziplistItems(string())) };
+    case RDB_TYPE.listOfZiplists:
+      return { type: "list", elements: strings(flatten(counted(input, () => ziplistItems(string())))) };
+    case RDB_TYPE.listOfListpacks:
+      return { type: "list", elements: strings(flatten(counted(input, () => listNode(input)))) };
+    case RDB_TYPE.set:
+      return { type: "set", elements: counted(input, string) };
+    case RDB_TYPE.intset:
+      return { type: "set", elements: strings(intsetItems(string())) };
+    case RDB_TYPE.setListpack:
+      return { type: "set", elements: strings(listpackItems(string())) };
+    case RDB_TYPE.hash:
+      return { type: "hash", elements: counted(input, () => [string(), string()]) };
+    case RDB_TYPE.hashZiplist:
+      return { type: "hash", elements: pairs(ziplistItems(string()), bytesOf) };
+    case RDB_TYPE.hashListpack:
+      return { type: "hash", elements: pairs(listpackItems(string()), bytesOf) };
+    case RDB_TYPE.hashListpackWithDeadlines:
+      // A hash keeps this encoding after its last deadline is removed. It begins with the earliest deadline.
+      input.source.bytes(8);
+      return { type: "hash", elements: pairs(withoutDeadlines(listpackItems(string())), bytesOf) };
+    case RDB_TYPE.zsetWithTextScores:
+      return { type: "zset", elements: counted(input, () => [string(), textScore(input)]) };
+    case RDB_TYPE.zset:
+      return { type: "zset", elements: counted(input, () => [string(), binaryScore(input)]) };
+    case RDB_TYPE.zsetZiplist:
+      return { type: "zset", elements: pairs(ziplistItems(string()), scoreOf) };
+    case RDB_TYPE.zsetListpack:
+      return { type: "zset", elements: pairs(listpackItems(string()), scoreOf) };
+    case RDB_TYPE.stream:
+    case RDB_TYPE.streamWithCounters:
+    case RDB_TYPE.streamWithActiveTimes:
+    case RDB_TYPE.streamWithProducers:
+    case RDB_TYPE.streamWithReleasedEntries:
+      return readStream(input, type);
+    case RDB_TYPE.earlyHashWithDeadlines:
+    case RDB_TYPE.earlyHashListpackWithDeadlines:
+    case RDB_TYPE.hashWithDeadlines:
+      throw fieldDeadlines();
+    case RDB_TYPE.earlyModule:
+    case RDB_TYPE.module:
+    case RDB_TYPE.moduleMetadata:
+      throw new RdbError("unsupported", "the value belongs to a Redis module, and modules are not supported");
+    case RDB_TYPE.array:
+      throw new RdbError("unsupported", "the value is an array of Redis 8, and arrays are not supported");
+    default:
+      return malformed(`the type ${type} is unknown`);
+  }
+}
+
+function fieldDeadlines(): RdbError {
+  return new RdbError(
+    "unsupported",
+    "the hash has fields that expire, which is not supported; remove their expiry with HPERSIST first",
+  );
+}
+
+function* counted<Element>(input: RdbInput, read: () => Element): Generator<Element, void> {
+  const count = input.count();
+  if (count === 0) malformed("the collection is empty");
+  for (let i = 0; i < count; i++) yield read();
+}
+
+function* flatten(nodes: Iterable<Iterable<PackedItem>>): Generator<PackedItem, void> {
+  for (const node of nodes) yield* node;
+}
+
+function* strings(items: Iterable<PackedItem>): Generator<Uint8Array, void> {
+  let isEmpty = true;
+  for (const item of items) {
+    isEmpty = false;
+    yield bytesOf(item);
+  }
+  if (isEmpty) malformed("the collection is empty");
+}
+
+function* pairs<Second>(
+  items: Generator<PackedItem, void>,
+  convert: (item: PackedItem) => Second,
+): Generator<[Uint8Array, Second], void> {
+  for (const first of strings(items)) {
+    yield [first, convert(items.next().value ?? malformed("the last pair is incomplete"))];
+  }
+}
+
+/** Every third item is a deadline, or 0 for none. */
+function* withoutDeadlines(items: Iterable<PackedItem>): Generator<PackedItem, void> {
+  let count = 0;
+  for (const item of items) {
+    if (++count % 3 !== 0) yield item;
+    else if (item !== 0) throw fieldDeadlines();
+  }
+  if (count % 3 !== 0) malformed("the last field is incomplete");
+}
+
+function listNode(input: RdbInput): Iterable<PackedItem> {
+  const kind = input.count();
+  if (kind === PLAIN_NODE) return [input.string()];
+  return kind === PACKED_NODE
+    ? listpackItems(input.string())
+    : malformed(`a list has a node of kind ${kind}`);
+}
+
+/** The width of the integers and their number, in four bytes each, and then the integers. */
+function* intsetItems(bytes: Uint8Array): Generator<PackedItem, void> {
+  const source = new ArraySource(bytes);
+  const width = readUnsigned(source, 4);
+  const count = readUnsigned(source, 4);
+  if (![2, 4, 8].includes(width) || count * width !== source.remaining)
+    malformed("an intset declares a wrong size");
+  while (source.remaining > 0) yield readSigned(source, width);
+}
+
+function scoreOf(item: PackedItem): number {
+  if (!(item instanceof Uint8Array)) return Number(item);
+  const text = item.length > SCORE_BYTES_MAX ? "" : nameOfBytes(item);
+  if (text === "inf" || text === "-inf") return Number(text.replace("inf", "Infinity"));
+  return DECIMAL.test(text) ? Number(text) : malformed("a score is not a number");
+}
+
+function textScore({ source }: RdbInput): number {
+  const length = source.byte();
+  if (length === 253) malformed("a score is not a number");
+  if (length === 254) return Number.POSITIVE_INFINITY;
+  return length === 255 ? Number.NEGATIVE_INFINITY : scoreOf(source.bytes(length));
+}
+
+function binaryScore({ source }: RdbInput): number {
+  const score = viewOf(source.bytes(8)).getFloat64(0, true);
+  return Number.isNaN(score) ? malformed("a score is not a number") : score;
+}

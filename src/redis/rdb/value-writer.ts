@@ -1,0 +1,127 @@
+/** Writes values in the plainest encodings that Redis 7.0 reads. Redis chooses a compact one when it loads them. */
+import { ByteWriter } from "../../../protocol/cbor.ts";
+import { unreachable } from "../../lib/assert.ts";
+import { writeBigEndian, writeCount, writeLittleEndian, writeString, writeUint64 } from "./primitives.ts";
+import { encodeNode } from "./stream-node.ts";
+import {
+  RDB_TYPE,
+  type RdbEntry,
+  type RdbGroup,
+  type RdbId,
+  type RdbStream,
+  type RdbValue,
+} from "./value.ts";
+
+/** The RDB versions of Redis 7.0 and 7.2. Only the second stores when a consumer was last active. */
+export type RdbVersion = 10 | 11;
+
+/** The defaults of Redis' `stream-node-max-entries` and `stream-node-max-bytes`. */
+const NODE_ENTRIES_MAX = 100;
+const NODE_BYTES_MAX = 4096;
+const ID_BYTES = 16;
+
+/** Writes the type of a value, and the value. */
+export function writeValue(writer: ByteWriter, value: RdbValue, version: RdbVersion): void {
+  const streamType = version === 10 ? RDB_TYPE.streamWithCounters : RDB_TYPE.streamWithActiveTimes;
+  writer.u8(value.type === "stream" ? streamType : RDB_TYPE[value.type]);
+  switch (value.type) {
+    case "string":
+      writeString(writer, value.bytes);
+      return;
+    case "list":
+    case "set":
+      writeCounted(writer, value.elements, writeString);
+      return;
+    case "hash":
+      writeCounted(writer, value.elements, (body, [field, content]) => {
+        writeString(body, field);
+        writeString(body, content);
+      });
+      return;
+    case "zset": {
+      const bytes = Buffer.alloc(8);
+      writeCounted(writer, value.elements, (body, [member, score]) => {
+        writeString(body, member);
+        bytes.writeDoubleLE(score);
+        body.append(bytes);
+      });
+      return;
+    }
+    case "stream":
+      writeStream(writer, value, version);
+      return;
+    default:
+      unreachable(value, "cannot write a value as RDB");
+  }
+}
+
+function writeCounted<Element>(
+  writer: ByteWriter,
+  elements: Iterable<Element>,
+  write: (body: ByteWriter, element: Element) => void,
+): void {
+  const body = new ByteWriter(64);
+  let count = 0;
+  for (const element of elements) {
+    write(body, element);
+    count++;
+  }
+  writeCount(writer, count);
+  writer.append(body.view());
+  body.reset();
+}
+
+function writeStream(writer: ByteWriter, stream: RdbStream, version: RdbVersion): void {
+  let length = 0;
+  let firstId: RdbId | undefined;
+  writeCounted(writer, nodesOf(stream.elements), (body, entries) => {
+    length += entries.length;
+    firstId ??= entries[0]!.id;
+    writeCount(body, ID_BYTES);
+    writeBigEndian(body, entries[0]!.id, ID_BYTES);
+    writeString(body, encodeNode(entries));
+  });
+  const { lastId, maxDeletedId, entriesAdded, groups } = stream.state();
+  writeCount(writer, length);
+  for (const id of [lastId, firstId ?? 0n, maxDeletedId]) writeId(writer, id);
+  writeUint64(writer, entriesAdded);
+  writeCounted(writer, groups, (body, group) => writeGroup(body, group, version));
+}
+
+function* nodesOf(entries: Iterable<RdbEntry>): Generator<RdbEntry[], void> {
+  let node: RdbEntry[] = [];
+  let bytes = 0;
+  for (const entry of entries) {
+    node.push(entry);
+    for (const item of entry.fields) bytes += item.length;
+    if (node.length < NODE_ENTRIES_MAX && bytes < NODE_BYTES_MAX) continue;
+    yield node;
+    node = [];
+    bytes = 0;
+  }
+  if (node.length > 0) yield node;
+}
+
+function writeGroup(writer: ByteWriter, group: RdbGroup, version: RdbVersion): void {
+  writeString(writer, group.name);
+  writeId(writer, group.lastId);
+  writeUint64(writer, group.entriesRead);
+  const allPending = group.consumers.flatMap(({ pending }) => pending);
+  writeCounted(writer, allPending, (body, { id, deliveredMs, deliveries }) => {
+    writeBigEndian(body, id, ID_BYTES);
+    writeLittleEndian(body, deliveredMs, 8);
+    writeUint64(body, deliveries);
+  });
+  writeCounted(writer, group.consumers, (body, { name, seenMs, activeMs, pending }) => {
+    writeString(body, name);
+    writeLittleEndian(body, seenMs, 8);
+    if (version > 10) writeLittleEndian(body, activeMs, 8);
+    writeCount(body, pending.length);
+    for (const { id } of pending) writeBigEndian(body, id, ID_BYTES);
+  });
+}
+
+function writeId(writer: ByteWriter, id: RdbId): void {
+  writeUint64(writer, id >> 64n);
+  writeUint64(writer, id);
+}

@@ -1,0 +1,106 @@
+/** A value on its way from or to RDB, Redis' format for snapshot files and DUMP. */
+
+/**
+ * Elements are produced on demand and can be iterated once. The reader rejects empty collections, but it does not remember elements, so its
+ * caller must reject duplicate fields and members.
+ */
+export type RdbValue =
+  | { readonly type: "string"; readonly bytes: Uint8Array }
+  | { readonly type: "list" | "set"; readonly elements: Iterable<Uint8Array> }
+  | { readonly type: "hash"; readonly elements: Iterable<readonly [field: Uint8Array, value: Uint8Array]> }
+  | { readonly type: "zset"; readonly elements: Iterable<readonly [member: Uint8Array, score: number]> }
+  | RdbStream;
+
+export interface RdbStream {
+  readonly type: "stream";
+  /** In ascending order of their ids. */
+  readonly elements: Iterable<RdbEntry>;
+  /** Call it once, after the last element. */
+  state(): RdbStreamState;
+}
+
+/** The milliseconds of a stream id in the upper 64 bits, and its sequence number in the lower 64. */
+export type RdbId = bigint;
+
+export interface RdbEntry {
+  readonly id: RdbId;
+  /** Fields and values in turn. */
+  readonly fields: readonly Uint8Array[];
+}
+
+export interface RdbStreamState {
+  readonly lastId: RdbId;
+  readonly maxDeletedId: RdbId;
+  readonly entriesAdded: bigint;
+  readonly groups: readonly RdbGroup[];
+}
+
+export interface RdbGroup {
+  readonly name: Uint8Array;
+  readonly lastId: RdbId;
+  /** -1: unknown. */
+  readonly entriesRead: bigint;
+  readonly consumers: readonly RdbConsumer[];
+}
+
+export interface RdbConsumer {
+  readonly name: Uint8Array;
+  readonly seenMs: number;
+  /** -1: the consumer has never read or claimed an entry. */
+  readonly activeMs: number;
+  readonly pending: readonly RdbPending[];
+}
+
+export interface RdbPending {
+  readonly id: RdbId;
+  readonly deliveredMs: number;
+  readonly deliveries: bigint;
+}
+
+/** The byte before a value. */
+export const RDB_TYPE = {
+  string: 0,
+  list: 1,
+  set: 2,
+  zsetWithTextScores: 3,
+  hash: 4,
+  zset: 5,
+  earlyModule: 6,
+  module: 7,
+  listZiplist: 10,
+  intset: 11,
+  zsetZiplist: 12,
+  hashZiplist: 13,
+  listOfZiplists: 14,
+  stream: 15,
+  hashListpack: 16,
+  zsetListpack: 17,
+  listOfListpacks: 18,
+  streamWithCounters: 19,
+  setListpack: 20,
+  streamWithActiveTimes: 21,
+  /** Valkey 9, and the release candidates of Redis 7.4. */
+  earlyHashWithDeadlines: 22,
+  earlyHashListpackWithDeadlines: 23,
+  hashWithDeadlines: 24,
+  hashListpackWithDeadlines: 25,
+  streamWithProducers: 26,
+  streamWithReleasedEntries: 27,
+  array: 28,
+  moduleMetadata: 243,
+} as const;
+
+/** A value cannot be read. The message names the cause. */
+export class RdbError extends Error {
+  override readonly name = "RdbError";
+  readonly kind: "malformed" | "unsupported" | "tooLarge";
+
+  constructor(kind: RdbError["kind"], message: string) {
+    super(message);
+    this.kind = kind;
+  }
+}
+
+export function malformed(found: string): never {
+  throw new RdbError("malformed", found);
+}
