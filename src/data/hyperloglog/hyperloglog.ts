@@ -4,6 +4,7 @@
  *
  * The functions throw `NotASketch` or `CorruptSketch` before they write.
  */
+import { getStringEntry } from "../string.ts";
 import { NO_EVENT, type Transaction } from "../transaction.ts";
 import { estimate } from "./estimate.ts";
 import {
@@ -87,7 +88,7 @@ export function mergeSketches(transaction: Transaction, keys: readonly Uint8Arra
 }
 
 function getSketch(transaction: Transaction, key: Uint8Array): Uint8Array | undefined {
-  const value = transaction.get(key)?.value;
+  const value = getStringEntry(transaction, key)?.value;
   if (value !== undefined && !isSketch(value)) throw new NotASketch();
   return value;
 }
