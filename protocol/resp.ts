@@ -333,6 +333,8 @@ export class RespWriter {
   protocolVersion: 2 | 3 = 2;
   /** Errors written so far. */
   errors = 0;
+  /** The last of them, or at least its code. */
+  lastError = "";
   readonly #out: ByteWriter;
 
   constructor(out: ByteWriter) {
@@ -351,7 +353,10 @@ export class RespWriter {
 
   /** A reply that another writer of the same version has written. */
   raw(reply: Uint8Array): void {
-    if (reply[0] === MINUS) this.errors++;
+    if (reply[0] === MINUS) {
+      this.errors++;
+      this.lastError = String.fromCharCode(...reply.subarray(1, 40));
+    }
     this.#out.append(reply);
   }
 
@@ -363,6 +368,7 @@ export class RespWriter {
   /** `-ERR ...`. `text` begins with the error's code. Line breaks become spaces. */
   error(text: string): void {
     this.errors++;
+    this.lastError = text;
     this.#line("-", text);
   }
 

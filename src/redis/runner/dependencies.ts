@@ -23,6 +23,7 @@ export interface RunnerDependencies {
   };
   readonly statistics: {
     count(name: string, microseconds: number, hasFailed: boolean): void;
+    countError(text: string): void;
     lookedUp(exists: boolean): void;
   };
   findCommand(name: Uint8Array): Command | undefined;

@@ -196,6 +196,8 @@ export class Execution implements Environment, ScriptCaller {
       Math.round((node.clock.nowMs() - startMs) * 1000),
       error !== undefined,
     );
+    // An error in a script counts if it becomes the reply.
+    if (error !== undefined && nesting === "multi") node.statistics.countError(error);
     return error;
   }
 

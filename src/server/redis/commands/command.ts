@@ -2,12 +2,13 @@
 import type { RespWriter } from "../../../../protocol/resp.ts";
 import { fromUtf8, utf8 } from "../../../lib/bytes.ts";
 import { globMatches } from "../../../lib/glob.ts";
-import { type Arguments, hasArity, optionName } from "../../../redis/arguments.ts";
-import { type Command, keysIn } from "../../../redis/command.ts";
+import { type Arguments, optionName } from "../../../redis/arguments.ts";
+import type { Command } from "../../../redis/command.ts";
 import { SYNTAX_ERROR } from "../../../redis/errors.ts";
 import type { KeySpec } from "../../../redis/key-specs.ts";
 import { type Argument, parseSyntax } from "../../../redis/syntax.ts";
 import type { CommandContext } from "../context.ts";
+import { keyCommands } from "./command-keys.ts";
 import type { CommandRow } from "./server-command.ts";
 
 /** `table`: all commands, this one included. */
@@ -76,17 +77,7 @@ export function commandCommand(table: () => readonly Command[]): CommandRow {
           context.end(position);
         },
       },
-      {
-        name: "getkeys",
-        arity: -3,
-        flags: ["loading", "stale"],
-        group: "server",
-        categories: ["connection"],
-        summary: "Returns the keys among the arguments of a command.",
-        syntax: "command [arg ...]",
-        run: (context, args, position) =>
-          getKeys(context, position, args.slice(2), findIn(table(), args[2]!)),
-      },
+      ...keyCommands((name) => findIn(table(), name)),
     ],
   };
 }
@@ -124,7 +115,8 @@ const NOTHING = new Uint8Array(0);
 
 function findIn(table: readonly Command[], name: Uint8Array): Command | undefined {
   const wanted = optionName(name).toLowerCase();
-  return table.find((command) => command.name === wanted);
+  const container = table.find((command) => command.name === wanted.split("|")[0]);
+  return [container, ...(container?.subcommands.values() ?? [])].find((command) => command?.name === wanted);
 }
 
 function writeInfos(
@@ -260,30 +252,4 @@ function writeText(writer: RespWriter, name: string, value: string): void {
 function writeNumber(writer: RespWriter, name: string, value: number): void {
   writer.text(name);
   writer.integer(value);
-}
-
-/** `args`: the command that is asked about, with its arguments. */
-function getKeys(
-  context: CommandContext,
-  position: number,
-  args: Arguments,
-  command: Command | undefined,
-): void {
-  if (command === undefined) {
-    context.error(position, "ERR Invalid command specified");
-    return;
-  }
-  if (command.row.keys === undefined) {
-    context.error(position, "ERR The command has no key arguments");
-    return;
-  }
-  if (!hasArity(args, command.arity)) {
-    context.error(position, "ERR Invalid number of arguments specified for command");
-    return;
-  }
-  const keys = keysIn(command, args);
-  const writer = context.begin(position);
-  writer.arrayHeader(keys.length);
-  for (const key of keys) writer.bulk(key);
-  context.end(position);
 }

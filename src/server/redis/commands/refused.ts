@@ -2,12 +2,42 @@
 import { notSupported } from "../../../redis/errors.ts";
 import type { CommandRow } from "./server-command.ts";
 
+const ON_DISK = "every write is on disk when it is acknowledged";
+const REPLICATES = "the nodes of a cluster replicate to each other; add one with --join";
+
 export const REFUSED_COMMANDS: readonly CommandRow[] = [
   {
     name: "save",
     arity: 1,
     flags: ["admin", "noscript", "no_async_loading", "no_multi"],
-    ...refusal("SAVE", "every write is on disk when it is acknowledged"),
+    ...refusal("SAVE", ON_DISK),
+  },
+  {
+    name: "bgsave",
+    arity: -1,
+    flags: ["admin", "noscript", "no_async_loading"],
+    ...refusal("BGSAVE", ON_DISK),
+  },
+  {
+    name: "bgrewriteaof",
+    arity: 1,
+    flags: ["admin", "noscript", "no_async_loading"],
+    ...refusal("BGREWRITEAOF", "the node compacts its log by itself"),
+  },
+  ...["replicaof", "slaveof"].map(
+    (name): CommandRow => ({
+      name,
+      arity: 3,
+      flags: ["admin", "noscript", "stale", "no_async_loading"],
+      syntax: "host port",
+      ...refusal(name.toUpperCase(), REPLICATES),
+    }),
+  ),
+  {
+    name: "failover",
+    arity: -1,
+    flags: ["admin", "noscript", "stale"],
+    ...refusal("FAILOVER", "use flotilla transfer-leader to move a leader"),
   },
   {
     name: "shutdown",

@@ -153,7 +153,8 @@ export function clientNameError(name: string): string | undefined {
 }
 
 function isPlainText(text: string): boolean {
-  return /^[!-~]*$/.test(text);
+  // Redis 7.2 accepts a zero byte too.
+  return /^[!-~]*$/.test(text.replaceAll("\0", ""));
 }
 
 function getName(context: CommandContext, _args: Arguments, position: number): void {

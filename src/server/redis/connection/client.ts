@@ -10,7 +10,7 @@ export interface Client extends ConnectedClient {
   readonly identity: ClientIdentity;
 }
 
-export interface ClientServer extends ServerContext, ReplyQueueDependencies {
+export interface ClientServer extends ServerContext, Omit<ReplyQueueDependencies, "times"> {
   readonly log: Log;
   readonly guard: CommandGuard;
   moved: number;

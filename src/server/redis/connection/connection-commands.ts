@@ -4,7 +4,7 @@ import type { RespWriter } from "../../../../protocol/resp.ts";
 import { parseInt64 } from "../../../data/integer.ts";
 import { fromUtf8 } from "../../../lib/bytes.ts";
 import { type Arguments, optionName, shownText } from "../../../redis/arguments.ts";
-import { CommandError, NOT_AN_INTEGER, SYNTAX_ERROR, wrongArity } from "../../../redis/errors.ts";
+import { CommandError, SYNTAX_ERROR, wrongArity } from "../../../redis/errors.ts";
 import type { Translation } from "../../../redis/translation.ts";
 import { REDIS_VERSION } from "../../../redis/version.ts";
 import { DEFAULT_USER_NAME } from "../../../security/user.ts";
@@ -12,6 +12,7 @@ import { sendTranslation } from "../commands/dispatch.ts";
 import type { CommandRow } from "../commands/server-command.ts";
 import type { CommandContext } from "../context.ts";
 import { clientNameError } from "./client-commands.ts";
+import { WAIT_COMMANDS } from "./wait-commands.ts";
 
 export const CONNECTION_COMMANDS: readonly CommandRow[] = [
   {
@@ -80,26 +81,7 @@ export const CONNECTION_COMMANDS: readonly CommandRow[] = [
     syntax: "[username] password",
     run: auth,
   },
-  {
-    name: "wait",
-    arity: 3,
-    flags: [],
-    isBarrier: true,
-    group: "generic",
-    categories: ["connection"],
-    tips: ["request_policy:all_shards", "response_policy:agg_min"],
-    summary:
-      "Returns how many other nodes have the writes of this connection at least. It never has to wait.",
-    syntax: "numreplicas:integer timeout:integer",
-    run: wait,
-    feature: "effects",
-    execute: (_transaction, args, reply) => {
-      const error = validateWait(args);
-      if (error !== undefined) throw new CommandError(error);
-      // No replica has the writes of the running transaction or script.
-      reply.integer(0);
-    },
-  },
+  ...WAIT_COMMANDS,
 ];
 
 const NOTHING = new Uint8Array(0);
@@ -110,25 +92,6 @@ const HELLO_WITHOUT_AUTH =
 const NO_PASSWORD_SET =
   "ERR AUTH <password> called without any password configured for the default user. " +
   "Are you sure your configuration is correct?";
-
-function validateWait(args: Arguments): string | undefined {
-  if (parseInt64(args[1]!) === undefined) return NOT_AN_INTEGER;
-  const timeout = parseInt64(args[2]!);
-  if (timeout === undefined) return "ERR timeout is not an integer or out of range";
-  return timeout < 0n ? "ERR timeout is negative" : undefined;
-}
-
-/** A write is answered when a majority of its shard's replicas has it. */
-function wait(context: CommandContext, args: Arguments, position: number): void {
-  const error = validateWait(args);
-  if (error !== undefined) context.error(position, error);
-  else {
-    const shards = context.server.cluster.topology()?.shards ?? [];
-    const others = shards.map(({ replicas, copies }) => Math.floor((replicas.length - copies.length) / 2));
-    context.begin(position).integer(Math.max(0, Math.min(...others)));
-    context.end(position);
-  }
-}
 
 function pong(args: Arguments): Translation {
   if (args.length > 2) throw new CommandError(wrongArity("ping"));

@@ -11,6 +11,7 @@ import { POSITION_MASK } from "./reply-position.ts";
 
 export interface ReplyQueueDependencies {
   readonly limits: ServerLimits;
+  readonly times: { countError(text: string): void };
   /** Shared by all connections, and empty between uses. Replies are written here before their turn. */
   readonly scratch: ByteWriter;
   scratchWriter(protocolVersion: 2 | 3): RespWriter;
@@ -149,6 +150,8 @@ export class ReplyQueue {
     this.#current = undefined;
     const entry = this.#entry(position);
     const { pending } = entry;
+    const hasFailed = writer.errors > this.#errorsBefore;
+    if (hasFailed) this.#deps.times.countError(writer.lastError);
     entry.pending = undefined;
     entry.early = NO_BYTES;
     if (writer !== this.writer) {
@@ -161,7 +164,7 @@ export class ReplyQueue {
       scratch.reset();
     }
     if (position === this.#head) this.#advance();
-    if (pending !== undefined) this.#ended(pending, writer.errors > this.#errorsBefore);
+    if (pending !== undefined) this.#ended(pending, hasFailed);
     if (!this.#connection.isClosed) this.#connection.written();
   }
 

@@ -47,6 +47,8 @@ const SHOWN_ARGUMENTS = 32;
 const SHOWN_BYTES = 128;
 /** Most samples of an event, at most one a second. */
 const SAMPLES_MAX = 160;
+/** Most error codes that are counted by name, because scripts can invent codes. The others count as ERR. */
+const ERROR_CODES_MAX = 128;
 const EXPONENT_MAX = 31;
 
 /**
@@ -61,6 +63,10 @@ export class CommandTimes {
   misses = 0;
   /** Connections of any protocol that were refused because too many were open. */
   rejectedConnections = 0;
+  /** The most memory that INFO has reported as used. */
+  memoryPeakBytes = 0;
+  /** The number of error replies by their code. */
+  readonly errors = new Map<string, number>();
   readonly #clock: Pick<Clock, "nowMs" | "wallMs" | "endOfTurn">;
   readonly #settings: Settings;
   /** By name; a subcommand's has its container's before it. */
@@ -129,6 +135,13 @@ export class CommandTimes {
     if (hasFailed) count.failed++;
   }
 
+  /** `text`: an error reply, or at least its beginning. */
+  countError(text: string): void {
+    const found = /^\w{1,32}(?= )/.exec(text)?.[0] ?? "ERR";
+    const code = this.errors.has(found) || this.errors.size < ERROR_CODES_MAX ? found : "ERR";
+    this.errors.set(code, (this.errors.get(code) ?? 0) + 1);
+  }
+
   /** A key was read. */
   lookedUp(exists: boolean): void {
     if (exists) this.hits++;
@@ -154,6 +167,7 @@ export class CommandTimes {
     this.hits = 0;
     this.misses = 0;
     this.rejectedConnections = 0;
+    this.errors.clear();
     this.#counts.clear();
   }
 

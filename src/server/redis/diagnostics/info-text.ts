@@ -22,17 +22,17 @@ export function infoText(
   sections: readonly string[],
 ): string {
   const all = status === undefined ? sectionsWhileLoading(server) : allSections(status, server, databases);
-  const wantsAll = sections.some((name) => name === "all" || name === "everything");
-  const wantsDefault = sections.length === 0 || sections.includes("default");
   return all
-    .filter(
-      ([name]) =>
-        wantsAll || (wantsDefault && !ON_REQUEST.includes(name)) || sections.includes(name.toLowerCase()),
-    )
+    .filter(([name]) => isWanted(name, sections))
     .map(
       ([name, fields]) => `# ${name}\r\n${fields.map(([field, value]) => `${field}:${value}\r\n`).join("")}`,
     )
     .join("\r\n");
+}
+
+export function isWanted(section: string, sections: readonly string[]): boolean {
+  if (sections.some((name) => ["all", "everything", section.toLowerCase()].includes(name))) return true;
+  return (sections.length === 0 || sections.includes("default")) && !ON_REQUEST.includes(section);
 }
 
 type Section = readonly [name: string, fields: readonly Field[]];
@@ -71,7 +71,9 @@ function allSections(
 ): readonly Section[] {
   const { requests, memory, storage, shards, peers } = status;
   const { subscriptions, times, traffic, trafficPerSecond: rates } = server;
-  const peak = process.resourceUsage().maxRSS * 1024;
+  // The heap may be larger than what was ever resident.
+  const peak = Math.max(times.memoryPeakBytes, memory.heapBytes, process.resourceUsage().maxRSS * 1024);
+  times.memoryPeakBytes = peak;
   const processor = process.cpuUsage();
   const held = shards.filter(({ shard }) => shard >= 0);
   const led = held.filter(({ role }) => role === "leader");
@@ -109,7 +111,6 @@ function allSections(
       [
         ["used_memory", memory.heapBytes],
         ["used_memory_human", human(memory.heapBytes)],
-        // The most that the process ever had in memory.
         ["used_memory_peak", peak],
         ["used_memory_peak_human", human(peak)],
         ["used_memory_rss", memory.residentBytes],
@@ -130,6 +131,7 @@ function allSections(
         ["async_loading", 0],
         // A write is on disk before it is acknowledged.
         ["rdb_changes_since_last_save", 0],
+        ["rdb_last_save_time", Math.floor(server.clock.wallMs() / 1000)],
         ["rdb_bgsave_in_progress", 0],
         ["rdb_last_bgsave_status", "ok"],
         ["aof_enabled", 1],
@@ -163,10 +165,7 @@ function allSections(
         ["pubsub_channels", subscriptions.size("channels")],
         ["pubsub_patterns", subscriptions.size("patterns")],
         ["pubsubshard_channels", subscriptions.size("shardChannels")],
-        [
-          "total_error_replies",
-          times.counts.reduce((sum, [, { failed, rejected }]) => sum + failed + rejected, 0),
-        ],
+        ["total_error_replies", [...times.errors.values()].reduce((sum, count) => sum + count, 0)],
         ["flotilla_reads", requests.reads],
         ["flotilla_writes", requests.writes],
         ["flotilla_redirected", requests.redirected],
@@ -212,6 +211,10 @@ function allSections(
         `calls=${calls},usec=${microseconds},usec_per_call=${(microseconds / Math.max(1, calls)).toFixed(2)},` +
           `rejected_calls=${rejected},failed_calls=${failed}`,
       ]),
+    ],
+    [
+      "Errorstats",
+      [...times.errors.keys()].sort().map((code) => [`errorstat_${code}`, `count=${times.errors.get(code)}`]),
     ],
     [
       "Latencystats",

@@ -30,6 +30,9 @@ interface CountedServer {
 
 /** INFO waits this long for new counts, and then returns the last ones. */
 const WAIT_MS = 20;
+/** A store with at most this many keys, which are counted within this time, is counted for each INFO. */
+const SMALL_KEYS_MAX = 1_000;
+const SMALL_WAIT_MS = 250;
 /** Counting reads all keys, so it pauses for this many times as long as it takes. */
 const PAUSES = 20;
 const SAMPLES_MAX = 64;
@@ -39,6 +42,9 @@ export class KeyCounts {
   readonly #server: CountedServer;
   #counts: readonly DatabaseCount[] = [];
   #counting: Promise<void> | undefined;
+  /** The pass that starts when the current one ends. */
+  #following: Promise<void> | undefined;
+  #isSmall = true;
   #nextMs = Number.NEGATIVE_INFINITY;
 
   constructor(server: CountedServer) {
@@ -50,17 +56,36 @@ export class KeyCounts {
     return this.#counts;
   }
 
-  /** The latest counts. In a large store they are older than in a small one. */
+  /** The current counts of a small store, and the latest ones of a large store. */
   async latest(): Promise<readonly DatabaseCount[]> {
     const { clock } = this.#server;
-    if (clock.nowMs() >= this.#nextMs) this.#counting ??= this.#countAll();
-    if (this.#counting !== undefined) {
+    const isSmall = this.#isSmall;
+    if (!isSmall && clock.nowMs() >= this.#nextMs) this.#counting ??= this.#countAll();
+    const counting = isSmall ? this.#newCount() : this.#counting;
+    if (counting !== undefined) {
       const late = Promise.withResolvers<void>();
-      const timer = clock.timer(WAIT_MS, late.resolve);
-      await Promise.race([this.#counting, late.promise]);
+      const timer = clock.timer(isSmall ? SMALL_WAIT_MS : WAIT_MS, () => {
+        if (this.#counting !== undefined) this.#isSmall = false;
+        late.resolve();
+      });
+      await Promise.race([counting, late.promise]);
       timer.cancel();
     }
     return this.#counts;
+  }
+
+  /** A pass that is under way may have missed the caller's writes, so another one follows it. */
+  #newCount(): Promise<void> {
+    if (this.#counting === undefined) {
+      this.#counting = this.#countAll();
+      return this.#counting;
+    }
+    this.#following ??= this.#counting.then(() => {
+      this.#following = undefined;
+      if (this.#isSmall) this.#counting ??= this.#countAll();
+      return this.#counting;
+    });
+    return this.#following;
   }
 
   async #countAll(): Promise<void> {
@@ -72,6 +97,8 @@ export class KeyCounts {
       this.#server.log.debug("cannot count the keys now", { error });
     }
     const endedMs = clock.nowMs();
+    const keys = this.#counts.reduce((sum, count) => sum + count.keys, 0);
+    this.#isSmall = keys <= SMALL_KEYS_MAX && endedMs - startedMs < SMALL_WAIT_MS;
     this.#nextMs = endedMs + PAUSES * (endedMs - startedMs);
     this.#counting = undefined;
   }

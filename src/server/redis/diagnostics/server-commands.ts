@@ -8,7 +8,7 @@ import { errorText } from "../../../redis/errors.ts";
 import type { Scope, Translation } from "../../../redis/translation.ts";
 import type { CommandRow } from "../commands/server-command.ts";
 import type { CommandContext, ServerContext } from "../context.ts";
-import { infoText } from "./info-text.ts";
+import { infoText, isWanted } from "./info-text.ts";
 import { statusText } from "./status-text.ts";
 
 export const SERVER_COMMANDS: readonly CommandRow[] = [
@@ -21,6 +21,7 @@ export const SERVER_COMMANDS: readonly CommandRow[] = [
     tips: ["nondeterministic_output", "request_policy:all_shards", "response_policy:special"],
     summary: "Returns information about the node, in sections.",
     syntax: "[section ...]",
+    followsWrites: true,
     run: info,
     feature: "effects",
     execute: (_transaction, args, reply, { node }) => reply.verbatim(node.info(args.slice(1))),
@@ -43,6 +44,37 @@ export const SERVER_COMMANDS: readonly CommandRow[] = [
     tips: ["nondeterministic_output"],
     summary: "Returns the node's time since the Unix epoch: seconds, and microseconds within the second.",
     translate: time,
+  },
+  {
+    name: "lastsave",
+    arity: 1,
+    flags: ["loading", "stale", "fast"],
+    group: "server",
+    categories: ["admin", "dangerous"],
+    tips: ["nondeterministic_output"],
+    summary: "Returns the current Unix time, because every acknowledged write is on disk.",
+    run: (context, _args, position) => {
+      context.begin(position).integer(Math.floor(context.server.clock.wallMs() / 1000));
+      context.end(position);
+    },
+  },
+  {
+    name: "module",
+    arity: -2,
+    flags: [],
+    group: "server",
+    summary: "Commands about modules.",
+    subcommands: [
+      {
+        name: "list",
+        arity: 2,
+        flags: ["admin", "noscript"],
+        group: "server",
+        tips: ["nondeterministic_output_order"],
+        summary: "Returns an empty list: Flotilla loads no modules.",
+        run: (context, _args, position) => context.list(position, [], 0),
+      },
+    ],
   },
   {
     name: "status",
@@ -95,7 +127,7 @@ async function info(context: CommandContext, args: Arguments, position: number):
     return;
   }
   const hidesRole = sections.length === 0 && server.sentinel.isReadyCheck(context);
-  const databases = await server.keyCounts.latest();
+  const databases = isWanted("Keyspace", sections) ? await server.keyCounts.latest() : [];
   replyWithStatus(context, position, "node", (response) => {
     if (response.kind !== "nodeStatus") return undefined;
     const text = infoText(response.status, server, databases, sections);

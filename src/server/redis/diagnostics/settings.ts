@@ -1,77 +1,18 @@
 /**
- * The settings of CONFIG. Programs and tools read and change them as if the node was a Redis server. Those in `FREE` have no effect here,
- * and keep what was set until the node stops. Those that depend on how the node was started can't be changed.
+ * The settings of CONFIG. Programs and tools read and change them as if the node was a Redis server. Those in `IGNORED_SETTINGS`
+ * keep what was set until the node stops. Those that depend on how the node was started can't be changed.
  */
 import { VALUE_BYTES_MAX } from "../../../../protocol/limits.ts";
 import type { ServerLimits } from "../../limits.ts";
 import type { RedirectMode } from "../cluster/cluster-map.ts";
 import { DATABASES } from "../databases/databases.ts";
-
-/** What a value must look like; a list has the allowed words. */
-type Form = "text" | "integer" | "memory" | "events" | readonly string[];
+import { ALIASES, type Form, IGNORED_SETTINGS, YES_NO } from "./ignored-settings.ts";
 
 interface Setting {
   readonly form: Form;
   value: string;
   readonly isFixed?: true;
 }
-
-const YES_NO = ["yes", "no"];
-const POLICIES =
-  "volatile-lru, volatile-lfu, volatile-random, volatile-ttl, allkeys-lru, allkeys-lfu, allkeys-random, noeviction";
-
-const FREE: readonly (readonly [name: string, form: Form, value: string])[] = [
-  ["activedefrag", YES_NO, "no"],
-  ["activerehashing", YES_NO, "yes"],
-  ["appendfsync", ["everysec", "always", "no"], "always"],
-  ["appendonly", YES_NO, "yes"],
-  ["auto-aof-rewrite-min-size", "memory", "67108864"],
-  ["auto-aof-rewrite-percentage", "integer", "100"],
-  ["busy-reply-threshold", "integer", "5000"],
-  [
-    "client-output-buffer-limit",
-    "text",
-    "normal 0 0 0 slave 268435456 67108864 60 pubsub 33554432 8388608 60",
-  ],
-  ["client-query-buffer-limit", "memory", "1073741824"],
-  ["cluster-require-full-coverage", YES_NO, "yes"],
-  ["dbfilename", "text", "dump.rdb"],
-  ["dynamic-hz", YES_NO, "yes"],
-  ["hash-max-listpack-entries", "integer", "512"],
-  ["hash-max-listpack-value", "integer", "64"],
-  ["hash-max-ziplist-entries", "integer", "512"],
-  ["hash-max-ziplist-value", "integer", "64"],
-  ["hz", "integer", "10"],
-  ["lazyfree-lazy-eviction", YES_NO, "no"],
-  ["lazyfree-lazy-expire", YES_NO, "no"],
-  ["lazyfree-lazy-server-del", YES_NO, "no"],
-  ["lazyfree-lazy-user-del", YES_NO, "no"],
-  ["lazyfree-lazy-user-flush", YES_NO, "no"],
-  ["list-max-listpack-size", "integer", "-2"],
-  ["list-max-ziplist-size", "integer", "-2"],
-  ["loglevel", ["debug", "verbose", "notice", "warning"], "notice"],
-  ["lua-time-limit", "integer", "5000"],
-  ["maxmemory", "memory", "0"],
-  ["maxmemory-policy", POLICIES.split(", "), "noeviction"],
-  ["maxmemory-samples", "integer", "5"],
-  ["min-replicas-max-lag", "integer", "10"],
-  ["min-replicas-to-write", "integer", "0"],
-  ["no-appendfsync-on-rewrite", YES_NO, "no"],
-  ["rdbchecksum", YES_NO, "yes"],
-  ["rdbcompression", YES_NO, "yes"],
-  ["repl-backlog-size", "memory", "1048576"],
-  ["repl-timeout", "integer", "60"],
-  ["save", "text", ""],
-  ["set-max-intset-entries", "integer", "512"],
-  ["stop-writes-on-bgsave-error", YES_NO, "yes"],
-  ["tcp-keepalive", "integer", "300"],
-  ["timeout", "integer", "0"],
-  ["tracking-table-max-keys", "integer", "1000000"],
-  ["zset-max-listpack-entries", "integer", "128"],
-  ["zset-max-listpack-value", "integer", "64"],
-  ["zset-max-ziplist-entries", "integer", "128"],
-  ["zset-max-ziplist-value", "integer", "64"],
-];
 
 export interface SettingsDependencies {
   readonly limits: ServerLimits;
@@ -89,10 +30,13 @@ export class Settings {
   /** The kinds of keyspace notifications that clients of this node get, as in Redis. */
   keyEvents = "AKE";
   readonly #server: SettingsDependencies;
-  readonly #free = new Map<string, Setting>(FREE.map(([name, form, value]) => [name, { form, value }]));
+  readonly #free = new Map<string, Setting>(
+    IGNORED_SETTINGS.map(([name, form, value]) => [name, { form, value }]),
+  );
 
   constructor(server: SettingsDependencies) {
     this.#server = server;
+    for (const [alias, name] of Object.entries(ALIASES)) this.#free.set(alias, this.#free.get(name)!);
   }
 
   /** Names and values, sorted by name. */
@@ -162,10 +106,13 @@ export class Settings {
 function storedForm({ form, value, isFixed }: Setting, wanted: string): string | { readonly fault: string } {
   if (isFixed) return wanted === value ? value : { fault: "can't set immutable config" };
   if (form === "text") return wanted;
-  if (form === "integer") {
-    return /^-?\d{1,15}$/.test(wanted)
-      ? String(Number(wanted))
-      : { fault: "argument couldn't be parsed into an integer" };
+  if (form === "integer" || form === "count") {
+    const number = /^-?\d{1,19}$/.test(wanted) ? BigInt(wanted) : undefined;
+    if (number === undefined) return { fault: "argument couldn't be parsed into an integer" };
+    const isInRange = form === "integer" || number >= 0n;
+    return isInRange
+      ? String(number)
+      : { fault: "argument must be between 0 and 9223372036854775807 inclusive" };
   }
   if (form === "events") return eventsIn(wanted);
   if (form === "memory") return bytesOf(wanted) ?? { fault: "argument must be a memory value" };

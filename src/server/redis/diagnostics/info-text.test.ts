@@ -1,0 +1,60 @@
+import { afterAll, expect, test } from "bun:test";
+import { startMemoryNodes } from "../../../../test/support/server/memory-node.ts";
+import { RespClient } from "../../../../test/support/server/resp-client.ts";
+
+const { node, port } = (await startMemoryNodes(1, { shards: 4, server: { connectionsMax: 2 } }))[0]!;
+const client = await RespClient.connect(port);
+afterAll(() => {
+  client[Symbol.dispose]();
+  return node.stop();
+});
+
+async function fields(section: string): Promise<Record<string, string>> {
+  const lines = (await client.call("INFO", section)).matchAll(/^(\w+):(.*)\r$/gm);
+  return Object.fromEntries(Array.from(lines, ([, name, value]) => [name!, value!]));
+}
+
+test("the key counts of a small store are current, also in a pipeline", async () => {
+  for (let n = 1; n <= 5; n++) {
+    const [, info] = await client.pipeline([
+      ["SET", `key${n}`, "v"],
+      ["INFO", "keyspace"],
+    ]);
+    expect(info).toContain(`db0:keys=${n},`);
+  }
+});
+
+test("Errorstats counts error replies by their code", async () => {
+  await client.call("CONFIG", "RESETSTAT");
+  await client.pipeline([
+    ["NOPE"],
+    ["EVALSHA", "0".repeat(40), "0"],
+    ["EVAL", "return redis.error_reply('MINE oh')", "0"],
+    ["SET", "text", "v"],
+    ["MULTI"],
+    ["INCR", "text"],
+    ["EXEC"],
+  ]);
+  expect(await fields("errorstats")).toEqual({
+    errorstat_ERR: "count=2",
+    errorstat_MINE: "count=1",
+    errorstat_NOSCRIPT: "count=1",
+  });
+  expect((await fields("stats")).total_error_replies).toBe("4");
+  await client.call("CONFIG", "RESETSTAT");
+  expect(await fields("errorstats")).toEqual({});
+});
+
+test("INFO counts rejected connections", async () => {
+  using second = await RespClient.connect(port);
+  await second.call("PING");
+  using third = await RespClient.connect(port);
+  expect(await third.call("PING")).toStartWith("-ERR max number of clients");
+  expect((await fields("stats")).rejected_connections).toBe("1");
+});
+
+test("LASTSAVE is the current time", async () => {
+  const before = Math.floor(Date.now() / 1000) - 1;
+  const seconds = Number((await client.call("LASTSAVE")).slice(1));
+  expect(seconds).toBeWithin(before, Date.now() / 1000 + 1);
+});
