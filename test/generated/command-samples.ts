@@ -121,7 +121,7 @@ const ARGUMENTS: Readonly<Record<string, readonly string[]>> = {
   "acl|setuser": ["sample off"],
   "acl|getuser acl|deluser": ["sample"],
   "acl|dryrun": ["default get sample"],
-  "info monitor lolwut shutdown client|list command|list acl|cat acl|log acl|genpass": [""],
+  "info monitor lolwut shutdown bgsave failover client|list command|list acl|cat acl|log acl|genpass": [""],
 };
 
 const ERRORS: Readonly<Record<string, RegExp>> = {

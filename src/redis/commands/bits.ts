@@ -87,7 +87,7 @@ export const BIT_COMMANDS: readonly CommandRow[] = [
     group: "bitmap",
     categories: ["bitmap"],
     summary: "Stores AND, OR, XOR or NOT of values in a key, and returns the length of the result.",
-    syntax: "operation destkey:key key ...",
+    syntax: "(AND | OR | XOR | NOT) destkey:key key ...",
     execute: combine,
   },
 ];

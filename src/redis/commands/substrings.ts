@@ -70,7 +70,6 @@ export const SUBSTRING_COMMANDS: readonly CommandRow[] = [
     keys: [keysFrom(1, 2, "OW", "insert")],
     group: "string",
     categories: ["string"],
-    tips: ["request_policy:multi_shard", "response_policy:agg_min"],
     summary: "Sets the values of keys if none of them exists.",
     syntax: "(key value) ...",
     execute: (transaction, args, reply) => {
@@ -92,7 +91,7 @@ export const SUBSTRING_COMMANDS: readonly CommandRow[] = [
     group: "string",
     categories: ["string"],
     summary: "Returns the longest common subsequence of two values.",
-    syntax: "key1:key key2:key [LEN] [IDX] [MINMATCHLEN len:integer] [WITHMATCHLEN]",
+    syntax: "key1:key key2:key [LEN] [IDX] [MINMATCHLEN min-match-len:integer] [WITHMATCHLEN]",
     execute: commonSubsequence,
   },
 ];

@@ -366,33 +366,40 @@ describe.skipIf(Bun.which("redis-server") === null)("redis-server in cluster mod
     expect(names((await transcript(own.port, ["cluster info"]))[0]!)).toEqual(names(info!));
   }, 20_000);
 
-  test("has the same COMMAND INFO and COMMAND DOCS for the commands of both", async () => {
-    const theirs = new Bun.RedisClient(`redis://127.0.0.1:${await redis()}`);
-    const own = new Bun.RedisClient(`redis://127.0.0.1:${(await start()).port}`);
-    try {
-      const ownDocs = await own.send("COMMAND", ["DOCS"]);
-      // MONITOR takes filters only here.
-      const names = Object.keys(ownDocs).filter(
-        (name) => ownDocs[name].subcommands === undefined && name !== "monitor",
-      );
-      const docs = await theirs.send("COMMAND", ["DOCS", ...names]);
-      const infos = await theirs.send("COMMAND", ["INFO", ...names]);
-      const ownInfos = await own.send("COMMAND", ["INFO", ...names]);
-      let compared = 0;
-      for (const [i, name] of names.entries()) {
-        if (infos[i] === null) continue;
-        compared++;
-        expect([name, withoutNotes(ownInfos[i])]).toEqual([name, withoutNotes(infos[i])]);
-        // The argument of PSUBSCRIBE is in a group of its own in Redis.
-        if (name === "psubscribe") continue;
-        expect([name, argumentsOf(ownDocs[name])]).toEqual([name, argumentsOf(docs[name])]);
+  // Flags, tips and argument names change between versions.
+  const path = Bun.which("redis-server");
+  const isRedis72 = path !== null && Bun.spawnSync([path, "--version"]).stdout.includes("v=7.2.");
+  test.if(isRedis72)(
+    "has the same COMMAND INFO and COMMAND DOCS for the commands of both",
+    async () => {
+      const theirs = new Bun.RedisClient(`redis://127.0.0.1:${await redis()}`);
+      const own = new Bun.RedisClient(`redis://127.0.0.1:${(await start()).port}`);
+      try {
+        const ownDocs = await own.send("COMMAND", ["DOCS"]);
+        // MONITOR takes filters only here.
+        const names = Object.keys(ownDocs).filter(
+          (name) => ownDocs[name].subcommands === undefined && name !== "monitor",
+        );
+        const docs = await theirs.send("COMMAND", ["DOCS", ...names]);
+        const infos = await theirs.send("COMMAND", ["INFO", ...names]);
+        const ownInfos = await own.send("COMMAND", ["INFO", ...names]);
+        let compared = 0;
+        for (const [i, name] of names.entries()) {
+          if (infos[i] === null) continue;
+          compared++;
+          expect([name, withoutNotes(ownInfos[i])]).toEqual([name, withoutNotes(infos[i])]);
+          // The argument of PSUBSCRIBE is in a group of its own in Redis, and so are the two words of NO ONE.
+          if (["psubscribe", "replicaof", "slaveof"].includes(name)) continue;
+          expect([name, argumentsOf(ownDocs[name])]).toEqual([name, argumentsOf(docs[name])]);
+        }
+        expect(compared).toBeGreaterThan(40);
+      } finally {
+        theirs.close();
+        own.close();
       }
-      expect(compared).toBeGreaterThan(40);
-    } finally {
-      theirs.close();
-      own.close();
-    }
-  }, 20_000);
+    },
+    20_000,
+  );
 });
 
 function plain(reply: string, port: number): string {

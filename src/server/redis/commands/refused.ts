@@ -16,6 +16,7 @@ export const REFUSED_COMMANDS: readonly CommandRow[] = [
     name: "bgsave",
     arity: -1,
     flags: ["admin", "noscript", "no_async_loading"],
+    syntax: "[SCHEDULE]",
     ...refusal("BGSAVE", ON_DISK),
   },
   {
@@ -29,7 +30,7 @@ export const REFUSED_COMMANDS: readonly CommandRow[] = [
       name,
       arity: 3,
       flags: ["admin", "noscript", "stale", "no_async_loading"],
-      syntax: "host port",
+      syntax: "((host port:integer) | (NO ONE))",
       ...refusal(name.toUpperCase(), REPLICATES),
     }),
   ),
@@ -37,6 +38,7 @@ export const REFUSED_COMMANDS: readonly CommandRow[] = [
     name: "failover",
     arity: -1,
     flags: ["admin", "noscript", "stale"],
+    syntax: "[TO (host port:integer [FORCE])] [ABORT] [TIMEOUT milliseconds:integer]",
     ...refusal("FAILOVER", "use flotilla transfer-leader to move a leader"),
   },
   {
