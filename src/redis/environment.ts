@@ -17,6 +17,8 @@ export interface Environment extends Scope, Blocking {
   readonly isPipeline: boolean;
   /** The reply of a command that scripts cannot call. */
   readonly output: RespWriter;
+  /** Sends the heartbeats that are due. A long command calls it. */
+  readonly keepAlive: () => void;
   /** Publishes a message after the commit. Returns how many clients of this node will receive it. */
   publish(message: PublishedMessage): number;
   /** A script that the client's node has cached, by its hash in either case. */

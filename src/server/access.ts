@@ -7,7 +7,7 @@ import type { Connection } from "../env/env.ts";
 import type { Permissions } from "../security/permissions.ts";
 import type { User } from "../security/user.ts";
 
-/** For what the server itself reads, such as the number of keys. No user can have a name with blanks. */
+/** For the requests of the server itself, such as counting keys or the halves of a COPY. No user can have a name with blanks. */
 export const SERVER: Caller = { user: "this server", isCommand: true };
 
 export const UNKNOWN_USERS = errorResponse(

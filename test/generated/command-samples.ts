@@ -5,11 +5,11 @@
 
 import { slotOf } from "../../protocol/slots.ts";
 import { utf8 } from "../../src/lib/bytes.ts";
-import { encodePayload } from "../../src/redis/rdb/dump-payload.ts";
 import { dumpOfCodes } from "../../src/redis/rdb/function-dump.ts";
 import type { KeyUse } from "../../src/security/permissions.ts";
 import { COMMANDS } from "../../src/server/redis/commands/command-table.ts";
 import type { Command } from "../../src/server/redis/commands/server-command.ts";
+import { payloadOf } from "../support/server/rdb-payloads.ts";
 import { HASH_LIST_AND_SET_ARGUMENTS } from "./collection-samples.ts";
 
 export interface CommandSample {
@@ -182,7 +182,7 @@ function substitute(word: string, { keys, prefix, channel }: SampleNames): strin
     case "<sha>":
       return Bun.SHA1.hash(SAMPLE_SCRIPT, "hex");
     case "<dump>":
-      return encodePayload({ type: "string", bytes: utf8("7") });
+      return payloadOf(0, "7");
     case "<slot>":
       return String(slotOf(bytesOf(keys[0])));
     default:

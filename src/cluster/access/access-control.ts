@@ -53,7 +53,7 @@ const JOINING_PREFIX = `${JOINING_USER} `;
 const JOINING = userWith(JOINING_USER, ["+info", "+manage|join"]);
 /** While there are no users, a client on the same machine can create the first one. */
 const BOOTSTRAPPING = userWith(DEFAULT_USER_NAME, [...OWN_CONNECTION, "+acl", "+info"]);
-const SERVER_USER = userWith(SERVER.user, ["allkeys", "+@read"]);
+const SERVER_USER = userWith(SERVER.user, ["allkeys", "+@read", "+restore"]);
 const POWERLESS = userWith("powerless", []);
 /** The requests that the server sends for itself, or for a command that was checked. They touch no keys, and change nothing. */
 const HARMLESS: ReadonlySet<ClientRequest["kind"]> = new Set<ClientRequest["kind"]>([

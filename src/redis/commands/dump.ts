@@ -1,46 +1,50 @@
 import { deadlineOf, hasExpired } from "../../data/deadlines.ts";
 import type { Transaction } from "../../data/transaction.ts";
 import { type Arguments, integer, optionName } from "../arguments.ts";
-import type { CommandRow } from "../command.ts";
+import type { CommandRow, Steps } from "../command.ts";
+import type { Environment } from "../environment.ts";
 import { CommandError, SYNTAX_ERROR } from "../errors.ts";
 import { keyAt } from "../key-specs.ts";
 import { decodePayload, encodePayload } from "../rdb/dump-payload.ts";
-import { malformed } from "../rdb/value.ts";
+import { buildValue, loadValue } from "../rdb/stored-value.ts";
+import type { RdbVersion } from "../rdb/value-writer.ts";
 import type { Reply } from "../reply.ts";
-import { getString } from "./string-value.ts";
 
-export const DUMP_COMMANDS: readonly CommandRow[] = [
-  {
-    name: "dump",
-    arity: 2,
-    flags: ["readonly"],
-    keys: [keyAt(1, "RO", "access")],
-    group: "generic",
-    categories: ["keyspace"],
-    tips: ["nondeterministic_output"],
-    summary: "Returns a value in Redis' format for RESTORE.",
-    syntax: "key",
-    execute: (transaction, args, reply) => {
-      const value = getString(transaction, args[1]!);
-      if (value === undefined) reply.nullBulk();
-      else reply.bulk(encodePayload({ type: "string", bytes: value }));
-    },
-  },
-  {
-    name: "restore",
-    arity: -4,
-    flags: ["write", "denyoom"],
-    keys: [keyAt(1, "OW", "update")],
-    group: "generic",
-    categories: ["keyspace", "dangerous"],
-    summary: "Creates a key from what DUMP returned.",
-    syntax:
-      "key ttl:integer serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds:integer] [FREQ frequency:integer]",
-    execute: restore,
-  },
-];
+export const DUMP: CommandRow = {
+  name: "dump",
+  arity: 2,
+  flags: ["readonly"],
+  keys: [keyAt(1, "RO", "access")],
+  group: "generic",
+  categories: ["keyspace"],
+  tips: ["nondeterministic_output"],
+  summary: "Returns a value in Redis' format for RESTORE.",
+  syntax: "key",
+  execute: (transaction, args, reply) => dump(transaction, args[1]!, reply, 10),
+};
 
-function restore(transaction: Transaction, args: Arguments, reply: Reply): void {
+export const RESTORE: CommandRow = {
+  name: "restore",
+  arity: -4,
+  flags: ["write", "denyoom"],
+  keys: [keyAt(1, "OW", "update")],
+  group: "generic",
+  categories: ["keyspace", "dangerous"],
+  summary: "Creates a key from what DUMP returned.",
+  syntax:
+    "key ttl:integer serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds:integer] [FREQ frequency:integer]",
+  execute: restore,
+};
+
+export const DUMP_COMMANDS: readonly CommandRow[] = [DUMP, RESTORE];
+
+export function* dump(transaction: Transaction, key: Uint8Array, reply: Reply, version: RdbVersion): Steps {
+  const value = loadValue(transaction, key);
+  if (value === undefined) reply.nullBulk();
+  else reply.bulk(yield* encodePayload(value, version));
+}
+
+function restore(transaction: Transaction, args: Arguments, reply: Reply, environment: Environment): void {
   let replaces = false;
   let isAbsolute = false;
   let evictionOption: string | undefined;
@@ -64,12 +68,32 @@ function restore(transaction: Transaction, args: Arguments, reply: Reply): void 
     throw new CommandError("BUSYKEY Target key name already exists.");
   const ttl = integer(args[2]!);
   if (ttl < 0) throw new CommandError("ERR Invalid TTL value, must be >= 0");
-  const value = decodePayload(args[3]!, (found) =>
-    found.type === "string" ? new Uint8Array(found.bytes) : malformed("the value is not a string"),
+  store(
+    transaction,
+    { key, payload: args[3]!, expiry: isAbsolute ? "at" : "after", expiryMs: ttl, event: "restore" },
+    environment,
   );
-  const { nowMs, wallMs } = transaction;
-  const deadline = ttl === 0 ? 0 : deadlineOf(isAbsolute ? "at" : "after", ttl, nowMs, wallMs);
-  if (!hasExpired(deadline, nowMs)) transaction.put(key, value, deadline, "restore");
-  else if (transaction.get(key) !== undefined) transaction.delete(key, "del");
   reply.simple("OK");
+}
+
+interface Restoration {
+  readonly key: Uint8Array;
+  readonly payload: Uint8Array;
+  readonly expiry: "at" | "after";
+  /** 0: the key does not expire. */
+  readonly expiryMs: number;
+  readonly event: string;
+}
+
+/** Replaces a key with the value of a payload. A deadline in the past deletes the key. */
+export function store(
+  transaction: Transaction,
+  { key, payload, expiry, expiryMs, event }: Restoration,
+  { keepAlive }: Environment,
+): void {
+  const { nowMs, wallMs } = transaction;
+  const deadline = expiryMs === 0 ? 0 : deadlineOf(expiry, expiryMs, nowMs, wallMs);
+  const value = decodePayload(payload, (found) => buildValue(transaction, key, found, deadline, keepAlive));
+  if (!hasExpired(deadline, nowMs)) value.save(event);
+  else if (transaction.get(key) !== undefined) transaction.delete(key, "del");
 }

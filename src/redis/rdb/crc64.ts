@@ -10,9 +10,10 @@ for (let byte = 0; byte < 256; byte++) {
   CRC_HIGH[byte] = Number(crc >> 32n);
 }
 
-export function crc64(bytes: Uint8Array): bigint {
-  let low = 0;
-  let high = 0;
+/** `previous`: the checksum of the bytes before these. */
+export function crc64(bytes: Uint8Array, previous = 0n): bigint {
+  let low = Number(BigInt.asIntN(32, previous));
+  let high = Number(BigInt.asIntN(32, previous >> 32n));
   for (let i = 0; i < bytes.length; i++) {
     const entry = (low ^ bytes[i]!) & 0xff;
     low = ((low >>> 8) | (high << 24)) ^ CRC_LOW[entry]!;

@@ -6,7 +6,7 @@ import { compressedRun, type PayloadPart, payloadOf } from "../../../test/suppor
 import { nameOfBytes, utf8 } from "../../lib/bytes.ts";
 import { seededRandom } from "../../lib/prng.ts";
 import { CommandError } from "../errors.ts";
-import { BAD_FOOTER, decodePayload, encodePayload, withFooter } from "./dump-payload.ts";
+import { BAD_FOOTER, decodePayload, encodePayload, resultOf, withFooter } from "./dump-payload.ts";
 import { encodeListpack } from "./listpack.ts";
 import { RDB_TYPE, type RdbValue } from "./value.ts";
 
@@ -192,7 +192,7 @@ test("a damaged payload is refused, or is read as a value that can be written an
     const value = read(payload);
     if (typeof value === "string") continue;
     accepted++;
-    expect(read(decodePayload(payload, (found) => encodePayload(found, 11)))).toEqual(value);
+    expect(read(decodePayload(payload, (found) => resultOf(encodePayload(found, 11))))).toEqual(value);
   }
   expect(accepted).toBeGreaterThan(100);
 });

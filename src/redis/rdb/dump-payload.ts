@@ -15,9 +15,13 @@ export const BAD_FOOTER = "ERR DUMP payload version or checksum are wrong";
 const VERSION_MAX = 99;
 const FOOTER_BYTES = 10;
 const CHECKSUM_BYTES = 8;
+const CHECKSUM_STEP_BYTES = 2048;
 
-export function encodePayload(value: RdbValue, version: RdbVersion = 10): Uint8Array {
-  return withFooter((writer) => writeValue(writer, value, version), version);
+/** The result of the generator is the payload. */
+export function* encodePayload(value: RdbValue, version: RdbVersion = 10): Generator<void, Uint8Array> {
+  const writer = new ByteWriter(64);
+  yield* writeValue(writer, value, version);
+  return yield* finishPayload(writer, version);
 }
 
 /**
@@ -36,11 +40,27 @@ export function decodePayload<Result>(payload: Uint8Array, take: (value: RdbValu
   }
 }
 
+/** Makes a payload in one step. */
 export function withFooter(writeBody: (writer: ByteWriter) => void, version = 10): Uint8Array {
   const writer = new ByteWriter(64);
   writeBody(writer);
+  return resultOf(finishPayload(writer, version));
+}
+
+export function resultOf<Result>(steps: Generator<void, Result>): Result {
+  let step = steps.next();
+  while (!step.done) step = steps.next();
+  return step.value;
+}
+
+function* finishPayload(writer: ByteWriter, version: number): Generator<void, Uint8Array> {
   writeLittleEndian(writer, version, 2);
-  writeLittleEndian(writer, crc64(writer.view()), CHECKSUM_BYTES);
+  let checksum = 0n;
+  for (let at = 0; at < writer.length; at += CHECKSUM_STEP_BYTES) {
+    checksum = crc64(writer.view(at, Math.min(writer.length, at + CHECKSUM_STEP_BYTES)), checksum);
+    yield;
+  }
+  writeLittleEndian(writer, checksum, CHECKSUM_BYTES);
   const payload = writer.copy();
   writer.reset();
   return payload;

@@ -1,6 +1,7 @@
 /** Writes values in the plainest encodings that Redis 7.0 reads. Redis chooses a compact one when it loads them. */
 import { ByteWriter } from "../../../protocol/cbor.ts";
 import { unreachable } from "../../lib/assert.ts";
+import type { Steps } from "../command.ts";
 import { writeBigEndian, writeCount, writeLittleEndian, writeString, writeUint64 } from "./primitives.ts";
 import { encodeNode } from "./stream-node.ts";
 import {
@@ -20,8 +21,8 @@ const NODE_ENTRIES_MAX = 100;
 const NODE_BYTES_MAX = 4096;
 const ID_BYTES = 16;
 
-/** Writes the type of a value, and the value. */
-export function writeValue(writer: ByteWriter, value: RdbValue, version: RdbVersion): void {
+/** Writes the type of a value, and the value. It yields after each element, but not within a string. */
+export function* writeValue(writer: ByteWriter, value: RdbValue, version: RdbVersion): Steps {
   const streamType = version === 10 ? RDB_TYPE.streamWithCounters : RDB_TYPE.streamWithActiveTimes;
   writer.u8(value.type === "stream" ? streamType : RDB_TYPE[value.type]);
   switch (value.type) {
@@ -30,17 +31,17 @@ export function writeValue(writer: ByteWriter, value: RdbValue, version: RdbVers
       return;
     case "list":
     case "set":
-      writeCounted(writer, value.elements, writeString);
+      yield* writeCounted(writer, value.elements, writeString);
       return;
     case "hash":
-      writeCounted(writer, value.elements, (body, [field, content]) => {
+      yield* writeCounted(writer, value.elements, (body, [field, content]) => {
         writeString(body, field);
         writeString(body, content);
       });
       return;
     case "zset": {
       const bytes = Buffer.alloc(8);
-      writeCounted(writer, value.elements, (body, [member, score]) => {
+      yield* writeCounted(writer, value.elements, (body, [member, score]) => {
         writeString(body, member);
         bytes.writeDoubleLE(score);
         body.append(bytes);
@@ -48,44 +49,47 @@ export function writeValue(writer: ByteWriter, value: RdbValue, version: RdbVers
       return;
     }
     case "stream":
-      writeStream(writer, value, version);
+      yield* writeStream(writer, value, version);
       return;
     default:
       unreachable(value, "cannot write a value as RDB");
   }
 }
 
-function writeCounted<Element>(
+function* writeCounted<Element>(
   writer: ByteWriter,
   elements: Iterable<Element>,
   write: (body: ByteWriter, element: Element) => void,
-): void {
+): Steps {
   const body = new ByteWriter(64);
   let count = 0;
   for (const element of elements) {
     write(body, element);
     count++;
+    yield;
   }
   writeCount(writer, count);
   writer.append(body.view());
   body.reset();
 }
 
-function writeStream(writer: ByteWriter, stream: RdbStream, version: RdbVersion): void {
+function* writeStream(writer: ByteWriter, stream: RdbStream, version: RdbVersion): Steps {
   let length = 0;
   let firstId: RdbId | undefined;
-  writeCounted(writer, nodesOf(stream.elements), (body, entries) => {
+  const nodes = writeCounted(writer, nodesOf(stream.elements), (body, entries) => {
     length += entries.length;
     firstId ??= entries[0]!.id;
     writeCount(body, ID_BYTES);
     writeBigEndian(body, entries[0]!.id, ID_BYTES);
     writeString(body, encodeNode(entries));
   });
+  for (let reported = 0; !nodes.next().done; ) for (; reported < length; reported++) yield;
   const { lastId, maxDeletedId, entriesAdded, groups } = stream.state();
   writeCount(writer, length);
   for (const id of [lastId, firstId ?? 0n, maxDeletedId]) writeId(writer, id);
   writeUint64(writer, entriesAdded);
-  writeCounted(writer, groups, (body, group) => writeGroup(body, group, version));
+  writeCount(writer, groups.length);
+  for (const group of groups) yield* writeGroup(writer, group, version);
 }
 
 function* nodesOf(entries: Iterable<RdbEntry>): Generator<RdbEntry[], void> {
@@ -102,17 +106,17 @@ function* nodesOf(entries: Iterable<RdbEntry>): Generator<RdbEntry[], void> {
   if (node.length > 0) yield node;
 }
 
-function writeGroup(writer: ByteWriter, group: RdbGroup, version: RdbVersion): void {
+function* writeGroup(writer: ByteWriter, group: RdbGroup, version: RdbVersion): Steps {
   writeString(writer, group.name);
   writeId(writer, group.lastId);
   writeUint64(writer, group.entriesRead);
   const allPending = group.consumers.flatMap(({ pending }) => pending);
-  writeCounted(writer, allPending, (body, { id, deliveredMs, deliveries }) => {
+  yield* writeCounted(writer, allPending, (body, { id, deliveredMs, deliveries }) => {
     writeBigEndian(body, id, ID_BYTES);
     writeLittleEndian(body, deliveredMs, 8);
     writeUint64(body, deliveries);
   });
-  writeCounted(writer, group.consumers, (body, { name, seenMs, activeMs, pending }) => {
+  yield* writeCounted(writer, group.consumers, (body, { name, seenMs, activeMs, pending }) => {
     writeString(body, name);
     writeLittleEndian(body, seenMs, 8);
     if (version > 10) writeLittleEndian(body, activeMs, 8);

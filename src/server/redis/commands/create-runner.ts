@@ -1,6 +1,7 @@
 import type { CommandRunner } from "../../../data/command-runner.ts";
 import type { Log } from "../../../env/env.ts";
 import { seededRandom } from "../../../lib/prng.ts";
+import { findCopyStep } from "../../../redis/commands/copy-steps.ts";
 import { RedisRunner } from "../../../redis/runner/runner.ts";
 import { failureResponse } from "../../request-failure.ts";
 import type { ServerContext } from "../context.ts";
@@ -18,7 +19,7 @@ export function createRunner(server: ServerContext, log: Log): CommandRunner {
     random: seededRandom(Bun.hash.crc32(`${server.info.node} ${clock.wallMs()}`)),
     replyBytesMax: server.limits.gatherBytesMax,
     statistics: server.times,
-    findCommand,
+    findCommand: (name) => findCommand(name) ?? findCopyStep(name),
     monitor: (command, args, name) => {
       if (monitors.areWatching) monitors.show(command, args, { remote: "lua", database: { name } });
     },

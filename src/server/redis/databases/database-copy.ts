@@ -1,4 +1,4 @@
-import { encodeStep } from "../../../../protocol/call-codec.ts";
+import { encodeStep, type Step } from "../../../../protocol/call-codec.ts";
 import { withCaller } from "../../../../protocol/caller.ts";
 import { ByteWriter } from "../../../../protocol/cbor.ts";
 import {
@@ -11,8 +11,11 @@ import { equalBytes, fromUtf8, utf8 } from "../../../lib/bytes.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
 import type { CopyOptions } from "../../../redis/commands/copies.ts";
 import { COPY, copyOptionsOf } from "../../../redis/commands/copies.ts";
-import { CLEAR, type ExpiryChange } from "../../../redis/commands/expiry-options.ts";
-import { CommandError, errorText, SAME_OBJECTS } from "../../../redis/errors.ts";
+import { COPY_OUT, copyIn } from "../../../redis/commands/copy-steps.ts";
+import { CLEAR } from "../../../redis/commands/expiry-options.ts";
+import { CommandError, errorText, notSupported, SAME_OBJECTS } from "../../../redis/errors.ts";
+import { decodePayload } from "../../../redis/rdb/dump-payload.ts";
+import { RDB_TYPE, type RdbValue } from "../../../redis/rdb/value.ts";
 import { SHAPE } from "../../../redis/reply-shapes.ts";
 import { SERVER } from "../../access.ts";
 import { callLeader } from "../commands/dispatch.ts";
@@ -20,6 +23,13 @@ import { defineServerCommand } from "../commands/server-command.ts";
 import type { CommandContext } from "../context.ts";
 import { findDatabase } from "./database-search.ts";
 import { authorizeDatabases } from "./keyspace-access.ts";
+
+/** The source key, as DUMP and PEXPIRETIME return it. */
+interface Source {
+  readonly payload: Uint8Array;
+  /** 0: none. */
+  readonly expiryMs: number;
+}
 
 interface DatabaseCopy {
   readonly from: Uint8Array;
@@ -30,7 +40,8 @@ interface DatabaseCopy {
 }
 
 const LF = 0x0a;
-const GET = utf8("get");
+const ERROR = 0x2d;
+const DUMP = utf8("dump");
 const EXPIRY = utf8("pexpiretime");
 
 const COPY_WITHIN_DATABASE = defineServerCommand(COPY);
@@ -54,67 +65,108 @@ export function copy(context: CommandContext, args: Arguments, position: number)
  * key in between is not copied.
  */
 function copyToDatabase(context: CommandContext, position: number, copy: DatabaseCopy): void {
-  const { from, to, database, replaces } = copy;
-  const { access, clock, handler } = context.server;
-  const denial = authorizeDatabases(access, context.identity, [context.database]);
-  if (denial !== undefined) {
-    context.error(position, denial);
-    return;
-  }
-  // The user may read the key with COPY, but may lack the commands of the query.
-  const query = withCaller(queryFor(from, context.database), access.isOpen ? undefined : SERVER);
-
-  const write = (target: Keyspace | undefined, response: ClientResponse): void => {
-    if (response.kind !== "value" || response.value === undefined) {
-      context.error(position, errorText(response));
-      return;
-    }
-    const source = sourceIn(response.value);
-    if (source === undefined) {
-      context.begin(position).integer(0);
-      context.end(position);
-      return;
-    }
-    const condition = replaces ? "always" : "ifAbsent";
-    const put = { kind: "putWith", stamp: NO_SESSION, keyspace: target?.id, key: to, condition } as const;
-    clock.endOfTurn(() => context.request({ ...put, ...source, answersOld: false }, position, SHAPE.flag));
+  const { from, to, database } = copy;
+  const { access, features } = context.server;
+  const mayUse = (keyspace: Keyspace | undefined): boolean => {
+    const denial = authorizeDatabases(access, context.identity, [keyspace]);
+    if (denial !== undefined) context.error(position, denial);
+    return denial === undefined;
   };
-
+  if (!mayUse(context.database)) return;
   findDatabase(context, database, (found) => {
     if ("error" in found) context.error(position, found.error);
     else if (found.database?.id === context.database?.id && equalBytes(from, to)) {
       context.error(position, SAME_OBJECTS);
-    } else {
-      const reply = (_id: number, response: ClientResponse): void => write(found.database, response);
-      // The handler must not be called from within its own response.
-      clock.endOfTurn(() => handler.execute(query, { reply }, 0, "forward"));
+    } else if (mayUse(found.database)) {
+      const hasSteps = features.isActive("collections");
+      const commands = [
+        [hasSteps ? COPY_OUT : DUMP, from],
+        [EXPIRY, from],
+      ];
+      const query = {
+        kind: "query",
+        consistency: "linearizable",
+        ...fieldsOf(context.database, from, { watched: [], commands }),
+      } as const;
+      send(context, position, query, (reply) => {
+        const source = sourceIn(reply);
+        if (source === undefined) {
+          context.begin(position).integer(0);
+          context.end(position);
+        } else if (typeof source === "string") context.error(position, source);
+        else if (hasSteps && found.database?.mode !== "quorum")
+          writeAnyType(context, position, copy, found.database, source);
+        else writeString(context, position, copy, found.database, source);
+      });
     }
   });
 }
 
-/** Reads value and expiry in one step. */
-function queryFor(key: Uint8Array, database: Keyspace | undefined): ClientRequest {
-  const commands = [
-    [GET, key],
-    [EXPIRY, key],
-  ];
-  return {
-    kind: "query",
-    keyspace: database?.id,
-    key,
-    ...encodeStep(new ByteWriter(), { watched: [], commands }),
-    protocolVersion: 2,
-    consistency: "linearizable",
-  };
+function writeAnyType(
+  context: CommandContext,
+  position: number,
+  { to, replaces }: DatabaseCopy,
+  target: Keyspace | undefined,
+  { payload, expiryMs }: Source,
+): void {
+  const step = copyIn(to, replaces, expiryMs, payload);
+  send(context, position, { kind: "call", stamp: NO_SESSION, ...fieldsOf(target, to, step) }, (reply) => {
+    context.begin(position).raw(reply);
+    context.end(position);
+  });
 }
 
-/** What to write after a reply like `*2 $3 abc :-1`; `undefined`: there is no such key. */
-function sourceIn(reply: Uint8Array): (ExpiryChange & { readonly value: Uint8Array }) | undefined {
-  const start = reply.indexOf(LF, reply.indexOf(LF) + 1) + 1;
-  const length = Number(fromUtf8(reply.subarray(reply.indexOf(LF) + 2, start - 2)));
-  if (!(length >= 0)) return undefined;
-  const end = start + length;
-  const expiryMs = Number(fromUtf8(reply.subarray(end + 3, -2)));
-  const expiry = expiryMs < 0 ? CLEAR : ({ expiry: "at", expiryMs } as const);
-  return { value: reply.slice(start, end), ...expiry };
+/** For a leaderless keyspace, and for a cluster below feature level 3. Both hold only strings. */
+function writeString(
+  context: CommandContext,
+  position: number,
+  { to, replaces }: DatabaseCopy,
+  target: Keyspace | undefined,
+  { payload, expiryMs }: Source,
+): void {
+  if (payload[0] !== RDB_TYPE.string) {
+    context.error(position, notSupported("COPY of a collection to a leaderless keyspace"));
+    return;
+  }
+  const value = decodePayload(payload, (found) => (found as Extract<RdbValue, { type: "string" }>).bytes);
+  const expiry = expiryMs === 0 ? CLEAR : ({ expiry: "at", expiryMs } as const);
+  const condition = replaces ? "always" : "ifAbsent";
+  const put = { kind: "putWith", stamp: NO_SESSION, keyspace: target?.id, key: to, condition } as const;
+  context.server.clock.endOfTurn(() =>
+    context.request({ ...put, value, ...expiry, answersOld: false }, position, SHAPE.flag),
+  );
+}
+
+function fieldsOf(database: Keyspace | undefined, key: Uint8Array, step: Step) {
+  return { keyspace: database?.id, key, ...encodeStep(new ByteWriter(), step), protocolVersion: 2 } as const;
+}
+
+/** Sends a step in the name of the server, because the permission for COPY does not include DUMP and RESTORE. `done` borrows the reply in RESP. */
+function send(
+  context: CommandContext,
+  position: number,
+  request: ClientRequest,
+  done: (reply: Uint8Array) => void,
+): void {
+  const { access, clock, handler } = context.server;
+  const reply = (_id: number, response: ClientResponse): void => {
+    if (response.kind === "value" && response.value !== undefined) done(response.value);
+    else context.error(position, errorText(response));
+  };
+  // The handler must not be called from within its own response.
+  clock.endOfTurn(() =>
+    handler.execute(withCaller(request, access.isOpen ? undefined : SERVER), { reply }, 0, "forward"),
+  );
+}
+
+/** Parses a reply like `*2 $3 abc :-1`. `undefined`: there is no such key. A string is the error of DUMP. */
+function sourceIn(reply: Uint8Array): Source | string | undefined {
+  const first = reply.indexOf(LF) + 1;
+  const start = reply.indexOf(LF, first) + 1;
+  const header = fromUtf8(reply.subarray(first + 1, start - 2));
+  if (reply[first] === ERROR) return header;
+  if (Number(header) < 0) return undefined;
+  const end = start + Number(header);
+  const expiryMs = Math.max(0, Number(fromUtf8(reply.subarray(end + 3, -2))));
+  return { payload: new Uint8Array(reply.subarray(start, end)), expiryMs };
 }

@@ -1,0 +1,178 @@
+import { afterAll, describe, expect, test } from "bun:test";
+import { VALUE_BYTES_MAX } from "../../../../protocol/limits.ts";
+import { FOREIGN_PAYLOADS } from "../../../../test/support/server/foreign-payloads.ts";
+import { compressedRun, countPart, payloadOf } from "../../../../test/support/server/rdb-payloads.ts";
+import { type RedisServer, startRedisServer } from "../../../../test/support/server/redis-server.ts";
+import { RespClient, type Word } from "../../../../test/support/server/resp-client.ts";
+import { serverPerTest } from "../../../../test/support/server/test-server.ts";
+import { BUILT_ELEMENTS_MAX } from "../../../redis/rdb/stored-value.ts";
+import { RDB_TYPE } from "../../../redis/rdb/value.ts";
+
+const program = Bun.which("redis-server");
+const start = serverPerTest();
+
+const words = (text: string): string[] => text.split(" ");
+const INTEGERS = words(
+  "0 12 127 128 -1 -4096 4096 -32769 8388608 2147483648 -9223372036854775808 9223372036854775807",
+);
+const LONG = [0, 63, 64, 300, 4095, 4096, 16_378, 70_000].map((length) => "x".repeat(length));
+const MANY = Array.from({ length: 1200 }, (_, i) => `m${i}`);
+
+/** The commands that create the key `k`, for each encoding of Redis. */
+const VALUES: Readonly<Record<string, readonly (readonly Word[])[]>> = {
+  string: [["SET", "k", "ab".repeat(5000)]],
+  HyperLogLog: [["PFADD", "k", ...MANY]],
+  "small list": [["RPUSH", "k", "007", ...INTEGERS]],
+  "large list": [["RPUSH", "k", ...LONG, ...MANY, ...MANY]],
+  "set of integers": [["SADD", "k", ...INTEGERS]],
+  "small set": [["SADD", "k", "a", ...INTEGERS]],
+  "large set": [["SADD", "k", ...LONG, ...MANY]],
+  "small hash": [["HSET", "k", "", "a", ...INTEGERS]],
+  "large hash": [["HSET", "k", ...LONG, ...MANY]],
+};
+
+async function dumpOf(client: RespClient, key: string): Promise<Uint8Array> {
+  const reply = await client.call("DUMP", key);
+  return Buffer.from(reply.slice(reply.indexOf("\n") + 1), "latin1");
+}
+
+describe.skipIf(program === null)("beside redis-server", () => {
+  let redis: RedisServer | undefined;
+  afterAll(() => redis?.stop());
+
+  test("values keep their content in either direction, and through COPY to another database", async () => {
+    redis = await startRedisServer(
+      program!,
+      "--enable-debug-command",
+      "local",
+      "--sanitize-dump-payload",
+      "yes",
+    );
+    using theirs = await RespClient.connect(redis.port);
+    using ours = await RespClient.connect((await start()).port);
+    for (const [name, commands] of Object.entries(VALUES)) {
+      for (const client of [theirs, ours]) {
+        expect((await client.pipeline([["DEL", "k"], ...commands])).join("\n"), name).not.toMatch(/^-ERR/m);
+      }
+      expect(await ours.call("RESTORE", "restored", "0", await dumpOf(theirs, "k"), "REPLACE"), name).toBe(
+        "+OK",
+      );
+      const payloads = [await dumpOf(ours, "k"), await dumpOf(ours, "restored")];
+      await ours.pipeline([words("COPY k copy DB 3 REPLACE"), words("SELECT 3")]);
+      payloads.push(await dumpOf(ours, "copy"));
+      await ours.call("SELECT", "0");
+      for (const payload of payloads) {
+        expect(await theirs.call("RESTORE", "back", "0", payload, "REPLACE"), name).toBe("+OK");
+        expect(await theirs.call("DEBUG", "DIGEST-VALUE", "back"), name).toBe(
+          await theirs.call("DEBUG", "DIGEST-VALUE", "k"),
+        );
+      }
+    }
+  });
+});
+
+test("RESTORE takes the payloads of earlier and later servers", async () => {
+  using client = await RespClient.connect((await start()).port);
+  for (const [server, value, payload] of FOREIGN_PAYLOADS) {
+    if (/zset|stream/.test(value)) continue;
+    const reply = await client.call("RESTORE", "k", "0", Buffer.from(payload, "base64"), "REPLACE");
+    if (value.includes("deadline")) expect(reply).toMatch(/^-ERR the hash has fields that expire/);
+    else expect([reply, await client.call("TYPE", "k")], server).toEqual(["+OK", `+${words(value)[0]}`]);
+  }
+});
+
+test("a refused RESTORE leaves the key as it was, also in a transaction", async () => {
+  using client = await RespClient.connect((await start()).port);
+  await client.call("RPUSH", "k", "old");
+  const tooMany = BUILT_ELEMENTS_MAX + 1;
+  const refusals: [Uint8Array, string][] = [
+    [payloadOf(RDB_TYPE.set, countPart(MANY.length + 1), MANY, "m7"), "Bad data format"],
+    [payloadOf(RDB_TYPE.set, 2, "1", "1"), "Bad data format"],
+    [payloadOf(RDB_TYPE.hash, 2, "a", "1", "a", "2"), "Bad data format"],
+    [payloadOf(RDB_TYPE.list, countPart(MANY.length), MANY, 0), "Bad data format"],
+    [payloadOf(RDB_TYPE.list, countPart(tooMany), new Array(tooMany).fill(0)), "more than 250000 elements"],
+    [payloadOf(RDB_TYPE.string, compressedRun(VALUE_BYTES_MAX)), "maximum allowed size"],
+    [payloadOf(RDB_TYPE.list, 1, compressedRun(VALUE_BYTES_MAX)), "maximum allowed size"],
+  ];
+  for (const [payload, error] of refusals) {
+    const replies = await client.pipeline([["MULTI"], ["RESTORE", "k", "0", payload, "REPLACE"], ["EXEC"]]);
+    expect(replies[2]).toContain(error);
+    expect(await client.call("LRANGE", "k", "0", "-1")).toBe("*1\r\n$3\r\nold");
+  }
+});
+
+test("RESTORE of a collection sets its expiry, and one in the past deletes the key", async () => {
+  using client = await RespClient.connect((await start()).port);
+  const payload = payloadOf(RDB_TYPE.set, countPart(MANY.length), MANY);
+  const replies = await client.pipeline([
+    ["RESTORE", "k", "4000000000000", payload, "ABSTTL"],
+    ["PEXPIRETIME", "k"],
+    ["RESTORE", "k", "1", payload, "ABSTTL", "REPLACE"],
+    ["EXISTS", "k"],
+  ]);
+  expect(replies).toEqual(["+OK", ":4000000000000", "+OK", ":0"]);
+});
+
+test("COPY to another database keeps the expiry, and reports copy_to", async () => {
+  const { port } = await start();
+  using client = await RespClient.connect(port);
+  using subscriber = await RespClient.connect(port);
+  await client.pipeline(["SELECT 2", "SELECT 0", "HSET h a 1", "PEXPIREAT h 4000000000000"].map(words));
+  await client.call("SET", "s", new Uint8Array(VALUE_BYTES_MAX));
+  await subscriber.call("SUBSCRIBE", "__keyspace@2__:k");
+  const commands = [
+    "COPY s k DB 2",
+    "COPY h k DB 2",
+    "COPY h k DB 2 REPLACE",
+    "SELECT 2",
+    "PEXPIRETIME k",
+    "DEL k",
+  ];
+  expect(await client.pipeline(commands.map(words))).toEqual([
+    ":1",
+    ":0",
+    ":1",
+    "+OK",
+    ":4000000000000",
+    ":1",
+  ]);
+  for (const event of ["copy_to", "copy_to", "del"]) expect(await subscriber.next()).toEndWith(`\n${event}`);
+  expect(await client.call("copy out", "k")).toMatch(/^-ERR unknown command/);
+  expect(await client.call("EVAL", "return redis.call('copy out', 'k')", "0")).toMatch(
+    /^-ERR .* not allowed/,
+  );
+});
+
+test("DUMP and COPY to another database refuse a collection beyond their limits", async () => {
+  using client = await RespClient.connect((await start()).port);
+  const element = new Uint8Array(7 * 1024 * 1024);
+  for (let i = 0; i < 2; i++) await client.call("RPUSH", "k", element);
+  expect(await client.call(...words("COPY k k DB 1"))).toMatch(/^-ERR .*at most 12582912/);
+  await client.call("RPUSH", "k", element);
+  for (const command of ["DUMP k", "COPY k k DB 1"]) {
+    expect(await client.call(...words(command))).toMatch(
+      /^-ERR the value has about \d+ bytes, at most 16777216/,
+    );
+  }
+});
+
+test("COPY to another database needs no other command, but access to that database", async () => {
+  const { port } = await start();
+  using admin = await RespClient.connect(port);
+  using client = await RespClient.connect(port);
+  await admin.pipeline(["SELECT 1", "SELECT 2", "SELECT 0", "SADD k a"].map(words));
+  expect(
+    await admin.call(
+      ...words("ACL SETUSER u on >password ~k +copy resetkeyspaces keyspace=default keyspace=1"),
+    ),
+  ).toBe("+OK");
+  const replies = await client.pipeline(
+    ["AUTH u password", "COPY k k DB 1", "COPY k k DB 2", "COPY k x DB 1"].map(words),
+  );
+  expect(replies).toEqual([
+    "+OK",
+    ":1",
+    expect.stringMatching(/^-NOPERM .*keyspace 2/),
+    expect.stringMatching(/^-NOPERM .*key/),
+  ]);
+});
