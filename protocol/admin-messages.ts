@@ -251,6 +251,8 @@ export interface Topology {
   readonly clusterId: string;
   /** The cluster's time when a node sent this, in milliseconds since the Unix epoch. */
   readonly timeMs?: number;
+  /** The feature level of the cluster. Missing below level 3. */
+  readonly featureLevel?: number;
   readonly nodes: readonly TopologyNode[];
   /** The first shard of each Raft group, in ascending order. Missing: each shard has its own group. */
   readonly groups?: readonly number[];

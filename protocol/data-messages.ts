@@ -1,6 +1,7 @@
 /** Requests that read and write keys. `messages.ts` has the unions of all requests and responses. */
 
 import type { KeyspaceId, ShardId } from "./ids.ts";
+import type { CollectionType } from "./key-types.ts";
 
 /**
  * `linearizable`: reads the latest acknowledged write (ReadIndex, Raft thesis §6.4). `stale`: reads what the node's replica has
@@ -208,6 +209,8 @@ export interface Scan extends InKeyspace {
   readonly end: Uint8Array | undefined;
   readonly limit: number;
   readonly keysOnly: boolean;
+  /** Also returns the keys of collections, with their types. Otherwise the scan skips them. */
+  readonly withTypes?: true | undefined;
   readonly consistency: Consistency;
   /** Only this shard, as nodes ask each other; `undefined`: all shards, merged. */
   readonly shard: ShardId | undefined;
@@ -267,4 +270,6 @@ export interface Query extends InKeyspace {
 export interface KeyValue {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
+  /** Only in a scan with types: the key holds a collection, and `value` is empty. */
+  readonly type?: CollectionType;
 }

@@ -66,6 +66,7 @@ export const topologySchema: Schema<Topology> = record<Topology>({
   view: number,
   clusterId: text,
   timeMs: optional(number),
+  featureLevel: optional(number),
   nodes: list(
     record<TopologyNode>({
       id: node,
@@ -186,6 +187,7 @@ export const explanationSchema: Schema<KeyExplanation> = record<KeyExplanation>(
       verdict: text,
     }),
   ),
+  type: optional(text),
   valueBytes: nullable(number),
   expiresAtMs: nullable(number),
   versions: optional(

@@ -85,7 +85,8 @@ export const READ_REQUESTS = {
     target: "scan",
     retry: "always",
     needsShards: true,
-    featureFor: ({ shardEnd }) => (shardEnd === undefined ? undefined : "groups"),
+    featureFor: ({ shardEnd, withTypes }) =>
+      withTypes ? "collections" : shardEnd === undefined ? undefined : "groups",
     byteFields: { start: true, end: true },
     encode(writer, request) {
       checkScanLimit(request.limit);
@@ -94,7 +95,9 @@ export const READ_REQUESTS = {
       if (request.end === undefined) writer.nil();
       else encodeKey(writer, request.end);
       writer.uint(request.limit);
+      if (request.withTypes) writer.arrayHeader(2);
       writer.bool(request.keysOnly);
+      if (request.withTypes) writer.bool(true);
       encodeConsistency(writer, request.consistency);
       if (request.shardEnd !== undefined) writer.arrayHeader(2);
       encodeShardOrNil(writer, request.shard);
@@ -109,7 +112,9 @@ export const READ_REQUESTS = {
       const end = reader.takeNil() ? undefined : decodeKey(reader);
       const limit = reader.uint();
       checkScanLimit(limit);
+      const hasTypesFlag = reader.takePair();
       const keysOnly = reader.bool();
+      const withTypes = (hasTypesFlag && reader.bool()) || undefined;
       const consistency = decodeConsistency(reader);
       const isRange = reader.takePair();
       const shard = isRange ? decodeShard(reader) : decodeShardOrNil(reader);
@@ -117,7 +122,19 @@ export const READ_REQUESTS = {
       if (isRange && shardEnd! <= shard!) reader.refuse("an empty range of shards");
       const snapshot = reader.takeNil() ? undefined : reader.uint();
       const keyspace = decodeKeyspace(reader, more);
-      return { kind: "scan", start, end, limit, keysOnly, consistency, shard, shardEnd, snapshot, keyspace };
+      return {
+        kind: "scan",
+        start,
+        end,
+        limit,
+        keysOnly,
+        withTypes,
+        consistency,
+        shard,
+        shardEnd,
+        snapshot,
+        keyspace,
+      };
     },
     describe: ({ start }) => `scan from ${quoteKey(start)}`,
   },

@@ -6,6 +6,7 @@ import { decodeObject, encodeObject } from "./cbor-object.ts";
 import { ERRORS, errorName, ProtocolError } from "./errors.ts";
 import { beginFrame, endFrame, FLAG_CLOCK, type Frame } from "./frame.ts";
 import { isNodeId } from "./ids.ts";
+import { KEY_TYPES } from "./key-types.ts";
 import { SCAN_ENTRIES_MAX } from "./limits.ts";
 import {
   clusterStatusSchema,
@@ -112,13 +113,7 @@ export function encodeResponseBody(writer: ByteWriter, response: ClientResponse)
       for (const value of response.values) writer.bytes(value);
       return;
     case "entries":
-      writer.arrayHeader(2);
-      writer.bool(response.more);
-      writer.arrayHeader(response.entries.length * 2);
-      for (const { key, value } of response.entries) {
-        writer.bytes(key);
-        writer.bytes(value);
-      }
+      encodeEntries(writer, response.entries, response.more);
       return;
     case "snapshot":
       writer.arrayHeader(3);
@@ -201,8 +196,21 @@ export function decodeResponseBody(type: number, reader: CborReader): ClientResp
   }
 }
 
+function encodeEntries(writer: ByteWriter, entries: readonly KeyValue[], more: boolean): void {
+  const hasTypes = entries.some(({ type }) => type !== undefined);
+  writer.arrayHeader(hasTypes ? 3 : 2);
+  writer.bool(more);
+  writer.arrayHeader(entries.length * 2);
+  for (const { key, value } of entries) {
+    writer.bytes(key);
+    writer.bytes(value);
+  }
+  if (hasTypes) writer.bytes(Uint8Array.from(entries, ({ type }) => KEY_TYPES.indexOf(type ?? "string")));
+}
+
 function decodeEntries(reader: CborReader): ClientResponse {
-  expectItems(reader, 2);
+  const fields = reader.arrayHeader();
+  if (fields !== 2 && fields !== 3) reader.refuse(`a scan response of ${fields} items`);
   const more = reader.bool();
   const items = reader.arrayHeader();
   if (items < 0 || items % 2 !== 0 || items / 2 > SCAN_ENTRIES_MAX) {
@@ -212,6 +220,14 @@ function decodeEntries(reader: CborReader): ClientResponse {
   for (let i = 0; i < items; i += 2) {
     const key = reader.bytes();
     entries.push({ key, value: reader.bytes() });
+  }
+  if (fields === 3) {
+    const types = reader.bytes();
+    if (types.length !== entries.length) reader.refuse(`${types.length} types for ${entries.length} keys`);
+    for (const [i, number] of types.entries()) {
+      const type = KEY_TYPES[number] ?? reader.refuse(`the type ${number} of a key`);
+      if (type !== "string") entries[i] = { ...entries[i]!, type };
+    }
   }
   return { kind: "entries", entries, more };
 }

@@ -160,7 +160,9 @@ export interface KeyExplanation {
     /** `value`, `deleted`, `range deleted`, `expired`, `nothing`, or `filtered`: the bloom filter excluded the key. */
     readonly verdict: string;
   }[];
-  /** The length of the value; `null`: there is none. */
+  /** Of a collection: its type, as Redis' TYPE returns it. */
+  readonly type?: string;
+  /** The length of the value, or the estimated size of a collection; `null`: there is none. */
   readonly valueBytes: number | null;
   /** When the key expires, in milliseconds since the Unix epoch; `null`: never. */
   readonly expiresAtMs: number | null;

@@ -69,6 +69,12 @@ function matching(words: readonly string[], prefix: string): readonly string[] {
 
 async function keysLike(client: Client, typed: string): Promise<readonly string[]> {
   const prefix = typed.startsWith('"') ? unescapeText(typed.slice(1)) : typed;
-  const scan = client.scan({ prefix, limit: KEYS_MAX, keysOnly: true, consistency: "stale" });
+  const scan = client.scan({
+    prefix,
+    limit: KEYS_MAX,
+    keysOnly: true,
+    withTypes: true,
+    consistency: "stale",
+  });
   return await Array.fromAsync(scan, ({ key }) => quoteIfNeeded(key));
 }

@@ -78,4 +78,5 @@ export const SESSION = answer("integer", ({ value }) => Number(value));
 const ownedEntry = (entry: KeyValue): KeyValue => ({
   key: ownedPart(entry.key),
   value: ownedPart(entry.value),
+  ...(entry.type && { type: entry.type }),
 });

@@ -294,7 +294,7 @@ export class Client {
   }
 
   /**
-   * The values of `keys`, in the same order; `undefined` for missing keys. Each key is read by its own request, all at the same
+   * The values of `keys`, in the same order; `undefined` for missing keys and for collections. Each key is read by its own request, all at the same
    * time.
    */
   getMany(keys: Iterable<Bytes>, options?: ReadOptions): Promise<(Uint8Array | undefined)[]> {
@@ -319,7 +319,7 @@ export class Client {
    * from one moment. To continue later or after an error, scan `after` the last key.
    */
   scan(options: ScanOptions = {}): AsyncGenerator<KeyValue, void> {
-    return scanShards(this.#keys, options);
+    return scanShards(this.#keys, this.#runner.hasCollections ? options : { ...options, withTypes: false });
   }
 
   /** Pings a node (any, or the one at `address`), and returns the round trip time in milliseconds. */

@@ -19,8 +19,18 @@ export function getMany(
   consistency: Consistency,
 ): Promise<(Uint8Array | undefined)[]> {
   return Promise.all(
-    keys.map((key) => runner.run({ kind: "get", key, consistency }, VALUE, { slot: runner.slotOf(key) })),
+    keys.map((key) =>
+      runner
+        .run({ kind: "get", key, consistency }, VALUE, { slot: runner.slotOf(key) })
+        .catch(skipCollection),
+    ),
   );
+}
+
+/** As in Redis' MGET, a collection counts as missing. */
+function skipCollection(error: FlotillaError): undefined {
+  if (error.code !== "WRONG_TYPE") throw error;
+  return undefined;
 }
 
 /** Deletes `keys`, and returns how many existed. A key that occurs twice counts once. */

@@ -132,6 +132,10 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     return this.#topology.groups;
   }
 
+  get hasCollections(): boolean {
+    return this.#topology.hasCollections;
+  }
+
   slotOf(key: Uint8Array): number {
     return slotOf(key);
   }

@@ -24,6 +24,8 @@ export interface ScanOptions {
   readonly limit?: number;
   /** Return empty values. */
   readonly keysOnly?: boolean;
+  /** Also return the keys of Redis' collections, with a `type` and an empty value. By default, a scan returns only strings. */
+  readonly withTypes?: boolean;
   readonly consistency?: Consistency;
   /**
    * Read each shard from a snapshot of the time when the scan began; the snapshots of different shards may differ by a moment. The
@@ -53,6 +55,7 @@ export async function* scanShards(runner: KeyRunner, options: ScanOptions): Asyn
   const request = {
     end: range.end,
     keysOnly: options.keysOnly ?? false,
+    withTypes: options.withTypes || undefined,
     consistency: options.consistency ?? "linearizable",
     snapshot: snapshotRequest(options.snapshot),
   };

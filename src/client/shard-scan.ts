@@ -11,6 +11,7 @@ import type { KeyRunner } from "./keyspace-runner.ts";
 export interface PageRequest {
   readonly end: Uint8Array | undefined;
   readonly keysOnly: boolean;
+  readonly withTypes: true | undefined;
   readonly consistency: Consistency;
   readonly snapshot: SnapshotRequest | undefined;
 }
@@ -138,13 +139,14 @@ export class ShardScan {
   }
 
   async #page(start: Uint8Array, limit: number): Promise<Page> {
-    const { snapshot: wanted, end, keysOnly, consistency } = this.#request;
+    const { snapshot: wanted, end, keysOnly, withTypes, consistency } = this.#request;
     const scan = {
       kind: "scan",
       start,
       end,
       limit,
       keysOnly,
+      withTypes,
       consistency,
       ...scanFieldsOf(this.#shards),
     } as const;

@@ -113,6 +113,7 @@ export const SIGNATURES = {
         after: bytes,
         limit: integer(0),
         keysOnly: flag,
+        withTypes: flag,
         consistency,
         snapshot,
       },

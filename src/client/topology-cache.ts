@@ -1,3 +1,4 @@
+import { levelOf } from "../../protocol/features.ts";
 import type { Topology } from "../../protocol/messages.ts";
 import { hasShard, type ShardRange, shardsIn } from "../../protocol/shard-range.ts";
 import { groupRanges } from "../../protocol/slot-location.ts";
@@ -43,6 +44,11 @@ export class TopologyCache {
   /** Identifies this topology, so that a node can compare it with its own. */
   get view(): number | undefined {
     return this.#topology?.view;
+  }
+
+  /** Whether the cluster may hold collections. Only then do all nodes understand a scan with types. */
+  get hasCollections(): boolean {
+    return (this.#topology?.featureLevel ?? 0) >= levelOf("collections").level;
   }
 
   get addresses(): readonly string[] {

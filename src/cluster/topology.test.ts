@@ -91,7 +91,13 @@ test("nodes have their state and their health", () => {
   const n3 = nodeId("n3");
   const fact = { labels: { zone: "x" } };
   const membership = {
-    metadata: { version: 3, clusterId: "aa", nodes: { n1: fact, n2: fact }, shards: [] },
+    metadata: {
+      version: 3,
+      clusterId: "aa",
+      featureLevel: { level: 1 },
+      nodes: { n1: fact, n2: fact },
+      shards: [],
+    },
     replicaSets: [],
     connected: [
       { id: n1, address: "a:1", state: "member" },
@@ -126,7 +132,13 @@ test("desired learners are listed before they have a replica", () => {
     current: { term: 1, index: 1, voters: [n1], outgoing: [], learners: [n2] },
   };
   const membership = {
-    metadata: { version: 3, clusterId: "aa", nodes: {}, shards: [{ ...set, shards: shardRange(0) }] },
+    metadata: {
+      version: 3,
+      clusterId: "aa",
+      featureLevel: { level: 1 },
+      nodes: {},
+      shards: [{ ...set, shards: shardRange(0) }],
+    },
     replicaSets: [{ ...set, shards: shardRange(0) }],
     connected: [],
   } as unknown as Membership;

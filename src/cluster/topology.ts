@@ -3,6 +3,7 @@
  * subscribers several times a second. So the check is cheap: it compares leaders and members with those of the last answer, and builds a
  * new topology only if one differs.
  */
+import { levelOf } from "../../protocol/features.ts";
 import type { MemberState } from "../../protocol/gossip-messages.ts";
 import type { GossipView } from "../../protocol/gossip-view.ts";
 import { type ShardId, shardId } from "../../protocol/ids.ts";
@@ -14,11 +15,13 @@ import type { LeaderHints } from "./leader-hints.ts";
 import type { Membership } from "./membership/membership.ts";
 import { groupsOf, learnersOf } from "./system/cluster-metadata.ts";
 
+type Metadata = Pick<Topology, "version" | "clusterId" | "nodes" | "featureLevel">;
+
 export interface TopologySources {
   /** 0: the cluster is not bootstrapped yet. */
   shards(): number;
   /** From the metadata of the system group. */
-  metadata(): Pick<Topology, "version" | "clusterId" | "nodes">;
+  metadata(): Metadata;
   place(shard: ShardId): ShardPlace;
   /** The first shard of each group. */
   groups(): readonly number[];
@@ -36,7 +39,7 @@ export function topologyOf(
   return new TopologySource({
     shards: () => membership.replicaSets.length,
     metadata: () => {
-      const { version, clusterId, nodes } = membership.metadata;
+      const { version, clusterId, nodes, featureLevel } = membership.metadata;
       const known = membership.connected.map(({ id, address, state }) => ({
         id,
         address,
@@ -44,7 +47,9 @@ export function topologyOf(
         standing: state,
         isUp: isUp(heard.stateOf(id)),
       }));
-      return { version, clusterId, nodes: known };
+      // Older nodes omit the level, and all nodes must compute the same view.
+      const hasLevel = featureLevel.level >= levelOf("collections").level;
+      return { version, clusterId, nodes: known, ...(hasLevel && { featureLevel: featureLevel.level }) };
     },
     groups: () => groupsOf(membership.replicaSets).map(({ shards }) => shards.first),
     marksOf: (shard) => [
@@ -101,6 +106,7 @@ export class TopologySource {
       known !== undefined &&
       metadata.version === known.version &&
       metadata.clusterId === known.clusterId &&
+      metadata.featureLevel === known.featureLevel &&
       sameNodes(metadata.nodes, this.#nodes);
     if (!this.#haveMarksChanged() && isMetadataKnown) return known;
     this.#nodes = metadata.nodes;
@@ -121,12 +127,10 @@ export class TopologySource {
     return changed;
   }
 
-  #build({ version, clusterId, nodes }: Pick<Topology, "version" | "clusterId" | "nodes">): Topology {
+  #build(metadata: Metadata): Topology {
     const groups = this.#sources.groups();
     const rest = {
-      version,
-      clusterId,
-      nodes,
+      ...metadata,
       shards: Array.from({ length: this.#sources.shards() }, (_, shard) =>
         this.#sources.place(shardId(shard)),
       ),

@@ -4,12 +4,10 @@
  *     header = u8 type, u8 flags, u8 length of the state, state, usage if the collection has an id
  *     usage  = u56 id, u48 next page number, u40 tree pages, u48 bytes in overflow pages
  */
+import { type CollectionType, KEY_TYPES, type KeyType } from "../../protocol/key-types.ts";
 import { readUint, writeUint } from "../lib/big-endian.ts";
 
-/** The names that Redis' TYPE returns. The index is the stored number. */
-export const KEY_TYPES = ["string", "list", "set", "zset", "hash", "stream"] as const;
-export type KeyType = (typeof KEY_TYPES)[number];
-export type CollectionType = Exclude<KeyType, "string">;
+export type { CollectionType, KeyType };
 
 export interface CollectionHeader {
   readonly type: CollectionType;
@@ -88,6 +86,11 @@ export function encodeMetadata({ type, state, usage }: CollectionHeader, root: U
 /** The estimated size of the pages; 0 only if there are none. */
 export function pageBytesOf({ treePages, overflowBytes }: PageUsage): number {
   return treePages * PAGE_BYTES + overflowBytes;
+}
+
+/** The length of a string, or the estimated size of a collection with its pages. */
+export function storedBytesOf(entry: { readonly isCollection: boolean; readonly value: Uint8Array }): number {
+  return entry.value.length + (entry.isCollection ? pageBytesOf(usageOf(entry.value)) : 0);
 }
 
 function noPages(): PageUsage {

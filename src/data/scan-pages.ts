@@ -1,7 +1,9 @@
 /** The size of a scan's pages, and how the pages of several shards or groups merge into one. */
+import type { CollectionType } from "../../protocol/key-types.ts";
 import type { KeyValue } from "../../protocol/messages.ts";
 import { compareBytes } from "../lib/bytes.ts";
 import { Heap } from "../lib/heap.ts";
+import { typeOf } from "./collection-header.ts";
 import type { ScanPage } from "./transaction.ts";
 
 /**
@@ -22,6 +24,13 @@ export function partLimit(limit: number, parts: number): number {
 }
 
 const PART_ENTRIES_MIN = 64;
+
+const NO_VALUE = new Uint8Array(0);
+
+/** A collection in a scan with types. Its metadata never reaches a client. */
+export function collectionEntry(key: Uint8Array, metadata: Uint8Array): KeyValue {
+  return { key, value: NO_VALUE, type: typeOf({ isCollection: true, value: metadata }) as CollectionType };
+}
 
 interface Part {
   readonly entries: readonly KeyValue[];

@@ -108,13 +108,15 @@ export interface KeyEntry {
   readonly isCollection: boolean;
 }
 
-export type KeyRange = Pick<Scan, "start" | "end" | "limit" | "keysOnly">;
+export type KeyRange = Pick<Scan, "start" | "end" | "limit" | "keysOnly" | "withTypes">;
 
 export interface ScanPage {
   readonly kind: "entries";
   readonly entries: readonly KeyValue[];
   /** Whether the scan continues after the last key. */
   readonly more: boolean;
+  /** Of an empty page with `more`: the scan has skipped all keys before this one. */
+  readonly resumeAt?: Uint8Array | undefined;
 }
 
 export const NO_EVENT = "";

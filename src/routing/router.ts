@@ -122,6 +122,11 @@ export class Router implements RequestHandler {
   }
 
   execute(request: ClientRequest, sink: ReplySink, requestId: number, routing: Routing): void {
+    if (request.kind === "scan" && request.withTypes && !this.#deps.features.isActive("collections")) {
+      // All keys are strings, and other nodes may not know the option.
+      this.execute({ ...request, withTypes: undefined }, sink, requestId, routing);
+      return;
+    }
     const feature = remembersOldValue(request) ? "effects" : featureOf(request);
     if (this.#isBootstrapping(request) || feature === undefined || this.#deps.features.isActive(feature)) {
       this.#admit(request, sink, requestId, routing, routing === "forward");

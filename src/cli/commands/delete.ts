@@ -61,7 +61,7 @@ async function deletePrefix(
   { yes }: Options,
   write: WriteOptions,
 ): Promise<Reply> {
-  const scan = () => client.scan({ prefix, keysOnly: true });
+  const scan = () => client.scan({ prefix, keysOnly: true, withTypes: true });
   if (yes === undefined) {
     let count = 0;
     for await (const _ of scan()) count++;

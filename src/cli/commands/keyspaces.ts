@@ -170,7 +170,7 @@ async function show(client: Client, name: string, counts: boolean): Promise<Repl
 
 async function countKeys(client: Client): Promise<number> {
   let keys = 0;
-  for await (const _ of client.scan({ keysOnly: true })) keys++;
+  for await (const _ of client.scan({ keysOnly: true, withTypes: true })) keys++;
   return keys;
 }
 

@@ -101,14 +101,14 @@ function explanationReply(place: Place, explanation: KeyExplanation): Reply {
   };
 }
 
-function valueText({ valueBytes, expiresAtMs, steps }: KeyExplanation): string {
+function valueText({ type, valueBytes, expiresAtMs, steps }: KeyExplanation): string {
   const last = steps.at(-1);
   if (valueBytes === null) {
     const isMissing = last === undefined || last.verdict === "nothing" || last.verdict === "filtered";
     return `value     none: the key ${isMissing ? "was not found" : `is ${last.verdict}`}`;
   }
   const expiry = expiresAtMs === null ? "" : `, expires ${showTime(expiresAtMs)}`;
-  return `value     ${counted(valueBytes, "byte")}${expiry}`;
+  return `value     ${type === undefined ? "" : `${type} of about `}${counted(valueBytes, "byte")}${expiry}`;
 }
 
 const VERDICTS: Readonly<Record<string, string>> = {

@@ -1,6 +1,7 @@
 /** Commands on ranges of keys. */
 import type { KeyRange } from "../../../protocol/key-after.ts";
 import { SCAN_ENTRIES_MAX } from "../../../protocol/limits.ts";
+import type { KeyValue } from "../../../protocol/messages.ts";
 import { parseInt64 } from "../../data/integer.ts";
 import { prefixEnd } from "../../lib/bytes.ts";
 import { globMatches, globPrefix } from "../../lib/glob.ts";
@@ -64,7 +65,7 @@ export const SCAN_COMMANDS: readonly CommandRow[] = [
     group: "flotilla",
     categories: ["keyspace"],
     summary:
-      "Returns keys and values from start up to end, which is excluded; an empty end is after the last key.",
+      "Returns strings with their keys from start up to end, which is excluded; an empty end is after the last key.",
     syntax: "start end [LIMIT count:integer]",
     translate: (args, scope) =>
       listRange(args, scope, 3, args[1]!, args[2]!.length === 0 ? undefined : args[2]),
@@ -75,7 +76,7 @@ export const SCAN_COMMANDS: readonly CommandRow[] = [
     flags: ["readonly"],
     group: "flotilla",
     categories: ["keyspace"],
-    summary: "Returns the keys that begin with a prefix, and their values.",
+    summary: "Returns the keys of strings that begin with a prefix, and their values.",
     syntax: "prefix [LIMIT count:integer]",
     translate: (args, scope) => listRange(args, scope, 2, args[1]!, prefixEnd(args[1]!)),
   },
@@ -90,23 +91,24 @@ function scan(args: Arguments, scope: Scope): Translation {
   if (position === undefined) throw new CommandError("ERR invalid cursor");
   let limit = SCAN_COUNT;
   let pattern: Uint8Array | undefined;
-  let type = "STRING";
+  let wanted: string | undefined;
   for (let i = 2; i < args.length; i += 2) {
     const option = optionName(args[i]!);
     const value = args[i + 1];
     if (value === undefined) throw new CommandError(SYNTAX_ERROR);
     if (option === "MATCH") pattern = value;
-    else if (option === "TYPE") type = optionName(value);
+    else if (option === "TYPE") wanted = optionName(value).toLowerCase();
     else if (option === "COUNT" && integer(value) >= 1) limit = Math.min(integer(value), SCAN_ENTRIES_MAX);
     else throw new CommandError(SYNTAX_ERROR);
   }
   return scanSeries(function* (keep) {
     const found: Uint8Array[] = [];
-    const visit = (key: Uint8Array): void => {
+    const visit = ({ key, type }: KeyValue): void => {
+      if (wanted !== undefined && wanted !== (type ?? "string")) return;
       if (pattern === undefined || globMatches(pattern, key)) found.push(keep(key));
     };
     const range = pattern === undefined ? ALL_KEYS : rangeOfPattern(pattern);
-    const next = type === "STRING" ? yield* scanFrom(position, scope, range, limit, visit) : undefined;
+    const next = yield* scanFrom(position, scope, range, limit, visit);
     return (reply: Reply) => {
       reply.arrayHeader(2);
       reply.text(next === undefined ? "0" : String(cursors.cursorOf(next)));

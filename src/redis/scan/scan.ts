@@ -51,6 +51,7 @@ interface RangeOptions extends KeyRange {
   /** `undefined`: all shards, merged. */
   readonly shard: ShardId | undefined;
   readonly limit?: number;
+  /** Visits only strings, with their values. */
   readonly withValues?: true;
 }
 
@@ -73,6 +74,7 @@ export function* scanRange(
       end: range.end,
       limit,
       keysOnly: !withValues,
+      withTypes: withValues ? undefined : true,
       consistency: "linearizable",
       shard,
     };
@@ -106,7 +108,7 @@ export function* scanFrom(
   scope: Scope,
   range: KeyRange,
   limit: number,
-  visit: (key: Uint8Array) => void,
+  visit: (entry: KeyValue) => void,
 ): Scanning<ScanPosition | undefined> {
   const isStart = position.shard === 0 && !("hash" in position) && position.after === undefined;
   if (isStart && scope.prefersMergedScans() && (yield* scanAtOnce(range, limit, visit))) return undefined;
@@ -126,9 +128,9 @@ export function* scanFrom(
         : position.after;
   }
   let left = limit;
-  const count = ({ key }: KeyValue): undefined => {
+  const count = (entry: KeyValue): undefined => {
     left--;
-    visit(key);
+    visit(entry);
   };
   for (let scanned = 0; shard !== undefined && left > 0 && scanned < STEP_SHARDS_MAX; scanned++) {
     const start = after === undefined ? range.start : keyAfter(after);
@@ -139,10 +141,13 @@ export function* scanFrom(
 }
 
 /** Visits the keys of all shards if there are at most `limit`. Otherwise visits none, because a cursor is a position within one shard. */
-function* scanAtOnce(range: KeyRange, limit: number, visit: (key: Uint8Array) => void): Scanning<boolean> {
-  const keys: Uint8Array[] = [];
+function* scanAtOnce(range: KeyRange, limit: number, visit: (entry: KeyValue) => void): Scanning<boolean> {
+  const entries: KeyValue[] = [];
   const options = { ...range, shard: undefined, limit: Math.min(limit, PAGE_ENTRIES_MAX) };
-  const last = yield* scanRange(options, ({ key }) => void keys.push(new Uint8Array(key)));
-  if (last === undefined) keys.forEach(visit);
+  const last = yield* scanRange(
+    options,
+    (entry) => void entries.push({ ...entry, key: new Uint8Array(entry.key) }),
+  );
+  if (last === undefined) entries.forEach(visit);
   return last === undefined;
 }

@@ -3,8 +3,9 @@ import type { ShardId } from "../../../protocol/ids.ts";
 import type { Pin } from "../../../protocol/log-command.ts";
 import type { ClientResponse, Explain, Query, ReadRequest } from "../../../protocol/messages.ts";
 import { hasShard } from "../../../protocol/shard-range.ts";
+import { storedBytesOf, typeOf } from "../../data/collection-header.ts";
 import type { CommandRunner } from "../../data/command-runner.ts";
-import { deadlineOnWall } from "../../data/deadlines.ts";
+import { deadlineOnWall, hasExpired } from "../../data/deadlines.ts";
 import { DataError, TransactionAborted } from "../../data/errors.ts";
 import { executeRead } from "../../data/requests.ts";
 import type { KeyLayout } from "../group-scope.ts";
@@ -113,18 +114,24 @@ export class GroupReader {
   }
 
   #explain(shard: ShardId, { key, keyspace }: Explain, time: Readonly<ReadTime>): ClientResponse {
-    const { steps, valueBytes, expiresAt } = this.#deps.machine.data.trace(shard, keyspace, key, time.logMs);
+    const { data } = this.#deps.machine;
+    const { steps, valueBytes, expiresAt } = data.trace(shard, keyspace, key, time.logMs);
+    // The engine keeps a value with a revision until the leader has logged its deletion.
+    const isExpired = hasExpired(expiresAt, time.logMs);
+    const entry = isExpired ? undefined : data.get(shard, keyspace, key);
     return {
       kind: "explanation",
       explanation: {
         steps: steps.map(({ place, level, table, verdict }) => ({
           place,
-          verdict,
+          verdict: isExpired && verdict === "value" ? "expired" : verdict,
           level: level ?? null,
           table: table ?? null,
         })),
-        valueBytes: valueBytes ?? null,
-        expiresAtMs: expiresAt === 0 ? null : deadlineOnWall(expiresAt, time.clockMs, time.wallMs),
+        valueBytes: isExpired ? null : (valueBytes ?? null),
+        ...(entry?.isCollection && { type: typeOf(entry), valueBytes: storedBytesOf(entry) }),
+        expiresAtMs:
+          expiresAt === 0 || isExpired ? null : deadlineOnWall(expiresAt, time.clockMs, time.wallMs),
       },
     };
   }

@@ -53,7 +53,7 @@ export class MergedScans {
         }
         iterators.push(hasKey ? iterator : undefined);
       }
-      return merge(iterators, scan, prefixBytes, time);
+      return merge(iterators, scan, prefixBytes, time, deletedKeysMax);
     } finally {
       for (const iterator of iterators) iterator?.close();
     }
@@ -65,6 +65,7 @@ function merge(
   scan: Scan,
   prefixBytes: number,
   { logMs, clockMs, checksClockExpiry }: Readonly<ReadTime>,
+  skipsMax: number,
 ): ScanPage | undefined {
   const overdueMs = checksClockExpiry ? clockMs : logMs;
   const heap = new Heap<EngineIterator>((a, b) =>
@@ -78,9 +79,11 @@ function merge(
     ),
   );
   for (const iterator of iterators) if (iterator !== undefined) heap.add(iterator);
-  const page = new PageBuilder(scan, prefixBytes);
+  const page = new PageBuilder(scan, prefixBytes, logMs, skipsMax);
   for (let first = heap.top; first !== undefined; first = heap.top) {
-    if (!hasExpired(first.expiresAt, logMs)) {
+    if (page.skips(first)) {
+      if (page.isExhausted) return page.finish(true);
+    } else {
       if (page.isFull) return page.finish(true);
       if (hasExpired(first.expiresAt, overdueMs)) return undefined;
       page.add(first);

@@ -23,6 +23,7 @@ import type { ReplicaDependencies } from "../replica-dependencies.ts";
 import { notLeader, type WriteQueue } from "../write/write-queue.ts";
 import { ReadQueue, type WaitingRead } from "./read-queue.ts";
 import type { ReadTime } from "./read-transaction.ts";
+import { continuationOf, SKIPPED_KEYS_PER_TURN } from "./scan-page.ts";
 import { Staleness } from "./staleness.ts";
 
 type Dependencies = Pick<
@@ -46,8 +47,6 @@ interface PostponedRead {
   readonly isStale: boolean;
 }
 
-/** A scan that meets more deleted keys in a row continues in the next turn. */
-const DELETED_KEYS_PER_TURN = 10_000;
 /** Shorter responses are never postponed. */
 const LONG_BYTES = 64 * 1024;
 /** An entry of a scan costs as much time as the copying of about this many bytes. */
@@ -262,12 +261,16 @@ export class ReadPath {
     const { read, checksClockExpiry, isStale } = postponed;
     const time = this.#timeOfRead(checksClockExpiry);
     const ageMs = isStale ? this.#statedAgeMs(nowMs) : 0;
-    const response = this.#read(read.home, read.request, ageMs, time, DELETED_KEYS_PER_TURN);
+    const response = this.#read(read.home, read.request, ageMs, time, SKIPPED_KEYS_PER_TURN);
+    const request =
+      response?.kind === "entries" && read.request.kind === "scan"
+        ? continuationOf(read.request, response)
+        : undefined;
     if (response === undefined) {
       this.#serveLater([read], moveLogTime);
-    } else if (response.kind === "entries" && response.more && response.entries.length === 0) {
+    } else if (request !== undefined) {
       turn.bytesLeft = 0;
-      this.#postponed.push(postponed);
+      this.#postponed.push({ ...postponed, read: { ...read, request } });
     } else {
       turn.bytesLeft -= costOf(response);
       this.#answer(read, response, nowMs);

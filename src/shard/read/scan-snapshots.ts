@@ -5,7 +5,7 @@ import type { ReplySink } from "../../../protocol/request-handler.ts";
 import type { Clock, Random, Timer } from "../../env/env.ts";
 import type { Engine, Snapshot } from "../../storage/engine.ts";
 import type { EngineKeys } from "../state/engine-keys.ts";
-import { readScanPage } from "./scan-page.ts";
+import { continuationOf, readScanPage, SKIPPED_KEYS_PER_TURN } from "./scan-page.ts";
 
 export interface ScanSnapshotDependencies {
   readonly engine: Engine;
@@ -103,12 +103,14 @@ export class ScanSnapshots {
   readonly #scanNext = (): void => {
     const { request, sink, requestId } = this.#waiting[0]!;
     const response = this.read(request);
+    const rest = response.kind === "entries" ? continuationOf(request, response) : undefined;
     this.#waiting.shift();
+    if (rest !== undefined) this.#waiting.push({ request: rest, sink, requestId });
     if (this.#waiting.length > 0) this.#deps.clock.endOfTurn(this.#scanNext);
-    sink.reply(requestId, response);
+    if (rest === undefined) sink.reply(requestId, response);
   };
 
-  /** Reads a page, and renews the lease of its snapshot. */
+  /** Reads a page, which may be unfinished, and renews the lease of its snapshot. */
   read(request: Scan): ClientResponse {
     const leased = this.#leased.get(request.snapshot!);
     if (leased === undefined || leased.shard !== request.shard || leased.keyspace !== request.keyspace)
@@ -116,7 +118,8 @@ export class ScanSnapshots {
     const { engine, clock } = this.#deps;
     leased.expiresMs = clock.nowMs() + leased.leaseMs;
     const { gte, lt, snapshot, logMs } = leased;
-    return readScanPage(engine, gte, lt, request, { snapshot, now: logMs }, NEVER_PAST)!;
+    const as = { snapshot, now: logMs, deletedKeysMax: SKIPPED_KEYS_PER_TURN };
+    return readScanPage(engine, gte, lt, request, as, NEVER_PAST)!;
   }
 
   /** Returns `false` if there is no such snapshot. */

@@ -3,7 +3,7 @@ import type { KeyValue } from "../../../protocol/messages.ts";
 import { isKeyMutation, type KeyMutation, type Mutation } from "../../../protocol/mutations.ts";
 import { hasExpired } from "../../data/deadlines.ts";
 import { EditedEntry } from "../../data/edited-entry.ts";
-import { PAGE_ENTRIES_MAX } from "../../data/scan-pages.ts";
+import { collectionEntry, PAGE_ENTRIES_MAX } from "../../data/scan-pages.ts";
 import type { KeyEntry, KeyRange, ScanPage } from "../../data/transaction.ts";
 import { broken } from "../../lib/assert.ts";
 import { bytesOfName, compareBytes, concatBytes, nameOfBytes } from "../../lib/bytes.ts";
@@ -150,7 +150,7 @@ export class Overlay {
       const end = page.more ? concatBytes([page.entries.at(-1)!.key, ZERO]) : range.end;
       const merged = page.entries
         .filter(({ key }) => !pending.entries.has(nameOfBytes(key)))
-        .concat(liveEntries(pending, { start, end, limit: limit + 1, keysOnly: range.keysOnly }, now))
+        .concat(liveEntries(pending, { ...range, start, end, limit: limit + 1 }, now))
         .sort((a, b) => compareBytes(a.key, b.key));
       if (merged.length > 0 || !page.more) {
         return { kind: "entries", entries: merged.slice(0, limit), more: page.more || merged.length > limit };
@@ -205,7 +205,7 @@ export class Overlay {
 /** Copies of the first pending values in a range. The names of keys sort as their bytes do. */
 function liveEntries(
   pending: PendingKeyspace,
-  { start, end, limit, keysOnly }: KeyRange,
+  { start, end, limit, keysOnly, withTypes }: KeyRange,
   now: number,
 ): KeyValue[] {
   pending.sortedNames ??= [...pending.entries.keys()].sort();
@@ -215,10 +215,9 @@ function liveEntries(
   for (let at = lowerBound(names, nameOfBytes(start)); at < stop && found.length < limit; at++) {
     const entry = pending.entries.get(names[at]!);
     if (entry?.value === undefined || hasExpired(entry.expiresAt, now)) continue;
-    found.push({
-      key: new Uint8Array(bytesOfName(names[at]!)),
-      value: keysOnly ? NO_BYTES : new Uint8Array(entry.value),
-    });
+    const key = new Uint8Array(bytesOfName(names[at]!));
+    if (!entry.isCollection) found.push({ key, value: keysOnly ? NO_BYTES : new Uint8Array(entry.value) });
+    else if (withTypes) found.push(collectionEntry(key, entry.value));
   }
   return found;
 }

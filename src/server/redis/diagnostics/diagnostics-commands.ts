@@ -1,10 +1,12 @@
 /** Commands that show what clients do, and how long it takes. All but MONITOR are about this node alone. */
 
-import { withoutSiblings } from "../../../../protocol/siblings.ts";
+import { storedBytesOf } from "../../../data/collection-header.ts";
 import { fromUtf8 } from "../../../lib/bytes.ts";
 import { type Arguments, optionName, parseCount } from "../../../redis/arguments.ts";
-import { errorText, NOT_AN_INTEGER, SYNTAX_ERROR } from "../../../redis/errors.ts";
+import { CommandError, NOT_AN_INTEGER, SYNTAX_ERROR } from "../../../redis/errors.ts";
 import { keyAt } from "../../../redis/key-specs.ts";
+import type { Reply } from "../../../redis/reply.ts";
+import { fanOut, type Translation } from "../../../redis/translation.ts";
 import { REDIS_VERSION } from "../../../redis/version.ts";
 import type { CommandRow } from "../commands/server-command.ts";
 import type { CommandContext } from "../context.ts";
@@ -130,9 +132,14 @@ export const DIAGNOSTIC_COMMANDS: readonly CommandRow[] = [
         flags: ["readonly"],
         keys: [keyAt(2, "RO")],
         group: "server",
-        summary: "Returns how many bytes a key and its value have.",
+        summary: "Returns the size of a key and its value in bytes. For a collection, it is an estimate.",
         syntax: "key [SAMPLES count:integer]",
-        run: usage,
+        execute: (transaction, args, reply) => {
+          checkSamples(args);
+          const entry = transaction.get(args[2]!);
+          writeUsage(reply, args[2]!, entry && storedBytesOf(entry));
+        },
+        translate: stringUsage,
       },
     ],
   },
@@ -245,22 +252,29 @@ function histogram(context: CommandContext, args: Arguments, position: number): 
   context.end(position);
 }
 
-function usage(context: CommandContext, args: Arguments, position: number): void {
+function checkSamples(args: Arguments): void {
+  if (args.length === 3) return;
+  const samples = args.length === 5 && optionName(args[3]!) === "SAMPLES" ? parseCount(args[4]!) : -1;
+  if (samples === undefined) throw new CommandError(NOT_AN_INTEGER);
+  if (samples < 0) throw new CommandError(SYNTAX_ERROR);
+}
+
+function stringUsage(args: Arguments): Translation {
+  checkSamples(args);
   const key = args[2]!;
-  if (args.length > 3) {
-    const samples = args.length === 5 && optionName(args[3]!) === "SAMPLES" ? parseCount(args[4]!) : -1;
-    if (samples === undefined || samples < 0) {
-      context.error(position, samples === undefined ? NOT_AN_INTEGER : SYNTAX_ERROR);
-      return;
-    }
-  }
-  const reply = (_requestId: number, found: Parameters<typeof errorText>[0]): void => {
-    const response = withoutSiblings(found);
-    const writer = context.begin(position);
-    if (response.kind !== "value") writer.error(errorText(response));
-    else if (response.value === undefined) writer.nullBulk();
-    else writer.integer(key.length + response.value.length);
-    context.end(position);
-  };
-  context.execute({ kind: "get", key, consistency: "linearizable" }, { reply }, 0);
+  let valueBytes: number | undefined;
+  return fanOut(
+    [key],
+    () => ({ kind: "get", key, consistency: "linearizable" }),
+    (reply: Reply) => writeUsage(reply, key, valueBytes),
+    (_index, response) => {
+      if (response.kind === "value") valueBytes = response.value?.length;
+      return 0;
+    },
+  );
+}
+
+function writeUsage(reply: Reply, key: Uint8Array, valueBytes: number | undefined): void {
+  if (valueBytes === undefined) reply.nullBulk();
+  else reply.integer(key.length + valueBytes);
 }

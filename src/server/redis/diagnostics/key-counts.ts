@@ -130,6 +130,7 @@ export class KeyCounts {
           end: undefined,
           limit: SCAN_ENTRIES_MAX,
           keysOnly: true,
+          withTypes: true,
           consistency: "stale",
           shard: shardId(shard),
           keyspace: keyspace?.id,
