@@ -11,6 +11,7 @@ import { COMMANDS } from "../../src/server/redis/commands/command-table.ts";
 import type { Command } from "../../src/server/redis/commands/server-command.ts";
 import { payloadOf } from "../support/server/rdb-payloads.ts";
 import { HASH_LIST_AND_SET_ARGUMENTS } from "./collection-samples.ts";
+import { SORTED_SET_ARGUMENTS } from "./sorted-set-samples.ts";
 
 export interface CommandSample {
   readonly command: Command;
@@ -82,6 +83,7 @@ const ARGUMENTS: Readonly<Record<string, readonly string[]>> = {
   getex: ["<both>", "<both> EX 1000"],
   move: ["<both> 2"],
   ...HASH_LIST_AND_SET_ARGUMENTS,
+  ...SORTED_SET_ARGUMENTS,
   eval: ["<script> 1 <both>"],
   eval_ro: ["<script> 1 <read>"],
   evalsha: ["<sha> 1 <both>"],

@@ -4,6 +4,10 @@ import { LIST_POP_COMMANDS } from "./list-pops.ts";
 import { LIST_COMMANDS } from "./lists.ts";
 import { SET_OPERATION_COMMANDS } from "./set-operations.ts";
 import { SET_COMMANDS } from "./sets.ts";
+import { SORTED_SET_OPERATION_COMMANDS } from "./sorted-set-operations.ts";
+import { SORTED_SET_POP_COMMANDS } from "./sorted-set-pops.ts";
+import { SORTED_SET_RANGE_COMMANDS } from "./sorted-set-ranges.ts";
+import { SORTED_SET_COMMANDS } from "./sorted-sets.ts";
 
 export const COLLECTION_COMMANDS: readonly CommandRow[] = [
   ...HASH_COMMANDS,
@@ -11,4 +15,8 @@ export const COLLECTION_COMMANDS: readonly CommandRow[] = [
   ...LIST_POP_COMMANDS,
   ...SET_COMMANDS,
   ...SET_OPERATION_COMMANDS,
+  ...SORTED_SET_COMMANDS,
+  ...SORTED_SET_RANGE_COMMANDS,
+  ...SORTED_SET_POP_COMMANDS,
+  ...SORTED_SET_OPERATION_COMMANDS,
 ];

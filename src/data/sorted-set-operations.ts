@@ -1,0 +1,141 @@
+/**
+ * Unions, intersections and differences of sorted sets and sets. They read their inputs in the order of `hashedKey`, so equal members meet
+ * in a merge, and lookups in other inputs visit each page once.
+ */
+import { compareBytes, equalBytes } from "../lib/bytes.ts";
+import { Heap } from "../lib/heap.ts";
+import { typeOf } from "./collection-header.ts";
+import type { FieldMap } from "./field-map.ts";
+import { HASH_BYTES, hashedKey } from "./hashed-keys.ts";
+import { openSet } from "./set.ts";
+import { openSortedSet, type ScoredMember, SortedSet, scoreAt } from "./sorted-set.ts";
+import type { Transaction } from "./transaction.ts";
+
+export interface Operand {
+  /** `undefined`: the key does not exist. The members of a set have the score 1. */
+  readonly members: SortedSet | FieldMap | undefined;
+  readonly weight: number;
+}
+
+export type Aggregate = (total: number, score: number) => number;
+
+/** These generators yield `undefined` for other work than a result, so that the caller can pause. The results are not in score order. */
+export type ScoredOperation = (
+  operands: readonly Operand[],
+  aggregate: Aggregate,
+) => Generator<ScoredMember | undefined, void>;
+
+interface HashedItem {
+  readonly key: Uint8Array;
+  readonly score: number;
+}
+
+interface MergeInput {
+  readonly index: number;
+  readonly items: Iterator<HashedItem, void>;
+  item: HashedItem;
+}
+
+/** Throws `DataError` (WRONG_TYPE) unless the key is missing, a sorted set or a set. */
+export function openMembers(transaction: Transaction, key: Uint8Array): Operand["members"] {
+  const entry = transaction.get(key);
+  return entry && (typeOf(entry) === "set" ? openSet(transaction, key) : openSortedSet(transaction, key));
+}
+
+export const uniteScored: ScoredOperation = function* (operands, aggregate) {
+  const sorted = bySize(operands);
+  yield* merge(sorted, (total, index, score) => {
+    const weighted = zeroIfNaN(score * sorted[index]!.weight);
+    return total === undefined ? weighted : aggregate(total, weighted);
+  });
+};
+
+export const intersectScored: ScoredOperation = function* (operands, aggregate) {
+  const [smallest, ...others] = bySize(operands);
+  for (const item of hashedItems(smallest!)) {
+    const member = item.key.subarray(HASH_BYTES);
+    let total: number | undefined = zeroIfNaN(item.score * smallest!.weight);
+    for (let i = 0; i < others.length && total !== undefined; i++) {
+      const score = scoreIn(others[i]!, member);
+      total = score === undefined ? undefined : aggregate(total, score * others[i]!.weight);
+      yield;
+    }
+    yield total === undefined ? undefined : { member, score: total };
+  }
+};
+
+/** Merges the first operand with those that are no larger, and looks its remaining members up in the others. */
+export const subtractScored: ScoredOperation = function* (operands) {
+  const size = sizeOf(operands[0]!);
+  const searched = operands.filter((operand) => sizeOf(operand) > size);
+  const merged = operands.filter((operand) => sizeOf(operand) <= size);
+  for (const entry of merge(merged, (_, index, score) => (index === 0 ? score : Number.NaN))) {
+    let isKept = entry !== undefined && !Number.isNaN(entry.score);
+    for (let i = 0; i < searched.length && isKept; i++) {
+      isKept = scoreIn(searched[i]!, entry!.member) === undefined;
+      yield;
+    }
+    yield isKept ? entry : undefined;
+  }
+};
+
+/** As in Redis, the sum of opposite infinities and the product of infinity and 0 count as 0. */
+export function zeroIfNaN(score: number): number {
+  return Number.isNaN(score) ? 0 : score;
+}
+
+/** Yields each member once. `fold` gets its scores in the order of the operands. */
+function* merge(
+  operands: readonly Operand[],
+  fold: (total: number | undefined, index: number, score: number) => number,
+): Generator<ScoredMember | undefined, void> {
+  const inputs = new Heap<MergeInput>((a, b) => compareBytes(a.item.key, b.item.key) || a.index - b.index);
+  for (const [index, operand] of operands.entries()) {
+    const items = hashedItems(operand);
+    const item = items.next().value;
+    if (item) inputs.add({ index, items, item });
+    yield;
+  }
+  let total: number | undefined;
+  for (let input = inputs.top; input !== undefined; input = inputs.top) {
+    const { key, score } = input.item;
+    total = fold(total, input.index, score);
+    const next = input.items.next().value;
+    if (next) {
+      input.item = next;
+      inputs.topChanged();
+    } else inputs.takeTop();
+    if (inputs.top !== undefined && equalBytes(inputs.top.item.key, key)) yield;
+    else {
+      yield { member: key.subarray(HASH_BYTES), score: total };
+      total = undefined;
+    }
+  }
+}
+
+function* hashedItems({ members }: Operand): Generator<HashedItem, void> {
+  if (members === undefined) return;
+  const cursor = members.range(0, members.size);
+  const hasScores = members instanceof SortedSet;
+  if (hasScores || !members.isCompact) {
+    while (cursor.next()) yield { key: cursor.key(), score: hasScores ? scoreAt(cursor) : 1 };
+    return;
+  }
+  const keys: Uint8Array[] = [];
+  while (cursor.next()) keys.push(hashedKey(cursor.key()));
+  for (const key of keys.sort(compareBytes)) yield { key, score: 1 };
+}
+
+function scoreIn({ members }: Operand, member: Uint8Array): number | undefined {
+  if (members instanceof SortedSet) return members.scoreOf(member);
+  return members?.has(member) ? 1 : undefined;
+}
+
+function sizeOf({ members }: Operand): number {
+  return members?.size ?? 0;
+}
+
+/** Redis adds scores in this order, which decides the rounding. */
+function bySize(operands: readonly Operand[]): readonly Operand[] {
+  return operands.toSorted((a, b) => sizeOf(a) - sizeOf(b));
+}

@@ -1,0 +1,188 @@
+/**
+ * A sorted set of n members is one tree of 2n items. The first n find a member's score, and the others are in the order of the set:
+ *
+ *     hashedKey(member)    -> score
+ *     0x80, score, member  -> nothing
+ *
+ * A score is a big-endian double with its sign bit flipped, or all bits if it is negative, so that bytes sort as numbers do.
+ */
+import { compareBytes, prefixEnd } from "../lib/bytes.ts";
+import { Collection } from "./collection.ts";
+import { HASH_BYTES, hashedKey, type ScanStep, scanHashed } from "./hashed-keys.ts";
+import type { Transaction } from "./transaction.ts";
+import type { Cursor } from "./tree/cursor.ts";
+import { NO_BYTES } from "./tree/page.ts";
+
+export interface ScoredMember {
+  readonly member: Uint8Array;
+  readonly score: number;
+}
+
+/** Ranks from `from` up to `to`, which is excluded. */
+export interface RankRange {
+  readonly from: number;
+  readonly to: number;
+}
+
+const ORDERED = 0x80;
+const MEMBER_OFFSET = 9;
+/** Redis scans a sorted set up to this size in one step and in order, and programs have come to rely on that. */
+const ORDERED_SCAN_MEMBERS_MAX = 128;
+const REMOVAL_BATCH = 32;
+const scratch = new DataView(new ArrayBuffer(8));
+
+/** See `Collection.open`. */
+export function openSortedSet(transaction: Transaction, key: Uint8Array): SortedSet | undefined {
+  const collection = Collection.open(transaction, key, "zset");
+  return collection && new SortedSet(collection);
+}
+
+/** See `Collection.create`. */
+export function createSortedSet(transaction: Transaction, key: Uint8Array, deadline = 0): SortedSet {
+  return new SortedSet(Collection.create(transaction, key, "zset", deadline));
+}
+
+/** Members in the order of their scores, and then of their bytes. A score must not be NaN, and -0 is stored as 0. */
+export class SortedSet {
+  readonly collection: Collection;
+
+  constructor(collection: Collection) {
+    this.collection = collection;
+  }
+
+  get size(): number {
+    return this.collection.tree.size / 2;
+  }
+
+  scoreOf(member: Uint8Array): number | undefined {
+    const value = this.collection.tree.get(hashedKey(member));
+    return value && decodeScore(value, 0);
+  }
+
+  /** Adds a member or changes its score. Returns whether it is new. */
+  add(member: Uint8Array, score: number): boolean {
+    const before = this.scoreOf(member);
+    if (before !== score) this.replace(member, before, score);
+    return before === undefined;
+  }
+
+  /** Like `add`, for a caller that has looked up the current score. */
+  replace(member: Uint8Array, before: number | undefined, score: number): void {
+    const { tree } = this.collection;
+    const key = orderedKey(score, member);
+    if (before !== undefined) tree.delete(orderedKey(before, member));
+    tree.set(hashedKey(member), key.subarray(1, MEMBER_OFFSET));
+    tree.set(key, NO_BYTES);
+  }
+
+  /** Returns whether the member existed. */
+  delete(member: Uint8Array): boolean {
+    const score = this.scoreOf(member);
+    if (score === undefined) return false;
+    const { tree } = this.collection;
+    tree.delete(hashedKey(member));
+    return tree.delete(orderedKey(score, member));
+  }
+
+  /** Yields after every few members. */
+  *removeRange({ from, to }: RankRange): Generator<void, void> {
+    const { tree } = this.collection;
+    const isAll = to - from === this.size;
+    for (let left = to - from; left > 0; left -= REMOVAL_BATCH) {
+      const count = Math.min(left, REMOVAL_BATCH);
+      if (isAll) tree.removeRange(0, 2 * count);
+      else {
+        const removed = [...this.entries(from, from + count)];
+        tree.removeRange(this.size + from, this.size + from + count);
+        for (const { member } of removed) tree.delete(hashedKey(member));
+      }
+      yield;
+    }
+  }
+
+  /** The number of members that sort before this one. */
+  rankOf(member: Uint8Array, score: number): number {
+    return this.#rankOfKey(orderedKey(score, member));
+  }
+
+  /** The number of members with a lower score, or with `includesEqual`, with no higher one. */
+  countBelowScore(score: number, includesEqual: boolean): number {
+    const prefix = orderedKey(score, NO_BYTES);
+    return this.#rankOfKey(includesEqual ? prefixEnd(prefix)! : prefix);
+  }
+
+  /** Like `countBelowScore`, by the bytes of the members. As in Redis, the result is unspecified if their scores contradict that order. */
+  countBelowMember(member: Uint8Array, includesEqual: boolean): number {
+    const { score } = this.entryAt(0);
+    if (score === this.entryAt(this.size - 1).score)
+      return this.#rankOfKey(orderedKey(score, member, Number(includesEqual)));
+    let low = 0;
+    for (let high = this.size; low < high; ) {
+      const middle = Math.floor((low + high) / 2);
+      const order = compareBytes(this.entryAt(middle).member, member);
+      if (order < 0 || (order === 0 && includesEqual)) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+
+  entryAt(rank: number): ScoredMember {
+    return decodeEntry(this.collection.tree.keyAt(this.size + rank));
+  }
+
+  /** The set must not change during the iteration. In reverse, it begins at `to - 1`. */
+  *entries(from = 0, to = this.size, isReverse = false): Generator<ScoredMember, void> {
+    const { size } = this;
+    for (const cursor = this.range(size + from, size + to, isReverse); cursor.next(); )
+      yield decodeEntry(cursor.key());
+  }
+
+  /** Returns ranks of the tree, for `range`. */
+  scan(cursor: number, count: number): ScanStep {
+    const { size } = this;
+    return size <= ORDERED_SCAN_MEMBERS_MAX
+      ? { from: size, to: 2 * size, cursor: 0 }
+      : scanHashed(this.collection.tree, size, cursor, count);
+  }
+
+  /** Items of the tree, from either half. Pass the cursor to `fieldOf` and `scoreAt`. */
+  range(from: number, to: number, isReverse = false): Cursor {
+    return this.collection.tree.range(from, to, isReverse);
+  }
+
+  fieldOf(cursor: Cursor): Uint8Array {
+    const key = cursor.key();
+    return key.subarray(key[0] === ORDERED ? MEMBER_OFFSET : HASH_BYTES);
+  }
+
+  #rankOfKey(key: Uint8Array): number {
+    return this.collection.tree.rankOf(key) - this.size;
+  }
+}
+
+/** The score at a cursor of `SortedSet.range`. */
+export function scoreAt(cursor: Cursor): number {
+  const value = cursor.value();
+  return value.length > 0 ? decodeScore(value, 0) : decodeScore(cursor.key(), 1);
+}
+
+/** With one byte of `padding`, the result is the smallest key after that of the member. */
+function orderedKey(score: number, member: Uint8Array, padding = 0): Uint8Array {
+  const key = new Uint8Array(MEMBER_OFFSET + member.length + padding);
+  scratch.setFloat64(0, score === 0 ? 0 : score);
+  const mask = score < 0 ? 0xff : 0;
+  key[0] = ORDERED;
+  for (let i = 0; i < 8; i++) key[1 + i] = scratch.getUint8(i) ^ (i === 0 ? mask | 0x80 : mask);
+  key.set(member, MEMBER_OFFSET);
+  return key;
+}
+
+function decodeScore(bytes: Uint8Array, at: number): number {
+  const mask = bytes[at]! < 0x80 ? 0xff : 0;
+  for (let i = 0; i < 8; i++) scratch.setUint8(i, bytes[at + i]! ^ (i === 0 ? mask | 0x80 : mask));
+  return scratch.getFloat64(0);
+}
+
+function decodeEntry(key: Uint8Array): ScoredMember {
+  return { member: key.subarray(MEMBER_OFFSET), score: decodeScore(key, 1) };
+}

@@ -1,0 +1,106 @@
+/** The commands that take the lowest or highest members of sorted sets, and their blocking forms. */
+import { openSortedSet, type SortedSet } from "../../data/sorted-set.ts";
+import { firstReadyKey, parseTimeout } from "../blocking.ts";
+import type { Execute, Steps } from "../command.ts";
+import { CommandError, SYNTAX_ERROR } from "../errors.ts";
+import { keyAt, keysCountedAt } from "../key-specs.ts";
+import type { Reply } from "../reply.ts";
+import {
+  type CollectionRow,
+  collectionCommands,
+  integerFrom,
+  NOT_POSITIVE,
+  parseMultiPop,
+} from "./collection-parts.ts";
+import { layoutOf, type ScoreLayout, writeEntries } from "./sorted-set-replies.ts";
+
+const TAKE = ["RW", "access", "delete"];
+const ENDS = ["min", "max"] as const;
+type End = (typeof ENDS)[number];
+
+export const SORTED_SET_POP_COMMANDS = collectionCommands("sorted-set", "sortedset", [
+  pop("min", "Removes and returns the members with the lowest scores."),
+  pop("max", "Removes and returns the members with the highest scores."),
+  blockingPop("min", "Pops the lowest member of the first sorted set that exists, or waits for one."),
+  blockingPop("max", "Pops the highest member of the first sorted set that exists, or waits for one."),
+  {
+    name: "zmpop",
+    arity: -4,
+    flags: ["write", "movablekeys"],
+    keys: [keysCountedAt(1, ...TAKE)],
+    summary: "Pops members of the first sorted set that exists.",
+    syntax: "numkeys:integer key ... (MIN | MAX) [COUNT count:integer]",
+    execute: multiPop(false),
+  },
+  {
+    name: "bzmpop",
+    arity: -5,
+    flags: ["write", "blocking", "movablekeys"],
+    keys: [keysCountedAt(2, ...TAKE)],
+    summary: "Like ZMPOP, but waits for a member.",
+    syntax: "timeout:double numkeys:integer key ... (MIN | MAX) [COUNT count:integer]",
+    execute: multiPop(true),
+  },
+]);
+
+function pop(end: End, summary: string): CollectionRow {
+  return {
+    name: `zpop${end}`,
+    arity: -2,
+    flags: ["write", "fast"],
+    keys: [keyAt(1, ...TAKE)],
+    summary,
+    syntax: "key [count:integer]",
+    execute: (transaction, args, reply) => {
+      if (args.length > 3) throw new CommandError(SYNTAX_ERROR);
+      const hasCount = args.length === 3;
+      const count = hasCount ? integerFrom(0, args[2]!, NOT_POSITIVE) : 1;
+      const set = openSortedSet(transaction, args[1]!);
+      if (set === undefined || count === 0) return reply.arrayHeader(0);
+      return popSeveral(set, end, count, reply, hasCount ? layoutOf(reply, true) : "flat");
+    },
+  };
+}
+
+function blockingPop(end: End, summary: string): CollectionRow {
+  return {
+    name: `bzpop${end}`,
+    arity: -3,
+    flags: ["write", "blocking", "fast"],
+    keys: [{ first: 1, last: -2, step: 1, flags: TAKE }],
+    summary,
+    syntax: "key ... timeout:double",
+    execute: (transaction, args, reply, blocking) => {
+      const key = firstReadyKey(transaction, args.slice(1, -1), "zset", blocking, parseTimeout(args.at(-1)!));
+      if (key === undefined) return reply.nullArray();
+      const set = openSortedSet(transaction, key)!;
+      const { member, score } = set.entryAt(end === "min" ? 0 : set.size - 1);
+      set.delete(member);
+      set.collection.save(`zpop${end}`);
+      reply.arrayHeader(3);
+      reply.bulk(key);
+      reply.bulk(member);
+      reply.double(score);
+    },
+  };
+}
+
+function multiPop(blocks: boolean): Execute {
+  return (transaction, args, reply, blocking) => {
+    const { keys, end, count } = parseMultiPop(args, blocks ? 2 : 1, ENDS);
+    const timeoutMs = blocks ? parseTimeout(args[1]!) : undefined;
+    const key = firstReadyKey(transaction, keys, "zset", blocking, timeoutMs);
+    if (key === undefined) return reply.nullArray();
+    reply.arrayHeader(2);
+    reply.bulk(key);
+    return popSeveral(openSortedSet(transaction, key)!, end, count, reply, "paired");
+  };
+}
+
+function* popSeveral(set: SortedSet, end: End, countMax: number, reply: Reply, layout: ScoreLayout): Steps {
+  const count = Math.min(countMax, set.size);
+  const from = end === "min" ? 0 : set.size - count;
+  yield* writeEntries(reply, count, set.entries(from, from + count, end === "max"), layout);
+  yield* set.removeRange({ from, to: from + count });
+  set.collection.save(`zpop${end}`);
+}
