@@ -176,3 +176,29 @@ test("COPY to another database needs no other command, but access to that databa
     expect.stringMatching(/^-NOPERM .*key/),
   ]);
 });
+
+test("below feature level 3, COPY to another database and RESTORE work for strings only", async () => {
+  const { port } = await start({}, { program: { version: "0.2.0", featureLevel: 2 } });
+  using client = await RespClient.connect(port);
+  const commands = [
+    "SET k 7 PXAT 4000000000000",
+    "COPY k k DB 1",
+    "COPY k k DB 1",
+    "SELECT 1",
+    "GET k",
+    "PEXPIRETIME k",
+  ];
+  expect(await client.pipeline(commands.map(words))).toEqual([
+    "+OK",
+    ":1",
+    ":0",
+    "+OK",
+    "$1\r\n7",
+    ":4000000000000",
+  ]);
+  expect(await client.call("RESTORE", "s", "0", payloadOf(RDB_TYPE.string, "a"))).toBe("+OK");
+  expect(await client.call("RESTORE", "k", "0", payloadOf(RDB_TYPE.set, 1, "a"), "REPLACE")).toMatch(
+    /need feature level 3/,
+  );
+  expect(await client.call("GET", "k")).toBe("$1\r\n7");
+});
