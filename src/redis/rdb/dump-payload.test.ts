@@ -50,9 +50,9 @@ const EXPECTED: Readonly<Record<string, unknown>> = {
   ],
   "hash with a deadline": expect.stringContaining("HPERSIST"),
   zset: [
-    ["a", "-Infinity"],
-    ["b", "1.5"],
-    ["c", "7"],
+    { member: "a", score: "-Infinity" },
+    { member: "b", score: "1.5" },
+    { member: "c", score: "7" },
   ],
   stream: {
     entries: [
@@ -83,8 +83,8 @@ test.each(FOREIGN_PAYLOADS)("a payload of %s is read: %s", (_server, value, payl
 test("the encodings that Redis no longer writes are read", () => {
   const scores = ["a", 254, "b", 3, [...utf8("2.5")]];
   expect(read(payloadOf(RDB_TYPE.zsetWithTextScores, 2, scores))).toEqual([
-    ["a", "Infinity"],
-    ["b", "2.5"],
+    { member: "a", score: "Infinity" },
+    { member: "b", score: "2.5" },
   ]);
   const ziplist = Uint8Array.of(13, 0, 0, 0, 10, 0, 0, 0, 1, 0, 0, 0xf8, 0xff);
   expect(read(payloadOf(RDB_TYPE.listZiplist, ziplist))).toEqual(["7"]);

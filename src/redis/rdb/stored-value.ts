@@ -5,6 +5,7 @@ import { FieldMap } from "../../data/field-map.ts";
 import { createHash } from "../../data/hash.ts";
 import { createList, pushElement } from "../../data/list.ts";
 import { addMember, createSet } from "../../data/set.ts";
+import { createSortedSet, SortedSet } from "../../data/sorted-set.ts";
 import type { Transaction } from "../../data/transaction.ts";
 import type { Cursor } from "../../data/tree/cursor.ts";
 import { checkLength } from "../commands/string-value.ts";
@@ -43,6 +44,8 @@ export function loadValue(transaction: Transaction, key: Uint8Array): RdbValue |
       return { type, elements: each(map.range(), (cursor) => map.fieldOf(cursor)) };
     case "hash":
       return { type, elements: each(map.range(), (cursor) => [map.fieldOf(cursor), cursor.value()]) };
+    case "zset":
+      return { type, elements: new SortedSet(collection).entries() };
     default:
       throw new CommandError(`ERR DUMP of a ${type} is not supported`);
   }
@@ -77,6 +80,13 @@ export function buildValue(
       for (const [field, content] of limited(value.elements, keepAlive))
         if (!hash.set(checked(field), checked(content))) malformed("a field occurs twice");
       return hash.collection;
+    }
+    case "zset": {
+      const set = createSortedSet(transaction, key, deadline);
+      for (const { member, score } of limited(value.elements, keepAlive)) {
+        if (!set.add(checked(member), score)) malformed("a member occurs twice");
+      }
+      return set.collection;
     }
     default:
       throw new CommandError(`ERR RESTORE of a ${value.type} is not supported`);

@@ -1,5 +1,5 @@
 /** Reads a value in any encoding of Redis 6.2 to 8 and Valkey 9. */
-import { nameOfBytes } from "../../lib/bytes.ts";
+import { parseDouble } from "../arguments.ts";
 import { ArraySource, readSigned, readUnsigned, viewOf } from "./byte-source.ts";
 import { bytesOf, listpackItems, type PackedItem } from "./listpack.ts";
 import type { RdbInput } from "./primitives.ts";
@@ -9,9 +9,6 @@ import { ziplistItems } from "./ziplist.ts";
 
 const PLAIN_NODE = 1;
 const PACKED_NODE = 2;
-const DECIMAL = /^[+-]?(\d+(\.\d*)?|\.\d+)(e[+-]?\d+)?$/i;
-/** Redis prints a score with fewer characters. */
-const SCORE_BYTES_MAX = 400;
 
 /**
  * Begins to read a value of the given `RDB_TYPE`. The input is at the end of the value once the caller has taken all elements, and the
@@ -39,21 +36,27 @@ export function readValue(input: RdbInput, type: number): RdbValue {
     case RDB_TYPE.hash:
       return { type: "hash", elements: counted(input, () => [string(), string()]) };
     case RDB_TYPE.hashZiplist:
-      return { type: "hash", elements: pairs(ziplistItems(string()), bytesOf) };
+      return { type: "hash", elements: pairs(ziplistItems(string()), field) };
     case RDB_TYPE.hashListpack:
-      return { type: "hash", elements: pairs(listpackItems(string()), bytesOf) };
+      return { type: "hash", elements: pairs(listpackItems(string()), field) };
     case RDB_TYPE.hashListpackWithDeadlines:
       // A hash keeps this encoding after its last deadline is removed. It begins with the earliest deadline.
       input.source.bytes(8);
-      return { type: "hash", elements: pairs(withoutDeadlines(listpackItems(string())), bytesOf) };
+      return { type: "hash", elements: pairs(withoutDeadlines(listpackItems(string())), field) };
     case RDB_TYPE.zsetWithTextScores:
-      return { type: "zset", elements: counted(input, () => [string(), textScore(input)]) };
+      return {
+        type: "zset",
+        elements: counted(input, () => ({ member: string(), score: textScore(input) })),
+      };
     case RDB_TYPE.zset:
-      return { type: "zset", elements: counted(input, () => [string(), binaryScore(input)]) };
+      return {
+        type: "zset",
+        elements: counted(input, () => ({ member: string(), score: binaryScore(input) })),
+      };
     case RDB_TYPE.zsetZiplist:
-      return { type: "zset", elements: pairs(ziplistItems(string()), scoreOf) };
+      return { type: "zset", elements: pairs(ziplistItems(string()), scoredMember) };
     case RDB_TYPE.zsetListpack:
-      return { type: "zset", elements: pairs(listpackItems(string()), scoreOf) };
+      return { type: "zset", elements: pairs(listpackItems(string()), scoredMember) };
     case RDB_TYPE.stream:
     case RDB_TYPE.streamWithCounters:
     case RDB_TYPE.streamWithActiveTimes:
@@ -101,14 +104,17 @@ function* strings(items: Iterable<PackedItem>): Generator<Uint8Array, void> {
   if (isEmpty) malformed("the collection is empty");
 }
 
-function* pairs<Second>(
+function* pairs<Pair>(
   items: Generator<PackedItem, void>,
-  convert: (item: PackedItem) => Second,
-): Generator<[Uint8Array, Second], void> {
+  combine: (first: Uint8Array, second: PackedItem) => Pair,
+): Generator<Pair, void> {
   for (const first of strings(items)) {
-    yield [first, convert(items.next().value ?? malformed("the last pair is incomplete"))];
+    yield combine(first, items.next().value ?? malformed("the last pair is incomplete"));
   }
 }
+
+const field = (name: Uint8Array, value: PackedItem) => [name, bytesOf(value)] as const;
+const scoredMember = (member: Uint8Array, score: PackedItem) => ({ member, score: scoreOf(score) });
 
 /** Every third item is a deadline, or 0 for none. */
 function* withoutDeadlines(items: Iterable<PackedItem>): Generator<PackedItem, void> {
@@ -139,10 +145,9 @@ function* intsetItems(bytes: Uint8Array): Generator<PackedItem, void> {
 }
 
 function scoreOf(item: PackedItem): number {
-  if (!(item instanceof Uint8Array)) return Number(item);
-  const text = item.length > SCORE_BYTES_MAX ? "" : nameOfBytes(item);
-  if (text === "inf" || text === "-inf") return Number(text.replace("inf", "Infinity"));
-  return DECIMAL.test(text) ? Number(text) : malformed("a score is not a number");
+  return item instanceof Uint8Array
+    ? (parseDouble(item) ?? malformed("a score is not a number"))
+    : Number(item);
 }
 
 function textScore({ source }: RdbInput): number {

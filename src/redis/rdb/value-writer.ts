@@ -41,7 +41,7 @@ export function* writeValue(writer: ByteWriter, value: RdbValue, version: RdbVer
       return;
     case "zset": {
       const bytes = Buffer.alloc(8);
-      yield* writeCounted(writer, value.elements, (body, [member, score]) => {
+      yield* writeCounted(writer, value.elements, (body, { member, score }) => {
         writeString(body, member);
         bytes.writeDoubleLE(score);
         body.append(bytes);

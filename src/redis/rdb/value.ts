@@ -1,4 +1,5 @@
 /** A value on its way from or to RDB, Redis' format for snapshot files and DUMP. */
+import type { ScoredMember } from "../../data/sorted-set.ts";
 
 /**
  * Elements are produced on demand and can be iterated once. The reader rejects empty collections, but it does not remember elements, so its
@@ -8,7 +9,7 @@ export type RdbValue =
   | { readonly type: "string"; readonly bytes: Uint8Array }
   | { readonly type: "list" | "set"; readonly elements: Iterable<Uint8Array> }
   | { readonly type: "hash"; readonly elements: Iterable<readonly [field: Uint8Array, value: Uint8Array]> }
-  | { readonly type: "zset"; readonly elements: Iterable<readonly [member: Uint8Array, score: number]> }
+  | { readonly type: "zset"; readonly elements: Iterable<ScoredMember> }
   | RdbStream;
 
 export interface RdbStream {

@@ -28,6 +28,10 @@ const VALUES: Readonly<Record<string, readonly (readonly Word[])[]>> = {
   "small set": [["SADD", "k", "a", ...INTEGERS]],
   "large set": [["SADD", "k", ...LONG, ...MANY]],
   "small hash": [["HSET", "k", "", "a", ...INTEGERS]],
+  "small sorted set": [words("ZADD k -inf a 5e-324 b 0.1 12 1 c 1 d 9007199254740993 e 1e300 f inf g")],
+  "large sorted set": [
+    ["ZADD", "k", ...[...LONG, ...MANY].flatMap((member, i) => [`${(i % 50) / 7}`, member])],
+  ],
   "large hash": [["HSET", "k", ...LONG, ...MANY]],
 };
 
@@ -74,7 +78,7 @@ describe.skipIf(program === null)("beside redis-server", () => {
 test("RESTORE takes the payloads of earlier and later servers", async () => {
   using client = await RespClient.connect((await start()).port);
   for (const [server, value, payload] of FOREIGN_PAYLOADS) {
-    if (/zset|stream/.test(value)) continue;
+    if (/stream/.test(value)) continue;
     const reply = await client.call("RESTORE", "k", "0", Buffer.from(payload, "base64"), "REPLACE");
     if (value.includes("deadline")) expect(reply).toMatch(/^-ERR the hash has fields that expire/);
     else expect([reply, await client.call("TYPE", "k")], server).toEqual(["+OK", `+${words(value)[0]}`]);
@@ -88,6 +92,7 @@ test("a refused RESTORE leaves the key as it was, also in a transaction", async 
   const refusals: [Uint8Array, string][] = [
     [payloadOf(RDB_TYPE.set, countPart(MANY.length + 1), MANY, "m7"), "Bad data format"],
     [payloadOf(RDB_TYPE.set, 2, "1", "1"), "Bad data format"],
+    [payloadOf(RDB_TYPE.zsetWithTextScores, 2, "a", 254, "a", 255), "Bad data format"],
     [payloadOf(RDB_TYPE.hash, 2, "a", "1", "a", "2"), "Bad data format"],
     [payloadOf(RDB_TYPE.list, countPart(MANY.length), MANY, 0), "Bad data format"],
     [payloadOf(RDB_TYPE.list, countPart(tooMany), new Array(tooMany).fill(0)), "more than 250000 elements"],
