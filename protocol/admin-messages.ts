@@ -68,7 +68,9 @@ export type ClientsSubject =
   | "keyEvents"
   | "listClients"
   | "killClients"
-  | "revokeFunctions";
+  | "revokeFunctions"
+  | "wake"
+  | "unblock";
 
 /**
  * Concerns the Redis clients of `node`, which alone knows them. `publish` and `publishToShard`: sends the message `content` to the
@@ -77,7 +79,9 @@ export type ClientsSubject =
  * commands that clients have sent since the same question before, as lines of MONITOR. It waits until there are some, for a second at
  * most. `name` identifies the monitor; `content` has its options (`command-list.ts`). `keyEvents` does the same for what happens to
  * keys: each event is a command of the database, the key and Redis' name for the event. `listClients` returns the lines of CLIENT LIST,
- * and `killClients` the number of connections that CLIENT KILL has closed; `content` has the options of the command.
+ * and `killClients` the number of connections that CLIENT KILL has closed; `content` has the options of the command. `wake` repeats
+ * the blocking command of the client whose decimal id is `name`, and returns whether there is one. `unblock` ends that command; `content`
+ * is TIMEOUT or ERROR.
  */
 export interface RedisClients {
   readonly kind: "redisClients";

@@ -38,6 +38,8 @@ const CLIENTS_SUBJECTS = [
   "listClients",
   "killClients",
   "revokeFunctions",
+  "wake",
+  "unblock",
 ] as const satisfies readonly ClientsSubject[];
 const KEYSPACE_MODES = ["raft", "quorum"] as const satisfies readonly KeyspaceMode[];
 const STATUS_SCOPES = ["node", "cluster"] as const;

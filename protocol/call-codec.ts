@@ -2,9 +2,12 @@
  * The contents of `call` and `query` requests and of their results, which shards treat as opaque bytes. `README.md` specifies the two
  * forms: the pipeline form of feature level 3, and the single-step form of version 0.2.0.
  */
+
 import { fromUtf8, utf8 } from "../src/lib/bytes.ts";
 import { type ByteWriter, CborReader } from "./cbor.ts";
+import type { NodeId } from "./ids.ts";
 import type { Call } from "./messages.ts";
+import { decodeNode, expectItems } from "./request-fields.ts";
 
 /** The name of a command, then its arguments. */
 type Arguments = readonly Uint8Array[];
@@ -17,6 +20,35 @@ export interface Pipeline {
   /** The scripts that EVALSHA may name. Without a text, the receiver looks in its cache. */
   readonly scripts: readonly { readonly sha: string; readonly text: Uint8Array | undefined }[];
   readonly steps: readonly Step[];
+  /** Lets the only step block. */
+  readonly ticket?: Ticket | undefined;
+  /** Lets the only step of a query return its reply in parts. 0 requests the first one. */
+  readonly cursor?: number | undefined;
+}
+
+/** Identifies a client that may block, so that the leader can wake it. */
+export interface Ticket {
+  readonly node: NodeId;
+  readonly client: number;
+  /** `Blocked.order` of the previous attempt; 0 for the first one. */
+  readonly order: number;
+}
+
+/** The step has found nothing, and its reply is that of a timeout. The leader will tell the ticket's node when to send it again. */
+export interface Blocked {
+  readonly order: number;
+  /** 0: no limit. */
+  readonly timeoutMs: number;
+  /** What to send instead of the step, unless it is empty. */
+  readonly args: Arguments;
+}
+
+/** The reply is one of several parts. */
+export interface Part {
+  /** Also true if the leader did not know the cursor, and has started again. */
+  readonly isFirst: boolean;
+  /** Requests the next part; 0: this is the last one. */
+  readonly cursor: number;
 }
 
 /** What is atomic and has one reply: a command, or a MULTI block. */
@@ -35,6 +67,8 @@ export interface CallResult {
   readonly replies: readonly Uint8Array[];
   /** The client's node publishes these, because the writes that they may announce are committed once it has the result. */
   readonly messages: readonly PublishedMessage[];
+  readonly blocked?: Blocked | undefined;
+  readonly part?: Part | undefined;
 }
 
 export type Channels = "channels" | "shardChannels";
@@ -55,8 +89,20 @@ export function isMultiBlock(step: Step): step is MultiBlock {
 }
 
 /** Encodes the pipeline form. `scratch` must be empty, and is left empty. */
-export function encodePipeline(scratch: ByteWriter, { database, scripts, steps }: Pipeline): EncodedPipeline {
+export function encodePipeline(
+  scratch: ByteWriter,
+  { database, scripts, steps, ticket, cursor }: Pipeline,
+): EncodedPipeline {
   scratch.text(database ?? "");
+  if (ticket === undefined) scratch.nil();
+  else {
+    scratch.arrayHeader(3);
+    scratch.text(ticket.node);
+    scratch.uint(ticket.client);
+    scratch.uint(ticket.order);
+  }
+  if (cursor === undefined) scratch.nil();
+  else scratch.uint(cursor);
   scratch.arrayHeader(scripts.length);
   for (const { sha, text } of scripts) {
     scratch.arrayHeader(2);
@@ -95,19 +141,21 @@ export function decodePipeline({ commands, isTransaction, isPipeline }: EncodedP
     return { database: undefined, scripts: [], steps: [step] };
   }
   const database = reader.text() || undefined;
+  const ticket = reader.takeNil() ? undefined : readTicket(reader);
+  const cursor = reader.takeNil() ? undefined : reader.uint();
   const scripts = readArray(reader, readScript);
   const steps: Step[] = [];
   do {
     if (!reader.takeNil()) steps.push(readCommand(reader));
     else steps.push({ watched: watchedIn(readList(reader)), commands: readArray(reader, readCommand) });
   } while (reader.remaining > 0);
-  return { database, scripts, steps };
+  return { database, scripts, steps, ticket, cursor };
 }
 
 /** `isPipeline`: the form of the request. */
 export function encodeResult(
   writer: ByteWriter,
-  { replies, messages }: CallResult,
+  { replies, messages, blocked, part }: CallResult,
   isPipeline = false,
 ): void {
   if (isPipeline) {
@@ -116,15 +164,43 @@ export function encodeResult(
   }
   for (const { topic, channel, content } of messages) writeList(writer, [PUBLISH[topic], channel, content]);
   if (!isPipeline) writer.append(replies[0]!);
+  else if (blocked !== undefined) {
+    writer.arrayHeader(3);
+    writer.uint(blocked.order);
+    writer.uint(blocked.timeoutMs);
+    writeList(writer, blocked.args);
+  } else if (part !== undefined) {
+    writer.arrayHeader(2);
+    writer.bool(part.isFirst);
+    writer.uint(part.cursor);
+  }
 }
 
 /** The result may hold views of `bytes`. `isPipeline`: the form of the request. */
 export function decodeResult(bytes: Uint8Array, isPipeline = false): CallResult {
   const reader = new CborReader(bytes);
-  if (isPipeline) return { replies: readList(reader), messages: readArray(reader, readMessage) };
+  if (isPipeline) return readPipelineResult(reader);
   const messages: PublishedMessage[] = [];
   while (bytes[reader.position] === MESSAGE) messages.push(readMessage(reader));
   return { replies: [bytes.subarray(reader.position)], messages };
+}
+
+function readPipelineResult(reader: CborReader): CallResult {
+  const replies = readList(reader);
+  const messages = readArray(reader, readMessage);
+  if (reader.remaining === 0) return { replies, messages };
+  if (reader.arrayHeader() === 2)
+    return { replies, messages, part: { isFirst: reader.bool(), cursor: reader.uint() } };
+  return {
+    replies,
+    messages,
+    blocked: { order: reader.uint(), timeoutMs: reader.uint(), args: readList(reader) },
+  };
+}
+
+function readTicket(reader: CborReader): Ticket {
+  expectItems(reader, 3);
+  return { node: decodeNode(reader), client: reader.uint(), order: reader.uint() };
 }
 
 function withText(args: Arguments, scripts: Pipeline["scripts"]): Arguments {

@@ -360,6 +360,11 @@ export class RespWriter {
     this.#out.append(reply);
   }
 
+  /** A part of a reply that another writer of the same version has written. */
+  append(part: Uint8Array): void {
+    this.#out.append(part);
+  }
+
   /** `+OK`. Line breaks become spaces. */
   simple(text: string): void {
     this.#line("+", text);

@@ -1,4 +1,5 @@
 import type { Call, ErrorResponse, Query } from "../../protocol/messages.ts";
+import type { Mutation } from "../../protocol/mutations.ts";
 import type { Transaction } from "./transaction.ts";
 
 /** Executes Redis commands for a shard, which does not know their syntax or their replies. */
@@ -9,4 +10,13 @@ export interface CommandRunner {
    * The runner must call `keepAlive` every few milliseconds during long work, so that the node can send its Raft heartbeats.
    */
   run(request: Call | Query, transaction: Transaction, keepAlive: () => void): Uint8Array | ErrorResponse;
+  /** The blocked clients. */
+  readonly waiters: WriteListener;
+}
+
+export interface WriteListener {
+  /** Called on the leader after each write request. The listener may read from the transaction, and may send new requests. */
+  executed(transaction: Transaction, mutations: readonly Mutation[]): void;
+  /** Called on each replica that applies a write. */
+  committed(mutations: readonly Mutation[]): void;
 }

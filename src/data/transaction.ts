@@ -52,6 +52,9 @@ export interface Transaction extends PageStore {
   /** Whether the key was neither written nor has expired since the token was issued. */
   isUnchanged(key: Uint8Array, token: string): boolean;
 
+  /** Keeps the current state for a long read that continues in a later transaction. Only in a read-only transaction. */
+  snapshot(): ReadSnapshot;
+
   /** Starts the next command of a pipeline. The size limit and `rollBack` apply to the writes since the last savepoint. */
   savepoint(): void;
   /** Undoes the writes since the last savepoint, or all writes if there is none. */
@@ -96,6 +99,12 @@ export interface ShardScope {
   use(shard: ShardId): ShardId;
   /** Returns all shards of the keyspace in ascending order. Throws as `use` does. */
   useAll(): readonly ShardId[];
+}
+
+export interface ReadSnapshot {
+  /** Makes `get` and `getPage` read the snapshot until the transaction ends. `false`: the transaction is not of the same replica. */
+  resume(transaction: Transaction): boolean;
+  release(): void;
 }
 
 export interface KeyEntry {

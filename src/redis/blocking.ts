@@ -32,6 +32,8 @@ export interface Blocking {
   block(wait: Wait): void;
 }
 
+/** A blocked command is repeated after this time, so that the leader can forget the waiters of lost nodes. */
+export const WAIT_RENEWAL_MS = 30_000;
 const TIMEOUT_MS_MAX = 2 ** 63;
 
 /** Parses seconds. Returns milliseconds. */

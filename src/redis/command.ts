@@ -61,7 +61,7 @@ export interface CommandRow {
   readonly isDivisible?: true;
   /** Runs at once after MULTI, instead of being queued. */
   readonly runsInTransaction?: true;
-  /** The command is refused until the cluster has this feature, because an older leader could not execute it. */
+  /** MULTI refuses the command until the cluster has this feature, because an older leader could not execute it. */
   readonly feature?: FeatureName;
   /** For a command that MULTI can queue only with certain arguments. `database`: the name of the connection's keyspace. */
   readonly allowsMulti?: (args: Arguments, database: string) => boolean;
@@ -167,6 +167,7 @@ export interface Command {
   readonly isWrite: boolean;
   /** Runs a script, which may use keys that it does not declare. */
   readonly isScript: boolean;
+  readonly isBlocking: boolean;
   /** Can execute on a transaction. */
   readonly isTransactional: boolean;
   /** Can be called by a script. */
@@ -201,6 +202,7 @@ export function defineCommand(row: CommandRow, name: string): Omit<Command, "sub
     isRead,
     isWrite: flags.includes("write") || (isScript && !isRead),
     isScript,
+    isBlocking: flags.includes("blocking"),
     isTransactional,
     isScriptable: isTransactional && !flags.includes("noscript"),
     execute,

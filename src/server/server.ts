@@ -180,6 +180,8 @@ class PortServer implements Server, ConnectionHandler, ProtocolAcceptor {
     const { subject } = request;
     if (subject === "keyEvents") keyNotifications.answer(request, sink, requestId);
     else if (subject === "revokeFunctions") sink.reply(requestId, this.#redis.functions.revoke());
+    else if (subject === "wake" || subject === "unblock")
+      sink.reply(requestId, this.#redis.blocked.respond(request));
     else if (subject === "commands") monitors.answer(request, sink, requestId);
     else if (subject === "listClients" || subject === "killClients")
       sink.reply(requestId, answerClientList(this.#redis, subject, request.content));

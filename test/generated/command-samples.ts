@@ -105,6 +105,7 @@ const ARGUMENTS: Readonly<Record<string, readonly string[]>> = {
   "replicaof slaveof": ["NO ONE"],
   swapdb: ["1 2"],
   "client|setinfo": ["LIB-NAME sample"],
+  "client|unblock": ["999999999"],
   "client|kill": ["ID 999999999"],
   "client|pause": ["0 WRITE"],
   "client|no-touch client|no-evict client|reply": ["ON"],

@@ -124,6 +124,7 @@ export class ReplicaFactory {
     const { buffer, env, self, keyEvents } = this.#deps;
     return KeyValueMachine.create(shards, buffer, this.#keys, {
       replicaId: `${self}-${env.clock.wallMs()}`,
+      waiters: this.#deps.calls.waiters,
       effectsReader: keyEventReader(keyEvents, this.expiring),
     });
   }

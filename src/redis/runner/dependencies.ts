@@ -6,16 +6,19 @@ import type { MissingPermission } from "../admission.ts";
 import type { Arguments } from "../arguments.ts";
 import type { Command } from "../command.ts";
 import type { ScanCursors } from "../scan/scan-cursors.ts";
+import type { WaitersDependencies } from "./waiters.ts";
 
 /** What a command is nested in. */
 export type Nesting = "multi" | "lua";
 
 /** What the runner needs from its node. */
-export interface RunnerDependencies {
-  readonly clock: Pick<Clock, "nowMs" | "wallMs">;
+export interface RunnerDependencies extends WaitersDependencies {
+  readonly clock: Pick<Clock, "nowMs" | "wallMs" | "timer">;
   readonly random: Random;
   readonly cursors: ScanCursors;
   readonly replyBytesMax: number;
+  /** The size at which a long read pauses. */
+  readonly partBytes: number;
   readonly access: {
     readonly isOpen: boolean;
     permissionsOf(user: string): Permissions;

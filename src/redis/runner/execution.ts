@@ -1,4 +1,4 @@
-import type { PublishedMessage } from "../../../protocol/call-codec.ts";
+import type { PublishedMessage, Ticket } from "../../../protocol/call-codec.ts";
 import { callerOf } from "../../../protocol/caller.ts";
 import type { ShardId } from "../../../protocol/ids.ts";
 import { CALL_BYTES_MAX } from "../../../protocol/limits.ts";
@@ -14,6 +14,7 @@ import type { Permissions } from "../../security/permissions.ts";
 import { authorizeKeys } from "../../security/request-rules.ts";
 import { authorize, type MissingPermission, permissionError, validate } from "../admission.ts";
 import { type Arguments, hasArity } from "../arguments.ts";
+import type { Wait } from "../blocking.ts";
 import { type Command, commandIn, keysIn, type Steps, subcommandError } from "../command.ts";
 import type { Environment } from "../environment.ts";
 import { CommandError, errorText } from "../errors.ts";
@@ -32,6 +33,7 @@ interface ExecutionInput {
   readonly keepAlive: () => void;
   readonly database: string | undefined;
   readonly scripts: readonly Script[];
+  readonly ticket: Ticket | undefined;
 }
 
 const NEWER_COMMAND = "the node that leads the keys runs an earlier version, which does not know a command";
@@ -42,7 +44,8 @@ const READ_ONLY = "ERR Write commands are not allowed from read-only scripts.";
 /** An upper bound of what a result needs for a message besides its channel and content. */
 const MESSAGE_HEADER_BYTES = 20;
 /** A long command reads the clock after this many elements. */
-const STEPS_PER_CHECK = 256;
+const STEPS_PER_CHECK = 128;
+const READ_MS_MAX = 2;
 
 /** Checks and executes the commands of one request, including those that its scripts call. */
 export class Execution implements Environment, ScriptCaller {
@@ -54,16 +57,21 @@ export class Execution implements Environment, ScriptCaller {
   readonly messages: PublishedMessage[] = [];
   /** Whether no command since the savepoint could write or publish. */
   isRead = true;
-  readonly mayBlock = false;
-  readonly isRetry = false;
+  mayBlock = false;
+  /** What the last command waits for. */
+  wait: Wait | undefined;
+  /** The rest of a read: `run` continues it instead of starting the command, and leaves it here if it pauses. */
+  paused: Steps | undefined;
+  /** `undefined`: everything is allowed. */
+  readonly user: string | undefined;
+  readonly #ticket: Ticket | undefined;
   readonly #lua: LuaHost;
   readonly #transaction: Transaction;
   readonly #scripts: readonly Script[];
-  readonly #user: string | undefined;
-  /** `undefined`: everything is allowed. */
   readonly #permissions: Permissions | undefined;
   #savedMessages = 0;
   #messageBytes = 0;
+  #pauseBytes: number | undefined;
 
   constructor(node: RunnerDependencies, lua: LuaHost, output: RespWriter, input: ExecutionInput) {
     const { request, transaction } = input;
@@ -75,8 +83,9 @@ export class Execution implements Environment, ScriptCaller {
     this.#lua = lua;
     this.#transaction = transaction;
     this.#scripts = input.scripts;
-    this.#user = node.access.isOpen ? undefined : callerOf(request)?.user;
-    this.#permissions = this.#user === undefined ? undefined : node.access.permissionsOf(this.#user);
+    this.#ticket = input.ticket;
+    this.user = node.access.isOpen ? undefined : callerOf(request)?.user;
+    this.#permissions = this.user === undefined ? undefined : node.access.permissionsOf(this.user);
   }
 
   savepoint(): void {
@@ -91,12 +100,17 @@ export class Execution implements Environment, ScriptCaller {
     this.messages.length = this.#savedMessages;
   }
 
-  /** Executes a command of the request, and writes its reply or its error to `output`. */
-  run(args: Arguments, nesting: "multi" | undefined): void {
+  /**
+   * Executes a command of the request, and writes its reply or its error to `output`. With `pauseBytes`, a read pauses at that size, or
+   * after a few milliseconds.
+   */
+  run(args: Arguments, nesting: "multi" | undefined, pauseBytes?: number): void {
     const { output } = this;
     const command = this.find(args);
     if (!command?.isTransactional) throw new TransactionAborted("UNSUPPORTED_VERSION", NEWER_COMMAND);
     if (changesState(command)) this.isRead = false;
+    this.mayBlock = this.#ticket !== undefined && nesting === undefined && !command.isScript;
+    this.#pauseBytes = command.isRead && !command.isScript ? pauseBytes : undefined;
     const start = output.length;
     const error = this.#dispatch(command, args, output, nesting);
     if (error !== undefined) {
@@ -136,7 +150,13 @@ export class Execution implements Environment, ScriptCaller {
     return this.node.receiversOf(message);
   }
 
-  block(): void {}
+  get isRetry(): boolean {
+    return this.mayBlock && this.#ticket!.order !== 0;
+  }
+
+  block(wait: Wait): void {
+    if (this.mayBlock) this.wait = wait;
+  }
 
   findScript(hash: Uint8Array): Script | undefined {
     return this.#scripts.find(({ sha }) => isSameHash(sha, hash));
@@ -183,7 +203,7 @@ export class Execution implements Environment, ScriptCaller {
     const missing = this.#authorize(command, args);
     if (missing !== undefined) {
       this.#logDenial(missing, nesting);
-      return permissionError(missing, this.#user!);
+      return permissionError(missing, this.user!);
     }
     // The connection counts the commands that it replies to.
     if (nesting === undefined) return this.#execute(command, args, reply, nesting);
@@ -215,7 +235,8 @@ export class Execution implements Environment, ScriptCaller {
       }
       if (execute === undefined) this.#runTranslation(translate!(args, this), reply, nesting);
       else {
-        const steps = execute(this.#transaction, args, reply, this);
+        const steps = this.paused ?? execute(this.#transaction, args, reply, this);
+        this.paused = undefined;
         if (typeof steps === "object") this.#finish(steps);
       }
       return undefined;
@@ -227,9 +248,21 @@ export class Execution implements Environment, ScriptCaller {
   }
 
   #finish(steps: Steps): void {
+    const pauseBytes = this.#pauseBytes;
+    let pauseAtMs: number | undefined;
     for (let count = 1; !steps.next().done; count++) {
+      let pauses = pauseBytes !== undefined && this.output.length >= pauseBytes;
+      if (count % STEPS_PER_CHECK === 0) {
+        const nowMs = this.node.clock.nowMs();
+        pauseAtMs ??= nowMs + READ_MS_MAX;
+        pauses ||= pauseBytes !== undefined && nowMs >= pauseAtMs;
+        this.keepAlive();
+      }
+      if (pauses) {
+        this.paused = steps;
+        return;
+      }
       this.#checkOutput();
-      if (count % STEPS_PER_CHECK === 0) this.keepAlive();
     }
   }
 
@@ -304,7 +337,7 @@ export class Execution implements Environment, ScriptCaller {
   }
 
   #logDenial({ reason, object }: MissingPermission, context: Nesting | undefined): void {
-    this.node.access.note({ reason, object, user: this.#user!, client: "", ...(context && { context }) });
+    this.node.access.note({ reason, object, user: this.user!, client: "", ...(context && { context }) });
   }
 }
 

@@ -1,5 +1,14 @@
 /** Executes the steps of a `call` or `query` on a group's transaction. Each step is atomic: one that aborts leaves the others intact. */
-import { encodeResult, isMultiBlock, type Pipeline, type Step } from "../../../protocol/call-codec.ts";
+
+import {
+  type Blocked,
+  encodeResult,
+  isMultiBlock,
+  type Part,
+  type Pipeline,
+  type Step,
+  type Ticket,
+} from "../../../protocol/call-codec.ts";
 import { ByteWriter } from "../../../protocol/cbor.ts";
 import { errorResponse } from "../../../protocol/errors.ts";
 import { pipelineOf } from "../../../protocol/local-pipeline.ts";
@@ -15,7 +24,9 @@ import type { Script } from "../lua/script.ts";
 import { ScriptCache } from "../lua/script-cache.ts";
 import type { RunnerDependencies } from "./dependencies.ts";
 import { Execution } from "./execution.ts";
+import { type PausedRead, PausedReads } from "./paused-reads.ts";
 import { enterStep } from "./step-scope.ts";
+import { Waiters } from "./waiters.ts";
 
 /** A pipeline ends after this time, so that other clients get their turn. */
 const PIPELINE_MS_MAX = 5;
@@ -29,6 +40,8 @@ const MUST_DIVIDE = errorResponse(
 );
 
 export class RedisRunner implements CommandRunner {
+  readonly waiters: Waiters;
+  readonly #paused: PausedReads;
   readonly #node: RunnerDependencies;
   readonly #lua: LuaHost;
   /** The client's node has validated these scripts. Its cache alone decides on NOSCRIPT, so SCRIPT FLUSH need not clear this one. */
@@ -39,6 +52,8 @@ export class RedisRunner implements CommandRunner {
 
   constructor(node: RunnerDependencies) {
     this.#node = node;
+    this.waiters = new Waiters(node);
+    this.#paused = new PausedReads(node.clock, node.random);
     this.#lua = new LuaHost(() => node.clock.nowMs(), node.random);
   }
 
@@ -51,29 +66,40 @@ export class RedisRunner implements CommandRunner {
       return this.#result.view();
     }
     this.#writer.protocolVersion = request.protocolVersion;
-    const { database, steps } = pipeline;
+    const { database, steps, ticket, cursor } = pipeline;
     const execution = new Execution(this.#node, this.#lua, this.#writer, {
       request,
       transaction,
       keepAlive,
       database,
       scripts,
+      ticket,
     });
+    if (ticket !== undefined) this.waiters.returned(execution.user, ticket, transaction);
+    const resumed = cursor ? this.#paused.take(cursor, execution.user, transaction) : undefined;
+    execution.paused = resumed?.steps;
+    const partBytes =
+      cursor === undefined || request.kind === "call" || this.#paused.isFull
+        ? undefined
+        : this.#node.partBytes;
     const { clock } = this.#node;
     const endMs = steps.length > 1 ? clock.nowMs() + PIPELINE_MS_MAX : 0;
     const replies: Uint8Array[] = [];
     let replyBytes = 0;
+    const { errors } = this.#writer;
     for (const step of steps) {
       this.#reply.reset();
       execution.savepoint();
       try {
         if (!enterStep(transaction.scope, step, replies.length === 0, execution)) {
-          if (replies.length === 0) return MUST_DIVIDE;
-          break;
+          if (replies.length > 0) break;
+          resumed?.snapshot.release();
+          return MUST_DIVIDE;
         }
-        this.#runStep(step, execution, transaction, keepAlive);
-        const isLongRead = execution.isRead && this.#reply.length > LOGGED_READ_BYTES_MAX;
-        if (isLongRead && replies.length > 0 && request.kind === "call") break;
+        const mayLeave = replies.length > 0 && request.kind === "call";
+        this.#runStep(step, execution, transaction, mayLeave ? LOGGED_READ_BYTES_MAX : partBytes);
+        const isLongRead = execution.paused !== undefined || this.#reply.length > LOGGED_READ_BYTES_MAX;
+        if (mayLeave && execution.isRead && isLongRead) break;
         transaction.reserve(this.#reply.length);
       } catch (error) {
         const response = this.#responseTo(error);
@@ -88,17 +114,46 @@ export class RedisRunner implements CommandRunner {
       if (replyBytes >= PIPELINE_REPLY_BYTES || transaction.isFull || clock.nowMs() >= endMs) break;
     }
     this.#reply.reset();
-    encodeResult(this.#result, { replies, messages: execution.messages }, request.isPipeline);
+    const blocked = ticket && this.#block(execution, ticket, transaction);
+    const hasFailed = this.#writer.errors > errors;
+    const part =
+      request.kind === "query" ? this.#pause(execution, transaction, resumed, hasFailed) : undefined;
+    encodeResult(this.#result, { replies, messages: execution.messages, blocked, part }, request.isPipeline);
     return this.#result.view();
   }
 
-  #runStep(step: Step, execution: Execution, transaction: Transaction, keepAlive: () => void): void {
-    if (!isMultiBlock(step)) execution.run(step, undefined);
+  #block({ wait, user }: Execution, ticket: Ticket, transaction: Transaction): Blocked | undefined {
+    if (wait === undefined) return undefined;
+    const order = this.waiters.add(user, ticket, transaction, wait);
+    return { order, timeoutMs: Math.min(wait.timeoutMs, Number.MAX_SAFE_INTEGER), args: wait.args ?? [] };
+  }
+
+  /** `undefined`: the reply is whole. An error replaces the earlier parts. */
+  #pause(
+    { paused, user }: Execution,
+    transaction: Transaction,
+    resumed: PausedRead | undefined,
+    hasFailed: boolean,
+  ): Part | undefined {
+    if (paused !== undefined && !hasFailed) {
+      const cursor = this.#paused.add({
+        steps: paused,
+        user,
+        snapshot: resumed?.snapshot ?? transaction.snapshot(),
+      });
+      return { isFirst: resumed === undefined, cursor };
+    }
+    resumed?.snapshot.release();
+    return resumed === undefined || hasFailed ? undefined : { isFirst: false, cursor: 0 };
+  }
+
+  #runStep(step: Step, execution: Execution, transaction: Transaction, pauseBytes: number | undefined): void {
+    if (!isMultiBlock(step)) execution.run(step, undefined, pauseBytes);
     else if (step.watched.every(({ key, token }) => transaction.isUnchanged(key, fromUtf8(token)))) {
       this.#writer.arrayHeader(step.commands.length);
       for (const args of step.commands) {
         execution.run(args, "multi");
-        keepAlive();
+        execution.keepAlive();
       }
     } else this.#writer.nullArray();
   }

@@ -18,6 +18,7 @@ import type { Access } from "../access.ts";
 import type { ClientIdentity } from "../client-identity.ts";
 import type { ServerLimits } from "../limits.ts";
 import type { NodeInfo } from "../node-info.ts";
+import type { BlockedClients } from "./blocking/blocked-clients.ts";
 import type { ClusterMap, RedirectMode } from "./cluster/cluster-map.ts";
 import type { ClientPause } from "./connection/client-pause.ts";
 import type { QueuedCommands, WatchedKey } from "./connection/queued-commands.ts";
@@ -129,6 +130,7 @@ export interface ServerContext {
   readonly subscriptions: Subscriptions;
   readonly sentinel: Sentinel;
   readonly monitors: Monitors;
+  readonly blocked: BlockedClients;
   readonly keyNotifications: Pick<KeyNotifications, "follow">;
   readonly settings: Settings;
   readonly times: CommandTimes;

@@ -13,6 +13,7 @@ import type { FlushQueue } from "../flush-queue.ts";
 import type { ServerLimits } from "../limits.ts";
 import type { NodeInfo } from "../node-info.ts";
 import type { ServerConnection } from "../server-connection.ts";
+import { BlockedClients } from "./blocking/blocked-clients.ts";
 import { ClientIds } from "./cluster/client-ids.ts";
 import { ClusterMap, type RedirectMode } from "./cluster/cluster-map.ts";
 import { createRunner } from "./commands/create-runner.ts";
@@ -64,6 +65,7 @@ export class RedisServer implements RedisConnectionServer {
   readonly subscriptions: Subscriptions;
   readonly sentinel: Sentinel;
   readonly monitors: Monitors;
+  readonly blocked: BlockedClients;
   readonly keyNotifications: KeyNotifications;
   readonly settings: Settings;
   readonly times: CommandTimes;
@@ -105,6 +107,7 @@ export class RedisServer implements RedisConnectionServer {
     this.subscriptions = new Subscriptions();
     this.sentinel = new Sentinel(this, deps.sentinel);
     this.redirect = deps.redirect ?? "forward";
+    this.blocked = new BlockedClients(this.clock, this.cluster);
     this.monitors = new Monitors(this);
     this.settings = new Settings(this);
     this.keyNotifications = new KeyNotifications(this);
@@ -185,6 +188,7 @@ export class RedisServer implements RedisConnectionServer {
     this.subscriptions.removeAll(connection);
     if (this.keyNotifications.isWatching) this.keyNotifications.follow();
     this.monitors.remove(connection);
+    this.blocked.remove(connection.id);
     this.#connections.delete(connection.id);
   }
 

@@ -1,7 +1,8 @@
 import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
 import { hasExpired } from "../../data/deadlines.ts";
 import { DataError } from "../../data/errors.ts";
-import type { KeyEntry, KeyRange, ScanPage, Transaction } from "../../data/transaction.ts";
+import type { KeyEntry, KeyRange, ReadSnapshot, ScanPage, Transaction } from "../../data/transaction.ts";
+import type { Snapshot } from "../../storage/engine.ts";
 import { GroupScope, type KeyLayout } from "../group-scope.ts";
 import type { GroupData } from "../state/group-data.ts";
 
@@ -30,6 +31,7 @@ export class ReadTransaction implements Transaction {
   #logMs = 0;
   #overdueMs = 0;
   #deletedKeysMax = 0;
+  #snapshot: Snapshot | undefined;
 
   constructor(data: GroupData) {
     this.scope = new GroupScope(data);
@@ -52,10 +54,27 @@ export class ReadTransaction implements Transaction {
     this.#logMs = time.logMs;
     this.#overdueMs = time.checksClockExpiry ? time.clockMs : time.logMs;
     this.#deletedKeysMax = deletedKeysMax;
+    this.#snapshot = undefined;
+  }
+
+  snapshot(): ReadSnapshot {
+    const { keyspace } = this;
+    const logMs = this.#logMs;
+    const { generation } = this.#data;
+    const snapshot = this.#data.snapshot();
+    const resume = (transaction: Transaction): boolean => {
+      if (transaction !== this || keyspace !== this.keyspace || generation !== this.#data.generation)
+        return false;
+      this.#snapshot = snapshot;
+      this.#logMs = logMs;
+      this.#overdueMs = logMs;
+      return true;
+    };
+    return { resume, release: () => snapshot.release() };
   }
 
   get(key: Uint8Array): KeyEntry | undefined {
-    const entry = this.#data.get(this.scope.useKey(key), this.keyspace, key);
+    const entry = this.#data.get(this.scope.useKey(key), this.keyspace, key, this.#snapshot);
     if (entry === undefined || !hasExpired(entry.expiresAt, this.#overdueMs)) return entry;
     if (entry.expiresAt > this.#logMs) this.metOverdueKey = true;
     return undefined;
@@ -71,7 +90,7 @@ export class ReadTransaction implements Transaction {
   }
 
   getPage(shard: ShardId, id: number, page: number): Uint8Array {
-    return this.#data.getPage(shard, this.keyspace, id, page);
+    return this.#data.getPage(shard, this.keyspace, id, page, this.#snapshot);
   }
 
   watch(key: Uint8Array): string {

@@ -5,11 +5,11 @@ import { EditedEntry } from "../../data/edited-entry.ts";
 import type { KeyEntry, KeyRange, ScanPage } from "../../data/transaction.ts";
 import { broken, unreachable } from "../../lib/assert.ts";
 import { bytesOfName, nameOfBytes } from "../../lib/bytes.ts";
-import type { EngineIterator } from "../../storage/engine.ts";
+import type { EngineIterator, Snapshot } from "../../storage/engine.ts";
 import type { KeyTrace } from "../../storage/key-trace.ts";
 import { readScanPage } from "../read/scan-page.ts";
 import type { ApplyBuffer } from "./apply-buffer.ts";
-import { type EngineKeys, pageNumberOf, SECTIONS, spanOfShards } from "./engine-keys.ts";
+import { type EngineKeys, type Generation, pageNumberOf, SECTIONS, spanOfShards } from "./engine-keys.ts";
 import { ExpiryIndex } from "./expiry-index.ts";
 import { keyspaceAt, positionOf, shardAt } from "./positions.ts";
 import { WatchedKeys } from "./watched-keys.ts";
@@ -80,18 +80,38 @@ export class GroupData {
     return this.#keys.of(shard, keyspace, key);
   }
 
+  /** Changes when a Raft snapshot replaces the data. */
+  get generation(): Generation {
+    return this.#keys.generation(this.#shards.first);
+  }
+
+  snapshot(): Snapshot {
+    return this.#buffer.reader().snapshot();
+  }
+
   /** The stored entry, which may have expired. Borrowed until the next call into the engine. */
-  get(shard: ShardId, keyspace: KeyspaceId | undefined, key: Uint8Array): KeyEntry | undefined {
-    const entry = this.#buffer.reader().getEntry(this.engineKey(shard, keyspace, key));
+  get(
+    shard: ShardId,
+    keyspace: KeyspaceId | undefined,
+    key: Uint8Array,
+    snapshot?: Snapshot,
+  ): KeyEntry | undefined {
+    const entry = this.#buffer.reader().getEntry(this.engineKey(shard, keyspace, key), snapshot);
     if (entry === undefined || entry.revision !== 0 || this.revision === 0) return entry;
     const { value, expiresAt, isCollection } = entry;
     return { value, expiresAt, revision: FIRST_REVISION, isCollection };
   }
 
   /** A page of a collection. Borrowed until the next call into the engine. */
-  getPage(shard: ShardId, keyspace: KeyspaceId | undefined, id: number, page: number): Uint8Array {
+  getPage(
+    shard: ShardId,
+    keyspace: KeyspaceId | undefined,
+    id: number,
+    page: number,
+    snapshot?: Snapshot,
+  ): Uint8Array {
     return (
-      this.#buffer.reader().getEntry(this.#keys.ofPage(shard, keyspace, id, page))?.value ??
+      this.#buffer.reader().getEntry(this.#keys.ofPage(shard, keyspace, id, page), snapshot)?.value ??
       broken(
         `shard ${shard}: page ${page} of collection ${id} is missing from this replica; replace the node`,
       )

@@ -11,6 +11,7 @@
  * The machine does not serve reads (`read/`), does not decide what is committed (`src/raft`), and does not decide when a key has
  * expired: the leader logs its deletion.
  */
+
 import type { Effects } from "../../../protocol/effects.ts";
 import { ProtocolError } from "../../../protocol/errors.ts";
 import type { ShardId } from "../../../protocol/ids.ts";
@@ -18,6 +19,7 @@ import { shardId } from "../../../protocol/ids.ts";
 import type { KeepKeyspaces, Pin } from "../../../protocol/log-command.ts";
 import type { Mutation } from "../../../protocol/mutations.ts";
 import { formatRange, type ShardRange, shardsIn, widthOf } from "../../../protocol/shard-range.ts";
+import type { WriteListener } from "../../data/command-runner.ts";
 import { broken } from "../../lib/assert.ts";
 import type { EffectsReader } from "../feed/effects-reader.ts";
 import type { ApplyBuffer } from "./apply-buffer.ts";
@@ -38,19 +40,20 @@ export interface MachineOptions {
   /** See `GroupData`. */
   readonly replicaId?: string;
   readonly effectsReader?: EffectsReader;
+  readonly waiters?: WriteListener;
 }
 
 export class KeyValueMachine implements StateMachine {
   readonly data: GroupData;
   readonly sessions: GroupSessions;
   readonly gate = new KeyspaceGate();
-  readonly #effectsReader: EffectsReader | undefined;
+  readonly #options: MachineOptions;
   #isPinned = false;
 
-  private constructor(data: GroupData, sessions: GroupSessions, effectsReader: EffectsReader | undefined) {
+  private constructor(data: GroupData, sessions: GroupSessions, options: MachineOptions) {
     this.data = data;
     this.sessions = sessions;
-    this.#effectsReader = effectsReader;
+    this.#options = options;
   }
 
   static create(
@@ -59,12 +62,12 @@ export class KeyValueMachine implements StateMachine {
     keys: EngineKeys,
     options: MachineOptions = {},
   ): KeyValueMachine {
-    const { sessionLimits = DEFAULT_SESSION_LIMITS, replicaId = "", effectsReader } = options;
+    const { sessionLimits = DEFAULT_SESSION_LIMITS, replicaId = "" } = options;
     const tables = shardsIn(shards).map(
       (shard) => new SessionTable(new StoredReplies(shard, keys, buffer), sessionLimits),
     );
     const sessions = new GroupSessions(shards.first, tables, sessionLimits);
-    return new KeyValueMachine(new GroupData(shards, keys, buffer, replicaId), sessions, effectsReader);
+    return new KeyValueMachine(new GroupData(shards, keys, buffer, replicaId), sessions, options);
   }
 
   /** Whether a client has used several shards of the group atomically. */
@@ -124,11 +127,7 @@ export class KeyValueMachine implements StateMachine {
 
   /** Gives up the shards from `at` on, and returns their machine. */
   splitOff(at: ShardId): KeyValueMachine {
-    const child = new KeyValueMachine(
-      this.data.splitOff(at),
-      this.sessions.splitOff(at),
-      this.#effectsReader,
-    );
+    const child = new KeyValueMachine(this.data.splitOff(at), this.sessions.splitOff(at), this.#options);
     child.gate.restore(this.gate.dump());
     this.#isPinned = false;
     return child;
@@ -186,6 +185,7 @@ export class KeyValueMachine implements StateMachine {
 
   #applyMutations(mutations: readonly Mutation[], isOwn: boolean): void {
     for (const mutation of mutations) this.data.apply(mutation);
-    if (isOwn) this.#effectsReader?.(mutations, this.data.revision);
+    this.#options.waiters?.committed(mutations);
+    if (isOwn) this.#options.effectsReader?.(mutations, this.data.revision);
   }
 }

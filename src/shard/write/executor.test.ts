@@ -5,7 +5,7 @@ import { VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
 import { type Call, NO_SESSION } from "../../../protocol/messages.ts";
 import { shardRange } from "../../../protocol/shard-range.ts";
 import { testSeed } from "../../../test/support/seed.ts";
-import { dataPathOf } from "../../../test/support/shard/data-path.ts";
+import { dataPathOf, NO_WAITERS } from "../../../test/support/shard/data-path.ts";
 import { MemoryEngine } from "../../../test/support/storage/memory-engine.ts";
 import type { Transaction } from "../../data/transaction.ts";
 import { fromUtf8, utf8 } from "../../lib/bytes.ts";
@@ -30,6 +30,7 @@ function setUp(level = 3) {
   });
   let current: (transaction: Transaction) => unknown;
   const runner = {
+    waiters: NO_WAITERS,
     run: (_request: unknown, transaction: Transaction) => {
       const result = current(transaction);
       const reply = result instanceof Uint8Array ? result : EMPTY;

@@ -22,6 +22,7 @@ import {
   type SessionStamp,
   type WriteRequest,
 } from "../../../protocol/messages.ts";
+import type { Mutation } from "../../../protocol/mutations.ts";
 import { featureOf } from "../../../protocol/request-kinds.ts";
 import type { CommandRunner } from "../../data/command-runner.ts";
 import { DataError, TransactionAborted, transactionTooLarge } from "../../data/errors.ts";
@@ -80,6 +81,8 @@ export class Executor {
   readonly #completions = new PendingCompletions();
   readonly #entries: PendingEntry[] = [];
   #pendingBytes = 0;
+  /** The mutations of the last logged write, until the waiters have seen them. */
+  #unannounced: readonly Mutation[] | undefined;
   /** The revision of the last executed write. */
   #revision = FIRST_REVISION;
 
@@ -147,6 +150,7 @@ export class Executor {
       (response?.kind === "value" ? (response.value?.length ?? 0) : 0);
     entry.bytes += bytes;
     this.#pendingBytes += bytes;
+    this.#announce();
     return response;
   }
 
@@ -165,6 +169,7 @@ export class Executor {
     this.#transaction.begin(shard, keyspace, this.#revision + 1, undefined, Number.POSITIVE_INFINITY);
     for (const key of keys) this.#transaction.deleteIfExpired(key);
     this.#log(NO_SESSION, TRUE, batch);
+    this.#announce();
   }
 
   /** The current entry was proposed at `index`. */
@@ -220,17 +225,26 @@ export class Executor {
 
   /** A request with a session is logged even if it changed nothing. Otherwise its retry could see later writes. */
   #log(stamp: SessionStamp, response: WriteResponse, batch: CommandBatch): void {
-    const mutations = this.#transaction.mutations();
-    const completion =
-      stamp.session === 0 ? undefined : { shard: this.#transaction.scope.home, stamp, response };
-    if (mutations.length === 0 && completion === undefined) return;
-    const revision = mutations.length === 0 ? this.#revision : this.#transaction.finalRevision;
-    if (!batch.add({ kind: "effects", revision, completion, mutations }))
+    const transaction = this.#transaction;
+    const mutations = transaction.mutations();
+    const completion = stamp.session === 0 ? undefined : { shard: transaction.scope.home, stamp, response };
+    const revision = mutations.length === 0 ? this.#revision : transaction.finalRevision;
+    const isLogged = mutations.length > 0 || completion !== undefined;
+    if (isLogged && !batch.add({ kind: "effects", revision, completion, mutations }))
       throw transactionTooLarge(CALL_BYTES_MAX);
     this.#revision = revision;
-    if (completion === undefined) return;
-    this.#completions.add(completion);
-    this.#entries.at(-1)!.completions++;
+    if (completion !== undefined) {
+      this.#completions.add(completion);
+      this.#entries.at(-1)!.completions++;
+    }
+    this.#unannounced = mutations;
+  }
+
+  /** Separate from `#log`, because an exception here must not undo a write that is in the batch. */
+  #announce(): void {
+    const mutations = this.#unannounced;
+    this.#unannounced = undefined;
+    if (mutations !== undefined) this.#deps.runner.waiters.executed(this.#transaction, mutations);
   }
 
   #executeLegacy(

@@ -4,7 +4,7 @@ import type { Mutation } from "../../../protocol/mutations.ts";
 import { pageBytesOf, usageOf } from "../../data/collection-header.ts";
 import { hasExpired } from "../../data/deadlines.ts";
 import { lengthAfterSplice } from "../../data/edited-entry.ts";
-import { DataError, TransactionAborted, transactionTooLarge } from "../../data/errors.ts";
+import { DataError, NEEDS_COLLECTIONS, TransactionAborted, transactionTooLarge } from "../../data/errors.ts";
 import {
   type KeyEntry,
   type KeyRange,
@@ -218,6 +218,10 @@ export class WriteTransaction implements Transaction {
     throw new DataError("BAD_REQUEST", "a read-write transaction cannot issue watch tokens");
   }
 
+  snapshot(): never {
+    throw new DataError("BAD_REQUEST", "a read-write transaction cannot be paused");
+  }
+
   isUnchanged(key: Uint8Array, token: string): boolean {
     const exists = this.get(key) !== undefined;
     const shard = this.scope.shardOf(key);
@@ -284,7 +288,7 @@ export class WriteTransaction implements Transaction {
 
   #requireCollections(): void {
     if (this.allowsCollections) return;
-    throw new DataError("UNAVAILABLE", "collections need feature level 3; upgrade all nodes of the cluster");
+    throw new DataError("UNAVAILABLE", NEEDS_COLLECTIONS);
   }
 
   #countPages(bytes: number): void {

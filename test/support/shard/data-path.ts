@@ -8,8 +8,11 @@ import { Executor } from "../../../src/shard/write/executor.ts";
 import { MemoryLog } from "../server/memory-log.ts";
 import { NO_SNAPSHOTS } from "./no-snapshots.ts";
 
+export const NO_WAITERS: CommandRunner["waiters"] = { executed() {}, committed() {} };
+
 /** Appends the request's `commands` to its key, and replies with the new value. */
 const APPENDING: CommandRunner = {
+  waiters: NO_WAITERS,
   run({ key, commands }, transaction) {
     transaction.splice(key, transaction.get(key)?.value.length ?? 0, 0, commands, NO_EVENT);
     return transaction.get(key)!.value;

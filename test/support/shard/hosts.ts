@@ -28,7 +28,7 @@ import { inlineBackground } from "../inline-background.ts";
 import { MemoryFileSystem } from "../memory-fs.ts";
 import { MemoryEngine } from "../storage/memory-engine.ts";
 import { VirtualClock } from "../virtual-clock.ts";
-import { dataPathOf } from "./data-path.ts";
+import { dataPathOf, NO_WAITERS } from "./data-path.ts";
 import { plentiful } from "./plentiful.ts";
 
 export const TIMINGS = {
@@ -58,6 +58,7 @@ export class Hosts {
   /** Messages for which this returns false are lost. */
   passes: (message: GroupMessage) => boolean = () => true;
   /** Executes the Redis commands of all shards. */
+  readonly waiters = NO_WAITERS;
   run: CommandRunner["run"] = ({ commands }) => commands;
   readonly logBytesMax: number;
   readonly prepare: (member: Member) => void;

@@ -1,3 +1,4 @@
+import { NEEDS_COLLECTIONS } from "../../../data/errors.ts";
 import { authorize, isAllowedInMulti, permissionError, validate } from "../../../redis/admission.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
 import { commandIn, subcommandError } from "../../../redis/command.ts";
@@ -70,6 +71,8 @@ export class Admission {
     const client = this.#client;
     // SELECT works while Redis loads, but here it has to look up the keyspace.
     if (client.server.isLoading && (name === "select" || !row.flags.includes("loading"))) return LOADING;
+    if (row.feature === "collections" && !client.server.features.isActive(row.feature))
+      return `ERR ${NEEDS_COLLECTIONS}`;
     if (!client.isSubscribed || client.protocolVersion === 3 || WHILE_SUBSCRIBED.test(name)) return undefined;
     return `ERR Can't execute '${name}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context`;
   }

@@ -1,7 +1,9 @@
 /** CLIENT: commands about connections. */
+
 import { fromUtf8 } from "../../../lib/bytes.ts";
 import { type Arguments, optionName, parseCount, shownText } from "../../../redis/arguments.ts";
 import { SYNTAX_ERROR } from "../../../redis/errors.ts";
+import { UNBLOCK } from "../blocking/unblock-command.ts";
 import { killClients, listClients } from "../cluster/client-list.ts";
 import type { CommandRow } from "../commands/server-command.ts";
 import type { CommandContext } from "../context.ts";
@@ -90,6 +92,7 @@ export const CLIENT_COMMAND: CommandRow = {
         "[SKIPME (YES | NO)])",
       run: killClients,
     },
+    UNBLOCK,
     {
       name: "pause",
       arity: -3,

@@ -1,5 +1,7 @@
 /** What the parts of a connection need beyond what its commands may use. */
+
 import type { Log } from "../../../env/env.ts";
+import type { BufferedConnection } from "../../buffered-connection.ts";
 import type { ClientIdentity } from "../../client-identity.ts";
 import type { ConnectedClient, ServerContext } from "../context.ts";
 import type { CommandGuard } from "./command-guard.ts";
@@ -8,6 +10,7 @@ import type { ReplyQueueDependencies } from "./reply-queue.ts";
 export interface Client extends ConnectedClient {
   readonly server: ClientServer;
   readonly identity: ClientIdentity;
+  readonly connection: BufferedConnection;
 }
 
 export interface ClientServer extends ServerContext, Omit<ReplyQueueDependencies, "times"> {

@@ -1,21 +1,26 @@
-import { decodeResult, type Step } from "../../../../protocol/call-codec.ts";
+import { type Blocked, type CallResult, decodeResult, type Step } from "../../../../protocol/call-codec.ts";
 import { ERRORS } from "../../../../protocol/errors.ts";
 import type { ClientRequest, ClientResponse, ReadRequest } from "../../../../protocol/messages.ts";
 import type { ReplySink } from "../../../../protocol/request-handler.ts";
 import { withoutSiblings } from "../../../../protocol/siblings.ts";
+import { shardOfSlot, slotOf } from "../../../../protocol/slots.ts";
 import { errorText } from "../../../redis/errors.ts";
+import { NO_KEY } from "../../../redis/key-specs.ts";
 import type { Script } from "../../../redis/lua/script.ts";
 import { SHAPE, writeResponse } from "../../../redis/reply-shapes.ts";
 import { failureResponse } from "../../request-failure.ts";
+import { BlockedCommand } from "../blocking/blocked-command.ts";
 import { publishToAll } from "../cluster/other-nodes.ts";
 import { sendTranslation } from "../commands/dispatch.ts";
 import type { ReplyFormat } from "../context.ts";
+import { shardOfDatabase } from "../databases/databases.ts";
 import type { Client } from "./client.ts";
 import type { PendingCommand } from "./pending-command.ts";
 import { ReadOrder } from "./read-order.ts";
 import type { ReplyQueue } from "./reply-queue.ts";
 import { callOf, scoped } from "./requests.ts";
 import type { Scheduler } from "./scheduler.ts";
+import { StreamedReply } from "./streamed-reply.ts";
 
 /** Runs the admitted commands of a connection: sends their requests, and turns the responses into replies. */
 export class Dispatcher implements ReplySink {
@@ -70,6 +75,7 @@ export class Dispatcher implements ReplySink {
   replied(pending: PendingCommand, hasFailed: boolean): void {
     const { times, guard } = this.#client.server;
     pending.isDone = true;
+    if (pending.blocking !== undefined) this.#client.server.blocked.remove(this.#client.id);
     this.#scheduler.replied(pending);
     if (pending.orderedRead !== undefined) this.#readOrder.remove(pending.orderedRead);
     times.answered(pending.command, pending.args, this.#client, pending.startedMs, hasFailed);
@@ -93,6 +99,7 @@ export class Dispatcher implements ReplySink {
     if (pending === undefined) return;
     pending.step = step;
     pending.scripts = scripts;
+    if (pending.mayBlock) pending.blocking = this.#startBlocking(pending);
     if (pending.homeKey === undefined) this.#sendCall([pending], false);
   }
 
@@ -198,7 +205,13 @@ export class Dispatcher implements ReplySink {
   #writeResult(first: PendingCommand, result: Uint8Array): void {
     const { server } = this.#client;
     const { batch, isPipeline } = first.call!;
-    const { replies, messages } = decodeResult(result, isPipeline);
+    const decoded = decodeResult(result, isPipeline);
+    const { replies, messages, blocked, part } = decoded;
+    if (blocked !== undefined || part !== undefined) {
+      if (blocked === undefined) this.#stream(first, decoded);
+      else this.#wait(first, blocked, replies[0]!);
+      return;
+    }
     if (replies.length === 0) {
       server.guard.later(() => this.#sendCall(batch, true));
       return;
@@ -215,6 +228,58 @@ export class Dispatcher implements ReplySink {
       this.#replies.begin(position).raw(replies[i]!);
       this.#replies.end(position);
     }
+  }
+
+  #startBlocking(pending: PendingCommand): BlockedCommand {
+    const { id, server, database } = this.#client;
+    const { cluster, clock, guard, times, shards } = server;
+    const shard = shardOfDatabase(database, shards) ?? shardOfSlot(slotOf(pending.key ?? NO_KEY), shards);
+    const send = (): void => {
+      pending.startedMs = times.startMs();
+      this.#sendCall([pending], false);
+    };
+    const command = new BlockedCommand({
+      clock,
+      node: cluster.self,
+      client: id,
+      leadership: () => {
+        const place = cluster.topology()?.shards[shard];
+        return `${place?.leader} ${place?.term}`;
+      },
+      // A reader is woken while a replica applies an entry. A consumer of the leader's own node joins the entry that has woken it.
+      repeat: pending.isReadOnly ? () => guard.later(send) : send,
+      finish: (reply) => {
+        pending.startedMs = times.startMs();
+        const writer = this.#replies.begin(pending.position);
+        if (typeof reply === "string") writer.error(reply);
+        else writer.raw(reply);
+        this.#replies.end(pending.position);
+      },
+    });
+    server.blocked.add(id, command);
+    return command;
+  }
+
+  #wait(pending: PendingCommand, blocked: Blocked, timeoutReply: Uint8Array): void {
+    const { connection } = this.#client;
+    if (connection.isClosed) return;
+    if (blocked.args.length > 0) pending.step = blocked.args.map((argument) => new Uint8Array(argument));
+    pending.blocking!.blocked(blocked, timeoutReply);
+    if (!connection.isOpen) connection.queueFlush();
+  }
+
+  #stream(pending: PendingCommand, first: CallResult): void {
+    const client = this.#client;
+    const { connection } = client;
+    const reply = new StreamedReply(
+      {
+        request: (cursor, sink) => client.execute(callOf(client, [pending], false, cursor), sink, 0),
+        resume: () => connection.queueFlush(),
+        abort: (reason) => connection.disconnect(reason),
+      },
+      first,
+    );
+    this.#replies.list(pending.position, reply);
   }
 
   #failBatch(batch: readonly PendingCommand[], response: ClientResponse): void {

@@ -5,8 +5,18 @@ import type { ListItems } from "../../../redis/reply.ts";
 const STEP_ITEMS = 1000;
 const STEP_BYTES = 256 * 1024;
 
+/** A reply that is written in steps, as the client reads it. */
+export interface LongReply {
+  /** Released when the reply is complete. */
+  readonly reservedBytes: number;
+  /** Whether a single step writes the whole reply. */
+  readonly isShort: boolean;
+  /** Writes the next part. Returns whether the reply is complete. */
+  write(writer: RespWriter): boolean;
+}
+
 /** The reply to a command on many keys. A long one is written in steps, between which other clients are served. */
-export class ListReply {
+export class ListReply implements LongReply {
   readonly #items: ListItems;
   readonly reservedBytes: number;
   /** The next item; -1: the header. */
@@ -17,12 +27,10 @@ export class ListReply {
     this.reservedBytes = reservedBytes;
   }
 
-  /** Whether a single step writes the whole list. */
   get isShort(): boolean {
     return this.#items.length <= STEP_ITEMS && this.reservedBytes <= STEP_BYTES;
   }
 
-  /** Writes the next items. Returns whether the list is complete. */
   write(writer: RespWriter): boolean {
     const items = this.#items;
     if (this.#next < 0) {

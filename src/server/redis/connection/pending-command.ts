@@ -3,6 +3,7 @@ import type { ReadRequest } from "../../../../protocol/messages.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
 import { type Access, keysIn } from "../../../redis/command.ts";
 import type { Script } from "../../../redis/lua/script.ts";
+import type { BlockedCommand } from "../blocking/blocked-command.ts";
 import { type GroupMap, SEVERAL_GROUPS } from "../cluster/group-map.ts";
 import type { Command } from "../commands/server-command.ts";
 import type { ReplyFormat } from "../context.ts";
@@ -48,6 +49,8 @@ export class PendingCommand {
   /** A request that is repeated later if its value does not fit into the output. */
   read: ReadRequest | undefined = undefined;
   orderedRead: OrderedRead | undefined = undefined;
+  /** Set for a command that may block, once it is sent. */
+  blocking: BlockedCommand | undefined = undefined;
 
   constructor(command: Command, args: Arguments) {
     this.command = command;
@@ -55,7 +58,7 @@ export class PendingCommand {
     this.keys = command.hasSeveralKeys ? keysIn(command, args) : undefined;
     this.key = this.keys === undefined && command.firstKey > 0 ? args[command.firstKey] : this.keys?.[0];
     this.step = args;
-    this.access = command.access;
+    this.access = this.mayBlock ? "barrier" : command.access;
     this.isReadOnly = command.isRead;
   }
 
@@ -64,6 +67,10 @@ export class PendingCommand {
     if (homeKey !== undefined) return groups.groupOfKey(homeKey);
     if (key === undefined) return SEVERAL_GROUPS;
     return keys === undefined ? groups.groupOfKey(key) : groups.groupOfKeys(keys);
+  }
+
+  get mayBlock(): boolean {
+    return this.command.isBlocking && (this.command.row.mayBlock?.(this.args) ?? true);
   }
 
   get writes(): boolean {

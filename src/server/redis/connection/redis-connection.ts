@@ -186,6 +186,12 @@ export class RedisConnection implements ConnectionProtocol, Client {
   }
 
   retryReads(): void {
+    // A client that has closed its side, or a node that stops, does not wait for a blocked command.
+    if (!this.connection.isOpen && this.server.blocked.get(this.id)?.isInFlight === false) {
+      this.server.blocked.remove(this.id);
+      this.connection.finish();
+      return;
+    }
     this.#replies.continueList();
     this.#replies.repeatReads(this.#dispatcher.send);
   }
@@ -289,7 +295,7 @@ export class RedisConnection implements ConnectionProtocol, Client {
 
   describe(): string {
     const { monitors, subscriptions } = this.server;
-    const flags = `${monitors.has(this) ? "O" : ""}${this.isSubscribed ? "P" : ""}`;
+    const flags = `${monitors.has(this) ? "O" : ""}${this.isSubscribed ? "P" : ""}${this.server.blocked.get(this.id)?.hasBlocked ? "b" : ""}`;
     const nowMs = this.server.clock.nowMs();
     const seconds = (sinceMs: number): number => Math.floor((nowMs - sinceMs) / 1000);
     return [

@@ -5,7 +5,7 @@ import { assert } from "../../../lib/assert.ts";
 import type { BufferedConnection } from "../../buffered-connection.ts";
 import { DeferredReads } from "../../deferred-reads.ts";
 import type { ServerLimits } from "../../limits.ts";
-import type { ListReply } from "./list-reply.ts";
+import type { LongReply } from "./list-reply.ts";
 import type { PendingCommand } from "./pending-command.ts";
 import { POSITION_MASK } from "./reply-position.ts";
 
@@ -24,7 +24,7 @@ interface Entry {
   /** A reply that is complete before its turn. */
   early: Uint8Array | undefined;
   /** A long list that is not completely written. */
-  list: ListReply | undefined;
+  list: LongReply | undefined;
 }
 
 const NO_BYTES = new Uint8Array(0);
@@ -181,10 +181,11 @@ export class ReplyQueue {
   }
 
   /** Replies with a list. A long one is written in steps, by `continueList`. */
-  list(position: number, list: ListReply): void {
+  list(position: number, list: LongReply): void {
     if (list.isShort || !this.#awaitsReply(position) || !this.#isWanted(position)) {
       this.reserve(-list.reservedBytes);
-      list.write(this.begin(position));
+      const writer = this.begin(position);
+      if (list.isShort) list.write(writer);
       this.end(position);
     } else {
       this.#entry(position).list = list;
@@ -197,9 +198,10 @@ export class ReplyQueue {
     const entry = this.#entry(this.#head);
     const { list } = entry;
     if (list === undefined || this.#connection.unreadBytes > this.#deps.limits.replyBytesPause) return;
+    const { length } = this.writer;
     this.#isListOpen = !list.write(this.writer);
     if (this.#isListOpen) {
-      this.#connection.written();
+      if (this.writer.length > length) this.#connection.written();
       return;
     }
     for (const message of this.#pushes) this.#connection.output.append(message);

@@ -14,11 +14,21 @@ const UNENCODED = { commands: new Uint8Array(0), isTransaction: false, isPipelin
 /** An upper bound of what the encoding adds for a pipeline or a script. */
 const HEADER_BYTES = 256;
 
-/** The call or query that executes the commands of one group. `withTexts`: the leader does not know all of their scripts. */
-export function callOf(client: Client, batch: readonly PendingCommand[], withTexts: boolean): LocalCall {
+/**
+ * The call or query that executes the commands of one group. `withTexts`: the leader does not know all of their scripts. `cursor`: continues
+ * a long read.
+ */
+export function callOf(
+  client: Client,
+  batch: readonly PendingCommand[],
+  withTexts: boolean,
+  cursor = 0,
+): LocalCall {
   const { server, protocolVersion } = client;
-  const { step, homeKey, isReadOnly, scripts } = batch[0]!;
-  let pipeline = server.sendsPipelines ? buildPipeline(client, batch, withTexts) : undefined;
+  const { step, homeKey, isReadOnly, scripts, blocking } = batch[0]!;
+  let pipeline = server.sendsPipelines
+    ? buildPipeline(client, batch, withTexts, isReadOnly ? cursor : undefined)
+    : undefined;
   // The largest MULTI block fits only without the header of a pipeline.
   if (pipeline !== undefined && batch.length === 1 && pipeline.bytes > CALL_BYTES_MAX) pipeline = undefined;
   const { commands, isTransaction, isPipeline } =
@@ -36,8 +46,9 @@ export function callOf(client: Client, batch: readonly PendingCommand[], withTex
       pipeline,
     };
   }
-  // Only the leader knows whether a watched key has changed, also after READONLY.
-  const consistency = isMultiBlock(step) && step.watched.length > 0 ? "lease" : "linearizable";
+  // Only the leader tracks watched keys and waiters, also after READONLY.
+  const consistency =
+    blocking !== undefined || (isMultiBlock(step) && step.watched.length > 0) ? "lease" : "linearizable";
   return { kind: "query", consistency, key, commands, isTransaction, isPipeline, protocolVersion, pipeline };
 }
 
@@ -45,6 +56,7 @@ function buildPipeline(
   { database }: Client,
   batch: readonly PendingCommand[],
   withTexts: boolean,
+  cursor: number | undefined,
 ): LocalPipeline {
   const scripts: { sha: string; text: Uint8Array | undefined }[] = [];
   const steps: Step[] = [];
@@ -58,7 +70,14 @@ function buildPipeline(
       bytes += HEADER_BYTES + (withTexts ? text.length : 0);
     }
   }
-  return { database: database?.name ?? "0", scripts, steps, bytes };
+  return {
+    database: database?.name ?? "0",
+    scripts,
+    steps,
+    ticket: batch[0]!.blocking?.ticket(),
+    cursor,
+    bytes,
+  };
 }
 
 /** `request` with the connection's keyspace, user and read consistency. */

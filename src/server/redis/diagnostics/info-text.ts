@@ -102,7 +102,7 @@ function allSections(
       [
         ["connected_clients", requests.connections],
         ["maxclients", server.limits.connectionsMax],
-        ["blocked_clients", 0],
+        ["blocked_clients", server.blocked.count],
         ["pubsub_clients", [...server.connections()].filter(({ isSubscribed }) => isSubscribed).length],
       ],
     ],

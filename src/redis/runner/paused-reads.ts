@@ -1,0 +1,61 @@
+import type { ReadSnapshot, Transaction } from "../../data/transaction.ts";
+import type { Clock, Random } from "../../env/env.ts";
+import type { Steps } from "../command.ts";
+
+export interface PausedRead {
+  readonly steps: Steps;
+  readonly snapshot: ReadSnapshot;
+  readonly user: string | undefined;
+}
+
+/** With this many, further long reads run to their end without a pause. */
+const READS_MAX = 4096;
+/** A read that is not continued within this time releases its snapshot. */
+const IDLE_MS_MAX = 30_000;
+
+/** The long reads that wait for their client's node to request the next part. Each cursor is valid once, so a repeated request skips no part. */
+export class PausedReads {
+  readonly #clock: Pick<Clock, "nowMs" | "timer">;
+  readonly #random: Random;
+  readonly #reads = new Map<number, PausedRead & { readonly pausedMs: number }>();
+  #isSweepScheduled = false;
+
+  constructor(clock: Pick<Clock, "nowMs" | "timer">, random: Random) {
+    this.#clock = clock;
+    this.#random = random;
+  }
+
+  get isFull(): boolean {
+    return this.#reads.size >= READS_MAX;
+  }
+
+  /** Returns the cursor. */
+  add(read: PausedRead): number {
+    const cursor = 1 + this.#random.below(2 ** 20) * 2 ** 32 + this.#random.below(2 ** 32);
+    this.#reads.set(cursor, { ...read, pausedMs: this.#clock.nowMs() });
+    this.#scheduleSweep();
+    return cursor;
+  }
+
+  /** Makes the transaction read from the snapshot, which the caller then owns. `undefined`: the read must start again. */
+  take(cursor: number, user: string | undefined, transaction: Transaction): PausedRead | undefined {
+    const read = this.#reads.get(cursor);
+    if (read === undefined || read.user !== user || !read.snapshot.resume(transaction)) return undefined;
+    this.#reads.delete(cursor);
+    return read;
+  }
+
+  #scheduleSweep(): void {
+    if (this.#isSweepScheduled || this.#reads.size === 0) return;
+    this.#isSweepScheduled = true;
+    this.#clock.timer(IDLE_MS_MAX / 4, () => {
+      this.#isSweepScheduled = false;
+      for (const [cursor, { pausedMs, snapshot }] of this.#reads) {
+        if (pausedMs + IDLE_MS_MAX > this.#clock.nowMs()) break;
+        snapshot.release();
+        this.#reads.delete(cursor);
+      }
+      this.#scheduleSweep();
+    });
+  }
+}

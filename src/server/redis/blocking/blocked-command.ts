@@ -1,0 +1,97 @@
+import type { Blocked, Ticket } from "../../../../protocol/call-codec.ts";
+import type { NodeId } from "../../../../protocol/ids.ts";
+import type { Clock, Timer } from "../../../env/env.ts";
+import { WAIT_RENEWAL_MS } from "../../../redis/blocking.ts";
+
+export interface BlockedCommandDependencies {
+  readonly clock: Pick<Clock, "nowMs" | "timer">;
+  readonly node: NodeId;
+  readonly client: number;
+  /** Changes whenever the leader of the command's keys may have lost its waiters. */
+  leadership(): string;
+  /** Sends the command again. */
+  repeat(): void;
+  /** Ends the command with a reply in RESP, or with an error. */
+  finish(reply: Uint8Array | string): void;
+}
+
+/**
+ * A blocking command on the client's node, from its first attempt to its reply. Between attempts nothing is in flight, so a timeout needs no
+ * message. An attempt in flight is never abandoned, because it may have taken an element.
+ */
+export class BlockedCommand {
+  readonly #deps: BlockedCommandDependencies;
+  readonly #startedMs: number;
+  #order = 0;
+  #leadership = "";
+  #deadlineMs = Number.POSITIVE_INFINITY;
+  #timeoutReply: Uint8Array | undefined;
+  /** Set by CLIENT UNBLOCK. */
+  #error: string | undefined;
+  /** Exists while no attempt is in flight. */
+  #timer: Timer | undefined;
+  /** A wake-up has overtaken the result of the attempt in flight. */
+  #isWoken = false;
+
+  constructor(deps: BlockedCommandDependencies) {
+    this.#deps = deps;
+    this.#startedMs = deps.clock.nowMs();
+  }
+
+  /** Whether an attempt has found nothing. */
+  get hasBlocked(): boolean {
+    return this.#timeoutReply !== undefined;
+  }
+
+  get isInFlight(): boolean {
+    return this.#timer === undefined;
+  }
+
+  /** To be called for each attempt. */
+  ticket(): Ticket {
+    const { node, client, leadership } = this.#deps;
+    this.#leadership = leadership();
+    this.#isWoken = false;
+    return { node, client, order: this.#order };
+  }
+
+  /** The attempt has found nothing. `reply` is borrowed. */
+  blocked({ order, timeoutMs }: Blocked, reply: Uint8Array): void {
+    const { clock } = this.#deps;
+    if (!this.hasBlocked && timeoutMs > 0) this.#deadlineMs = this.#startedMs + timeoutMs;
+    this.#timeoutReply = new Uint8Array(reply);
+    this.#order = order;
+    const leftMs = Math.max(0, this.#deadlineMs - clock.nowMs());
+    const delayMs = this.#isWoken ? 0 : Math.min(Math.ceil(leftMs), WAIT_RENEWAL_MS);
+    this.#timer = clock.timer(delayMs, () => this.#continue(delayMs >= leftMs));
+  }
+
+  /** A key may be ready. */
+  wake(): void {
+    if (this.isInFlight) this.#isWoken = true;
+    else this.#continue(false);
+  }
+
+  followLeader(): void {
+    if (this.#deps.leadership() !== this.#leadership) this.wake();
+  }
+
+  /** Ends the wait as a timeout does, or with an error. An attempt in flight may still succeed. */
+  unblock(error: string | undefined): void {
+    this.#error = error;
+    this.#deadlineMs = 0;
+    if (!this.isInFlight) this.#continue(true);
+  }
+
+  /** The connection is gone. */
+  cancel(): void {
+    this.#timer?.cancel();
+  }
+
+  #continue(hasTimedOut: boolean): void {
+    this.#timer!.cancel();
+    this.#timer = undefined;
+    if (hasTimedOut) this.#deps.finish(this.#error ?? this.#timeoutReply!);
+    else this.#deps.repeat();
+  }
+}

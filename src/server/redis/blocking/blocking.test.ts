@@ -1,0 +1,143 @@
+import { afterEach, describe, expect, test } from "bun:test";
+import { eventually } from "../../../../test/support/eventually.ts";
+import { type MemoryNode, startMemoryNodes } from "../../../../test/support/server/memory-node.ts";
+import { sendCommands } from "../../../../test/support/server/random/compare.ts";
+import { RawClient } from "../../../../test/support/server/raw-client.ts";
+
+let nodes: MemoryNode[] = [];
+afterEach(() => Promise.all(nodes.map(({ node }) => node.stop())));
+
+/** A connection to a node. Replies are RESP without type bytes and lengths. */
+async function connect(index: number) {
+  const raw = await RawClient.connect(nodes[index % nodes.length]!.port);
+  const send = async (...lines: string[]) =>
+    (
+      await sendCommands(
+        raw,
+        lines.map((line) => line.split(" ")),
+      )
+    )
+      .map((reply) =>
+        reply
+          .replace(/^[$*]-1/, "nil")
+          .replace(/[$*]\d+\r\n|^[:+]/g, "")
+          .replaceAll("\r\n", " ")
+          .trim(),
+      )
+      .join(", ");
+  return Object.assign(send, { raw });
+}
+
+async function blockedCount(): Promise<number> {
+  const control = await connect(0);
+  const count = (await control("CLIENT LIST")).match(/flags=b/g)?.length ?? 0;
+  control.raw.close();
+  return count;
+}
+
+/** Resolves when the command has blocked. */
+async function block(index: number, ...lines: string[]) {
+  const before = await blockedCount();
+  const client = await connect(index);
+  const id = await client("CLIENT ID");
+  const reply = client(...lines).catch(() => "closed");
+  await eventually("the client blocks", 5000, async () => (await blockedCount()) > before);
+  return { client, id, reply };
+}
+
+describe.each([1, 3])("on %i nodes", (count) => {
+  const start = async () => {
+    nodes = await startMemoryNodes(count, { shards: 64, groups: 1, server: { stopMsMax: 200 } });
+    return connect(0);
+  };
+
+  test("waiters are served in the order of their arrival", async () => {
+    const redis = await start();
+    const waiters = [];
+    for (let i = 0; i < 6; i++) waiters.push(await block(i, "BLPOP other q 0"));
+    await redis("RPUSH q a b c", "RPUSH q d e f g");
+    expect(await Promise.all(waiters.map(({ reply }) => reply))).toEqual(
+      [..."abcdef"].map((item) => `q ${item}`),
+    );
+    expect(await redis("LRANGE q 0 -1")).toBe("g");
+  });
+
+  test("a script, a transaction, RENAME and a moved element wake waiters", async () => {
+    const redis = await start();
+    const last = await block(0, "BLPOP c 0");
+    const middle = await block(1, "BRPOPLPUSH b c 0");
+    const first = await block(2, "BLMOVE a b LEFT LEFT 0");
+    await redis("MULTI", "RPUSH a lost", "DEL a", "EXEC", "SET a text", "DEL a");
+    await redis("EVAL redis.call('rpush','new','x')redis.call('rename','new','a') 0");
+    expect([await first.reply, await middle.reply, await last.reply]).toEqual(["x", "x", "c x"]);
+  });
+
+  test("later commands of a pipeline wait for a blocked one", async () => {
+    const redis = await start();
+    const { reply } = await block(1, "SET before 1", "BRPOP q 0", "INCR after");
+    expect(await redis("MGET before after")).toBe("1 $-1");
+    await redis("LPUSH q x");
+    expect(await reply).toBe("OK, q x, 1");
+  });
+
+  test("a client that has timed out, was unblocked or has left takes no element", async () => {
+    const redis = await start();
+    expect(await (await connect(1))("BLPOP q 0.02")).toBe("nil");
+    const [timeout, error, left] = [
+      await block(1, "BLPOP q 0"),
+      await block(2, "BLPOP q 0"),
+      await block(1, "BLPOP q 0"),
+    ];
+    const staying = await block(2, "BLPOP q 0");
+    expect(
+      await redis(`CLIENT UNBLOCK ${timeout.id}`, `CLIENT UNBLOCK ${error.id} ERROR`, "CLIENT UNBLOCK 1"),
+    ).toBe("1, 1, 0");
+    expect([await timeout.reply, await error.reply]).toEqual([
+      "nil",
+      "-UNBLOCKED client unblocked via CLIENT UNBLOCK",
+    ]);
+    left.client.raw.close();
+    await eventually("one client waits", 5000, async () => (await blockedCount()) === 1);
+    await redis("RPUSH q a b");
+    expect(await staying.reply).toBe("q a");
+    expect(await redis("LRANGE q 0 -1")).toBe("b");
+  });
+
+  test("a waiter of two keys leaves the second one to the next waiter", async () => {
+    const redis = await start();
+    const both = await block(1, "BLPOP a b 0");
+    const second = await block(2, "BLPOP b 0");
+    await redis("MULTI", "RPUSH b y", "RPUSH a x", "EXEC");
+    expect([await both.reply, await second.reply]).toEqual(["a x", "b y"]);
+  });
+
+  test("databases have their own waiters", async () => {
+    const redis = await start();
+    const { reply } = await block(1, "SELECT 1", "BLPOP q 0");
+    await redis("RPUSH q zero", "SELECT 1", "RPUSH q one");
+    expect(await reply).toBe("OK, q one");
+  });
+});
+
+test("on the leader's node, a waiter is served before the push is acknowledged", async () => {
+  nodes = await startMemoryNodes(1, { server: { stopMsMax: 200 } });
+  const redis = await connect(0);
+  await block(0, "BLMOVE b c LEFT LEFT 0");
+  await block(0, "BLMOVE a b LEFT LEFT 0");
+  expect(await redis("INFO clients")).toContain("blocked_clients:2");
+  expect(await redis("RPUSH a x", "EXISTS a b c")).toMatch(/^1, /);
+  expect(await redis("LRANGE c 0 -1")).toBe("x");
+});
+
+test("waiters are served by the next leader", async () => {
+  const all = await startMemoryNodes(3, { server: { stopMsMax: 200 } });
+  nodes = all;
+  await (await connect(0))("SET ready 1");
+  const port = Number((await (await connect(0))("SENTINEL get-master-addr-by-name any")).split(" ")[1]);
+  nodes = all.filter((node) => node.port !== port);
+  const waiters = [];
+  for (let i = 0; i < 4; i++) waiters.push(await block(i, "BLPOP q 0"));
+  await all.find((node) => node.port === port)!.node.stop();
+  await (await connect(0))("RPUSH q a b c d");
+  expect((await Promise.all(waiters.map(({ reply }) => reply))).sort()).toEqual(["q a", "q b", "q c", "q d"]);
+});

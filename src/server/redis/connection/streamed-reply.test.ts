@@ -1,0 +1,82 @@
+import { afterEach, expect, test } from "bun:test";
+import { pipelineOf } from "../../../../protocol/local-pipeline.ts";
+import { type MemoryNode, startMemoryNodes } from "../../../../test/support/server/memory-node.ts";
+import { sendCommands } from "../../../../test/support/server/random/compare.ts";
+import { RawClient } from "../../../../test/support/server/raw-client.ts";
+
+let nodes: MemoryNode[] = [];
+afterEach(() => Promise.all(nodes.map(({ node }) => node.stop())));
+
+const ELEMENTS = Array.from({ length: 3000 }, (_, i) => `element ${i}`);
+const WHOLE = `*${ELEMENTS.length}\r\n${ELEMENTS.map((text) => `$${text.length}\r\n${text}\r\n`).join("")}`;
+const READ = ["LRANGE", "list", "0", "-1"];
+
+/** Parts have 4 KiB, and the whole list exceeds the limit for a reply that is not streamed. */
+async function start(count: number) {
+  nodes = await startMemoryNodes(count, {
+    server: { replyBytesPause: 16_384, gatherBytesMax: 32_768, stopMsMax: 200 },
+  });
+  const clients = await Promise.all(nodes.map(({ port }) => RawClient.connect(port)));
+  await sendCommands(clients[0]!, [["RPUSH", "list", ...ELEMENTS]]);
+  return clients;
+}
+
+/** Runs `event` before the request for the third part. `losesCursor`: the leader does not know that request's cursor. */
+function interrupt(event: () => Promise<unknown>, losesCursor: boolean): void {
+  const { handler } = nodes[0]!;
+  const execute = handler.execute.bind(handler);
+  let parts = 0;
+  handler.execute = (request, ...rest) => {
+    if (request.kind !== "query" || ++parts !== 3) return execute(request, ...rest);
+    const pipeline = { ...pipelineOf(request), ...(losesCursor && { cursor: 1 }) };
+    void event().then(() => execute({ ...request, pipeline } as typeof request, ...rest));
+  };
+}
+
+test("long reads keep their place in a pipeline, through every node", async () => {
+  for (const client of await start(3)) {
+    const replies = await sendCommands(client, [
+      READ,
+      ["PING"],
+      READ,
+      ["RPUSH", "list", "x"],
+      ["RPOP", "list"],
+      READ,
+    ]);
+    expect(replies).toEqual([WHOLE, "+PONG\r\n", WHOLE, ":3001\r\n", "$1\r\nx\r\n", WHOLE]);
+  }
+});
+
+test("a long read sees one state while other clients write", async () => {
+  const [client] = await start(1);
+  const other = await RawClient.connect(nodes[0]!.port);
+  interrupt(
+    () =>
+      sendCommands(other, [
+        ["LSET", "list", "2500", "x"],
+        ["DEL", "list"],
+      ]),
+    false,
+  );
+  expect(await sendCommands(client!, [READ, ["EXISTS", "list"]])).toEqual([WHOLE, ":0\r\n"]);
+});
+
+test("a read that the leader has lost continues where it was", async () => {
+  const [client] = await start(1);
+  interrupt(async () => {}, true);
+  expect(await sendCommands(client!, [READ])).toEqual([WHOLE]);
+});
+
+test("a lost read whose beginning has changed closes the connection", async () => {
+  const [client] = await start(1);
+  const other = await RawClient.connect(nodes[0]!.port);
+  interrupt(() => sendCommands(other, [["LSET", "list", "1", "element X"]]), true);
+  await expect(sendCommands(client!, [READ])).rejects.toThrow("the connection ended");
+});
+
+test("a transaction cannot pause, so its replies are limited", async () => {
+  const [client] = await start(1);
+  expect((await sendCommands(client!, [["MULTI"], READ, ["EXEC"]]))[2]).toStartWith(
+    "-ERR the replies are larger",
+  );
+});

@@ -1,0 +1,79 @@
+import { type CallResult, decodeResult } from "../../../../protocol/call-codec.ts";
+import type { ClientResponse } from "../../../../protocol/messages.ts";
+import type { ReplySink } from "../../../../protocol/request-handler.ts";
+import type { RespWriter } from "../../../../protocol/resp.ts";
+import { errorText } from "../../../redis/errors.ts";
+import type { LongReply } from "./list-reply.ts";
+
+export interface StreamedReplyDependencies {
+  /** Requests the part that follows `cursor`. */
+  request(cursor: number, sink: ReplySink): void;
+  /** Calls `write` soon. */
+  resume(): void;
+  /** Closes the connection, because a reply that has begun cannot be completed. */
+  abort(reason: string): void;
+}
+
+/**
+ * The reply of a long read, which the leader returns in parts. The next part is requested when the client has read enough.
+ *
+ * If the leader has lost the read, as in a failover, it starts again. The bytes that were already sent are then skipped, provided that they
+ * are the same.
+ */
+export class StreamedReply implements LongReply, ReplySink {
+  readonly reservedBytes = 0;
+  readonly isShort = false;
+  readonly #deps: StreamedReplyDependencies;
+  /** Waits to be written; `undefined` while the next part is in flight. */
+  #part: Uint8Array | string | undefined;
+  /** 0 after the last part. */
+  #cursor = 0;
+  readonly #sent = { bytes: 0, checksum: 0 };
+  /** The same for the current execution of the read. */
+  readonly #received = { bytes: 0, checksum: 0 };
+
+  constructor(deps: StreamedReplyDependencies, first: CallResult) {
+    this.#deps = deps;
+    this.#accept(first);
+  }
+
+  reply(_requestId: number, response: ClientResponse): void {
+    if (response.kind === "value" && response.value !== undefined)
+      this.#accept(decodeResult(response.value, true));
+    else if (this.#sent.bytes === 0) this.#part = errorText(response);
+    else this.#deps.abort(`a long reply was interrupted: ${errorText(response)}`);
+    this.#deps.resume();
+  }
+
+  write(writer: RespWriter): boolean {
+    const part = this.#part;
+    if (part === undefined) return false;
+    if (typeof part === "string") {
+      writer.error(part);
+      return true;
+    }
+    this.#part = undefined;
+    writer.append(part);
+    if (this.#received.bytes > this.#sent.bytes) Object.assign(this.#sent, this.#received);
+    if (this.#cursor === 0) return true;
+    this.#deps.request(this.#cursor, this);
+    return false;
+  }
+
+  #accept({ replies, part: { isFirst, cursor } = { isFirst: true, cursor: 0 } }: CallResult): void {
+    const [sent, received] = [this.#sent, this.#received];
+    if (isFirst) Object.assign(received, { bytes: 0, checksum: 0 });
+    const bytes = replies[0]!;
+    const skipped = Math.min(bytes.length, sent.bytes - received.bytes);
+    received.checksum = Bun.hash.crc32(bytes.subarray(0, skipped), received.checksum);
+    received.bytes += skipped;
+    if (received.bytes === sent.bytes ? received.checksum !== sent.checksum : cursor === 0) {
+      this.#deps.abort("a long reply was interrupted, and its keys have changed since");
+      return;
+    }
+    this.#part = new Uint8Array(bytes.subarray(skipped));
+    received.checksum = Bun.hash.crc32(this.#part, received.checksum);
+    received.bytes += this.#part.length;
+    this.#cursor = cursor;
+  }
+}
