@@ -1,68 +1,17 @@
 import { expect, test } from "bun:test";
 import { decodeObject, encodeObject } from "../../../protocol/cbor-object.ts";
-import { keyspaceId, logIndex, shardId } from "../../../protocol/ids.ts";
+import { keyspaceId, shardId } from "../../../protocol/ids.ts";
 import { VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
-import { type Call, NO_SESSION } from "../../../protocol/messages.ts";
-import { shardRange } from "../../../protocol/shard-range.ts";
 import { testSeed } from "../../../test/support/seed.ts";
-import { dataPathOf, NO_WAITERS } from "../../../test/support/shard/data-path.ts";
-import { MemoryEngine } from "../../../test/support/storage/memory-engine.ts";
+import { laggingLeader } from "../../../test/support/shard/lagging-leader.ts";
 import type { Transaction } from "../../data/transaction.ts";
 import { fromUtf8, utf8 } from "../../lib/bytes.ts";
 import { type Random, seededRandom } from "../../lib/prng.ts";
-import { EntryBuffers } from "../log/entry-buffers.ts";
-import { ApplyBuffer } from "../state/apply-buffer.ts";
-import { CommandBatch, CommandBatchReader } from "../state/command-batch.ts";
-import { EngineKeys } from "../state/engine-keys.ts";
-import { KeyValueMachine } from "../state/key-value-machine.ts";
 
 const SEED = testSeed("executor.test.ts");
 const MIB = 1024 * 1024;
 const KEY = utf8("k");
 const EMPTY = utf8("");
-
-/** A leader whose entries wait in `log` until the test applies them. */
-function setUp(level = 3) {
-  const buffer = new ApplyBuffer(new MemoryEngine());
-  const events: string[] = [];
-  const machine = KeyValueMachine.create(shardRange(1), buffer, new EngineKeys(), {
-    effectsReader: (mutations) => events.push(...mutations.flatMap((m) => ("event" in m && m.event) || [])),
-  });
-  let current: (transaction: Transaction) => unknown;
-  const runner = {
-    waiters: NO_WAITERS,
-    run: (_request: unknown, transaction: Transaction) => {
-      const result = current(transaction);
-      const reply = result instanceof Uint8Array ? result : EMPTY;
-      transaction.reserve(reply.length);
-      return reply;
-    },
-  };
-  const { executor } = dataPathOf(machine, { runner, level: () => level });
-  const batch = new CommandBatch(new EntryBuffers(1024));
-  const log: Uint8Array[] = [];
-  const clock = { nowMs: 1000 };
-  let applied = 0;
-  const apply = (count = log.length) => {
-    for (const data of log.splice(0, count)) {
-      const reader = new CommandBatchReader();
-      reader.open(data);
-      machine.apply(reader, { resolve: () => {} });
-      executor.applied(++applied);
-    }
-  };
-  /** Executes a transaction in an entry of its own. */
-  const run = (work: typeof current, fields: Partial<Call> = {}) => {
-    const request = { kind: "call", stamp: NO_SESSION, ...fields } as Call;
-    while (!executor.beginEntry([{ request }], clock.nowMs, clock.nowMs)) apply(1);
-    current = work;
-    const response = executor.execute(shardId(1), request, request.stamp, batch);
-    log.push(batch.take(clock.nowMs, logIndex(0)));
-    executor.endEntry(logIndex(applied + log.length));
-    return response;
-  };
-  return { machine, buffer, events, executor, log, clock, apply, run };
-}
 
 type Model = Map<string, { value: string; deadline: number }>;
 
@@ -109,7 +58,7 @@ function contentOf(transaction: Transaction, limit: number): [string, unknown][]
 
 test.each([2, 3])("at level %d, transactions match a model while apply lags and some roll back", (level) => {
   const random = seededRandom(SEED);
-  const { run, apply, clock } = setUp(level);
+  const { run, apply, clock } = laggingLeader(level);
   const models: Model[] = [new Map(), new Map()];
   for (let step = 0; step < 4000; step++) {
     clock.nowMs += random.below(2);
@@ -149,7 +98,7 @@ test.each([2, 3])("at level %d, transactions match a model while apply lags and 
 });
 
 test("a change of one byte in a long value takes a short record, and one rewrite per entry", () => {
-  const { run, apply, log, machine } = setUp();
+  const { run, apply, log, machine } = laggingLeader();
   run((transaction) => transaction.put(KEY, new Uint8Array(MIB), 0, "set"));
   run((transaction) => transaction.splice(KEY, MIB - 1, 1, utf8("x"), "setbit"));
   expect(log[1]!.length).toBeLessThan(100);
@@ -164,7 +113,7 @@ test("a change of one byte in a long value takes a short record, and one rewrite
 });
 
 test("a key that is overwritten many times counts once against the limit, and keeps all events", () => {
-  const { run, apply, events, machine } = setUp();
+  const { run, apply, events, machine } = laggingLeader();
   run((transaction) => {
     for (let n = 1; n <= 40; n++) transaction.put(KEY, new Uint8Array(MIB).fill(n), 0, "set");
   });
@@ -179,7 +128,7 @@ test.each<[string, (transaction: Transaction, key: Uint8Array) => void]>([
   ["padding", (transaction, key) => transaction.splice(key, MIB, 0, KEY, "setrange")],
   ["one value", (transaction, key) => transaction.splice(key, VALUE_BYTES_MAX, 0, KEY, "setrange")],
 ])("a transaction that exceeds the limit by %s changes nothing", (_, write) => {
-  const { run, apply, machine } = setUp();
+  const { run, apply, machine } = laggingLeader();
   const response = run((transaction) => {
     transaction.put(KEY, KEY, 0, "set");
     for (let n = 0; n < 13; n++) write(transaction, utf8(`key${n}`));
@@ -191,7 +140,7 @@ test.each<[string, (transaction: Transaction, key: Uint8Array) => void]>([
 });
 
 test("the error for small edits of large values names their length", () => {
-  const { run, apply } = setUp();
+  const { run, apply } = laggingLeader();
   const keys = [utf8("a"), utf8("b")];
   for (const key of keys) {
     run((transaction) => transaction.put(key, new Uint8Array(7 * MIB), 0, "set"));
@@ -204,7 +153,7 @@ test("the error for small edits of large values names their length", () => {
 });
 
 test("a retry gets a long reply while it is pending, after apply and after a restart, until it is acknowledged", () => {
-  const { run, apply, machine, buffer } = setUp();
+  const { run, apply, machine, buffer } = laggingLeader();
   const stamp = { session: machine.sessions.open(shardId(1), 0), sequence: 1, acknowledgedBelow: 1 };
   const value = new Uint8Array(100_000).fill(7);
   const retry = () => run(() => utf8("executed again"), { stamp });
@@ -224,7 +173,7 @@ test("a retry gets a long reply while it is pending, after apply and after a res
 });
 
 test("a write takes effect although its session is evicted before apply", () => {
-  const { run, apply, machine } = setUp();
+  const { run, apply, machine } = laggingLeader();
   const stamp = { session: machine.sessions.open(shardId(1), 0), sequence: 1, acknowledgedBelow: 1 };
   run((transaction) => transaction.put(KEY, KEY, 0, "set"), { stamp });
   machine.sessions.open(shardId(1), 1e12);
@@ -234,7 +183,7 @@ test("a write takes effect although its session is evicted before apply", () => 
 });
 
 test("a pending write invalidates a watch token", () => {
-  const { run, machine } = setUp();
+  const { run, machine } = laggingLeader();
   const token = machine.data
     .watched(shardId(1))
     .watch(machine.data.engineKey(shardId(1), undefined, KEY), false);

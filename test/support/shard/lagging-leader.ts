@@ -1,0 +1,63 @@
+import { logIndex, shardId } from "../../../protocol/ids.ts";
+import { type Call, NO_SESSION } from "../../../protocol/messages.ts";
+import { shardRange } from "../../../protocol/shard-range.ts";
+import type { Transaction } from "../../../src/data/transaction.ts";
+import { EntryBuffers } from "../../../src/shard/log/entry-buffers.ts";
+import { ApplyBuffer } from "../../../src/shard/state/apply-buffer.ts";
+import { CommandBatch, CommandBatchReader } from "../../../src/shard/state/command-batch.ts";
+import { EngineKeys } from "../../../src/shard/state/engine-keys.ts";
+import { KeyValueMachine } from "../../../src/shard/state/key-value-machine.ts";
+import { MemoryEngine } from "../storage/memory-engine.ts";
+import { dataPathOf, NO_WAITERS } from "./data-path.ts";
+
+/** A leader whose entries wait in `log` until the test applies them. */
+export function laggingLeader(level = 3) {
+  const buffer = new ApplyBuffer(new MemoryEngine());
+  const events: string[] = [];
+  const machine = KeyValueMachine.create(shardRange(1), buffer, new EngineKeys(), {
+    effectsReader: (mutations) => events.push(...mutations.flatMap((m) => ("event" in m && m.event) || [])),
+  });
+  let current: (transaction: Transaction) => unknown;
+  const runner = {
+    waiters: NO_WAITERS,
+    run: (_request: unknown, transaction: Transaction) => {
+      const result = current(transaction);
+      const reply = result instanceof Uint8Array ? result : new Uint8Array(0);
+      transaction.reserve(reply.length);
+      return reply;
+    },
+  };
+  const { executor } = dataPathOf(machine, { runner, level: () => level });
+  const batch = new CommandBatch(new EntryBuffers(1024));
+  const log: Uint8Array[] = [];
+  const clock = { nowMs: 1000 };
+  let applied = 0;
+  const apply = (count = log.length) => {
+    for (const data of log.splice(0, count)) {
+      const reader = new CommandBatchReader();
+      reader.open(data);
+      machine.apply(reader, { resolve: () => {} });
+      executor.applied(++applied);
+    }
+  };
+  const endEntry = () => {
+    log.push(batch.take(clock.nowMs, logIndex(0)));
+    executor.endEntry(logIndex(applied + log.length));
+  };
+  /** Executes a transaction in an entry of its own. */
+  const run = (work: typeof current, fields: Partial<Call> = {}) => {
+    const request = { kind: "call", stamp: NO_SESSION, ...fields } as Call;
+    while (!executor.beginEntry([{ request }], clock.nowMs, clock.nowMs)) apply(1);
+    current = work;
+    const response = executor.execute(shardId(1), request, request.stamp, batch);
+    endEntry();
+    return response;
+  };
+  /** Logs the deletion of some expired keys. */
+  const expire = () => {
+    executor.beginEntry([], clock.nowMs, clock.nowMs);
+    for (const due of executor.takeDueKeys(clock.nowMs)) executor.expire(due, batch);
+    endEntry();
+  };
+  return { expire, machine, buffer, events, executor, log, clock, apply, run };
+}
