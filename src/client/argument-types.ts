@@ -2,6 +2,7 @@
 import { ProtocolError } from "../../protocol/errors.ts";
 import { isNodeId } from "../../protocol/ids.ts";
 import { KEY_BYTES_MAX, REPLICAS_MAX, VALUE_BYTES_MAX } from "../../protocol/limits.ts";
+import { numberText } from "../../protocol/resp-reply.ts";
 import { parseAddress } from "../lib/address.ts";
 import {
   ArgumentError,
@@ -62,6 +63,18 @@ export const entry: Parser<[Uint8Array, Uint8Array]> = (given, name, method) => 
   if (given.length > 2)
     warnOnce(`${method}: an entry has more than two items`, () => "only its key and value are used");
   return [key(given[0], `the key of ${name}`, method), value(given[1], `the value of ${name}`, method)];
+};
+
+export const commandArgument: Parser<Uint8Array> = (given, name) => {
+  if (typeof given === "bigint" || (typeof given === "number" && !Number.isNaN(given)))
+    return utf8(numberText(given));
+  if (typeof given === "string" || ArrayBuffer.isView(given)) return bytes(given, name);
+  throw new ArgumentError(name, "a string, a number or a Uint8Array", describeValue(given));
+};
+
+export const signal: Parser = (given, name) => {
+  if (typeof (given as AbortSignal | null)?.addEventListener === "function") return given;
+  throw new ArgumentError(name, "an AbortSignal", typeName(given));
 };
 
 /** A signed 64-bit integer. Decimal text counts, since `getText` returns counters as text. */

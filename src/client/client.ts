@@ -16,10 +16,12 @@
  * One node sends the topology again whenever it changes. Redirects correct it where that node is behind.
  */
 export type { Keyspace, KeyspaceMode, QuorumLevel, QuorumSettings } from "../../protocol/messages.ts";
+export type { BytesReply } from "../../protocol/resp-reply.ts";
 export { parseAddress } from "../lib/address.ts";
 export type { Siblings } from "./answers.ts";
-export type { Bytes } from "./bytes.ts";
+export type { Bytes, CommandArgument } from "./bytes.ts";
 export type { Client } from "./cluster-client.ts";
+export type { TextReply } from "./commands/text-reply.ts";
 export { connect } from "./connect.ts";
 export { FlotillaError, type Outcome } from "./errors.ts";
 export type { ExpiryOptions, PutOptions } from "./expiry.ts";
@@ -28,6 +30,7 @@ export type {
   ClientOptions,
   ClientTls,
   ClusterLocation,
+  CommandOptions,
   ConnectOptions,
   KeyspaceOptions,
   ReadOptions,

@@ -21,6 +21,7 @@ import {
   type Topology,
   type Ttl,
 } from "../../protocol/messages.ts";
+import type { BytesReply } from "../../protocol/resp-reply.ts";
 import { slotOfKeyspace } from "../../protocol/slots.ts";
 import { warnOnce } from "../lib/warn-once.ts";
 import {
@@ -40,16 +41,25 @@ import {
   TOPOLOGY,
   VALUE,
 } from "./answers.ts";
-import { type Bytes, toBytes } from "./bytes.ts";
+import { type Bytes, type CommandArgument, toBytes } from "./bytes.ts";
 import type { Answer, Outgoing } from "./call.ts";
 import { atCaller, callSite } from "./call-site.ts";
-import { checkMethods } from "./checked-methods.ts";
+import { checkMethods, rejectionFor } from "./checked-methods.ts";
+import { CommandRunner } from "./commands/command-runner.ts";
+import { type TextReply, textReplyOf } from "./commands/text-reply.ts";
 import { FlotillaError } from "./errors.ts";
 import { CLEAR, type ExpiryOptions, expiryOf, type PutOptions } from "./expiry.ts";
 import { type KeyRunner, KeyspaceRunner, refuseLevel } from "./keyspace-runner.ts";
 import { changeKeyspace, createKeyspace, dropKeyspace, findKeyspace, listKeyspaces } from "./keyspaces.ts";
 import { byShard, deleteMany, getMany, putBatch, putMany, throwFirst } from "./many-keys.ts";
-import type { BatchOptions, ClientOptions, KeyspaceOptions, ReadOptions, WriteOptions } from "./options.ts";
+import type {
+  BatchOptions,
+  ClientOptions,
+  CommandOptions,
+  KeyspaceOptions,
+  ReadOptions,
+  WriteOptions,
+} from "./options.ts";
 import { type RepairOutcome, repairShards } from "./repair.ts";
 import { type ClientCounts, type ClientEnv, RequestRunner, type RunnerOptions } from "./request-runner.ts";
 import { type ScanOptions, scanShards } from "./scan.ts";
@@ -73,6 +83,7 @@ export class Client {
   }
 
   readonly #runner: RequestRunner;
+  readonly #commands: CommandRunner;
   /** Runs requests on keys, in the client's keyspace. */
   readonly #keys: KeyRunner;
   /** The keyspace of this client's keys. */
@@ -82,7 +93,8 @@ export class Client {
   /** The settings of a leaderless keyspace. */
   readonly #quorum: Keyspace["quorum"];
 
-  private constructor(runner: RequestRunner, keyspace?: Keyspace) {
+  private constructor(runner: RequestRunner, commands: CommandRunner, keyspace?: Keyspace) {
+    this.#commands = commands;
     this.#runner = runner;
     this.#keys = keyspace === undefined ? runner : new KeyspaceRunner(runner, keyspace);
     this.keyspaceName = keyspace?.name ?? DEFAULT_KEYSPACE;
@@ -96,7 +108,8 @@ export class Client {
     if (options.addresses.length === 0) {
       throw new FlotillaError("BAD_REQUEST", "cannot connect: the list of addresses is empty", "notDone");
     }
-    const runner = new RequestRunner(withDefaults(options), env);
+    const settings = withDefaults(options);
+    const runner = new RequestRunner(settings, env);
     try {
       await runner.refresh();
     } catch (error) {
@@ -109,7 +122,7 @@ export class Client {
         site,
       );
     }
-    return new Client(runner);
+    return new Client(runner, new CommandRunner(runner, settings, env));
   }
 
   /**
@@ -118,8 +131,8 @@ export class Client {
    * on its keys fail with NO_KEYSPACE, even if a new keyspace has the same name.
    */
   async keyspace(name: string): Promise<Client> {
-    if (name === DEFAULT_KEYSPACE) return new Client(this.#runner);
-    return new Client(this.#runner, await findKeyspace(this.#runner, name));
+    if (name === DEFAULT_KEYSPACE) return new Client(this.#runner, this.#commands);
+    return new Client(this.#runner, this.#commands, await findKeyspace(this.#runner, name));
   }
 
   /** Creates a keyspace. Rejects with BAD_REQUEST if the name is taken. */
@@ -320,6 +333,26 @@ export class Client {
    */
   scan(options: ScanOptions = {}): AsyncGenerator<KeyValue, void> {
     return scanShards(this.#keys, this.#runner.hasCollections ? options : { ...options, withTypes: false });
+  }
+
+  /**
+   * Runs a Redis command in this client's keyspace, as in `command(["HSET", "user:1", "name", "Ada"])`. Strings of the reply are text,
+   * and maps are objects. An error reply rejects, with Redis' text as the message. A blocking command waits as long as it asks for.
+   * Commands that change the state of a connection, such as MULTI and SUBSCRIBE, are refused.
+   */
+  async command<Reply = TextReply>(
+    args: readonly CommandArgument[],
+    options?: CommandOptions,
+  ): Promise<Reply> {
+    return textReplyOf(await this.#command(args, options)) as Reply;
+  }
+
+  /** Like `command`, but bulk strings are bytes, and a map is a `Map`. */
+  commandBytes<Reply = BytesReply>(
+    args: readonly CommandArgument[],
+    options?: CommandOptions,
+  ): Promise<Reply> {
+    return this.#command(args, options) as Promise<Reply>;
   }
 
   /** Pings a node (any, or the one at `address`), and returns the round trip time in milliseconds. */
@@ -531,11 +564,21 @@ export class Client {
 
   /** Closes all connections. Current and later calls fail. */
   close(): void {
+    this.#commands.close();
     this.#runner.close();
   }
 
   [Symbol.dispose](): void {
     this.close();
+  }
+
+  async #command(args: readonly CommandArgument[], options: CommandOptions | undefined): Promise<BytesReply> {
+    try {
+      // `checkMethods` has converted the arguments.
+      return await this.#commands.run(args as readonly Uint8Array[], this, options?.signal);
+    } catch (error) {
+      throw error instanceof FlotillaError ? atCaller(error, undefined) : rejectionFor("command", error);
+    }
   }
 
   #changeMember(action: ChangeMember["action"], node: string, successor: NodeId | ""): Promise<boolean> {

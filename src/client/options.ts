@@ -91,3 +91,8 @@ export interface BatchOptions {
    */
   readonly atomic?: boolean;
 }
+
+export interface CommandOptions {
+  /** Ends the wait for the reply. The call rejects with TIMEOUT, and a blocked command is cancelled. */
+  readonly signal?: AbortSignal | undefined;
+}

@@ -202,6 +202,16 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     return this.#refreshing;
   }
 
+  /** The leader of a slot. If that is down or has just `failed`, another node, preferably one that this client has reached before. */
+  addressFor(slot: number, failed: string | undefined): string {
+    const isUsable = (address: string): boolean => address !== failed && this.#isUsable(address);
+    const leader = this.#topology.leaderOf(shardOfSlot(slot, this.shards));
+    if (leader !== undefined && isUsable(leader)) return leader;
+    const isProven = (address: string): boolean =>
+      isUsable(address) && this.#connections.get(address)?.wasReady === true;
+    return this.#topology.nextAddress(this.#topology.addresses.some(isProven) ? isProven : isUsable);
+  }
+
   /** Closes all connections. Requests under way fail. */
   close(): void {
     if (this.#closed) return;

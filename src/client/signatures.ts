@@ -20,6 +20,7 @@ import {
 import {
   address,
   bytes,
+  commandArgument,
   consistency,
   entry,
   identifier,
@@ -27,10 +28,11 @@ import {
   key,
   node,
   quorumLevel,
+  signal,
   value,
 } from "./argument-types.ts";
 import type { ExpiryOptions, PutOptions } from "./expiry.ts";
-import type { BatchOptions, KeyspaceOptions, ReadOptions, WriteOptions } from "./options.ts";
+import type { BatchOptions, CommandOptions, KeyspaceOptions, ReadOptions, WriteOptions } from "./options.ts";
 import type { ScanOptions, SnapshotOptions } from "./scan.ts";
 
 const SYNONYMS: Synonyms = {
@@ -51,6 +53,7 @@ const quorumWrite = { consistency: quorumLevel, context: bytes };
 const levels = { read: quorumLevel, write: quorumLevel };
 
 const read = { key, options: ignoringIndex(optionsOf<ReadOptions>({ consistency }, SYNONYMS)) };
+const command = { args: listOf(commandArgument), options: optionsOf<CommandOptions>({ signal }) };
 const replicaChange = { node, options: optionsOf({ shard }) };
 const writeOptions = optionsOf<WriteOptions>(quorumWrite, SYNONYMS);
 const expiryOptions = optionsOf<ExpiryOptions>(expiry, SYNONYMS);
@@ -120,6 +123,8 @@ export const SIGNATURES = {
       SYNONYMS,
     ),
   },
+  command,
+  commandBytes: command,
 
   keyspace: { name: identifier },
   createKeyspace: {

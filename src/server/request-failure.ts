@@ -1,6 +1,7 @@
 /** An unexpected exception fails the request that caused it. Only a broken invariant or a failing disk stops the node. */
 import { errorResponse } from "../../protocol/errors.ts";
 import type { ErrorResponse } from "../../protocol/messages.ts";
+import { INTERNAL_MESSAGE } from "../../protocol/single-command.ts";
 import type { Log } from "../env/env.ts";
 
 /** By name, because most of these classes belong to folders that the server may not import. */
@@ -14,10 +15,7 @@ const FATAL_ERRORS = [
 ];
 
 /** The text of an exception may hold the data of other users, so only the log gets it. */
-export const INTERNAL = errorResponse(
-  "INTERNAL",
-  "the request failed because of an internal error; see the log of the node",
-);
+export const INTERNAL = errorResponse("INTERNAL", INTERNAL_MESSAGE);
 
 /** Logs an exception and returns the response to its request. Throws the exception again if the node must stop. */
 export function failureResponse(error: unknown, log: Pick<Log, "error">): ErrorResponse {

@@ -147,6 +147,8 @@ export function clusterSamples(address: string): ClusterSamples {
     listUsers: [],
     createToken: [],
     setRequirement: ["tls", false],
+    command: [["SADD", "sample", 1], { signal: new AbortController().signal }],
+    commandBytes: [["SMEMBERS", "sample"]],
     ping: [address],
     topology: [],
     status: [{ scope: "node", address }],

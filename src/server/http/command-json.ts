@@ -1,10 +1,9 @@
-/** Redis commands and replies as JSON. */
+/** Redis commands as JSON. */
 import { RESP_ARGUMENTS_MAX } from "../../../protocol/limits.ts";
-import { fromUtf8, utf8 } from "../../lib/bytes.ts";
-import { bytesAsJson, bytesFromJson } from "../../lib/json-bytes.ts";
+import { utf8 } from "../../lib/bytes.ts";
+import { bytesFromJson } from "../../lib/json-bytes.ts";
 import { Problem } from "./problem.ts";
 
-const CR = 0x0d;
 const [QUOTE, BACKSLASH, COMMA, OPEN_ARRAY, OPEN_OBJECT] = utf8('"\\,[{');
 
 /** The arguments of the command in a request body. Throws `Problem`. */
@@ -45,48 +44,4 @@ function checkShape(body: Uint8Array): void {
       throw new Problem("BAD_REQUEST", "the items of a command must not be nested");
     }
   }
-}
-
-/** Converts one complete RESP3 reply of this node. Numbers that JSON cannot represent exactly become strings. */
-export function replyAsJson(reply: Uint8Array): unknown {
-  let at = 0;
-  const take = (length: number): Uint8Array => {
-    const bytes = reply.subarray(at, at + length);
-    at += length + 2;
-    return bytes;
-  };
-  const next = (): unknown => {
-    const type = String.fromCharCode(reply[at++]!);
-    const line = fromUtf8(take(reply.indexOf(CR, at) - at));
-    const number = Number(line);
-    switch (type) {
-      case "+":
-      case "(":
-        return line;
-      case "-":
-        return { error: line };
-      case "_":
-        return null;
-      case "#":
-        return line === "t";
-      case ":":
-        return Number.isSafeInteger(number) ? number : line;
-      case ",":
-        return Number.isFinite(number) ? number : line;
-      case "$":
-        return bytesAsJson(take(number));
-      case "=":
-        return bytesAsJson(take(number).subarray("txt:".length));
-      case "*":
-      case "~":
-        return Array.from({ length: number }, next);
-      case "%": {
-        const pairs = Array.from({ length: number }, () => [next(), next()]);
-        return pairs.every(([key]) => typeof key === "string") ? Object.fromEntries(pairs) : pairs;
-      }
-      default:
-        throw new Error(`unexpected type "${type}" in a Redis reply`);
-    }
-  };
-  return next();
 }

@@ -10,7 +10,6 @@ const HTTP_ERRORS = {
   NO_KEY: 404,
   NO_ROUTE: 404,
   METHOD_NOT_ALLOWED: 405,
-  WRONG_TYPE: 409,
   PRECONDITION_FAILED: 412,
   HEADERS_TOO_LARGE: 431,
 } as const;
@@ -23,6 +22,7 @@ const STATUSES: Partial<Record<ProblemCode, ProblemStatus>> = {
   UNAUTHENTICATED: 401,
   DENIED: 403,
   NO_KEYSPACE: 404,
+  WRONG_TYPE: 409,
   TOO_LARGE: 413,
   INTERNAL: 500,
 };

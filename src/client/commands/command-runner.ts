@@ -1,0 +1,186 @@
+/**
+ * Sends Redis commands in RESP3, on the port and with the credentials of the binary protocol. The node that receives a command routes it,
+ * and executes it once even if the leader changes. The client cannot know what a node did before it died, so it repeats a command only if
+ * that was not sent, was refused, or only reads.
+ */
+import { ERRORS } from "../../../protocol/errors.ts";
+import type { RespCommand } from "../../../protocol/resp.ts";
+import type { BytesReply } from "../../../protocol/resp-reply.ts";
+import {
+  encodeCommand,
+  encodeSingleCommand,
+  errorCodeOf,
+  isWritingScript,
+  mayBlock,
+} from "../../../protocol/single-command.ts";
+import { parseAddress } from "../../lib/address.ts";
+import { fromUtf8, utf8 } from "../../lib/bytes.ts";
+import { PONG } from "../answers.ts";
+import { FlotillaError, type Outcome, outcomeInWords } from "../errors.ts";
+import type { ClientEnv, RequestRunner, RunnerOptions } from "../request-runner.ts";
+import type { Attempt, Delivery } from "./redis-connection.ts";
+import { RedisConnections } from "./redis-connections.ts";
+
+export interface CommandTarget {
+  readonly keyspaceName: string;
+  readonly keyspaceSlot: number | undefined;
+}
+
+interface Call {
+  readonly connections: RedisConnections;
+  readonly command: Uint8Array;
+  readonly isBlocking: boolean;
+  readonly deadlineMs: number;
+  readonly signal: AbortSignal | undefined;
+}
+
+/** `expired` and `aborted` end the call; `wasSent` tells whether the command may still run. */
+type Result = Delivery | { readonly kind: "expired" | "aborted"; readonly wasSent: boolean };
+
+const BACKOFF_FIRST_MS = 5;
+const BACKOFF_MAX_MS = 250;
+const MOVED = /^MOVED \d+ (.+):(\d+)$/;
+
+export class CommandRunner {
+  readonly #runner: RequestRunner;
+  readonly #options: RunnerOptions;
+  readonly #env: ClientEnv;
+  readonly #keyspaces = new Map<string, RedisConnections>();
+  /** By the name of a command: whether a node has said that it only reads. */
+  readonly #readOnly = new Map<string, Promise<boolean>>();
+  #isClosed = false;
+
+  constructor(runner: RequestRunner, options: RunnerOptions, env: ClientEnv) {
+    this.#runner = runner;
+    this.#options = options;
+    this.#env = env;
+  }
+
+  /** Rejects with a `FlotillaError`, or with a `ProtocolError` for a command that cannot be sent. */
+  async run(args: RespCommand, target: CommandTarget, signal?: AbortSignal): Promise<BytesReply> {
+    const command = encodeSingleCommand(args);
+    const connections = this.#connectionsOf(target.keyspaceName);
+    const deadlineMs = this.#runner.nowMs() + this.#options.requestTimeoutMs;
+    const call: Call = { connections, command, isBlocking: mayBlock(args), deadlineMs, signal };
+    const isScript = isWritingScript(args);
+    let failed: string | undefined;
+    const home = (): string =>
+      (connections.home ??= this.#runner.addressFor(target.keyspaceSlot ?? 0, failed));
+    let redirect: string | undefined;
+    for (let attempts = 0; ; attempts++) {
+      const address = redirect ?? home();
+      const result = await this.#attempt(call, address);
+      if (result.kind === "reply" && !(result.reply instanceof Error)) return result.reply;
+      const wasRedirected = redirect !== undefined;
+      redirect = isScript ? undefined : redirectOf(result);
+      if (redirect !== undefined && !wasRedirected) continue;
+      let error = failureOf(result, address, isScript);
+      const isAtFault = result.kind === "lost" || result.kind === "expired" || error.code === "UNAVAILABLE";
+      if (isAtFault) failed = address;
+      if (isAtFault && connections.home === address) connections.home = undefined;
+      const isFinal = this.#isClosed || result.kind === "aborted" || !(error.retryable || redirect);
+      if (error.outcome === "unknown" && !isFinal && (await this.#onlyReads(args, call, home())))
+        error = failureOf(result, address, false, "notDone");
+      // A blocking read may have waited for long, and a repeated XREAD with `$` would miss entries.
+      const hasBlocked = call.isBlocking && result.kind === "lost" && result.wasSent;
+      const backoffMs = Math.min(BACKOFF_FIRST_MS * 2 ** attempts, BACKOFF_MAX_MS);
+      const isLate = this.#runner.nowMs() + backoffMs >= deadlineMs;
+      if (isFinal || error.outcome === "unknown" || hasBlocked || isLate) throw error;
+      await this.#runner.pause(backoffMs);
+    }
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    for (const connections of this.#keyspaces.values()) connections.close();
+  }
+
+  #connectionsOf(keyspace: string): RedisConnections {
+    let connections = this.#keyspaces.get(keyspace);
+    if (connections === undefined) {
+      const ping = (address: string) => this.#runner.run({ kind: "ping" }, PONG, { address });
+      connections = new RedisConnections(keyspace, this.#options, this.#env, ping);
+      this.#keyspaces.set(keyspace, connections);
+    }
+    return connections;
+  }
+
+  #attempt({ connections, command, isBlocking, deadlineMs, signal }: Call, address: string): Promise<Result> {
+    if (signal?.aborted) return Promise.resolve({ kind: "aborted", wasSent: false });
+    if (this.#isClosed || parseAddress(address) === undefined) {
+      const reason = this.#isClosed ? "the client was closed" : "the address is invalid";
+      return Promise.resolve({ kind: "lost", reason, wasSent: false });
+    }
+    const connection = isBlocking ? connections.take(address) : connections.shared(address);
+    return new Promise((resolve) => {
+      const done = (result: Result): void => {
+        if (attempt.isAbandoned) return;
+        attempt.isAbandoned = true;
+        timer.cancel();
+        signal?.removeEventListener("abort", abort);
+        // The node ends a blocked command when its connection closes.
+        if (isBlocking && result.kind !== "reply") connection.close(result.kind);
+        if (isBlocking) connections.release(connection);
+        resolve(result);
+      };
+      const attempt: Attempt = { command, wasSent: false, isAbandoned: false, done };
+      const abort = (): void => done({ kind: "aborted", wasSent: attempt.wasSent });
+      const timer = this.#runner.timer(deadlineMs - this.#runner.nowMs(), () => {
+        if (!isBlocking || !attempt.wasSent) done({ kind: "expired", wasSent: attempt.wasSent });
+      });
+      signal?.addEventListener("abort", abort);
+      connection.send(attempt);
+    });
+  }
+
+  /** Asks a node, so that the library needs no table of commands. Without an answer, the command counts as a write. */
+  #onlyReads(args: RespCommand, { connections }: Call, address: string): Promise<boolean> {
+    const name = fromUtf8(args[0]!).toLowerCase();
+    let isReadOnly = this.#readOnly.get(name);
+    if (isReadOnly === undefined) {
+      const command = encodeCommand(["COMMAND", "INFO", name].map(utf8));
+      const deadlineMs = this.#runner.nowMs() + this.#options.connectTimeoutMs;
+      const call = { connections, command, isBlocking: false, deadlineMs, signal: undefined };
+      isReadOnly = this.#attempt(call, address).then((result) => {
+        if (result.kind === "reply" && Array.isArray(result.reply)) {
+          const [info] = result.reply as [[name: unknown, arity: unknown, flags: unknown[]] | null];
+          return info?.[2].includes("readonly") === true;
+        }
+        this.#readOnly.delete(name);
+        return false;
+      });
+      this.#readOnly.set(name, isReadOnly);
+    }
+    return isReadOnly;
+  }
+}
+
+/** The address in a MOVED error, which nodes with `--redirect moved` send. */
+function redirectOf(result: Result): string | undefined {
+  const [, host, port] = (result.kind === "reply" && MOVED.exec((result.reply as Error).message)) || [];
+  if (host === undefined) return undefined;
+  return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
+}
+
+/** `known`: the outcome, if it does not follow from the result. */
+function failureOf(result: Result, address: string, isScript: boolean, known?: Outcome): FlotillaError {
+  if (result.kind === "reply" || result.kind === "refused") {
+    const message = result.kind === "reply" ? (result.reply as Error).message : result.error;
+    const code = errorCodeOf(message) ?? "BAD_REQUEST";
+    const isUnknown = isScript || ERRORS[code].outcome === "unknown";
+    return new FlotillaError(
+      code,
+      message,
+      known ?? (result.kind === "reply" && isUnknown ? "unknown" : "notDone"),
+    );
+  }
+  const outcome = known ?? (result.wasSent ? "unknown" : "notDone");
+  const problem =
+    result.kind === "lost"
+      ? `the command failed at ${address}: ${result.reason}`
+      : result.kind === "aborted"
+        ? "the command was aborted"
+        : `${address} did not answer the command in time`;
+  const code = result.kind === "lost" && outcome === "notDone" ? "UNAVAILABLE" : "TIMEOUT";
+  return new FlotillaError(code, `${problem}; ${outcomeInWords(outcome)}`, outcome);
+}

@@ -1,0 +1,63 @@
+import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
+import { encodeCommand } from "../../../protocol/single-command.ts";
+import { utf8 } from "../../lib/bytes.ts";
+import type { ConnectionEnv, ConnectionOptions } from "../connection.ts";
+import { RedisConnection, type RedisConnectionSetup } from "./redis-connection.ts";
+
+/** Idle connections for blocking commands beyond this number are closed. */
+const IDLE_MAX = 16;
+
+/**
+ * The Redis connections of one keyspace. Commands that cannot block share one connection to each node. A blocking command needs one for
+ * itself, because a node executes nothing behind it.
+ */
+export class RedisConnections {
+  /** The node that gets all commands while its connection lasts, which keeps them in order. */
+  home: string | undefined;
+  readonly #setup: RedisConnectionSetup;
+  readonly #shared = new Map<string, RedisConnection>();
+  readonly #blocked = new Set<RedisConnection>();
+  #idle: RedisConnection[] = [];
+
+  constructor(
+    keyspace: string,
+    options: ConnectionOptions,
+    env: ConnectionEnv,
+    ping: RedisConnectionSetup["ping"],
+  ) {
+    const { login } = options;
+    const auth = login === undefined ? [] : [utf8("AUTH"), utf8(login.user), login.password];
+    const commands = [[utf8("HELLO"), utf8("3"), ...auth]];
+    if (keyspace !== DEFAULT_KEYSPACE) commands.push([utf8("SELECT"), utf8(keyspace)]);
+    const { clock, transport } = env;
+    this.#setup = { ...options, clock, transport, ping, greeting: commands.map(encodeCommand) };
+  }
+
+  shared(address: string): RedisConnection {
+    let connection = this.#shared.get(address);
+    if (connection === undefined || connection.isClosed) {
+      connection = new RedisConnection(address, this.#setup);
+      this.#shared.set(address, connection);
+    }
+    return connection;
+  }
+
+  /** A connection for one blocking command. The caller must release it. */
+  take(address: string): RedisConnection {
+    this.#idle = this.#idle.filter(({ isClosed }) => !isClosed);
+    const at = this.#idle.findIndex((idle) => idle.address === address);
+    const connection = at < 0 ? new RedisConnection(address, this.#setup) : this.#idle.splice(at, 1)[0]!;
+    this.#blocked.add(connection);
+    return connection;
+  }
+
+  release(connection: RedisConnection): void {
+    this.#blocked.delete(connection);
+    if (!connection.isClosed && this.#idle.push(connection) > IDLE_MAX) this.#idle.shift()!.close("idle");
+  }
+
+  close(): void {
+    for (const connection of [...this.#shared.values(), ...this.#blocked, ...this.#idle])
+      connection.close("the client was closed");
+  }
+}
