@@ -12,6 +12,7 @@ import type { Command } from "../../src/server/redis/commands/server-command.ts"
 import { payloadOf } from "../support/server/rdb-payloads.ts";
 import { HASH_LIST_AND_SET_ARGUMENTS } from "./collection-samples.ts";
 import { SORTED_SET_ARGUMENTS } from "./sorted-set-samples.ts";
+import { STREAM_ARGUMENTS } from "./stream-samples.ts";
 
 export interface CommandSample {
   readonly command: Command;
@@ -84,6 +85,7 @@ const ARGUMENTS: Readonly<Record<string, readonly string[]>> = {
   move: ["<both> 2"],
   ...HASH_LIST_AND_SET_ARGUMENTS,
   ...SORTED_SET_ARGUMENTS,
+  ...STREAM_ARGUMENTS,
   eval: ["<script> 1 <both>"],
   eval_ro: ["<script> 1 <read>"],
   evalsha: ["<sha> 1 <both>"],

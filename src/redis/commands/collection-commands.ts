@@ -8,6 +8,12 @@ import { SORTED_SET_OPERATION_COMMANDS } from "./sorted-set-operations.ts";
 import { SORTED_SET_POP_COMMANDS } from "./sorted-set-pops.ts";
 import { SORTED_SET_RANGE_COMMANDS } from "./sorted-set-ranges.ts";
 import { SORTED_SET_COMMANDS } from "./sorted-sets.ts";
+import { STREAM_CLAIM_COMMANDS } from "./stream-claims.ts";
+import { XGROUP } from "./stream-groups.ts";
+import { XINFO } from "./stream-info.ts";
+import { STREAM_PENDING_COMMANDS } from "./stream-pending.ts";
+import { STREAM_READ_COMMANDS } from "./stream-reads.ts";
+import { STREAM_COMMANDS } from "./streams.ts";
 
 export const COLLECTION_COMMANDS: readonly CommandRow[] = [
   ...HASH_COMMANDS,
@@ -19,4 +25,10 @@ export const COLLECTION_COMMANDS: readonly CommandRow[] = [
   ...SORTED_SET_RANGE_COMMANDS,
   ...SORTED_SET_POP_COMMANDS,
   ...SORTED_SET_OPERATION_COMMANDS,
+  ...STREAM_COMMANDS,
+  ...STREAM_READ_COMMANDS,
+  ...STREAM_PENDING_COMMANDS,
+  ...STREAM_CLAIM_COMMANDS,
+  XGROUP,
+  XINFO,
 ];

@@ -2,7 +2,7 @@ import { expect } from "bun:test";
 import type { Random } from "../../../../src/lib/prng.ts";
 import { RawClient } from "../raw-client.ts";
 import { type Command, randomPipeline, randomSpreadPipeline } from "./pipeline.ts";
-import { endOfReply } from "./replies.ts";
+import { endOfReply, withoutTimes } from "./replies.ts";
 import { SCRIPTS } from "./scripts.ts";
 
 /** A connection to a real redis-server and one to ours, which get the same commands. */
@@ -15,6 +15,7 @@ export interface Pair {
 const SHOWN = 25;
 /** The order of these replies depends on Redis' hash tables. */
 const UNORDERED = /^(HGETALL|HKEYS|HVALS|[HSZ]SCAN|.RAND(FIELD|MEMBER)|SMEMBERS|SPOP|SINTER|SUNION|SDIFF)$/;
+const TIMED = /^(XINFO|XPENDING)$/;
 
 const sortedLines = (reply: string): string => reply.split("\r\n").sort().join();
 
@@ -51,10 +52,10 @@ export async function compareWithRedis(
           .slice(0, 300)}`,
       );
       if (found[j] === expected[j]) continue;
-      const isUnordered = (command[0] === "EXEC" ? pipeline.flat() : command).some((word) =>
-        UNORDERED.test(word),
-      );
-      if (isUnordered && sortedLines(found[j]!) === sortedLines(expected[j]!)) continue;
+      const words = command[0] === "EXEC" ? pipeline.flat() : command;
+      const isAlike = (names: RegExp, normalize: (reply: string) => string): boolean =>
+        words.some((word) => names.test(word)) && normalize(found[j]!) === normalize(expected[j]!);
+      if (isAlike(UNORDERED, sortedLines) || isAlike(TIMED, withoutTimes)) continue;
       console.log(`the last commands, by connection:\n${history.slice(-SHOWN).join("\n")}`);
       expect(found[j]).toBe(expected[j]!);
     }

@@ -16,3 +16,11 @@ export function endOfReply(bytes: Buffer, at: number): number | undefined {
   for (let i = 0; i < items && end !== undefined; i++) end = endOfReply(bytes, end);
   return end;
 }
+
+/** Hides the times in replies about streams, and the size of Redis' radix tree. */
+export function withoutTimes(reply: string): string {
+  return reply
+    .replace(/(radix-tree-\w+|idle|inactive)\r\n:\d+/g, "$1")
+    .replace(/:\d{13}\r\n/g, "time")
+    .replace(/(\*4\r\n\$\d+\r\n\d+-\d+\r\n\$\d+\r\n.*\r\n):\d+/g, "$1idle");
+}

@@ -1,0 +1,204 @@
+/**
+ * Consumer groups in the tree of their stream. Groups and consumers have numbers, so that the keys of pending entries are short.
+ *
+ *     00 name                   number, last delivered id, u56 entries read + 1 (0: unknown)
+ *     01 group 00 name          a consumer: number, u56 seen time, u56 active time + 1 (0: never)
+ *     01 group 01 id            a pending entry: u56 delivery time, u56 deliveries, the consumer's name
+ *     01 group 02 consumer id   nothing: the pending entries of each consumer
+ */
+import { readUint, writeUint } from "../../lib/big-endian.ts";
+import { concatBytes, equalBytes } from "../../lib/bytes.ts";
+import { NO_BYTES } from "../tree/page.ts";
+import { ID_BYTES, type StreamId } from "./id.ts";
+import { Section } from "./section.ts";
+import type { Stream } from "./stream.ts";
+
+/** Times are wall-clock times. */
+export interface Consumer {
+  readonly name: Uint8Array;
+  readonly number: Uint8Array;
+  /** Its last attempt to read or claim. */
+  seenMs: number;
+  /** Its last success; -1: none. */
+  activeMs: number;
+}
+
+/** An entry that was delivered and not acknowledged. */
+export interface Pending {
+  /** The name of its consumer. */
+  readonly owner: Uint8Array;
+  readonly deliveredMs: number;
+  readonly deliveries: number;
+}
+
+/** The value of `entriesRead` when the position of a group among all added entries is unknown. */
+export const UNKNOWN = -1;
+
+const GROUPS = Uint8Array.of(0);
+const NUMBER_BYTES = 6;
+const U56 = 7;
+
+/** Changes reach the transaction with `Stream.save`. */
+export class Group {
+  readonly stream: Stream;
+  readonly name: Uint8Array;
+  /** Call `save` after changing this or `entriesRead`. */
+  lastId: StreamId;
+  entriesRead: number;
+  /** For reading. Keys are ids; pass the values to `decodePending`. */
+  readonly pending: Section;
+  readonly #number: Uint8Array;
+  readonly #consumers: Section;
+
+  private constructor(stream: Stream, name: Uint8Array, number: Uint8Array, id: StreamId, read: number) {
+    this.stream = stream;
+    this.name = name;
+    this.lastId = id;
+    this.entriesRead = read;
+    this.#number = number;
+    this.#consumers = this.#section(0);
+    this.pending = this.#section(1);
+  }
+
+  static open(stream: Stream, name: Uint8Array): Group | undefined {
+    const record = groupsOf(stream).get(name);
+    return record && Group.#decode(stream, name, record);
+  }
+
+  /** The name must be unused. */
+  static create(stream: Stream, name: Uint8Array, lastId: StreamId, entriesRead: number): Group {
+    const group = new Group(stream, name, stream.newNumber(), lastId, entriesRead);
+    group.save();
+    return group;
+  }
+
+  static count(stream: Stream): number {
+    return groupsOf(stream).size;
+  }
+
+  /** In the order of their names. The stream must not change meanwhile. */
+  static *all(stream: Stream): Generator<Group, void> {
+    const groups = groupsOf(stream);
+    for (const cursor = groups.range(); cursor.next(); )
+      yield Group.#decode(stream, groups.keyOf(cursor), cursor.value());
+  }
+
+  static #decode(stream: Stream, name: Uint8Array, record: Uint8Array): Group {
+    const end = NUMBER_BYTES + ID_BYTES;
+    const lastId = record.subarray(NUMBER_BYTES, end);
+    return new Group(stream, name, record.subarray(0, NUMBER_BYTES), lastId, readUint(record, end, U56) - 1);
+  }
+
+  save(): void {
+    const record = new Uint8Array(NUMBER_BYTES + ID_BYTES + U56);
+    record.set(this.#number);
+    record.set(this.lastId, NUMBER_BYTES);
+    writeUint(record, NUMBER_BYTES + ID_BYTES, U56, this.entriesRead + 1);
+    groupsOf(this.stream).set(this.name, record);
+  }
+
+  destroy(): void {
+    this.#section().clear();
+    groupsOf(this.stream).delete(this.name);
+  }
+
+  get consumerCount(): number {
+    return this.#consumers.size;
+  }
+
+  /** In the order of their names. The stream must not change meanwhile. */
+  *consumers(): Generator<Consumer, void> {
+    for (const cursor = this.#consumers.range(); cursor.next(); )
+      yield decodeConsumer(this.#consumers.keyOf(cursor), cursor.value());
+  }
+
+  consumer(name: Uint8Array): Consumer | undefined {
+    const record = this.#consumers.get(name);
+    return record && decodeConsumer(name, record);
+  }
+
+  /** The name must be unused. */
+  createConsumer(name: Uint8Array, seenMs: number, activeMs = -1): Consumer {
+    const consumer = { name, number: this.stream.newNumber(), seenMs, activeMs };
+    this.saveConsumer(consumer);
+    return consumer;
+  }
+
+  saveConsumer({ name, number, seenMs, activeMs }: Consumer): void {
+    const record = new Uint8Array(NUMBER_BYTES + 2 * U56);
+    record.set(number);
+    writeUint(record, writeUint(record, NUMBER_BYTES, U56, seenMs), U56, activeMs + 1);
+    this.#consumers.set(name, record);
+  }
+
+  /** Also deletes its pending entries, and returns their number. */
+  deleteConsumer(consumer: Consumer): number {
+    const owned = this.pendingOf(consumer);
+    const count = owned.size;
+    // This section follows `pending`, so its distance from the end of the tree does not change.
+    const fromEnd = this.stream.tree.size - owned.all().from;
+    for (let i = 0; i < count; i++) this.pending.delete(owned.keyAt(this.stream.tree.size - fromEnd + i));
+    owned.clear();
+    this.#consumers.delete(consumer.name);
+    return count;
+  }
+
+  /** For reading. Keys are the ids of the consumer's pending entries. */
+  pendingOf({ number }: Consumer): Section {
+    return this.#section(2, ...number);
+  }
+
+  findPending(id: StreamId): Pending | undefined {
+    const record = this.pending.get(id);
+    return record && decodePending(record);
+  }
+
+  /** Makes an entry pending for `consumer`, also if it is pending for another one. */
+  assign(id: StreamId, consumer: Consumer, deliveredMs: number, deliveries: number): void {
+    const owner = this.findPending(id)?.owner;
+    if (owner === undefined || !equalBytes(owner, consumer.name)) {
+      if (owner !== undefined) this.#disown(id, owner);
+      this.pendingOf(consumer).set(id, NO_BYTES);
+    }
+    const numbers = new Uint8Array(2 * U56);
+    const count = Math.min(deliveries, Number.MAX_SAFE_INTEGER);
+    writeUint(numbers, writeUint(numbers, 0, U56, deliveredMs), U56, count);
+    this.pending.set(id, concatBytes([numbers, consumer.name]));
+  }
+
+  /** Returns whether the entry was pending. */
+  acknowledge(id: StreamId): boolean {
+    const owner = this.findPending(id)?.owner;
+    if (owner !== undefined) this.#disown(id, owner);
+    return owner !== undefined && this.pending.delete(id);
+  }
+
+  #disown(id: StreamId, owner: Uint8Array): void {
+    this.pendingOf(this.consumer(owner)!).delete(id);
+  }
+
+  #section(...suffix: readonly number[]): Section {
+    return new Section(this.stream.tree, Uint8Array.of(1, ...this.#number, ...suffix));
+  }
+}
+
+export function decodePending(record: Uint8Array): Pending {
+  return {
+    owner: record.subarray(2 * U56),
+    deliveredMs: readUint(record, 0, U56),
+    deliveries: readUint(record, U56, U56),
+  };
+}
+
+function decodeConsumer(name: Uint8Array, record: Uint8Array): Consumer {
+  return {
+    name,
+    number: record.subarray(0, NUMBER_BYTES),
+    seenMs: readUint(record, NUMBER_BYTES, U56),
+    activeMs: readUint(record, NUMBER_BYTES + U56, U56) - 1,
+  };
+}
+
+function groupsOf({ tree }: Stream): Section {
+  return new Section(tree, GROUPS);
+}

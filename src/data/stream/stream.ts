@@ -1,0 +1,130 @@
+/**
+ * A stream is one sorted tree. Its entries come last, so that appending leaves full pages behind.
+ *
+ *     00 ...   consumer groups (`group.ts`)
+ *     01 ...   their consumers and pending entries
+ *     FF id    the fields of an entry (`entry.ts`)
+ *
+ *     state = last id, greatest deleted id, u56 entries added, u48 length, u48 next number
+ */
+import { readUint, writeUint } from "../../lib/big-endian.ts";
+import { Collection } from "../collection.ts";
+import type { Transaction } from "../transaction.ts";
+import type { Tree } from "../tree/tree.ts";
+import { compareIds, ID_BYTES, MIN_ID, type StreamId } from "./id.ts";
+import { Section, type Span } from "./section.ts";
+
+const ENTRIES = Uint8Array.of(0xff);
+const ADDED_AT = 2 * ID_BYTES;
+const LENGTH_AT = ADDED_AT + 7;
+const NUMBER_AT = LENGTH_AT + 6;
+const STATE_BYTES = NUMBER_AT + 6;
+const NEW_STATE = new Uint8Array(STATE_BYTES);
+
+/** Approximate trimming removes whole batches, which are about as large as the nodes of a stream in Redis. */
+const BATCH_ENTRIES_MAX = 100;
+const BATCH_BYTES_MAX = 8192;
+
+/** A stream during one command. See `Collection`. */
+export class Stream {
+  /** For reading. Keys are ids; pass the values to `decodeFields`. */
+  readonly entries: Section;
+  /** The greatest id that was added. The entry may be gone. */
+  lastId: StreamId;
+  /** The greatest id that XDEL has removed. */
+  maxDeletedId: StreamId;
+  entriesAdded: number;
+  readonly #collection: Collection;
+  #length: number;
+  #nextNumber: number;
+
+  private constructor(collection: Collection, state: Uint8Array) {
+    this.#collection = collection;
+    this.entries = new Section(collection.tree, ENTRIES);
+    this.lastId = state.subarray(0, ID_BYTES);
+    this.maxDeletedId = state.subarray(ID_BYTES, ADDED_AT);
+    this.entriesAdded = readUint(state, ADDED_AT, 7);
+    this.#length = readUint(state, LENGTH_AT, 6);
+    this.#nextNumber = readUint(state, NUMBER_AT, 6);
+  }
+
+  static open(transaction: Transaction, key: Uint8Array): Stream | undefined {
+    const collection = Collection.open(transaction, key, "stream");
+    return collection && new Stream(collection, collection.state);
+  }
+
+  static create(transaction: Transaction, key: Uint8Array, deadline = 0): Stream {
+    return new Stream(Collection.create(transaction, key, "stream", deadline), NEW_STATE);
+  }
+
+  get tree(): Tree {
+    return this.#collection.tree;
+  }
+
+  /** The estimated size, including consumer groups. */
+  get bytes(): number {
+    return this.#collection.bytes;
+  }
+
+  get length(): number {
+    return this.#length;
+  }
+
+  get span(): Span {
+    const to = this.tree.size;
+    return { from: to - this.#length, to };
+  }
+
+  /** `MIN_ID` if the stream is empty. */
+  get firstId(): StreamId {
+    return this.#length === 0 ? MIN_ID : this.entries.keyAt(this.span.from);
+  }
+
+  /** `id` must be greater than `lastId`. `fields`: the result of `encodeFields`. */
+  append(id: StreamId, fields: Uint8Array): void {
+    this.entries.set(id, fields);
+    this.lastId = id;
+    this.entriesAdded = Math.min(this.entriesAdded + 1, Number.MAX_SAFE_INTEGER);
+    this.#length++;
+  }
+
+  /** Returns whether the entry existed. */
+  delete(id: StreamId): boolean {
+    if (!this.entries.delete(id)) return false;
+    if (compareIds(id, this.maxDeletedId) > 0) this.maxDeletedId = id;
+    this.#length--;
+    return true;
+  }
+
+  /** Removes the `count` oldest entries. */
+  trim(count: number): void {
+    const { from } = this.span;
+    this.tree.removeRange(from, from + count);
+    this.#length -= count;
+  }
+
+  /** Rounds a number of the oldest entries down to whole batches. The last batch of the stream may be incomplete. */
+  wholeBatches(count: number): number {
+    if (count === this.#length) return count;
+    const fitting = Math.ceil((BATCH_BYTES_MAX * this.tree.size) / this.bytes);
+    return count - (count % Math.min(BATCH_ENTRIES_MAX, fitting));
+  }
+
+  /** Six bytes that identify a new group or consumer in the keys of the tree. */
+  newNumber(): Uint8Array {
+    const number = new Uint8Array(6);
+    writeUint(number, 0, 6, this.#nextNumber++);
+    return number;
+  }
+
+  save(event: string): void {
+    const state = new Uint8Array(STATE_BYTES);
+    state.set(this.lastId);
+    state.set(this.maxDeletedId, ID_BYTES);
+    writeUint(state, ADDED_AT, 7, this.entriesAdded);
+    writeUint(state, LENGTH_AT, 6, this.#length);
+    writeUint(state, NUMBER_AT, 6, this.#nextNumber);
+    this.#collection.state = state;
+    this.#collection.save(event);
+  }
+}

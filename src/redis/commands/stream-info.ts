@@ -1,0 +1,198 @@
+/** XINFO. */
+import { type Consumer, decodePending, Group, UNKNOWN } from "../../data/stream/group.ts";
+import { formatId, MAX_ID, MIN_ID, type StreamId } from "../../data/stream/id.ts";
+import { lagOf } from "../../data/stream/lag.ts";
+import type { Section } from "../../data/stream/section.ts";
+import type { Stream } from "../../data/stream/stream.ts";
+import type { Transaction } from "../../data/transaction.ts";
+import { PAGE_LIMITS } from "../../data/tree/balance.ts";
+import type { Cursor } from "../../data/tree/cursor.ts";
+import { type Arguments, integer, optionName, shownText } from "../arguments.ts";
+import type { CommandRow, Steps } from "../command.ts";
+import { CommandError, wrongSubcommand } from "../errors.ts";
+import { keyAt } from "../key-specs.ts";
+import type { Reply } from "../reply.ts";
+import { collectionCommands } from "./collection-parts.ts";
+import {
+  existingStream,
+  groupIn,
+  NONDETERMINISTIC,
+  writeEntries,
+  writeEntry,
+  writeId,
+} from "./stream-parts.ts";
+
+/** `undefined` is written as null. */
+type Properties = Readonly<Record<string, number | string | Uint8Array | undefined>>;
+
+const KEYS = [keyAt(2, "RO", "access")];
+const FULL_COUNT = 10;
+
+const SUBCOMMANDS = collectionCommands("stream", "stream", [
+  {
+    name: "stream",
+    arity: -3,
+    flags: ["readonly"],
+    keys: KEYS,
+    summary: "Describes a stream; with FULL, also its entries, groups and consumers.",
+    syntax: "key [FULL [COUNT count:integer]]",
+    execute: (transaction, args, reply) => {
+      const stream = existingStream(transaction, args[2]!);
+      return args.length === 3
+        ? describeStream(reply, stream)
+        : describeFully(reply, stream, parseFull(args));
+    },
+  },
+  {
+    name: "groups",
+    arity: 3,
+    flags: ["readonly"],
+    keys: KEYS,
+    summary: "Describes the consumer groups of a stream.",
+    syntax: "key",
+    execute: describeGroups,
+  },
+  {
+    name: "consumers",
+    arity: 4,
+    flags: ["readonly"],
+    keys: KEYS,
+    tips: NONDETERMINISTIC,
+    summary: "Describes the consumers of a group.",
+    syntax: "key group",
+    execute: describeConsumers,
+  },
+]);
+
+export const XINFO: CommandRow = {
+  name: "xinfo",
+  arity: -2,
+  flags: [],
+  group: "stream",
+  summary: "Describes streams and their consumer groups.",
+  subcommands: SUBCOMMANDS,
+};
+
+function* describeGroups(transaction: Transaction, args: Arguments, reply: Reply): Steps {
+  const stream = existingStream(transaction, args[2]!);
+  reply.arrayHeader(Group.count(stream));
+  for (const group of Group.all(stream)) {
+    const { name, consumerCount, pending } = group;
+    yield writeMap(reply, { name, consumers: consumerCount, pending: pending.size, ...progressOf(group) });
+  }
+}
+
+function* describeConsumers(transaction: Transaction, args: Arguments, reply: Reply): Steps {
+  const group = groupIn(existingStream(transaction, args[2]!), args[2]!, args[3]!);
+  const since = (timeMs: number): number => (timeMs < 0 ? -1 : Math.max(0, transaction.wallMs - timeMs));
+  reply.arrayHeader(group.consumerCount);
+  for (const consumer of group.consumers()) {
+    const { name, seenMs, activeMs } = consumer;
+    const pending = group.pendingOf(consumer).size;
+    yield writeMap(reply, { name, pending, idle: since(seenMs), inactive: since(activeMs) });
+  }
+}
+
+function describeStream(reply: Reply, stream: Stream): void {
+  writeMap(reply, { ...propertiesOf(stream), groups: Group.count(stream) }, 2);
+  const { from, to } = stream.span;
+  for (const [name, rank] of [
+    ["first-entry", from],
+    ["last-entry", to - 1],
+  ] as const) {
+    reply.text(name);
+    if (from === to) reply.nullBulk();
+    else writeEntry(reply, stream.entries.keyAt(rank), stream.tree.valueAt(rank));
+  }
+}
+
+/** Returns the most entries to list in each place. */
+function parseFull(args: Arguments): number {
+  const hasCount = args.length === 6 && optionName(args[4]!) === "COUNT";
+  if (optionName(args[3]!) !== "FULL" || (args.length > 4 && !hasCount))
+    throw new CommandError(wrongSubcommand("XINFO", shownText(args[1]!)));
+  const count = hasCount ? integer(args[5]!) : FULL_COUNT;
+  return count < 0 ? FULL_COUNT : count || Number.POSITIVE_INFINITY;
+}
+
+function* describeFully(reply: Reply, stream: Stream, count: number): Steps {
+  writeMap(reply, propertiesOf(stream), 2);
+  reply.text("entries");
+  yield* writeEntries(reply, stream, stream.entries.between(MIN_ID, MAX_ID, count));
+  reply.text("groups");
+  reply.arrayHeader(Group.count(stream));
+  for (const group of Group.all(stream)) {
+    yield writeMap(reply, { name: group.name, ...progressOf(group), "pel-count": group.pending.size }, 2);
+    yield* writePending(reply, group.pending, count, (id, cursor) => {
+      const { owner, deliveredMs, deliveries } = decodePending(cursor.value());
+      reply.arrayHeader(4);
+      writeId(reply, id);
+      reply.bulk(owner);
+      reply.integer(deliveredMs);
+      reply.integer(deliveries);
+    });
+    reply.text("consumers");
+    reply.arrayHeader(group.consumerCount);
+    for (const consumer of group.consumers()) yield* describeConsumer(reply, group, consumer, count);
+  }
+}
+
+function* describeConsumer(reply: Reply, group: Group, consumer: Consumer, count: number): Steps {
+  const { name, seenMs, activeMs } = consumer;
+  const owned = group.pendingOf(consumer);
+  yield writeMap(reply, { name, "seen-time": seenMs, "active-time": activeMs, "pel-count": owned.size }, 1);
+  yield* writePending(reply, owned, count, (id) => {
+    const { deliveredMs, deliveries } = group.findPending(id)!;
+    reply.arrayHeader(3);
+    writeId(reply, id);
+    reply.integer(deliveredMs);
+    reply.integer(deliveries);
+  });
+}
+
+function* writePending(
+  reply: Reply,
+  section: Section,
+  count: number,
+  write: (id: StreamId, cursor: Cursor) => void,
+): Steps {
+  const span = section.between(MIN_ID, MAX_ID, count);
+  reply.text("pending");
+  reply.arrayHeader(span.to - span.from);
+  for (const cursor = section.range(span); cursor.next(); ) yield write(section.keyOf(cursor), cursor);
+}
+
+function propertiesOf(stream: Stream): Properties {
+  // Clients expect the size of Redis' radix tree. The closest figure here is an estimate of the pages.
+  const pages = Math.ceil(stream.bytes / PAGE_LIMITS.leafBytes);
+  return {
+    length: stream.length,
+    "radix-tree-keys": Math.min(stream.length, pages),
+    "radix-tree-nodes": pages,
+    "last-generated-id": formatId(stream.lastId),
+    "max-deleted-entry-id": formatId(stream.maxDeletedId),
+    "entries-added": stream.entriesAdded,
+    "recorded-first-entry-id": formatId(stream.firstId),
+  };
+}
+
+function progressOf(group: Group): Properties {
+  return {
+    "last-delivered-id": formatId(group.lastId),
+    "entries-read": group.entriesRead === UNKNOWN ? undefined : group.entriesRead,
+    lag: lagOf(group),
+  };
+}
+
+/** The caller writes `further` pairs after these. */
+function writeMap(reply: Reply, properties: Properties, further = 0): void {
+  const pairs = Object.entries(properties);
+  reply.mapHeader(pairs.length + further);
+  for (const [name, value] of pairs) {
+    reply.text(name);
+    if (value === undefined) reply.nullBulk();
+    else if (typeof value === "number") reply.integer(value);
+    else if (typeof value === "string") reply.text(value);
+    else reply.bulk(value);
+  }
+}

@@ -1,0 +1,204 @@
+/** XREAD and XREADGROUP. */
+import { typeOf } from "../../data/collection-header.ts";
+import type { Consumer, Group } from "../../data/stream/group.ts";
+import { compareIds, formatId, MAX_ID, MIN_ID, type StreamId } from "../../data/stream/id.ts";
+import { advance } from "../../data/stream/lag.ts";
+import type { Span } from "../../data/stream/section.ts";
+import { Stream } from "../../data/stream/stream.ts";
+import type { Transaction } from "../../data/transaction.ts";
+import { nameOfBytes, utf8 } from "../../lib/bytes.ts";
+import { type Arguments, optionName } from "../arguments.ts";
+import type { Steps } from "../command.ts";
+import type { Environment } from "../environment.ts";
+import { CommandError } from "../errors.ts";
+import type { KeySpec } from "../key-specs.ts";
+import type { Reply } from "../reply.ts";
+import { collectionCommands } from "./collection-parts.ts";
+import {
+  actAsConsumer,
+  exactId,
+  existingGroup,
+  isSymbol,
+  openGroup,
+  writeEntries,
+  writeEntry,
+} from "./stream-parts.ts";
+import { GROUP_KEYS_FROM, parseReadOptions, type ReadOptions } from "./stream-read-options.ts";
+
+interface Delivery {
+  readonly id: StreamId;
+  /** `undefined`: the entry was deleted. */
+  readonly fields: Uint8Array | undefined;
+}
+
+/** XREADGROUP stops after about this many bytes, so that its writes and its reply fit into one transaction. */
+const DELIVERED_BYTES_MAX = 2 * 1024 * 1024;
+/** What an entry costs besides its fields and the name of its consumer. */
+const DELIVERY_BYTES = 128;
+
+const keysAfterStreams = (first: number): KeySpec[] => [
+  { first, keyword: "STREAMS", last: -1, step: 1, limit: 2, flags: ["RO", "access"] },
+];
+
+export const STREAM_READ_COMMANDS = collectionCommands("stream", "stream", [
+  {
+    name: "xread",
+    arity: -4,
+    flags: ["readonly", "blocking", "movablekeys"],
+    keys: keysAfterStreams(1),
+    mayBlock: hasBlockOption,
+    summary: "Returns the entries of streams after the given ids, or waits for one.",
+    syntax: "[COUNT count:integer] [BLOCK milliseconds:integer] STREAMS key ... id ...",
+    execute: read,
+  },
+  {
+    name: "xreadgroup",
+    arity: -7,
+    flags: ["write", "blocking", "movablekeys"],
+    keys: keysAfterStreams(GROUP_KEYS_FROM),
+    mayBlock: hasBlockOption,
+    summary: "Delivers new or pending entries to a consumer of a group, or waits for one.",
+    syntax:
+      "(GROUP group consumer) [COUNT count:integer] [BLOCK milliseconds:integer] [NOACK] STREAMS key ... id ...",
+    execute: readGroup,
+  },
+]);
+
+/** Also true for a key or name that is spelled like the option, which is harmless. */
+function hasBlockOption(args: Arguments): boolean {
+  return args.some((argument) => argument.length === 5 && optionName(argument) === "BLOCK");
+}
+
+/** Only a script gives a command another reply than the client's. */
+function isInScript(reply: Reply, { output }: Environment): boolean {
+  return reply !== output;
+}
+
+function* read(transaction: Transaction, args: Arguments, reply: Reply, environment: Environment): Steps {
+  const { keys, ids, count, timeoutMs } = parseReadOptions(args, false, isInScript(reply, environment));
+  const found: { key: Uint8Array; stream: Stream; span: Span }[] = [];
+  const starts = keys.map((key, i) => {
+    const stream =
+      environment.isRetry && !isStream(transaction, key) ? undefined : Stream.open(transaction, key);
+    if (isSymbol(ids[i]!, "$")) return stream?.lastId ?? MIN_ID;
+    if (isSymbol(ids[i]!, ">"))
+      throw new CommandError(
+        "ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.",
+      );
+    const start = exactId(ids[i]!);
+    const span = stream?.entries.after(start, count);
+    if (span !== undefined && span.to > span.from) found.push({ key, stream: stream!, span });
+    return start;
+  });
+  if (found.length === 0 && timeoutMs !== undefined) {
+    const resolved = [...args.slice(0, -keys.length), ...starts.map((id) => utf8(formatId(id)))];
+    environment.block({ keys, timeoutMs, args: resolved });
+  }
+  writeHeader(reply, found.length);
+  for (const { key, stream, span } of found) {
+    writeKey(reply, key);
+    yield* writeEntries(reply, stream, span);
+  }
+}
+
+function readGroup(transaction: Transaction, args: Arguments, reply: Reply, environment: Environment): void {
+  const options = parseReadOptions(args, true, isInScript(reply, environment));
+  const { keys, ids, timeoutMs } = options;
+  const name = options.group!;
+  // A key may be named twice, and must be changed through one object.
+  const groups = new Map<string, Group>();
+  const starts = keys.map((key, i) => {
+    groups.set(nameOfBytes(key), existingGroup(transaction, key, name, " in XREADGROUP with GROUP option"));
+    if (!isSymbol(ids[i]!, "$")) return isSymbol(ids[i]!, ">") ? MAX_ID : exactId(ids[i]!);
+    throw new CommandError(
+      "ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by specifying " +
+        "a proper ID, or use the > ID to get new messages. The $ ID would just return an empty result set.",
+    );
+  });
+  const found: { key: Uint8Array; deliveries: Delivery[] }[] = [];
+  for (const [i, key] of keys.entries()) {
+    const group = groups.get(nameOfBytes(key))!;
+    const start = compareIds(starts[i]!, MAX_ID) === 0 ? undefined : starts[i];
+    actAsConsumer(group, options.consumer!, transaction.wallMs, (consumer) => {
+      const deliveries = select(group, consumer, start, options);
+      if (start !== undefined) redeliver(group, consumer, deliveries, transaction.wallMs);
+      else if (deliveries.length > 0) deliver(group, consumer, deliveries, transaction.wallMs, options);
+      if (start !== undefined || deliveries.length > 0) found.push({ key, deliveries });
+      return deliveries.length > 0;
+    });
+  }
+  if (found.length === 0 && timeoutMs !== undefined) {
+    const isReady = (current: Transaction, key: Uint8Array): boolean => endsWait(current, key, name);
+    environment.block({ keys, timeoutMs, consumer: { queue: `stream ${nameOfBytes(name)}`, isReady } });
+  }
+  writeHeader(reply, found.length);
+  for (const { key, deliveries } of found) {
+    writeKey(reply, key);
+    reply.arrayHeader(deliveries.length);
+    for (const { id, fields } of deliveries) writeEntry(reply, id, fields);
+  }
+}
+
+/** The new entries of the group, or the consumer's pending entries after `start`. */
+function select(
+  group: Group,
+  consumer: Consumer,
+  start: StreamId | undefined,
+  options: ReadOptions,
+): Delivery[] {
+  const { entries } = group.stream;
+  const source = start === undefined ? entries : group.pendingOf(consumer);
+  const cursor = source.range(source.after(start ?? group.lastId, options.count));
+  const deliveries: Delivery[] = [];
+  for (let left = DELIVERED_BYTES_MAX / options.keys.length; left > 0 && cursor.next(); ) {
+    const id = source.keyOf(cursor);
+    const fields = start === undefined ? cursor.value() : entries.get(id);
+    deliveries.push({ id, fields });
+    left -= DELIVERY_BYTES + consumer.name.length + (fields?.length ?? 0);
+  }
+  return deliveries;
+}
+
+function deliver(
+  group: Group,
+  consumer: Consumer,
+  deliveries: readonly Delivery[],
+  wallMs: number,
+  { needsAck }: ReadOptions,
+): void {
+  for (const { id } of deliveries) {
+    advance(group, id);
+    if (needsAck) group.assign(id, consumer, wallMs, 1);
+  }
+  if (needsAck) consumer.activeMs = wallMs;
+  group.save();
+}
+
+function redeliver(group: Group, consumer: Consumer, deliveries: readonly Delivery[], wallMs: number): void {
+  for (const { id, fields } of deliveries)
+    if (fields !== undefined) group.assign(id, consumer, wallMs, group.findPending(id)!.deliveries + 1);
+}
+
+/** A missing key or group also ends the wait, with an error. */
+function endsWait(transaction: Transaction, key: Uint8Array, name: Uint8Array): boolean {
+  const group = isStream(transaction, key) ? openGroup(transaction, key, name) : undefined;
+  if (group === undefined) return true;
+  const { from, to } = group.stream.entries.after(group.lastId, 1);
+  return to > from;
+}
+
+function isStream(transaction: Transaction, key: Uint8Array): boolean {
+  const entry = transaction.get(key);
+  return entry !== undefined && typeOf(entry) === "stream";
+}
+
+function writeHeader(reply: Reply, streams: number): void {
+  if (streams === 0) reply.nullArray();
+  else if (reply.protocolVersion === 3) reply.mapHeader(streams);
+  else reply.arrayHeader(streams);
+}
+
+function writeKey(reply: Reply, key: Uint8Array): void {
+  if (reply.protocolVersion === 2) reply.arrayHeader(2);
+  reply.bulk(key);
+}
