@@ -431,8 +431,7 @@ export class RespWriter {
   }
 
   /** In RESP2 a bulk string. */
-  double(value: number): void {
-    const text = formatDouble(value);
+  double(value: number, text = formatDouble(value)): void {
     if (this.protocolVersion === 3) this.#out.ascii(`,${text}\r\n`);
     else this.text(text);
   }

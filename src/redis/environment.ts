@@ -19,6 +19,8 @@ export interface Environment extends Scope, Blocking {
   readonly output: RespWriter;
   /** Sends the heartbeats that are due. A long command calls it. */
   readonly keepAlive: () => void;
+  /** Whether the user may read every key, which a command needs for keys that it derives from data. */
+  mayReadAllKeys(): boolean;
   /** Publishes a message after the commit. Returns how many clients of this node will receive it. */
   publish(message: PublishedMessage): number;
   /** A script that the client's node has cached, by its hash in either case. */

@@ -12,6 +12,8 @@ export interface KeySpec {
   readonly step: number;
   /** With `last` -1: only one in `limit` of the remaining arguments is a key. XREAD has 2, since an id follows for each key. */
   readonly limit?: number;
+  /** Returns the index of a key that only the command's options can reveal, if there is one. The other fields then only describe it. */
+  readonly locate?: (args: Arguments) => number | undefined;
   /** `RO`, `RW`, `OW` or `RM`, then `access`, `update`, `insert` or `delete`. */
   readonly flags: readonly string[];
 }
@@ -35,13 +37,18 @@ export function keysCountedAt(index: number, ...flags: readonly string[]): KeySp
 }
 
 /** Whether first key, last key and step are not enough to find the keys. */
-export function isMovable({ keyword, last, limit }: KeySpec): boolean {
-  return keyword !== undefined || last === "counted" || limit !== undefined;
+export function isMovable({ keyword, last, limit, locate }: KeySpec): boolean {
+  return keyword !== undefined || locate !== undefined || last === "counted" || limit !== undefined;
 }
 
 /** Appends the keys to `keys`. Finds none without the keyword or with an invalid count, which the command itself must reject. */
 export function findKeys(spec: KeySpec, args: Arguments, keys: Uint8Array[] = []): Uint8Array[] {
-  const { keyword, last, step, limit } = spec;
+  const { keyword, last, step, limit, locate } = spec;
+  if (locate !== undefined) {
+    const index = locate(args);
+    if (index !== undefined) keys.push(args[index]!);
+    return keys;
+  }
   let start = spec.first;
   if (keyword !== undefined) {
     while (start < args.length && optionName(args[start]!) !== keyword) start++;
@@ -56,6 +63,22 @@ export function findKeys(spec: KeySpec, args: Arguments, keys: Uint8Array[] = []
   else end = last < 0 ? args.length + last : start + last;
   if (end < args.length) for (let i = start; i <= end; i += step) keys.push(args[i]!);
   return keys;
+}
+
+/** The index of the value of the last option `name` from `first` on. `valueCounts`: the options whose values could be mistaken for it. */
+export function lastOptionValue(
+  args: Arguments,
+  first: number,
+  name: string,
+  valueCounts: Readonly<Record<string, number>>,
+): number | undefined {
+  let index: number | undefined;
+  for (let i = first; i + 1 < args.length; i++) {
+    const option = optionName(args[i]!);
+    if (option === name) index = i + 1;
+    if (Object.hasOwn(valueCounts, option)) i += valueCounts[option]!;
+  }
+  return index;
 }
 
 /** The permission that the keys need: whether the client learns their values, and whether it changes them. */

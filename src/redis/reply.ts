@@ -5,7 +5,8 @@ export interface Reply {
   /** `text` begins with the error code. A command that fails throws `CommandError` instead. */
   error(text: string): void;
   integer(value: number | bigint): void;
-  double(value: number): void;
+  /** `text`: the digits, if they differ from those of `formatDouble`. */
+  double(value: number, text?: string): void;
   /** Copies `bytes`. */
   bulk(bytes: Uint8Array): void;
   text(text: string): void;

@@ -1,9 +1,12 @@
 import type { CommandRow } from "../command.ts";
+import { GEO_COMMANDS } from "./geo.ts";
+import { GEO_SEARCH_COMMANDS } from "./geo-searches.ts";
 import { HASH_COMMANDS } from "./hashes.ts";
 import { LIST_POP_COMMANDS } from "./list-pops.ts";
 import { LIST_COMMANDS } from "./lists.ts";
 import { SET_OPERATION_COMMANDS } from "./set-operations.ts";
 import { SET_COMMANDS } from "./sets.ts";
+import { SORT_COMMANDS } from "./sort.ts";
 import { SORTED_SET_OPERATION_COMMANDS } from "./sorted-set-operations.ts";
 import { SORTED_SET_POP_COMMANDS } from "./sorted-set-pops.ts";
 import { SORTED_SET_RANGE_COMMANDS } from "./sorted-set-ranges.ts";
@@ -25,6 +28,9 @@ export const COLLECTION_COMMANDS: readonly CommandRow[] = [
   ...SORTED_SET_RANGE_COMMANDS,
   ...SORTED_SET_POP_COMMANDS,
   ...SORTED_SET_OPERATION_COMMANDS,
+  ...GEO_COMMANDS,
+  ...GEO_SEARCH_COMMANDS,
+  ...SORT_COMMANDS,
   ...STREAM_COMMANDS,
   ...STREAM_READ_COMMANDS,
   ...STREAM_PENDING_COMMANDS,

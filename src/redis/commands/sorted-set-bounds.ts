@@ -1,8 +1,8 @@
 /** The bounds of a range of a sorted set: ranks, scores or members. */
 import type { RankRange, SortedSet } from "../../data/sorted-set.ts";
-import { bytesOfName, nameOfBytes } from "../../lib/bytes.ts";
-import { integer, parseDouble } from "../arguments.ts";
+import { integer } from "../arguments.ts";
 import { CommandError } from "../errors.ts";
+import { parseLenientDouble } from "../lenient-double.ts";
 import { rankRange } from "./collection-parts.ts";
 
 export type RangeKind = "rank" | "score" | "lex";
@@ -44,19 +44,9 @@ export function parseRange(
 
 function parseScoreBound(argument: Uint8Array, isUpper: boolean): Bound {
   const isExclusive = argument[0] === EXCLUSIVE;
-  const digits = isExclusive ? argument.subarray(1) : argument;
-  const score = parseDouble(digits) ?? parseLenientDouble(digits);
+  const score = parseLenientDouble(isExclusive ? argument.subarray(1) : argument, true);
   if (score === undefined) throw new CommandError("ERR min or max is not a float");
   return (set) => set.countBelowScore(score, isUpper !== isExclusive);
-}
-
-/** Unlike a score, a bound may be empty, begin with spaces, end at a zero byte, or be beyond the range of a double. */
-function parseLenientDouble(bytes: Uint8Array): number | undefined {
-  const text = nameOfBytes(bytes).split("\0", 1)[0]!;
-  if (text === "") return 0;
-  const trimmed = text.replace(/^[ \t-\r]+/, "");
-  const value = /^[\d.e+-]+$/i.test(trimmed) ? Number(trimmed) : Number.NaN;
-  return Number.isNaN(value) ? parseDouble(bytesOfName(trimmed)) : value;
 }
 
 function parseMemberBound(argument: Uint8Array, isUpper: boolean): Bound {

@@ -42,8 +42,8 @@ export class LuaReply implements Reply {
     this.#pushed();
   }
 
-  double(value: number): void {
-    if (this.protocolVersion === 2) this.#stack.pushText(formatDouble(value));
+  double(value: number, text?: string): void {
+    if (this.protocolVersion === 2) this.#stack.pushText(text ?? formatDouble(value));
     else {
       this.#beginTyped("double");
       this.#stack.pushNumber(value);

@@ -18,6 +18,7 @@ import type { Wait } from "../blocking.ts";
 import { type Command, commandIn, keysIn, type Steps, subcommandError } from "../command.ts";
 import type { Environment } from "../environment.ts";
 import { CommandError, errorText } from "../errors.ts";
+import { NO_KEY } from "../key-specs.ts";
 import type { ScriptCaller } from "../lua/command-library.ts";
 import type { ScriptRun } from "../lua/interpreter.ts";
 import type { LuaHost } from "../lua/lua-host.ts";
@@ -134,6 +135,10 @@ export class Execution implements Environment, ScriptCaller {
   mayRun(args: Arguments): boolean | undefined {
     const command = this.find(args);
     return command && this.#authorize(command, args) === undefined;
+  }
+
+  mayReadAllKeys(): boolean {
+    return this.#permissions?.mayUseRange(NO_KEY, undefined, "read") ?? true;
   }
 
   publish(message: PublishedMessage): number {

@@ -163,15 +163,21 @@ function writeWords(writer: RespWriter, words: readonly string[]): void {
   for (const word of words) writer.simple(word);
 }
 
-function writeKeySpec(writer: RespWriter, { flags, first, keyword, last, step, limit = 0 }: KeySpec): void {
+function writeKeySpec(
+  writer: RespWriter,
+  { flags, first, keyword, last, step, limit = 0, locate }: KeySpec,
+): void {
+  const isUnknown = locate !== undefined && keyword === undefined;
   writer.mapHeader(3);
   writer.text("flags");
   writeWords(writer, flags);
   writer.text("begin_search");
-  if (keyword === undefined) writeSearch(writer, "index", { index: first });
+  if (isUnknown) writeSearch(writer, "unknown", {});
+  else if (keyword === undefined) writeSearch(writer, "index", { index: first });
   else writeSearch(writer, "keyword", { keyword, startfrom: first });
   writer.text("find_keys");
-  if (last === "counted") writeSearch(writer, "keynum", { keynumidx: 0, firstkey: 1, keystep: step });
+  if (isUnknown) writeSearch(writer, "unknown", {});
+  else if (last === "counted") writeSearch(writer, "keynum", { keynumidx: 0, firstkey: 1, keystep: step });
   else writeSearch(writer, "range", { lastkey: last, keystep: step, limit });
 }
 

@@ -1,0 +1,67 @@
+import { expect, test } from "bun:test";
+import { keyPerShard, split } from "../../../test/support/server/groups.ts";
+import { collectionPipelines } from "../../../test/support/server/random/collections.ts";
+import { describeLikeRedis } from "../../../test/support/server/random/like-redis.ts";
+import { SORT_SHAPES } from "../../../test/support/server/random/sort.ts";
+import { RespClient } from "../../../test/support/server/resp-client.ts";
+import { serverPerTest } from "../../../test/support/server/test-server.ts";
+
+const pipelines = collectionPipelines("sort", SORT_SHAPES);
+// With ALPHA, Redis compares only up to a zero byte.
+describeLikeRedis("SORT", (random) => pipelines(random).filter((command) => !command.includes("\0")));
+
+const start = serverPerTest();
+const SHARDS = 4;
+const [A, B] = keyPerShard(SHARDS) as [string, string];
+const ONE = "*1\r\n$1\r\n1";
+
+test.each(["SORT", "SORT_RO"])(
+  "%s pins the group only if a pattern names a key of another shard",
+  async (name) => {
+    for (const [pattern, pins] of [
+      [`{${A}}*`, false],
+      ["*", true],
+    ] as const) {
+      const node = await start({}, { shards: SHARDS, groups: 1 });
+      using client = await RespClient.connect(node.port);
+      await client.call("RPUSH", A, B);
+      await client.call("MSET", B, "1", `{${A}}${B}`, "1");
+      expect(await client.call(name, A, "BY", pattern, "GET", pattern)).toBe(ONE);
+      expect(/pinned/.test(String(await split(node, 1).catch(String)))).toBe(pins);
+    }
+  },
+);
+
+test("with several groups, a pattern that leaves the shard fails and stores nothing", async () => {
+  using client = await RespClient.connect((await start({}, { shards: SHARDS, groups: 2 })).port);
+  await client.call("RPUSH", A, B);
+  for (const options of [
+    ["BY", "*"],
+    ["ALPHA", "GET", "*"],
+    ["ALPHA", "GET", "#", "GET", "*", "STORE", `{${A}}to`],
+  ])
+    expect(await client.call("SORT", A, ...options)).toStartWith("-CROSSSLOT");
+  expect(await client.call("EXISTS", `{${A}}to`)).toBe(":0");
+});
+
+test("patterns need permission to read all keys, and the last destination to write", async () => {
+  const { port } = await start();
+  using admin = await RespClient.connect(port);
+  using client = await RespClient.connect(port);
+  await admin.call("RPUSH", "own:list", "1");
+  await admin.call("ACL", "SETUSER", "limited", "on", ">password", "~own:*", "~store", "+@all");
+  await client.call("AUTH", "limited", "password");
+  const call = (command: string): Promise<string> => client.call(...command.split(" "));
+  expect(await call("SORT own:list BY nosort")).toBe(ONE);
+  expect(await call("SORT own:list BY own:*")).toStartWith("-ERR BY option of SORT denied");
+  expect(await call("SORT_RO own:list GET own:*")).toStartWith("-ERR GET option of SORT denied");
+  for (const command of [
+    "SORT own:list STORE own:to STORE other",
+    "SORT own:list BY store STORE other",
+    "GEORADIUS own:places 0 0 1 m STORE own:to STORE other",
+    "GEORADIUS own:places 0 0 1 m STOREDIST store STORE other",
+  ])
+    expect(await call(command), command).toStartWith("-NOPERM");
+  await admin.call("ACL", "SETUSER", "limited", "%R~*");
+  expect(await call("SORT own:list BY w:* GET #")).toBe(ONE);
+});
