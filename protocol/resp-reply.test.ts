@@ -16,7 +16,7 @@ const CASES: readonly (readonly [string, BytesReply])[] = [
 test("replies are the same however their bytes are divided", () => {
   const bytes = utf8(CASES.map(([text]) => text).join(""));
   for (let size = 1; size <= bytes.length; size++) {
-    const reader = new RespReplyReader();
+    const reader = new RespReplyReader((bulk) => bulk);
     const replies: BytesReply[] = [];
     for (let at = 0; at < bytes.length; at += size) replies.push(...reader.read(bytes.slice(at, at + size)));
     expect(replies).toEqual(CASES.map(([, reply]) => reply));
@@ -24,5 +24,5 @@ test("replies are the same however their bytes are divided", () => {
 });
 
 test.each(["HTTP/1.1 400\r\n", "$x\r\n", "*-2\r\n"])("%j is refused", (text) => {
-  expect(() => new RespReplyReader().read(utf8(text))).toThrow("a Redis reply begins with");
+  expect(() => new RespReplyReader(String).read(utf8(text))).toThrow("a Redis reply begins with");
 });

@@ -4,21 +4,23 @@ import { bytesAsJson } from "../src/lib/json-bytes.ts";
 import { ProtocolError } from "./errors.ts";
 import { asUint8Array } from "./uint8-array.ts";
 
-/** A bulk string is bytes; simple and verbatim strings are text. An integer is a bigint if a number cannot hold it. A set is an array. */
-export type BytesReply =
-  | Uint8Array
+/** Simple and verbatim strings are text. An integer is a bigint if a number cannot hold it. A set is an array. */
+export type RespReply<Bulk> =
+  | Bulk
   | string
   | number
   | bigint
   | boolean
   | null
   | Error
-  | BytesReply[]
-  | Map<BytesReply, BytesReply>;
+  | RespReply<Bulk>[]
+  | Map<RespReply<Bulk>, RespReply<Bulk>>;
+
+export type BytesReply = RespReply<Uint8Array>;
 
 /** An array or map whose items have not all arrived. A map's keys and values alternate. */
-interface Aggregate {
-  readonly items: BytesReply[];
+interface Aggregate<Bulk> {
+  readonly items: RespReply<Bulk>[];
   readonly length: number;
   readonly isMap: boolean;
 }
@@ -29,16 +31,22 @@ const VERBATIM_PREFIX_BYTES = "txt:".length;
 const INFINITIES: Readonly<Record<string, number>> = { inf: Infinity, "-inf": -Infinity };
 
 /** Takes bytes as they arrive. The cost is linear in the length of a reply, however it is divided. */
-export class RespReplyReader {
+export class RespReplyReader<Bulk> {
+  readonly #bulkOf: (bytes: Uint8Array) => Bulk;
   #buffer: Uint8Array = new Uint8Array(0);
   #at = 0;
   #arrived: Uint8Array[] = [];
   /** How many more bytes the current item needs at least. */
   #missing = 0;
-  readonly #open: Aggregate[] = [];
+  readonly #open: Aggregate<Bulk>[] = [];
+
+  /** `bulkOf` converts the borrowed bytes of a bulk string. */
+  constructor(bulkOf: (bytes: Uint8Array) => Bulk) {
+    this.#bulkOf = bulkOf;
+  }
 
   /** Returns the replies that `bytes` complete. The reader keeps `bytes`. Throws `ProtocolError`. */
-  read(bytes: Uint8Array): BytesReply[] {
+  read(bytes: Uint8Array): RespReply<Bulk>[] {
     this.#arrived.push(asUint8Array(bytes));
     this.#missing -= bytes.length;
     if (this.#missing > 0) return [];
@@ -46,7 +54,7 @@ export class RespReplyReader {
     if (this.#at < this.#buffer.length) parts.unshift(this.#buffer.subarray(this.#at));
     this.#buffer = parts.length === 1 ? parts[0]! : concatBytes(parts);
     this.#at = 0;
-    const replies: BytesReply[] = [];
+    const replies: RespReply<Bulk>[] = [];
     while (this.#missing <= 0) {
       let item = this.#item();
       while (item !== undefined && this.#open.length > 0) item = this.#addToAggregate(item);
@@ -56,7 +64,7 @@ export class RespReplyReader {
   }
 
   /** `undefined`: the item is incomplete, or has opened an aggregate. */
-  #item(): BytesReply | undefined {
+  #item(): RespReply<Bulk> | undefined {
     const buffer = this.#buffer;
     const start = this.#at;
     const next = buffer.indexOf(LF, start) + 1;
@@ -78,7 +86,7 @@ export class RespReplyReader {
       if (this.#missing > 0) return undefined;
       this.#at = end + CRLF_BYTES;
       return type === "$"
-        ? buffer.slice(next, end)
+        ? this.#bulkOf(buffer.subarray(next, end))
         : fromUtf8(buffer.subarray(next + VERBATIM_PREFIX_BYTES, end));
     }
     this.#at = next;
@@ -89,18 +97,18 @@ export class RespReplyReader {
   }
 
   /** Returns the aggregate if `item` completes it. */
-  #addToAggregate(item: BytesReply): BytesReply | undefined {
+  #addToAggregate(item: RespReply<Bulk>): RespReply<Bulk> | undefined {
     const { items, length, isMap } = this.#open.at(-1)!;
     if (items.push(item) < length) return undefined;
     this.#open.pop();
     if (!isMap) return items;
-    const map = new Map<BytesReply, BytesReply>();
+    const map = new Map<RespReply<Bulk>, RespReply<Bulk>>();
     for (let i = 0; i < length; i += 2) map.set(items[i]!, items[i + 1]!);
     return map;
   }
 }
 
-function scalarOf(type: string, line: string): BytesReply {
+function scalarOf(type: string, line: string): RespReply<never> {
   switch (type) {
     case "+":
     case "(":
@@ -130,7 +138,7 @@ export function numberText(number: number | bigint): string {
 }
 
 /** A value for `JSON.stringify`. Numbers that JSON cannot represent exactly become strings, and a map with binary keys a list of pairs. */
-export function replyAsJson(reply: BytesReply): unknown {
+export function replyAsJson(reply: RespReply<Uint8Array | ReturnType<typeof bytesAsJson>>): unknown {
   if (reply instanceof Uint8Array) return bytesAsJson(reply);
   if (reply instanceof Error) return { error: reply.message };
   if (Array.isArray(reply)) return reply.map(replyAsJson);

@@ -288,9 +288,50 @@ describe("commands", () => {
     expect((await http.command(["ECHO", "x".repeat(VALUE_BYTES_MAX + 1)])).status).toBe(413);
   });
 
+  test("collections are listed with their types, and are no values", async () => {
+    await http.command(["HSET", "typed:hash", "f", "v"]);
+    await client.put("typed:text", "v");
+    expect((await http.command(["HGETALL", "typed:hash"])).json).toEqual({ result: { f: "v" } });
+    const { json } = await http.send("GET /v1/keys/typed:hash");
+    expect(json).toMatchObject({ status: 409, code: "WRONG_TYPE", outcome: "notDone" });
+    expect((await http.send("GET /v1/keys?prefix=typed:")).text).toBe('{"key":"typed:text","value":"v"}\n');
+    expect((await http.send("GET /v1/keys?prefix=typed:&withTypes=1")).text).toBe(
+      '{"key":"typed:hash","type":"hash"}\n{"key":"typed:text","type":"string","value":"v"}\n',
+    );
+    expect(await http.status("DELETE /v1/keys/typed:hash")).toBe(204);
+  });
+
+  test("a reply that the node streams arrives whole", async () => {
+    const items = Array.from({ length: 2000 }, (_, i) => String(i).padEnd(500));
+    await client.command(["RPUSH", "long", ...items]);
+    expect((await http.command(["LRANGE", "long", "0", "-1"])).json.result).toEqual(items);
+  });
+
+  test("a blocking command waits, times out, and takes nothing for a client that has left", async () => {
+    const blocked = (count: number) =>
+      eventually(`${count} blocked clients`, 3000, async () =>
+        (await client.command<string>(["INFO", "clients"])).includes(`blocked_clients:${count}\r`),
+      );
+    expect((await http.command(["BLPOP", "jobs", "0.05"])).json).toEqual({ result: null });
+    const body = '["BLPOP","jobs",0]';
+    const raw = await RawClient.connect(node.httpPort);
+    raw.write(
+      `POST /v1/command HTTP/1.1\r\nHost: localhost\r\nContent-Length: ${body.length}\r\n\r\n${body}`,
+    );
+    await blocked(1);
+    raw.close();
+    await blocked(0);
+    const popped = http.send("POST /v1/command", body);
+    await blocked(1);
+    await client.command(["RPUSH", "jobs", "a"]);
+    expect((await popped).json).toEqual({ result: ["jobs", "a"] });
+  });
+
   test("a request leaves no Redis connection behind", async () => {
+    const count = async () => (await http.command(["CLIENT", "LIST"])).text.match(/\bid=/g)!.length;
+    const before = await count();
     await http.command(["PING"]);
-    expect((await http.command(["CLIENT", "LIST"])).text.match(/\bid=/g)).toHaveLength(1);
+    expect(await count()).toBe(before);
   });
 });
 

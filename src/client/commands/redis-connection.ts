@@ -31,7 +31,7 @@ export class RedisConnection implements ConnectionHandler {
   readonly address: string;
   readonly #setup: RedisConnectionSetup;
   readonly #connection: Connection | undefined;
-  readonly #reader = new RespReplyReader();
+  readonly #reader = new RespReplyReader<Uint8Array>((bulk) => bulk.slice());
   #unsent: Attempt[] = [];
   /** In the order of sending. */
   readonly #sent = new Set<Attempt>();

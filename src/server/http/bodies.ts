@@ -100,6 +100,25 @@ export class Bodies {
     return true;
   }
 
+  /** Counts a result that arrives in parts against the budget, until it is disposed. `add` returns whether there is room for a part. */
+  gather(): Disposable & { add(bytes: number): boolean } {
+    let length = 0;
+    let reserved = 0;
+    return {
+      add: (bytes) => {
+        length += bytes;
+        if (length <= CHUNK_BYTES) return true;
+        if (this.#freeBytes + reserved <= 0) return false;
+        this.#freeBytes -= length - reserved;
+        reserved = length;
+        return true;
+      },
+      [Symbol.dispose]: () => {
+        this.#freeBytes += reserved;
+      },
+    };
+  }
+
   /** The last reservation may exceed the budget, so that a body of any size can be sent eventually. */
   #reserve(bytes: number): number {
     if (bytes > 0 && this.#freeBytes <= 0) throw new Problem(NO_ROOM.error, NO_ROOM.message);

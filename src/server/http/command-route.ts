@@ -1,11 +1,11 @@
 /** Runs a Redis command on a real Redis connection, which exists in memory for the duration of the request. */
 
-import { ByteWriter } from "../../../protocol/cbor.ts";
 import { ProtocolError } from "../../../protocol/errors.ts";
 import { RESP_LIMITS } from "../../../protocol/resp.ts";
-import { RespReplyReader, replyAsJson } from "../../../protocol/resp-reply.ts";
+import { type RespReply, RespReplyReader, replyAsJson } from "../../../protocol/resp-reply.ts";
 import { encodeSingleCommand, errorCodeOf, isWritingScript } from "../../../protocol/single-command.ts";
 import type { Connection } from "../../env/env.ts";
+import { bytesAsJson } from "../../lib/json-bytes.ts";
 import { shorten } from "../../lib/printable-text.ts";
 import { DEFAULT_USER_NAME } from "../../security/user.ts";
 import type { RedisPreset } from "../redis/connection/redis-preset.ts";
@@ -38,6 +38,14 @@ export const COMMAND_ROUTE: Route = {
 };
 
 const ERROR_LENGTH_MAX = 4096;
+/** The node holds the whole reply in memory. The reply of a write is always shorter. */
+const REPLY_BYTES_MAX = 64 * 1024 * 1024;
+
+interface Received {
+  /** `undefined`: the reply is incomplete. */
+  readonly reply: RespReply<ReturnType<typeof bytesAsJson>> | undefined;
+  readonly bytes: number;
+}
 
 async function runCommand(exchange: Exchange): Promise<HttpResponse> {
   const { request, query, bodies, caller, node } = exchange;
@@ -51,16 +59,16 @@ async function runCommand(exchange: Exchange): Promise<HttpResponse> {
   // The cluster may have got its first user while the body arrived.
   if (caller === undefined && !node.access.isOpen) throw new Problem("UNAUTHENTICATED", "authenticate first");
   const user = caller?.user ?? DEFAULT_USER_NAME;
-  const reply = await roundTrip(exchange, command, {
-    user,
-    database,
-    readsStale: consistency === "stale",
-  });
-  const [result] = new RespReplyReader().read(reply);
+  const preset = { user, database, readsStale: consistency === "stale" };
+  const { reply: result, bytes } = await roundTrip(exchange, command, preset);
+  if (bytes > REPLY_BYTES_MAX) {
+    const detail = `a reply may have ${REPLY_BYTES_MAX} bytes; read the data in parts, or use a Redis client`;
+    return problemResponse("TOO_LARGE", detail, isWritingScript(args));
+  }
   if (result === undefined) return noReply();
   if (result instanceof Error) return errorResponse(result.message, isWritingScript(args));
   try {
-    return exchange.json({ result: replyAsJson(result) }, reply.length);
+    return exchange.json({ result: replyAsJson(result) }, bytes);
   } catch (error) {
     if (!(error instanceof Problem)) throw error;
     return noReply();
@@ -88,27 +96,41 @@ function encodeOrRefuse(args: readonly Uint8Array[]): Uint8Array {
   }
 }
 
-/** Sends one command and half-closes the connection. Resolves with the reply, which is empty if either side aborted. */
+/** Sends one command. Half-closing the Redis connection ends a blocked command, so that follows the HTTP connection. */
 async function roundTrip(
   { node, request, client, bodies }: Exchange,
   command: Uint8Array,
   preset: RedisPreset,
-): Promise<Uint8Array> {
-  const output = new ByteWriter();
-  const { promise: reply, resolve } = Promise.withResolvers<Uint8Array>();
+): Promise<Received> {
+  using room = bodies.gather();
+  const reader = new RespReplyReader(bytesAsJson);
+  const { promise, resolve } = Promise.withResolvers<Received["reply"]>();
+  let bytes = 0;
+  let isOver = false;
+  const end = (reply?: Received["reply"]): void => {
+    isOver = true;
+    resolve(reply);
+  };
   const connection: Connection = {
     remote: client.remote,
     state: undefined,
     queuedBytes: 0,
-    send: (bytes) => (bodies.mayCopy(bytes.length) ? output.append(bytes) : connection.destroy()),
+    send: (part) => {
+      if (isOver) return;
+      bytes += part.length;
+      if (bytes > REPLY_BYTES_MAX || !room.add(part.length)) end();
+      else for (const reply of reader.read(new Uint8Array(part))) end(reply);
+    },
     pause() {},
     resume() {},
-    finish: () => resolve(output.view()),
-    destroy: () => resolve(new Uint8Array(0)),
+    finish: () => end(),
+    destroy: () => end(),
   };
-  request.onAbort = connection.destroy;
   const server = node.serveRedis(connection, preset);
+  request.onAbort = connection.destroy;
+  request.onEnding = () => server.ended();
   server.received(command);
-  server.ended();
-  return await reply.finally(() => server.closed());
+  if (request.isEnding) server.ended();
+  const reply = await promise.finally(() => server.closed());
+  return { reply, bytes };
 }

@@ -129,7 +129,8 @@ function owned(response: ClientResponse, bodies: Bodies): ClientResponse {
   if (response.kind !== "entries") return response;
   if (!bodies.mayCopy(response.entries.reduce((sum, { key, value }) => sum + key.length + value.length, 0)))
     return NO_ROOM;
-  const entries = response.entries.map(({ key, value }) => ({
+  const entries = response.entries.map(({ key, value, ...entry }) => ({
+    ...entry,
     key: new Uint8Array(key),
     value: new Uint8Array(value),
   }));

@@ -42,7 +42,7 @@ export const KEY_ROUTES: readonly Route[] = [
       304: { description: "The key is unchanged." },
       307: REDIRECTED,
     },
-    problems: [404, 412],
+    problems: [404, 409, 412],
     serve: getKey,
   },
   {

@@ -32,6 +32,7 @@ export const PARAMETERS = {
     parse: (bytes) => positiveInteger(bytes, Number.MAX_SAFE_INTEGER),
   },
   keysOnly: switchParameter("Omit the values."),
+  withTypes: switchParameter("Also list the keys of Redis' collections, and give each key a `type`."),
   keyspace: {
     description: "The keyspace. Default: `default`.",
     type: "string",

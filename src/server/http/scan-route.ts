@@ -1,6 +1,7 @@
 /** Streams a range of keys as JSON lines, one page of a native scan at a time. */
 
 import { type KeyRange, keyAfter, legalRange } from "../../../protocol/key-after.ts";
+import { KEY_TYPES } from "../../../protocol/key-types.ts";
 import { SCAN_ENTRIES_MAX } from "../../../protocol/limits.ts";
 import type { KeyValue } from "../../../protocol/messages.ts";
 import { compareBytes, concatBytes, prefixEnd } from "../../lib/bytes.ts";
@@ -21,13 +22,28 @@ export const SCAN_ROUTE: Route = {
   method: "GET",
   path: "/v1/keys",
   summary: "List keys and values in key order",
-  parameters: ["prefix", "start", "after", "end", "limit", "keysOnly", "keyspace", "consistency", "redirect"],
+  parameters: [
+    "prefix",
+    "start",
+    "after",
+    "end",
+    "limit",
+    "keysOnly",
+    "withTypes",
+    "keyspace",
+    "consistency",
+    "redirect",
+  ],
   responses: {
     200: {
       description:
         "One JSON object a line. If the scan fails after the first line, the connection is aborted.",
       type: JSON_LINES,
-      schema: { type: "object", required: ["key"], properties: { key: BYTES_SCHEMA, value: BYTES_SCHEMA } },
+      schema: {
+        type: "object",
+        required: ["key"],
+        properties: { key: BYTES_SCHEMA, type: { enum: KEY_TYPES }, value: BYTES_SCHEMA },
+      },
     },
   },
   problems: [404],
@@ -37,6 +53,7 @@ export const SCAN_ROUTE: Route = {
 async function scanKeys(exchange: Exchange): Promise<HttpResponse> {
   const { query, bodies, node } = exchange;
   const { keysOnly = false, consistency = "linearizable" } = query;
+  const withTypes = query.withTypes || undefined;
   const keyspace = (await exchange.keyspace())?.id;
   const { start: first, end } = rangeOf(query);
   let remaining = query.limit ?? Number.POSITIVE_INFINITY;
@@ -44,13 +61,13 @@ async function scanKeys(exchange: Exchange): Promise<HttpResponse> {
   const readPage = async (start: Uint8Array): Promise<Part> => {
     const limit = Math.min(remaining, SCAN_ENTRIES_MAX);
     const { entries, more } = await exchange.execute(
-      { kind: "scan", start, end, limit, keysOnly, consistency, shard: undefined, keyspace },
+      { kind: "scan", start, end, limit, keysOnly, withTypes, consistency, shard: undefined, keyspace },
       "entries",
     );
     remaining -= entries.length;
     next = more && remaining > 0 ? keyAfter(entries.at(-1)!.key) : undefined;
     return jsonLines(
-      entries.map((entry) => lineOf(entry, keysOnly)),
+      entries.map((entry) => lineOf(entry, query)),
       entries.reduce((sum, { key, value }) => sum + key.length + value.length, 0),
     );
   };
@@ -81,6 +98,10 @@ function rangeOf({ prefix = new Uint8Array(0), start, after, end }: Query): KeyR
   });
 }
 
-function lineOf({ key, value }: KeyValue, keysOnly: boolean): object {
-  return keysOnly ? { key: bytesAsJson(key) } : { key: bytesAsJson(key), value: bytesAsJson(value) };
+function lineOf({ key, value, type }: KeyValue, { keysOnly, withTypes }: Query): object {
+  return {
+    key: bytesAsJson(key),
+    ...(withTypes && { type: type ?? "string" }),
+    ...(!keysOnly && type === undefined && { value: bytesAsJson(value) }),
+  };
 }

@@ -70,6 +70,7 @@ export class HttpConnection implements ServerConnection {
 
   ended(): void {
     this.#hasInputEnded = true;
+    this.#noteEnding();
     this.#advance();
   }
 
@@ -89,7 +90,15 @@ export class HttpConnection implements ServerConnection {
 
   stop(): void {
     this.#isStopping = true;
+    this.#noteEnding();
     if (this.#phase === "idle" || this.#phase === "lingering") this.#finish();
+  }
+
+  #noteEnding(): void {
+    const [request] = this.#requests;
+    if (request === undefined || !(this.#hasInputEnded || this.#isStopping)) return;
+    request.isEnding = true;
+    request.onEnding?.();
   }
 
   /** Parses the input that is needed now, and starts the next request. */
@@ -118,6 +127,7 @@ export class HttpConnection implements ServerConnection {
 
   async #serve(request: HttpRequest): Promise<void> {
     this.#phase = "serving";
+    this.#noteEnding();
     request.onAwaitsBody = () => {
       if (request.isHttp11 && request.headers.has("expect")) this.#connection.send(CONTINUE);
       this.#advance();

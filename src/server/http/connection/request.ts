@@ -23,6 +23,9 @@ export class HttpRequest {
   onAwaitsBody: (() => void) | undefined;
   /** Called when the connection closes before the response is complete. */
   onAbort: (() => void) | undefined;
+  /** The client has closed its side of the connection, or the node stops. A route must not wait any longer then. */
+  isEnding = false;
+  onEnding: (() => void) | undefined;
   readonly #unread: Uint8Array[] = [];
   #reader: BodyReader | undefined;
   #body: "arriving" | "complete" | "truncated" = "arriving";
