@@ -3,6 +3,7 @@ import { CALL_BYTES_MAX } from "../../../protocol/limits.ts";
 import { testSeed } from "../../../test/support/seed.ts";
 import { FOREIGN_PAYLOADS } from "../../../test/support/server/foreign-payloads.ts";
 import { compressedRun, type PayloadPart, payloadOf } from "../../../test/support/server/rdb-payloads.ts";
+import { formatId } from "../../data/stream/id.ts";
 import { nameOfBytes, utf8 } from "../../lib/bytes.ts";
 import { seededRandom } from "../../lib/prng.ts";
 import { CommandError } from "../errors.ts";
@@ -20,9 +21,7 @@ function describeValue(value: RdbValue): unknown {
   return JSON.parse(
     JSON.stringify(whole, function (this: Record<string, unknown>, key, converted) {
       const item = this[key];
-      if (item instanceof Uint8Array) return nameOfBytes(item);
-      if (typeof item === "bigint")
-        return /id$/i.test(key) ? `${item >> 64n}-${BigInt.asUintN(64, item)}` : `${item}`;
+      if (item instanceof Uint8Array) return /id$/i.test(key) ? formatId(item) : nameOfBytes(item);
       return typeof item === "number" ? `${item}` : converted;
     }),
   );

@@ -80,7 +80,8 @@ export function writeUint64(writer: ByteWriter, value: bigint): void {
   if (bits < 2 ** 32) writeCount(writer, Number(bits));
   else {
     writer.u8(UINT64);
-    writeBigEndian(writer, bits, 8);
+    writer.u32(Number(bits >> 32n));
+    writer.u32(Number(BigInt.asUintN(32, bits)));
   }
 }
 
@@ -106,10 +107,4 @@ export function writeLittleEndian(writer: ByteWriter, value: number | bigint, le
   }
   const bits = typeof value === "number" ? value : Number(BigInt.asUintN(32, value));
   for (let i = 0; i < length; i++) writer.u8(bits >> (8 * i));
-}
-
-/** `length` must be a multiple of 4. */
-export function writeBigEndian(writer: ByteWriter, value: bigint, length: number): void {
-  for (let rest = length - 4; rest >= 0; rest -= 4)
-    writer.u32(Number(BigInt.asUintN(32, value >> BigInt(8 * rest))));
 }

@@ -1,31 +1,30 @@
 /** Reads a stream: its nodes, its counters, and its consumer groups. Each newer `RDB_TYPE` of a stream adds fields to the previous one. */
+
+import { compareIds, ID_BYTES, MIN_ID, type StreamId } from "../../data/stream/id.ts";
 import { nameOfBytes } from "../../lib/bytes.ts";
-import { readSigned, viewOf } from "./byte-source.ts";
+import { readSigned } from "./byte-source.ts";
 import type { RdbInput } from "./primitives.ts";
-import { nodeEntries } from "./stream-node.ts";
+import { idOfHalves, nodeEntries } from "./stream-node.ts";
 import {
   malformed,
   RDB_TYPE,
   type RdbConsumer,
   type RdbEntry,
   type RdbGroup,
-  type RdbId,
   type RdbPending,
   type RdbStream,
   type RdbStreamState,
 } from "./value.ts";
 
-const ID_BYTES = 16;
-
 /** The entries that were read. The ids are 0 without any. */
 interface Extent {
-  length: bigint;
-  firstId: RdbId;
-  topId: RdbId;
+  length: number;
+  firstId: StreamId;
+  topId: StreamId;
 }
 
 export function readStream(input: RdbInput, type: number): RdbStream {
-  const extent: Extent = { length: 0n, firstId: 0n, topId: 0n };
+  const extent: Extent = { length: 0, firstId: MIN_ID, topId: MIN_ID };
   return {
     type: "stream",
     elements: readEntries(input, extent),
@@ -35,9 +34,11 @@ export function readStream(input: RdbInput, type: number): RdbStream {
 
 function* readEntries(input: RdbInput, extent: Extent): Generator<RdbEntry, void> {
   for (let nodes = input.count(); nodes > 0; nodes--) {
-    for (const entry of nodeEntries(idOf(input.string()), input.string())) {
-      if (entry.id <= extent.topId) malformed("the ids of the stream do not ascend");
-      if (extent.length++ === 0n) extent.firstId = entry.id;
+    const base = input.string();
+    if (base.length !== ID_BYTES) malformed(`a stream id has ${base.length} bytes`);
+    for (const entry of nodeEntries(base, input.string())) {
+      if (compareIds(entry.id, extent.topId) <= 0) malformed("the ids of the stream do not ascend");
+      if (extent.length++ === 0) extent.firstId = entry.id;
       extent.topId = entry.id;
       yield entry;
     }
@@ -45,26 +46,26 @@ function* readEntries(input: RdbInput, extent: Extent): Generator<RdbEntry, void
 }
 
 function readState(input: RdbInput, type: number, { length, firstId, topId }: Extent): RdbStreamState {
-  if (input.uint64() !== length) malformed("the stream declares a wrong length");
+  if (input.count() !== length) malformed("the stream declares a wrong length");
   const lastId = readId(input);
-  if (lastId < topId) malformed("the stream has an entry after its last id");
+  if (compareIds(lastId, topId) < 0) malformed("the stream has an entry after its last id");
   const hasCounters = type >= RDB_TYPE.streamWithCounters;
   if (hasCounters) readId(input);
-  const maxDeletedId = hasCounters ? readId(input) : 0n;
-  const entriesAdded = hasCounters ? input.uint64() : length;
+  const maxDeletedId = hasCounters ? readId(input) : MIN_ID;
+  const entriesAdded = hasCounters ? safeInteger(input.uint64()) : length;
+  if (entriesAdded < length) malformed("the stream has more entries than were added");
 
   /** Without counters, only the position of a group at either end of the stream tells how much it has read. */
-  const entriesUpTo = (id: RdbId): bigint => {
-    if (length === 0n || id < firstId) return 0n;
-    if (id === lastId) return length;
-    return id === firstId ? 1n : -1n;
+  const entriesUpTo = (id: StreamId): number => {
+    if (length === 0 || compareIds(id, firstId) < 0) return 0;
+    if (compareIds(id, lastId) === 0) return length;
+    return compareIds(id, firstId) === 0 ? 1 : -1;
   };
   const groups: RdbGroup[] = [];
   for (let rest = input.count(); rest > 0; rest--) {
     const name = input.string();
     const id = readId(input);
-    const entriesRead = hasCounters ? BigInt.asIntN(64, input.uint64()) : entriesUpTo(id);
-    if (entriesRead < -1n) malformed("a group has read a negative number of entries");
+    const entriesRead = hasCounters ? safeInteger(BigInt.asIntN(64, input.uint64()), -1) : entriesUpTo(id);
     groups.push({ name, lastId: id, entriesRead, consumers: readConsumers(input, type) });
   }
   expectDistinctNames(groups);
@@ -75,13 +76,12 @@ function readState(input: RdbInput, type: number, { length, firstId, topId }: Ex
 /** The pending entries of a group come first. Each consumer then lists the ids of its own. */
 function readConsumers(input: RdbInput, type: number): RdbConsumer[] {
   const { source } = input;
-  const readTime = (): number => Number(readSigned(source, 8));
-  // The keys are strings because the engine hashes wide bigints poorly.
+  const readTime = (min = 0): number => safeInteger(readSigned(source, 8), min);
   const unowned = new Map<string, RdbPending>();
   for (let rest = input.count(); rest > 0; rest--) {
     const id = source.bytes(ID_BYTES);
     if (unowned.has(nameOfBytes(id))) malformed("an entry is pending twice");
-    unowned.set(nameOfBytes(id), { id: idOf(id), deliveredMs: readTime(), deliveries: input.uint64() });
+    unowned.set(nameOfBytes(id), { id, deliveredMs: readTime(), deliveries: safeInteger(input.uint64()) });
   }
   const takePending = (): RdbPending[] => {
     const pending: RdbPending[] = [];
@@ -97,7 +97,7 @@ function readConsumers(input: RdbInput, type: number): RdbConsumer[] {
   for (let rest = input.count(); rest > 0; rest--) {
     const name = input.string();
     const seenMs = readTime();
-    const activeMs = type >= RDB_TYPE.streamWithActiveTimes ? readTime() : seenMs;
+    const activeMs = type >= RDB_TYPE.streamWithActiveTimes ? readTime(-1) : seenMs;
     consumers.push({ name, seenMs, activeMs, pending: takePending() });
   }
   expectDistinctNames(consumers);
@@ -140,12 +140,10 @@ function expectDistinctNames(named: readonly { readonly name: Uint8Array }[]): v
   if (names.size < named.length) malformed("two groups or consumers have the same name");
 }
 
-function readId(input: RdbInput): RdbId {
-  return (input.uint64() << 64n) | input.uint64();
+function readId(input: RdbInput): StreamId {
+  return idOfHalves(input.uint64(), input.uint64());
 }
 
-function idOf(bytes: Uint8Array): RdbId {
-  if (bytes.length !== ID_BYTES) malformed(`a stream id has ${bytes.length} bytes`);
-  const view = viewOf(bytes);
-  return (view.getBigUint64(0) << 64n) | view.getBigUint64(8);
+function safeInteger(value: number | bigint, min = 0): number {
+  return Math.max(min, Math.min(Number(value), Number.MAX_SAFE_INTEGER));
 }

@@ -1,17 +1,11 @@
 /** Writes values in the plainest encodings that Redis 7.0 reads. Redis chooses a compact one when it loads them. */
 import { ByteWriter } from "../../../protocol/cbor.ts";
+import { ID_BYTES, MIN_ID, type StreamId } from "../../data/stream/id.ts";
 import { unreachable } from "../../lib/assert.ts";
 import type { Steps } from "../command.ts";
-import { writeBigEndian, writeCount, writeLittleEndian, writeString, writeUint64 } from "./primitives.ts";
-import { encodeNode } from "./stream-node.ts";
-import {
-  RDB_TYPE,
-  type RdbEntry,
-  type RdbGroup,
-  type RdbId,
-  type RdbStream,
-  type RdbValue,
-} from "./value.ts";
+import { writeCount, writeLittleEndian, writeString, writeUint64 } from "./primitives.ts";
+import { encodeNode, halvesOf } from "./stream-node.ts";
+import { RDB_TYPE, type RdbEntry, type RdbGroup, type RdbStream, type RdbValue } from "./value.ts";
 
 /** The RDB versions of Redis 7.0 and 7.2. Only the second stores when a consumer was last active. */
 export type RdbVersion = 10 | 11;
@@ -19,7 +13,6 @@ export type RdbVersion = 10 | 11;
 /** The defaults of Redis' `stream-node-max-entries` and `stream-node-max-bytes`. */
 const NODE_ENTRIES_MAX = 100;
 const NODE_BYTES_MAX = 4096;
-const ID_BYTES = 16;
 
 /** Writes the type of a value, and the value. It yields after each element, but not within a string. */
 export function* writeValue(writer: ByteWriter, value: RdbValue, version: RdbVersion): Steps {
@@ -75,19 +68,19 @@ function* writeCounted<Element>(
 
 function* writeStream(writer: ByteWriter, stream: RdbStream, version: RdbVersion): Steps {
   let length = 0;
-  let firstId: RdbId | undefined;
+  let firstId: StreamId | undefined;
   const nodes = writeCounted(writer, nodesOf(stream.elements), (body, entries) => {
     length += entries.length;
     firstId ??= entries[0]!.id;
     writeCount(body, ID_BYTES);
-    writeBigEndian(body, entries[0]!.id, ID_BYTES);
+    body.append(entries[0]!.id);
     writeString(body, encodeNode(entries));
   });
   for (let reported = 0; !nodes.next().done; ) for (; reported < length; reported++) yield;
   const { lastId, maxDeletedId, entriesAdded, groups } = stream.state();
   writeCount(writer, length);
-  for (const id of [lastId, firstId ?? 0n, maxDeletedId]) writeId(writer, id);
-  writeUint64(writer, entriesAdded);
+  for (const id of [lastId, firstId ?? MIN_ID, maxDeletedId]) writeId(writer, id);
+  writeUint64(writer, BigInt(entriesAdded));
   writeCount(writer, groups.length);
   for (const group of groups) yield* writeGroup(writer, group, version);
 }
@@ -109,23 +102,22 @@ function* nodesOf(entries: Iterable<RdbEntry>): Generator<RdbEntry[], void> {
 function* writeGroup(writer: ByteWriter, group: RdbGroup, version: RdbVersion): Steps {
   writeString(writer, group.name);
   writeId(writer, group.lastId);
-  writeUint64(writer, group.entriesRead);
+  writeUint64(writer, BigInt(group.entriesRead));
   const allPending = group.consumers.flatMap(({ pending }) => pending);
   yield* writeCounted(writer, allPending, (body, { id, deliveredMs, deliveries }) => {
-    writeBigEndian(body, id, ID_BYTES);
+    body.append(id);
     writeLittleEndian(body, deliveredMs, 8);
-    writeUint64(body, deliveries);
+    writeUint64(body, BigInt(deliveries));
   });
   yield* writeCounted(writer, group.consumers, (body, { name, seenMs, activeMs, pending }) => {
     writeString(body, name);
     writeLittleEndian(body, seenMs, 8);
     if (version > 10) writeLittleEndian(body, activeMs, 8);
     writeCount(body, pending.length);
-    for (const { id } of pending) writeBigEndian(body, id, ID_BYTES);
+    for (const { id } of pending) body.append(id);
   });
 }
 
-function writeId(writer: ByteWriter, id: RdbId): void {
-  writeUint64(writer, id >> 64n);
-  writeUint64(writer, id);
+function writeId(writer: ByteWriter, id: StreamId): void {
+  for (const half of halvesOf(id)) writeUint64(writer, half);
 }

@@ -1,5 +1,6 @@
 /** A value on its way from or to RDB, Redis' format for snapshot files and DUMP. */
 import type { ScoredMember } from "../../data/sorted-set.ts";
+import type { StreamId } from "../../data/stream/id.ts";
 
 /**
  * Elements are produced on demand and can be iterated once. The reader rejects empty collections, but it does not remember elements, so its
@@ -20,27 +21,25 @@ export interface RdbStream {
   state(): RdbStreamState;
 }
 
-/** The milliseconds of a stream id in the upper 64 bits, and its sequence number in the lower 64. */
-export type RdbId = bigint;
-
 export interface RdbEntry {
-  readonly id: RdbId;
+  readonly id: StreamId;
   /** Fields and values in turn. */
   readonly fields: readonly Uint8Array[];
 }
 
+/** The reader limits all counters and times to safe integers. */
 export interface RdbStreamState {
-  readonly lastId: RdbId;
-  readonly maxDeletedId: RdbId;
-  readonly entriesAdded: bigint;
+  readonly lastId: StreamId;
+  readonly maxDeletedId: StreamId;
+  readonly entriesAdded: number;
   readonly groups: readonly RdbGroup[];
 }
 
 export interface RdbGroup {
   readonly name: Uint8Array;
-  readonly lastId: RdbId;
+  readonly lastId: StreamId;
   /** -1: unknown. */
-  readonly entriesRead: bigint;
+  readonly entriesRead: number;
   readonly consumers: readonly RdbConsumer[];
 }
 
@@ -53,9 +52,9 @@ export interface RdbConsumer {
 }
 
 export interface RdbPending {
-  readonly id: RdbId;
+  readonly id: StreamId;
   readonly deliveredMs: number;
-  readonly deliveries: bigint;
+  readonly deliveries: number;
 }
 
 /** The byte before a value. */

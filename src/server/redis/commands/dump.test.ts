@@ -5,11 +5,13 @@ import { compressedRun, countPart, payloadOf } from "../../../../test/support/se
 import { type RedisServer, startRedisServer } from "../../../../test/support/server/redis-server.ts";
 import { RespClient, type Word } from "../../../../test/support/server/resp-client.ts";
 import { serverPerTest } from "../../../../test/support/server/test-server.ts";
-import { BUILT_ELEMENTS_MAX } from "../../../redis/rdb/stored-value.ts";
+import { BUILT_ELEMENTS_MAX } from "../../../redis/rdb/build-limit.ts";
 import { RDB_TYPE } from "../../../redis/rdb/value.ts";
 
 const program = Bun.which("redis-server");
 const start = serverPerTest();
+
+const REDIS_OPTIONS = ["--enable-debug-command", "local", "--sanitize-dump-payload", "yes"];
 
 const words = (text: string): string[] => text.split(" ");
 const INTEGERS = words(
@@ -32,6 +34,19 @@ const VALUES: Readonly<Record<string, readonly (readonly Word[])[]>> = {
   "large sorted set": [
     ["ZADD", "k", ...[...LONG, ...MANY].flatMap((member, i) => [`${(i % 50) / 7}`, member])],
   ],
+  "empty stream": [words("XGROUP CREATE k g $ MKSTREAM")],
+  stream: [
+    ...MANY.map((value, i) => [
+      "XADD",
+      "k",
+      `${1 + (i >> 2)}-${(i % 4) * 5}`,
+      i % 5 ? "f" : "g",
+      value,
+      ...(i % 7 ? [] : INTEGERS),
+    ]),
+    ...LONG.map((value) => ["XADD", "k", "5000-*", "f", value]),
+    ...["XADD k 18446744073709551615-18446744073709551614 a b", "XDEL k 1-5 3-0"].map(words),
+  ],
   "large hash": [["HSET", "k", ...LONG, ...MANY]],
 };
 
@@ -44,41 +59,64 @@ describe.skipIf(program === null)("beside redis-server", () => {
   let redis: RedisServer | undefined;
   afterAll(() => redis?.stop());
 
-  test("values keep their content in either direction, and through COPY to another database", async () => {
-    redis = await startRedisServer(
-      program!,
-      "--enable-debug-command",
-      "local",
-      "--sanitize-dump-payload",
-      "yes",
-    );
-    using theirs = await RespClient.connect(redis.port);
-    using ours = await RespClient.connect((await start()).port);
-    for (const [name, commands] of Object.entries(VALUES)) {
+  test.each(Object.entries(VALUES))(
+    "DUMP, RESTORE and COPY to another database keep the content: %s",
+    async (_name, commands) => {
+      redis ??= await startRedisServer(program!, ...REDIS_OPTIONS);
+      using theirs = await RespClient.connect(redis.port);
+      using ours = await RespClient.connect((await start()).port);
       for (const client of [theirs, ours]) {
-        expect((await client.pipeline([["DEL", "k"], ...commands])).join("\n"), name).not.toMatch(/^-ERR/m);
+        expect((await client.pipeline([["DEL", "k"], ...commands])).join("\n")).not.toMatch(/^-ERR/m);
       }
-      expect(await ours.call("RESTORE", "restored", "0", await dumpOf(theirs, "k"), "REPLACE"), name).toBe(
-        "+OK",
-      );
+      expect(await ours.call("RESTORE", "restored", "0", await dumpOf(theirs, "k"), "REPLACE")).toBe("+OK");
       const payloads = [await dumpOf(ours, "k"), await dumpOf(ours, "restored")];
       await ours.pipeline([words("COPY k copy DB 3 REPLACE"), words("SELECT 3")]);
       payloads.push(await dumpOf(ours, "copy"));
       await ours.call("SELECT", "0");
       for (const payload of payloads) {
-        expect(await theirs.call("RESTORE", "back", "0", payload, "REPLACE"), name).toBe("+OK");
-        expect(await theirs.call("DEBUG", "DIGEST-VALUE", "back"), name).toBe(
+        expect(await theirs.call("RESTORE", "back", "0", payload, "REPLACE")).toBe("+OK");
+        expect(await theirs.call("DEBUG", "DIGEST-VALUE", "back")).toBe(
           await theirs.call("DEBUG", "DIGEST-VALUE", "k"),
         );
       }
-    }
+    },
+  );
+
+  test("a stream keeps its counters, groups, consumers and pending entries", async () => {
+    redis ??= await startRedisServer(program!, ...REDIS_OPTIONS);
+    using theirs = await RespClient.connect(redis.port);
+    using ours = await RespClient.connect((await start()).port);
+    const groups = [
+      "XGROUP CREATE k g 0",
+      "XGROUP CREATE k 7 2-0",
+      "XGROUP CREATECONSUMER k g idle",
+      "XREADGROUP GROUP g z COUNT 300 STREAMS k >",
+      "XREADGROUP GROUP g 12 COUNT 5 STREAMS k >",
+      "XCLAIM k g 12 0 2-5 TIME 1000 RETRYCOUNT 5000000000",
+      "XDEL k 1-0",
+    ];
+    await theirs.pipeline([["DEL", "k"], ...VALUES.stream!, ...groups.map(words)]);
+    const fullInfo = async (client: RespClient, key: string, ignored: string): Promise<string> =>
+      (await client.call(...words(`XINFO STREAM ${key} FULL COUNT 0`))).replaceAll(
+        new RegExp(`(${ignored})\\r\\n:\\S+`, "g"),
+        "",
+      );
+    expect(await ours.call("RESTORE", "k", "0", await dumpOf(theirs, "k"))).toBe("+OK");
+    expect(await theirs.call("RESTORE", "back", "0", await dumpOf(ours, "k"), "REPLACE")).toBe("+OK");
+    const lost = "radix-tree-\\w+|active-time";
+    expect(await fullInfo(theirs, "back", lost)).toBe(await fullInfo(theirs, "k", lost));
+
+    await ours.call(...words("XGROUP CREATECONSUMER k g new"));
+    const original = await fullInfo(ours, "k", "radix-tree-\\w+");
+    expect(original).toContain("active-time\r\n:-1");
+    await ours.pipeline(["COPY k k DB 1", "SELECT 1"].map(words));
+    expect(await fullInfo(ours, "k", "radix-tree-\\w+")).toBe(original);
   });
 });
 
 test("RESTORE takes the payloads of earlier and later servers", async () => {
   using client = await RespClient.connect((await start()).port);
   for (const [server, value, payload] of FOREIGN_PAYLOADS) {
-    if (/stream/.test(value)) continue;
     const reply = await client.call("RESTORE", "k", "0", Buffer.from(payload, "base64"), "REPLACE");
     if (value.includes("deadline")) expect(reply).toMatch(/^-ERR the hash has fields that expire/);
     else expect([reply, await client.call("TYPE", "k")], server).toEqual(["+OK", `+${words(value)[0]}`]);

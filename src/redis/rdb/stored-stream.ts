@@ -1,0 +1,70 @@
+/** Converts between a stored stream and `RdbStream`. */
+import { CALL_BYTES_MAX } from "../../../protocol/limits.ts";
+import { transactionTooLarge } from "../../data/errors.ts";
+import { decodeFields, encodeFields } from "../../data/stream/entry.ts";
+import { type Consumer, Group } from "../../data/stream/group.ts";
+import type { StreamId } from "../../data/stream/id.ts";
+import type { Stream } from "../../data/stream/stream.ts";
+import { type BuildLimit, checked } from "./build-limit.ts";
+import type { RdbConsumer, RdbEntry, RdbGroup, RdbPending, RdbStream } from "./value.ts";
+
+export function loadStream(stream: Stream): RdbStream {
+  const { lastId, maxDeletedId, entriesAdded } = stream;
+  return {
+    type: "stream",
+    elements: loadEntries(stream),
+    state: () => ({ lastId, maxDeletedId, entriesAdded, groups: Array.from(Group.all(stream), loadGroup) }),
+  };
+}
+
+/** Reads all of `value` into an empty stream, and returns that. */
+export function fillStream(stream: Stream, value: RdbStream, limit: BuildLimit): Stream {
+  for (const [id, fields] of limit.take(encodeEntries(value.elements))) stream.append(id, fields);
+  const state = value.state();
+  stream.lastId = state.lastId;
+  stream.maxDeletedId = state.maxDeletedId;
+  stream.entriesAdded = state.entriesAdded;
+  for (const { name, lastId, entriesRead, consumers } of limit.take(state.groups)) {
+    const group = Group.create(stream, checked(name), lastId, entriesRead);
+    for (const { name: owner, seenMs, activeMs, pending } of limit.take(consumers)) {
+      const consumer = group.createConsumer(checked(owner), seenMs, activeMs);
+      for (const { id, deliveredMs, deliveries } of limit.take(pending)) {
+        group.assign(id, consumer, deliveredMs, deliveries);
+      }
+    }
+  }
+  return stream;
+}
+
+function* loadEntries({ entries, span }: Stream): Generator<RdbEntry, void> {
+  for (const cursor = entries.range(span); cursor.next(); ) {
+    yield { id: entries.keyOf(cursor), fields: decodeFields(cursor.value()) };
+  }
+}
+
+function loadGroup(group: Group): RdbGroup {
+  const { name, lastId, entriesRead } = group;
+  const consumers = Array.from(group.consumers(), (consumer) => loadConsumer(group, consumer));
+  return { name, lastId, entriesRead, consumers };
+}
+
+function loadConsumer(group: Group, consumer: Consumer): RdbConsumer {
+  const owned = group.pendingOf(consumer);
+  const pending: RdbPending[] = [];
+  for (const cursor = owned.range(); cursor.next(); ) {
+    const id = owned.keyOf(cursor);
+    pending.push({ id, ...group.findPending(id)! });
+  }
+  return { ...consumer, pending };
+}
+
+/** The entries of a node share their field names, so a short payload can hold far more bytes than a transaction. */
+function* encodeEntries(entries: Iterable<RdbEntry>): Generator<[StreamId, Uint8Array], void> {
+  let bytes = 0;
+  for (const { id, fields } of entries) {
+    const encoded = checked(encodeFields(fields));
+    bytes += encoded.length;
+    if (bytes > CALL_BYTES_MAX) throw transactionTooLarge(CALL_BYTES_MAX);
+    yield [id, encoded];
+  }
+}
