@@ -243,8 +243,6 @@ function categoriesOf({ flags, categories }: CommandRow): readonly CommandCatego
   return CATEGORIES.filter((category) => all.has(category));
 }
 
-const isHelp = (args: Arguments): boolean => args.length === 2 && optionName(args[1]!) === "HELP";
-
 /** The error for a subcommand that does not exist, or has a wrong number of arguments. */
 export function subcommandError(
   { name, subcommands }: Pick<Command, "name" | "subcommands">,
@@ -255,7 +253,6 @@ export function subcommandError(
   if (subcommand !== undefined) {
     return hasArity(args, subcommand.arity) ? undefined : wrongArity(subcommand.name);
   }
-  return isHelp(args)
-    ? undefined
-    : `ERR unknown subcommand '${shownText(args[1]!)}'. Try ${name.toUpperCase()} HELP.`;
+  if (optionName(args[1]!) === "HELP") return args.length === 2 ? undefined : wrongArity(`${name}|help`);
+  return `ERR unknown subcommand '${shownText(args[1]!)}'. Try ${name.toUpperCase()} HELP.`;
 }
