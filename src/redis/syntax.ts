@@ -75,8 +75,16 @@ export function parseSyntax(syntax: string, keySpecs = Number.POSITIVE_INFINITY)
   return items;
 }
 
+const SYMBOL_NAMES: Readonly<Record<string, string>> = {
+  "=": "equal",
+  "~": "approximately",
+  "*": "auto-id",
+  $: "new-id",
+};
+
 function word(token: string): Argument {
-  if (token === token.toUpperCase()) return { name: token.toLowerCase(), type: "pure-token", token };
+  if (token === token.toUpperCase())
+    return { name: SYMBOL_NAMES[token] ?? token.toLowerCase(), type: "pure-token", token };
   const [name, type] = token.split(":");
   return { name: name!, type: type ?? (name === "key" ? "key" : "string") };
 }

@@ -103,11 +103,12 @@ export class Stream {
     this.#length -= count;
   }
 
-  /** Rounds a number of the oldest entries down to whole batches. The last batch of the stream may be incomplete. */
+  /** Rounds a number of the oldest entries down to the end of a batch. Batches are counted from the first entry ever added. */
   wholeBatches(count: number): number {
     if (count === this.#length) return count;
     const fitting = Math.ceil((BATCH_BYTES_MAX * this.tree.size) / this.bytes);
-    return count - (count % Math.min(BATCH_ENTRIES_MAX, fitting));
+    const position = this.entriesAdded - this.#length + count;
+    return Math.max(0, count - (position % Math.min(BATCH_ENTRIES_MAX, fitting)));
   }
 
   /** Six bytes that identify a new group or consumer in the keys of the tree. */

@@ -17,7 +17,7 @@ const SUBCOMMANDS = collectionCommands("stream", "stream", [
     flags: ["write", "denyoom"],
     keys: [keyAt(2, "RW", "insert")],
     summary: "Creates a consumer group that receives the entries after an id.",
-    syntax: "key group id [MKSTREAM] [ENTRIESREAD entries-read:integer]",
+    syntax: "key group (id | $) [MKSTREAM] [ENTRIESREAD entries-read:integer]",
     execute: create,
   },
   {
@@ -26,7 +26,7 @@ const SUBCOMMANDS = collectionCommands("stream", "stream", [
     flags: ["write"],
     keys: [keyAt(2, "RW", "update")],
     summary: "Sets the id after which a consumer group continues.",
-    syntax: "key group id [ENTRIESREAD entries-read:integer]",
+    syntax: "key group (id | $) [ENTRIESREAD entriesread:integer]",
     execute: (transaction, args, reply) => {
       const { entriesRead } = parseOptions(args, false);
       const group = namedGroup(transaction, args);

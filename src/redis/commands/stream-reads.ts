@@ -48,7 +48,7 @@ export const STREAM_READ_COMMANDS = collectionCommands("stream", "stream", [
     keys: keysAfterStreams(1),
     mayBlock: hasBlockOption,
     summary: "Returns the entries of streams after the given ids, or waits for one.",
-    syntax: "[COUNT count:integer] [BLOCK milliseconds:integer] STREAMS key ... id ...",
+    syntax: "[COUNT count:integer] [BLOCK milliseconds:integer] (STREAMS key ... id ...)",
     execute: read,
   },
   {
@@ -59,7 +59,7 @@ export const STREAM_READ_COMMANDS = collectionCommands("stream", "stream", [
     mayBlock: hasBlockOption,
     summary: "Delivers new or pending entries to a consumer of a group, or waits for one.",
     syntax:
-      "(GROUP group consumer) [COUNT count:integer] [BLOCK milliseconds:integer] [NOACK] STREAMS key ... id ...",
+      "(GROUP group consumer) [COUNT count:integer] [BLOCK milliseconds:integer] [NOACK] (STREAMS key ... id ...)",
     execute: readGroup,
   },
 ]);

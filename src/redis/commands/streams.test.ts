@@ -1,4 +1,152 @@
+import { expect, test } from "bun:test";
+import { eventually } from "../../../test/support/eventually.ts";
 import { describeLikeRedis } from "../../../test/support/server/random/like-redis.ts";
 import { streamPipelines } from "../../../test/support/server/random/streams.ts";
+import { RespClient } from "../../../test/support/server/resp-client.ts";
+import { serverPerTest } from "../../../test/support/server/test-server.ts";
 
 describeLikeRedis("streams", streamPipelines());
+
+const start = serverPerTest();
+
+/** Sends lines as one pipeline. Returns the last reply, without type bytes and lengths. */
+async function connect(port?: number) {
+  const address = port ?? (await start()).port;
+  const client = await RespClient.connect(address);
+  const send = async (...lines: string[]): Promise<string> =>
+    (await client.pipeline(lines.map((line) => line.split(" "))))
+      .at(-1)!
+      .replace(/[$*]-1/g, "nil")
+      .replace(/^([$*]\d+(\r\n|$)|[:+])/gm, "")
+      .replaceAll("\r\n", " ")
+      .trim();
+  return Object.assign(send, { client, port: address });
+}
+
+type Connection = Awaited<ReturnType<typeof connect>>;
+
+const additions = (count: number, value = "v"): string[] => Array(count).fill(`XADD s 1-* f ${value}`);
+
+/** Resolves when the command has blocked. */
+async function block(redis: Connection, line: string): Promise<{ reply: Promise<string> }> {
+  const blocked = async () => (await redis("CLIENT LIST")).split("flags=b").length;
+  const before = await blocked();
+  const reply = (await connect(redis.port))(line);
+  await eventually("the client blocks", 5000, async () => (await blocked()) > before);
+  return { reply };
+}
+
+test("an automatic id has the current time, and follows a greater last id", async () => {
+  const redis = await connect();
+  const before = Date.now();
+  const [ms, sequence] = (await redis("XADD s * f v")).split("-").map(Number);
+  expect([ms! >= before, ms! <= Date.now(), sequence]).toEqual([true, true, 0]);
+  expect(await redis("XADD s 9007199254740993-255 f v", "XADD s * f v")).toBe("9007199254740993-256");
+  expect(await redis("XSETID s 9007199254740993-18446744073709551615", "XADD s * f v")).toBe(
+    "9007199254740994-0",
+  );
+});
+
+test("approximate trimming removes whole batches, which are smaller for large entries", async () => {
+  const redis = await connect();
+  expect(await redis(...additions(450), "XTRIM s MAXLEN ~ 351")).toBe("0");
+  expect(await redis("XTRIM s MAXLEN 420", "XTRIM s MAXLEN ~ 300")).toBe("70");
+  expect(await redis("XTRIM s MAXLEN ~ 0 LIMIT 150")).toBe("100");
+  expect(await redis("XTRIM s MINID ~ 1-399")).toBe("100");
+  expect(await redis("XADD s MAXLEN ~ 0 2-0 f v", "XLEN s")).toBe("0");
+  expect(await redis("TYPE s")).toBe("stream");
+  expect(await redis("DEL s", ...additions(10, "v".repeat(9000)), "XTRIM s MAXLEN ~ 3")).toBe("7");
+});
+
+test("only entries that have been idle long enough are listed and claimed", async () => {
+  const redis = await connect();
+  await redis(...additions(3), "XGROUP CREATE s g 0", "XREADGROUP GROUP g a STREAMS s >");
+  await redis("XCLAIM s g a 0 1-1 IDLE 500000", `XCLAIM s g a 0 1-2 TIME ${Date.now() - 200_000}`);
+  expect(await redis("XPENDING s g IDLE 100000 - + 9")).toMatch(/^1-1 a 5\d{5} 2 1-2 a 2\d{5} 2$/);
+  expect(await redis("XCLAIM s g b 300000 1-0 1-1 1-2 JUSTID")).toBe("1-1");
+  expect(await redis("XAUTOCLAIM s g c 100000 -")).toBe("0-0 1-2 f v");
+  expect(await redis("XPENDING s g IDLE 100000 - + 9")).toBe("");
+});
+
+test("a consumer that finds nothing is seen once a second, and does not become active", async () => {
+  const redis = await connect();
+  const poll = () => redis("XREADGROUP GROUP g a STREAMS s >", "XINFO STREAM s FULL");
+  await redis("XGROUP CREATE s g $ MKSTREAM");
+  const seenMs = (info: string) => Number(/seen-time (\d+) active-time -1/.exec(info)![1]);
+  const first = seenMs(await poll());
+  const second = await eventually(
+    "it is seen again",
+    4000,
+    async () => seenMs(await poll()) - first || false,
+  );
+  expect(second).toBeGreaterThanOrEqual(1000);
+  await redis(...additions(1));
+  expect(await poll()).toMatch(/seen-time (\d+) active-time \1/);
+});
+
+test("a backlog beyond the size of a transaction is delivered in parts", async () => {
+  const redis = await connect();
+  for (const line of additions(14, "v".repeat(2 ** 20))) await redis(line);
+  await redis("XGROUP CREATE s g 0");
+  const ids: string[] = [];
+  for (let reply = ""; reply !== "nil"; reply = await redis("XREADGROUP GROUP g a STREAMS s >"))
+    ids.push(...(reply.match(/1-\d+/g) ?? []));
+  expect(ids.length).toBe(14);
+  expect(await redis("XGROUP DELCONSUMER s g a")).toBe("14");
+}, 30_000);
+
+test("input beyond the limits is refused", async () => {
+  const redis = await connect();
+  const half = "v".repeat(2 ** 22);
+  expect(await redis(`XADD s * a ${half} b ${half}`)).toStartWith("-ERR the entry has");
+  expect(await redis("XGROUP CREATE s g 0 MKSTREAM ENTRIESREAD 9007199254740992")).toContain("out of range");
+  expect(await redis("XREADGROUP NOACK GROUP g streams STREAMS s >")).toContain("must be the first option");
+  expect(await redis("EXISTS s")).toBe("0");
+});
+
+test("all readers get an entry after `$`, but only one consumer of each group", async () => {
+  const redis = await connect();
+  await redis("XADD s 1 f old", "XGROUP CREATE s g $", "XGROUP CREATE s h $");
+  const waiters = [];
+  for (const reader of ["XREAD", "XREAD"])
+    waiters.push(await block(redis, `${reader} BLOCK 0 STREAMS t s $ $`));
+  for (const name of ["g a", "h a", "g b", "g c"])
+    waiters.push(await block(redis, `XREADGROUP GROUP ${name} BLOCK 0 STREAMS s >`));
+  const replies = waiters.map(({ reply }) => reply);
+  await redis("SET t text", "XADD s 2 f new");
+  expect(await Promise.all(replies.slice(0, 4))).toEqual(Array(4).fill("s 2-0 f new"));
+  await redis("XADD s 3 f newer");
+  expect(await replies[4]).toBe("s 3-0 f newer");
+  await redis("XGROUP DESTROY s g");
+  expect(await replies[5]).toStartWith("-NOGROUP");
+});
+
+test("commands report the keyspace events of Redis", async () => {
+  const redis = await connect();
+  const { client: listener } = await connect(redis.port);
+  await listener.call("SUBSCRIBE", "__keyspace@0__:s");
+  const steps = [
+    ["XGROUP CREATE s g 0 MKSTREAM", "xgroup-create"],
+    ["XADD s MAXLEN 1 1 f v", "xadd"],
+    ["XADD s MAXLEN 1 2 f v", "xadd", "xtrim"],
+    ["XREADGROUP GROUP g a STREAMS s >", "xgroup-createconsumer"],
+    ["XCLAIM s g b 0 2", "xgroup-createconsumer"],
+    ["XAUTOCLAIM s g a 0 -"],
+    ["XACK s g 2"],
+    ["XGROUP CREATECONSUMER s g c", "xgroup-createconsumer"],
+    ["XGROUP DELCONSUMER s g c", "xgroup-delconsumer"],
+    ["XGROUP DELCONSUMER s g c"],
+    ["XGROUP SETID s g 0", "xgroup-setid"],
+    ["XGROUP DESTROY s g", "xgroup-destroy"],
+    ["XDEL s 1"],
+    ["XDEL s 2", "xdel"],
+    ["XTRIM s MAXLEN 0"],
+    ["XADD s 3 f v", "xadd"],
+    ["XTRIM s MAXLEN 0", "xtrim"],
+    ["XSETID s 4", "xsetid"],
+  ];
+  for (const [line, ...events] of steps) {
+    await redis(line!);
+    for (const event of events) expect(await listener.next(), line).toEndWith(`\n${event}`);
+  }
+});

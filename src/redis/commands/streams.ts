@@ -21,7 +21,7 @@ import {
 } from "./stream-parts.ts";
 import { parseTrimming, trim } from "./stream-trimming.ts";
 
-const TRIMMING = "(MAXLEN | MINID) [operator] threshold [LIMIT count:integer]";
+const TRIMMING = "(MAXLEN | MINID) [= | ~] threshold [LIMIT count:integer]";
 
 export const STREAM_COMMANDS = collectionCommands("stream", "stream", [
   {
@@ -31,7 +31,7 @@ export const STREAM_COMMANDS = collectionCommands("stream", "stream", [
     keys: [keyAt(1, "RW", "update")],
     tips: NONDETERMINISTIC,
     summary: "Appends an entry to a stream, and returns its id.",
-    syntax: `key [NOMKSTREAM] [${TRIMMING}] id (field value) ...`,
+    syntax: `key [NOMKSTREAM] [${TRIMMING}] (* | id) (field value) ...`,
     execute: add,
   },
   {
