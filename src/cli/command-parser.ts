@@ -16,7 +16,7 @@ import { addConnectionOptions, type ConnectionSettings } from "./connection-opti
 import { commandPosition, PROGRAMS } from "./programs.ts";
 import { findCommand } from "./prompt-commands.ts";
 import type { Word } from "./quoting.ts";
-import { redisEquivalent } from "./redis-equivalents.ts";
+import { isRedisCommand } from "./redis/command-names.ts";
 
 export type ParsedLine =
   | ({ readonly kind: "action"; readonly settings: Settings } & Plan)
@@ -70,7 +70,7 @@ export function parseLine(words: readonly Word[], surface: Surface, name = "flot
     command.exitOverride().configureOutput({ writeOut: write, writeErr: () => undefined });
   }
   if (words.length === 0) return { kind: "usage", message: program.helpInformation().trimEnd() };
-  const args = withLowerCaseNames(words.map(toArgument));
+  const args = withLowerCaseNames(withRedisCommand(words.map(toArgument)));
   try {
     program.parse(args, { from: "user" });
   } catch (error) {
@@ -100,6 +100,30 @@ function asksForHelp(args: readonly string[], surface: Surface): boolean {
   const [name = "", ...rest] = args.slice(commandPosition(args));
   const actions = findCommand(name)?.arguments[0]?.choices ?? [];
   return ["-h", "--help"].includes(args.at(-1)!) && rest.slice(0, -1).every((word) => actions.includes(word));
+}
+
+/**
+ * Rewrites `lrange k 0 -1` to `redis lrange k 0 "-1"`, and `help lrange` to `redis help lrange`. Redis commands have no short options, and
+ * many of their arguments begin with a dash.
+ */
+function withRedisCommand(args: readonly string[]): readonly string[] {
+  const at = commandPosition(args);
+  const before = args.slice(0, at);
+  const [name = "", ...rest] = args.slice(at);
+  const isRedisOnly = (word = ""): boolean => findCommand(word) === undefined && isRedisCommand(word);
+  const isPrefix = (word = ""): boolean => word.toLowerCase() === "redis";
+  if (name.toLowerCase() === "help") {
+    if (isPrefix(rest[0]) && isRedisCommand(rest[1] ?? ""))
+      return [...before, "redis", "help", ...rest.slice(1)];
+    return isRedisOnly(rest[0]) ? [...before, "redis", "help", ...rest] : args;
+  }
+  if (!isPrefix(name) && !isRedisOnly(name)) return args;
+  const words = isPrefix(name) ? rest : [name, ...rest];
+  return [
+    ...before,
+    "redis",
+    ...words.map((word, i) => (i > 0 && /^-[^-]/.test(word) ? QUOTED + word : word)),
+  ];
 }
 
 /** Commands and their actions are case-insensitive, as in Redis. */
@@ -192,14 +216,14 @@ function optionBytes(options: Record<string, string | true>): Options {
 }
 
 function usageMessage(error: CommanderError, surface: Surface, command: string): string {
-  const equivalent = error.code === "commander.unknownCommand" ? redisEquivalent(command) : undefined;
-  if (equivalent !== undefined) return `${command} is a Redis command. Use ${equivalent}.`;
   const text = fromUtf8(toBytes(error.message.replace(/^error: /, ""))).replaceAll("\n", " ");
   const topic = error.code === "commander.excessArguments" ? findCommand(command)?.name : undefined;
   const help = topic !== undefined ? `help ${topic}` : surface !== "repl" ? "--help" : "help";
   const dash =
     error.code === "commander.unknownOption" ? " Put -- before keys and values that begin with a dash." : "";
-  return `${escapeControls(text).replace(/\.$/, "")}.${dash} See ${help}.`;
+  const redis =
+    topic !== undefined && isRedisCommand(command) ? ` For the Redis command, type redis ${command} ...` : "";
+  return `${escapeControls(text).replace(/\.$/, "")}.${dash} See ${help}.${redis}`;
 }
 
 const toArgument = ({ bytes, quoted }: Word): string =>

@@ -1,6 +1,7 @@
 /** Scripts that complete the commands of `flotilla` in a shell. All words come from the tables of commands. */
 import { COMMANDS } from "./commands.ts";
 import { OPTIONS_WITH_VALUE, PROGRAMS } from "./programs.ts";
+import { REDIS_COMMAND_NAMES } from "./redis/command-names.ts";
 
 export const SHELLS = ["bash", "zsh", "fish"] as const;
 export type Shell = (typeof SHELLS)[number];
@@ -29,6 +30,7 @@ export function completionScript(
   });
   const commands = COMMANDS.map(({ name, alias, arguments: args, options, summary }): Completed => {
     const choices = (args[0]?.choices ?? []).map((word) => ({ word, summary: "" }));
+    if (name === "redis") choices.push(...REDIS_COMMAND_NAMES.map((word) => ({ word, summary: "" })));
     const own = options.map((option) => ({ word: option.flags.split(" ")[0]!, summary: option.summary }));
     const names = alias === undefined ? [name] : [name, alias];
     return { names, summary, words: [...choices, ...own, ...globalOptions] };

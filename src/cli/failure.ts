@@ -11,16 +11,19 @@ const ADVICE: Partial<Record<ErrorName, string>> = {
   NOT_AN_INTEGER: "incr needs a value that is a whole number of 64 bits.",
   SESSION_EXPIRED: READ_FIRST,
   CROSS_SHARD: "To write the keys separately, omit --atomic.",
+  WRONG_TYPE: "get shows a key of any type.",
   READ_ONLY: "Free space on the node's disk; reads still work.",
 };
 
 /** What failed, and what to do about it. Throws errors that are not `FlotillaError`s. */
 export function failureText(error: unknown): string {
   if (!(error instanceof FlotillaError)) throw error;
-  return `${escapeControls(error.message)}. ${adviceOn(error)}`.trimEnd();
+  return `${escapeControls(error.message).replace(/\.$/, "")}. ${adviceOn(error)}`.trimEnd();
 }
 
 function adviceOn(error: FlotillaError): string {
+  // This error of a Redis command has its own advice.
+  if (error.message.startsWith("CROSSSLOT")) return "";
   if (error.code === "UNAUTHENTICATED") {
     return error.message.includes("use TLS")
       ? "Name its certificate authority with --tls-ca."

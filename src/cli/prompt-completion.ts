@@ -3,12 +3,12 @@ import { DEFAULT_KEYSPACE } from "../../protocol/ids.ts";
 import { type Client, FlotillaError } from "../client/client.ts";
 import { ALL_COMMANDS } from "./prompt-commands.ts";
 import { quoteIfNeeded, unescapeText } from "./quoting.ts";
+import { REDIS_COMMAND_NAMES } from "./redis/command-names.ts";
 import { typedCommand } from "./typed-command.ts";
 
 const KEYS_MAX = 50;
-const COMMAND_NAMES = ALL_COMMANDS.flatMap(({ name, alias }) =>
-  alias === undefined ? [name] : [name, alias],
-);
+const OWN_NAMES = ALL_COMMANDS.flatMap(({ name, alias }) => (alias === undefined ? [name] : [name, alias]));
+const COMMAND_NAMES = [...new Set([...OWN_NAMES, ...REDIS_COMMAND_NAMES])];
 /** The values of options, by placeholder. */
 const OPTION_VALUES: ReadonlyMap<string, readonly string[]> = new Map([
   ["level", ["one", "quorum", "all"]],
@@ -37,6 +37,10 @@ async function completions(
   client: Client | undefined,
 ): Promise<readonly string[]> {
   if (before.trim() === "") return matching(COMMAND_NAMES, last.toLowerCase());
+  const [name = "", ...rest] = before.toLowerCase().trim().split(/\s+/);
+  if (name === "redis" && rest.length === 0) return matching(REDIS_COMMAND_NAMES, last.toLowerCase());
+  if (name === "redis" || (!OWN_NAMES.includes(name) && REDIS_COMMAND_NAMES.includes(name)))
+    return client === undefined ? [] : await keysLike(client, last);
   const typed = typedCommand(before);
   if (typed === undefined) return [];
   const { command, missing, unused, optionValue } = typed;

@@ -156,7 +156,7 @@ test("a scan is a table on a terminal", async () => {
 test("Tab completes commands, and keys of commands that take keys", async () => {
   const { say, repl, world } = session();
   const complete = (line: string) => world.until(repl.complete(line));
-  expect(await complete("sc")).toEqual([["scan "], "sc"]);
+  expect(await complete("topo")).toEqual([["topology "], "topo"]);
   expect(await complete("e")).toEqual([["exists ", "exit ", "expire ", "explain "], "e"]);
   expect(await complete("get us")).toEqual([[], "us"]);
   await say('mput user:1 a user:2 b "us er" c other d');

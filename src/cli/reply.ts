@@ -81,14 +81,18 @@ export function entriesReply(entries: readonly KeyValue[], keysOnly: boolean, ne
       return lines.join("\n");
     },
     json: () => ({
-      entries: entries.map(({ key, value }) =>
-        keysOnly ? { key: bytesAsJson(key) } : { key: bytesAsJson(key), value: bytesAsJson(value) },
-      ),
+      entries: entries.map(({ key, value, type }) => ({
+        key: bytesAsJson(key),
+        ...(type !== undefined ? { type } : !keysOnly && { value: bytesAsJson(value) }),
+      })),
       more,
     }),
     raw: () =>
       Buffer.concat(
-        entries.flatMap(({ key, value }) => (keysOnly ? [key, NEWLINE] : [key, TAB, value, NEWLINE])),
+        // A line without a tab is a collection, which has no value.
+        entries.flatMap(({ key, value, type }) =>
+          keysOnly || type ? [key, NEWLINE] : [key, TAB, value, NEWLINE],
+        ),
       ),
   };
 }
@@ -103,8 +107,8 @@ function continuation(nextKey: Uint8Array): string {
 const NEWLINE = Uint8Array.of(0x0a);
 const TAB = Uint8Array.of(0x09);
 
-const entryLine = ({ key, value }: KeyValue, keysOnly: boolean): string =>
-  keysOnly ? quote(key) : `${quote(key)} ${quote(value)}`;
+const entryLine = ({ key, value, type }: KeyValue, keysOnly: boolean): string =>
+  keysOnly ? quote(key) : `${quote(key)} ${type ? `(${type})` : quote(value)}`;
 
 /** A line for each entry, however long it is. */
 function entriesTable(entries: readonly KeyValue[], keysOnly: boolean, look: Look): string {
@@ -112,8 +116,8 @@ function entriesTable(entries: readonly KeyValue[], keysOnly: boolean, look: Loo
   const table = plainTable(keysOnly ? ["key"] : ["key", "value"], look);
   const keys = entries.map(({ key }) => quoteWithin(key, keysOnly ? columns : Math.floor(columns / 2)));
   const room = columns - Math.max(...keys.map((key) => Bun.stringWidth(key))) - GAP;
-  for (const [at, { value }] of entries.entries()) {
-    table.push(keysOnly ? [keys[at]!] : [keys[at]!, quoteWithin(value, room)]);
+  for (const [at, { value, type }] of entries.entries()) {
+    table.push(keysOnly ? [keys[at]!] : [keys[at]!, type ? `(${type})` : quoteWithin(value, room)]);
   }
   return table.toString();
 }

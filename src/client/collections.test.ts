@@ -60,13 +60,13 @@ describe.each([1, 2])("with %d groups", (groups) => {
   });
 
   test("a scan finds the string behind more collections than one turn skips", async () => {
-    const script = "for i = 1, 6000 do redis.call('SADD', ARGV[1] .. i, 'm') end";
-    const fill = (prefix: string) => ["EVAL", script, "0", prefix];
-    await redis.pipeline([["SELECT", "1"], fill("a"), fill("b"), ["SET", "c", "v"], ["SELECT", "0"]]);
+    const members = Array.from({ length: 12 }, (_, i) => String(i).padEnd(200));
+    const writes = Array.from({ length: 1200 }, (_, i) => ["SADD", `a${i}`, ...members]);
+    await redis.pipeline([["SELECT", "1"], ...writes, ["SET", "c", "v"], ["SELECT", "0"]]);
     const database = await client.keyspace("1");
-    expect(await scanned({ withTypes: true }, database)).toHaveLength(12_001);
+    expect(await scanned({ withTypes: true }, database)).toHaveLength(1201);
     for (const snapshot of [false, true]) expect(await scanned({ snapshot }, database)).toEqual(["c:=v"]);
-  });
+  }, 30_000);
 
   test("requests for a string fail, and the others treat all types alike", async () => {
     await redis.pipeline(["a", "b", "c"].map((key) => ["SADD", key, "m"]));

@@ -14,7 +14,8 @@ const cluster = sharedCluster({ nodes: 1, shards: 2 });
 /** Each shape, with commands that have such an answer. */
 const COMMANDS_OF: Readonly<Record<string, readonly string[]>> = {
   put: ["put k v"],
-  get: ["get k", "get none"],
+  redis: ["sadd kind m", "hgetall none"],
+  get: ["get k", "get none", "get kind"],
   delete: ["delete none", "delete none none", "delete --prefix none", "delete --prefix k"],
   exists: ["exists k"],
   scan: ["scan k", "scan k --keys-only"],

@@ -1,6 +1,8 @@
 /** The commands that read and write keys. */
+import { FlotillaError } from "../../client/client.ts";
 import { compareBytes, fromUtf8, prefixEnd } from "../../lib/bytes.ts";
 import { type Action, type Command, type Options, UsageError } from "../command.ts";
+import { collectionReply } from "../redis/collection-reply.ts";
 import { integerReply, textReply, valueReply } from "../reply.ts";
 import { scanReply } from "../scan-pages.ts";
 import {
@@ -17,19 +19,35 @@ import { parseDuration } from "./duration.ts";
 
 /** Entries that a scan shows without `--limit`. */
 const SCAN_LIMIT = 1000;
+/** Elements of a collection that `get` shows without `--limit`. */
+const ELEMENTS_LIMIT = 100;
 
 export const KEY_COMMANDS: readonly Command[] = [
   {
     name: "get",
     arguments: [KEY],
-    options: READ_OPTIONS,
+    options: [
+      ...READ_OPTIONS,
+      { flags: "--limit <n>", summary: `print at most this many elements, default ${ELEMENTS_LIMIT}` },
+    ],
     summary: "print the value of a key",
-    details: ["Prints (nil), with exit code 1, if the key does not exist."],
+    details: [
+      "Prints (nil), with exit code 1, if the key does not exist. Of a hash, list, set,",
+      "sorted set or stream, it prints the length and the first elements.",
+    ],
     examples: ["get user:1", "get user:1 --stale"],
     takesKeys: true,
     plan: ([key], options) => {
       const consistency = consistencyOf(options);
-      return async ({ client }) => valueReply(await client.get(key!, { consistency }));
+      const limit = limitOf(options, ELEMENTS_LIMIT);
+      return async ({ client }) => {
+        try {
+          return valueReply(await client.get(key!, { consistency }));
+        } catch (error) {
+          if (!(error instanceof FlotillaError) || error.code !== "WRONG_TYPE") throw error;
+          return collectionReply(client, key!, limit);
+        }
+      };
     },
   },
   {
@@ -78,6 +96,7 @@ export const KEY_COMMANDS: readonly Command[] = [
       ...READ_OPTIONS,
     ],
     summary: "print keys and values, ordered by key",
+    details: ["A hash, list, set, sorted set or stream has its type in place of the value."],
     examples: ["scan user:", "scan --from a --to b --limit 10", "scan user: --keys-only"],
     takesKeys: true,
     plan: planScan,
@@ -153,9 +172,7 @@ function planScan(args: readonly Uint8Array[], options: Options): Action {
   const [prefix] = args;
   const from = bytesOf(options.from);
   const to = bytesOf(options.to);
-  const limitText = bytesOf(options.limit);
-  const limit = limitText === undefined ? SCAN_LIMIT : Number(integerOf(limitText, "--limit"));
-  if (limit < 1) throw new UsageError(`--limit is ${limit}: it must be at least 1.`);
+  const limit = limitOf(options, SCAN_LIMIT);
   const keysOnly = options.keysOnly === true;
   const consistency = consistencyOf(options);
   // A prefix and a range together select what both allow.
@@ -168,11 +185,19 @@ function planScan(args: readonly Uint8Array[], options: Options): Action {
       // One more than is shown tells whether there is more.
       limit: limit + 1,
       keysOnly,
+      withTypes: true,
       snapshot: options.snapshot === true,
       consistency,
     });
     return scanReply(scan, limit, keysOnly);
   };
+}
+
+function limitOf(options: Options, fallback: number): number {
+  const text = bytesOf(options.limit);
+  const limit = text === undefined ? fallback : Number(integerOf(text, "--limit"));
+  if (limit < 1) throw new UsageError(`--limit is ${limit}: it must be at least 1.`);
+  return limit;
 }
 
 function planCompareAndSet(args: readonly Uint8Array[], options: Options): Action {

@@ -1,0 +1,95 @@
+/** `get` of a collection: its first elements, read with Redis commands. */
+import type { CollectionType, KeyType } from "../../../protocol/key-types.ts";
+import { type BytesReply, replyAsJson } from "../../../protocol/resp-reply.ts";
+import type { Client, CommandArgument } from "../../client/client.ts";
+import { fromUtf8, nameOfBytes } from "../../lib/bytes.ts";
+import { counted } from "../../lib/counted.ts";
+import { type Reply, valueReply } from "../reply.ts";
+import { rawBytes, replyText } from "./redis-reply.ts";
+
+type Elements = BytesReply[] | Map<BytesReply, BytesReply>;
+
+interface CollectionReader {
+  readonly name: string;
+  readonly unit: readonly [one: string, several?: string];
+  readonly lengthCommand: string;
+  read(client: Client, key: Uint8Array, limit: number): Promise<Elements>;
+}
+
+const READERS: Readonly<Record<CollectionType, CollectionReader>> = {
+  list: {
+    name: "list",
+    unit: ["element"],
+    lengthCommand: "LLEN",
+    read: (client, key, limit) => client.commandBytes(["LRANGE", key, 0, limit - 1]),
+  },
+  hash: {
+    name: "hash",
+    unit: ["field"],
+    lengthCommand: "HLEN",
+    read: async (client, key, limit) => new Map(await scanItems(client, "HSCAN", key, limit)),
+  },
+  set: {
+    name: "set",
+    unit: ["member"],
+    lengthCommand: "SCARD",
+    read: async (client, key, limit) =>
+      (await scanItems(client, "SSCAN", key, limit)).map(([member]) => member),
+  },
+  zset: {
+    name: "sorted set",
+    unit: ["member"],
+    lengthCommand: "ZCARD",
+    read: (client, key, limit) => readPairs(client, ["ZRANGE", key, 0, limit - 1, "WITHSCORES"]),
+  },
+  stream: {
+    name: "stream",
+    unit: ["entry", "entries"],
+    lengthCommand: "XLEN",
+    read: (client, key, limit) => readPairs(client, ["XRANGE", key, "-", "+", "COUNT", limit]),
+  },
+};
+
+/** The elements are not from one moment if the key changes meanwhile. */
+export async function collectionReply(client: Client, key: Uint8Array, limit: number): Promise<Reply> {
+  const type = await client.command<KeyType | "none">(["TYPE", key]);
+  if (type === "none" || type === "string") return valueReply(await client.get(key));
+  const { name, unit, lengthCommand, read } = READERS[type];
+  const length = await client.command<number>([lengthCommand, key]);
+  const elements = await read(client, key, Math.max(1, Math.min(limit, length)));
+  const more = length > limit;
+  // A JSON object would reorder members that look like numbers.
+  const value = type === "hash" ? elements : [...elements];
+  return {
+    ok: true,
+    isValue: true,
+    notice: more ? `(${length - limit} more not shown: raise --limit)` : undefined,
+    text: (look) => `(${name} of ${counted(length, ...unit)})\n${replyText(elements, look, Infinity)}`,
+    json: () => ({ found: true, type, length, value: replyAsJson(value), more }),
+    raw: () => rawBytes(elements),
+  };
+}
+
+async function readPairs(client: Client, command: readonly CommandArgument[]): Promise<Elements> {
+  return new Map(await client.commandBytes<[BytesReply, BytesReply][]>(command));
+}
+
+/** The first fields with their values, or the first members. A scan may return an item twice. */
+async function scanItems(
+  client: Client,
+  command: "HSCAN" | "SSCAN",
+  key: Uint8Array,
+  limit: number,
+): Promise<[name: Uint8Array, value: BytesReply][]> {
+  const width = command === "HSCAN" ? 2 : 1;
+  const found = new Map<string, [Uint8Array, BytesReply]>();
+  let cursor = "0";
+  do {
+    const args = [command, key, cursor, "COUNT", limit - found.size];
+    const [next, items] = await client.commandBytes<[Uint8Array, Uint8Array[]]>(args);
+    for (let at = 0; at < items.length && found.size < limit; at += width)
+      found.set(nameOfBytes(items[at]!), [items[at]!, items[at + width - 1]!]);
+    cursor = fromUtf8(next);
+  } while (cursor !== "0" && found.size < limit);
+  return [...found.values()];
+}

@@ -1,0 +1,51 @@
+/** The names of Redis' commands. With them, a misspelled command is a usage error that needs no connection. */
+
+/** By the groups of Redis' documentation. */
+export const REDIS_COMMAND_GROUPS: Readonly<Record<string, readonly string[]>> = {
+  strings:
+    words(`append cad cas decr decrby get getdel getex getrange getset incr incrby incrbyfloat lcs mget mset
+    msetnx psetex set setex setnx setrange strlen substr`),
+  bits: words("bitcount bitfield bitfield_ro bitop bitpos getbit setbit"),
+  hashes:
+    words(`hdel hexists hget hgetall hincrby hincrbyfloat hkeys hlen hmget hmset hrandfield hscan hset hsetnx
+    hstrlen hvals`),
+  lists:
+    words(`blmove blmpop blpop brpop brpoplpush lindex linsert llen lmove lmpop lpop lpos lpush lpushx lrange
+    lrem lset ltrim rpop rpoplpush rpush rpushx`),
+  sets: words(`sadd scard sdiff sdiffstore sinter sintercard sinterstore sismember smembers smismember smove spop
+    srandmember srem sscan sunion sunionstore`),
+  zsets: words(`bzmpop bzpopmax bzpopmin zadd zcard zcount zdiff zdiffstore zincrby zinter zintercard
+    zinterstore zlexcount zmpop zmscore zpopmax zpopmin zrandmember zrange zrangebylex zrangebyscore zrangestore
+    zrank zrem zremrangebylex zremrangebyrank zremrangebyscore zrevrange zrevrangebylex zrevrangebyscore zrevrank
+    zscan zscore zunion zunionstore`),
+  streams:
+    words(`xack xadd xautoclaim xclaim xdel xgroup xinfo xlen xpending xrange xread xreadgroup xrevrange
+    xsetid xtrim`),
+  geo: words(`geoadd geodist geohash geopos georadius georadius_ro georadiusbymember georadiusbymember_ro geosearch
+    geosearchstore`),
+  hyperloglog: words("pfadd pfcount pfmerge"),
+  keys: words(`copy del delete dump exists expire expireat expiretime keys move object persist pexpire pexpireat
+    pexpiretime pttl put randomkey rename renamenx restore scan scanprefix scanrange sort sort_ro touch ttl type
+    unlink`),
+  scripts: words("eval eval_ro evalsha evalsha_ro fcall fcall_ro function script"),
+  server:
+    words(`acl bgrewriteaof bgsave client cluster command config dbsize echo failover flushall flushdb info
+    lastsave latency lolwut memory module ping publish pubsub replicaof role save sentinel shutdown slaveof slowlog
+    spublish status swapdb time wait waitaof`),
+};
+
+/** The client library refuses these, and its error says why. */
+const CONNECTION_COMMANDS =
+  words(`asking auth discard exec hello monitor multi psubscribe punsubscribe quit readonly
+  readwrite reset select ssubscribe subscribe sunsubscribe unsubscribe unwatch watch`);
+
+export const REDIS_COMMAND_NAMES: readonly string[] = Object.values(REDIS_COMMAND_GROUPS).flat();
+
+export function isRedisCommand(word: string): boolean {
+  const name = word.toLowerCase();
+  return REDIS_COMMAND_NAMES.includes(name) || CONNECTION_COMMANDS.includes(name);
+}
+
+function words(text: string): readonly string[] {
+  return text.split(/\s+/);
+}

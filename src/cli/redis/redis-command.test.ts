@@ -1,0 +1,141 @@
+/** Redis commands and collections at the prompt, with a real node. */
+import { afterAll, expect, test } from "bun:test";
+import { eventually } from "../../../test/support/eventually.ts";
+import { startMemoryNodes } from "../../../test/support/server/memory-node.ts";
+import { connect } from "../../client/client.ts";
+import { COMMANDS } from "../../server/redis/commands/command-table.ts";
+import { runOnce } from "../cli.ts";
+import type { Look } from "../look.ts";
+import { Repl, type ReplParts } from "../repl.ts";
+import { isRedisCommand } from "./command-names.ts";
+
+const { node, port } = (await startMemoryNodes(1))[0]!;
+const address = `127.0.0.1:${port}`;
+const client = await connect(address);
+const prompts: Repl[] = [];
+afterAll(async () => {
+  for (const closable of [client, ...prompts]) closable.close();
+  await node.stop();
+});
+
+const PIPE: Look = { tables: false, colors: false };
+
+function prompt(parts: Partial<ReplParts> = {}) {
+  const said: string[] = [];
+  const print = (text: string): void => void said.push(text);
+  const base = { address, look: PIPE, connect: () => connect(address), nowMs: () => 0 };
+  const repl = new Repl({ ...base, print, printError: print, ...parts });
+  prompts.push(repl);
+  const say = async (line: string): Promise<string> => {
+    await repl.run(line);
+    return said.splice(0).join("\n");
+  };
+  return { repl, say };
+}
+
+async function shell(...args: string[]): Promise<[code: number, output: string]> {
+  let output = "";
+  const code = await runOnce(["--addr", address, ...args], {
+    variables: {},
+    look: PIPE,
+    connect,
+    readInput: async () => new Uint8Array(),
+    writeOut: (bytes) => (output += Buffer.from(bytes).toString("latin1")),
+    writeError: (text) => (output += text),
+    flush: async () => undefined,
+    wait: async () => undefined,
+  });
+  return [code, output];
+}
+
+test("the command line knows the name of every Redis command", () => {
+  expect(COMMANDS.map(({ name }) => name).filter((name) => !isRedisCommand(name))).toEqual([]);
+});
+
+test("the prompt runs Redis commands, and its own keep their meaning", async () => {
+  const { say } = prompt();
+  expect(await say('HSET a:hash "\\x1b[2J" "\\xff"')).toBe("(integer) 1");
+  expect(await say("hgetall a:hash")).toBe('1# "\\x1b[2J" => "\\xff"');
+  expect(await say("zadd a:zset -inf low 1.5 -h")).toBe("(integer) 2");
+  expect(await say("zrange a:zset 0 -1 withscores")).toBe(
+    '1) 1) "low"\n   2) (double) -inf\n2) 1) "-h"\n   2) (double) 1.5',
+  );
+  expect(await say("set a:text v nx")).toEndWith("For the Redis command, type redis set ...");
+  expect(await say("redis set a:text v nx")).toBe("OK");
+  expect([await say("exists a:text"), await say("redis exists a:text")]).toEqual(["true", "(integer) 1"]);
+  expect(await say("scan a:")).toBe('"a:hash" (hash)\n"a:text" "v"\n"a:zset" (zset)');
+  expect(await say("lpush a:text v")).toStartWith("error: WRONGTYPE");
+  expect(await say("multi")).toContain("MULTI needs a Redis connection");
+  expect(await say(`eval "return {ok = '\\x1b[2J'}" 0`)).not.toContain("\x1b");
+  expect(await say("delete --prefix a: --yes")).toBe("deleted 3 keys");
+});
+
+test.each([
+  ["rpush k a b c", '(list of 3 elements)\n1) "a"\n2) "b"', ["a", "b"]],
+  ["sadd k 1 2 3", '(set of 3 members)\n1) "1"\n2) "2"', ["1", "2"]],
+  ["hset k a 1 b 2 c 3", '(hash of 3 fields)\n1# "a" => "1"\n2# "b" => "2"', { a: "1", b: "2" }],
+  [
+    "zadd k 0.5 9 1.5 8 3 7",
+    '(sorted set of 3 members)\n1# "9" => (double) 0.5\n2# "8" => (double) 1.5',
+    Object.entries({ 8: 1.5, 9: 0.5 }).reverse(),
+  ],
+  [
+    `eval "for i = 1, 3 do redis.call('xadd', KEYS[1], i, 'f', 'v') end" 1 k`,
+    '(stream of 3 entries)\n1# "1-0" =>\n   1) "f"\n   2) "v"\n2# "2-0" =>\n   1) "f"\n   2) "v"',
+    ["1-0", "2-0"].map((id) => [id, ["f", "v"]]),
+  ],
+])("get shows the first elements after %s", async (command, text, value) => {
+  const { say } = prompt();
+  await say("delete k");
+  await say(command);
+  expect(await say("get k --limit 2")).toBe(`${text}\n(1 more not shown: raise --limit)`);
+  const [, json] = await shell("get", "k", "--limit", "2", "--json");
+  expect(JSON.parse(json)).toEqual({ found: true, type: expect.any(String), length: 3, value, more: true });
+});
+
+test("only a terminal gets a shortened reply", async () => {
+  await client.command(["SADD", "large", ...Array.from({ length: 1500 }, (_, i) => `m${i}`)]);
+  const shown = await prompt({ look: { tables: true, colors: false } }).say("smembers large");
+  expect(shown.split("\n").slice(1000)).toEqual([expect.stringContaining("of a reply with 1500 items")]);
+  expect((await prompt().say("smembers large")).split("\n")).toHaveLength(1500);
+  expect(await prompt().say("get large")).toMatch(/\n100\) "m\d+"\n\(1400 more not shown/);
+});
+
+test("a shell gets exit codes, JSON and raw bytes", async () => {
+  expect(await shell("rpush", "s", "-x", "--", "--json")).toEqual([0, "(integer) 2\n"]);
+  expect(await shell("lrange", "s", "0", "-1", "--json")).toEqual([0, '{"result":["-x","--json"]}\n']);
+  expect(await shell("--raw", "lrange", "s", "0", "-1")).toEqual([0, "-x\n--json\n"]);
+  expect(await shell("lpop", "missing")).toEqual([1, "(nil)\n"]);
+  expect((await shell("hget", "s"))[0]).toBe(1);
+  expect((await shell("hgte", "s"))[0]).toBe(2);
+});
+
+test("help and Tab know Redis commands", async () => {
+  const { repl, say } = prompt();
+  await say("sadd tab:set m");
+  expect(await say("help hset")).toStartWith("HSET key field value [field value ...]\n  ");
+  expect(await say("help redis set")).toStartWith("SET key value [NX | XX]");
+  expect(await repl.complete("hgeta")).toEqual([["hgetall "], "hgeta"]);
+  expect(await repl.complete("smembers tab")).toEqual([["tab:set "], "tab"]);
+});
+
+test("a cancelled blocking command takes nothing", async () => {
+  const { repl, say } = prompt();
+  const blocked = (count: number) =>
+    eventually(`${count} blocked clients`, 3000, async () =>
+      (await client.command<string>(["INFO", "clients"])).includes(`blocked_clients:${count}\r`),
+    );
+  const waiting = say("blpop jobs 0");
+  await blocked(1);
+  repl.cancel();
+  expect(await waiting).toStartWith("(cancelled");
+  await blocked(0);
+  await say("rpush jobs a");
+  expect(await say("llen jobs")).toBe("(integer) 1");
+});
+
+test("flushdb asks on a terminal", async () => {
+  await client.put("kept", "v");
+  expect(await prompt({ ask: async () => "n" }).say("flushdb")).toBe("nothing was changed");
+  expect(await client.exists("kept")).toBe(true);
+});

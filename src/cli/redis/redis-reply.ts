@@ -1,0 +1,97 @@
+/** Shows the reply to a Redis command, in the notation of redis-cli. */
+import { type BytesReply, numberText, replyAsJson } from "../../../protocol/resp-reply.ts";
+import { utf8 } from "../../lib/bytes.ts";
+import { counted } from "../../lib/counted.ts";
+import { escapeControls } from "../../lib/printable-text.ts";
+import { quoteWithin } from "../layout.ts";
+import type { Look } from "../look.ts";
+import { quote } from "../quoting.ts";
+import type { Reply } from "../reply.ts";
+
+/** A terminal shows this many lines of a reply. A file or a pipe gets all of them. */
+const TERMINAL_LINES = 1000;
+const NEWLINE = Uint8Array.of(0x0a);
+const SEE_ALL = "--json, --raw or a pipe prints all of it";
+
+export function redisReply(reply: BytesReply): Reply {
+  return {
+    ok: reply !== null,
+    isValue: true,
+    text: (look) => replyText(reply, look),
+    json: () => ({ result: replyAsJson(reply) }),
+    raw: () => rawBytes(reply),
+  };
+}
+
+/** `linesMax` applies only to a terminal. */
+export function replyText(
+  reply: BytesReply,
+  { tables, columns, rows }: Look,
+  linesMax = TERMINAL_LINES,
+): string {
+  const bytesText = (bytes: Uint8Array): string =>
+    columns === undefined || rows === undefined
+      ? quote(bytes)
+      : quoteWithin(bytes, columns * Math.max(1, rows - 3));
+  const lines: string[] = [];
+  for (const line of linesOf(reply, bytesText)) {
+    if (tables && lines.length === linesMax) {
+      const whole = sizeOf(reply) === 0 ? "" : ` of a reply with ${counted(sizeOf(reply), "item")}`;
+      lines.push(`(only the first ${linesMax} lines${whole}; ${SEE_ALL})`);
+      break;
+    }
+    lines.push(line);
+  }
+  return lines.join("\n");
+}
+
+function* linesOf(reply: BytesReply, bytesText: (bytes: Uint8Array) => string): Generator<string> {
+  if (reply instanceof Uint8Array) yield bytesText(reply);
+  else if (typeof reply === "string") yield* reply.trimEnd().split(/\r?\n/).map(escapeControls);
+  else if (!Array.isArray(reply) && !(reply instanceof Map)) yield scalarText(reply);
+  else {
+    const isMap = reply instanceof Map;
+    const count = sizeOf(reply);
+    if (count === 0) yield isMap ? "(empty hash)" : "(empty array)";
+    let position = 0;
+    for (const [key, item] of reply.entries()) {
+      const label = `${String(++position).padStart(String(count).length)}${isMap ? "#" : ")"} `;
+      let prefix = isMap ? `${label}${[...linesOf(key, bytesText)].join(" ")} => ` : label;
+      // The items of an aggregate stand below each other, however long its key is.
+      if (isMap && sizeOf(item) > 0) {
+        yield prefix.trimEnd();
+        prefix = " ".repeat(label.length);
+      }
+      for (const line of linesOf(item, bytesText)) {
+        yield prefix + line;
+        prefix = " ".repeat(label.length);
+      }
+    }
+  }
+}
+
+function sizeOf(reply: BytesReply): number {
+  return Array.isArray(reply) ? reply.length : reply instanceof Map ? reply.size : 0;
+}
+
+function scalarText(reply: number | bigint | boolean | null | Error): string {
+  if (reply instanceof Error) return `(error) ${escapeControls(reply.message)}`;
+  if (reply === null) return "(nil)";
+  if (typeof reply === "boolean") return `(${reply})`;
+  return `(${typeof reply === "bigint" || Number.isInteger(reply) ? "integer" : "double"}) ${numberText(reply)}`;
+}
+
+/** A single string is printed as it is, like the value of `get`. Each item of an aggregate gets a line. */
+export function rawBytes(reply: BytesReply): Uint8Array {
+  if (reply instanceof Uint8Array) return reply;
+  if (reply instanceof Error) return utf8(reply.message);
+  if (!Array.isArray(reply) && !(reply instanceof Map))
+    return utf8(typeof reply === "number" ? numberText(reply) : String(reply ?? ""));
+  const parts: Uint8Array[] = [];
+  const add = (item: BytesReply): void => {
+    if (Array.isArray(item) || item instanceof Map) for (const inner of item) add(inner);
+    else parts.push(rawBytes(item), NEWLINE);
+  };
+  add(reply);
+  return Buffer.concat(parts);
+}
