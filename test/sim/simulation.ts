@@ -27,6 +27,7 @@ import { ExpiryChecks } from "./checks/expiry-checks.ts";
 import type { SplitCounts } from "./checks/split-checks.ts";
 import { StateChecks } from "./checks/state-checks.ts";
 import { SimulatedClients } from "./clients/clients.ts";
+import { CollectionWorkload } from "./clients/collection-workload.ts";
 import { allKeys, isInSecondKeyspace, nameOf, shardOf } from "./clients/keys.ts";
 import { SimulatedKeyspaces } from "./clients/keyspaces.ts";
 import { LastingKeys } from "./clients/lasting-keys.ts";
@@ -64,6 +65,8 @@ import { MemoryNetwork, type Observer } from "./world/network.ts";
 /** Longest time until all requests are answered, and until all replicas are equal, after the faults have ended. */
 const ANSWERS_MS = 40_000;
 const EQUAL_MS = 10_000;
+/** Longest time until a blocked client gets a new element. It is far below the interval at which waiters renew their place. */
+const WAKE_MS = 8000;
 /** Longest time until every shard is on the right nodes, which takes several moves in sequence. */
 const FOLLOW_MS = 60_000;
 /**
@@ -125,6 +128,7 @@ class Simulation {
   readonly #machines: readonly SimulatedMachine[];
   readonly #clients: SimulatedClients;
   readonly #transactions: TransactionClients;
+  readonly #collections: CollectionWorkload;
   readonly #lastingKeys: LastingKeys | undefined;
   readonly #keyspaces: SimulatedKeyspaces;
   readonly #leaderless: LeaderlessClients | undefined;
@@ -230,6 +234,15 @@ class Simulation {
       isUpgraded: this.#isUpgraded,
       observe: (transaction) => this.#observe("transaction", transaction),
       fail: (problem) => this.#problems.push(problem),
+    });
+    this.#collections = new CollectionWorkload({
+      clock: this.#clock,
+      random: streamOf(seed, "collections"),
+      networkOf: (host) => this.#networkOf(host),
+      operationsMax: options.operationsMax,
+      bytesMax: profile.collectionBytes,
+      isUpgraded: this.#isUpgraded,
+      observe: (operation) => this.#observe("collection", operation),
     });
     if (profile.groups !== undefined && options.operationsMax > 0) {
       this.#lastingKeys = new LastingKeys({
@@ -408,6 +421,7 @@ class Simulation {
     // Without client operations the cluster must be quiescent.
     if (this.#options.operationsMax > 0) {
       this.#keyspaces.start();
+      this.#collections.start(isShort);
       const clientsMax = scenario === "hints" ? HINTS_CLIENTS_MAX : LEADERLESS_CLIENTS_MAX;
       this.#leaderless?.start(isShort ? 1 : 1 + streamOf(this.#options.seed, "quorum").below(clientsMax));
     }
@@ -424,6 +438,7 @@ class Simulation {
     const haveEnded = () =>
       this.#clients.isDone &&
       this.#transactions.isDone &&
+      this.#collections.isDone &&
       this.#keyspaces.isDone &&
       this.#lastingKeys?.isDone !== false &&
       this.#leaderless?.isDone !== false;
@@ -446,11 +461,17 @@ class Simulation {
         "all nodes know that the cluster has the newest feature level",
       );
     }
+    if (this.#options.operationsMax > 0) {
+      const { waiter } = this.#collections;
+      waiter.wake(this.healthy.map(({ name }) => name));
+      await this.#until(() => waiter.isDone, WAKE_MS, "the blocked client is served");
+    }
     if (!isShort && kinds.includes("members")) await this.#drainWithoutWrites();
     // Otherwise the node that is cut off would be replaced.
     if (!isShort && this.#profile.lostAfterMs === DEFAULT_TIMING_OPTIONS.lostAfterMs)
       await this.#cutOffQuiescedLeader();
     await this.#compareReplicas();
+    await this.#poll(() => !this.#hasOverdueKeys(), EQUAL_MS, "all overdue keys are deleted");
     const isClean = (machine: SimulatedMachine) =>
       machine.components !== undefined && this.#checks.splits.strayShard(machine) === undefined;
     await this.#poll(() => this.healthy.every(isClean), EQUAL_MS, "no node stores keys of other shards");
@@ -469,6 +490,7 @@ class Simulation {
   #stopClients(): void {
     this.#clients.stop();
     this.#transactions.stop();
+    this.#collections.stop();
     this.#keyspaces.stop();
     this.#lastingKeys?.stop();
     this.#leaderless?.stop();
@@ -735,7 +757,14 @@ class Simulation {
       await this.#sleep(random.float() * 2 * CONTENT_MS);
       const shard = shardId(random.below(this.#profile.shards));
       for (const machine of this.#machines) this.#checks.checkContent(machine, shard);
+      this.#checks.checkKeys(this.#machines[random.below(this.#machines.length)]!, shard);
     }
+  }
+
+  /** Also checks the pages and the expiry index of every replica. */
+  #hasOverdueKeys(): boolean {
+    const shards = Array.from({ length: this.#profile.shards }, (_, shard) => shardId(shard));
+    return this.healthy.some((machine) => shards.some((shard) => this.#checks.checkKeys(machine, shard)));
   }
 
   async #openUntilServed(machine: SimulatedMachine, shard: number): Promise<void> {
@@ -756,10 +785,11 @@ class Simulation {
     for (const [number, key] of keys.entries()) {
       this.#readInTheEnd(members[number % members.length]!, key).then(() => done++);
     }
-    void this.#lastingKeys?.readAll(members.map(({ name }) => name));
-    this.#transactions.readAll(members.map(({ name }) => name));
+    const names = members.map(({ name }) => name);
+    const readers = [this.#lastingKeys ?? [], this.#transactions, this.#collections].flat();
+    for (const reader of readers) void reader.readAll(names);
     await this.#until(
-      () => done === keys.length && this.#transactions.isDone && this.#lastingKeys?.isDone !== false,
+      () => done === keys.length && readers.every(({ isDone }) => isDone),
       EQUAL_MS,
       "every key was read",
     );

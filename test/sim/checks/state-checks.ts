@@ -32,6 +32,7 @@ import type { DurableGroup } from "./durable-log.ts";
 import { GroupHistory } from "./group-history.ts";
 import { MessageChecks } from "./message-checks.ts";
 import { SplitChecks } from "./split-checks.ts";
+import { checkStoredKeys } from "./stored-keys.ts";
 
 /** The last seen state of a replica. */
 interface SeenReplica {
@@ -181,6 +182,15 @@ export class StateChecks {
     if (found !== undefined && found.appliedIndex > 0)
       this.#sawContent(machine.name, shard, found.appliedIndex, found.digest);
     return found?.digest;
+  }
+
+  /** Checks the pages and the expiry index of a node's replica. Returns whether it has keys that the leader has yet to delete. */
+  checkKeys(machine: SimulatedMachine, shard: ShardId): boolean {
+    if (machine.hasBadDisk || machine.describe(shard, 0) === undefined) return false;
+    const stored = checkStoredKeys(machine.components!, shard);
+    if (stored?.problem !== undefined)
+      this.problems.push(`${machine.name}: shard ${shard}, ${stored.problem}`);
+    return stored?.hasOverdueKeys === true;
   }
 
   #sawContent(machine: string, shard: number, appliedIndex: number, digest: string): void {

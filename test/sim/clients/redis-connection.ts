@@ -15,6 +15,7 @@ const SHORT_TIMEOUT_MS_MAX = 50;
 export class RedisConnection implements ConnectionHandler {
   /** The client's host, the number of the connection, and the node. */
   name = "";
+  node = "";
   readonly #options: NetworkClientOptions;
   readonly #process: SimulatedProcess;
   readonly #pending: ((reply: Reply | typeof NO_REPLY) => void)[] = [];
@@ -37,19 +38,32 @@ export class RedisConnection implements ConnectionHandler {
   async open(): Promise<boolean> {
     const { network, random, host, nodes, port } = this.#options;
     const node = nodes[random.below(nodes.length)]!;
+    this.node = node;
     this.name = `${host}.${++this.#connections} to ${node}`;
     this.#connection = network.attach(host, this.#process).connect(node, port, this);
     await this.#expect(1, CONNECT_MS_MAX);
     return this.#isOpen;
   }
 
-  /** Sends commands together, and resolves to their replies. */
-  async send(commands: readonly (readonly string[])[]): Promise<readonly (Reply | typeof NO_REPLY)[]> {
+  /** Sends commands together, and resolves to their replies. The timeout is random by default. */
+  async send(
+    commands: readonly (readonly string[])[],
+    timeoutMs?: number,
+  ): Promise<readonly (Reply | typeof NO_REPLY)[]> {
     if (this.#connection === undefined) return commands.map(() => NO_REPLY);
     const { random } = this.#options;
     this.#connection.send(new Uint8Array(Buffer.from(commands.map(encode).join(""))));
-    const timeoutMs = random.float() * (random.below(24) === 0 ? SHORT_TIMEOUT_MS_MAX : TIMEOUT_MS_MAX);
+    timeoutMs ??= random.float() * (random.below(24) === 0 ? SHORT_TIMEOUT_MS_MAX : TIMEOUT_MS_MAX);
     return await this.#expect(commands.length, timeoutMs);
+  }
+
+  /** Sends an empty line, which has no reply. Like a TCP keepalive, it closes a connection that the node no longer knows. */
+  probe(): void {
+    if (this.#isOpen) this.#connection!.send(Uint8Array.of(0x0d, 0x0a));
+  }
+
+  pause(delayMs: number): Promise<void> {
+    return new Promise((resolve) => this.#options.network.clock.timer(delayMs, resolve));
   }
 
   close(): void {

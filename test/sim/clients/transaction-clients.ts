@@ -6,7 +6,8 @@ import { formatTransaction, type ListOperation, type ListTransaction } from "../
 import { spansShards } from "./keys.ts";
 import type { NetworkClientOptions } from "./library-client.ts";
 import { ListCommands, readOf } from "./list-commands.ts";
-import { NO_REPLY, RedisConnection } from "./redis-connection.ts";
+import type { NO_REPLY, RedisConnection } from "./redis-connection.ts";
+import { outcomeOf, prepare, RedisLoops } from "./redis-loops.ts";
 import { ErrorReply, type Reply } from "./redis-replies.ts";
 import {
   FLUSH,
@@ -32,7 +33,6 @@ export interface TransactionClientsOptions {
   readonly fail: (problem: string) => void;
 }
 
-const PAUSE_MS_MAX = 130;
 const PIPELINE_MAX = 10;
 const COMMANDS_MAX = 4;
 /** Longest wait between two transactions of a pipeline. */
@@ -44,7 +44,7 @@ export class TransactionClients {
   readonly #history: ListTransaction[] = [];
   /** Database 0 is shared with other clients, so only database 1 is flushed. */
   readonly #database: number;
-  #running = 0;
+  readonly #loops: RedisLoops;
   #isStopped = false;
   #isUpgraded = false;
 
@@ -52,6 +52,7 @@ export class TransactionClients {
     this.#options = options;
     this.#commands = new ListCommands(options.random, options.spanning === undefined);
     this.#database = options.random.below(3) === 0 ? 1 : 0;
+    this.#loops = new RedisLoops(options.random, this.#database);
   }
 
   get history(): readonly ListTransaction[] {
@@ -60,14 +61,14 @@ export class TransactionClients {
   }
 
   get isDone(): boolean {
-    return this.#running === 0;
+    return this.#loops.isDone;
   }
 
   start(clients: number): void {
     const { networkOf, transactionsMax, random } = this.#options;
     const isOver = () => this.#isStopped || this.#history.length >= transactionsMax;
     for (let number = 0; number < clients; number++) {
-      void this.#repeat(networkOf(`t${number}`), isOver, (connection) =>
+      void this.#loops.repeat(networkOf(`t${number}`), isOver, (connection) =>
         random.below(4) === 0 ? this.#watch(connection) : this.#pipeline(connection),
       );
     }
@@ -85,7 +86,7 @@ export class TransactionClients {
       const { outcome } = await this.#execute(connection, request);
       if (outcome === "committed") for (const key of keys) unread.delete(key);
     };
-    void this.#repeat(
+    void this.#loops.repeat(
       { ...this.#options.networkOf("t-final"), nodes },
       () => unread.size === 0,
       async (connection) => {
@@ -96,45 +97,13 @@ export class TransactionClients {
     );
   }
 
-  async #repeat(
-    network: NetworkClientOptions,
-    isOver: () => boolean,
-    step: (connection: RedisConnection) => Promise<void>,
-  ): Promise<void> {
-    const connection = new RedisConnection(network);
-    this.#running++;
-    try {
-      while (!isOver()) {
-        if (connection.isOpen || (await this.#connect(connection))) await step(connection);
-        if (this.#options.random.below(30) === 0) connection.close();
-        await this.#pause(PAUSE_MS_MAX);
-      }
-    } catch (error) {
-      this.#options.fail(`${connection.name}: ${(error as Error).message}`);
-    }
-    connection.close();
-    this.#running--;
-  }
-
-  async #connect(connection: RedisConnection): Promise<boolean> {
-    return (await connection.open()) && (await this.#prepare(connection, ["SELECT", String(this.#database)]));
-  }
-
-  /** Sends a command that changes the state of the connection. Closes the connection if the command fails. */
-  async #prepare(connection: RedisConnection, words: readonly string[]): Promise<boolean> {
-    const [reply] = await connection.send([words]);
-    if (reply instanceof ErrorReply) this.#outcomeOf(reply);
-    if (reply !== "OK") connection.close();
-    return connection.isOpen;
-  }
-
   async #pipeline(connection: RedisConnection): Promise<void> {
     const { random } = this.#options;
     // Reads that follow a write join its batch. Without writes, each read is a request of its own.
     const draw = random.below(3) === 0 ? () => single(this.#commands.read()) : () => this.#draw();
     const send = async (left: number): Promise<void> => {
       if (left === 0) return;
-      if (random.below(3) === 0) await this.#pause(GAP_MS_MAX);
+      if (random.below(3) === 0) await connection.pause(random.float() * GAP_MS_MAX);
       if (connection.isOpen) await Promise.all([this.#execute(connection, draw()), send(left - 1)]);
     };
     await send(1 + random.below(PIPELINE_MAX));
@@ -143,7 +112,7 @@ export class TransactionClients {
   /** If EXEC succeeds, the watched keys still have the values that were read, so the reads count as part of the transaction. */
   async #watch(connection: RedisConnection): Promise<void> {
     const read = this.#commands.read();
-    if (!(await this.#prepare(connection, ["WATCH", ...read.keys]))) return;
+    if (!(await prepare(connection, ["WATCH", ...read.keys]))) return;
     const { operations } = await this.#execute(connection, single(read));
     if (!connection.isOpen) return;
     const request = multi([this.#commands.readOrWrite(), this.#commands.readOrWrite()]);
@@ -219,22 +188,13 @@ export class TransactionClients {
 
   /** Throws for an error that no fault explains. */
   #outcomeOf(reply: Reply | typeof NO_REPLY, mayLoseReply = false): ListTransaction["outcome"] {
-    if (reply === NO_REPLY) return "unknown";
-    if (!(reply instanceof ErrorReply)) return "committed";
-    if (reply.code !== "INTERNAL") return reply.code === "TIMEOUT" ? "unknown" : "aborted";
+    if (!(reply instanceof ErrorReply) || reply.code !== "INTERNAL") return outcomeOf(reply);
     const hasSplit = this.#database === 0 && (this.#options.spanning?.checks.counts.splits ?? 0) > 0;
     if (hasSplit && reply.message.includes("CROSSSLOT")) {
       this.#commands.useHashTag();
       return "aborted";
     }
     if (mayLoseReply && reply.message.includes("its reply was lost")) return "unknown";
-    // A new cluster, too, begins at the first feature level.
-    if (reply.message.includes("needs feature level")) return "aborted";
-    throw reply;
-  }
-
-  #pause(longestMs: number): Promise<void> {
-    const { clock, random } = this.#options;
-    return new Promise((resolve) => clock.timer(random.float() * longestMs, resolve));
+    return outcomeOf(reply);
   }
 }

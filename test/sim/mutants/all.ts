@@ -3,6 +3,7 @@
 import { AVAILABILITY_MUTANTS } from "./availability.ts";
 import { BOOTSTRAP_MUTANTS } from "./bootstrap.ts";
 import { CLIENT_MUTANTS } from "./client.ts";
+import { COLLECTION_MUTANTS } from "./collections.ts";
 import { CORE_MUTANTS } from "./core.ts";
 import { DISK_DAMAGE_MUTANTS } from "./disk-damage.ts";
 import { ELECTION_MUTANTS } from "./elections.ts";
@@ -31,6 +32,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...SESSION_MUTANTS,
   ...WRITE_PATH_MUTANTS,
   ...EXPIRY_MUTANTS,
+  ...COLLECTION_MUTANTS,
   ...KEYSPACE_MUTANTS,
   ...LEADERLESS_MUTANTS,
   ...SNAPSHOT_MUTANTS,

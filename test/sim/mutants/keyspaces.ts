@@ -5,8 +5,8 @@ export const KEYSPACE_MUTANTS: readonly Mutant[] = [
   mutant(
     "keyspaces-share-their-keys",
     "src/shard/state/engine-keys.ts",
-    "scratch[DATA_PREFIX_BYTES] = keyspace ?? 0;",
-    "scratch[DATA_PREFIX_BYTES] = 0;",
+    "scratch[at] = keyspace ?? 0;",
+    "scratch[at] = 0;",
   ),
   mutant(
     "keyspace-id-is-reused",

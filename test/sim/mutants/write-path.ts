@@ -76,8 +76,8 @@ export const WRITE_PATH_MUTANTS: readonly Mutant[] = [
   mutant(
     "watch-ignores-applied-splices",
     DATA,
-    "this.watched(shard).changed(engineKey);\n    const name",
-    "const name",
+    "this.#edit(this.#changing(mutation), ",
+    "this.#edit(this.engineKey(mutation.shard, mutation.keyspace, mutation.key), ",
   ),
   mutant(
     "watched-keys-never-change",
@@ -89,7 +89,7 @@ export const WRITE_PATH_MUTANTS: readonly Mutant[] = [
     "splice-edits-an-expired-value",
     TRANSACTION,
     "if (entry === undefined) this.put(",
-    "if (this.#overlay.get(keyspace, key) === undefined) this.put(",
+    "if (this.#overlay.get(shard, keyspace, key) === undefined) this.put(",
   ),
   mutant(
     "splice-overwrites-a-later-put-of-its-entry",

@@ -36,7 +36,9 @@ export interface Profile {
   readonly lostAfterMs: number;
   /** Whether there are leaderless keyspaces too. */
   readonly isLeaderless: boolean;
-  readonly sizes: Pick<NodeOptions, "engine" | "log" | "replication" | "snapshots" | "waiting"> & {
+  /** About the most bytes in the collections of a client. */
+  readonly collectionBytes: number;
+  readonly sizes: Pick<NodeOptions, "engine" | "log" | "replication" | "snapshots" | "waiting" | "server"> & {
     readonly logBytesMax: number;
   };
 }
@@ -87,7 +89,10 @@ export function drawProfile(random: Random, scenarioRandom: Random, options: Sim
     },
     lostAfterMs: random.below(2) === 0 ? DEFAULT_TIMING_OPTIONS.lostAfterMs : 2000 + random.below(2000),
     isLeaderless: random.below(2) === 0,
+    collectionBytes: 4096 << random.below(4),
   };
+  // A long read is returned in parts of a quarter of this size.
+  const server = random.below(3) === 0 ? {} : { replyBytesPause: 4096 << random.below(2) };
   const drawnScenario = drawScenario(scenarioRandom, options.faults ?? drawn.kinds, options.nodes);
   const scenario = options.scenario ?? drawnScenario;
   const needed = FAULTS_NEEDED[scenario].filter((kind) => !drawn.kinds.includes(kind));
@@ -101,6 +106,12 @@ export function drawProfile(random: Random, scenarioRandom: Random, options: Sim
   return {
     ...changed,
     ...(options.scenario === undefined && drawGroups(scenarioRandom, changed)),
+    sizes: { ...changed.sizes, server },
+    // A snapshot must not take much longer than its scenario allows.
+    collectionBytes: Math.min(
+      changed.collectionBytes,
+      SNAPSHOT_WINDOWS_MAX * changed.sizes.snapshots!.windowBytes,
+    ),
     nodes: options.nodes || changed.nodes,
     clients: options.clients || (scenario === "splits" ? changed : drawn).clients,
     faultsMs: options.minutes * 60_000 || changed.faultsMs,
@@ -147,6 +158,9 @@ const FAULTS_NEEDED: Readonly<Record<Scenario, readonly FaultKind[]>> = {
   splits: [],
   "lost-majority": [],
 };
+
+/** The collections of a client fit into this many round trips of a snapshot stream. */
+const SNAPSHOT_WINDOWS_MAX = 16;
 
 /** The least number of nodes with which some node lacks some shard. */
 const SPARSE_NODES = 4;

@@ -7,7 +7,7 @@ import type { Profile } from "./profile.ts";
 const GROWTH_MS = 3000;
 
 /** How the scenario `splits` changes a drawn profile. Its runs are short and have few clients, so that thousands are affordable. */
-export function drawSplits(random: Random, { sizes, kinds }: Profile): Partial<Profile> {
+export function drawSplits(random: Random, { sizes, kinds, collectionBytes }: Profile): Partial<Profile> {
   const isAutomatic = random.below(12) === 0;
   const [nodes, joiners, replicas] = isAutomatic ? [3, 1, 3] : CLUSTERS[random.below(CLUSTERS.length)]!;
   const shards = random.below(4) === 0 ? 2 : 4;
@@ -28,6 +28,7 @@ export function drawSplits(random: Random, { sizes, kinds }: Profile): Partial<P
     clients: 3,
     keys: 6 + random.below(10),
     valueBytesMax: 200,
+    collectionBytes: Math.min(collectionBytes, 8192),
     faultsMs: SPLITS_FROM_MS + (isAutomatic ? GROWTH_MS : 0) + (hasMoves ? 1600 : 1200) + random.below(800),
     normal: { syncMs: 4 << random.below(2), latencyMs: 2 << random.below(3) },
     kinds: hasMoves ? [...planned, "members"] : planned,

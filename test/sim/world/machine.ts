@@ -56,7 +56,7 @@ export interface MachineOptions {
   readonly stopsWhenRemoved?: boolean;
   readonly sizes: Pick<
     NodeOptions,
-    "engine" | "log" | "replication" | "snapshots" | "logBytesMax" | "waiting"
+    "engine" | "log" | "replication" | "snapshots" | "logBytesMax" | "waiting" | "server"
   >;
   readonly random: Random;
   /** Called with each event, for the trace. */

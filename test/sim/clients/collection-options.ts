@@ -1,0 +1,24 @@
+import type { Random } from "../../../src/lib/prng.ts";
+import type { VirtualClock } from "../../support/virtual-clock.ts";
+import type { NetworkClientOptions } from "./library-client.ts";
+
+/** What the clients of collections share. Their keys begin with `a-`, which sorts before the ranges that other clients scan. */
+export interface CollectionClientOptions {
+  readonly clock: VirtualClock;
+  readonly random: Random;
+  readonly networkOf: (host: string) => NetworkClientOptions;
+  readonly operationsMax: number;
+  /** About the most bytes that the client's collections hold. */
+  readonly bytesMax: number;
+  /** Whether the nodes use the newest feature level. */
+  readonly isUpgraded: () => boolean;
+  readonly observe: (operation: string) => void;
+}
+
+/** Lengths that a page holds as key and value, only as value, and not at all. */
+const PADDING_BYTES = [0, 20, 240, 240, 240, 300, 520];
+
+/** The prefix of an element. Long common prefixes give long keys to inner pages, so a few kilobytes make a tree of three levels. */
+export function drawPadding(random: Random): string {
+  return ".".repeat(PADDING_BYTES[random.below(PADDING_BYTES.length)]!);
+}

@@ -1,0 +1,66 @@
+/** Bugs of collections, of the expiry index and of blocking commands. */
+import { type Mutant, mutant } from "./mutant.ts";
+
+const TRANSACTION = "src/shard/write/write-transaction.ts";
+const EXECUTOR = "src/shard/write/executor.ts";
+const DATA = "src/shard/state/group-data.ts";
+const DELETES_PAGES = "usage.id !== keptId && pageBytesOf(usage) > 0";
+
+export const COLLECTION_MUTANTS: readonly Mutant[] = [
+  mutant(
+    "snapshot-without-collection-flags",
+    "src/shard/snapshot/snapshot-format.ts",
+    "this.#writer.bool(isCollection);",
+    "this.#writer.bool(false);",
+  ),
+  {
+    name: "repeated-pop-is-applied-twice",
+    file: EXECUTOR,
+    edits: [
+      {
+        find: "const PENDING_BYTES_MAX =",
+        replace:
+          'import { pipelineOf } from "../../../protocol/local-pipeline.ts";\nconst PENDING_BYTES_MAX =',
+      },
+      {
+        find: "if (remembered !== undefined) return remembered;",
+        replace: `if (remembered !== undefined && request.kind === "call" && pipelineOf(request).ticket)
+          return this.#execute(request, NO_SESSION, batch);
+        if (remembered !== undefined) return remembered;`,
+      },
+    ],
+  },
+  mutant("overwrite-leaves-pages", TRANSACTION, DELETES_PAGES, `${DELETES_PAGES} && event !== "set"`),
+  mutant("expiry-leaves-pages", TRANSACTION, DELETES_PAGES, `${DELETES_PAGES} && event !== EXPIRED`),
+  mutant(
+    "pending-copy-reads-its-changed-source",
+    "src/shard/write/pending-pages.ts",
+    "return pending.pages.get(page)?.value ?? ",
+    "return pending.copy?.source.pages.get(page)?.value ?? pending.pages.get(page)?.value ?? ",
+  ),
+  mutant("split-forgets-dependents", DATA, "upper.withDependents = new Set(", "void new Set("),
+  mutant(
+    "restart-forgets-dependents",
+    "src/shard/state/key-value-machine.ts",
+    "data.withDependents = new Set(withDependents);",
+    "",
+  ),
+  mutant(
+    "new-leader-keeps-its-expiry-cursors",
+    EXECUTOR,
+    "expiry.rewind(latestDeadlineMs > 0 ? withDependents : []);",
+    "",
+  ),
+  mutant(
+    "waiter-ignores-a-new-leader",
+    "src/server/redis/blocking/blocked-command.ts",
+    "if (this.#deps.leadership() !== this.#leadership) this.wake();",
+    "",
+  ),
+  mutant(
+    "long-read-continues-on-newer-pages",
+    DATA,
+    "this.#keys.ofPage(shard, keyspace, id, page), snapshot)",
+    "this.#keys.ofPage(shard, keyspace, id, page))",
+  ),
+];
