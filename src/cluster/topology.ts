@@ -25,7 +25,7 @@ export interface TopologySources {
   place(shard: ShardId): ShardPlace;
   /** The first shard of each group. */
   groups(): readonly number[];
-  /** Two values that differ (by `===`) from the last ones whenever the leader or the replicas may have changed. */
+  /** Two values that differ (by `===`) from the last ones whenever the leader, its term or the replicas may have changed. */
   marksOf(shard: ShardId): readonly [leader: unknown, replicas: unknown];
 }
 
@@ -52,10 +52,12 @@ export function topologyOf(
       return { version, clusterId, nodes: known, ...(hasLevel && { featureLevel: featureLevel.level }) };
     },
     groups: () => groupsOf(membership.replicaSets).map(({ shards }) => shards.first),
-    marksOf: (shard) => [
-      leaders.claimOf(shard)?.leader,
-      host.replicaOf(shard)?.members ?? membership.replicaSets[shard],
-    ],
+    marksOf: (shard) => {
+      const claim = leaders.claimOf(shard);
+      // A leader that restarts and is elected again has lost its blocked clients. Only the term tells their nodes so.
+      const leadership = claim && `${claim.leader} ${claim.term}`;
+      return [leadership, host.replicaOf(shard)?.members ?? membership.replicaSets[shard]];
+    },
     place: (shard) => {
       const replica = host.replicaOf(shard)?.status();
       const set = membership.replicaSets[shard]!;
