@@ -73,6 +73,6 @@ export function outcomeOf(reply: Reply | typeof NO_REPLY): Outcome {
   if (!(reply instanceof ErrorReply)) return "committed";
   if (reply.code !== "INTERNAL") return reply.code === "TIMEOUT" ? "unknown" : "aborted";
   // A new cluster, too, begins at the first feature level.
-  if (reply.message.includes("needs feature level")) return "aborted";
+  if (/needs? feature level/.test(reply.message)) return "aborted";
   throw reply;
 }

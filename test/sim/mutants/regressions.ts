@@ -79,4 +79,10 @@ export const FOUND_MUTANTS: readonly Mutant[] = [
     "forgotten !== undefined && address === forgotten.address",
     "address === forgotten?.address",
   ),
+  mutant(
+    "topology-misses-a-reelection",
+    "src/cluster/topology.ts",
+    "return [leadership, ",
+    "return [claim?.leader, ",
+  ),
 ];
