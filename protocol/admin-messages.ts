@@ -70,7 +70,8 @@ export type ClientsSubject =
   | "killClients"
   | "revokeFunctions"
   | "wake"
-  | "unblock";
+  | "unblock"
+  | "invalidate";
 
 /**
  * Concerns the Redis clients of `node`, which alone knows them. `publish` and `publishToShard`: sends the message `content` to the
@@ -78,7 +79,7 @@ export type ClientsSubject =
  * subscribed to, as far as the glob `name` matches it: a CBOR array of each name and its number of subscribers. `commands` returns the
  * commands that clients have sent since the same question before, as lines of MONITOR. It waits until there are some, for a second at
  * most. `name` identifies the monitor; `content` has its options (`command-list.ts`). `keyEvents` does the same for what happens to
- * keys: each event is a command of the database, the key and Redis' name for the event. `listClients` returns the lines of CLIENT LIST,
+ * keys, and `invalidate` passes invalidations to the connection `name`; `README.md` has the details. `listClients` returns the lines of CLIENT LIST,
  * and `killClients` the number of connections that CLIENT KILL has closed; `content` has the options of the command. `wake` repeats
  * the blocking command of the client whose decimal id is `name`, and returns whether there is one. `unblock` ends that command; `content`
  * is TIMEOUT or ERROR.

@@ -40,6 +40,7 @@ const CLIENTS_SUBJECTS = [
   "revokeFunctions",
   "wake",
   "unblock",
+  "invalidate",
 ] as const satisfies readonly ClientsSubject[];
 const KEYSPACE_MODES = ["raft", "quorum"] as const satisfies readonly KeyspaceMode[];
 const STATUS_SCOPES = ["node", "cluster"] as const;

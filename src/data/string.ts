@@ -33,11 +33,10 @@ export function put(transaction: Transaction, request: Put | PutWith): WriteResp
   if (condition === (entry === undefined ? "ifPresent" : "ifAbsent")) return old ?? FALSE;
   const { nowMs, wallMs } = transaction;
   const deadline = expiry === "keep" ? (entry?.expiresAt ?? 0) : deadlineOf(expiry, expiryMs, nowMs, wallMs);
-  if (hasExpired(deadline, nowMs)) transaction.delete(key, "del");
-  else {
-    transaction.put(key, value, deadline, "set");
-    if (deadline !== 0 && expiry !== "keep") transaction.notify(key, "expire");
-  }
+  const isOver = hasExpired(deadline, nowMs);
+  transaction.put(key, value, isOver ? 0 : deadline, "set");
+  if (deadline !== 0 && expiry !== "keep") transaction.notify(key, "expire");
+  if (isOver) transaction.delete(key, "expired");
   return old ?? TRUE;
 }
 

@@ -1,5 +1,6 @@
 import { encodeObject } from "../../protocol/cbor-object.ts";
 import { featuresAt } from "../../protocol/features.ts";
+import type { NodeId } from "../../protocol/ids.ts";
 import { requiredIn } from "../../protocol/requirements.ts";
 import { Administrators } from "../cluster/access/administrators.ts";
 import { Requirements } from "../cluster/access/requirements.ts";
@@ -13,13 +14,14 @@ import { Recovery } from "../cluster/membership/recovery.ts";
 import { StartHistory } from "../cluster/membership/start-history.ts";
 import { createPlacement, initialReplicaSets } from "../cluster/placement/placement.ts";
 import { Reconciler } from "../cluster/placement/reconciler.ts";
-import type { ReplicasDependencies } from "../cluster/replicas/replica-factory.ts";
 import { Replicas } from "../cluster/replicas/replicas.ts";
 import { ReadinessCheck } from "../cluster/status/readiness.ts";
 import { SystemMachine } from "../cluster/system/system-machine.ts";
 import type { FileLock } from "../env/env.ts";
 import { DEFAULT_REPAIR } from "../quorum/repair.ts";
+import type { KeyStore } from "../server/redis/pubsub/event-source.ts";
 import { addressOf, DEFAULT_LIMITS, moveLimitsOf } from "../settings/config.ts";
+import { progressOf } from "../shard/feed/group-progress.ts";
 import { LogStore } from "../shard/log/log-store.ts";
 import { PauseDetector } from "../shard/read/pause-detector.ts";
 import { ReplicaHost } from "../shard/replica-host.ts";
@@ -157,7 +159,7 @@ export async function buildComponents(
     buffer,
     stats: services.stats,
     calls: services.server.commandRunner,
-    keyEvents: observeKeys(services),
+    keyEvents: services.server.keyEvents,
     slotOfKeyspace: (keyspace) => keyspaces.slotOf(keyspace),
     leaderless,
     isMetadataSaved: () => identityFile.metadata === membership.savedMetadata,
@@ -250,6 +252,7 @@ export async function buildComponents(
     onMetadataChanged: () => router.metadataChanged(),
   });
 
+  services.server.keyEvents.store = keyStoreOf(services, { host, replicas, keyspaces });
   replicas.recover();
   host.start();
   return {
@@ -273,17 +276,20 @@ export async function buildComponents(
   };
 }
 
-/** Passes the key events of this node's shards to the Redis clients that have subscribed to them. */
-function observeKeys(services: Services): ReplicasDependencies["keyEvents"] {
-  const { keyNotifications } = services.server;
-  keyNotifications.onWatch = () => services.components?.replicas.watchKeys();
+/** What the feeds of key events need to know about this node's replicas and keyspaces. */
+function keyStoreOf(
+  { config, env, peers }: Services,
+  { host, replicas, keyspaces }: Pick<Components, "host" | "replicas" | "keyspaces">,
+): KeyStore {
+  const silentMs = (node: NodeId): number => (node === config.id ? 0 : peers.silentMs(node));
   return {
-    get isWatching() {
-      return keyNotifications.isWatching;
-    },
-    happened: (keyspace, key, event) => {
-      const database = keyspace === undefined ? "0" : services.components?.keyspaces.nameOf(keyspace);
-      keyNotifications.happened(database ?? "", key, event);
-    },
+    watch: () => replicas.watchKeys(),
+    progress: () =>
+      host.replicas.flatMap((replica) => {
+        const machine = replicas.machineOf(replica.group);
+        return machine === undefined ? [] : progressOf(replica, machine.data, env.clock.nowMs(), silentMs);
+      }),
+    nameOf: (keyspace) => (keyspace < keyspaces.metadata.next ? keyspaces.nameOf(keyspace) : undefined),
+    drops: () => keyspaces.metadata.drops,
   };
 }

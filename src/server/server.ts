@@ -23,9 +23,10 @@ import type { RedirectMode } from "./redis/cluster/cluster-map.ts";
 import { answerOtherNode } from "./redis/cluster/other-nodes.ts";
 import type { RedisPreset } from "./redis/connection/redis-preset.ts";
 import type { CommandTimes } from "./redis/diagnostics/command-times.ts";
-import type { KeyNotifications } from "./redis/pubsub/key-notifications.ts";
+import type { EventSource } from "./redis/pubsub/event-source.ts";
 import { RedisServer } from "./redis/redis.ts";
 import type { SentinelOptions } from "./redis/sentinel/sentinel.ts";
+import { receiveInvalidations } from "./redis/tracking/invalidation-sender.ts";
 import type { ClientProtocol, ServerConnection } from "./server-connection.ts";
 import { TopologyFeed } from "./topology-feed.ts";
 
@@ -43,7 +44,7 @@ export interface Server {
   /** Looks now for connections that have to end, as it does all the time. */
   sweep(): void;
   /** To be told what happens to the keys that this node leads. */
-  readonly keyNotifications: KeyNotifications;
+  readonly keyEvents: EventSource;
   /** Executes Redis commands for the shards of this node. */
   readonly commandRunner: CommandRunner;
   /** The counters behind INFO commandstats. */
@@ -171,17 +172,18 @@ class PortServer implements Server, ConnectionHandler, ProtocolAcceptor {
     return this.#redis.times.counts;
   }
 
-  get keyNotifications(): KeyNotifications {
-    return this.#redis.keyNotifications;
+  get keyEvents(): EventSource {
+    return this.#redis.keyEvents;
   }
 
   askRedisClients(request: RedisClients, sink: ReplySink, requestId: number): void {
-    const { keyNotifications, monitors, subscriptions } = this.#redis;
+    const { keyEvents, monitors, subscriptions } = this.#redis;
     const { subject } = request;
-    if (subject === "keyEvents") keyNotifications.answer(request, sink, requestId);
+    if (subject === "keyEvents") keyEvents.answer(request, sink, requestId);
     else if (subject === "revokeFunctions") sink.reply(requestId, this.#redis.functions.revoke());
     else if (subject === "wake" || subject === "unblock")
       sink.reply(requestId, this.#redis.blocked.respond(request));
+    else if (subject === "invalidate") sink.reply(requestId, receiveInvalidations(this.#redis, request));
     else if (subject === "commands") monitors.answer(request, sink, requestId);
     else if (subject === "listClients" || subject === "killClients")
       sink.reply(requestId, answerClientList(this.#redis, subject, request.content));

@@ -102,6 +102,21 @@ test("keyspace notifications reach only users of the keyspace", async () => {
   expect(await client.next()).toContain("__keyspace@0__:order");
 });
 
+test("broadcast invalidations name only keys that the user may read", async () => {
+  using client = await connectWith("+@all ~open:* %W~drop:* keyspace=default");
+  await client.pipeline([
+    ["HELLO", "3"],
+    ["CLIENT", "TRACKING", "ON", "BCAST"],
+  ]);
+  await admin.pipeline([
+    ["SELECT", "3"],
+    ["SET", "open:elsewhere", "1"],
+    ["SELECT", "0"],
+  ]);
+  for (const key of ["secret", "drop:1", "open:1"]) await admin.call("SET", key, "1");
+  expect(await client.next()).toEndWith("*1\r\n$6\r\nopen:1");
+});
+
 test.each(["keyspace=1", "-monitor"])("a running MONITOR shows nothing after the rule %s", async (rule) => {
   using client = await connectWith("+@all");
   await client.call("MONITOR");

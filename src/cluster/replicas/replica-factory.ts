@@ -4,13 +4,14 @@ import type { GroupId, KeyspaceId, NodeId, ShardId } from "../../../protocol/ids
 import type { GroupMessage } from "../../../protocol/peer-messages.ts";
 import { type ShardRange, shardsIn, widthOf } from "../../../protocol/shard-range.ts";
 import type { CommandRunner } from "../../data/command-runner.ts";
+import type { KeyObserver } from "../../data/key-events.ts";
 import type { Env } from "../../env/env.ts";
 import type { QuorumService } from "../../quorum/quorum-service.ts";
 import { createRaft } from "../../raft/raft.ts";
 import type { LogFloor } from "../../raft/types.ts";
 import { DEFAULT_LIMITS, type ReplicationLimits } from "../../settings/config.ts";
 import type { NodeTimings } from "../../settings/timings.ts";
-import { type KeyObserver, keyEventReader } from "../../shard/feed/effects-reader.ts";
+import { keyEventReader } from "../../shard/feed/effects-reader.ts";
 import { ExpiringKeys } from "../../shard/feed/expiring-keys.ts";
 import type { GroupMeta } from "../../shard/group-meta.ts";
 import { EntryBuffers } from "../../shard/log/entry-buffers.ts";
@@ -63,7 +64,7 @@ export interface ReplicasDependencies {
   readonly stats: RequestStats;
   /** Executes Redis commands. */
   readonly calls: CommandRunner;
-  /** Receives the keyspace events of the shards that this node leads. */
+  /** Receives the keyspace events of this node's replicas. */
   readonly keyEvents: KeyObserver;
   /** The slot of all keys of a colocated keyspace; `undefined` for others. */
   readonly slotOfKeyspace: (keyspace: KeyspaceId) => number | undefined;

@@ -37,6 +37,11 @@ export function requestMetrics({ queues, requests }: NodeStatus, { server, stats
       "Time that Redis commands took, including forwarding.",
       commands.map(([command, { microseconds }]) => [{ command }, microseconds / 1e6]),
     ),
+    counter(
+      "flotilla_expired_keys_total",
+      "Expired keys that the node's replicas have deleted.",
+      server.keyEvents.expiredKeys,
+    ),
     gauge(
       "flotilla_connections",
       "Open connections of clients and peers on the main port.",

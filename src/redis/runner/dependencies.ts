@@ -1,5 +1,6 @@
 import type { PublishedMessage } from "../../../protocol/call-codec.ts";
 import type { ErrorResponse } from "../../../protocol/messages.ts";
+import type { KeyObserver } from "../../data/key-events.ts";
 import type { Clock, Random } from "../../env/env.ts";
 import type { Permissions } from "../../security/permissions.ts";
 import type { MissingPermission } from "../admission.ts";
@@ -29,6 +30,7 @@ export interface RunnerDependencies extends WaitersDependencies {
     countError(text: string): void;
     lookedUp(exists: boolean): void;
   };
+  readonly keyEvents: Pick<KeyObserver, "happened"> & { readonly wantsMisses: boolean };
   findCommand(name: Uint8Array): Command | undefined;
   /** Shows a command of a script to MONITOR. */
   monitor(command: Command, args: Arguments, database: string): void;

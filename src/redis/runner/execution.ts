@@ -238,6 +238,8 @@ export class Execution implements Environment, ScriptCaller {
         // A key of another shard must fail the command before its first write. Outside of scripts, `enterStep` has checked that.
         for (const key of keysIn(command, args)) this.#transaction.scope.use(this.shardOf(key));
       }
+      if (this.node.keyEvents.wantsMisses && command.isRead && !command.isScript)
+        this.#reportMisses(command, args);
       if (execute === undefined) this.#runTranslation(translate!(args, this), reply, nesting);
       else {
         const steps = this.paused ?? execute(this.#transaction, args, reply, this);
@@ -269,6 +271,13 @@ export class Execution implements Environment, ScriptCaller {
       }
       this.#checkOutput();
     }
+  }
+
+  #reportMisses(command: Command, args: Arguments): void {
+    const transaction = this.#transaction;
+    for (const key of keysIn(command, args))
+      if (transaction.get(key) === undefined)
+        this.node.keyEvents.happened(transaction.keyspace, key, "keymiss");
   }
 
   #checkOutput(): void {

@@ -27,9 +27,12 @@ import type { KeyCounts } from "./diagnostics/key-counts.ts";
 import type { Monitors } from "./diagnostics/monitors.ts";
 import type { Settings } from "./diagnostics/settings.ts";
 import type { FunctionCache } from "./functions/function-cache.ts";
+import type { EventSource } from "./pubsub/event-source.ts";
 import type { KeyNotifications } from "./pubsub/key-notifications.ts";
 import type { Subscriber, Subscriptions } from "./pubsub/subscriptions.ts";
 import type { Sentinel } from "./sentinel/sentinel.ts";
+import type { Tracker } from "./tracking/tracker.ts";
+import type { Tracking } from "./tracking/tracking.ts";
 
 /** How a response becomes a reply: in a fixed shape, or through a function that replies itself. */
 export type ReplyFormat = Shape | ((response: ClientResponse) => void);
@@ -58,6 +61,8 @@ export interface CommandContext extends Subscriber {
   readsStale: boolean;
   /** It has subscriptions. With RESP2 it then takes only a few commands. */
   isSubscribed: boolean;
+  /** Set by CLIENT TRACKING. */
+  tracker: Tracker | undefined;
 
   /**
    * Sends `request` to the store, in the connection's keyspace unless it names one, and with the consistency that READONLY asks for. The response,
@@ -131,7 +136,9 @@ export interface ServerContext {
   readonly sentinel: Sentinel;
   readonly monitors: Monitors;
   readonly blocked: BlockedClients;
-  readonly keyNotifications: Pick<KeyNotifications, "follow">;
+  readonly keyNotifications: KeyNotifications;
+  readonly keyEvents: EventSource;
+  readonly tracking: Tracking;
   readonly settings: Settings;
   readonly times: CommandTimes;
   readonly pause: ClientPause;
@@ -157,4 +164,7 @@ export interface ServerContext {
   readonly moved: number;
   /** Open Redis connections, the oldest first. */
   connections(): Iterable<ConnectedClient>;
+  connection(id: number): ConnectedClient | undefined;
+  /** See `CommandGuard.later`. */
+  readonly later: Clock["endOfTurn"];
 }

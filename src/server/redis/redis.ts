@@ -27,9 +27,11 @@ import { KeyCounts } from "./diagnostics/key-counts.ts";
 import { Monitors } from "./diagnostics/monitors.ts";
 import { Settings } from "./diagnostics/settings.ts";
 import { FunctionCache } from "./functions/function-cache.ts";
+import { EventSource } from "./pubsub/event-source.ts";
 import { KeyNotifications } from "./pubsub/key-notifications.ts";
 import { Subscriptions } from "./pubsub/subscriptions.ts";
 import { Sentinel, type SentinelOptions } from "./sentinel/sentinel.ts";
+import { Tracking } from "./tracking/tracking.ts";
 
 export interface RedisServerDependencies {
   readonly env: Pick<Env, "clock" | "log">;
@@ -67,6 +69,9 @@ export class RedisServer implements RedisConnectionServer {
   readonly monitors: Monitors;
   readonly blocked: BlockedClients;
   readonly keyNotifications: KeyNotifications;
+  readonly keyEvents: EventSource;
+  readonly tracking: Tracking;
+  readonly later: Clock["endOfTurn"];
   readonly settings: Settings;
   readonly times: CommandTimes;
   readonly pause: ClientPause;
@@ -91,6 +96,7 @@ export class RedisServer implements RedisConnectionServer {
   constructor(deps: RedisServerDependencies, flushQueue: FlushQueue, port: () => number) {
     this.guard = new CommandGuard(deps.handler, deps.env);
     this.clock = this.guard.clock;
+    this.later = this.guard.later;
     this.random = seededRandom(deps.env.clock.wallMs());
     this.log = deps.env.log;
     this.handler = this.guard.handler;
@@ -110,7 +116,9 @@ export class RedisServer implements RedisConnectionServer {
     this.blocked = new BlockedClients(this.clock, this.cluster);
     this.monitors = new Monitors(this);
     this.settings = new Settings(this);
+    this.keyEvents = new EventSource(deps.env.clock);
     this.keyNotifications = new KeyNotifications(this);
+    this.tracking = new Tracking(this);
     this.times = new CommandTimes(this.clock, this.settings);
     this.pause = new ClientPause(this.clock, () => {
       for (const connection of this.#connections.values()) connection.connection.queueFlush();
@@ -159,6 +167,10 @@ export class RedisServer implements RedisConnectionServer {
     return this.#connections.values();
   }
 
+  connection(id: number): ConnectedClient | undefined {
+    return this.#connections.get(id);
+  }
+
   get traffic(): Traffic {
     let { receivedBytes, sentBytes } = this.#closedTraffic;
     for (const { connection } of this.#connections.values()) {
@@ -185,8 +197,11 @@ export class RedisServer implements RedisConnectionServer {
     const { receivedBytes, sentBytes } = connection.connection;
     this.#closedTraffic.receivedBytes += receivedBytes;
     this.#closedTraffic.sentBytes += sentBytes;
-    this.subscriptions.removeAll(connection);
-    if (this.keyNotifications.isWatching) this.keyNotifications.follow();
+    if (this.subscriptions.has(connection)) {
+      this.subscriptions.removeAll(connection);
+      this.keyNotifications.review();
+    }
+    this.tracking.disable(connection);
     this.monitors.remove(connection);
     this.blocked.remove(connection.id);
     this.#connections.delete(connection.id);

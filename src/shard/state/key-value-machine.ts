@@ -112,7 +112,7 @@ export class KeyValueMachine implements StateMachine {
           );
         legacy ??= new LegacyReplay(data, this.sessions.of(data.shards.first), this.gate, timeMs);
         const { response, mutations } = legacy.replay(command);
-        this.#applyMutations(mutations, isOwn);
+        this.#applyMutations(mutations, 0, timeMs, isOwn);
         data.flushEdits();
         receiver?.resolve(response);
       }
@@ -176,16 +176,16 @@ export class KeyValueMachine implements StateMachine {
 
   #applyEffects({ revision, completion, mutations }: Effects, timeMs: number, isOwn: boolean): void {
     const { data } = this;
-    if (revision > data.revision) data.revision = revision;
+    if (revision > data.revision) this.#applyMutations(mutations, revision, timeMs, isOwn);
     else if (mutations.length > 0)
       broken(`${formatRange(data.shards)}: cannot apply revision ${revision} after ${data.revision}`);
-    this.#applyMutations(mutations, isOwn);
     if (completion !== undefined) this.sessions.remember(completion, timeMs);
   }
 
-  #applyMutations(mutations: readonly Mutation[], isOwn: boolean): void {
+  #applyMutations(mutations: readonly Mutation[], revision: number, timeMs: number, isOwn: boolean): void {
+    this.#options.effectsReader?.(mutations, this.data, revision, timeMs, isOwn);
+    this.data.revision = revision;
     for (const mutation of mutations) this.data.apply(mutation);
     this.#options.waiters?.committed(mutations);
-    if (isOwn) this.#options.effectsReader?.(mutations, this.data.revision);
   }
 }

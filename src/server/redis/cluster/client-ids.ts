@@ -16,7 +16,7 @@ export class ClientIds {
   readonly #start: number;
 
   constructor(node: NodeId, random: Random) {
-    this.#base = Number(xxh64(utf8(node)) >> 43n) * IDS_PER_NODE;
+    this.#base = baseOf(node);
     this.#start = random.below(IDS_PER_NODE / 4);
   }
 
@@ -25,4 +25,13 @@ export class ClientIds {
     const id = this.#base + 1 + ((this.#start + this.issued++) % (IDS_PER_NODE - 1));
     return open.has(id) ? this.next(open) : id;
   }
+}
+
+/** Whether `node` could have issued the id. */
+export function mayOwn(node: NodeId, id: number): boolean {
+  return id - (id % IDS_PER_NODE) === baseOf(node);
+}
+
+function baseOf(node: NodeId): number {
+  return Number(xxh64(utf8(node)) >> 43n) * IDS_PER_NODE;
 }

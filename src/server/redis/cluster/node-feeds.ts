@@ -10,7 +10,7 @@ import type { ReplySink, RequestHandler } from "../../../../protocol/request-han
 import type { Clock } from "../../../env/env.ts";
 import { concatBytes, fromUtf8, utf8 } from "../../../lib/bytes.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
-import type { ClusterMap, RedirectMode } from "./cluster-map.ts";
+import type { ClusterMap } from "./cluster-map.ts";
 
 export type FeedSubject = "commands" | "keyEvents";
 
@@ -18,7 +18,6 @@ export interface FeedServer {
   readonly clock: Clock;
   readonly handler: RequestHandler;
   readonly cluster: Pick<ClusterMap, "self" | "topology">;
-  readonly redirect: RedirectMode;
 }
 
 /** A node that has nothing to say answers after this time, so that the asking node notices when it is lost. */
@@ -34,7 +33,7 @@ export class FeedReader {
   readonly #subject: FeedSubject;
   readonly #id: Uint8Array;
   readonly #options: Uint8Array;
-  readonly #take: (bytes: Uint8Array) => void;
+  readonly #take: (bytes: Uint8Array, node: NodeId) => void;
   readonly #asked = new Set<NodeId>();
   #isStopped = false;
 
@@ -44,7 +43,7 @@ export class FeedReader {
     subject: FeedSubject,
     id: string,
     options: Arguments,
-    take: (bytes: Uint8Array) => void,
+    take: (bytes: Uint8Array, node: NodeId) => void,
   ) {
     this.#server = server;
     this.#subject = subject;
@@ -55,19 +54,8 @@ export class FeedReader {
     this.#options = writer.copy();
   }
 
-  /** `ready` is called once all nodes that are up take part. */
+  /** Asks the nodes that it does not ask yet, now and every second. `ready` is called once all nodes that are up take part. */
   start(ready: () => void): void {
-    // Cluster clients ask each node themselves.
-    if (this.#server.redirect === "moved") ready();
-    else this.#askNewNodes(ready);
-  }
-
-  stop(): void {
-    this.#isStopped = true;
-  }
-
-  /** Asks the nodes that it does not ask yet, now and every second. */
-  #askNewNodes(ready: () => void): void {
     if (this.#isStopped) return;
     const { clock, cluster } = this.#server;
     let missing = 1;
@@ -82,7 +70,11 @@ export class FeedReader {
       this.#ask(id, arrived);
     }
     arrived();
-    clock.timer(WAIT_MS, () => this.#askNewNodes(() => {}));
+    clock.timer(WAIT_MS, () => this.start(() => {}));
+  }
+
+  stop(): void {
+    this.#isStopped = true;
   }
 
   #ask(node: NodeId, answered: () => void): void {
@@ -90,7 +82,8 @@ export class FeedReader {
     const sink: ReplySink = {
       reply: (_requestId, response) => {
         if (response.kind === "value" && !this.#isStopped) {
-          if (response.value !== undefined && response.value.length > 0) this.#take(response.value.slice());
+          if (response.value !== undefined && response.value.length > 0)
+            this.#take(new Uint8Array(response.value), node);
           // The handler must not be called from within its own response.
           clock.endOfTurn(() => this.#ask(node, () => {}));
         } else {
@@ -128,8 +121,13 @@ export class OtherFeeds<Filter> {
     }
   }
 
-  /** Another node asks for what it has not got yet. */
-  answer({ name, content }: RedisClients, sink: ReplySink, requestId: number): void {
+  /** Another node asks for what it has not got yet. `greet` gives the first answer of a new feed. */
+  answer(
+    { name, content }: RedisClients,
+    sink: ReplySink,
+    requestId: number,
+    greet?: (filter: Filter) => Uint8Array,
+  ): void {
     const id = fromUtf8(name);
     const feed = this.#feeds.get(id);
     if (feed !== undefined) {
@@ -137,9 +135,10 @@ export class OtherFeeds<Filter> {
       return;
     }
     const options = nextCommand(new CborReader(new Uint8Array(content))) ?? [];
-    this.#feeds.set(id, new Feed(this.#clock, this.#filterOf(options)));
+    const filter = this.#filterOf(options);
+    this.#feeds.set(id, new Feed(this.#clock, filter));
     // The first answer tells that this node takes part.
-    sink.reply(requestId, { kind: "value", value: NOTHING, ageMs: 0 });
+    sink.reply(requestId, { kind: "value", value: greet?.(filter) ?? NOTHING, ageMs: 0 });
   }
 }
 

@@ -34,6 +34,7 @@ export function createRunner(server: ServerContext, log: Log): CommandRunner {
         "forward",
       );
     },
+    keyEvents: server.keyEvents,
     statistics: server.times,
     findCommand: (name) => findCommand(name) ?? findCopyStep(name),
     monitor: (command, args, name) => {

@@ -7,6 +7,7 @@ import { UNBLOCK } from "../blocking/unblock-command.ts";
 import { killClients, listClients } from "../cluster/client-list.ts";
 import type { CommandRow } from "../commands/server-command.ts";
 import type { CommandContext } from "../context.ts";
+import { TRACKING_COMMANDS } from "../tracking/tracking-commands.ts";
 
 export const CLIENT_COMMAND: CommandRow = {
   name: "client",
@@ -145,6 +146,7 @@ export const CLIENT_COMMAND: CommandRow = {
       syntax: "(ON | OFF | SKIP)",
       run: setReplies,
     },
+    ...TRACKING_COMMANDS,
   ],
 };
 

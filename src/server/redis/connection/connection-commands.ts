@@ -121,6 +121,8 @@ function reset(context: CommandContext, _args: Arguments, position: number): voi
   context.transaction = undefined;
   context.watched = [];
   context.server.subscriptions.removeAll(context);
+  context.server.keyNotifications.review();
+  context.server.tracking.disable(context);
   context.server.monitors.remove(context);
   context.isSubscribed = false;
   context.protocolVersion = 2;

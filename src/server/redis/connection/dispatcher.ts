@@ -142,8 +142,14 @@ export class Dispatcher implements ReplySink {
   }
 
   #sendAlone(pending: PendingCommand): void {
-    if (pending.homeKey === undefined) this.#run(pending);
+    if (pending.homeKey === undefined && !this.#reportsMisses(pending)) this.#run(pending);
     else this.#sendCall([pending], false);
+  }
+
+  /** Native requests cause no `keymiss` event, so a read is sent as a query while a client wants those. */
+  #reportsMisses(pending: PendingCommand): boolean {
+    if (!this.#client.server.keyEvents.wantsMisses) return false;
+    return pending.access === "readKeys" && this.#scheduler.canQueue(pending);
   }
 
   #sendCall(batch: readonly PendingCommand[], withTexts: boolean): void {

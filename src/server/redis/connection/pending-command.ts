@@ -51,6 +51,8 @@ export class PendingCommand {
   orderedRead: OrderedRead | undefined = undefined;
   /** Set for a command that may block, once it is sent. */
   blocking: BlockedCommand | undefined = undefined;
+  /** Called when the reply is in the output, before any later one. */
+  onWritten: ((hasFailed: boolean) => void) | undefined = undefined;
 
   constructor(command: Command, args: Arguments) {
     this.command = command;

@@ -18,6 +18,7 @@ import { findCommand, isHttp, unknownCommand } from "../commands/command-table.t
 import { prepareCall } from "../commands/scripts.ts";
 import type { ReplyFormat } from "../context.ts";
 import { readsFunctions } from "../functions/function-cache.ts";
+import type { Tracker } from "../tracking/tracker.ts";
 import { Admission } from "./admission.ts";
 import type { Client, ClientServer } from "./client.ts";
 import { Dispatcher } from "./dispatcher.ts";
@@ -53,6 +54,7 @@ export class RedisConnection implements ConnectionProtocol, Client {
   redirects: boolean;
   readsStale = false;
   isSubscribed = false;
+  tracker: Tracker | undefined = undefined;
   transaction: QueuedCommands | undefined = undefined;
   watched: WatchedKey[] = [];
 
@@ -162,6 +164,7 @@ export class RedisConnection implements ConnectionProtocol, Client {
     if (route === undefined || this.#waitsForFunctions(pending)) return false;
     this.#lastCommand = pending.command;
     if (monitors.areWatching) this.#showToMonitors(pending);
+    pending.onWritten = this.tracker?.starting(pending.command, args);
     this.#dispatcher.start(pending, route);
     return true;
   }
@@ -295,7 +298,7 @@ export class RedisConnection implements ConnectionProtocol, Client {
 
   describe(): string {
     const { monitors, subscriptions } = this.server;
-    const flags = `${monitors.has(this) ? "O" : ""}${this.isSubscribed ? "P" : ""}${this.server.blocked.get(this.id)?.hasBlocked ? "b" : ""}`;
+    const flags = `${monitors.has(this) ? "O" : ""}${this.isSubscribed ? "P" : ""}${this.server.blocked.get(this.id)?.hasBlocked ? "b" : ""}${this.tracker?.clientFlags ?? ""}`;
     const nowMs = this.server.clock.nowMs();
     const seconds = (sinceMs: number): number => Math.floor((nowMs - sinceMs) / 1000);
     return [
@@ -314,6 +317,7 @@ export class RedisConnection implements ConnectionProtocol, Client {
       `omem=${this.connection.queuedBytes}`,
       `cmd=${this.#lastCommand?.name ?? "NULL"}`,
       `user=${this.identity.user ?? DEFAULT_USER_NAME}`,
+      `redir=${this.tracker?.options.redirect ?? -1}`,
       `resp=${this.protocolVersion}`,
       `lib-name=${this.libraryName}`,
       `lib-ver=${this.libraryVersion}`,

@@ -25,6 +25,8 @@ interface Entry {
   early: Uint8Array | undefined;
   /** A long list that is not completely written. */
   list: LongReply | undefined;
+  /** See `PendingCommand.onWritten`. */
+  onWritten: (() => void) | undefined;
 }
 
 const NO_BYTES = new Uint8Array(0);
@@ -163,6 +165,7 @@ export class ReplyQueue {
       }
       scratch.reset();
     }
+    entry.onWritten = pending?.onWritten?.bind(undefined, hasFailed);
     if (position === this.#head) this.#advance();
     if (pending !== undefined) this.#ended(pending, hasFailed);
     if (!this.#connection.isClosed) this.#connection.written();
@@ -290,6 +293,8 @@ export class ReplyQueue {
       if (early !== NO_BYTES) this.#connection.output.append(early);
       this.#earlyBytes -= early.length;
       entry.early = undefined;
+      entry.onWritten?.();
+      entry.onWritten = undefined;
       this.#head = (this.#head + 1) & POSITION_MASK;
     }
     this.#lastEarly = undefined;
@@ -297,5 +302,5 @@ export class ReplyQueue {
 }
 
 function newEntry(): Entry {
-  return { pending: undefined, isSuppressed: false, early: undefined, list: undefined };
+  return { pending: undefined, isSuppressed: false, early: undefined, list: undefined, onWritten: undefined };
 }

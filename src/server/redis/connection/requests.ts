@@ -87,9 +87,10 @@ export function scoped(client: Client, request: ClientRequest): ClientRequest {
   if (database !== undefined && !("keyspace" in request) && REQUEST_KINDS[request.kind].access !== "admin") {
     result = { ...result, keyspace: database.id } as ClientRequest;
   }
-  // A scan covers all shards, also those that this node has no replica of.
+  // A scan covers all shards, also those that this node has no replica of. A stale value could be cached after its invalidation.
   if (
     readsStale &&
+    client.tracker === undefined &&
     "consistency" in request &&
     request.consistency === "linearizable" &&
     request.kind !== "scan"

@@ -72,9 +72,9 @@ export class Scheduler {
         return isAlone ? "direct" : undefined;
       default:
         if (this.#direct.conflictsWith(next) || this.#mayOvertakeWrite(next)) return undefined;
-        if (next.writes && this.#canQueue(next)) return "queued";
+        if (next.writes && this.canQueue(next)) return "queued";
         if (!this.#queued.sharesKeyWith(next)) return "direct";
-        return this.#canQueue(next) && !this.#direct.sharesKeyWith(next) ? "queued" : undefined;
+        return this.canQueue(next) && !this.#direct.sharesKeyWith(next) ? "queued" : undefined;
     }
   }
 
@@ -133,7 +133,7 @@ export class Scheduler {
     return this.groupOf(next) !== SEVERAL_GROUPS && this.#direct.sharesKeyWith(next);
   }
 
-  #canQueue(pending: PendingCommand): boolean {
+  canQueue(pending: PendingCommand): boolean {
     const isStep = pending.command.isBatchable || pending.homeKey !== undefined;
     return this.usesQueues && isStep && this.groupOf(pending) !== SEVERAL_GROUPS;
   }

@@ -81,7 +81,7 @@ function set(context: CommandContext, args: Arguments, position: number): void {
   const changes = words.flatMap((word, i) =>
     i % 2 === 0 ? [[word.toLowerCase(), words[i + 1]!] as const] : [],
   );
-  const { access, settings } = context.server;
+  const { access, keyNotifications, settings, tracking } = context.server;
   const refusal = settings.change(changes);
   // Any refused value or unknown name may be a password, as in `CONFIG SET requirepass two words`.
   const names = new Set(settings.all().map(([name]) => name));
@@ -93,6 +93,7 @@ function set(context: CommandContext, args: Arguments, position: number): void {
     details: Object.fromEntries(refusal === undefined ? changes : redacted),
     result: refusal?.replace(/ - '.*/s, "") ?? "done",
   });
-  if (refusal === undefined) context.simple(position, "OK");
+  tracking.evict();
+  if (refusal === undefined) keyNotifications.follow(() => context.simple(position, "OK"));
   else context.error(position, refusal);
 }

@@ -74,7 +74,6 @@ export const IGNORED_SETTINGS: readonly (readonly [name: string, form: Form, val
   ["stream-node-max-entries", "count", "100"],
   ["tcp-keepalive", "integer", "300"],
   ["timeout", "integer", "0"],
-  ["tracking-table-max-keys", "count", "1000000"],
   ["zset-max-listpack-entries", "count", "128"],
   ["zset-max-listpack-value", "memory", "64"],
 ];

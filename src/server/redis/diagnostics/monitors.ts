@@ -1,4 +1,5 @@
 /** MONITOR: shows the commands of clients while they are executed, on all nodes. */
+
 import type { RedisClients } from "../../../../protocol/messages.ts";
 import type { ReplySink } from "../../../../protocol/request-handler.ts";
 import { fromUtf8, utf8 } from "../../../lib/bytes.ts";
@@ -8,6 +9,7 @@ import { type Arguments, optionName } from "../../../redis/arguments.ts";
 import type { Command } from "../../../redis/command.ts";
 import { keysIn } from "../../../redis/command.ts";
 import type { Access } from "../../access.ts";
+import type { RedirectMode } from "../cluster/cluster-map.ts";
 import { FeedReader, type FeedServer, OtherFeeds } from "../cluster/node-feeds.ts";
 import type { Subscriber } from "../pubsub/subscriptions.ts";
 import { withoutSecrets } from "./without-secrets.ts";
@@ -46,6 +48,7 @@ interface Monitor {
 }
 
 interface MonitoredServer extends FeedServer {
+  readonly redirect: RedirectMode;
   readonly access: Access;
 }
 
@@ -76,7 +79,9 @@ export class Monitors {
       this.#push(subscriber, lines),
     );
     this.#own.set(subscriber, { filter, others });
-    others.start(ready);
+    // Cluster clients ask each node themselves.
+    if (this.#server.redirect === "moved") ready();
+    else others.start(ready);
   }
 
   remove(subscriber: Subscriber): void {

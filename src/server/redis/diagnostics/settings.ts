@@ -29,6 +29,10 @@ export class Settings {
   latencyThresholdMs = 0;
   /** The kinds of keyspace notifications that clients of this node get, as in Redis. */
   keyEvents = "AKE";
+  /** Whether CONFIG SET has given `keyEvents` its value. */
+  areKeyEventsSet = false;
+  /** Most keys that CLIENT TRACKING remembers; 0: any number. */
+  trackedKeysMax = 1_000_000;
   readonly #server: SettingsDependencies;
   readonly #free = new Map<string, Setting>(
     IGNORED_SETTINGS.map(([name, form, value]) => [name, { form, value }]),
@@ -75,7 +79,11 @@ export class Settings {
     else if (name === "slowlog-log-slower-than") this.slowerThanUs = Number(value);
     else if (name === "slowlog-max-len") this.slowCommandsMax = Number(value);
     else if (name === "latency-monitor-threshold") this.latencyThresholdMs = Number(value);
-    else if (name === "notify-keyspace-events") this.keyEvents = value;
+    else if (name === "tracking-table-max-keys") this.trackedKeysMax = Number(value);
+    else if (name === "notify-keyspace-events") {
+      this.keyEvents = value;
+      this.areKeyEventsSet = true;
+    }
   }
 
   #settings(): ReadonlyMap<string, Setting> {
@@ -98,6 +106,7 @@ export class Settings {
       ["requirepass", fixed("")],
       ["slowlog-log-slower-than", integer(this.slowerThanUs)],
       ["slowlog-max-len", integer(this.slowCommandsMax)],
+      ["tracking-table-max-keys", { form: "count", value: String(this.trackedKeysMax) }],
     ]);
   }
 }

@@ -10,7 +10,6 @@ import { keyAt, keysFrom } from "../../../redis/key-specs.ts";
 import { askOtherNodes, publishToAll, readCounts } from "../cluster/other-nodes.ts";
 import type { CommandRow } from "../commands/server-command.ts";
 import type { CommandContext } from "../context.ts";
-import { isAboutKeys } from "./key-notifications.ts";
 import type { Topic } from "./subscriptions.ts";
 
 export const PUBSUB_COMMANDS: readonly CommandRow[] = [
@@ -124,7 +123,7 @@ function subscribeCommand(name: string, topic: Topic, syntax: string, summary: s
         context.end(position);
       };
       // Once the events of keys are confirmed, the client may count on them.
-      if (topic !== "shardChannels" && names.some(isAboutKeys)) keyNotifications.follow(confirm);
+      if (names.some((one) => keyNotifications.isAboutKeys(topic, one))) keyNotifications.follow(confirm);
       else confirm();
     },
   };
@@ -150,7 +149,7 @@ function unsubscribeCommand(name: string, topic: Topic, syntax: string, summary:
       if (names.length === 0) writeChange(writer, name, undefined, countOf(context, topic));
       context.isSubscribed = subscriptions.has(context);
       context.end(position);
-      if (names.some(isAboutKeys)) keyNotifications.follow();
+      if (names.some((one) => keyNotifications.isAboutKeys(topic, one))) keyNotifications.review();
     },
   };
 }

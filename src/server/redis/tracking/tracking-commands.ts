@@ -1,0 +1,197 @@
+/** The subcommands of CLIENT for client-side caching. */
+import { bytesOfName, nameOfBytes } from "../../../lib/bytes.ts";
+import { type Arguments, optionName, parseCount, shownText } from "../../../redis/arguments.ts";
+import { NOT_AN_INTEGER, SYNTAX_ERROR } from "../../../redis/errors.ts";
+import type { CommandRow } from "../commands/server-command.ts";
+import type { CommandContext } from "../context.ts";
+import { sendToConnection } from "./invalidation-sender.ts";
+import type { Tracker, TrackingOptions } from "./tracker.ts";
+
+const COMMON = {
+  flags: ["noscript", "loading", "stale"],
+  group: "connection",
+  categories: ["connection"],
+} as const;
+
+export const TRACKING_COMMANDS: readonly CommandRow[] = [
+  {
+    ...COMMON,
+    name: "tracking",
+    arity: -3,
+    isBarrier: true,
+    summary: "Turns on or off the messages that invalidate a client-side cache.",
+    syntax: "(ON | OFF) [REDIRECT client-id:integer] [PREFIX prefix ...] [BCAST] [OPTIN] [OPTOUT] [NOLOOP]",
+    run: setTracking,
+  },
+  {
+    ...COMMON,
+    name: "caching",
+    arity: 3,
+    summary: "With OPTIN or OPTOUT, decides whether the keys of the next command are tracked.",
+    syntax: "(YES | NO)",
+    run: setCaching,
+  },
+  {
+    ...COMMON,
+    name: "getredir",
+    arity: 2,
+    summary: "Returns the id of the connection that receives the invalidations.",
+    run: (context, _args, position) => {
+      context.begin(position).integer(context.tracker?.options.redirect ?? -1);
+      context.end(position);
+    },
+  },
+  {
+    ...COMMON,
+    name: "trackinginfo",
+    arity: 2,
+    summary: "Describes the tracking options of the connection.",
+    run: describeTracking,
+  },
+];
+
+const PREFIXES_MAX = 1024;
+const NO_TARGET = "ERR The client ID you want redirect to does not exist";
+const NEEDS_LEVEL = "ERR CLIENT TRACKING needs feature level 3; upgrade all nodes of the cluster";
+const BEFORE_SWITCH =
+  "before disabling tracking for this client, and then re-enabling it with a different mode.";
+const OVERLAP_RULE = "Prefixes for a single client must not overlap.";
+
+interface ParsedOptions extends TrackingOptions {
+  readonly hasBothSelections: boolean;
+}
+
+function setTracking(context: CommandContext, args: Arguments, position: number): void {
+  const { server } = context;
+  const options = parseOptions(args);
+  if (typeof options === "string") {
+    context.error(position, options);
+    return;
+  }
+  const apply = (): void => {
+    const mode = optionName(args[2]!);
+    if (mode === "OFF") {
+      server.tracking.disable(context);
+      context.simple(position, "OK");
+      return;
+    }
+    const error = mode === "ON" ? validate(options, context.tracker) : SYNTAX_ERROR;
+    if (error !== undefined) context.error(position, error);
+    else if (!server.features.isActive("effects")) context.error(position, NEEDS_LEVEL);
+    else {
+      const prefixes = options.isBroadcast && options.prefixes.length === 0 ? [""] : options.prefixes;
+      server.tracking.enable(context, { ...options, prefixes }, () => context.simple(position, "OK"));
+    }
+  };
+  if (options.redirect === 0 || server.connection(options.redirect) !== undefined) apply();
+  else
+    sendToConnection(server, options.redirect, new Uint8Array(0), (result) => {
+      if (result === "sent" && server.connection(context.id) !== undefined) apply();
+      else context.error(position, NO_TARGET);
+    });
+}
+
+function parseOptions(args: Arguments): ParsedOptions | string {
+  const flags = new Set<string>();
+  const prefixes: string[] = [];
+  let redirect = 0;
+  for (let i = 3; i < args.length; i++) {
+    const option = optionName(args[i]!);
+    const hasValue = i + 1 < args.length;
+    if (option === "PREFIX" && hasValue) prefixes.push(nameOfBytes(args[++i]!));
+    else if (option === "REDIRECT" && hasValue) {
+      if (redirect !== 0) return "ERR A client can only redirect to a single other client";
+      const id = parseCount(args[++i]!);
+      if (id === undefined) return NOT_AN_INTEGER;
+      if (id <= 0) return NO_TARGET;
+      redirect = id;
+    } else if (/^(BCAST|OPTIN|OPTOUT|NOLOOP)$/.test(option)) flags.add(option);
+    else return SYNTAX_ERROR;
+  }
+  return {
+    isBroadcast: flags.has("BCAST"),
+    prefixes,
+    selection: flags.has("OPTIN") ? "optin" : flags.has("OPTOUT") ? "optout" : undefined,
+    hasBothSelections: flags.has("OPTIN") && flags.has("OPTOUT"),
+    skipsOwnWrites: flags.has("NOLOOP"),
+    redirect,
+  };
+}
+
+function validate(options: ParsedOptions, tracker: Tracker | undefined): string | undefined {
+  const { isBroadcast, prefixes, selection } = options;
+  const before = tracker?.options;
+  if (!isBroadcast && prefixes.length > 0) return "ERR PREFIX option requires BCAST mode to be enabled";
+  if (before !== undefined && before.isBroadcast !== isBroadcast)
+    return `ERR You can't switch BCAST mode on/off ${BEFORE_SWITCH}`;
+  if (isBroadcast && selection !== undefined) return "ERR OPTIN and OPTOUT are not compatible with BCAST";
+  if (options.hasBothSelections) return "ERR You can't specify both OPTIN mode and OPTOUT mode";
+  if (selection !== undefined && before?.selection !== undefined && selection !== before.selection)
+    return `ERR You can't switch OPTIN/OPTOUT mode ${BEFORE_SWITCH}`;
+  return validatePrefixes(prefixes, [...(tracker?.prefixes ?? [])]);
+}
+
+function validatePrefixes(added: readonly string[], existing: readonly string[]): string | undefined {
+  if (added.length + existing.length > PREFIXES_MAX)
+    return `ERR a connection may track at most ${PREFIXES_MAX} prefixes`;
+  const shown = (prefix: string): string => shownText(bytesOfName(prefix));
+  for (const [i, prefix] of added.entries()) {
+    const overlaps = (other: string): boolean => other.startsWith(prefix) || prefix.startsWith(other);
+    const old = existing.find(overlaps);
+    const other = old ?? added.slice(i + 1).find(overlaps);
+    if (other === undefined) continue;
+    const kind = old === undefined ? "another provided" : "an existing";
+    return `ERR Prefix '${shown(prefix)}' overlaps with ${kind} prefix '${shown(other)}'. ${OVERLAP_RULE}`;
+  }
+  return undefined;
+}
+
+function setCaching(context: CommandContext, args: Arguments, position: number): void {
+  const { tracker } = context;
+  const answer = optionName(args[2]!);
+  const needed = answer === "YES" ? "optin" : "optout";
+  if (tracker === undefined) {
+    context.error(
+      position,
+      "ERR CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or OPTOUT mode enabled",
+    );
+  } else if (answer !== "YES" && answer !== "NO") context.error(position, SYNTAX_ERROR);
+  else if (tracker.options.selection !== needed) {
+    context.error(
+      position,
+      `ERR CLIENT CACHING ${answer} is only valid when tracking is enabled in ${needed.toUpperCase()} mode.`,
+    );
+  } else {
+    tracker.isCachingToggled = true;
+    context.simple(position, "OK");
+  }
+}
+
+function describeTracking(context: CommandContext, _args: Arguments, position: number): void {
+  const { tracker } = context;
+  const flags = tracker === undefined ? ["off"] : flagsOf(tracker);
+  const prefixes = [...(tracker?.prefixes ?? [])].sort();
+  const writer = context.begin(position);
+  writer.mapHeader(3);
+  writer.text("flags");
+  writer.setHeader(flags.length);
+  for (const flag of flags) writer.text(flag);
+  writer.text("redirect");
+  writer.integer(tracker?.options.redirect ?? -1);
+  writer.text("prefixes");
+  writer.arrayHeader(prefixes.length);
+  for (const prefix of prefixes) writer.bulk(bytesOfName(prefix));
+  context.end(position);
+}
+
+function flagsOf({ options, isCachingToggled, sender }: Tracker): string[] {
+  const { isBroadcast, selection, skipsOwnWrites } = options;
+  return [
+    "on",
+    isBroadcast && "bcast",
+    selection,
+    isCachingToggled && selection && (selection === "optin" ? "caching-yes" : "caching-no"),
+    skipsOwnWrites && "noloop",
+    sender.isBroken && "broken_redirect",
+  ].filter((flag) => typeof flag === "string");
+}

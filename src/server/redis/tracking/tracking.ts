@@ -1,0 +1,105 @@
+/** Client-side caching: tells the tracking connections of this node when keys change anywhere in the cluster. */
+import { DEFAULT_KEYSPACE } from "../../../../protocol/ids.ts";
+import { FLUSH_EVENT } from "../../../data/key-events.ts";
+import { nameOfBytes } from "../../../lib/bytes.ts";
+import type { Access } from "../../access.ts";
+import type { CommandContext } from "../context.ts";
+import { mayUseKeyspace } from "../databases/keyspace-access.ts";
+import type { Settings } from "../diagnostics/settings.ts";
+import { KeyFeed, type KeyFeedServer } from "../pubsub/key-feed.ts";
+import type { NamedEvent } from "../pubsub/segments.ts";
+import { Tracker, type TrackerHost, type TrackingOptions } from "./tracker.ts";
+import { TrackingTable } from "./tracking-table.ts";
+
+export interface TrackingServer extends KeyFeedServer {
+  readonly access: Access;
+  readonly settings: Pick<Settings, "trackedKeysMax">;
+}
+
+/** The limit for the names of all tracked keys, whatever `tracking-table-max-keys` says. */
+const TABLE_BYTES_MAX = 128 * 1024 * 1024;
+const EVERYTHING = { isOnlyExpiry: false, extras: "" };
+
+export class Tracking implements TrackerHost {
+  readonly table = new TrackingTable<Tracker>();
+  readonly #server: TrackingServer;
+  readonly #trackers = new Set<Tracker>();
+  #feed: KeyFeed | undefined;
+  #feeds = 0;
+
+  constructor(server: TrackingServer) {
+    this.#server = server;
+  }
+
+  get clients(): number {
+    return this.#trackers.size;
+  }
+
+  get isCurrent(): boolean {
+    return this.#feed?.isCurrent === true;
+  }
+
+  /** Starts tracking, or changes its options. After `ready`, no change is left out. */
+  enable(client: CommandContext, options: TrackingOptions, ready: () => void): void {
+    client.tracker ??= new Tracker(this, client, options);
+    client.tracker.configure(options);
+    this.#trackers.add(client.tracker);
+    this.#feed ??= new KeyFeed(this.#server, `tracking ${++this.#feeds}`, EVERYTHING, {
+      deliver: (events) => this.#invalidate(events),
+      missed: () => {
+        for (const tracker of this.#trackers) tracker.invalidateAll();
+      },
+    });
+    this.#feed.whenReady(ready);
+  }
+
+  disable(client: CommandContext): void {
+    const { tracker } = client;
+    if (tracker === undefined) return;
+    client.tracker = undefined;
+    tracker.close();
+    this.#trackers.delete(tracker);
+    if (this.#trackers.size > 0) return;
+    const feed = this.#feed;
+    this.#feed = undefined;
+    feed?.stop();
+  }
+
+  /** Invalidates the oldest keys until the table is within its limits. */
+  evict(): void {
+    const { table } = this;
+    const keysMax = this.#server.settings.trackedKeysMax || Number.POSITIVE_INFINITY;
+    while (table.keyCount > keysMax || table.bytes > TABLE_BYTES_MAX)
+      table.evictOldest((key, tracker) => tracker.invalidate([key]));
+  }
+
+  #invalidate(events: readonly NamedEvent[]): void {
+    const changed = new Map<Tracker, Set<string>>();
+    const flushed = new Set<string>();
+    for (const event of events) {
+      if (event.name === FLUSH_EVENT) flushed.add(event.database);
+      if (event.name === FLUSH_EVENT || event.name === "keymiss" || event.name === "new") continue;
+      const key = nameOfBytes(event.key);
+      this.table.forEachClient(key, (tracker) => {
+        if (!this.#mayKnow(tracker, event) || tracker.ownWrites?.includes(key, event)) return;
+        changed.set(tracker, (changed.get(tracker) ?? new Set<string>()).add(key));
+      });
+    }
+    for (const [tracker, keys] of changed) tracker.invalidate(keys);
+    if (flushed.size === 0) return;
+    for (const tracker of this.#trackers)
+      if ([...flushed].some((database) => this.#mayUse(tracker, database))) tracker.invalidateAll();
+  }
+
+  /** A client in the default mode has read the key, and must drop it even if it has lost that permission since. */
+  #mayKnow(tracker: Tracker, { database, key }: NamedEvent): boolean {
+    const { access } = this.#server;
+    if (access.isOpen) return true;
+    if (!this.#mayUse(tracker, database)) return false;
+    return !tracker.options.isBroadcast || access.permissionsOf(tracker.user!).mayUseKey(key, "read");
+  }
+
+  #mayUse({ user }: Tracker, database: string): boolean {
+    return mayUseKeyspace(this.#server.access, user, database === "0" ? DEFAULT_KEYSPACE : database);
+  }
+}

@@ -1,0 +1,75 @@
+/** Client-side caches and keyspace notifications while nodes fail. */
+import { expect, test } from "bun:test";
+import { createClient } from "redis";
+import { withCluster } from "../support/cluster.ts";
+import { eventually, within } from "../support/eventually.ts";
+import { RespClient } from "../support/server/resp-client.ts";
+
+const ALL = ">2\r\n$10\r\ninvalidate\r\n_";
+
+test("the death of the leader loses no invalidation and no notification, and repeats none", async () => {
+  await withCluster({ shards: "default" }, async (cluster) => {
+    const leader = await cluster.busiestLeader();
+    const [near, far] = cluster.others(leader).map(({ port }) => `redis://127.0.0.1:${port}`);
+    const cached = await createClient({ url: near!, RESP: 3, clientSideCache: { ttl: 0 } }).connect();
+    const subscriber = await createClient({ url: near! }).connect();
+    const writer = await createClient({ url: far! }).connect();
+    try {
+      const events: string[] = [];
+      await subscriber.pSubscribe("__keyevent@0__:*", (key, channel) =>
+        events.push(`${channel.slice(15)} ${key}`),
+      );
+      let isDone = false;
+      let count = 0;
+      const writers = Array.from({ length: 8 }, async (_, id) => {
+        while (!isDone) {
+          const block = writer.multi().incr(`n${id}`).pSetEx(`brief${count++}`, 200, "1");
+          await block.exec().catch(() => {});
+          await cached.get(`n${id}`).catch(() => {});
+        }
+      });
+      await eventually("keys expire", 10_000, () => events.some((event) => event.startsWith("expired")));
+      await leader.kill();
+      const before = count;
+      await eventually("writes continue", 15_000, () => count > before + 200);
+      isDone = true;
+      await Promise.all(writers);
+
+      let total = 0;
+      for (let id = 0; id < writers.length; id++) {
+        const value = await writer.get(`n${id}`);
+        await eventually("the cache is current", 1_000, async () => (await cached.get(`n${id}`)) === value);
+        expect(events.filter((event) => event === `incrby n${id}`)).toHaveLength(Number(value));
+        total += Number(value);
+      }
+      const expired = () => events.filter((event) => event.startsWith("expired"));
+      await eventually("all keys have expired", 5_000, () => expired().length >= total);
+      expect([expired().length, new Set(expired()).size]).toEqual([total, total]);
+      const { hitCount } = cached.clientSideCache!.stats();
+      await cached.get("n0");
+      expect(cached.clientSideCache!.stats().hitCount).toBe(hitCount + 1);
+    } finally {
+      for (const client of [cached, subscriber, writer]) client.destroy();
+    }
+  });
+}, 60_000);
+
+test("a leader that is cut off from the majority invalidates everything", async () => {
+  await withCluster({ shards: "default", proxies: "links" }, async (cluster) => {
+    const leader = await cluster.busiestLeader();
+    using client = await RespClient.connect(leader.port);
+    await client.pipeline([
+      ["HELLO", "3"],
+      ["CLIENT", "TRACKING", "ON"],
+      ["GET", "k"],
+    ]);
+    cluster.isolate(leader, "stall");
+    expect(await within("the invalidation", 6_000, client.next())).toBe(ALL);
+    cluster.rejoin(leader);
+    expect(await within("the invalidation after the partition", 15_000, client.next())).toBe(ALL);
+    await client.call("GET", "k");
+    using writer = await RespClient.connect(cluster.others(leader)[0]!.port);
+    await writer.call("SET", "k", "1");
+    expect(await client.next()).toEndWith("\r\nk");
+  });
+}, 60_000);

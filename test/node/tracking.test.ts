@@ -1,0 +1,152 @@
+import { afterAll, afterEach, beforeAll, expect, test } from "bun:test";
+import { keyspaceId } from "../../protocol/ids.ts";
+import type { ClientResponse } from "../../protocol/messages.ts";
+import { utf8 } from "../../src/lib/bytes.ts";
+import { eventually } from "../support/eventually.ts";
+import { type MemoryNode, startMemoryNodes } from "../support/server/memory-node.ts";
+import { RespClient } from "../support/server/resp-client.ts";
+
+const ALL = ">2\r\n$10\r\ninvalidate\r\n_";
+const invalidation = (key: string) => `>2\r\n$10\r\ninvalidate\r\n*1\r\n$${key.length}\r\n${key}`;
+
+/** Tracking connections use `entry`, which is a follower. */
+let entry: MemoryNode;
+let other: MemoryNode;
+let nodes: MemoryNode[];
+let writer: RespClient;
+const clients: RespClient[] = [];
+
+beforeAll(async () => {
+  nodes = await startMemoryNodes(3, { shards: 4, groups: 1 });
+  const { leader } = (await nodes[0]!.handler.ownTopology()).shards[0]!;
+  [entry, other] = nodes.filter((_, i) => `n${i + 1}` !== leader) as [MemoryNode, MemoryNode];
+  writer = await RespClient.connect(other.port);
+});
+afterEach(() => {
+  for (const client of clients.splice(0)) client.raw.close();
+});
+afterAll(async () => {
+  writer.raw.close();
+  await Promise.all(nodes.map(({ node }) => node.stop()));
+});
+
+const run = async (client: RespClient, commands: string): Promise<string[]> =>
+  client.pipeline(commands.split(",").map((command) => command.split(" ")));
+
+async function connect(commands: string, node = entry): Promise<RespClient> {
+  const client = await RespClient.connect(node.port);
+  clients.push(client);
+  expect((await run(client, commands)).filter((reply) => reply.startsWith("-"))).toEqual([]);
+  return client;
+}
+
+/** The keys that are invalidated before the key `end`, which the client must have read. */
+async function invalidatedKeys(client: RespClient): Promise<string[]> {
+  await writer.call("SET", "end", "1");
+  const keys: string[] = [];
+  while (keys.at(-1) !== "end")
+    keys.push(...((await client.next()).match(/(?<=\n)\w+(?=\r|$)/g) ?? []).slice(1));
+  return keys.slice(0, -1);
+}
+
+test.each([
+  ["", "GET a,MGET b end,HGET h f", "SET a 1,SET a 2,SET c 1,HSET h f 1,INCR b", "a h b"],
+  ["", "MULTI,GET a,EXEC,EVAL_RO return(redis.call('get',KEYS[1])) 1 b,GET end", "SET a 1,SET b 1", "a b"],
+  [" OPTIN", "GET a,CLIENT CACHING YES,MULTI,GET b,GET end,EXEC,GET c", "MSET a 1 b 1 c 1", "b"],
+  [" OPTOUT", "CLIENT CACHING NO,GET a,GET b,GET end", "MSET a 1 b 1", "b"],
+  [" BCAST PREFIX p PREFIX en", "PING", "SET p1 1,SET q1 1,SET p2 1", "p1 p2"],
+  ["", "GET a,CLIENT TRACKING OFF,CLIENT TRACKING ON,GET b,GET end", "MSET a 1 b 1", "b"],
+  [" NOLOOP BCAST", "SET a 1 EX 100,MSET b 1 d 2", "SET c 1,SET b 3", "c b"],
+  ["", "CONFIG SET tracking-table-max-keys 0,READONLY,GET a,GET end", "SET a 1", "a"],
+])("TRACKING ON%s, %s: %s invalidates %s", async (options, reads, writes, keys) => {
+  const client = await connect(`HELLO 3,CLIENT TRACKING ON${options}`);
+  await run(client, reads);
+  await run(writer, writes);
+  expect(await invalidatedKeys(client)).toEqual(keys.split(" "));
+});
+
+test("expiry and a write of the binary protocol invalidate a key; FLUSHDB and a drop invalidate all", async () => {
+  const client = await connect("HELLO 3,CLIENT TRACKING ON,GET native");
+  await other.handler.put("native", utf8("1"));
+  expect(await client.next()).toBe(invalidation("native"));
+  await run(client, "SET brief 1 PX 300");
+  await connect("HELLO 3,CLIENT TRACKING ON BCAST PREFIX brief").then(async (broadcast) =>
+    expect(await broadcast.next()).toBe(invalidation("brief")),
+  );
+  await writer.call("FLUSHDB");
+  expect(await client.next()).toBe(ALL);
+  const request = {
+    kind: "createKeyspace",
+    name: "doomed",
+    mode: "raft",
+    token: 1,
+    forwarded: false,
+  } as const;
+  const { value } = await other.handler.send(request, "integer");
+  await other.handler.send(
+    { kind: "dropKeyspace", id: keyspaceId(Number(value)), forwarded: false },
+    "integer",
+  );
+  expect(await client.next()).toBe(ALL);
+});
+
+test("the invalidation of a key that changes while its read is in flight follows the reply", async () => {
+  await writer.call("SET", "raced", "old");
+  const client = await connect("HELLO 3,CLIENT TRACKING ON,GET end");
+  entry.handler.held = [];
+  client.raw.write("GET raced\r\n");
+  const read = await eventually("the read is sent", 1_000, () => entry.handler.held![0]);
+  entry.handler.held = undefined;
+  const response: ClientResponse = await entry.handler.send(read.request, "value");
+  await writer.call("SET", "raced", "new");
+  expect(await invalidatedKeys(client)).toEqual([]);
+  read.sink.reply(read.requestId, response);
+  expect([await client.next(), await client.next()]).toEqual(["$3\r\nold", invalidation("raced")]);
+});
+
+test("a connection's own write invalidates its key before the next reply", async () => {
+  const client = await connect("HELLO 3,CLIENT TRACKING ON,GET own");
+  expect(await run(client, "SET own 1,PING")).toEqual(["+OK", invalidation("own")]);
+});
+
+test("with NOLOOP, a write that fails or changes nothing hides no change of another client", async () => {
+  const client = await connect("HELLO 3,SET k 1,CLIENT TRACKING ON BCAST NOLOOP");
+  for (const command of ["SET k 2 NX", "SET k 2 EX 0"]) {
+    await run(client, command);
+    expect(await client.next()).toBe(invalidation("k"));
+    await writer.call("SET", "k", "3");
+    expect(await invalidatedKeys(client)).toEqual(["k"]);
+  }
+});
+
+test("a full table invalidates its oldest key", async () => {
+  const client = await connect("HELLO 3,CONFIG SET tracking-table-max-keys 2,CLIENT TRACKING ON,GET x,GET y");
+  expect(await run(client, "GET z")).toEqual([invalidation("x")]);
+  await connect("CONFIG SET tracking-table-max-keys 0");
+});
+
+test("a read of a leaderless keyspace is invalidated at once", async () => {
+  await other.handler.send(
+    { kind: "createKeyspace", name: "carts", mode: "quorum", token: 2, forwarded: false },
+    "integer",
+  );
+  const client = await connect("HELLO 3,SELECT carts,CLIENT TRACKING ON");
+  await client.call("GET", "cart");
+  expect(await client.next()).toBe(invalidation("cart"));
+});
+
+test.each(["the same", "another"])(
+  "REDIRECT reaches a RESP2 connection on %s node, until it closes",
+  async (node) => {
+    const receiver = await connect("PING", node === "another" ? other : entry);
+    const id = (await receiver.call("CLIENT", "ID")).slice(1);
+    await receiver.call("SUBSCRIBE", "__redis__:invalidate");
+    const client = await connect(`HELLO 3,CLIENT TRACKING ON REDIRECT ${id},MGET r s`);
+    await writer.call("SET", "r", "1");
+    expect(await receiver.next()).toBe("*3\r\n$7\r\nmessage\r\n$20\r\n__redis__:invalidate\r\n*1\r\n$1\r\nr");
+    await writer.call("CLIENT", "KILL", "ID", id);
+    await writer.call("SET", "s", "1");
+    expect(await client.next()).toContain("tracking-redir-broken");
+    expect(await client.call("CLIENT", "TRACKING", "ON", "REDIRECT", id)).toContain("does not exist");
+  },
+);
