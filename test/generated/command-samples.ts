@@ -109,6 +109,8 @@ const ARGUMENTS: Readonly<Record<string, readonly string[]>> = {
   "client|setinfo": ["LIB-NAME sample"],
   "client|unblock": ["999999999"],
   "client|kill": ["ID 999999999"],
+  "client|tracking": ["OFF"],
+  "client|caching": ["YES"],
   "client|pause": ["0 WRITE"],
   "client|no-touch client|no-evict client|reply": ["ON"],
   "subscribe psubscribe ssubscribe unsubscribe punsubscribe sunsubscribe": ["<channel>"],
