@@ -59,6 +59,23 @@ test("an existing pattern gets events only once the setting is made", async () =
   expect(await eventsUntilEnd(subscriber)).toEqual(["set late"]);
 });
 
+test("CLIENT REPLY OFF does not suppress the confirmation of a subscription", async () => {
+  const [client] = await start(1);
+  client!.raw.write("CLIENT REPLY OFF\r\nSUBSCRIBE news\r\n");
+  expect(await client!.next()).toEndWith("news\r\n:1");
+});
+
+test("a single node reports the miss of a GET", async () => {
+  const [client] = await start(1);
+  const subscriber = await connect(nodes[0]!);
+  await subscriber.pipeline([
+    ["CONFIG", "SET", "notify-keyspace-events", "Em"],
+    ["PSUBSCRIBE", "*"],
+  ]);
+  for (const key of ["absent", "end"]) await client!.call("GET", key);
+  expect(await eventsUntilEnd(subscriber)).toEqual(["keymiss absent"]);
+});
+
 test("each expiry has one event, also if a write replaces the key first; a flushed key has none", async () => {
   const [subscriber, writer] = await start(3);
   await subscriber!.call("SUBSCRIBE", "__keyevent@0__:expired");

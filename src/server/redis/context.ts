@@ -164,6 +164,7 @@ export interface ServerContext {
   readonly moved: number;
   /** Open Redis connections, the oldest first. */
   connections(): Iterable<ConnectedClient>;
+  /** `undefined` for a connection that has begun to close. */
   connection(id: number): ConnectedClient | undefined;
   /** See `CommandGuard.later`. */
   readonly later: Clock["endOfTurn"];

@@ -168,7 +168,8 @@ export class RedisServer implements RedisConnectionServer {
   }
 
   connection(id: number): ConnectedClient | undefined {
-    return this.#connections.get(id);
+    const found = this.#connections.get(id);
+    return found?.connection.isOpen ? found : undefined;
   }
 
   get traffic(): Traffic {

@@ -46,6 +46,6 @@ export function answerGet(client: QuickClient, writer: RespWriter): boolean {
 }
 
 /** Whether something has to see each command before it runs. */
-function isWatched({ access, monitors, pause }: ServerContext): boolean {
-  return !access.isOpen || monitors.areWatching || pause.isActive;
+function isWatched({ access, keyEvents, monitors, pause }: ServerContext): boolean {
+  return !access.isOpen || monitors.areWatching || pause.isActive || keyEvents.wantsMisses;
 }

@@ -107,7 +107,8 @@ export class ReplyQueue {
     this.#length++;
     const entry = this.#entry(position);
     entry.pending = pending;
-    entry.isSuppressed = this.#mode !== "on";
+    // As in Redis, the confirmation of a subscription counts as a message.
+    entry.isSuppressed = this.#mode !== "on" && !pending?.command.name.endsWith("subscribe");
     if (this.#mode === "skip") this.#mode = "on";
     return position;
   }

@@ -148,15 +148,18 @@ export class Tracker {
   }
 
   #mayHaveCached(key: string): boolean {
-    if (!this.options.isBroadcast) return this.#host.table.has(key, this);
-    for (const prefix of this.prefixes) if (key.startsWith(prefix)) return true;
-    return false;
+    return this.options.isBroadcast ? this.#prefixOf(key) !== undefined : this.#host.table.has(key, this);
   }
 
-  /** As in Redis, only the broadcast mode has several keys in a message. */
+  #prefixOf(key: string): string | undefined {
+    for (const prefix of this.prefixes) if (key.startsWith(prefix)) return prefix;
+    return undefined;
+  }
+
+  /** As in Redis, the broadcast mode has one message for each prefix, and the default mode one for each key. */
   #send(keys: readonly string[]): void {
     if (this.#isClosed || keys.length === 0) return;
-    if (this.options.isBroadcast) this.sender.send(keys);
-    else for (const key of keys) this.sender.send([key]);
+    const messages = Map.groupBy(keys, (key) => (this.options.isBroadcast ? this.#prefixOf(key) : key));
+    for (const message of messages.values()) this.sender.send(message);
   }
 }
