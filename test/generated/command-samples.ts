@@ -132,6 +132,7 @@ const ARGUMENTS: Readonly<Record<string, readonly string[]>> = {
 };
 
 const ERRORS: Readonly<Record<string, RegExp>> = {
+  "client|caching": /tracking mode/,
   "exec discard": /without MULTI/,
   "object|freq": /LFU/,
   "pfadd pfcount pfmerge": /not a valid HyperLogLog/,

@@ -51,7 +51,12 @@ async function invalidatedKeys(client: RespClient): Promise<string[]> {
 
 test.each([
   ["", "GET a,MGET b end,HGET h f", "SET a 1,SET a 2,SET c 1,HSET h f 1,INCR b", "a h b"],
-  ["", "MULTI,GET a,EXEC,EVAL_RO return(redis.call('get',KEYS[1])) 1 b,GET end", "SET a 1,SET b 1", "a b"],
+  [
+    "",
+    "MULTI,GET a,EXEC,EVAL_RO return(redis.call(unpack(ARGV))) 1 b GET b,GET end",
+    "SET a 1,SET b 1",
+    "a b",
+  ],
   [" OPTIN", "GET a,CLIENT CACHING YES,MULTI,GET b,GET end,EXEC,GET c", "MSET a 1 b 1 c 1", "b"],
   [" OPTOUT", "CLIENT CACHING NO,GET a,GET b,GET end", "MSET a 1 b 1", "b"],
   [" BCAST PREFIX p PREFIX en", "PING", "SET p1 1,SET q1 1,SET p2 1", "p1 p2"],

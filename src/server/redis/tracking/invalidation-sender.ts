@@ -5,19 +5,19 @@ import type { ClientResponse, RedisClients } from "../../../../protocol/messages
 import { RespWriter } from "../../../../protocol/resp.ts";
 import { bytesOfName, fromUtf8, utf8 } from "../../../lib/bytes.ts";
 import { mayOwn } from "../cluster/client-ids.ts";
-import type { CommandContext, ServerContext } from "../context.ts";
+import type { Receiver, ReceiverServer, TrackedClient } from "./tracked-client.ts";
 
 const CHANNEL = "__redis__:invalidate";
 
 export class InvalidationSender {
   /** The connection that REDIRECT names has closed. */
   isBroken = false;
-  readonly #client: CommandContext;
+  readonly #client: TrackedClient;
   #redirect = 0;
   /** The messages of this turn for another node. */
   #batch: ByteWriter | undefined;
 
-  constructor(client: CommandContext) {
+  constructor(client: TrackedClient) {
     this.#client = client;
   }
 
@@ -63,7 +63,7 @@ export class InvalidationSender {
 
 /** Sends invalidations to a connection of another node. Without any, this only checks that the connection exists. */
 export function sendToConnection(
-  { cluster, handler }: Pick<ServerContext, "cluster" | "handler">,
+  { cluster, handler }: ReceiverServer,
   id: number,
   content: Uint8Array,
   done: (result: "sent" | "closed" | "unknown") => void,
@@ -86,7 +86,7 @@ export function sendToConnection(
 
 /** Answers `sendToConnection` of another node. */
 export function receiveInvalidations(
-  server: Pick<ServerContext, "connection">,
+  server: ReceiverServer,
   { name, content }: RedisClients,
 ): ClientResponse {
   const receiver = server.connection(Number(fromUtf8(name)));
@@ -98,7 +98,7 @@ export function receiveInvalidations(
 }
 
 /** No keys stand for all keys. A RESP2 connection can take messages only while it has subscriptions. */
-function pushInvalidation(receiver: CommandContext, keys: readonly Uint8Array[]): void {
+function pushInvalidation(receiver: Receiver, keys: readonly Uint8Array[]): void {
   const isPush = receiver.protocolVersion === 3;
   if (!isPush && !receiver.isSubscribed) return;
   push(receiver, (writer) => {
@@ -111,7 +111,7 @@ function pushInvalidation(receiver: CommandContext, keys: readonly Uint8Array[])
   });
 }
 
-function push(receiver: CommandContext, write: (writer: RespWriter) => void): void {
+function push(receiver: Receiver, write: (writer: RespWriter) => void): void {
   const bytes = new ByteWriter(128);
   const writer = new RespWriter(bytes);
   writer.protocolVersion = receiver.protocolVersion;

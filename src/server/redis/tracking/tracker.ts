@@ -7,9 +7,9 @@
 import { nameOfBytes } from "../../../lib/bytes.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
 import { type Command, keysIn } from "../../../redis/command.ts";
-import type { CommandContext } from "../context.ts";
 import { InvalidationSender } from "./invalidation-sender.ts";
 import { alwaysSets, OwnWrites } from "./own-writes.ts";
+import type { TrackedClient } from "./tracked-client.ts";
 import type { TrackingTable } from "./tracking-table.ts";
 
 export interface TrackingOptions {
@@ -44,12 +44,12 @@ export class Tracker {
   readonly prefixes = new Set<string>();
   readonly sender: InvalidationSender;
   readonly #host: TrackerHost;
-  readonly #client: CommandContext;
+  readonly #client: TrackedClient;
   /** By key: its last read in flight. */
   readonly #reads = new Map<string, PendingRead>();
   #isClosed = false;
 
-  constructor(host: TrackerHost, client: CommandContext, options: TrackingOptions) {
+  constructor(host: TrackerHost, client: TrackedClient, options: TrackingOptions) {
     this.#host = host;
     this.#client = client;
     this.options = options;

@@ -3,11 +3,11 @@ import { DEFAULT_KEYSPACE } from "../../../../protocol/ids.ts";
 import { FLUSH_EVENT } from "../../../data/key-events.ts";
 import { nameOfBytes } from "../../../lib/bytes.ts";
 import type { Access } from "../../access.ts";
-import type { CommandContext } from "../context.ts";
 import { mayUseKeyspace } from "../databases/keyspace-access.ts";
 import type { Settings } from "../diagnostics/settings.ts";
 import { KeyFeed, type KeyFeedServer } from "../pubsub/key-feed.ts";
 import type { NamedEvent } from "../pubsub/segments.ts";
+import type { TrackedClient } from "./tracked-client.ts";
 import { Tracker, type TrackerHost, type TrackingOptions } from "./tracker.ts";
 import { TrackingTable } from "./tracking-table.ts";
 
@@ -15,6 +15,8 @@ export interface TrackingServer extends KeyFeedServer {
   readonly access: Access;
   readonly settings: Pick<Settings, "trackedKeysMax">;
 }
+
+type TrackingClient = TrackedClient & { tracker: Tracker | undefined };
 
 /** The limit for the names of all tracked keys, whatever `tracking-table-max-keys` says. */
 const TABLE_BYTES_MAX = 128 * 1024 * 1024;
@@ -40,7 +42,7 @@ export class Tracking implements TrackerHost {
   }
 
   /** Starts tracking, or changes its options. After `ready`, no change is left out. */
-  enable(client: CommandContext, options: TrackingOptions, ready: () => void): void {
+  enable(client: TrackingClient, options: TrackingOptions, ready: () => void): void {
     client.tracker ??= new Tracker(this, client, options);
     client.tracker.configure(options);
     this.#trackers.add(client.tracker);
@@ -53,7 +55,7 @@ export class Tracking implements TrackerHost {
     this.#feed.whenReady(ready);
   }
 
-  disable(client: CommandContext): void {
+  disable(client: TrackingClient): void {
     const { tracker } = client;
     if (tracker === undefined) return;
     client.tracker = undefined;
