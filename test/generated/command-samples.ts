@@ -11,6 +11,7 @@ import { COMMANDS } from "../../src/server/redis/commands/command-table.ts";
 import type { Command } from "../../src/server/redis/commands/server-command.ts";
 import { payloadOf } from "../support/server/rdb-payloads.ts";
 import { HASH_LIST_AND_SET_ARGUMENTS } from "./collection-samples.ts";
+import type { KeyType } from "./key-types.ts";
 import { SORTED_SET_ARGUMENTS } from "./sorted-set-samples.ts";
 import { STREAM_ARGUMENTS } from "./stream-samples.ts";
 
@@ -20,6 +21,8 @@ export interface CommandSample {
   readonly text: string;
   /** The access that each key needs. It is stated independently of the command table, so that tests can check the table. */
   readonly keyUses: readonly KeyUse[];
+  /** The sample succeeds if its keys were made by `createKey` with this type and an integer. */
+  readonly type: KeyType;
   /** The error of a command that fails even with valid arguments. */
   readonly error: RegExp | undefined;
   /** The command changes the mode of its connection or closes it. */
@@ -29,7 +32,7 @@ export interface CommandSample {
 }
 
 export interface SampleNames {
-  /** Two keys of one shard. The samples succeed if both hold an integer. */
+  /** Two keys of one shard. */
   readonly keys: readonly [string | Uint8Array, string | Uint8Array];
   /** The prefix of the keys to scan. */
   readonly prefix: string;
@@ -64,7 +67,7 @@ const ARGUMENTS: Readonly<Record<string, readonly string[]>> = {
   bitop: ["OR <write> <read>"],
   bitfield: ["<read> GET u8 0", "<both> SET u8 0 55", "<both> INCRBY u8 0 1"],
   bitfield_ro: ["<read> GET u8 0"],
-  pfadd: ["<write> 7"],
+  pfadd: ["<write> 8"],
   pfcount: ["<read> <read>"],
   pfmerge: ["<both> <read>"],
   "del unlink delete": ["<write> <write>"],
@@ -135,10 +138,20 @@ const ERRORS: Readonly<Record<string, RegExp>> = {
   "client|caching": /tracking mode/,
   "exec discard": /without MULTI/,
   "object|freq": /LFU/,
-  "pfadd pfcount pfmerge": /not a valid HyperLogLog/,
   "script|kill function|kill": /NOTBUSY/,
   "config|rewrite acl|load": /file/,
   "cluster|replicas cluster|slaves": /Unknown node/,
+};
+
+/** By the group of a command. The other samples need strings. */
+const KEY_TYPES: Readonly<Record<string, KeyType>> = {
+  hash: "hash",
+  list: "list",
+  set: "set",
+  "sorted-set": "zset",
+  geo: "zset",
+  stream: "stream",
+  hyperloglog: "hyperloglog",
 };
 
 const CHANGES_CONNECTION = /^([ps]?subscribe|monitor|multi|watch|select|auth|reset|quit|readonly)$/;
@@ -165,16 +178,19 @@ function sampleOf(command: Command, args: string): CommandSample {
     command,
     text,
     keyUses: words.flatMap((word) => (KEY.exec(word)?.[1] as KeyUse | undefined) ?? []),
-    error:
-      command.row.feature === "collections"
-        ? /WRONGTYPE/
-        : (entryOf(ERRORS, command.name) ?? (isUnsupported ? /not supported/ : undefined)),
+    type: typeOf(command),
+    error: entryOf(ERRORS, command.name) ?? (isUnsupported ? /not supported/ : undefined),
     changesConnection: CHANGES_CONNECTION.test(command.name),
     args: (names) => {
       const keys = [...names.keys];
       return words.map((word) => bytesOf(KEY.test(word) ? keys.shift()! : substitute(word, names)));
     },
   };
+}
+
+function typeOf({ name, row }: Command): KeyType {
+  if (name.startsWith("sort")) return "list";
+  return KEY_TYPES[row.group] ?? "string";
 }
 
 function substitute(word: string, { keys, prefix, channel }: SampleNames): string | Uint8Array {

@@ -50,8 +50,8 @@ describe("permissions", () => {
   const SAMPLES: Readonly<Record<string, readonly RouteSample[]>> = {
     getKey: [{ command: "get", keyUse: "read" }],
     putKey: [
-      { command: "set", keyUse: "write", body: "7" },
-      { command: "set", keyUse: "write", body: "7", query: "ttl=1h" },
+      { command: "set", keyUse: "write", body: "8" },
+      { command: "set", keyUse: "write", body: "8", query: "ttl=1h" },
     ],
     deleteKey: [{ command: "del", keyUse: "write" }],
     scanKeys: [
@@ -119,6 +119,7 @@ describe("permissions", () => {
         const keys = [keyOf(prefix, 0), keyOf(prefix, 1)] as const;
         return http.as(user).command(sample.args({ keys, prefix, channel: "own" }), "?keyspace=1");
       };
+      await fixture.useType(sample.type);
       if (/^(evalsha|fcall|function delete)/.test(text))
         for (const load of LOAD_SAMPLE_CODE) await http.command(load);
       const denied = await run("powerless", "own");

@@ -4,52 +4,33 @@
  */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import type { Client, FlotillaError } from "../../src/client/client.ts";
-import { type RedisServer, startRedisServer } from "../support/server/redis-server.ts";
+import { hasRedis72, type RedisServer, startRedisServer } from "../support/server/redis-server.ts";
 import { RespClient } from "../support/server/resp-client.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
 import { recordedWarnings } from "../support/warnings.ts";
 import { invoke, type KeySample, keySamples, storedIn } from "./client-samples.ts";
+import {
+  type CommandCase,
+  contentsAndExpiry,
+  execute,
+  expectedOf,
+  prepareKeys,
+  usedKeys,
+} from "./command-outcomes.ts";
 import { COMMAND_SAMPLES, type CommandSample, LOAD_SAMPLE_CODE } from "./command-samples.ts";
 import {
   createKeyspaceOf,
-  EXPIRES_AT_MS,
-  isLive,
   KEYSPACE_KINDS,
   type KeyState,
-  type KeyspaceKind,
   prepareKey,
+  RAFT_KINDS,
+  REFUSAL,
   statesIn,
-  VALUE,
 } from "./key-states.ts";
+import { COLLECTION_TYPES, type KeyType } from "./key-types.ts";
 
 const KEY_COMMANDS = COMMAND_SAMPLES.filter(({ keyUses }) => keyUses.length > 0);
-
-const READ_OR_DELETE =
-  /^(get|mget|exists|touch|type|strlen|p?ttl|p?expiretime|del|delete|unlink|memory) |^getex <both>$/;
-const PUT = /^(set|put) <write> 7$|^(mset|p?setex) /;
-/** The samples that leaderless keyspaces must execute. They must refuse the others. */
-const SUPPORTED: Partial<Record<KeyspaceKind, readonly RegExp[]>> = {
-  lww: [READ_OR_DELETE, PUT, /^(p?expire(at)?|persist|getex|getdel) /],
-  siblings: [READ_OR_DELETE, PUT],
-  counter: [READ_OR_DELETE, /^(incr|decr)(by)? /],
-};
-/** A refusal names the setting of the keyspace that causes it. */
-const REFUSAL = /\b(raft|leaderless|siblings|counters?)\b/;
-
-/** Flotilla's own commands, as Redis can execute them. */
-const ifEqual = (action: string): string[] => [
-  "EVAL",
-  `if redis.call('get', KEYS[1]) ~= ARGV[1] then return 0 end redis.call(${action}) return 1`,
-  "1",
-];
-const IN_REDIS: Readonly<Record<string, readonly string[]>> = {
-  put: ["SET"],
-  delete: ["DEL"],
-  cas: ifEqual("'set', KEYS[1], ARGV[2]"),
-  cad: ifEqual("'del', KEYS[1]"),
-};
-/** Of these replies only the type and the sign are compared, since the rest depends on the time or on the storage format. */
-const INEXACT = /^(p?ttl|dump|memory|object) /;
+const PATHS = ["alone", "multi", "script"] as const;
 
 /** On a busy machine the client must not repeat a leaderless write: a repeated deletion reports a missing key. */
 const TIMEOUTS = { requestTimeoutMs: 30_000, quietMs: 30_000, silenceMs: 30_000 };
@@ -67,6 +48,9 @@ beforeAll(async () => {
   }
 });
 afterAll(() => redis?.stop());
+
+/** The keys to check after the crash in the last test. */
+const written: [keyspace: string, keys: string[]][] = [];
 
 describe.each(KEYSPACE_KINDS)("in the keyspace %s", (kind) => {
   let client: Client;
@@ -96,68 +80,72 @@ describe.each(KEYSPACE_KINDS)("in the keyspace %s", (kind) => {
     await Promise.all(calls);
   });
 
-  test.skipIf(program === null).each(statesIn(kind))("Redis commands on keys that are %s", async (state) => {
-    const differences = KEY_COMMANDS.map(async (sample, index) => {
-      const tag = `{${kind} ${state} ${index}}`;
-      const keys = [`${tag}a`, `${tag}b`] as const;
-      await Promise.all(keys.slice(0, sample.keyUses.length).map((key) => prepareKey(client, key, state)));
+  const isRaft = (RAFT_KINDS as readonly string[]).includes(kind);
+  const kindIndex = KEYSPACE_KINDS.indexOf(kind);
+
+  /** Runs each sample on keys of the types that `typesFor` returns, and compares the outcome with Redis. */
+  async function compare(
+    title: string,
+    state: KeyState,
+    typesFor: (sample: CommandSample, index: number) => readonly KeyType[],
+  ): Promise<void> {
+    const cases = KEY_COMMANDS.flatMap((sample, index) =>
+      typesFor(sample, index).map((type): CommandCase => {
+        const tag = `{${kind} ${title} ${type} ${index}}`;
+        // The three kinds of Raft keyspace together send a command on collections in every way.
+        const path =
+          isRaft && sample.type !== "string" ? PATHS[(index + kindIndex) % PATHS.length]! : "alone";
+        return { sample, kind, keys: [`${tag}a`, `${tag}b`], type, state, path };
+      }),
+    ).filter(({ sample, type }) => hasRedis72 || (type === "string" && sample.type === "string"));
+    if (isRaft && state === "expiring")
+      written.push([kind, cases.filter(({ sample }) => sample.command.isWrite).flatMap(usedKeys)]);
+    const differences = cases.map(async (each, index) => {
       const { nodes } = cluster();
       using connection = await RespClient.connect(nodes[index % nodes.length]!.port);
       expect(await connection.call("SELECT", kind)).toBe("+OK");
-      const found = [await execute(connection, sample, keys), ...(await contents(connection, keys))];
-      const expected = await expectedOf(sample, keys, kind, state);
+      if (isRaft) await prepareKeys(connection, each);
+      else await Promise.all(usedKeys(each).map((key) => prepareKey(client, key, state)));
+      const reply = await execute(connection, each);
+      const stored = await contentsAndExpiry(connection, each.keys);
+      using reference = await RespClient.connect(redis!.port);
+      const [found, expected] = [[reply, ...stored], await expectedOf(reference, each)];
       return Bun.deepEquals(found, expected)
         ? []
-        : [`${sample.text}: ${JSON.stringify({ found, expected })}`];
+        : [`${each.sample.text} on a ${each.type}, ${each.path}: ${JSON.stringify({ found, expected })}`];
     });
     expect((await Promise.all(differences)).flat()).toEqual([]);
-  });
+  }
+
+  test.skipIf(program === null).each(statesIn(kind))("Redis commands on keys that are %s", (state) =>
+    compare(state, state, ({ type }) => {
+      // To save time, commands on collections meet all states only in the default keyspace.
+      if (type !== "string" && kind !== "default" && state !== (isRaft ? "expiring" : "present")) return [];
+      return [isRaft ? type : "string"];
+    }),
+  );
+
+  test.skipIf(!hasRedis72 || !isRaft)("Redis commands on keys of another type", () =>
+    compare("other", "expiring", (sample, index) => {
+      const others = COLLECTION_TYPES.filter((type) => type !== sample.type);
+      if (kind !== "default") return [others[(index + kindIndex) % others.length]!];
+      if (sample.type !== "string") return ["string"];
+      return sample.command.row.group === "generic" ? others : [];
+    }),
+  );
 });
 
-type Keys = readonly [string, string];
-
-/** The reply and the contents of the keys in Redis, where an expired or deleted key is a missing one. */
-async function expectedOf(
-  sample: CommandSample,
-  keys: Keys,
-  kind: KeyspaceKind,
-  state: KeyState,
-): Promise<string[]> {
-  using connection = await RespClient.connect(redis!.port);
-  const expiry = state === "expiring" ? ["PXAT", `${EXPIRES_AT_MS}`] : [];
-  const liveKeys = isLive(state) ? keys.slice(0, sample.keyUses.length) : [];
-  for (const key of liveKeys) await connection.call("SET", key, VALUE, ...expiry);
-  const isSupported =
-    sample.command.name !== "move" && (SUPPORTED[kind]?.some((pattern) => pattern.test(sample.text)) ?? true);
-  const reply = isSupported
-    ? await execute(connection, sample, keys, IN_REDIS[sample.command.name])
-    : "refused";
-  return [reply, ...(await contents(connection, keys))];
-}
-
-/** The comparable part of the sample's reply. `renamed` replaces the name of the command. */
-async function execute(
-  connection: RespClient,
-  sample: CommandSample,
-  keys: Keys,
-  renamed?: readonly string[],
-): Promise<string> {
-  const [name, ...args] = sample.args({ keys, prefix: "", channel: "" });
-  const reply = await connection.call(...(renamed ?? [name!]), ...args);
-  if (/^-ERR(?!.*unexpected)/.test(reply) && (REFUSAL.test(reply) || sample.error?.test(reply)))
-    return "refused";
-  return INEXACT.test(sample.text) ? reply.replace(/^([:$])\d.*/s, "$1") : reply;
-}
-
-/** The values of the keys and their expiry times. A time that depends on the clock becomes `relative`. */
-async function contents(connection: RespClient, keys: Keys): Promise<string[]> {
-  const replies = await connection.pipeline(
-    keys.flatMap((key) => [
-      ["GET", key],
-      ["PEXPIRETIME", key],
-    ]),
-  );
-  return replies.map((reply) =>
-    /^:\d/.test(reply) && Number(reply.slice(1)) < EXPIRES_AT_MS ? "relative" : reply,
-  );
-}
+test.skipIf(program === null)("what the commands wrote survives a crash of all nodes", async () => {
+  const { nodes } = cluster();
+  const readAll = () =>
+    Array.fromAsync(written, async ([kind, keys]) => {
+      using connection = await RespClient.connect(nodes[0]!.port);
+      await connection.call("SELECT", kind);
+      return await contentsAndExpiry(connection, keys);
+    });
+  const before = await readAll();
+  await Promise.all(nodes.map((node) => node.kill()));
+  await Promise.all(nodes.map((node) => node.start()));
+  await cluster().untilServing();
+  expect(await readAll()).toEqual(before);
+});

@@ -20,6 +20,9 @@ export const RAFT_KINDS = ["default", "raft", "colocated"] as const;
 export const VALUE = "7";
 export const EXPIRES_AT_MS = 8_000_000_000_000;
 
+/** A refusal names the setting of the keyspace that causes it. */
+export const REFUSAL = /\b(raft|leaderless|siblings|counters?)\b/;
+
 export function statesIn(kind: KeyspaceKind): KeyState[] {
   const withExpiry: KeyState[] = kind === "counter" ? [] : ["expiring", "expired"];
   return ["missing", "present", "deleted", ...withExpiry];

@@ -2,7 +2,8 @@
 import { expect } from "bun:test";
 import type { KeyUse } from "../../src/security/permissions.ts";
 import type { TestCluster } from "../support/cluster.ts";
-import { RespClient } from "../support/server/resp-client.ts";
+import { RespClient, type Word } from "../support/server/resp-client.ts";
+import { createKey, type KeyType, readKey } from "./key-types.ts";
 
 export const KEY_RULES = "~own:* %R~read:* %W~write:*";
 /** What `KEY_RULES` allow, by key prefix. */
@@ -35,6 +36,9 @@ const KEYS = [
 export class PermissionFixture {
   /** Acts as the unlimited user `default`. */
   readonly admin: RespClient;
+  #type: KeyType = "string";
+  /** The replies about each unchanged key, by `keyspace/key`. */
+  readonly #initial = new Map<string, string>();
 
   private constructor(admin: RespClient) {
     this.admin = admin;
@@ -55,25 +59,47 @@ export class PermissionFixture {
     );
   }
 
-  /** Restores the keys whose value or expiry has changed, and returns them as `keyspace/key`. */
+  /** Gives this type to all keys of the keyspaces that can hold it. */
+  async useType(type: KeyType): Promise<void> {
+    if (type === this.#type) return;
+    this.#type = type;
+    this.#initial.clear();
+    await this.restore([...KEYSPACES, FOREIGN_KEYSPACE]);
+  }
+
+  /** Restores the keys whose contents or expiry have changed, and returns them as `keyspace/key`. */
   async restore(keyspaces: readonly string[]): Promise<string[]> {
     const changed: string[] = [];
     for (const keyspace of new Set(keyspaces)) {
       const isForeign = keyspace === FOREIGN_KEYSPACE;
       const keys = isForeign ? [keyOf("own", 0), keyOf("own", 1), SECRET_KEY] : KEYS;
-      const initial = (key: string): string =>
-        isForeign || /^(write|foreign)/.test(key) ? SECRET_VALUE : "1";
-      const [, ...replies] = await this.admin.pipeline([
-        ["SELECT", keyspace],
-        ...keys.map((key) => ["GET", key]),
-        ...keys.map((key) => ["TTL", key]),
-      ]);
-      const found = keys.filter(
-        (key, i) => !replies[i]!.endsWith(`\n${initial(key)}`) || replies[keys.length + i] !== ":-1",
-      );
-      await this.admin.pipeline(found.map((key) => ["SET", key, initial(key)]));
-      changed.push(...found.map((key) => `${keyspace}/${key}`));
+      const type = keyspace === "leaderless" ? "string" : this.#type;
+      const read = (key: string) => [...readKey(type, key), ["TTL", key]];
+      const create = (key: string) =>
+        createKey(type, key, isForeign || /^(write|foreign)/.test(key) ? SECRET_VALUE : "7");
+      const found = await this.#repliesByKey(keyspace, keys, read);
+      const stale = keys.filter((key, i) => found[i] !== this.#initial.get(`${keyspace}/${key}`));
+      if (stale.length === 0) continue;
+      await this.admin.pipeline(stale.flatMap(create));
+      // The contents of a stream include the time of its creation.
+      const unknown = stale.filter((key) => type === "stream" || !this.#initial.has(`${keyspace}/${key}`));
+      for (const [i, replies] of (await this.#repliesByKey(keyspace, unknown, read)).entries()) {
+        expect(replies).not.toMatch(/^-/m);
+        this.#initial.set(`${keyspace}/${unknown[i]}`, replies);
+      }
+      changed.push(...stale.map((key) => `${keyspace}/${key}`));
     }
     return changed;
+  }
+
+  async #repliesByKey(
+    keyspace: string,
+    keys: readonly string[],
+    commandsFor: (key: string) => readonly (readonly Word[])[],
+  ): Promise<string[]> {
+    if (keys.length === 0) return [];
+    const commands = keys.map(commandsFor);
+    const [, ...replies] = await this.admin.pipeline([["SELECT", keyspace], ...commands.flat()]);
+    return commands.map(({ length }) => replies.splice(0, length).join("\n"));
   }
 }

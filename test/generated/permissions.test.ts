@@ -19,6 +19,7 @@ import {
   LOAD_SAMPLE_CODE,
   type SampleNames,
 } from "./command-samples.ts";
+import { withoutClock } from "./key-types.ts";
 import {
   ALLOWED_USES,
   FOREIGN_KEYSPACE,
@@ -66,10 +67,13 @@ function expectIsolation(user: string, name: string, reply: string, changed: rea
     expect(changed.filter((key) => key.startsWith(`${FOREIGN_KEYSPACE}/`))).toEqual([]);
   }
   if (user !== "byKey") return;
-  if (name !== "slowlog|get") expect(reply).not.toContain(SECRET_VALUE);
+  // As in Redis, write access suffices to claim entries, which returns them.
+  if (!/^(slowlog\|get|x(auto)?claim)$/.test(name)) expect(reply).not.toContain(SECRET_VALUE);
   if (IGNORES_KEY_PATTERNS.test(name)) return;
   expect(reply).not.toContain(keyOf("foreign", 1));
-  expect(changed.filter((key) => /\/(read|foreign):/.test(key))).toEqual([]);
+  // As in Redis, read access suffices to advance a consumer group.
+  const isProtected = name === "xreadgroup" ? /\/foreign:/ : /\/(read|foreign):/;
+  expect(changed.filter((key) => isProtected.test(key))).toEqual([]);
 }
 
 /** Creates the user `only`, with `command`, and the user `except`, with all other commands. */
@@ -117,7 +121,7 @@ describe("Redis commands", () => {
     return {
       status: /NOPERM|ACL failure/.test(error ?? "") ? "refused" : (error ?? "ok"),
       changed,
-      ...(sample.keyUses.length > 0 && error === undefined && { replies }),
+      ...(sample.keyUses.length > 0 && error === undefined && { replies: replies.map(withoutClock) }),
     };
   }
 
@@ -179,6 +183,7 @@ describe("Redis commands", () => {
   }
 
   test.each(COMMAND_SAMPLES.map((sample) => [sample.text, sample] as const))("%s", async (_text, sample) => {
+    await fixture.useType(sample.type);
     await limitByCommand(sample.command.name);
     if (sample.command.isScript) await fixture.admin.call("ACL", "SETUSER", "only", "+get");
     for (const keyspace of usesData(sample) &&
@@ -215,6 +220,7 @@ describe("binary protocol", () => {
     await refreshKeyspaces();
   }
   beforeAll(refreshKeyspaces);
+  beforeAll(() => fixture.useType("string"));
 
   async function run(index: number, keyspace: string, user: string, prefix = "own"): Promise<Outcome> {
     const { port, address } = cluster().node("n1");

@@ -5,7 +5,7 @@ import { NO_SESSION } from "../../protocol/messages.ts";
 import { REQUEST_KINDS } from "../../protocol/request-kinds.ts";
 import { type Random, seededRandom } from "../../src/lib/prng.ts";
 import { type Argument, parseSyntax } from "../../src/redis/syntax.ts";
-import { within } from "../support/eventually.ts";
+import { eventually, within } from "../support/eventually.ts";
 import { anyRequest } from "../support/protocol/arbitraries.ts";
 import { askNode } from "../support/raw-connection.ts";
 import { testSeed } from "../support/seed.ts";
@@ -13,6 +13,7 @@ import { RespClient } from "../support/server/resp-client.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
 import { commandPaths } from "./command-paths.ts";
 import { COMMAND_SAMPLES, type CommandSample } from "./command-samples.ts";
+import { createKey } from "./key-types.ts";
 
 const SEED = testSeed("random commands");
 const ROUNDS = Number(process.env.ROUNDS ?? 2);
@@ -74,23 +75,40 @@ function commandOf(random: Random, sample: CommandSample): string[] {
   );
 }
 
+/** A random timeout may be endless. */
+async function unblockUntil(replies: Promise<unknown>, clientId: string, what: string): Promise<void> {
+  using redis = await RespClient.connect(node().port);
+  await eventually(what, 15_000, async () => {
+    await redis.call("CLIENT", "UNBLOCK", clientId);
+    return Bun.peek.status(replies) !== "pending";
+  });
+}
+
 test.each(["0", "1", ...LEADERLESS])(
   "Redis commands in database %s",
   async (database) => {
     const random = seededRandom(Bun.hash.xxHash32(database, SEED));
+    const isRaft = /^\d/.test(database);
     for (let round = 0; round < ROUNDS; round++) {
-      for (const sample of COMMAND_SAMPLES) {
+      // Leaderless keyspaces refuse collections, so one round suffices for those.
+      for (const sample of COMMAND_SAMPLES.filter(({ type }) => isRaft || round === 0 || type === "string")) {
         const words = commandOf(random, sample);
         const path = pick(random, ["alone", "alone", "multi", "script"] as const);
         const what = `${JSON.stringify(words.map((word) => word.slice(0, 30)))} ${path}`;
         using redis = await RespClient.connect(node().port);
-        await redis.pipeline([
+        const [id] = await redis.pipeline([
+          ["CLIENT", "ID"],
           ["HELLO", pick(random, ["2", "3"])],
           ["SELECT", database],
           [database === "counter" ? "INCRBY" : "SET", pick(random, KEYS), pick(random, INTEGERS)],
+          ...KEYS.filter(() => isRaft && sample.type !== "string" && random.below(4) > 0).flatMap((key) =>
+            createKey(sample.type, key, pick(random, INTEGERS)),
+          ),
         ]);
         const commands = commandPaths(KEYS[0]!)[path](words.map((word) => Buffer.from(word, "latin1")));
-        const replies = await within(what, 15_000, redis.pipeline(commands).catch(String));
+        const sent = redis.pipeline(commands).catch(String);
+        if (sample.command.row.flags.includes("blocking")) await unblockUntil(sent, id!.slice(1), what);
+        const replies = await within(what, 15_000, sent);
         expect([replies].flat().join("\n"), what).not.toMatch(INTERNAL);
         if (!["quit", "client|kill"].includes(sample.command.name)) expect(replies, what).toBeArray();
       }

@@ -5,6 +5,7 @@ import { RespClient, type Word } from "../support/server/resp-client.ts";
 import { serverPerTest } from "../support/server/test-server.ts";
 import { commandPaths } from "./command-paths.ts";
 import { COMMAND_SAMPLES } from "./command-samples.ts";
+import { contentsOf, createKey, type KeyType } from "./key-types.ts";
 
 const start = serverPerTest();
 const SHARDS = 4;
@@ -23,30 +24,28 @@ const CASES = COMMAND_SAMPLES.filter(
   Object.entries(commandPaths(A)).map(([path, commandsFor]) => ({
     name: `${sample.text} (${path})`,
     path,
+    type: sample.type,
     hasKeys: sample.keyUses.length > 0,
     pins: path !== "alone" || !WORKS_ACROSS_GROUPS.test(sample.command.name),
     commands: commandsFor(sample.args({ keys: [A, B], prefix: "k", channel: "c" })),
   })),
 );
 
-async function run(client: RespClient, commands: readonly (readonly Word[])[]) {
-  const isHyperLogLog = commands.flat().some((word) => /^pf/.test(Buffer.from(word).toString()));
-  const create = isHyperLogLog ? "PFADD" : "SET";
-  await client.pipeline([
-    ["DEL", A, B],
-    [create, A, "1"],
-    [create, B, "2"],
-  ]);
-  const before = await client.call("MGET", A, B);
+async function run(client: RespClient, commands: readonly (readonly Word[])[], type: KeyType) {
+  await client.pipeline([...createKey(type, A, "7"), ...createKey(type, B, "2")]);
+  const before = await contentsOf(client, [A, B]);
   const reply = (await client.pipeline(commands)).at(-1)!;
-  return { reply, before, values: await client.call("MGET", A, B) };
+  return { reply, before, values: await contentsOf(client, [A, B]) };
 }
 
 test("one group of several shards behaves like one shard", async () => {
   using client = await RespClient.connect((await start({}, { shards: SHARDS, groups: 1 })).port);
   using reference = await RespClient.connect((await start()).port);
-  for (const { name, commands } of CASES) {
-    const [found, expected] = await Promise.all([run(client, commands), run(reference, commands)]);
+  for (const { name, commands, type } of CASES) {
+    const [found, expected] = await Promise.all([
+      run(client, commands, type),
+      run(reference, commands, type),
+    ]);
     expect(found.reply, name).not.toMatch(/^-/m);
     // The order of the shards decides these replies.
     if (/^(scan|randomkey) /.test(name)) expect(found.reply, name).toMatch(new RegExp(`${A}|${B}`));
@@ -56,8 +55,8 @@ test("one group of several shards behaves like one shard", async () => {
 
 test("with several groups, an atomic step fails even on shards of one group", async () => {
   using client = await RespClient.connect((await start({}, { shards: SHARDS, groups: 2 })).port);
-  for (const { name, commands, pins } of CASES) {
-    const { reply, before, values } = await run(client, commands);
+  for (const { name, commands, pins, type } of CASES) {
+    const { reply, before, values } = await run(client, commands, type);
     if (pins)
       expect([reply, values], name).toEqual([expect.stringMatching(/^-CROSSSLOT .*--groups 1/m), before]);
     else expect(reply, name).not.toMatch(/^-/m);
@@ -67,7 +66,7 @@ test("with several groups, an atomic step fails even on shards of one group", as
 test("steps that work after a split do not pin the group", async () => {
   const node = await start({}, { shards: SHARDS, groups: 1 });
   using client = await RespClient.connect(node.port);
-  for (const { commands, pins } of CASES) if (!pins) await run(client, commands);
+  for (const { commands, pins, type } of CASES) if (!pins) await run(client, commands, type);
   const replies = await client.pipeline([
     ["WATCH", A, B],
     ["UNWATCH"],
@@ -87,12 +86,14 @@ test("the other steps pin it", async () => {
   );
   const watching = [["WATCH", B], ...commandPaths(A).multi(["GET", A])];
   await Promise.all(
-    [...cases, { name: "a watched key", commands: watching }].map(async ({ name, commands }) => {
-      const node = await start({}, { shards: SHARDS, groups: 1 });
-      using client = await RespClient.connect(node.port);
-      await run(client, commands);
-      expect(await split(node, 1).catch(String), name).toMatch(/pinned/);
-    }),
+    [...cases, { name: "a watched key", commands: watching, type: "string" as const }].map(
+      async ({ name, commands, type }) => {
+        const node = await start({}, { shards: SHARDS, groups: 1 });
+        using client = await RespClient.connect(node.port);
+        await run(client, commands, type);
+        expect(await split(node, 1).catch(String), name).toMatch(/pinned/);
+      },
+    ),
   );
 });
 

@@ -4,6 +4,8 @@ import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from "../../protocol/limits.ts";
 import type { Client } from "../../src/client/client.ts";
 import { type TestCluster, withCluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
+import { RespClient } from "../support/server/resp-client.ts";
+import { COLLECTION_TYPES, createKey, readKey } from "./key-types.ts";
 
 const KINDS = {
   raft: {},
@@ -37,8 +39,21 @@ async function write(store: Client, kind: string): Promise<void> {
   await expect(store.put("k", Buffer.alloc(VALUE_BYTES_MAX + 1))).rejects.toMatchObject(refused);
 }
 
+/** Too long for a page, so that it is stored under a key of its own. */
+const ELEMENT = Buffer.alloc(100_000, ALL_BYTES);
+const collectionKey = (type: string) => Buffer.alloc(KEY_BYTES_MAX, type);
+
+async function checkCollections(port: number): Promise<void> {
+  using redis = await RespClient.connect(port);
+  for (const type of COLLECTION_TYPES) {
+    const reply = await redis.call(...readKey(type, collectionKey(type))[0]!);
+    expect(reply.includes(ELEMENT.toString("latin1")), `${type}: ${reply.slice(0, 100)}`).toBe(true);
+  }
+}
+
 async function check(cluster: TestCluster): Promise<void> {
   await cluster.untilServing(WAIT_MS_MAX);
+  await checkCollections(cluster.nodes.find(({ isRunning }) => isRunning)!.port);
   const client = await cluster.connect(PATIENT);
   for (const kind of Object.keys(KINDS)) {
     const store = await client.keyspace(kind);
@@ -63,6 +78,8 @@ test(
         await client.createKeyspace(kind, options);
         await write(await client.keyspace(kind), kind);
       }
+      using redis = await RespClient.connect(first.port);
+      await redis.pipeline(COLLECTION_TYPES.flatMap((type) => createKey(type, collectionKey(type), ELEMENT)));
       await first.kill();
       await first.start();
       await check(cluster);

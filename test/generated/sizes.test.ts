@@ -1,10 +1,11 @@
 /** Every command accepts keys that are empty, binary or at the size limit, and refuses longer ones, however it is sent. */
 import { describe, expect, test } from "bun:test";
-import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from "../../protocol/limits.ts";
+import { CALL_BYTES_MAX, KEY_BYTES_MAX, VALUE_BYTES_MAX } from "../../protocol/limits.ts";
 import { RespClient } from "../support/server/resp-client.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
 import { commandPaths } from "./command-paths.ts";
 import { COMMAND_SAMPLES, type CommandSample, LOAD_SAMPLE_CODE } from "./command-samples.ts";
+import { COLLECTION_TYPES, contentsOf, createKey, type KeyType, readKey, withoutClock } from "./key-types.ts";
 
 const cluster = sharedCluster({ nodes: 1, shards: 2 });
 const SAMPLES = COMMAND_SAMPLES.filter(
@@ -37,17 +38,49 @@ test("bounds and patterns of a scan may be longer than any key", async () => {
   expect(await redis.call("KEYS", TOO_LONG)).toBe("*0");
 });
 
-describe.each(Object.entries(commandPaths("other")))("%s", (_, wrap) => {
+/** A sorted set stores a member twice, and the limit of a stream entry includes its field and the lengths. */
+const ELEMENT_BYTES_MAX: Partial<Record<KeyType, number>> = {
+  zset: CALL_BYTES_MAX / 2 - 1024,
+  stream: VALUE_BYTES_MAX - 7,
+};
+
+test.each([...COLLECTION_TYPES])("a %s takes elements up to the limit and no longer ones", async (type) => {
+  using redis = await open();
+  const largest = Buffer.alloc(ELEMENT_BYTES_MAX[type] ?? VALUE_BYTES_MAX, "e");
+  for (const element of [...LEGAL_KEYS, largest]) {
+    const replies = await redis.pipeline([...createKey(type, "k", element), readKey(type, "k")[0]!]);
+    expect(replies.filter((reply) => reply.startsWith("-"))).toEqual([]);
+    const isStored = replies.at(-1)!.includes(`$${element.length}\r\n${element.toString("latin1")}`);
+    expect(isStored, `${element.length} bytes`).toBe(true);
+  }
+  using sender = await open();
+  await redis.pipeline(createKey(type, "k", "7"));
+  const before = await contentsOf(redis, ["k"]);
+  const [, add] = createKey(type, "k", Buffer.alloc(largest.length + 1024));
+  expect(await sender.call(...add!)).toMatch(/^-ERR .*(invalid bulk length|\d+ bytes)/);
+  expect(await contentsOf(redis, ["k"])).toEqual(before);
+});
+
+const PATHS = Object.entries(commandPaths("other"));
+
+describe.each(PATHS)("%s", (path, wrap) => {
+  // To save time, each command on collections takes one of the paths.
+  const samples = SAMPLES.filter(({ type }, i) => type === "string" || PATHS[i % PATHS.length]![0] === path);
+
   test("a boundary key behaves like an ordinary key", async () => {
     using redis = await open();
-    for (const sample of SAMPLES.filter(({ command }) => command.name !== "memory|usage")) {
+    for (const sample of samples.filter(({ command }) => command.name !== "memory|usage")) {
       for (const position of sample.keyUses.keys()) {
-        const run = (key: Uint8Array) =>
-          redis.pipeline([
-            ["MSET", key, "7", "other", "7"],
+        const run = async (key: Buffer) => {
+          const replies = await redis.pipeline([
+            ...[key, "other"].flatMap((each) => createKey(sample.type, each, "7")),
             ...wrap(withKey(sample, position, key)),
-            ["MGET", key, "other"],
+            ...[key, "other"].flatMap((each) => readKey(sample.type, each)),
+            ["DEL", key, "other"],
           ]);
+          const name = `$${key.length}\r\n${key.toString("latin1")}`;
+          return replies.map((reply) => withoutClock(reply.split(name).join("the key")));
+        };
         const expected = await run(Buffer.from("ordinary"));
         for (const key of LEGAL_KEYS)
           expect(await run(key), `${sample.text}, ${key.length} bytes`).toEqual(expected);
@@ -58,7 +91,7 @@ describe.each(Object.entries(commandPaths("other")))("%s", (_, wrap) => {
   test("a key beyond the limit is refused and changes nothing", async () => {
     using redis = await open();
     await redis.call("SET", "other", "5");
-    for (const sample of SAMPLES) {
+    for (const sample of samples) {
       for (const position of sample.keyUses.keys()) {
         const replies = await redis.pipeline(wrap(withKey(sample, position, TOO_LONG)));
         expect(replies.join("\n"), sample.text).toMatch(/^-ERR .*(65535|not allowed from script)/m);

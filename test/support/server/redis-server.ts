@@ -4,6 +4,10 @@ import { join } from "node:path";
 import { freePorts } from "../free-port.ts";
 import { RawClient } from "./raw-client.ts";
 
+const program = Bun.which("redis-server");
+/** Whether the redis-server on the PATH is the version whose replies Flotilla follows. */
+export const hasRedis72 = program !== null && Bun.spawnSync([program, "--version"]).stdout.includes("v=7.2.");
+
 /** A real redis-server. `path`: the program. */
 export interface RedisServer {
   readonly port: number;

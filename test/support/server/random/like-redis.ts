@@ -1,22 +1,20 @@
 import { describe, test } from "bun:test";
 import { type Random, seededRandom } from "../../../../src/lib/prng.ts";
 import { testSeed } from "../../seed.ts";
-import { startRedisServer } from "../redis-server.ts";
+import { hasRedis72, startRedisServer } from "../redis-server.ts";
 import { serverPerTest } from "../test-server.ts";
 import { compareWithRedis } from "./compare.ts";
 import type { Command } from "./pipeline.ts";
 
-const program = Bun.which("redis-server");
-const isSupported = program !== null && Bun.spawnSync([program, "--version"]).stdout.includes("v=7.2.");
-if (!isSupported) console.log("redis-server 7.2 is not on PATH: collections are not compared with it");
+if (!hasRedis72) console.log("redis-server 7.2 is not on PATH: collections are not compared with it");
 
 /** Compares the replies to random pipelines with those of Redis 7.2, on 64 shards in one group. `RUNS` sets their number. */
 export function describeLikeRedis(subject: string, next: (random: Random) => readonly Command[]): void {
-  describe.skipIf(!isSupported)(`random commands on ${subject} have Redis' replies`, () => {
+  describe.skipIf(!hasRedis72)(`random commands on ${subject} have Redis' replies`, () => {
     const start = serverPerTest();
     test.each(["2", "3"])("in RESP%s", async (version) => {
       const random = seededRandom(testSeed(`${subject} in RESP${version}`) + Number(version));
-      const redis = await startRedisServer(program!, "--hz", "500");
+      const redis = await startRedisServer("redis-server", "--hz", "500");
       try {
         const { port } = await start({}, { shards: 64, groups: 1 });
         await compareWithRedis(
