@@ -4,6 +4,11 @@ import { THIS_PROGRAM } from "../../../../protocol/features.ts";
 import { eventually } from "../../../../test/support/eventually.ts";
 import type { MemoryNode } from "../../../../test/support/server/memory-node.ts";
 import { pushableClock } from "../../../../test/support/server/pushable-clock.ts";
+import { HASH_SHAPES, LIST_SHAPES, SET_SHAPES } from "../../../../test/support/server/random/collections.ts";
+import { GEO_SHAPES } from "../../../../test/support/server/random/geo.ts";
+import { SORT_SHAPES } from "../../../../test/support/server/random/sort.ts";
+import { LEX_SHAPES, SORTED_SET_SHAPES } from "../../../../test/support/server/random/sorted-sets.ts";
+import { streamPipelines } from "../../../../test/support/server/random/streams.ts";
 import { RawClient } from "../../../../test/support/server/raw-client.ts";
 import { OWN_CASES, REDIS_CASES, type TextCase } from "../../../../test/support/server/redis-cases.ts";
 import { RespClient } from "../../../../test/support/server/resp-client.ts";
@@ -57,9 +62,21 @@ test("every command has a case", async () => {
   const all: string[] = await client.send("COMMAND", ["LIST"]);
   client.close();
   const names = all.filter((name) => !name.includes("|"));
-  const tested = new Set(
-    [...REDIS_CASES, ...OWN_CASES].map(([command]) => command.split(" ")[0]!.toLowerCase()),
-  );
+  const cases = [...REDIS_CASES, ...OWN_CASES].map(([command]) => command.split(" ")[0]!);
+  // The random commands on collections are compared with redis-server.
+  const [nextPipeline, random] = [streamPipelines(), seededRandom(1)];
+  const onStreams = Array.from({ length: 200 }, () => nextPipeline(random)).flat();
+  const compared = [
+    HASH_SHAPES,
+    LIST_SHAPES,
+    SET_SHAPES,
+    SORTED_SET_SHAPES,
+    LEX_SHAPES,
+    GEO_SHAPES,
+    SORT_SHAPES,
+    onStreams,
+  ].flat();
+  const tested = new Set([...cases, ...compared.map(([name]) => name)].map((name) => name.toLowerCase()));
   // QUIT ends the connection, and STATUS replies with a text that changes: they have tests of their own.
   expect(names.filter((name) => !tested.has(name))).toEqual(["quit", "status"]);
 });
@@ -308,6 +325,7 @@ test("every error of the node has its code", async () => {
       "CROSSSLOT Keys in request don't hash to the same slot; give them a common {hash tag}, " +
       "or use a database from 1 to 15 (redis://host:port/1) or a cluster created with --groups 1",
     NOT_AN_INTEGER: "ERR value is not an integer or out of range",
+    WRONG_TYPE: "WRONGTYPE Operation against a key holding the wrong kind of value",
   };
   for (const error of Object.keys(ERRORS) as ErrorName[]) {
     server.handler.answer = { kind: "error", error, message: "why", leader: undefined };
