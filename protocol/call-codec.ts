@@ -5,9 +5,8 @@
 
 import { fromUtf8, utf8 } from "../src/lib/bytes.ts";
 import { type ByteWriter, CborReader } from "./cbor.ts";
-import type { NodeId } from "./ids.ts";
+import { isNodeId, type NodeId } from "./ids.ts";
 import type { Call } from "./messages.ts";
-import { decodeNode, expectItems } from "./request-fields.ts";
 
 /** The name of a command, then its arguments. */
 type Arguments = readonly Uint8Array[];
@@ -199,8 +198,9 @@ function readPipelineResult(reader: CborReader): CallResult {
 }
 
 function readTicket(reader: CborReader): Ticket {
-  expectItems(reader, 3);
-  return { node: decodeNode(reader), client: reader.uint(), order: reader.uint() };
+  const node = reader.arrayHeader() === 3 ? reader.text() : "";
+  if (!isNodeId(node)) return reader.refuse("an invalid ticket");
+  return { node, client: reader.uint(), order: reader.uint() };
 }
 
 function withText(args: Arguments, scripts: Pipeline["scripts"]): Arguments {

@@ -58,7 +58,7 @@ export class Collection {
     if (typeOf(entry) !== type) throw wrongType();
     const { value, expiresAt } = entry;
     const headerBytes = headerBytesOf(value);
-    const root = Page.load(ROOT, value.subarray(headerBytes));
+    const root = Page.load(ROOT, value, headerBytes);
     const collection = new Collection(transaction, key, decodeHeader(value), root, expiresAt);
     collection.#noteSaved(headerBytes);
     return collection;
@@ -103,7 +103,7 @@ export class Collection {
     const { edits } = root;
     root.edits = [];
     if (saved === undefined || edits === undefined || root.size <= WHOLE_BYTES_MAX) {
-      const metadata = encodeMetadata({ type, state, usage }, root.bytes.subarray(0, root.size));
+      const metadata = encodeMetadata({ type, state, usage }, root.copy());
       transaction.putCollection(key, metadata, this.#deadline, event);
       this.#noteSaved(headerBytesOf(metadata));
       return;

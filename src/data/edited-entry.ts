@@ -1,21 +1,30 @@
 import type { Edit } from "../../protocol/mutations.ts";
 import type { KeyEntry } from "./transaction.ts";
 
+const SPARE_BYTES = 128;
+
 /** A copy of an entry to which edits are applied in place. A series of appends takes time in proportion to the appended bytes. */
 export class EditedEntry implements KeyEntry {
-  value: Uint8Array;
   expiresAt: number;
   revision: number;
   readonly isCollection: boolean;
-  /** Begins with `value`, and may have room for it to grow. */
+  /** Begins with the value, and has room for it to grow. */
   #buffer: Uint8Array;
+  #length: number;
+  #view: Uint8Array | undefined;
 
   constructor({ value, expiresAt, revision, isCollection }: KeyEntry) {
-    this.#buffer = new Uint8Array(value);
-    this.value = this.#buffer;
+    this.#buffer = new Uint8Array(value.length + SPARE_BYTES);
+    this.#buffer.set(value);
+    this.#length = value.length;
     this.expiresAt = expiresAt;
     this.revision = revision;
     this.isCollection = isCollection;
+  }
+
+  get value(): Uint8Array {
+    this.#view ??= this.#buffer.subarray(0, this.#length);
+    return this.#view;
   }
 
   apply(edit: Edit, revision: number): void {
@@ -25,17 +34,19 @@ export class EditedEntry implements KeyEntry {
   }
 
   #splice(offset: number, length: number, bytes: Uint8Array): void {
-    const before = this.value.length;
+    const before = this.#length;
     const after = lengthAfterSplice(before, offset, length, bytes.length);
     if (after > this.#buffer.length) {
-      this.#buffer = new Uint8Array(Math.max(after, before + (before >> 2)));
-      this.#buffer.set(this.value);
+      const larger = new Uint8Array(Math.max(after, before + (before >> 2)));
+      larger.set(this.#buffer);
+      this.#buffer = larger;
     }
     const buffer = this.#buffer;
     if (offset > before) buffer.fill(0, before, offset);
     if (length !== bytes.length) buffer.copyWithin(offset + bytes.length, offset + length, before);
     buffer.set(bytes, offset);
-    if (after !== before) this.value = after === buffer.length ? buffer : buffer.subarray(0, after);
+    if (after !== before) this.#view = undefined;
+    this.#length = after;
   }
 }
 

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
+import { copyBytes } from "../lib/copy-bytes.ts";
 import {
-  copyBytes,
   GrowingBytes,
   readBigU64,
   readU32,

@@ -2,7 +2,9 @@
  * Encoding of numbers and bytes in all file formats, little-endian. The caller guarantees that offsets are in range:
  * on these paths, a bounds check or a checksum comes first.
  */
+
 import { broken } from "../lib/assert.ts";
+import { copyBytes } from "../lib/copy-bytes.ts";
 
 export function readU32(bytes: Uint8Array, at: number): number {
   return (bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24)) >>> 0;
@@ -114,22 +116,4 @@ export class GrowingBytes {
   view(): Uint8Array {
     return this.bytes.subarray(0, this.length);
   }
-}
-
-const copy = Buffer.prototype.copy;
-
-/**
- * Copies `source[start, end)` to `target` at `at`, which must have room. Short pieces are copied byte by byte. Longer
- * ones use `Buffer.copy`, because making a view would cost more than the copy.
- */
-export function copyBytes(
-  target: Uint8Array,
-  at: number,
-  source: Uint8Array,
-  start: number,
-  end: number,
-): void {
-  const length = end - start;
-  if (length <= 16) for (let i = 0; i < length; i++) target[at + i] = source[start + i]!;
-  else copy.call(source, target, at, start, end);
 }

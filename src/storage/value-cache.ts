@@ -18,6 +18,7 @@
  * has moved into tables.
  */
 
+import { copyBytes } from "../lib/copy-bytes.ts";
 import {
   type Attributes,
   attributeBytes,
@@ -26,7 +27,6 @@ import {
   valueKind,
   writeAttributes,
 } from "./attributes.ts";
-import { copyBytes } from "./encoding.ts";
 import type { Entry } from "./entry.ts";
 
 const UNIT_BYTES = 8;

@@ -1,7 +1,8 @@
 import { assert } from "../lib/assert.ts";
 import { compareBytes } from "../lib/bytes.ts";
+import { copyBytes } from "../lib/copy-bytes.ts";
 import { attributeBytes, isExtended, KIND_DELETE, valueKind, writeAttributes } from "./attributes.ts";
-import { copyBytes, GrowingBytes, readU32, writeU32, writeU64 } from "./encoding.ts";
+import { GrowingBytes, readU32, writeU32, writeU64 } from "./encoding.ts";
 import type { WriteBatch } from "./engine.ts";
 import { invalid } from "./storage-error.ts";
 

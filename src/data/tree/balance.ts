@@ -85,7 +85,7 @@ function boundBefore(cache: PageCache, leaf: Page, index: number): Uint8Array {
 
 /** Empties the first key of an inner page, and returns its field. */
 function takeFirstKey(page: Page): Uint8Array {
-  const field = page.view(page.keyAt(0), page.valueAt(0));
+  const field = page.copy(page.keyAt(0), page.valueAt(0));
   page.replace(0, page.keyAt(0), page.valueAt(0), EMPTY_FIELD);
   return field;
 }
@@ -111,7 +111,7 @@ function merge(cache: PageCache, limits: PageLimits, parent: Page, index: number
       0,
       right.keyAt(0),
       right.valueAt(0),
-      parent.view(parent.keyAt(index), parent.valueAt(index)),
+      parent.copy(parent.keyAt(index), parent.valueAt(index)),
     );
   cache.editing(left).replaceItems(left.length, 0, right.items(0, right.length));
   cache.delete(right);

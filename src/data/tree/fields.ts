@@ -41,7 +41,7 @@ export function encodeValue(pages: PageCache, value: Uint8Array): Uint8Array {
 /** The content of the field at the offset `at`, without its first `skip` bytes. Later edits do not change it. */
 export function readField(pages: PageCache, page: Page, at: number, skip = 0): Uint8Array {
   const end = page.endOfField(at);
-  if (!page.isOverflow(at)) return page.view(at + FIELD_HEADER_BYTES + skip, end);
+  if (!page.isOverflow(at)) return page.copy(at + FIELD_HEADER_BYTES + skip, end);
   return pages.loadOverflow(readUint(page.bytes, end - REFERENCE_BYTES, NUMBER_BYTES)).subarray(skip);
 }
 

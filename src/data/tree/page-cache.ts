@@ -84,7 +84,7 @@ export class PageCache {
     for (const [number, page] of this.#dirty) {
       if (page === null) store.deletePage(shard, id, number);
       else if (page instanceof Uint8Array) store.putPage(shard, id, number, page);
-      else if (page.edits === undefined) store.putPage(shard, id, number, page.view(0, page.size));
+      else if (page.edits === undefined) store.putPage(shard, id, number, page.copy());
       else store.editPage(shard, id, number, page.edits);
     }
     this.#dirty = undefined;

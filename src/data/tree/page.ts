@@ -8,7 +8,9 @@
  * In an inner page, an item's key is the lower bound of a child, empty for the first child. Its value is the number of items below the
  * child and the child's page number, as two u48.
  */
-import { readUint, writeUint } from "../../lib/big-endian.ts";
+
+import { writeUint } from "../../lib/big-endian.ts";
+import { copyBytes } from "../../lib/copy-bytes.ts";
 
 /** Replaces `length` bytes at `offset`. */
 export interface PageEdit {
@@ -27,29 +29,32 @@ const CHILD_BYTES = 2 * U48;
 /** A page with more edits is logged whole. */
 const EDITS_MAX = 4;
 const SPARE_BYTES = 128;
+const TYPICAL_ITEMS_MAX = 128;
 
 export class Page {
   readonly number: number;
   /** The edits since the page was loaded or saved; `undefined`: it must be written whole. */
   edits: PageEdit[] | undefined;
   #bytes: Uint8Array;
-  /** The start of each item, and the end of the last one. */
-  readonly #offsets: number[] = [1];
-  /** Views of `#bytes` exist, so the next edit must copy them. */
-  #isShared = false;
+  /** The start of each item, and the end of the last one. Longer than needed, because a growing array is copied several times. */
+  readonly #offsets: number[];
+  #length = 0;
 
   private constructor(number: number, bytes: Uint8Array, size: number, edits: PageEdit[] | undefined) {
     this.number = number;
     this.edits = edits;
     this.#bytes = bytes;
+    this.#offsets = new Array(Math.min(size >> 2, TYPICAL_ITEMS_MAX) + 2);
+    this.#offsets[0] = 1;
     this.#index(0, size);
   }
 
-  /** Copies a stored page. */
-  static load(number: number, stored: Uint8Array): Page {
-    const bytes = new Uint8Array(stored.length + SPARE_BYTES);
-    bytes.set(stored);
-    return new Page(number, bytes, stored.length, []);
+  /** Copies the page that is stored from `start` on. */
+  static load(number: number, stored: Uint8Array, start = 0): Page {
+    const size = stored.length - start;
+    const bytes = new Uint8Array(size + SPARE_BYTES);
+    copyBytes(bytes, 0, stored, start, stored.length);
+    return new Page(number, bytes, size, []);
   }
 
   static create(number: number, height: number, items: Uint8Array): Page {
@@ -79,12 +84,12 @@ export class Page {
 
   /** The number of items. */
   get length(): number {
-    return this.#offsets.length - 1;
+    return this.#length;
   }
 
   /** The number of bytes. */
   get size(): number {
-    return this.#offsets[this.#offsets.length - 1]!;
+    return this.#offsets[this.#length]!;
   }
 
   /** The number of leaf items in and below this page. */
@@ -102,30 +107,29 @@ export class Page {
   }
 
   endOfField(at: number): number {
-    return at + FIELD_HEADER_BYTES + (((this.#bytes[at]! & 0x7f) << 8) | this.#bytes[at + 1]!);
+    return endOfField(this.#bytes, at);
   }
 
   isOverflow(at: number): boolean {
     return this.#bytes[at]! >= OVERFLOW_FLAG >> 8;
   }
 
-  /** A view that later edits do not change. */
-  view(start: number, end: number): Uint8Array {
-    this.#isShared = true;
-    return this.#bytes.subarray(start, end);
+  /** A copy costs less than the first view of an array. */
+  copy(start = 0, end = this.size): Uint8Array {
+    return this.#bytes.slice(start, end);
   }
 
   /** The encoded items from `from` up to `to`. */
   items(from: number, to: number): Uint8Array {
-    return this.view(this.keyAt(from), this.keyAt(to));
+    return this.copy(this.keyAt(from), this.keyAt(to));
   }
 
   childNumber(index: number): number {
-    return readUint(this.#bytes, this.#offsets[index + 1]! - U48, U48);
+    return this.#readU48(this.#offsets[index + 1]! - U48);
   }
 
   childWeight(index: number): number {
-    return readUint(this.#bytes, this.#offsets[index + 1]! - CHILD_BYTES, U48);
+    return this.#readU48(this.#offsets[index + 1]! - CHILD_BYTES);
   }
 
   weightBefore(index: number): number {
@@ -154,11 +158,10 @@ export class Page {
 
   #edit(offset: number, length: number, bytes: Uint8Array, size: number): void {
     const before = this.size;
-    if (this.#isShared || size > this.#bytes.length) {
-      const copy = new Uint8Array(Math.max(before, size + (size >> 2)) + SPARE_BYTES);
-      copy.set(this.#bytes.subarray(0, before));
-      this.#bytes = copy;
-      this.#isShared = false;
+    if (size > this.#bytes.length) {
+      const larger = new Uint8Array(size + (size >> 2) + SPARE_BYTES);
+      larger.set(this.#bytes);
+      this.#bytes = larger;
     }
     if (size !== before) this.#bytes.copyWithin(offset + bytes.length, offset + length, before);
     this.#bytes.set(bytes, offset);
@@ -168,12 +171,25 @@ export class Page {
 
   /** Finds the items from `index` on. */
   #index(index: number, size: number): void {
+    const bytes = this.#bytes;
     const offsets = this.#offsets;
-    let count = index + 1;
-    for (let at = offsets[index]!; at < size; count++) {
-      at = this.endOfField(this.endOfField(at));
-      offsets[count] = at;
+    let length = index;
+    for (let at = offsets[index]!; at < size; ) {
+      at = endOfField(bytes, endOfField(bytes, at));
+      offsets[++length] = at;
     }
-    if (offsets.length > count) offsets.length = count;
+    this.#length = length;
   }
+
+  /** Faster than `readUint`, which matters because a rank is the sum of many weights. */
+  #readU48(at: number): number {
+    const bytes = this.#bytes;
+    const high = (bytes[at]! << 16) | (bytes[at + 1]! << 8) | bytes[at + 2]!;
+    const low = (bytes[at + 3]! << 16) | (bytes[at + 4]! << 8) | bytes[at + 5]!;
+    return high * 0x100_0000 + low;
+  }
+}
+
+function endOfField(bytes: Uint8Array, at: number): number {
+  return at + FIELD_HEADER_BYTES + (((bytes[at]! & 0x7f) << 8) | bytes[at + 1]!);
 }

@@ -38,7 +38,7 @@ function storedTree(limits: PageLimits) {
       cache.save();
       const { root } = stored.tree;
       cache = new PageCache(store, shardId(0), usage);
-      stored.tree = new Tree(cache, Page.load(ROOT, root.view(0, root.size)), limits);
+      stored.tree = new Tree(cache, Page.load(ROOT, root.copy()), limits);
     },
   };
   return stored;

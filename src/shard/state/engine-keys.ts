@@ -19,7 +19,7 @@ import { KEY_BYTES_MAX, SHARDS_MAX } from "../../../protocol/limits.ts";
 import type { ShardRange } from "../../../protocol/shard-range.ts";
 import { readUint, writeUint } from "../../lib/big-endian.ts";
 import { prefixEnd } from "../../lib/bytes.ts";
-import { copyBytes } from "../../storage/encoding.ts";
+import { copyBytes } from "../../lib/copy-bytes.ts";
 
 const META = 0;
 const DATA = 1;

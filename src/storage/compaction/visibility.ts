@@ -10,8 +10,8 @@
  *   it hides.
  */
 
+import { copyBytes } from "../../lib/copy-bytes.ts";
 import { hasExpired } from "../attributes.ts";
-import { copyBytes } from "../encoding.ts";
 import { compareRanges, type Entry, SEQUENCE_MAX } from "../entry.ts";
 import { containsKey, endsBefore, type KeyRange, overlapping } from "../key-range.ts";
 import { FragmentedTombstones, type StillRead } from "../range-tombstones/fragmented-tombstones.ts";

@@ -20,9 +20,10 @@
  */
 
 import { assert, broken } from "../../lib/assert.ts";
+import { copyBytes } from "../../lib/copy-bytes.ts";
 import { xxh32Of } from "../../lib/hash.ts";
 import { type Attributes, expiresByItself, readAttributes } from "../attributes.ts";
-import { copyBytes, readU32, readU64 } from "../encoding.ts";
+import { readU32, readU64 } from "../encoding.ts";
 import { Entry, SEQUENCE_MAX } from "../entry.ts";
 import type { Cursor } from "../iterator/cursor.ts";
 import { FragmentedTombstones, mergeTombstones } from "../range-tombstones/fragmented-tombstones.ts";

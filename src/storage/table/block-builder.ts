@@ -1,5 +1,6 @@
+import { copyBytes } from "../../lib/copy-bytes.ts";
 import { attributeBytes, isExtended, KIND_DELETE, valueKind, writeAttributes } from "../attributes.ts";
-import { copyBytes, GrowingBytes, writeU32, writeVarint } from "../encoding.ts";
+import { GrowingBytes, writeU32, writeVarint } from "../encoding.ts";
 import { compareRanges, type Entry } from "../entry.ts";
 
 /**

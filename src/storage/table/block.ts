@@ -1,6 +1,7 @@
 import { assert } from "../../lib/assert.ts";
+import { copyBytes } from "../../lib/copy-bytes.ts";
 import { attributeBytes, KIND_DELETE, readAttributes } from "../attributes.ts";
-import { copyBytes, readU32 } from "../encoding.ts";
+import { readU32 } from "../encoding.ts";
 import { Entry, SEQUENCE_MAX } from "../entry.ts";
 import type { Cursor } from "../iterator/cursor.ts";
 import { keyHead, writeHead } from "../key-heads.ts";

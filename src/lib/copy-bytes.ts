@@ -1,0 +1,17 @@
+const copy = Buffer.prototype.copy;
+
+/**
+ * Copies `source[start, end)` to `target` at `at`, which must have room. Short pieces are copied byte by byte. Longer
+ * ones use `Buffer.copy`, because making a view would cost more than the copy.
+ */
+export function copyBytes(
+  target: Uint8Array,
+  at: number,
+  source: Uint8Array,
+  start: number,
+  end: number,
+): void {
+  const length = end - start;
+  if (length <= 16) for (let i = 0; i < length; i++) target[at + i] = source[start + i]!;
+  else copy.call(source, target, at, start, end);
+}
