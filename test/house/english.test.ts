@@ -5,7 +5,7 @@
 import { expect, test } from "bun:test";
 import { type SourceFile, sourceFiles } from "./source-files.ts";
 
-const FOLDERS = ["src", "protocol", "test", "bench", "scripts", "docs"];
+const FOLDERS = ["src", "protocol", "test", "bench", "scripts", "docs", "examples"];
 const SELF = "test/house/english.test.ts";
 
 const WORDS_FOR_PEOPLE =

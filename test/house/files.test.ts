@@ -22,7 +22,7 @@ test("the package has the files that a newcomer expects", () => {
 test("every relative link in the documentation leads to a file", () => {
   const pages = [
     "README.md",
-    ...["docs", "protocol"].flatMap((folder) => [
+    ...["docs", "protocol", "examples"].flatMap((folder) => [
       ...new Bun.Glob(`${folder}/**/*.md`).scanSync({ cwd: ROOT }),
     ]),
   ];
