@@ -94,7 +94,8 @@ function asOne(items: readonly Argument[]): Argument {
   const [first, ...rest] = items;
   assert(first !== undefined, "a bracket of a syntax is empty");
   if (rest.length === 0) return first;
-  if (first.type !== "pure-token") return compound(items);
+  if (first.type !== "pure-token" || (rest.length === 1 && rest[0]!.token !== undefined))
+    return compound(items);
   return { ...(rest.length === 1 ? rest[0]! : compound(rest)), token: first.token! };
 }
 
