@@ -136,6 +136,11 @@ test("a URL names the user and the database, which its first use creates", async
   await rejects(connect(`redis://${run}:wrong@${plain}`), { code: "UNAUTHENTICATED" });
 });
 
+test("Redis commands use TLS", async () => {
+  const client = await connect(encrypted, { tls: trusted });
+  equal(await client.command<string>(["ECHO", "secret"]).finally(() => client.close()), "secret");
+});
+
 test("mismatched TLS settings fail at once, with the reason", async () => {
   const passphrase = "passphrase";
   const key = createPrivateKey(trusted.key)

@@ -37,6 +37,19 @@ test("getText keeps a leading U+FEFF, and works as a callback", async () => {
   deepEqual(await Promise.all(texts), ["\ufeffa,b", undefined]);
 });
 
+test("Redis commands, also blocking ones", async () => {
+  const bytes = Uint8Array.of(0, 255);
+  const waiting = store.commandBytes<Uint8Array[]>(["BLPOP", "suite:queue", 20]);
+  equal(await store.command<number>(["RPUSH", "suite:queue", bytes]), 1);
+  deepEqual((await waiting)[1], bytes);
+  await store.command(["HSET", "suite:hash", "name", "grüße"]);
+  deepEqual(await store.command(["HGETALL", "suite:hash"]), { name: "grüße" });
+  equal((await errorOf(store.command(["LLEN", "suite:hash"]))).code, "WRONG_TYPE");
+  const signal = AbortSignal.timeout(1);
+  equal((await errorOf(store.command(["BLPOP", "suite:never", 0], { signal }))).code, "TIMEOUT");
+  await store.delete("suite:hash");
+});
+
 test("text, bytes, numbers and missing keys", async () => {
   await store.put("suite:text", "grüße");
   equal(await store.getText("suite:text"), "grüße");
