@@ -23,6 +23,8 @@ export interface Pipeline {
   readonly ticket?: Ticket | undefined;
   /** Lets the only step of a query return its reply in parts. 0 requests the first one. */
   readonly cursor?: number | undefined;
+  /** Asks for `CallResult.scriptKeys`. */
+  readonly wantsScriptKeys?: boolean | undefined;
 }
 
 /** Identifies a client that may block, so that the leader can wake it. */
@@ -68,6 +70,14 @@ export interface CallResult {
   readonly messages: readonly PublishedMessage[];
   readonly blocked?: Blocked | undefined;
   readonly part?: Part | undefined;
+  /** For each reply. */
+  readonly scriptKeys?: readonly ScriptKeys[] | undefined;
+}
+
+/** The keys of the commands that the scripts of a step have called. */
+export interface ScriptKeys {
+  readonly read: readonly Uint8Array[];
+  readonly written: readonly Uint8Array[];
 }
 
 export type Channels = "channels" | "shardChannels";
@@ -90,7 +100,7 @@ export function isMultiBlock(step: Step): step is MultiBlock {
 /** Encodes the pipeline form. `scratch` must be empty, and is left empty. */
 export function encodePipeline(
   scratch: ByteWriter,
-  { database, scripts, steps, ticket, cursor }: Pipeline,
+  { database, scripts, steps, ticket, cursor, wantsScriptKeys = false }: Pipeline,
 ): EncodedPipeline {
   scratch.text(database ?? "");
   if (ticket === undefined) scratch.nil();
@@ -102,6 +112,7 @@ export function encodePipeline(
   }
   if (cursor === undefined) scratch.nil();
   else scratch.uint(cursor);
+  scratch.bool(wantsScriptKeys);
   scratch.arrayHeader(scripts.length);
   for (const { sha, text } of scripts) {
     scratch.arrayHeader(2);
@@ -142,19 +153,20 @@ export function decodePipeline({ commands, isTransaction, isPipeline }: EncodedP
   const database = reader.text() || undefined;
   const ticket = reader.takeNil() ? undefined : readTicket(reader);
   const cursor = reader.takeNil() ? undefined : reader.uint();
+  const wantsScriptKeys = reader.bool() || undefined;
   const scripts = readArray(reader, readScript);
   const steps: Step[] = [];
   do {
     if (!reader.takeNil()) steps.push(readCommand(reader));
     else steps.push({ watched: watchedIn(readList(reader)), commands: readArray(reader, readCommand) });
   } while (reader.remaining > 0);
-  return { database, scripts, steps, ticket, cursor };
+  return { database, scripts, steps, ticket, cursor, wantsScriptKeys };
 }
 
 /** `isPipeline`: the form of the request. */
 export function encodeResult(
   writer: ByteWriter,
-  { replies, messages, blocked, part }: CallResult,
+  { replies, messages, blocked, part, scriptKeys }: CallResult,
   isPipeline = false,
 ): void {
   if (isPipeline) {
@@ -172,6 +184,13 @@ export function encodeResult(
     writer.arrayHeader(2);
     writer.bool(part.isFirst);
     writer.uint(part.cursor);
+  } else if (scriptKeys !== undefined) {
+    writer.arrayHeader(1);
+    writer.arrayHeader(2 * scriptKeys.length);
+    for (const { read, written } of scriptKeys) {
+      writeList(writer, read);
+      writeList(writer, written);
+    }
   }
 }
 
@@ -188,8 +207,16 @@ function readPipelineResult(reader: CborReader): CallResult {
   const replies = readList(reader);
   const messages = readArray(reader, readMessage);
   if (reader.remaining === 0) return { replies, messages };
-  if (reader.arrayHeader() === 2)
-    return { replies, messages, part: { isFirst: reader.bool(), cursor: reader.uint() } };
+  const items = reader.arrayHeader();
+  if (items === 1) {
+    if (reader.arrayHeader() !== 2 * replies.length) reader.refuse("keys that do not match the replies");
+    return {
+      replies,
+      messages,
+      scriptKeys: replies.map(() => ({ read: readList(reader), written: readList(reader) })),
+    };
+  }
+  if (items === 2) return { replies, messages, part: { isFirst: reader.bool(), cursor: reader.uint() } };
   return {
     replies,
     messages,

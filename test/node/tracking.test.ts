@@ -1,11 +1,11 @@
 import { afterAll, afterEach, beforeAll, expect, test } from "bun:test";
 import { keyspaceId } from "../../protocol/ids.ts";
-import type { ClientResponse } from "../../protocol/messages.ts";
 import { utf8 } from "../../src/lib/bytes.ts";
 import { eventually } from "../support/eventually.ts";
 import { type MemoryNode, startMemoryNodes } from "../support/server/memory-node.ts";
 import { RespClient } from "../support/server/resp-client.ts";
 
+const SCRIPT = "EVAL return(redis.call(unpack(ARGV))) 0";
 const ALL = ">2\r\n$10\r\ninvalidate\r\n_";
 const invalidation = (key: string) => `>2\r\n$10\r\ninvalidate\r\n*1\r\n$${key.length}\r\n${key}`;
 
@@ -53,8 +53,8 @@ test.each([
   ["", "GET a,MGET b end,HGET h f", "SET a 1,SET a 2,SET c 1,HSET h f 1,INCR b", "a h b"],
   [
     "",
-    "MULTI,GET a,EXEC,EVAL_RO return(redis.call(unpack(ARGV))) 1 b GET b,GET end",
-    "SET a 1,SET b 1",
+    "MULTI,GET a,EXEC,EVAL_RO return(redis.call(unpack(ARGV))) 1 c GET b,GET end",
+    "SET a 1,SET c 1,SET b 1",
     "a b",
   ],
   [" OPTIN", "GET a,CLIENT CACHING YES,MULTI,GET b,GET end,EXEC,GET c", "MSET a 1 b 1 c 1", "b"],
@@ -95,24 +95,30 @@ test("expiry and a write of the binary protocol invalidate a key; FLUSHDB and a 
   expect(await client.next()).toBe(ALL);
 });
 
-test("the invalidation of a key that changes while its read is in flight follows the reply", async () => {
-  await writer.call("SET", "raced", "old");
-  const client = await connect("HELLO 3,CLIENT TRACKING ON,GET end");
-  entry.handler.held = [];
-  client.raw.write("GET raced\r\n");
-  const read = await eventually("the read is sent", 1_000, () => entry.handler.held![0]);
-  entry.handler.held = undefined;
-  const response: ClientResponse = await entry.handler.send(read.request, "value");
-  await writer.call("SET", "raced", "new");
-  expect(await invalidatedKeys(client)).toEqual([]);
-  read.sink.reply(read.requestId, response);
-  expect([await client.next(), await client.next()]).toEqual(["$3\r\nold", invalidation("raced")]);
-});
+test.each(["GET raced", `${SCRIPT} GET raced`])(
+  "the invalidation of a key that changes while %s is in flight follows the reply",
+  async (command) => {
+    await writer.call("SET", "raced", "old");
+    const client = await connect(`HELLO 3,${command},CLIENT TRACKING ON,GET end`);
+    entry.handler.held = [];
+    client.raw.write(`${command}\r\n`);
+    const read = await eventually("the read is sent", 1_000, () => entry.handler.held![0]);
+    entry.handler.held = undefined;
+    const response = await entry.handler.send(read.request, "value");
+    await writer.call("SET", "raced", "new");
+    expect(await invalidatedKeys(client)).toEqual([]);
+    read.sink.reply(read.requestId, response);
+    expect([await client.next(), await client.next()]).toEqual(["$3\r\nold", invalidation("raced")]);
+  },
+);
 
-test("a connection's own write invalidates its key before the next reply", async () => {
-  const client = await connect("HELLO 3,CLIENT TRACKING ON,GET own");
-  expect(await run(client, "SET own 1,PING")).toEqual(["+OK", invalidation("own")]);
-});
+test.each(["SET own 1", `${SCRIPT} SET own 1`])(
+  "%s invalidates its key before the next reply",
+  async (command) => {
+    const client = await connect("HELLO 3,CLIENT TRACKING ON,GET own");
+    expect(await run(client, `${command},PING`)).toEqual(["+OK", invalidation("own")]);
+  },
+);
 
 test("with NOLOOP, a write that fails or changes nothing hides no change of another client", async () => {
   const client = await connect("HELLO 3,SET k 1,CLIENT TRACKING ON BCAST NOLOOP");

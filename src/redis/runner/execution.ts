@@ -27,6 +27,7 @@ import { type Reply, writeItems } from "../reply.ts";
 import { writeResponse } from "../reply-shapes.ts";
 import type { NativeRequest, RequestSeries, Translation } from "../translation.ts";
 import type { Nesting, RunnerDependencies } from "./dependencies.ts";
+import type { ScriptKeyLog } from "./script-keys.ts";
 
 interface ExecutionInput {
   readonly request: Call | Query;
@@ -63,6 +64,8 @@ export class Execution implements Environment, ScriptCaller {
   wait: Wait | undefined;
   /** The rest of a read: `run` continues it instead of starting the command, and leaves it here if it pauses. */
   paused: Steps | undefined;
+  /** Set for each step if the client tracks keys. */
+  scriptKeys: ScriptKeyLog | undefined;
   /** `undefined`: everything is allowed. */
   readonly user: string | undefined;
   readonly #ticket: Ticket | undefined;
@@ -214,6 +217,7 @@ export class Execution implements Environment, ScriptCaller {
     if (nesting === undefined) return this.#execute(command, args, reply, nesting);
     const { node } = this;
     if (nesting === "lua") node.monitor(command, args, this.database ?? `#${this.#transaction.keyspace}`);
+    if (nesting === "lua") this.scriptKeys?.add(command, args);
     const startMs = node.clock.nowMs();
     const error = this.#execute(command, args, reply, nesting);
     node.statistics.count(

@@ -1,5 +1,6 @@
 /** Executes the steps of a `call` or `query` on a group's transaction. Each step is atomic: one that aborts leaves the others intact. */
 
+import type { ScriptKeys } from "../../../protocol/call-codec.ts";
 import {
   type Blocked,
   encodeResult,
@@ -25,6 +26,7 @@ import { ScriptCache } from "../lua/script-cache.ts";
 import type { RunnerDependencies } from "./dependencies.ts";
 import { Execution } from "./execution.ts";
 import { type PausedRead, PausedReads } from "./paused-reads.ts";
+import { ScriptKeyLog } from "./script-keys.ts";
 import { enterStep } from "./step-scope.ts";
 import { Waiters } from "./waiters.ts";
 
@@ -85,11 +87,13 @@ export class RedisRunner implements CommandRunner {
     const { clock } = this.#node;
     const endMs = steps.length > 1 ? clock.nowMs() + PIPELINE_MS_MAX : 0;
     const replies: Uint8Array[] = [];
+    const scriptKeys: ScriptKeys[] | undefined = pipeline.wantsScriptKeys ? [] : undefined;
     let replyBytes = 0;
     const { errors } = this.#writer;
     for (const step of steps) {
       this.#reply.reset();
       execution.savepoint();
+      execution.scriptKeys = scriptKeys && new ScriptKeyLog();
       try {
         if (!enterStep(transaction.scope, step, replies.length === 0, execution)) {
           if (replies.length > 0) break;
@@ -100,17 +104,19 @@ export class RedisRunner implements CommandRunner {
         this.#runStep(step, execution, transaction, mayLeave ? LOGGED_READ_BYTES_MAX : partBytes);
         const isLongRead = execution.paused !== undefined || this.#reply.length > LOGGED_READ_BYTES_MAX;
         if (mayLeave && execution.isRead && isLongRead) break;
-        transaction.reserve(this.#reply.length);
+        transaction.reserve(this.#reply.length + (execution.scriptKeys?.bytes ?? 0));
       } catch (error) {
         const response = this.#responseTo(error);
         if (!request.isPipeline) return response;
         execution.rollBack();
+        execution.scriptKeys &&= new ScriptKeyLog();
         this.#reply.reset();
         this.#writer.error(errorText(response));
       }
       replies.push(this.#reply.copy(replies.at(-1)));
+      scriptKeys?.push(execution.scriptKeys!.keys);
       if (replies.length === steps.length) break;
-      replyBytes += this.#reply.length;
+      replyBytes += this.#reply.length + (execution.scriptKeys?.bytes ?? 0);
       if (replyBytes >= PIPELINE_REPLY_BYTES || transaction.isFull || clock.nowMs() >= endMs) break;
     }
     this.#reply.reset();
@@ -118,7 +124,11 @@ export class RedisRunner implements CommandRunner {
     const hasFailed = this.#writer.errors > errors;
     const part =
       request.kind === "query" ? this.#pause(execution, transaction, resumed, hasFailed) : undefined;
-    encodeResult(this.#result, { replies, messages: execution.messages, blocked, part }, request.isPipeline);
+    encodeResult(
+      this.#result,
+      { replies, messages: execution.messages, blocked, part, scriptKeys },
+      request.isPipeline,
+    );
     return this.#result.view();
   }
 

@@ -230,7 +230,8 @@ export class Dispatcher implements ReplySink {
       publishToAll(server, topic, new Uint8Array(channel), new Uint8Array(content), () => {});
     }
     for (let i = 0; i < replies.length; i++) {
-      const { position } = batch[i]!;
+      const { position, tracking } = batch[i]!;
+      tracking?.scriptsUsed?.(decoded.scriptKeys?.[i]);
       this.#replies.begin(position).raw(replies[i]!);
       this.#replies.end(position);
     }

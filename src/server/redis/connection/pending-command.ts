@@ -7,6 +7,7 @@ import type { BlockedCommand } from "../blocking/blocked-command.ts";
 import { type GroupMap, SEVERAL_GROUPS } from "../cluster/group-map.ts";
 import type { Command } from "../commands/server-command.ts";
 import type { ReplyFormat } from "../context.ts";
+import type { TrackedCommand } from "../tracking/tracker.ts";
 import type { OrderedRead } from "./read-order.ts";
 
 const NO_SCRIPTS: readonly Script[] = [];
@@ -51,8 +52,8 @@ export class PendingCommand {
   orderedRead: OrderedRead | undefined = undefined;
   /** Set for a command that may block, once it is sent. */
   blocking: BlockedCommand | undefined = undefined;
-  /** Called when the reply is in the output, before any later one. */
-  onWritten: ((hasFailed: boolean) => void) | undefined = undefined;
+  /** Set if the command matters to CLIENT TRACKING. */
+  tracking: TrackedCommand | undefined = undefined;
 
   constructor(command: Command, args: Arguments) {
     this.command = command;

@@ -164,7 +164,7 @@ export class RedisConnection implements ConnectionProtocol, Client {
     if (route === undefined || this.#waitsForFunctions(pending)) return false;
     this.#lastCommand = pending.command;
     if (monitors.areWatching) this.#showToMonitors(pending);
-    pending.onWritten = this.tracker?.starting(pending.command, args);
+    pending.tracking = this.tracker?.starting(pending.command, args);
     this.#dispatcher.start(pending, route);
     return true;
   }

@@ -25,7 +25,7 @@ interface Entry {
   early: Uint8Array | undefined;
   /** A long list that is not completely written. */
   list: LongReply | undefined;
-  /** See `PendingCommand.onWritten`. */
+  /** Called when the reply is in the output, before any later one. */
   onWritten: (() => void) | undefined;
 }
 
@@ -166,7 +166,7 @@ export class ReplyQueue {
       }
       scratch.reset();
     }
-    entry.onWritten = pending?.onWritten?.bind(undefined, hasFailed);
+    entry.onWritten = pending?.tracking?.replied.bind(undefined, hasFailed);
     if (position === this.#head) this.#advance();
     if (pending !== undefined) this.#ended(pending, hasFailed);
     if (!this.#connection.isClosed) this.#connection.written();

@@ -53,7 +53,7 @@ export function callOf(
 }
 
 function buildPipeline(
-  { database }: Client,
+  { database, tracker }: Client,
   batch: readonly PendingCommand[],
   withTexts: boolean,
   cursor: number | undefined,
@@ -72,6 +72,8 @@ function buildPipeline(
   }
   return {
     database: database?.name ?? "0",
+    wantsScriptKeys:
+      tracker !== undefined && batch.some(({ tracking }) => tracking?.scriptsUsed !== undefined),
     scripts,
     steps,
     ticket: batch[0]!.blocking?.ticket(),

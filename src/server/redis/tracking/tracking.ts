@@ -1,4 +1,5 @@
 /** Client-side caching: tells the tracking connections of this node when keys change anywhere in the cluster. */
+
 import { DEFAULT_KEYSPACE } from "../../../../protocol/ids.ts";
 import { FLUSH_EVENT } from "../../../data/key-events.ts";
 import { nameOfBytes } from "../../../lib/bytes.ts";
@@ -7,6 +8,7 @@ import { mayUseKeyspace } from "../databases/keyspace-access.ts";
 import type { Settings } from "../diagnostics/settings.ts";
 import { KeyFeed, type KeyFeedServer } from "../pubsub/key-feed.ts";
 import type { NamedEvent } from "../pubsub/segments.ts";
+import { RecentChanges } from "./recent-changes.ts";
 import type { TrackedClient } from "./tracked-client.ts";
 import { Tracker, type TrackerHost, type TrackingOptions } from "./tracker.ts";
 import { TrackingTable } from "./tracking-table.ts";
@@ -24,6 +26,7 @@ const EVERYTHING = { isOnlyExpiry: false, extras: "" };
 
 export class Tracking implements TrackerHost {
   readonly table = new TrackingTable<Tracker>();
+  readonly recent = new RecentChanges();
   readonly #server: TrackingServer;
   readonly #trackers = new Set<Tracker>();
   #feed: KeyFeed | undefined;
@@ -49,6 +52,7 @@ export class Tracking implements TrackerHost {
     this.#feed ??= new KeyFeed(this.#server, `tracking ${++this.#feeds}`, EVERYTHING, {
       deliver: (events) => this.#invalidate(events),
       missed: () => {
+        this.recent.addAll();
         for (const tracker of this.#trackers) tracker.invalidateAll();
       },
     });
@@ -82,6 +86,7 @@ export class Tracking implements TrackerHost {
       if (event.name === FLUSH_EVENT) flushed.add(event.database);
       if (event.name === FLUSH_EVENT || event.name === "keymiss" || event.name === "new") continue;
       const key = nameOfBytes(event.key);
+      this.recent.add(key);
       this.table.forEachClient(key, (tracker) => {
         if (!this.#mayKnow(tracker, event) || tracker.ownWrites?.includes(key, event)) return;
         changed.set(tracker, (changed.get(tracker) ?? new Set<string>()).add(key));
@@ -89,6 +94,7 @@ export class Tracking implements TrackerHost {
     }
     for (const [tracker, keys] of changed) tracker.invalidate(keys);
     if (flushed.size === 0) return;
+    this.recent.addAll();
     for (const tracker of this.#trackers)
       if ([...flushed].some((database) => this.#mayUse(tracker, database))) tracker.invalidateAll();
   }

@@ -1,0 +1,35 @@
+import type { ScriptKeys } from "../../../protocol/call-codec.ts";
+import { CALL_BYTES_MAX } from "../../../protocol/limits.ts";
+import { TransactionAborted } from "../../data/errors.ts";
+import { bytesOfName, nameOfBytes } from "../../lib/bytes.ts";
+import type { Arguments } from "../arguments.ts";
+import { type Command, keysIn } from "../command.ts";
+
+/** An upper bound of what the encoding adds to a key. */
+const HEADER_BYTES = 5;
+
+/** Collects the keys of the commands that the scripts of one step call, for a client with CLIENT TRACKING. */
+export class ScriptKeyLog {
+  /** The encoded size. */
+  bytes = 0;
+  readonly #read = new Set<string>();
+  readonly #written = new Set<string>();
+
+  add(command: Command, args: Arguments): void {
+    if (!command.isRead && !command.isWrite) return;
+    const names = command.isRead ? this.#read : this.#written;
+    for (const key of keysIn(command, args)) {
+      const { size } = names;
+      if (names.add(nameOfBytes(key)).size > size) this.bytes += HEADER_BYTES + key.length;
+    }
+    if (this.bytes <= CALL_BYTES_MAX) return;
+    throw new TransactionAborted(
+      "TOO_LARGE",
+      `with CLIENT TRACKING, a script may use keys of at most ${CALL_BYTES_MAX} bytes; nothing was changed`,
+    );
+  }
+
+  get keys(): ScriptKeys {
+    return { read: Array.from(this.#read, bytesOfName), written: Array.from(this.#written, bytesOfName) };
+  }
+}
