@@ -285,6 +285,7 @@ export class RedisConnection implements ConnectionProtocol, Client {
 
   quit(): void {
     this.#blocked = undefined;
+    this.server.tracking.disable(this);
     this.connection.quit();
   }
 
