@@ -2,7 +2,7 @@
 import { homedir } from "node:os";
 import { join } from "node:path";
 import { logIn, type Passwords } from "../cli/password-file.ts";
-import { selectsKeyspace } from "../cli/prompt-commands.ts";
+import { reasonToStop } from "../cli/prompt-commands.ts";
 import { Repl } from "../cli/repl.ts";
 import { scriptLines } from "../cli/script-lines.ts";
 import { lookOf } from "../cli/terminal.ts";
@@ -55,8 +55,9 @@ async function execute(repl: Repl): Promise<number> {
     if (result === "exit") break;
     if (result === "done") continue;
     code = EXIT_FAILED;
-    if (selectsKeyspace(line)) {
-      process.stderr.write(`stopped at line ${lineNumber}: later commands would use the wrong keyspace\n`);
+    const reason = reasonToStop(line);
+    if (reason !== undefined) {
+      process.stderr.write(`stopped at line ${lineNumber}: later commands ${reason}\n`);
       break;
     }
   }

@@ -5,7 +5,7 @@
 import { createInterface, type Interface, type Key } from "node:readline";
 import { hintFor } from "../cli/hints.ts";
 import { HISTORY_LINES_MAX, mayContainSecret, readHistory, writeHistory } from "../cli/history.ts";
-import { selectsKeyspace } from "../cli/prompt-commands.ts";
+import { reasonToStop } from "../cli/prompt-commands.ts";
 import type { Repl } from "../cli/repl.ts";
 import { markInvalid } from "../cli/script-lines.ts";
 
@@ -115,9 +115,10 @@ export class TerminalPrompt {
     for (let line = this.#waiting.shift(); line !== undefined; line = this.#waiting.shift()) {
       const result = await this.#repl.run(markInvalid(line));
       if (result === "exit") this.#editor.close();
-      if (result === "failed" && selectsKeyspace(line) && this.#waiting.length > 0) {
+      const reason = result === "failed" ? reasonToStop(line) : undefined;
+      if (reason !== undefined && this.#waiting.length > 0) {
         this.#waiting.length = 0;
-        process.stderr.write("skipped the remaining lines: they would use the wrong keyspace\n");
+        process.stderr.write(`skipped the remaining lines: they ${reason}\n`);
       }
       if (this.#isClosed) return;
     }

@@ -37,8 +37,12 @@ export function findCommand(word: string, commands = ALL_COMMANDS): CommandSynta
   return commands.find(({ name, alias }) => [name, alias].includes(word.toLowerCase()));
 }
 
-/** Whether a line is meant to change the keyspace, even if it is malformed or uses Redis' command. */
-export const selectsKeyspace = (line: string): boolean => /^\s*["']?(use|select)\b/i.test(line);
+/** What later commands would do wrong if this line fails, even if it is malformed; `undefined`: they may run. */
+export function reasonToStop(line: string): string | undefined {
+  if (/^\s*(redis\s+)?["']?(use|select)\b/i.test(line)) return "would use the wrong keyspace";
+  if (/^\s*(redis\s+)?["']?multi\b/i.test(line)) return "would run outside of the transaction";
+  return undefined;
+}
 
 export function usageOf({ name, alias, arguments: args }: CommandSyntax): string {
   return [alias === undefined ? name : `${name}|${alias}`, ...args.map(({ syntax }) => syntax)].join(" ");

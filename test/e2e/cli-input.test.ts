@@ -78,6 +78,12 @@ test("a script names the lines that fail, and stops after a failed use", async (
   expect(await prompt().say("get s")).toBe('"#fff"');
 });
 
+test("a script does not run the body of a transaction", async () => {
+  saved("transaction", "MULTI\nput in-multi 1\nDISCARD\n");
+  expect((await shell("flotilla repl < transaction")).errors).toContain("stopped at line 1");
+  expect(await prompt().say("get in-multi")).toBe("(nil)");
+});
+
 test("repl --keyspace runs a script in that keyspace, or not at all", async () => {
   const { say } = prompt();
   const command = "echo put o 1 | flotilla repl --keyspace orders";
