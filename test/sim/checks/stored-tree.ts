@@ -8,6 +8,10 @@ const OVERFLOW_FLAG = 0x8000;
 const REFERENCE_BYTES = 10;
 const HASH_BYTES = 4;
 const SCORE_BYTES = 8;
+const STREAM_ID_BYTES = 16;
+const STREAM_LENGTH_AT = 39;
+/** The keys of a consumer group begin with 01 and its number. The next byte names the section. */
+const GROUP_PREFIX_BYTES = 7;
 
 /** `pages`: those with the collection's id, by number. Throws for the first violation. */
 export function checkStoredTree(metadata: Uint8Array, pages: ReadonlyMap<number, Buffer>): void {
@@ -31,6 +35,7 @@ export function checkStoredTree(metadata: Uint8Array, pages: ReadonlyMap<number,
   else if (type !== "list")
     ensure(new Set(items.map(([key]) => key)).size === items.length, "it has a key twice");
   if (type === "zset") checkHalves(items);
+  if (type === "stream") checkStream(items, Buffer.from(state));
 }
 
 /** A sorted set has each member twice: by its hash with its score as the value, and by its score. */
@@ -42,6 +47,24 @@ function checkHalves(items: readonly Item[]): void {
     Bun.deepEquals(expected.sort(), ordered) &&
       items.slice(0, half).every(([, { length }]) => length === SCORE_BYTES),
     "its members by hash differ from its members by score",
+  );
+}
+
+/** A stream counts its entries, and lists each pending entry twice: by its id, and by its consumer. */
+function checkStream(items: readonly Item[], state: Buffer): void {
+  const keys = items.map(([key]) => key);
+  const entries = keys.filter((key) => key[0] === "\xff").length;
+  ensure(
+    entries === state.readUIntBE(STREAM_LENGTH_AT, 6),
+    `its length is not that of its ${entries} entries`,
+  );
+  const pendingIn = (section: string) =>
+    keys
+      .filter((key) => key[0] === "\x01" && key[GROUP_PREFIX_BYTES] === section)
+      .map((key) => key.slice(0, GROUP_PREFIX_BYTES) + key.slice(-STREAM_ID_BYTES));
+  ensure(
+    Bun.deepEquals(pendingIn("\x01"), pendingIn("\x02").sort()),
+    "its pending entries by id differ from those by consumer",
   );
 }
 

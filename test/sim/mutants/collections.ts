@@ -38,6 +38,18 @@ export const COLLECTION_MUTANTS: readonly Mutant[] = [
     "return pending.pages.get(page)?.value ?? ",
     "return pending.copy?.source.pages.get(page)?.value ?? pending.pages.get(page)?.value ?? ",
   ),
+  mutant(
+    "long-collection-leaves-pages",
+    DATA,
+    "this.#buffer.deleteRange(...keys.pageSpan(shard, keyspace, id), true);",
+    "",
+  ),
+  mutant(
+    "third-level-of-a-tree-is-not-counted",
+    "src/data/tree/tree.ts",
+    "height < pages.length;",
+    "height < Math.min(2, pages.length);",
+  ),
   mutant("split-forgets-dependents", DATA, "upper.withDependents = new Set(", "void new Set("),
   mutant(
     "restart-forgets-dependents",
