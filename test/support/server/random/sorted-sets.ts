@@ -3,11 +3,11 @@ import { count, element, index, keyOf, many, timeout } from "./collections.ts";
 import { all, either, maybe, one, type Part, type Shape, several, word } from "./parts.ts";
 
 const zset = keyOf("zset");
-/** A large sorted set of Redis keeps the sign of a zero, so no score or product may be -0. */
+/** Redis keeps -0 in large sorted sets, and sometimes prints another 17th digit for the same double. Sums of these scores avoid both. */
 const score = either(
   (random) => [String(random.below(40) - 20)],
-  (random) => [String((random.below(4000) - 2000) / 7)],
-  one("0", "1", "1", "1.5", "inf", "-inf", "7365267536584703", "9007199254740991", "-1e300", "2.5e-300"),
+  (random) => [String((random.below(4000) - 2000) / 8)],
+  one("0", "1", "1", "1.5", "inf", "-inf", "7365267536584703", "9007199254740991"),
 );
 const scoreBound = either(
   score,
@@ -24,7 +24,7 @@ const limit = maybe(word("LIMIT"), one("0", "0", "1", "3", "40", "-1"), one("-1"
 const reverse = maybe(word("REV"));
 const end = one("MIN", "max");
 const operand = either(zset, zset, zset, one("set:0", "set:1"));
-const weight = one("1", "2", "0.1", "3", "inf");
+const weight = one("1", "2", "3", "inf");
 const weighted = all(
   either(
     all(word("1"), operand),
@@ -41,6 +41,13 @@ export const SORTED_SET_SHAPES: readonly Shape[] = [
   ...Array.from({ length: 5 }, (): Shape => ["ZADD", zset, many(score, element)]),
   ["ZADD", zset, option, option, many(score, element)],
   ["ZADD", zset, option, option, word("INCR"), score, element],
+  [
+    "ZADD",
+    word("extremes"),
+    one("-1e300", "2.5e-300", "-5e-324", "0.1", "-0", "1e21", "1e999"),
+    one("a", "b", "c"),
+  ],
+  ["ZRANGE", word("extremes"), scores, word("BYSCORE", "WITHSCORES")],
   ["SADD", one("set:0", "set:1"), many(element)],
   ["ZINCRBY", zset, score, element],
   ["ZREM", zset, many(element)],
