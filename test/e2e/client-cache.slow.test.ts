@@ -7,7 +7,7 @@ import { RespClient } from "../support/server/resp-client.ts";
 
 const ALL = ">2\r\n$10\r\ninvalidate\r\n_";
 
-test("the death of the leader loses no invalidation and no notification, and repeats none", async () => {
+test("the death and return of the leader lose no invalidation and no notification, and repeat none", async () => {
   await withCluster({ shards: "default" }, async (cluster) => {
     const leader = await cluster.busiestLeader();
     const [near, far] = cluster.others(leader).map(({ port }) => `redis://127.0.0.1:${port}`);
@@ -32,6 +32,10 @@ test("the death of the leader loses no invalidation and no notification, and rep
       await leader.kill();
       const before = count;
       await eventually("writes continue", 15_000, () => count > before + 200);
+      await leader.start();
+      await cluster.untilCaughtUp(leader);
+      const rejoined = count;
+      await eventually("writes continue", 15_000, () => count > rejoined + 1_000);
       isDone = true;
       await Promise.all(writers);
 

@@ -1,4 +1,5 @@
 import { afterEach, expect, test } from "bun:test";
+import { eventually } from "../support/eventually.ts";
 import { keyPerShard, split } from "../support/server/groups.ts";
 import { type MemoryNode, type MemoryNodeOptions, startMemoryNodes } from "../support/server/memory-node.ts";
 import { RespClient } from "../support/server/resp-client.ts";
@@ -114,6 +115,27 @@ test("a node without a replica gets the events of a new database", async () => {
   ]);
   expect(await eventsUntilEnd(subscriber)).toEqual(["incrby n"]);
 });
+
+test.each(["a follower", "no replica"])(
+  "a node with %s gets the events that the leader does not report",
+  async (role) => {
+    const all = await start(4);
+    const { leader, replicas } = (await nodes[0]!.handler.ownTopology()).shards[0]!;
+    const at = ["n1", "n2", "n3", "n4"].findIndex(
+      (id) => id !== leader && replicas.some((replica) => replica === id) === (role === "a follower"),
+    );
+    await all[at]!.call("SUBSCRIBE", "__keyevent@0__:set");
+    const { handler } = nodes[at]!;
+    let isLeaderSilent = false;
+    handler.askRedisClients = (request, sink, requestId) => {
+      if (request.node === leader) isLeaderSilent = true;
+      else handler.release({ request, sink, requestId, routing: "forward" });
+    };
+    await eventually("the leader is not asked any more", 2_000, () => isLeaderSilent);
+    await all[(at + 1) % 4]!.call("MSET", "k", "1", "end", "1");
+    expect(await eventsUntilEnd(all[at]!)).toEqual(["set k"]);
+  },
+);
 
 test("with MOVED, only the leader of a key reports its events", async () => {
   const subscribers = await start(3, { redirect: "moved" });
