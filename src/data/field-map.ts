@@ -4,6 +4,8 @@ import type { Cursor } from "./tree/cursor.ts";
 
 /** Redis keeps the order of hashes and integer sets up to this size, and programs have come to rely on that. */
 const COMPACT_FIELDS_MAX = 512;
+/** Sorting by hash rewrites all items, which must leave room in the size limit of the command that causes it. */
+const COMPACT_BYTES_MAX = 256 * 1024;
 const HASHED = Uint8Array.of(1);
 
 /**
@@ -38,7 +40,10 @@ export class FieldMap {
 
   /** Returns whether the field is new. */
   set(field: Uint8Array, value: Uint8Array): boolean {
-    const { tree } = this.collection;
+    const { collection } = this;
+    const { tree } = collection;
+    if (this.isCompact && collection.bytes + field.length + value.length > COMPACT_BYTES_MAX)
+      this.#sortByHash();
     if (!this.isCompact) return tree.set(hashedKey(field), value);
     const rank = this.#rankOf(field);
     if (rank >= 0) tree.setValueAt(rank, value);

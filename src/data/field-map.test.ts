@@ -1,0 +1,30 @@
+import { expect, test } from "bun:test";
+import { laggingLeader } from "../../test/support/shard/lagging-leader.ts";
+import { utf8 } from "../lib/bytes.ts";
+import { createHash, openHash } from "./hash.ts";
+
+const KEY = utf8("hash");
+
+test.each([
+  ["added", [25_000]],
+  ["overwritten", [1, 25_000]],
+])("a hash grows past 512 fields after more long values were %s than one command may write", (_, lengths) => {
+  const { run, apply } = laggingLeader();
+  const set = (field: number, length: number) => {
+    const response = run((transaction) => {
+      const hash = openHash(transaction, KEY) ?? createHash(transaction, KEY);
+      hash.set(utf8(String(field)), new Uint8Array(length));
+      hash.collection.save("hset");
+    });
+    apply();
+    return response;
+  };
+  for (const length of lengths) for (let field = 0; field < 512; field++) set(field, length);
+  expect(set(512, 1)).toMatchObject({ kind: "value" });
+  const found: unknown[] = [];
+  run((transaction) => {
+    const hash = openHash(transaction, KEY)!;
+    found.push(hash.size, hash.get(utf8("0"))?.length, hash.get(utf8("511"))?.length);
+  });
+  expect(found).toEqual([513, 25_000, 25_000]);
+});
