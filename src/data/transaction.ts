@@ -70,6 +70,8 @@ export interface Transaction extends PageStore {
  * functions that copy keys. A page must exist, except for `putPage`.
  */
 export interface PageStore {
+  /** Called for each search in a tree, so that the node can send heartbeats during a command with many elements. */
+  step(): void;
   /** An id that the shards of this group have never used. */
   newCollectionId(): number;
   /** Borrowed until the next call of any method. */

@@ -4,6 +4,7 @@ import type { Transaction } from "../data/transaction.ts";
 import type { Clock } from "../env/env.ts";
 
 const BUDGET_MS = 5;
+const STEPS_PER_CHECK = 256;
 
 /**
  * Limits the time that all shards of a node spend on Redis commands before the event loop serves peers and other clients again. A
@@ -13,6 +14,7 @@ export class TurnBudget {
   readonly #clock: Pick<Clock, "nowMs">;
   readonly #keepAlive: () => void;
   #spentMs = 0;
+  #steps = 0;
 
   /** `keepAlive` sends heartbeats if they are overdue. */
   constructor(clock: Pick<Clock, "nowMs">, keepAlive: () => void) {
@@ -30,6 +32,12 @@ export class TurnBudget {
     this.#spentMs = 0;
     return spentMs;
   }
+
+  /** See `PageStore.step`. */
+  readonly step = (): void => {
+    this.#steps = (this.#steps + 1) % STEPS_PER_CHECK;
+    if (this.#steps === 0) this.#keepAlive();
+  };
 
   /** Runs the commands of a request, and charges their time. */
   run(runner: CommandRunner, request: Call | Query, transaction: Transaction): Uint8Array | ErrorResponse {

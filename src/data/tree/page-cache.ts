@@ -29,6 +29,11 @@ export class PageCache {
     this.#firstUnsaved = usage.nextPage;
   }
 
+  /** See `PageStore.step`. */
+  step(): void {
+    this.#store.step();
+  }
+
   load(number: number): Page {
     const cached = this.#dirty?.get(number) ?? this.#clean?.get(number);
     if (cached instanceof Page) return cached;

@@ -10,6 +10,7 @@ export class Path {
   readonly #cache: PageCache;
 
   private constructor(cache: PageCache, root: Page) {
+    cache.step();
     this.#cache = cache;
     this.pages = [root];
     this.indexes = [0];

@@ -17,6 +17,7 @@ function storedTree(limits: PageLimits) {
   const pages = new Map<number, Uint8Array>();
   const { usage } = emptyHeader("list");
   const store: PageStore = {
+    step() {},
     newCollectionId: () => 1,
     getPage: (_shard, _id, page) => pages.get(page)!,
     putPage: (_shard, _id, page, value) => void pages.set(page, value),

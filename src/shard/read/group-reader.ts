@@ -43,7 +43,7 @@ export class GroupReader {
 
   constructor(deps: GroupReaderDependencies) {
     this.#deps = deps;
-    this.#transaction = new ReadTransaction(deps.machine.data);
+    this.#transaction = new ReadTransaction(deps.machine.data, deps.budget.step);
     this.#mergedScans = new MergedScans(deps.machine.data);
   }
 

@@ -21,6 +21,7 @@ export interface ReadTime {
 /** A read-only transaction on the applied state. It never sees pending writes. One object serves all reads of a group. */
 export class ReadTransaction implements Transaction {
   readonly scope: GroupScope;
+  readonly step: () => void;
   readonly isFull = false;
   keyspace: KeyspaceId | undefined;
   nowMs = 0;
@@ -33,8 +34,9 @@ export class ReadTransaction implements Transaction {
   #deletedKeysMax = 0;
   #snapshot: Snapshot | undefined;
 
-  constructor(data: GroupData) {
+  constructor(data: GroupData, step: () => void) {
     this.scope = new GroupScope(data);
+    this.step = step;
     this.#data = data;
   }
 

@@ -89,7 +89,7 @@ export class Executor {
   constructor(deps: ExecutorDependencies) {
     this.#deps = deps;
     this.#overlay = new Overlay(deps.machine.data);
-    this.#transaction = new WriteTransaction(deps.machine.data, this.#overlay);
+    this.#transaction = new WriteTransaction(deps.machine.data, this.#overlay, deps.budget.step);
   }
 
   /** Whether further writes must wait until pending ones are applied. */

@@ -148,3 +148,13 @@ test("a value from before feature level 3 enters the expiry index with its first
   apply();
   expect([events, storedKeys(leader)]).toEqual([["append", "expired"], 0]);
 });
+
+test("the node sends heartbeats during a long change of a collection", () => {
+  let heartbeats = 0;
+  const { run } = laggingLeader(3, () => heartbeats++);
+  run((transaction) => {
+    const list = createList(transaction, KEY);
+    for (let i = 0; i < 10_000; i++) pushElement(list, "right", KEY);
+  });
+  expect(heartbeats).toBeGreaterThan(10);
+});

@@ -36,6 +36,7 @@ const NO_BYTES = new Uint8Array(0);
  */
 export class WriteTransaction implements Transaction {
   readonly scope: GroupScope;
+  readonly step: () => void;
   keyspace: KeyspaceId | undefined;
   nowMs = 0;
   wallMs = 0;
@@ -57,8 +58,9 @@ export class WriteTransaction implements Transaction {
   #pageBytes = 0;
   #replyBytes = 0;
 
-  constructor(data: GroupData, overlay: Overlay) {
+  constructor(data: GroupData, overlay: Overlay, step = (): void => {}) {
     this.scope = new GroupScope(data);
+    this.step = step;
     this.#data = data;
     this.#overlay = overlay;
   }
