@@ -31,9 +31,9 @@ export class ReleasedCluster implements AsyncDisposable {
     this.#flags = hasSecret ? ["--cluster-secret-file", secret] : [];
   }
 
-  /** The port on which `n1` really listens. */
-  get firstPort(): number {
-    return this.#ports.get(this.#remembered[0]!)!;
+  /** The port on which a node really listens. */
+  portOf(index: number): number {
+    return this.#ports.get(this.#remembered[index]!)!;
   }
 
   /** The value of `PORTS` for processes that talk with the nodes. */

@@ -7,13 +7,17 @@ import { join } from "node:path";
 import { THIS_PROGRAM } from "../../protocol/features.ts";
 import type { Client } from "../../src/client/cluster-client.ts";
 import { seededRandom } from "../../src/lib/prng.ts";
+import { commandPaths } from "../generated/command-paths.ts";
+import { COLLECTION_TYPES, createKey } from "../generated/key-types.ts";
 import { eventually } from "../support/eventually.ts";
 import { assertLinearizable } from "../support/linearizability.ts";
 import { testSeed } from "../support/seed.ts";
+import { RespClient } from "../support/server/resp-client.ts";
 import { startWorkload } from "../support/workload.ts";
 import { releasedSources } from "./earlier-release.ts";
 import { ReleasedCluster } from "./released-cluster.ts";
 import { checkClusterData, unpackReleased } from "./released-data.ts";
+import { checkDeadlines, writeDeadlines } from "./released-deadlines.ts";
 
 const CLIENTS = 6;
 /** Acknowledged writes between two steps. */
@@ -41,6 +45,24 @@ const untilRaised = (client: Client) =>
     return upgrade === null && levels.every((level) => level === THIS_PROGRAM.featureLevel);
   });
 
+/** Tries to create a key of each type in each way, and expects that all attempts succeed or all are refused. */
+async function checkCollections(port: number, areAvailable: boolean): Promise<void> {
+  using redis = await RespClient.connect(port);
+  for (const type of COLLECTION_TYPES) {
+    for (const path of ["alone", "multi", "script"] as const) {
+      const key = `${type} ${path}`;
+      const [, add] = createKey(type, key, "7");
+      const replies = (await redis.pipeline(commandPaths(key)[path](add!))).join("\n");
+      // A script may run on an old leader, which does not know the command.
+      if (!areAvailable)
+        expect(replies, key).toMatch(
+          path === "script" ? /^-.*(feature level|Unknown Redis command)/ : /^-ERR .*feature level 3/m,
+        );
+      expect(await redis.call("TYPE", key), `${key}: ${replies}`).toBe(areAvailable ? `+${type}` : "+none");
+    }
+  }
+}
+
 describe.each(await releasedSources())("$version", ({ commit, main, version, featureLevel }) => {
   test.each(chosen.map((order) => ({ order, names: order.map(idOf).join(", ") })))(
     "is upgraded under load in the order $names, and a node is killed in between",
@@ -48,12 +70,15 @@ describe.each(await releasedSources())("$version", ({ commit, main, version, fea
       using data = await unpackReleased(commit);
       await using nodes = new ReleasedCluster(join(data.directory, "three"));
       await nodes.start(main);
+      using first = await RespClient.connect(nodes.portOf(0));
       const clients = await Promise.all(Array.from({ length: CLIENTS }, () => nodes.connect()));
       const workload = startWorkload(clients, { seed: random.below(2 ** 31), prefix: "load" });
       const progress = () => {
         const goal = workload.acknowledged + WRITES;
         return eventually("writes are acknowledged", WAIT_MS_MAX, () => workload.acknowledged >= goal);
       };
+      await progress();
+      const deadlinesFromMs = await writeDeadlines(first);
       const killedAfter = random.below(2);
       const killed = random.below(3);
       for (const [step, node] of order.entries()) {
@@ -70,6 +95,7 @@ describe.each(await releasedSources())("$version", ({ commit, main, version, fea
             const { upgrade } = await clients[0]!.status({ address: `127.0.0.1:${17411 + node}` });
             return upgrade?.waitsFor.toSorted().join() === late;
           });
+          await checkCollections(nodes.portOf(node), false);
         }
         if (step === killedAfter) await nodes.crash(killed);
       }
@@ -82,6 +108,9 @@ describe.each(await releasedSources())("$version", ({ commit, main, version, fea
       expect(counts).toMatchObject({ failed: 0, unknown: 0 });
       assertLinearizable(workload.history);
       await checkClusterData(clients[0]!);
+      await checkCollections(nodes.portOf(killed), true);
+      using upgraded = await RespClient.connect(nodes.portOf(0));
+      await checkDeadlines(upgraded, deadlinesFromMs);
     },
     120_000,
   );

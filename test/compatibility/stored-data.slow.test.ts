@@ -83,7 +83,7 @@ test("a killed cluster of 0.2.0 with leaderless keyspaces, databases and a user"
     expect(await counter.getText("hits")).toBe(String(hits));
     await counter.increment("hits");
 
-    using redis = await RespClient.connect(cluster.firstPort);
+    using redis = await RespClient.connect(cluster.portOf(0));
     for (const [command, reply] of Object.entries({
       "SELECT 1": "+OK",
       "MGET a b": "*2\r\n$2\r\nxy\r\n$3\r\nlua",
