@@ -6,6 +6,7 @@ import { SCAN_KEYS, scanByLibrary, scanByNode } from "./scans.ts";
 import { type Servers, startFlotilla, startRedis } from "./servers.ts";
 import {
   type Effort,
+  EXPIRING_SETS,
   measureRedis,
   NODES,
   nameOfCluster,
@@ -19,6 +20,7 @@ const REDIS_LOADS: readonly RedisLoad[] = [
   { command: "SET", clients: 50, pipeline: 1, requests: 50_000 },
   { command: "GET", clients: 50, pipeline: 1, requests: 80_000 },
   PIPELINED_SETS,
+  EXPIRING_SETS,
   { command: "rate limit", clients: 50, pipeline: 1, requests: 25_000 },
 ];
 const WARM_UP_ROUNDS = 2;

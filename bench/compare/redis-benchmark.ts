@@ -1,8 +1,28 @@
 import { RedisClient } from "bun";
 
+const VALUE = "x".repeat(100);
+const KEY = "collection";
+
+/** The loads that need a collection. It is replaced before each run, so that every run starts from the same state. */
+const ON_COLLECTIONS = {
+  LPUSH: ["lpush", KEY, VALUE],
+  LPOP: ["lpop", KEY],
+  SADD: ["sadd", KEY, "member:__rand_int__"],
+  HSET: ["hset", KEY, "field:__rand_int__", VALUE],
+  ZADD: ["zadd", KEY, "__rand_int__", "member:__rand_int__"],
+  XADD: ["xadd", KEY, "*", "field", VALUE],
+  "LRANGE 100": ["lrange", KEY, "0", "99"],
+} as const;
+export const COLLECTION_COMMANDS = Object.keys(ON_COLLECTIONS) as (keyof typeof ON_COLLECTIONS)[];
+
+const COMMANDS: Partial<Record<RedisLoad["command"], readonly string[]>> = {
+  "SET EX": ["set", "expiring:__rand_int__", VALUE, "ex", "3600"],
+  ...ON_COLLECTIONS,
+};
+
 /** A load in the text protocol, by the program that comes with Redis. `rate limit`: a script that counts requests. */
 export interface RedisLoad {
-  readonly command: "GET" | "SET" | "rate limit";
+  readonly command: "GET" | "SET" | "SET EX" | "rate limit" | keyof typeof ON_COLLECTIONS;
   readonly clients: number;
   readonly pipeline: number;
   readonly requests: number;
@@ -14,16 +34,32 @@ redis.call('set', KEYS[1], 0, 'PX', ARGV[2], 'NX')
 local used = redis.call('incrby', KEYS[1], ARGV[1])
 return {used, redis.call('pttl', KEYS[1])}`;
 
+/** Creates the data that `load` needs. */
+export async function prepareLoad(port: number, { command, requests }: RedisLoad): Promise<void> {
+  if (!(command in ON_COLLECTIONS)) return;
+  const client = new RedisClient(`redis://127.0.0.1:${port}`);
+  try {
+    await client.del(KEY);
+    const elements = command === "LPOP" ? requests + 1000 : command === "LRANGE 100" ? 1000 : 0;
+    for (let length = 0; length < elements; length += 1000)
+      await client.send("RPUSH", [KEY, ...Array<string>(1000).fill(VALUE)]);
+  } finally {
+    client.close();
+  }
+}
+
 /** Loads what listens at `port`. Resolves to operations per second. Rejects if the program fails. */
 export async function redisBenchmark(port: number, load: RedisLoad): Promise<number> {
   const { command, clients, pipeline, requests } = load;
-  const script = command === "rate limit" ? await rateLimit(port) : undefined;
+  const words = command === "rate limit" ? await rateLimit(port) : COMMANDS[command];
+  // An SADD of an existing member writes nothing, so members must rarely repeat.
+  const names = command in ON_COLLECTIONS ? 1_000_000_000 : 100_000;
   const child = Bun.spawn(
     [
       "redis-benchmark",
       ...["-p", String(port), "-c", String(clients), "-P", String(pipeline), "-n", String(requests)],
-      ...["-d", "100", "-r", "100000", "--csv"],
-      ...(script ?? ["-t", command.toLowerCase()]),
+      ...["-d", "100", "-r", String(names), "--csv"],
+      ...(words ?? ["-t", command.toLowerCase()]),
     ],
     { stdin: "ignore", stdout: "pipe", stderr: "pipe" },
   );
@@ -32,7 +68,7 @@ export async function redisBenchmark(port: number, load: RedisLoad): Promise<num
     child.stderr.text(),
     child.exited,
   ]);
-  const rate = rateIn(output, script?.join(" ") ?? command);
+  const rate = rateIn(output, words?.join(" ") ?? command);
   if (code !== 0 || rate === undefined)
     throw new Error(`redis-benchmark ended with ${code}: ${complaints}${output}`);
   return rate;

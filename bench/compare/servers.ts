@@ -39,12 +39,14 @@ interface FlotillaOptions {
   /** Another source tree to run. */
   readonly checkout?: string | undefined;
   readonly http?: boolean;
+  /** A command that replaces itself with that of the node. */
+  readonly wrapper?: readonly string[];
 }
 
 /** Starts one node or a cluster, with default flags except for the given options. */
 export async function startFlotilla(
   count: number,
-  { shards, checkout, http }: FlotillaOptions = {},
+  { shards, checkout, http, wrapper }: FlotillaOptions = {},
 ): Promise<FlotillaServers> {
   const directory = await mkdtemp(join(tmpdir(), "flotilla-compare-"));
   const ports = freePorts(2 * count);
@@ -52,15 +54,20 @@ export async function startFlotilla(
   const peers = ports.map((port, i) => `n${i + 1}=127.0.0.1:${port}`).join();
   const nodes = ports.map((port, i) => {
     const place = count === 1 ? [] : ["--peers", peers];
-    return new NodeProcess(`n${i + 1}`, port, [
-      "--host",
-      "127.0.0.1",
-      "--data",
-      join(directory, `n${i + 1}`),
-      ...place,
-      ...(shards === undefined ? [] : ["--shards", String(shards)]),
-      ...(http ? ["--http-port", String(httpPorts[i])] : []),
-    ]);
+    return new NodeProcess(
+      `n${i + 1}`,
+      port,
+      [
+        "--host",
+        "127.0.0.1",
+        "--data",
+        join(directory, `n${i + 1}`),
+        ...place,
+        ...(shards === undefined ? [] : ["--shards", String(shards)]),
+        ...(http ? ["--http-port", String(httpPorts[i])] : []),
+      ],
+      wrapper,
+    );
   });
   const servers: FlotillaServers = {
     ports,

@@ -3,8 +3,9 @@ import { join } from "node:path";
 import type { WorkloadName } from "../../src/bench/workload.ts";
 import { counted } from "../../src/lib/counted.ts";
 import type { EngineName, Figure, Op } from "../engine/benchmarks.ts";
+import { runJobs } from "./bullmq.ts";
 import { loadCluster, preloadKeys } from "./cluster-load.ts";
-import { type RedisLoad, redisBenchmark } from "./redis-benchmark.ts";
+import { COLLECTION_COMMANDS, prepareLoad, type RedisLoad, redisBenchmark } from "./redis-benchmark.ts";
 import type { Comparison, Sample } from "./report.ts";
 import { type Servers, startEtcd, startFlotilla, startRedis } from "./servers.ts";
 
@@ -33,10 +34,37 @@ const REDIS_LOADS: readonly RedisLoad[] = [
   { command: "rate limit", clients: 50, pipeline: 1, requests: 20_000 },
 ];
 
+export const EXPIRING_SETS: RedisLoad = { command: "SET EX", clients: 50, pipeline: 1, requests: 30_000 };
+/** These are warmed up only if their rows are selected. */
+const FURTHER_LOADS: readonly RedisLoad[] = [
+  EXPIRING_SETS,
+  ...COLLECTION_COMMANDS.map((command) => ({ command, clients: 50, pipeline: 1, requests: 30_000 })),
+];
+const JOBS = 5000;
+
+interface RedisSubject {
+  readonly what: string;
+  measure(servers: Servers, scale: number): Promise<Sample>;
+}
+
+const subjectOf = (load: RedisLoad): RedisSubject => ({
+  what: nameOfLoad(load),
+  measure: (servers, scale) => measureRedis(servers, { ...load, requests: load.requests * scale }),
+});
+
 /** One node in the text protocol, beside a redis-server that syncs every write. */
 export async function besideRedis({ rounds, scale, rows, tell }: Effort): Promise<Comparison[]> {
-  const loads = REDIS_LOADS.filter((load) => rows.test(nameOfLoad(load)));
-  if (loads.length === 0) return [];
+  const isSelected = ({ what }: RedisSubject): boolean => rows.test(what);
+  const jobs: RedisSubject = {
+    what: "BullMQ jobs, 50 at a time",
+    measure: (servers, times) => runJobs(servers, JOBS * times),
+  };
+  const further = [...FURTHER_LOADS.map(subjectOf), jobs].filter(isSelected);
+  const subjects = [...REDIS_LOADS.map(subjectOf).filter(isSelected), ...further].map((subject) => ({
+    ...subject,
+    rounds: [] as Rounds,
+  }));
+  if (subjects.length === 0) return [];
   await using flotilla = await startFlotilla(1);
   await using redis = await startRedis();
   tell("redis: warming up");
@@ -46,29 +74,25 @@ export async function besideRedis({ rounds, scale, rows, tell }: Effort): Promis
       if (load.pipeline > 1) await redisBenchmark(servers.ports[0]!, { ...load, requests: 400_000 });
       else await redisBenchmark(servers.ports[0]!, load);
     }
+    for (const { measure } of further) await measure(servers, 2);
   }
-  const subjects = loads.map((load) => ({ load, rounds: [] as Rounds }));
   for (let round = 0; round < rounds; round++) {
     tell(`redis: round ${round + 1} of ${rounds}`);
-    for (const { load, rounds: samples } of subjects) {
-      const scaled = { ...load, requests: load.requests * scale };
+    for (const { measure, rounds: samples } of subjects) {
       samples.push(
         await inTurns(
           round,
-          () => measureRedis(flotilla, scaled),
-          () => measureRedis(redis, scaled),
+          () => measure(flotilla, scale),
+          () => measure(redis, scale),
         ),
       );
     }
   }
-  return subjects.map(({ load, rounds: samples }) => ({
-    what: nameOfLoad(load),
-    peer: "redis",
-    rounds: samples,
-  }));
+  return subjects.map(({ what, rounds: samples }) => ({ what, peer: "redis", rounds: samples }));
 }
 
 export async function measureRedis(servers: Servers, load: RedisLoad): Promise<Sample> {
+  await prepareLoad(servers.ports[0]!, load);
   const before = servers.cpuSeconds();
   const opsPerSecond = await redisBenchmark(servers.ports[0]!, load);
   return { opsPerSecond, cpuMicros: ((servers.cpuSeconds() - before) * 1e6) / load.requests };

@@ -1,0 +1,69 @@
+/**
+ * `bun run bench:collections` measures large collections on one node, and prints a table for each part:
+ *
+ * - cost: commands on a million elements beside the same commands on a thousand.
+ * - delay: the longest wait of one client while another reads a million elements.
+ * - queue: the rate and the disk space of a list through which ten million jobs pass.
+ * - memory: the peak resident memory of a node that is sized for 512 MiB and serves 2 GiB.
+ *
+ * Each part starts its own node on a free loopback port. The exit code is 1 if a measurement failed, and 2 for invalid arguments. Linux
+ * only.
+ */
+import { Command, CommanderError, InvalidArgumentError } from "commander";
+import { createProgress } from "../src/bench/progress.ts";
+import type { Part } from "./collections/bench-node.ts";
+import { measureCosts } from "./collections/cost.ts";
+import { measureDelays } from "./collections/delay.ts";
+import { measureMemory } from "./collections/memory.ts";
+import { measureQueue } from "./collections/queue.ts";
+
+const PARTS: Readonly<Record<string, Part>> = {
+  cost: measureCosts,
+  delay: measureDelays,
+  queue: measureQueue,
+  memory: measureMemory,
+};
+const NAMES = Object.keys(PARTS);
+
+process.exit(await main(process.argv.slice(2)));
+
+async function main(args: readonly string[]): Promise<number> {
+  const command = new Command("bench:collections")
+    .description("Measure large hashes, lists, sets, sorted sets and streams on one node.")
+    .exitOverride()
+    .allowExcessArguments(false)
+    .option("--parts <list>", `some of ${NAMES.join()}`, partsOf, NAMES)
+    .option("--percent <n>", "use this share of the elements, jobs and bytes", percentOf, 100);
+  try {
+    command.parse([...args], { from: "user" });
+  } catch (error) {
+    if (error instanceof CommanderError) return error.exitCode === 0 ? 0 : 2;
+    throw error;
+  }
+  const { parts, percent } = command.opts<{ parts: readonly string[]; percent: number }>();
+  for (const name of parts) {
+    const progress = createProgress(process.stderr);
+    try {
+      const report = await PARTS[name]!(percent / 100, (text) => progress.show(`${name}: ${text}`));
+      progress.finish();
+      console.log(`${report}\n`);
+    } catch (error) {
+      progress.finish();
+      console.error(`bench:collections: ${name}: ${(error as Error).message}`);
+      return 1;
+    }
+  }
+  return 0;
+}
+
+function partsOf(text: string): string[] {
+  const chosen = text.split(",");
+  if (chosen.every((name) => NAMES.includes(name))) return chosen;
+  throw new InvalidArgumentError(`Expected some of ${NAMES.join()}.`);
+}
+
+function percentOf(text: string): number {
+  const value = Number(text);
+  if (Number.isInteger(value) && value >= 1 && value <= 1000) return value;
+  throw new InvalidArgumentError("Expected 1 to 1000.");
+}

@@ -1,0 +1,96 @@
+/**
+ * A node with much more data than memory. The node and its JavaScript heap size themselves as they do in a control group of 512 MiB. The
+ * kernel does not enforce that limit, because a control group needs privileges, so the peak shows whether the node would fit.
+ */
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { seededRandom } from "../../src/lib/prng.ts";
+import {
+  type CollectionType,
+  fill,
+  formatNumber,
+  MIB,
+  memberAt,
+  type Part,
+  readAll,
+  startNode,
+  TYPES,
+  tableOf,
+  type Words,
+} from "./bench-node.ts";
+import { payloadsOf } from "./payloads.ts";
+
+const LIMIT_MIB = 512;
+const COLLECTIONS = 1024;
+const ELEMENTS = 4096;
+const ELEMENT_BYTES = 512;
+const RANDOM_READS = 100_000;
+const PIPELINE = 50;
+const WRITERS = 4;
+
+/** A command that reads one element, and its reply. */
+const LOOKUPS: Record<CollectionType, (key: string, index: number, element: string) => [Words, unknown]> = {
+  list: (key, index, element) => [["LINDEX", key, String(index)], element],
+  hash: (key, index, element) => [["HGET", key, memberAt(index)], element],
+  set: (key, _, element) => [["SMISMEMBER", key, element], [1]],
+  zset: (key, index, element) => [["ZRANK", key, element], index],
+  stream: (key, index, element) => [
+    ["XRANGE", key, `1-${index}`, `1-${index}`],
+    [[`1-${index}`, ["field", element]]],
+  ],
+};
+
+export const measureMemory: Part = async (share, tell) => {
+  await using node = await startNode([
+    "env",
+    `BUN_JSC_forceRAMSize=${LIMIT_MIB * MIB}`,
+    `BUN_OPTIONS=--preload=${join(import.meta.dir, "small-machine.ts")}`,
+  ]);
+  if (!node.process.lines.some((line) => line.includes(`memoryMiB=${LIMIT_MIB} `)))
+    throw new Error(`the node did not size itself for ${LIMIT_MIB} MiB:\n${node.process.lines.join("\n")}`);
+  const count = Math.round(COLLECTIONS * share);
+  const payloadAt = payloadsOf(ELEMENT_BYTES);
+  const typeOf = (n: number): CollectionType => TYPES[n % TYPES.length]!;
+  const rows: [string, ...number[]][] = [];
+  const phase = async (name: string, elements: number, work: () => Promise<unknown>): Promise<void> => {
+    tell(name);
+    const startMs = performance.now();
+    await work();
+    const seconds = (performance.now() - startMs) / 1000;
+    const peakKiB = /VmHWM:\s+(\d+)/.exec(readFileSync(`/proc/${node.process.pid}/status`, "utf8"))![1];
+    rows.push([name, seconds, elements / seconds, Number(peakKiB) / 1024]);
+  };
+
+  const numbers = Array(count).keys();
+  const write = async (): Promise<void> => {
+    for (const n of numbers)
+      await fill(node, typeOf(n), `c:${n}`, ELEMENTS, (index) => payloadAt(n * ELEMENTS + index));
+  };
+  await phase("write", count * ELEMENTS, () => Promise.all(Array.from({ length: WRITERS }, write)));
+
+  const random = seededRandom(1);
+  await phase("read at random", RANDOM_READS * share, async () => {
+    for (let done = 0; done < RANDOM_READS * share; done += PIPELINE) {
+      const lookups = Array.from({ length: PIPELINE }, () => {
+        const [n, index] = [random.below(count), random.below(ELEMENTS)];
+        return LOOKUPS[typeOf(n)](`c:${n}`, index, payloadAt(n * ELEMENTS + index));
+      });
+      const replies = await node.send(...lookups.map(([command]) => command));
+      const wrong = lookups.find(([, expected], i) => !Bun.deepEquals(replies[i], expected));
+      if (wrong !== undefined) throw new Error(`${wrong[0].slice(0, 2).join(" ")} returned a wrong element`);
+    }
+  });
+
+  await phase("read everything", count * ELEMENTS, async () => {
+    for (let n = 0; n < count; n++) {
+      const [reply] = await node.send(readAll(typeOf(n), `c:${n}`));
+      const { length } = Object.keys(reply as object);
+      if (length !== ELEMENTS) throw new Error(`c:${n} has ${length} elements, expected ${ELEMENTS}`);
+    }
+  });
+  return [
+    tableOf(["phase", "seconds", "elements a second", "peak resident so far, MiB"], rows),
+    `${formatNumber(count)} collections of all types with elements of ${ELEMENT_BYTES} bytes: ${formatNumber((count * ELEMENTS * ELEMENT_BYTES) / MIB)} MiB, ${formatNumber(node.diskBytes() / MIB)} MiB on disk.`,
+    `The node is sized for ${LIMIT_MIB} MiB. The kernel does not enforce that limit.`,
+  ].join("\n");
+};
