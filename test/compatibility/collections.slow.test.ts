@@ -38,7 +38,7 @@ describe.each(await releasedSources())("$version", ({ commit, root, main, featur
     await nodes.upgrade(0);
     const keys = await Array.fromAsync(client.scan({ withTypes: true }), keyOf);
     expect(keys).toContain("typed");
-    using redis = await RespClient.connect(nodes.firstPort);
+    using redis = await RespClient.connect(nodes.portOf(0));
     expect(await redis.call("DBSIZE")).toBe(`:${keys.length}`);
     expect(await redis.call("MEMORY", "USAGE", "typed")).toBe(":6");
   }, 60_000);
