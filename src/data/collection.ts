@@ -58,7 +58,7 @@ export class Collection {
     if (typeOf(entry) !== type) throw wrongType();
     const { value, expiresAt } = entry;
     const headerBytes = headerBytesOf(value);
-    const root = Page.load(ROOT, value, headerBytes);
+    const root = Page.load(transaction.buffers, ROOT, value, headerBytes);
     const collection = new Collection(transaction, key, decodeHeader(value), root, expiresAt);
     collection.#noteSaved(headerBytes);
     return collection;

@@ -1,7 +1,6 @@
 import type { Edit } from "../../protocol/mutations.ts";
+import type { BufferPool } from "./buffer-pool.ts";
 import type { KeyEntry } from "./transaction.ts";
-
-const SPARE_BYTES = 128;
 
 /** A copy of an entry to which edits are applied in place. A series of appends takes time in proportion to the appended bytes. */
 export class EditedEntry implements KeyEntry {
@@ -13,8 +12,8 @@ export class EditedEntry implements KeyEntry {
   #length: number;
   #view: Uint8Array | undefined;
 
-  constructor({ value, expiresAt, revision, isCollection }: KeyEntry) {
-    this.#buffer = new Uint8Array(value.length + SPARE_BYTES);
+  constructor({ value, expiresAt, revision, isCollection }: KeyEntry, buffers: BufferPool) {
+    this.#buffer = buffers.take(value.length).bytes;
     this.#buffer.set(value);
     this.#length = value.length;
     this.expiresAt = expiresAt;

@@ -2,8 +2,10 @@
  * The interface through which every command reads and writes keys: alone, in MULTI, in a script, or as a request of the binary protocol.
  * The leader implements it over its pending writes (`src/shard/write`), and any replica over its applied state (`src/shard/read`).
  */
+
 import type { KeyspaceId, ShardId } from "../../protocol/ids.ts";
 import type { KeyValue, Scan } from "../../protocol/messages.ts";
+import type { BufferPool } from "./buffer-pool.ts";
 import type { PageEdit } from "./tree/page.ts";
 
 /**
@@ -70,6 +72,8 @@ export interface Transaction extends PageStore {
  * functions that copy keys. A page must exist, except for `putPage`.
  */
 export interface PageStore {
+  /** Its buffers are valid until the current command ends. */
+  readonly buffers: BufferPool;
   /** Called for each search in a tree, so that the node can send heartbeats during a command with many elements. */
   step(): void;
   /** An id that the shards of this group have never used. */

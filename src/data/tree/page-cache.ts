@@ -37,7 +37,11 @@ export class PageCache {
   load(number: number): Page {
     const cached = this.#dirty?.get(number) ?? this.#clean?.get(number);
     if (cached instanceof Page) return cached;
-    const page = Page.load(number, this.#store.getPage(this.#shard, this.usage.id, number));
+    const page = Page.load(
+      this.#store.buffers,
+      number,
+      this.#store.getPage(this.#shard, this.usage.id, number),
+    );
     if (this.#clean === undefined || this.#clean.size === CLEAN_PAGES_MAX) this.#clean = new Map();
     this.#clean.set(number, page);
     return page;

@@ -11,6 +11,7 @@
 
 import { writeUint } from "../../lib/big-endian.ts";
 import { copyBytes } from "../../lib/copy-bytes.ts";
+import type { BufferPool, PageBuffer } from "../buffer-pool.ts";
 
 /** Replaces `length` bytes at `offset`. */
 export interface PageEdit {
@@ -29,39 +30,42 @@ const CHILD_BYTES = 2 * U48;
 /** A page with more edits is logged whole. */
 const EDITS_MAX = 4;
 const SPARE_BYTES = 128;
-const TYPICAL_ITEMS_MAX = 128;
 
 export class Page {
   readonly number: number;
   /** The edits since the page was loaded or saved; `undefined`: it must be written whole. */
   edits: PageEdit[] | undefined;
   #bytes: Uint8Array;
-  /** The start of each item, and the end of the last one. Longer than needed, because a growing array is copied several times. */
+  /** The start of each item, and the end of the last one. May be longer than that. */
   readonly #offsets: number[];
   #length = 0;
 
-  private constructor(number: number, bytes: Uint8Array, size: number, edits: PageEdit[] | undefined) {
+  private constructor(
+    number: number,
+    { bytes, offsets }: PageBuffer,
+    size: number,
+    edits: PageEdit[] | undefined,
+  ) {
     this.number = number;
     this.edits = edits;
     this.#bytes = bytes;
-    this.#offsets = new Array(Math.min(size >> 2, TYPICAL_ITEMS_MAX) + 2);
+    this.#offsets = offsets;
     this.#offsets[0] = 1;
     this.#index(0, size);
   }
 
   /** Copies the page that is stored from `start` on. */
-  static load(number: number, stored: Uint8Array, start = 0): Page {
-    const size = stored.length - start;
-    const bytes = new Uint8Array(size + SPARE_BYTES);
-    copyBytes(bytes, 0, stored, start, stored.length);
-    return new Page(number, bytes, size, []);
+  static load(buffers: BufferPool, number: number, stored: Uint8Array, start = 0): Page {
+    const buffer = buffers.take(stored.length - start);
+    copyBytes(buffer.bytes, 0, stored, start, stored.length);
+    return new Page(number, buffer, stored.length - start, []);
   }
 
   static create(number: number, height: number, items: Uint8Array): Page {
     const bytes = new Uint8Array(1 + items.length + SPARE_BYTES);
     bytes[0] = height;
     bytes.set(items, 1);
-    return new Page(number, bytes, 1 + items.length, undefined);
+    return new Page(number, { bytes, offsets: [] }, 1 + items.length, undefined);
   }
 
   /** The item that refers to `child`. `keyField`: its encoded lower bound. */

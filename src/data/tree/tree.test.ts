@@ -3,6 +3,7 @@ import { shardId } from "../../../protocol/ids.ts";
 import { testSeed } from "../../../test/support/seed.ts";
 import { fromUtf8, utf8 } from "../../lib/bytes.ts";
 import { type Random, seededRandom } from "../../lib/prng.ts";
+import { BufferPool } from "../buffer-pool.ts";
 import { emptyHeader } from "../collection-header.ts";
 import type { PageStore } from "../transaction.ts";
 import { PAGE_LIMITS, type PageLimits } from "./balance.ts";
@@ -18,6 +19,7 @@ function storedTree(limits: PageLimits) {
   const { usage } = emptyHeader("list");
   const store: PageStore = {
     step() {},
+    buffers: new BufferPool(),
     newCollectionId: () => 1,
     getPage: (_shard, _id, page) => pages.get(page)!,
     putPage: (_shard, _id, page, value) => void pages.set(page, value),
@@ -39,7 +41,7 @@ function storedTree(limits: PageLimits) {
       cache.save();
       const { root } = stored.tree;
       cache = new PageCache(store, shardId(0), usage);
-      stored.tree = new Tree(cache, Page.load(ROOT, root.copy()), limits);
+      stored.tree = new Tree(cache, Page.load(store.buffers, ROOT, root.copy()), limits);
     },
   };
   return stored;

@@ -1,4 +1,5 @@
 import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
+import type { BufferPool } from "../../data/buffer-pool.ts";
 import { hasExpired } from "../../data/deadlines.ts";
 import { DataError } from "../../data/errors.ts";
 import type { KeyEntry, KeyRange, ReadSnapshot, ScanPage, Transaction } from "../../data/transaction.ts";
@@ -21,6 +22,7 @@ export interface ReadTime {
 /** A read-only transaction on the applied state. It never sees pending writes. One object serves all reads of a group. */
 export class ReadTransaction implements Transaction {
   readonly scope: GroupScope;
+  readonly buffers: BufferPool;
   readonly step: () => void;
   readonly isFull = false;
   keyspace: KeyspaceId | undefined;
@@ -36,6 +38,7 @@ export class ReadTransaction implements Transaction {
 
   constructor(data: GroupData, step: () => void) {
     this.scope = new GroupScope(data);
+    this.buffers = data.pageBuffers;
     this.step = step;
     this.#data = data;
   }
@@ -57,6 +60,7 @@ export class ReadTransaction implements Transaction {
     this.#overdueMs = time.checksClockExpiry ? time.clockMs : time.logMs;
     this.#deletedKeysMax = deletedKeysMax;
     this.#snapshot = undefined;
+    this.buffers.reset();
   }
 
   snapshot(): ReadSnapshot {
@@ -64,9 +68,12 @@ export class ReadTransaction implements Transaction {
     const logMs = this.#logMs;
     const { generation } = this.#data;
     const snapshot = this.#data.snapshot();
+    // The paused command keeps its pages.
+    this.buffers.release();
     const resume = (transaction: Transaction): boolean => {
       if (transaction !== this || keyspace !== this.keyspace || generation !== this.#data.generation)
         return false;
+      this.buffers.release();
       this.#snapshot = snapshot;
       this.#logMs = logMs;
       this.#overdueMs = logMs;

@@ -1,3 +1,4 @@
+import { BufferPool } from "../../data/buffer-pool.ts";
 import type { Engine, WriteBatch } from "../../storage/engine.ts";
 
 /** A batch is committed early at this size, so that its buffer stays small. */
@@ -5,6 +6,9 @@ const BATCH_BYTES_MAX = 16 * 1024 * 1024;
 
 /** Batches the writes of applied entries for all shards of a node: the engine gets one batch per turn, not one per command. */
 export class ApplyBuffer {
+  /** For the values that an entry edits, and for the pages that a command reads. The node does one of each at a time. */
+  readonly editBuffers = new BufferPool();
+  readonly pageBuffers = new BufferPool();
   readonly #engine: Engine;
   readonly #batch: WriteBatch;
 

@@ -1,6 +1,7 @@
 import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
 import type { Edit, KeyMutation, Mutation, PageMutation } from "../../../protocol/mutations.ts";
 import { formatRange, hasShard, type ShardRange, shardsIn, widthOf } from "../../../protocol/shard-range.ts";
+import type { BufferPool } from "../../data/buffer-pool.ts";
 import { EditedEntry } from "../../data/edited-entry.ts";
 import type { KeyEntry, KeyRange, ScanPage } from "../../data/transaction.ts";
 import { broken, unreachable } from "../../lib/assert.ts";
@@ -51,6 +52,10 @@ export class GroupData {
 
   get shards(): ShardRange {
     return this.#shards;
+  }
+
+  get pageBuffers(): BufferPool {
+    return this.#buffer.pageBuffers;
   }
 
   watched(shard: ShardId): WatchedKeys {
@@ -195,6 +200,7 @@ export class GroupData {
       this.rewrittenBytes += value.length;
     }
     this.#edited.clear();
+    this.#buffer.editBuffers.reset();
   }
 
   /** Deletes every key of the keyspaces from `first` to `last`. Watch tokens notice that as they notice expiry. */
@@ -280,6 +286,7 @@ export class GroupData {
           broken(
             `shard ${edit.shard}: revision ${this.revision} changes a key that this replica has lost; replace the node`,
           ),
+        this.#buffer.editBuffers,
       );
       this.#edited.set(name, entry);
     }

@@ -1,6 +1,7 @@
 import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
 import type { KeyValue } from "../../../protocol/messages.ts";
 import { isKeyMutation, type KeyMutation, type Mutation } from "../../../protocol/mutations.ts";
+import { BufferPool } from "../../data/buffer-pool.ts";
 import { hasExpired } from "../../data/deadlines.ts";
 import { EditedEntry } from "../../data/edited-entry.ts";
 import { collectionEntry, PAGE_ENTRIES_MAX } from "../../data/scan-pages.ts";
@@ -45,12 +46,14 @@ export class Overlay {
   /** How many mutations the index includes. */
   #indexed = 0;
   readonly #pages: PendingPages;
+  /** For edited values. They are reused whenever the index is emptied. */
+  readonly #buffers = new BufferPool();
   /** The revision of the last mutation that gave a key a deadline or pages. */
   #dependentsRevision = 0;
 
   constructor(data: GroupData) {
     this.#data = data;
-    this.#pages = new PendingPages(data);
+    this.#pages = new PendingPages(data, this.#buffers);
   }
 
   get mutations(): readonly Mutation[] {
@@ -78,6 +81,7 @@ export class Overlay {
     if (this.#indexed <= length) return;
     this.#index.clear();
     this.#pages.clear();
+    this.#buffers.reset();
     this.#indexed = 0;
   }
 
@@ -195,7 +199,7 @@ export class Overlay {
     } else if (mutation.kind === "splice" || mutation.kind === "setDeadline") {
       const before = entries.get(name) ?? this.#data.get(shard, keyspace, key);
       if (before?.value === undefined) broken(`shard ${mutation.shard}: a pending write edits a missing key`);
-      const entry = before instanceof EditedEntry ? before : new EditedEntry(before);
+      const entry = before instanceof EditedEntry ? before : new EditedEntry(before, this.#buffers);
       entry.apply(mutation, revision);
       entries.set(name, entry);
     } else entries.set(name, { value: undefined, revision });

@@ -1,5 +1,6 @@
 import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
 import type { PageMutation } from "../../../protocol/mutations.ts";
+import type { BufferPool } from "../../data/buffer-pool.ts";
 import { EditedEntry, plainEntry } from "../../data/edited-entry.ts";
 import type { KeyEntry } from "../../data/transaction.ts";
 import type { GroupData } from "../state/group-data.ts";
@@ -16,10 +17,12 @@ interface PendingCollection {
 /** The part of the overlay that holds pages. It ignores deletions: ids and page numbers are never reused, so nothing reads a deleted page. */
 export class PendingPages {
   readonly #data: GroupData;
+  readonly #buffers: BufferPool;
   /** By position and id. */
   readonly #collections = new Map<number, Map<number, PendingCollection>>();
 
-  constructor(data: GroupData) {
+  constructor(data: GroupData, buffers: BufferPool) {
+    this.#buffers = buffers;
     this.#data = data;
   }
 
@@ -43,7 +46,7 @@ export class PendingPages {
       const pending = this.#collection(shard, keyspace, id);
       const { page } = mutation;
       const before = pending.pages.get(page) ?? plainEntry(this.#applied(pending, keyspace, page), revision);
-      const entry = before instanceof EditedEntry ? before : new EditedEntry(before);
+      const entry = before instanceof EditedEntry ? before : new EditedEntry(before, this.#buffers);
       entry.apply(mutation, revision);
       pending.pages.set(page, entry);
     } else if (mutation.kind === "copyPages") {

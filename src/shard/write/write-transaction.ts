@@ -1,6 +1,7 @@
 import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
 import { VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
 import type { Mutation } from "../../../protocol/mutations.ts";
+import type { BufferPool } from "../../data/buffer-pool.ts";
 import { pageBytesOf, usageOf } from "../../data/collection-header.ts";
 import { hasExpired } from "../../data/deadlines.ts";
 import { lengthAfterSplice } from "../../data/edited-entry.ts";
@@ -36,6 +37,7 @@ const NO_BYTES = new Uint8Array(0);
  */
 export class WriteTransaction implements Transaction {
   readonly scope: GroupScope;
+  readonly buffers: BufferPool;
   readonly step: () => void;
   keyspace: KeyspaceId | undefined;
   nowMs = 0;
@@ -60,6 +62,7 @@ export class WriteTransaction implements Transaction {
 
   constructor(data: GroupData, overlay: Overlay, step = (): void => {}) {
     this.scope = new GroupScope(data);
+    this.buffers = data.pageBuffers;
     this.step = step;
     this.#data = data;
     this.#overlay = overlay;
@@ -235,6 +238,7 @@ export class WriteTransaction implements Transaction {
   }
 
   savepoint(): void {
+    this.buffers.reset();
     this.#savepoint = this.#overlay.mutations.length;
     this.#savedLoggedBytes += this.#loggedBytes + this.#replyBytes;
     this.#savedEditedBytes += this.#editedBytes + this.#pageBytes;

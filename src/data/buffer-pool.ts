@@ -1,0 +1,37 @@
+/** Room for a page, and for the offsets of its items. Both hold leftovers of earlier uses. */
+export interface PageBuffer {
+  readonly bytes: Uint8Array;
+  readonly offsets: number[];
+}
+
+/** Holds a full page and one more item. */
+const BUFFER_BYTES = 3072;
+const BUFFERS_MAX = 192;
+const SPARE_BYTES = 128;
+
+/** Buffers for short-lived copies of pages. A reused buffer is in the CPU's cache, and costs a tenth of a new one. */
+export class BufferPool {
+  #buffers: PageBuffer[] = [];
+  #used = 0;
+
+  /** A buffer with more than `size` bytes, valid until `reset`. */
+  take(size: number): PageBuffer {
+    if (size >= BUFFER_BYTES || this.#used === BUFFERS_MAX) return newBuffer(size + SPARE_BYTES);
+    this.#buffers[this.#used] ??= newBuffer(BUFFER_BYTES);
+    return this.#buffers[this.#used++]!;
+  }
+
+  reset(): void {
+    this.#used = 0;
+  }
+
+  /** Leaves the buffers that were taken, and all until the next `reset`, to their users. */
+  release(): void {
+    this.#buffers = this.#buffers.slice(this.#used);
+    this.#used = BUFFERS_MAX;
+  }
+}
+
+function newBuffer(size: number): PageBuffer {
+  return { bytes: new Uint8Array(size), offsets: [] };
+}
