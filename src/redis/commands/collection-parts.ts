@@ -120,23 +120,29 @@ export function* scanCollection(
   if (!/^[+-]?\d{1,20}$/.test(text) || Math.abs(Number(text)) > 2 ** 64)
     throw new CommandError("ERR invalid cursor");
   const collection = open();
-  const found: Uint8Array[] = [];
-  let next = 0;
-  if (collection !== undefined) {
-    const { pattern, count } = parseScanOptions(args);
-    const { from, to, cursor } = collection.scan(Math.abs(Number(text)), count);
-    next = cursor;
-    for (const item = collection.range(from, to); item.next(); yield) {
-      const field = collection.fieldOf(item);
-      if (pattern !== undefined && !globMatches(pattern, field)) continue;
-      found.push(field);
-      if (valueAt !== undefined) found.push(valueAt(item));
+  const { pattern, count } = parseScanOptions(collection === undefined ? [] : args);
+  const { from, to, cursor } = collection?.scan(Math.abs(Number(text)), count) ?? {
+    from: 0,
+    to: 0,
+    cursor: 0,
+  };
+  // The items may be long, so they are read again instead of being kept until their number is known.
+  const skipped = new Set<number>();
+  if (pattern !== undefined) {
+    for (let rank = from, item = collection!.range(from, to); item.next(); rank++) {
+      if (!globMatches(pattern, collection!.fieldOf(item))) skipped.add(rank);
+      yield;
     }
   }
   reply.arrayHeader(2);
-  reply.text(String(next));
-  reply.arrayHeader(found.length);
-  for (const item of found) yield reply.bulk(item);
+  reply.text(String(cursor));
+  reply.arrayHeader((to - from - skipped.size) * (valueAt === undefined ? 1 : 2));
+  for (let rank = from, item = collection?.range(from, to); item?.next(); rank++) {
+    if (skipped.has(rank)) continue;
+    reply.bulk(collection!.fieldOf(item));
+    if (valueAt !== undefined) reply.bulk(valueAt(item));
+    yield;
+  }
 }
 
 function parseScanOptions(args: Arguments): { pattern: Uint8Array | undefined; count: number } {
