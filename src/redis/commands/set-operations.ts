@@ -8,6 +8,7 @@ import {
   subtract,
   unite,
 } from "../../data/set.ts";
+import { type ScoredOperation, subtractScored, uniteScored } from "../../data/sorted-set-operations.ts";
 import type { Transaction } from "../../data/transaction.ts";
 import { type Arguments, optionName } from "../arguments.ts";
 import type { Steps } from "../command.ts";
@@ -17,12 +18,16 @@ import type { Reply } from "../reply.ts";
 import { type CollectionRow, collectionCommands, integerFrom } from "./collection-parts.ts";
 
 /** A reply begins with its length. A longer result is computed twice instead of being kept in memory. */
-const KEPT_MEMBERS_MAX = 10_000;
+const KEPT_BYTES_MAX = 1024 * 1024;
+/** A kept member counts with some bytes more than it has. */
+const BYTES_PER_MEMBER = 96;
+/** Larger inputs are merged instead of being collected in memory. Only the latter keeps the order of small sets. */
+const COLLECTED_BYTES_MAX = 4 * 1024 * 1024;
 
 export const SET_OPERATION_COMMANDS = collectionCommands("set", "set", [
   ...operation("sinter", intersect, "the members that all sets have"),
-  ...operation("sunion", unite, "the members of any of the sets"),
-  ...operation("sdiff", subtract, "the members that only the first set has"),
+  ...operation("sunion", bySize(unite, uniteScored), "the members of any of the sets"),
+  ...operation("sdiff", bySize(subtract, subtractScored), "the members that only the first set has"),
   {
     name: "sintercard",
     arity: -3,
@@ -33,6 +38,15 @@ export const SET_OPERATION_COMMANDS = collectionCommands("set", "set", [
     execute: countCommon,
   },
 ]);
+
+function bySize(collect: SetOperation, merge: ScoredOperation): SetOperation {
+  return function* (sets) {
+    const bytes = sets.reduce((sum, set) => sum + (set?.collection.bytes ?? 0), 0);
+    if (bytes <= COLLECTED_BYTES_MAX) return yield* collect(sets);
+    const operands = sets.map((members) => ({ members, weight: 1 }));
+    for (const entry of merge(operands, Math.min)) yield entry?.member;
+  };
+}
 
 function operation(name: string, combine: SetOperation, result: string): CollectionRow[] {
   return [
@@ -48,8 +62,13 @@ function operation(name: string, combine: SetOperation, result: string): Collect
         const sets = args.slice(1).map((key) => openSet(transaction, key));
         const kept: Uint8Array[] = [];
         let count = 0;
+        let bytes = 0;
         for (const member of combine(sets)) {
-          if (member !== undefined && count++ < KEPT_MEMBERS_MAX) kept.push(member);
+          if (member !== undefined) {
+            count++;
+            bytes += BYTES_PER_MEMBER + member.length;
+            if (bytes <= KEPT_BYTES_MAX) kept.push(member);
+          }
           yield;
         }
         reply.setHeader(count);
