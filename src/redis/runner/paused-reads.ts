@@ -12,6 +12,8 @@ export interface PausedRead {
 const READS_MAX = 4096;
 /** A read that is not continued within this time releases its snapshot. */
 const IDLE_MS_MAX = 30_000;
+/** The same at `READS_MAX`. A node abandons a read whenever it drops the first part, as it does to keep a pipeline in order. */
+const CROWDED_IDLE_MS_MAX = 5_000;
 
 /** The long reads that wait for their client's node to request the next part. Each cursor is valid once, so a repeated request skips no part. */
 export class PausedReads {
@@ -25,8 +27,10 @@ export class PausedReads {
     this.#random = random;
   }
 
-  get isFull(): boolean {
-    return this.#reads.size >= READS_MAX;
+  /** Returns whether another read may pause. */
+  makeRoom(): boolean {
+    if (this.#reads.size >= READS_MAX) this.#releaseIdle(CROWDED_IDLE_MS_MAX);
+    return this.#reads.size < READS_MAX;
   }
 
   /** Returns the cursor. */
@@ -50,12 +54,16 @@ export class PausedReads {
     this.#isSweepScheduled = true;
     this.#clock.timer(IDLE_MS_MAX / 4, () => {
       this.#isSweepScheduled = false;
-      for (const [cursor, { pausedMs, snapshot }] of this.#reads) {
-        if (pausedMs + IDLE_MS_MAX > this.#clock.nowMs()) break;
-        snapshot.release();
-        this.#reads.delete(cursor);
-      }
+      this.#releaseIdle(IDLE_MS_MAX);
       this.#scheduleSweep();
     });
+  }
+
+  #releaseIdle(idleMsMax: number): void {
+    for (const [cursor, { pausedMs, snapshot }] of this.#reads) {
+      if (pausedMs + idleMsMax > this.#clock.nowMs()) break;
+      snapshot.release();
+      this.#reads.delete(cursor);
+    }
   }
 }

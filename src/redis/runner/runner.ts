@@ -81,7 +81,7 @@ export class RedisRunner implements CommandRunner {
     const resumed = cursor ? this.#paused.take(cursor, execution.user, transaction) : undefined;
     execution.paused = resumed?.steps;
     const partBytes =
-      cursor === undefined || request.kind === "call" || this.#paused.isFull
+      cursor === undefined || request.kind === "call" || !this.#paused.makeRoom()
         ? undefined
         : this.#node.partBytes;
     const { clock } = this.#node;

@@ -1,0 +1,17 @@
+import { expect, test } from "bun:test";
+import { seededRandom } from "../../lib/prng.ts";
+import { PausedReads } from "./paused-reads.ts";
+
+test("abandoned reads soon make room for new ones", () => {
+  let nowMs = 0;
+  let released = 0;
+  const reads = new PausedReads({ nowMs: () => nowMs, timer: () => ({ cancel() {} }) }, seededRandom(1));
+  const snapshot = { resume: () => true, release: () => void released++ };
+  const add = () => reads.add({ steps: (function* () {})(), snapshot, user: undefined });
+  for (let i = 0; i < 10; i++) add();
+  nowMs = 4000;
+  while (reads.makeRoom()) add();
+  expect(released).toBe(0);
+  nowMs = 6000;
+  expect([reads.makeRoom(), released]).toEqual([true, 10]);
+});
