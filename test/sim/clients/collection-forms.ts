@@ -37,7 +37,7 @@ const LIST: CollectionForm = {
 
 const HASH: CollectionForm = {
   isSequence: false,
-  valueOf: (serial, padding) => padding + serial,
+  valueOf: (serial, padding) => padding.repeat(serial % 2) + serial,
   add: (key, items) => [["HSET", key, ...items.flat()]],
   remove: (key, items) => [["HDEL", key, ...namesOf(items)]],
   read: (key) => ["HGETALL", key],

@@ -30,6 +30,10 @@ const EXPIRY_MS_MAX = 1500;
 const CENTURY_MS = 3e12;
 /** A hash or set with more items than 512 changes its encoding. */
 const MANY_ITEMS = 520;
+/** This many long members give a tree three levels, and so many pages that they are deleted as a range. */
+const DEEP_ITEMS = 110;
+/** With less room, a run has neither. */
+const ROOMY_BYTES = 16 * 1024;
 
 export class CollectionModel {
   readonly keys: readonly string[];
@@ -89,18 +93,28 @@ export class CollectionModel {
     const size = items.reduce((sum, [name, value]) => sum + name.length + value.length, 0);
     const room = bytesMax / this.keys.length - size;
     if (room <= 0) return this.#remove(state, key);
-    const isTiny = !form.isSequence && room > 10 * MANY_ITEMS && random.below(6) === 0;
     const added: Item[] = [];
-    for (let left = random.below(2) === 0 ? room : 1; isTiny ? added.length < MANY_ITEMS : left > 0; ) {
-      const overwrites = !form.isSequence && added.length === 0 && items.length > 0;
-      const padding = () => (isTiny ? "" : drawPadding(random));
-      const name = overwrites ? items[random.below(items.length)]![0] : `${padding()}e${this.#serial}`;
-      const value = form.valueOf(this.#serial++, padding());
-      added.push([name, value]);
-      left -= name.length + value.length;
+    // The first item of a map replaces the value of an old one.
+    if (!form.isSequence && items.length > 0)
+      added.push([items[random.below(items.length)]![0], form.valueOf(this.#serial++, drawPadding(random))]);
+    for (const padding of this.#drawPaddings(room)) {
+      const serial = this.#serial++;
+      added.push([`${padding}e${serial}`, form.valueOf(serial, padding)]);
     }
     state.set(key, [...new Map([...items, ...added])]);
     return form.add(key, added);
+  }
+
+  /** The paddings of new items: one, or enough to fill `room` bytes. Some runs exceed the room for a rare shape of the tree. */
+  #drawPaddings(room: number): readonly string[] {
+    const { random, form, bytesMax } = this.#options;
+    const choice = bytesMax < ROOMY_BYTES ? 2 + random.below(2) : random.below(8);
+    if (choice === 0 && !form.isSequence) return Array.from({ length: MANY_ITEMS }, () => "");
+    if (choice === 1)
+      return Array.from({ length: DEEP_ITEMS }, (_, at) => ".".repeat(at % 2 === 0 ? 240 : 260));
+    const paddings = [drawPadding(random)];
+    while (choice % 2 === 0 && paddings.join("").length < room) paddings.push(drawPadding(random));
+    return paddings;
   }
 
   /** Removes a few items, or up to half of them. */

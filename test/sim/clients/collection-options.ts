@@ -18,7 +18,7 @@ export interface CollectionClientOptions {
 /** Lengths that a page holds as key and value, only as value, and not at all. */
 const PADDING_BYTES = [0, 20, 240, 240, 240, 300, 520];
 
-/** The prefix of an element. Long common prefixes give long keys to inner pages, so a few kilobytes make a tree of three levels. */
+/** The prefix of an element. Long common prefixes give long keys to inner pages, which then fill quickly. */
 export function drawPadding(random: Random): string {
   return ".".repeat(PADDING_BYTES[random.below(PADDING_BYTES.length)]!);
 }
