@@ -51,7 +51,7 @@ test("a record has the documented bytes", () => {
       { kind: "notify", ...target, event: "expire" },
       { kind: "clear", shard, keyspace: keyspaceId(1) },
       { kind: "putPage", ...collection, page: 1, value: utf8("v") },
-      { kind: "splicePage", ...collection, page: 1, offset: 5, length: 2, value: utf8("v") },
+      { kind: "editPage", ...collection, page: 1, splices: [{ offset: 5, length: 2, value: utf8("v") }] },
       { kind: "deletePage", ...collection, page: 1 },
       { kind: "deletePages", ...collection, end: 4 },
       { kind: "copyPages", ...collection, fromShard: shardId(3), fromId: 2 },
@@ -65,7 +65,7 @@ test("a record has the documented bytes", () => {
     04 07 00 416b 03
     05 07 01
     06 07 00 09 01 4176
-    07 07 00 09 01 05 02 4176
+    07 07 00 09 01 01 05 02 4176
     08 07 00 09 01
     09 07 00 09 04
     0a 07 00 09 03 02 ff`;

@@ -22,16 +22,17 @@ export type KeyMutation =
 
 export type PageMutation =
   | (OnPage & { readonly kind: "putPage"; readonly value: Uint8Array })
-  | (OnPage & Splice & { readonly kind: "splicePage" })
+  | (OnPage & { readonly kind: "editPage"; readonly splices: readonly Splice[] })
   | (OnPage & { readonly kind: "deletePage" })
   /** Deletes all pages of a collection. Their numbers are below `end`. */
   | (OnCollection & { readonly kind: "deletePages"; readonly end: number })
   | (OnCollection & { readonly kind: "copyPages"; readonly fromShard: ShardId; readonly fromId: number });
 
 /** A mutation whose result depends on the previous value. */
-export type Edit = Extract<Mutation, { kind: "splice" | "setDeadline" | "splicePage" }>;
+export type Edit = Extract<Mutation, { kind: "splice" | "setDeadline" | "editPage" }>;
 
-interface Splice {
+/** Replaces `length` bytes at `offset`. */
+export interface Splice {
   readonly offset: number;
   readonly length: number;
   readonly value: Uint8Array;
@@ -74,7 +75,7 @@ const KINDS: readonly Mutation["kind"][] = [
   "notify",
   "clear",
   "putPage",
-  "splicePage",
+  "editPage",
   "deletePage",
   "deletePages",
   "copyPages",
@@ -102,16 +103,14 @@ export function decodeMutation(reader: CborReader): Mutation {
       return { kind, shard, keyspace };
     case "putPage":
       return { kind, shard, keyspace, id: reader.uint(), page: reader.uint(), value: reader.bytes() };
-    case "splicePage":
+    case "editPage":
       return {
         kind,
         shard,
         keyspace,
         id: reader.uint(),
         page: reader.uint(),
-        offset: reader.uint(),
-        length: reader.uint(),
-        value: reader.bytes(),
+        splices: decodeSplices(reader),
       };
     case "deletePage":
       return { kind, shard, keyspace, id: reader.uint(), page: reader.uint() };
@@ -168,13 +167,23 @@ function encodePageMutation(writer: ByteWriter, mutation: PageMutation): void {
   } else if (mutation.kind === "deletePages") writer.uint(mutation.end);
   else writer.uint(mutation.page);
   if (mutation.kind === "putPage") writer.bytes(mutation.value);
-  else if (mutation.kind === "splicePage") encodeSplice(writer, mutation);
+  else if (mutation.kind === "editPage") {
+    writer.uint(mutation.splices.length);
+    for (const splice of mutation.splices) encodeSplice(writer, splice);
+  }
 }
 
 function encodeSplice(writer: ByteWriter, { offset, length, value }: Splice): void {
   writer.uint(offset);
   writer.uint(length);
   writer.bytes(value);
+}
+
+function decodeSplices(reader: CborReader): readonly Splice[] {
+  const splices: Splice[] = [];
+  for (let left = reader.uint(); left > 0; left--)
+    splices.push({ offset: reader.uint(), length: reader.uint(), value: reader.bytes() });
+  return splices;
 }
 
 function decodeKeyMutation(

@@ -18,6 +18,8 @@ import { Tree } from "./tree/tree.ts";
 
 /** Metadata up to this size is logged whole, which costs less than its edits. */
 const WHOLE_BYTES_MAX = 160;
+/** Each edit of the metadata repeats the key in the log. */
+const ROOT_EDITS_MAX = 4;
 
 /**
  * A hash, list, set, sorted set or stream during one command: a tree, and a few bytes of state. Changes reach the transaction only with
@@ -102,15 +104,20 @@ export class Collection {
     const { usage } = this.#pages;
     const { edits } = root;
     root.edits = [];
-    if (saved === undefined || edits === undefined || root.size <= WHOLE_BYTES_MAX) {
+    if (
+      saved === undefined ||
+      edits === undefined ||
+      edits.length > ROOT_EDITS_MAX ||
+      root.size <= WHOLE_BYTES_MAX
+    ) {
       const metadata = encodeMetadata({ type, state, usage }, root.copy());
       transaction.putCollection(key, metadata, this.#deadline, event);
       this.#noteSaved(headerBytesOf(metadata));
       return;
     }
     let unreported = event;
-    for (const { offset, length, bytes } of edits) {
-      transaction.splice(key, saved.bytes + offset, length, bytes, unreported);
+    for (const { offset, length, value } of edits) {
+      transaction.splice(key, saved.bytes + offset, length, value, unreported);
       unreported = NO_EVENT;
     }
     // Each change must write the key, because that gives it a new revision.

@@ -1,4 +1,4 @@
-import type { Edit } from "../../protocol/mutations.ts";
+import type { Edit, Splice } from "../../protocol/mutations.ts";
 import type { BufferPool } from "./buffer-pool.ts";
 import type { KeyEntry } from "./transaction.ts";
 
@@ -29,10 +29,11 @@ export class EditedEntry implements KeyEntry {
   apply(edit: Edit, revision: number): void {
     this.revision = revision;
     if (edit.kind === "setDeadline") this.expiresAt = edit.deadline;
-    else this.#splice(edit.offset, edit.length, edit.value);
+    else if (edit.kind === "splice") this.#splice(edit);
+    else for (const splice of edit.splices) this.#splice(splice);
   }
 
-  #splice(offset: number, length: number, bytes: Uint8Array): void {
+  #splice({ offset, length, value: bytes }: Splice): void {
     const before = this.#length;
     const after = lengthAfterSplice(before, offset, length, bytes.length);
     if (after > this.#buffer.length) {

@@ -5,8 +5,8 @@
 
 import type { KeyspaceId, ShardId } from "../../protocol/ids.ts";
 import type { KeyValue, Scan } from "../../protocol/messages.ts";
+import type { Splice } from "../../protocol/mutations.ts";
 import type { BufferPool } from "./buffer-pool.ts";
-import type { PageEdit } from "./tree/page.ts";
 
 /**
  * The keys of one keyspace in one group. A transaction sees its own writes, and its time does not advance.
@@ -81,7 +81,7 @@ export interface PageStore {
   /** Borrowed until the next call of any method. */
   getPage(shard: ShardId, id: number, page: number): Uint8Array;
   putPage(shard: ShardId, id: number, page: number, value: Uint8Array): void;
-  editPage(shard: ShardId, id: number, page: number, edits: readonly PageEdit[]): void;
+  editPage(shard: ShardId, id: number, page: number, splices: readonly Splice[]): void;
   deletePage(shard: ShardId, id: number, page: number): void;
   /** Copies all pages of a collection, and returns the id of the copy. The log holds no pages: each replica copies its own. */
   copyPages(fromShard: ShardId, fromId: number, shard: ShardId, estimatedBytes: number): number;

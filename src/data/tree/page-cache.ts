@@ -6,8 +6,6 @@ import type { PageStore } from "../transaction.ts";
 import { Page, ROOT } from "./page.ts";
 
 const CLEAN_PAGES_MAX = 1024;
-/** A lower bound of the average size of new tree pages. */
-const NEW_PAGE_BYTES = 512;
 
 /** The pages of one collection during one command. Changes stay here until `save`, so a command that fails has written nothing. */
 export class PageCache {
@@ -48,7 +46,7 @@ export class PageCache {
   }
 
   create(height: number, items: Uint8Array): Page {
-    const page = Page.create(this.#allocate(NEW_PAGE_BYTES), height, items);
+    const page = Page.create(this.#allocate(), height, items);
     this.usage.treePages++;
     return this.editing(page);
   }
@@ -73,7 +71,8 @@ export class PageCache {
 
   /** Keeps `bytes`. Returns the number of their page. */
   createOverflow(bytes: Uint8Array): number {
-    const number = this.#allocate(bytes.length);
+    this.reserve(bytes.length);
+    const number = this.#allocate();
     this.usage.overflowBytes += bytes.length;
     this.#changes.set(number, bytes);
     return number;
@@ -82,6 +81,12 @@ export class PageCache {
   deleteOverflow(number: number, length: number): void {
     this.usage.overflowBytes -= length;
     this.#free(number);
+  }
+
+  /** Counts new bytes, to end a command early that the transaction would reject after `save`. */
+  reserve(bytes: number): void {
+    this.#unsavedBytes += bytes;
+    if (this.#unsavedBytes > CALL_BYTES_MAX) throw transactionTooLarge(CALL_BYTES_MAX);
   }
 
   /** Writes the changes to the transaction. */
@@ -107,10 +112,8 @@ export class PageCache {
     return this.#dirty;
   }
 
-  /** Page numbers are never reused. The check ends a command early that the transaction would reject after `save`. */
-  #allocate(bytes: number): number {
-    this.#unsavedBytes += bytes;
-    if (this.#unsavedBytes > CALL_BYTES_MAX) throw transactionTooLarge(CALL_BYTES_MAX);
+  /** Page numbers are never reused. */
+  #allocate(): number {
     this.usage.id ||= this.#store.newCollectionId();
     return this.usage.nextPage++;
   }

@@ -9,16 +9,10 @@
  * child and the child's page number, as two u48.
  */
 
+import type { Splice } from "../../../protocol/mutations.ts";
 import { writeUint } from "../../lib/big-endian.ts";
 import { copyBytes } from "../../lib/copy-bytes.ts";
 import type { BufferPool, PageBuffer } from "../buffer-pool.ts";
-
-/** Replaces `length` bytes at `offset`. */
-export interface PageEdit {
-  readonly offset: number;
-  readonly length: number;
-  readonly bytes: Uint8Array;
-}
 
 /** The number of the root, which is stored in the collection's metadata. */
 export const ROOT = -1;
@@ -27,24 +21,25 @@ export const OVERFLOW_FLAG = 0x8000;
 export const NO_BYTES: Uint8Array = new Uint8Array(0);
 const U48 = 6;
 const CHILD_BYTES = 2 * U48;
-/** A page with more edits is logged whole. */
-const EDITS_MAX = 4;
+/** What a splice takes in the log besides its bytes, at most. */
+export const SPLICE_BYTES = 8;
 const SPARE_BYTES = 128;
 
 export class Page {
   readonly number: number;
   /** The edits since the page was loaded or saved; `undefined`: it must be written whole. */
-  edits: PageEdit[] | undefined;
+  edits: Splice[] | undefined;
   #bytes: Uint8Array;
   /** The start of each item, and the end of the last one. May be longer than that. */
   readonly #offsets: number[];
   #length = 0;
+  #editedBytes = 0;
 
   private constructor(
     number: number,
     { bytes, offsets }: PageBuffer,
     size: number,
-    edits: PageEdit[] | undefined,
+    edits: Splice[] | undefined,
   ) {
     this.number = number;
     this.edits = edits;
@@ -169,8 +164,9 @@ export class Page {
     }
     if (size !== before) this.#bytes.copyWithin(offset + bytes.length, offset + length, before);
     this.#bytes.set(bytes, offset);
-    if (this.edits?.length === EDITS_MAX) this.edits = undefined;
-    this.edits?.push({ offset, length, bytes });
+    this.#editedBytes += SPLICE_BYTES + bytes.length;
+    if (this.#editedBytes >= size) this.edits = undefined;
+    this.edits?.push({ offset, length, value: bytes });
   }
 
   /** Finds the items from `index` on. */

@@ -24,7 +24,7 @@ function storedTree(limits: PageLimits) {
     getPage: (_shard, _id, page) => pages.get(page)!,
     putPage: (_shard, _id, page, value) => void pages.set(page, value),
     editPage: (_shard, _id, page, edits) => {
-      for (const { offset, length, bytes } of edits) {
+      for (const { offset, length, value: bytes } of edits) {
         const old = pages.get(page)!;
         pages.set(page, Buffer.concat([old.subarray(0, offset), bytes, old.subarray(offset + length)]));
       }

@@ -108,7 +108,9 @@ export class Tree {
 
   #insert(path: Path, key: Uint8Array, value: Uint8Array): void {
     const cache = this.#cache;
-    cache.editing(path.leaf).replaceItems(path.index, 0, encodeItem(cache, key, value));
+    const item = encodeItem(cache, key, value);
+    cache.reserve(item.length);
+    cache.editing(path.leaf).replaceItems(path.index, 0, item);
     this.#addWeight(path, 1);
     this.#root = splitOverfull(cache, this.#limits, path);
   }

@@ -233,7 +233,7 @@ export class GroupData {
         this.withDependents.add(positionOf(shard, keyspace));
         this.#buffer.put(this.#replace(keys.ofPage(shard, keyspace, id, mutation.page)), mutation.value);
         return;
-      case "splicePage":
+      case "editPage":
         this.#edit(keys.ofPage(shard, keyspace, id, mutation.page), mutation, 0);
         return;
       case "deletePage":

@@ -1,4 +1,5 @@
 import { isKeyMutation, type Mutation } from "../../../protocol/mutations.ts";
+import { SPLICE_BYTES } from "../../data/tree/page.ts";
 import { nameOfBytes } from "../../lib/bytes.ts";
 
 /** An upper bound of what a mutation of a page takes in the log, besides the page's bytes. */
@@ -33,8 +34,12 @@ export function loggedBytesOf(mutation: Mutation): number {
     case "splice":
       return mutation.key.length + mutation.value.length;
     case "putPage":
-    case "splicePage":
       return PAGE_MUTATION_BYTES + mutation.value.length;
+    case "editPage":
+      return mutation.splices.reduce(
+        (sum, { value }) => sum + SPLICE_BYTES + value.length,
+        PAGE_MUTATION_BYTES,
+      );
     case "clear":
       return 0;
     default:

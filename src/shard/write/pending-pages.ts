@@ -42,7 +42,7 @@ export class PendingPages {
     const { shard, keyspace, id } = mutation;
     if (mutation.kind === "putPage") {
       this.#collection(shard, keyspace, id).pages.set(mutation.page, plainEntry(mutation.value, revision));
-    } else if (mutation.kind === "splicePage") {
+    } else if (mutation.kind === "editPage") {
       const pending = this.#collection(shard, keyspace, id);
       const { page } = mutation;
       const before = pending.pages.get(page) ?? plainEntry(this.#applied(pending, keyspace, page), revision);

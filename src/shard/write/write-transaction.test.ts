@@ -2,6 +2,8 @@ import { expect, test } from "bun:test";
 import { shardId } from "../../../protocol/ids.ts";
 import { testSeed } from "../../../test/support/seed.ts";
 import { laggingLeader } from "../../../test/support/shard/lagging-leader.ts";
+import type { FieldMap } from "../../data/field-map.ts";
+import { createHash, openHash } from "../../data/hash.ts";
 import { copyKey, renameKey } from "../../data/keys.ts";
 import { createList, openList, popElement, pushElement } from "../../data/list.ts";
 import type { Transaction } from "../../data/transaction.ts";
@@ -157,4 +159,19 @@ test("the node sends heartbeats during a long change of a collection", () => {
     for (let i = 0; i < 10_000; i++) pushElement(list, "right", KEY);
   });
   expect(heartbeats).toBeGreaterThan(10);
+});
+
+test("removals from many pages are logged as edits, not as whole pages", () => {
+  const { run, apply, log } = laggingLeader();
+  const fields = Array.from({ length: 5000 }, (_, i) => utf8(`field ${i}`));
+  const change = (edit: (hash: FieldMap) => void) =>
+    run((transaction) => {
+      const hash = openHash(transaction, KEY) ?? createHash(transaction, KEY);
+      edit(hash);
+      hash.collection.save("changed");
+    });
+  change((hash) => fields.map((field) => hash.set(field, KEY)));
+  apply();
+  change((hash) => fields.slice(0, 1000).map((field) => hash.delete(field)));
+  expect(log[0]!.length).toBeLessThan(12 * 1000);
 });

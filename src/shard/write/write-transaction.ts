@@ -1,6 +1,6 @@
 import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
 import { VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
-import type { Mutation } from "../../../protocol/mutations.ts";
+import type { Mutation, Splice } from "../../../protocol/mutations.ts";
 import type { BufferPool } from "../../data/buffer-pool.ts";
 import { pageBytesOf, usageOf } from "../../data/collection-header.ts";
 import { hasExpired } from "../../data/deadlines.ts";
@@ -13,7 +13,6 @@ import {
   type ScanPage,
   type Transaction,
 } from "../../data/transaction.ts";
-import type { PageEdit } from "../../data/tree/page.ts";
 import { GroupScope, type KeyLayout } from "../group-scope.ts";
 import { FIRST_REVISION, type GroupData } from "../state/group-data.ts";
 import { compactMutations, loggedBytesOf } from "./compact-mutations.ts";
@@ -184,20 +183,10 @@ export class WriteTransaction implements Transaction {
     this.#add({ kind: "putPage", shard, keyspace: this.keyspace, id, page, value });
   }
 
-  editPage(shard: ShardId, id: number, page: number, edits: readonly PageEdit[]): void {
+  editPage(shard: ShardId, id: number, page: number, splices: readonly Splice[]): void {
     if (!this.#overlay.writesPage(shard, this.keyspace, id, page, this.#revision))
       this.#countPages(EDITED_PAGE_BYTES);
-    for (const { offset, length, bytes } of edits)
-      this.#add({
-        kind: "splicePage",
-        shard,
-        keyspace: this.keyspace,
-        id,
-        page,
-        offset,
-        length,
-        value: bytes,
-      });
+    this.#add({ kind: "editPage", shard, keyspace: this.keyspace, id, page, splices });
   }
 
   deletePage(shard: ShardId, id: number, page: number): void {

@@ -42,11 +42,11 @@ export const anyEffects = fc.record({
       fc.record({ kind: fc.constant("notify"), ...onKey }),
       fc.record({ kind: fc.constant("putPage"), ...onPage, value: bytes }),
       fc.record({
-        kind: fc.constant("splicePage"),
+        kind: fc.constant("editPage"),
         ...onPage,
-        offset: wholeNumber,
-        length: wholeNumber,
-        value: bytes,
+        splices: fc.array(fc.record({ offset: wholeNumber, length: wholeNumber, value: bytes }), {
+          maxLength: 3,
+        }),
       }),
       fc.record({ kind: fc.constant("deletePage"), ...onPage }),
       fc.record({ kind: fc.constant("deletePages"), ...inShard, id: wholeNumber, end: wholeNumber }),
