@@ -21,12 +21,14 @@ import {
 import { payloadsOf } from "./payloads.ts";
 
 const LIMIT_MIB = 512;
-const COLLECTIONS = 1024;
-const ELEMENTS = 4096;
-const ELEMENT_BYTES = 512;
-const RANDOM_READS = 100_000;
+const COLLECTIONS = 512;
+const ELEMENTS = 1024;
+const ELEMENT_BYTES = 4096;
+const RANDOM_READS = 50_000;
 const PIPELINE = 50;
-const WRITERS = 4;
+const WRITERS = 2;
+const RETRY_MS = 500;
+const RETRIES_MAX = 120;
 
 /** A command that reads one element, and its reply. */
 const LOOKUPS: Record<CollectionType, (key: string, index: number, element: string) => [Words, unknown]> = {
@@ -62,9 +64,21 @@ export const measureMemory: Part = async (share, tell) => {
   };
 
   const numbers = Array(count).keys();
-  const write = async (): Promise<void> => {
-    for (const n of numbers)
+  let refusals = 0;
+  const writeCollection = async (n: number, attempt = 0): Promise<void> => {
+    try {
+      if (attempt > 0) await node.send(["DEL", `c:${n}`]);
       await fill(node, typeOf(n), `c:${n}`, ELEMENTS, (index) => payloadAt(n * ELEMENTS + index));
+    } catch (error) {
+      // The node refuses writes while its compactions lag.
+      if (!(error as Error).message.startsWith("TRYAGAIN") || attempt === RETRIES_MAX) throw error;
+      refusals++;
+      await Bun.sleep(RETRY_MS);
+      await writeCollection(n, attempt + 1);
+    }
+  };
+  const write = async (): Promise<void> => {
+    for (const n of numbers) await writeCollection(n);
   };
   await phase("write", count * ELEMENTS, () => Promise.all(Array.from({ length: WRITERS }, write)));
 
@@ -91,6 +105,6 @@ export const measureMemory: Part = async (share, tell) => {
   return [
     tableOf(["phase", "seconds", "elements a second", "peak resident so far, MiB"], rows),
     `${formatNumber(count)} collections of all types with elements of ${ELEMENT_BYTES} bytes: ${formatNumber((count * ELEMENTS * ELEMENT_BYTES) / MIB)} MiB, ${formatNumber(node.diskBytes() / MIB)} MiB on disk.`,
-    `The node is sized for ${LIMIT_MIB} MiB. The kernel does not enforce that limit.`,
+    `The node is sized for ${LIMIT_MIB} MiB. The kernel does not enforce that limit. Writes repeated after TRYAGAIN: ${refusals}.`,
   ].join("\n");
 };
