@@ -35,6 +35,6 @@ export function wrongType(): DataError {
 export function transactionTooLarge(bytesMax: number): TransactionAborted {
   return new TransactionAborted(
     "TOO_LARGE",
-    `the writes and replies of a transaction may have at most ${bytesMax} bytes; nothing was changed`,
+    `the writes and replies of a command or transaction may have at most ${bytesMax} bytes; nothing was changed`,
   );
 }

@@ -61,7 +61,8 @@ export interface Transaction extends PageStore {
   savepoint(): void;
   /** Undoes the writes since the last savepoint, or all writes if there is none. */
   rollBack(): void;
-  /** Must follow each command of a pipeline. Checks the size limit, which includes the reply because the log stores it with the writes. */
+  /** Must follow each command of a pipeline. Checks the size limit, which includes the reply because the log stores it with the writes.
+   * A negative number exempts bytes from the limit. */
   reserve(replyBytes: number): void;
   /** Whether the writes and replies so far are enough for one log record. A pipeline must end then. */
   readonly isFull: boolean;

@@ -29,10 +29,14 @@ export class GroupScope implements ShardScope {
   /** The shard of all keys, if they need no hashing. */
   #onlyShard: ShardId | undefined;
   #stepShard: ShardId | undefined;
+  /** A command asks for the shard of one key several times. */
+  #lastKey: Uint8Array | undefined;
+  #lastShard: ShardId;
 
   constructor(group: { readonly shards: ShardRange }) {
     this.#group = group;
     this.home = group.shards.first;
+    this.#lastShard = this.home;
   }
 
   /** Starts a transaction. Without `layout`, the router has verified that the request uses only `home`. */
@@ -40,13 +44,17 @@ export class GroupScope implements ShardScope {
     this.home = home;
     this.needsPin = false;
     this.#stepShard = home;
+    this.#lastKey = undefined;
     this.#clusterShards = layout?.shards ?? 0;
     const isColocated = keyspace !== undefined && layout?.slotOfKeyspace(keyspace) !== undefined;
     this.#onlyShard = isColocated || this.#clusterShards <= 1 ? home : undefined;
   }
 
   shardOf(key: Uint8Array): ShardId {
-    return this.#onlyShard ?? shardOfSlot(slotOf(key), this.#clusterShards);
+    if (this.#onlyShard !== undefined) return this.#onlyShard;
+    if (key !== this.#lastKey) this.#lastShard = shardOfSlot(slotOf(key), this.#clusterShards);
+    this.#lastKey = key;
+    return this.#lastShard;
   }
 
   holds(shard: ShardId): boolean {

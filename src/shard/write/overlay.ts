@@ -50,6 +50,8 @@ export class Overlay {
   readonly #buffers = new BufferPool();
   /** The revision of the last mutation that gave a key a deadline or pages. */
   #dependentsRevision = 0;
+  #lastKey: Uint8Array | undefined;
+  #lastName = "";
 
   constructor(data: GroupData) {
     this.#data = data;
@@ -78,6 +80,7 @@ export class Overlay {
   truncate(length: number): void {
     this.#mutations.length = length;
     this.#revisions.length = length;
+    this.#lastKey = undefined;
     if (this.#indexed <= length) return;
     this.#index.clear();
     this.#pages.clear();
@@ -110,7 +113,7 @@ export class Overlay {
   /** The entry of a key, which may have expired. Borrowed until the next read. */
   get(shard: ShardId, keyspace: KeyspaceId | undefined, key: Uint8Array): KeyEntry | undefined {
     const pending = this.#pendingIn(shard, keyspace);
-    const entry = pending?.entries.get(nameOfBytes(key));
+    const entry = pending?.entries.get(this.#nameOf(key));
     if (entry !== undefined) return entry.value === undefined ? undefined : entry;
     return pending?.clearedAt === undefined ? this.#data.get(shard, keyspace, key) : undefined;
   }
@@ -164,6 +167,13 @@ export class Overlay {
     }
   }
 
+  /** A command uses one key several times. Keys are never modified, so the same array has the same name. */
+  #nameOf(key: Uint8Array): string {
+    if (key !== this.#lastKey) this.#lastName = nameOfBytes(key);
+    this.#lastKey = key;
+    return this.#lastName;
+  }
+
   #pendingIn(shard: ShardId, keyspace: KeyspaceId | undefined): PendingKeyspace | undefined {
     this.#updateIndex();
     return this.#index.get(positionOf(shard, keyspace));
@@ -191,7 +201,7 @@ export class Overlay {
       this.#index.set(positionOf(shard, keyspace), pending);
     }
     const { entries } = pending;
-    const name = nameOfBytes(key);
+    const name = this.#nameOf(key);
     if (pending.sortedNames !== undefined && !entries.has(name)) pending.sortedNames = undefined;
     if (mutation.kind === "put") {
       const { value, deadline, isCollection } = mutation;

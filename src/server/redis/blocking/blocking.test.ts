@@ -1,4 +1,5 @@
 import { afterEach, describe, expect, test } from "bun:test";
+import { VALUE_BYTES_MAX } from "../../../../protocol/limits.ts";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { type MemoryNode, startMemoryNodes } from "../../../../test/support/server/memory-node.ts";
 import { sendCommands } from "../../../../test/support/server/random/compare.ts";
@@ -140,4 +141,13 @@ test("waiters are served by the next leader", async () => {
   await all.find((node) => node.port === port)!.node.stop();
   await (await connect(0))("RPUSH q a b c d");
   expect((await Promise.all(waiters.map(({ reply }) => reply))).sort()).toEqual(["q a", "q b", "q c", "q d"]);
+});
+
+test("an element of the largest size moves between lists", async () => {
+  nodes = await startMemoryNodes(3, { timings: {}, server: { stopMsMax: 200 } });
+  const redis = await connect(0);
+  const element = "x".repeat(VALUE_BYTES_MAX);
+  await redis(`RPUSH a ${element}`);
+  expect((await redis("BLMOVE a b LEFT LEFT 0")).length).toBe(element.length);
+  expect(await redis("LLEN a", "LLEN b")).toBe("0, 1");
 });

@@ -251,7 +251,7 @@ export class Dispatcher implements ReplySink {
       client: id,
       leadership: () => {
         const place = cluster.topology()?.shards[shard];
-        return `${place?.leader} ${place?.term}`;
+        return `${place?.leader} ${place?.term} ${cluster.groupsOf(database).count}`;
       },
       // A reader is woken while a replica applies an entry. A consumer of the leader's own node joins the entry that has woken it.
       repeat: pending.isReadOnly ? () => guard.later(send) : send,
