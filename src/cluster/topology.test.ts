@@ -148,3 +148,26 @@ test("desired learners are listed before they have a replica", () => {
   // n2 is a learner that becomes a voter.
   expect(shards).toEqual([{ leader: null, term: 0, replicas: [n1, n2], copies: [n3] }]);
 });
+
+test("the topology has the new term of a leader that is elected again", () => {
+  const set = {
+    shards: shardRange(0),
+    desiredVoters: [n1],
+    desiredLearners: [],
+    promoted: [],
+    current: { voters: [n1], learners: [] },
+  };
+  const membership = {
+    metadata: { version: 3, clusterId: "aa", featureLevel: { level: 1 }, nodes: {} },
+    replicaSets: [set],
+    connected: [],
+  } as unknown as Membership;
+  let term = 4;
+  const leaders = { claimOf: () => ({ leader: n1, term }) } as unknown as LeaderHints;
+  const source = topologyOf({ replicaOf: () => undefined }, membership, leaders, {
+    stateOf: () => undefined,
+  });
+  expect(source.current().shards[0]!.term).toBe(4);
+  term = 5;
+  expect(source.current().shards[0]!.term).toBe(5);
+});
