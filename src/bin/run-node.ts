@@ -110,6 +110,7 @@ async function build(
     { createNode },
     { describeSizes, faultOfMachine, machineSizes },
     { systemLimits, systemMemoryUse },
+    { guardMemory },
     { bunTransport },
     { CertificateFiles },
     { SecretFile },
@@ -120,6 +121,7 @@ async function build(
     import("../node/node.ts"),
     import("../node/machine-sizes.ts"),
     import("../env/system-limits.ts"),
+    import("../env/memory-guard.ts"),
     import("../env/bun-transport.ts"),
     import("../env/system-certificates.ts"),
     import("../env/secret-file.ts"),
@@ -131,6 +133,7 @@ async function build(
   const fault = faultOfMachine(machine);
   if (fault !== undefined) throw new StartError(fault);
   const sizes = machineSizes(machine);
+  guardMemory(machine.memoryBytes);
   const certificates =
     config.tls === undefined ? undefined : new CertificateFiles(config.tls, config.requireTls === true, log);
   const ownSecret = join(config.dataDirectory, SECRET_FILE);
