@@ -120,7 +120,11 @@ export class Services {
       },
       led: (note) => {
         const { host } = this.components!;
-        for (const shard of host.ledShards()) note(shard, host.replicaOf(shard)!.term);
+        for (const shard of host.ledShards()) {
+          const replica = host.replicaOf(shard)!;
+          // Gossip keeps the highest term of a shard, so the parent's term would hide the leaders of the child.
+          if (!replica.hasPendingSplit) note(shard, replica.term);
+        }
       },
     });
     const info = { node: config.id, version, processId: process.pid };

@@ -210,6 +210,11 @@ export class Replica {
     );
   }
 
+  /** Whether the log has a split that is not applied yet. The child's term may then be lower than this replica's. */
+  get hasPendingSplit(): boolean {
+    return this.#splitter?.pending.isInLog === true;
+  }
+
   /** See `KeyValueMachine.isPinned`. */
   get isPinned(): boolean {
     return this.#deps.splits?.machine.isPinned === true;
@@ -649,7 +654,7 @@ export class Replica {
   followMembers(desired: Members, declining?: ReadonlySet<NodeId>): boolean {
     if (!this.isLeader || this.#installer.isInProgress || !this.isRangeRecorded) return false;
     // A member that is removed now might never learn that the split is committed, and the child may need its vote.
-    if (this.#splitter?.pending.isInLog) return false;
+    if (this.hasPendingSplit) return false;
     if (this.#deps.splits?.needsSnapshots && this.#log.compacted.index === 0) return false;
     if (!this.#memberChanges.step(desired, declining)) return false;
     this.#idleTicks = 0;

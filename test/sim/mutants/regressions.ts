@@ -85,4 +85,10 @@ export const FOUND_MUTANTS: readonly Mutant[] = [
     "return [leadership, ",
     "return [claim?.leader, ",
   ),
+  mutant(
+    "parent-announces-its-term-for-the-child",
+    "src/node/services.ts",
+    "!replica.hasPendingSplit",
+    "true",
+  ),
 ];

@@ -155,12 +155,7 @@ export const SPLIT_MUTANTS: readonly Mutant[] = [
     test: [STEPS, "unapplied split"] as const,
   },
   {
-    ...mutant(
-      "members-change-before-the-split-is-applied",
-      REPLICA,
-      "this.#splitter?.pending.isInLog",
-      "false",
-    ),
+    ...mutant("members-change-before-the-split-is-applied", REPLICA, "this.hasPendingSplit", "false"),
     test: [STEPS, "changes no members"] as const,
   },
   {
