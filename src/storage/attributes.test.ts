@@ -38,8 +38,8 @@ function expectEntries(engine: Engine): void {
   // The third read of a key in a table hits the value cache.
   for (let read = 0; read < 3; read++)
     for (const entry of ENTRIES) expect(engine.getEntry(entry.value)).toEqual(entry);
-  for (const { value, expiresAt } of ENTRIES)
-    expect(engine.getEntry(value, undefined, 2e12) === undefined).toBe(expiresAt !== 0);
+  for (const { value, expiresAt, revision } of ENTRIES)
+    expect(engine.getEntry(value, undefined, 2e12) === undefined).toBe(expiresAt !== 0 && revision === 0);
 }
 
 test("a revision takes as few bytes as it needs", () => {

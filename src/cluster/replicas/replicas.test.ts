@@ -13,6 +13,7 @@ import type { Entry, GroupMessage } from "../../../protocol/peer-messages.ts";
 import { shardRange } from "../../../protocol/shard-range.ts";
 import { inlineBackground } from "../../../test/support/inline-background.ts";
 import { MemoryFileSystem } from "../../../test/support/memory-fs.ts";
+import { NO_WAITERS } from "../../../test/support/shard/data-path.ts";
 import { MemoryEngine } from "../../../test/support/storage/memory-engine.ts";
 import { seededRandom } from "../../lib/prng.ts";
 import { type CommittedMembers, initialConfiguration } from "../../raft/configuration.ts";
@@ -148,6 +149,7 @@ async function votesFor(dropped: boolean): Promise<boolean> {
         replica = shard;
       },
       wake: silent,
+      calls: { waiters: NO_WAITERS },
     },
     send: (_group: number, message: GroupMessage) => void sent.push(message),
   };

@@ -9,6 +9,7 @@ import { openLsm } from "../../storage/lsm.ts";
 import { ApplyBuffer } from "../state/apply-buffer.ts";
 import { EngineKeys } from "../state/engine-keys.ts";
 import { GroupData } from "../state/group-data.ts";
+import { TurnBudget } from "../turn-budget.ts";
 import { GroupReader, type GroupReaderDependencies } from "./group-reader.ts";
 
 test("explain reports a value as expired before the leader has deleted it", async () => {
@@ -19,7 +20,10 @@ test("explain reports a value as expired before the leader has deleted it", asyn
   const data = new GroupData(shardRange(0), new EngineKeys(), buffer, "");
   const key = utf8("k");
   buffer.put(data.engineKey(data.shards.first, undefined, key), utf8("value"), 10, 2);
-  const reader = new GroupReader({ machine: { data } } as GroupReaderDependencies);
+  const reader = new GroupReader({
+    machine: { data },
+    budget: new TurnBudget(env.clock, () => {}),
+  } as GroupReaderDependencies);
   const explainAt = (logMs: number) => {
     const time = { logMs, clockMs: logMs, wallMs: logMs, checksClockExpiry: false };
     return reader.read(data.shards.first, { kind: "explain", key, consistency: "stale" }, 0, time);

@@ -44,6 +44,7 @@ test.each(NAMED_COMMANDS)(
       subcommand === undefined ? found : found.subcommands.get(subcommand.toUpperCase())!;
     if (command.subcommands.size === 0 && !WITHOUT_CATEGORY.test(name)) expect(subjects).not.toEqual([]);
     const args = Array.from({ length: Math.max(4, Math.abs(command.arity)) }, () => utf8("1"));
+    if (command.row.keys?.[0]?.keyword === "STREAMS") args.splice(-3, 1, utf8("STREAMS"));
     const missing = (...commands: string[]) => {
       const user = { ...newUser("app"), commands: ["-@all", ...commands], keys: ["~*"], channels: ["*"] };
       return authorize(new Permissions(user, NAMED_COMMANDS), command, args);
