@@ -84,6 +84,8 @@ function setTracking(context: CommandContext, args: Arguments, position: number)
     }
   };
   if (options.redirect === 0 || server.connection(options.redirect) !== undefined) apply();
+  // Nodes of earlier versions cannot decode the question.
+  else if (!server.features.isActive("effects")) context.error(position, NEEDS_LEVEL);
   else
     sendToConnection(server, options.redirect, new Uint8Array(0), (result) => {
       if (result === "sent" && server.connection(context.id) !== undefined) apply();
