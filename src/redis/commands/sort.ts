@@ -45,6 +45,8 @@ interface Weighted {
   readonly index: number;
 }
 
+/** The elements and weights that one SORT keeps in memory. A list can repeat an element, and with it a long weight, any number of times. */
+const HELD_BYTES_MAX = 128 * 1024 * 1024;
 const ELEMENT: SortPattern = { kind: "element" };
 const SYNTAX =
   "key [BY by-pattern:pattern] [LIMIT offset:integer count:integer] [GET get-pattern:pattern] +... [ASC | DESC] [ALPHA]";
@@ -124,12 +126,19 @@ function* select(transaction: Transaction, source: Source, options: SortOptions)
   const from = Math.min(size, Math.max(0, options.offset));
   const to = options.count < 0 ? size : Math.min(size, from + options.count);
   const elements: string[] = [];
+  let heldBytes = 0;
+  const hold = (bytes: Uint8Array): string => {
+    heldBytes += bytes.length;
+    if (heldBytes > HELD_BYTES_MAX)
+      throw new CommandError(`ERR SORT may hold at most ${HELD_BYTES_MAX} bytes of elements and weights`);
+    return nameOfBytes(bytes);
+  };
   if (by === undefined) {
     const cursor =
       isDescending && !source.isSet
         ? source.range(size - to, size - from, true)
         : source.range(from, to, false);
-    while (cursor.next()) yield void elements.push(nameOfBytes(source.elementAt(cursor)));
+    while (cursor.next()) yield void elements.push(hold(source.elementAt(cursor)));
     return elements;
   }
   const sign = isDescending ? -1 : 1;
@@ -139,11 +148,11 @@ function* select(transaction: Transaction, source: Source, options: SortOptions)
   );
   for (const cursor = source.range(0, size, false); cursor.next(); yield) {
     const bytes = source.elementAt(cursor);
-    const element = nameOfBytes(bytes);
+    const element = hold(bytes);
     const weight = by === ELEMENT ? bytes : lookUp(transaction, by, element);
     const number = weight === undefined ? -Number(isAlpha) : isAlpha ? 0 : parseLenientDouble(weight, false);
     if (number === undefined) throw new CommandError("ERR One or more scores can't be converted into double");
-    const text = isAlpha && by !== ELEMENT ? nameOfBytes(weight ?? NO_BYTES) : element;
+    const text = isAlpha && by !== ELEMENT ? hold(weight ?? NO_BYTES) : element;
     heap.add({ element, number, text, index: heap.size });
   }
   for (let rank = 0; rank < to; rank++, yield) {
