@@ -25,6 +25,7 @@ test("every example in the help is valid", () => {
 
 test("a mistyped command or option gets a suggestion", () => {
   expect(messageOf("gte x")).toBe("unknown command 'gte' (Did you mean get?). See help.");
+  expect(messageOf("lrang jobs")).toBe("unknown command 'lrang' (Did you mean lrange?). See help.");
   expect(messageOf("scan --limt 3")).toBe(
     "unknown option '--limt' (Did you mean --limit?). Put -- before keys and values that begin with a dash. See help.",
   );

@@ -16,7 +16,7 @@ import { addConnectionOptions, type ConnectionSettings } from "./connection-opti
 import { commandPosition, PROGRAMS } from "./programs.ts";
 import { findCommand } from "./prompt-commands.ts";
 import type { Word } from "./quoting.ts";
-import { isRedisCommand } from "./redis/command-names.ts";
+import { isRedisCommand, REDIS_COMMAND_NAMES } from "./redis/command-names.ts";
 
 export type ParsedLine =
   | ({ readonly kind: "action"; readonly settings: Settings } & Plan)
@@ -85,10 +85,23 @@ export function parseLine(words: readonly Word[], surface: Surface, name = "flot
       const help = args.indexOf("help");
       return parseLine(help < 0 ? [] : words.slice(help + 1), surface, name);
     }
-    return { kind: "usage", message: usageMessage(error, surface, args[commandPosition(args)] ?? "") };
+    const shown = error.code === "commander.unknownCommand" ? withRedisSuggestions(program, error) : error;
+    return { kind: "usage", message: usageMessage(shown, surface, args[commandPosition(args)] ?? "") };
   }
   assert(planned !== undefined, "commander neither ran a command nor reported an error");
   return { kind: "action", ...planned, settings: settingsOf(program.opts()) };
+}
+
+/** Commander suggests only its own commands, and only in an error. So this adds Redis' names, and parses the unknown one again. */
+function withRedisSuggestions(program: CommanderCommand, error: CommanderError): CommanderError {
+  for (const name of REDIS_COMMAND_NAMES) if (findCommand(name) === undefined) program.command(name);
+  try {
+    program.parse(["--", program.args[0]!], { from: "user" });
+  } catch (repeated) {
+    if (repeated instanceof CommanderError) return repeated;
+    throw repeated;
+  }
+  return error;
 }
 
 const MISPLACED_HELP =
