@@ -84,6 +84,7 @@ export class Client {
 
   readonly #runner: RequestRunner;
   readonly #commands: CommandRunner;
+  readonly #keyspace: Keyspace | undefined;
   /** Runs requests on keys, in the client's keyspace. */
   readonly #keys: KeyRunner;
   /** The keyspace of this client's keys. */
@@ -95,6 +96,7 @@ export class Client {
 
   private constructor(runner: RequestRunner, commands: CommandRunner, keyspace?: Keyspace) {
     this.#commands = commands;
+    this.#keyspace = keyspace;
     this.#runner = runner;
     this.#keys = keyspace === undefined ? runner : new KeyspaceRunner(runner, keyspace);
     this.keyspaceName = keyspace?.name ?? DEFAULT_KEYSPACE;
@@ -575,7 +577,7 @@ export class Client {
   async #command(args: readonly CommandArgument[], options: CommandOptions | undefined): Promise<BytesReply> {
     try {
       // `checkMethods` has converted the arguments.
-      return await this.#commands.run(args as readonly Uint8Array[], this, options?.signal);
+      return await this.#commands.run(args as readonly Uint8Array[], this.#keyspace, options?.signal);
     } catch (error) {
       throw error instanceof FlotillaError ? atCaller(error, undefined) : rejectionFor("command", error);
     }

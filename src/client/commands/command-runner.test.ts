@@ -169,3 +169,18 @@ test("commands follow MOVED", async () => {
     expect(await client.command<number>(["RPUSH", key, "v"])).toBe(1);
   }
 });
+
+test.each([true, false])(
+  "a new keyspace with the name of a dropped one is separate; connected: %p",
+  async (isConnected) => {
+    const { client } = await start();
+    await client.createKeyspace("carts");
+    const dropped = await client.keyspace("carts");
+    if (isConnected) await dropped.command(["RPUSH", "list", "a"]);
+    await client.dropKeyspace("carts");
+    await client.createKeyspace("carts");
+    await expect(dropped.command(["RPUSH", "list", "b"])).rejects.toMatchObject({ outcome: "notDone" });
+    const created = await client.keyspace("carts");
+    expect(await created.command<number>(["RPUSH", "list", "c"])).toBe(1);
+  },
+);

@@ -4,6 +4,8 @@
  * that was not sent, was refused, or only reads.
  */
 import { ERRORS } from "../../../protocol/errors.ts";
+import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
+import type { Keyspace } from "../../../protocol/messages.ts";
 import type { RespCommand } from "../../../protocol/resp.ts";
 import type { BytesReply } from "../../../protocol/resp-reply.ts";
 import {
@@ -13,18 +15,14 @@ import {
   isWritingScript,
   mayBlock,
 } from "../../../protocol/single-command.ts";
+import { slotOfKeyspace } from "../../../protocol/slots.ts";
 import { parseAddress } from "../../lib/address.ts";
 import { fromUtf8, utf8 } from "../../lib/bytes.ts";
-import { PONG } from "../answers.ts";
+import { KEYSPACES, PONG } from "../answers.ts";
 import { FlotillaError, type Outcome, outcomeInWords } from "../errors.ts";
 import type { ClientEnv, RequestRunner, RunnerOptions } from "../request-runner.ts";
 import type { Attempt, Delivery } from "./redis-connection.ts";
 import { RedisConnections } from "./redis-connections.ts";
-
-export interface CommandTarget {
-  readonly keyspaceName: string;
-  readonly keyspaceSlot: number | undefined;
-}
 
 interface Call {
   readonly connections: RedisConnections;
@@ -45,7 +43,8 @@ export class CommandRunner {
   readonly #runner: RequestRunner;
   readonly #options: RunnerOptions;
   readonly #env: ClientEnv;
-  readonly #keyspaces = new Map<string, RedisConnections>();
+  /** By id, because a new keyspace may get the name of a dropped one. */
+  readonly #keyspaces = new Map<Keyspace["id"] | undefined, RedisConnections>();
   /** By the name of a command: whether a node has said that it only reads. */
   readonly #readOnly = new Map<string, Promise<boolean>>();
   #isClosed = false;
@@ -56,16 +55,16 @@ export class CommandRunner {
     this.#env = env;
   }
 
-  /** Rejects with a `FlotillaError`, or with a `ProtocolError` for a command that cannot be sent. */
-  async run(args: RespCommand, target: CommandTarget, signal?: AbortSignal): Promise<BytesReply> {
+  /** Rejects with a `FlotillaError`, or with a `ProtocolError` for a command that cannot be sent. `keyspace`: `undefined` is the default one. */
+  async run(args: RespCommand, keyspace: Keyspace | undefined, signal?: AbortSignal): Promise<BytesReply> {
     const command = encodeSingleCommand(args);
-    const connections = this.#connectionsOf(target.keyspaceName);
+    const connections = this.#connectionsOf(keyspace);
+    const slot = keyspace?.colocated ? slotOfKeyspace(keyspace.id) : 0;
     const deadlineMs = this.#runner.nowMs() + this.#options.requestTimeoutMs;
     const call: Call = { connections, command, isBlocking: mayBlock(args), deadlineMs, signal };
     const isScript = isWritingScript(args);
     let failed: string | undefined;
-    const home = (): string =>
-      (connections.home ??= this.#runner.addressFor(target.keyspaceSlot ?? 0, failed));
+    const home = (): string => (connections.home ??= this.#runner.addressFor(slot, failed));
     let redirect: string | undefined;
     for (let attempts = 0; ; attempts++) {
       const address = redirect ?? home();
@@ -95,14 +94,24 @@ export class CommandRunner {
     for (const connections of this.#keyspaces.values()) connections.close();
   }
 
-  #connectionsOf(keyspace: string): RedisConnections {
-    let connections = this.#keyspaces.get(keyspace);
+  #connectionsOf(keyspace: Keyspace | undefined): RedisConnections {
+    let connections = this.#keyspaces.get(keyspace?.id);
     if (connections === undefined) {
       const ping = (address: string) => this.#runner.run({ kind: "ping" }, PONG, { address });
-      connections = new RedisConnections(keyspace, this.#options, this.#env, ping);
-      this.#keyspaces.set(keyspace, connections);
+      const validateKeyspace = keyspace && ((address: string) => this.#validateKeyspace(keyspace, address));
+      const name = keyspace?.name ?? DEFAULT_KEYSPACE;
+      connections = new RedisConnections(name, this.#options, this.#env, { ping, validateKeyspace });
+      this.#keyspaces.set(keyspace?.id, connections);
     }
     return connections;
+  }
+
+  /** SELECT takes a name, and looks it up in the node's own list first. */
+  async #validateKeyspace({ id, name }: Keyspace, address: string): Promise<string | undefined> {
+    const request = { kind: "listKeyspaces", consistency: "stale", forwarded: false } as const;
+    const keyspaces = await this.#runner.run(request, KEYSPACES, { address });
+    const isReplaced = keyspaces.some((other) => other.name === name && other.id > id);
+    return isReplaced ? `ERR keyspace ${id} was dropped` : undefined;
   }
 
   #attempt({ connections, command, isBlocking, deadlineMs, signal }: Call, address: string): Promise<Result> {

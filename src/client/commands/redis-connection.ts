@@ -24,6 +24,8 @@ export interface RedisConnectionSetup extends ConnectionEnv, ConnectionOptions {
   readonly greeting: readonly Uint8Array[];
   /** Resolves if the node answers on its other connection. */
   ping(address: string): Promise<unknown>;
+  /** Called after the greeting. Resolves to an error if SELECT has found another keyspace with the same name. */
+  readonly validateKeyspace: ((address: string) => Promise<string | undefined>) | undefined;
 }
 
 /** A pipelined RESP3 connection to a node. It never reconnects. */
@@ -37,6 +39,7 @@ export class RedisConnection implements ConnectionHandler {
   readonly #sent = new Set<Attempt>();
   #greetingRepliesLeft: number;
   #timer: Timer | undefined;
+  #isReady = false;
   #isClosed = false;
 
   /** `address` must be valid. */
@@ -84,7 +87,7 @@ export class RedisConnection implements ConnectionHandler {
         this.#sent.delete(attempt!);
         attempt?.done({ kind: "reply", reply });
       } else if (reply instanceof Error) this.#end(() => ({ kind: "refused", error: reply.message }));
-      else if (--this.#greetingRepliesLeft === 0) this.#flush();
+      else if (--this.#greetingRepliesLeft === 0) this.#finishGreeting();
     }
     this.#watchSilence();
   }
@@ -97,8 +100,19 @@ export class RedisConnection implements ConnectionHandler {
     this.close(error?.message ?? "the node closed the connection");
   }
 
+  #finishGreeting(): void {
+    const { validateKeyspace } = this.#setup;
+    const finish = (error: string | undefined): void => {
+      if (error !== undefined) this.#end(() => ({ kind: "refused", error }));
+      this.#isReady = true;
+      this.#flush();
+    };
+    if (validateKeyspace === undefined) finish(undefined);
+    else validateKeyspace(this.address).then(finish, ({ message }: Error) => this.close(message));
+  }
+
   #flush(): void {
-    if (this.#isClosed || this.#greetingRepliesLeft > 0) return;
+    if (this.#isClosed || !this.#isReady) return;
     const attempts = this.#unsent.filter(({ isAbandoned }) => !isAbandoned);
     this.#unsent = [];
     if (attempts.length === 0) return;

@@ -23,14 +23,14 @@ export class RedisConnections {
     keyspace: string,
     options: ConnectionOptions,
     env: ConnectionEnv,
-    ping: RedisConnectionSetup["ping"],
+    checks: Pick<RedisConnectionSetup, "ping" | "validateKeyspace">,
   ) {
     const { login } = options;
     const auth = login === undefined ? [] : [utf8("AUTH"), utf8(login.user), login.password];
     const commands = [[utf8("HELLO"), utf8("3"), ...auth]];
     if (keyspace !== DEFAULT_KEYSPACE) commands.push([utf8("SELECT"), utf8(keyspace)]);
     const { clock, transport } = env;
-    this.#setup = { ...options, clock, transport, ping, greeting: commands.map(encodeCommand) };
+    this.#setup = { ...options, ...checks, clock, transport, greeting: commands.map(encodeCommand) };
   }
 
   shared(address: string): RedisConnection {
