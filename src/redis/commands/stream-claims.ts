@@ -10,6 +10,7 @@ import { collectionCommands, integerFrom } from "./collection-parts.ts";
 import {
   actAsConsumer,
   counter,
+  DELIVERED_BYTES_MAX,
   exactId,
   existingGroup,
   NONDETERMINISTIC,
@@ -130,12 +131,15 @@ function claimScanned(transaction: Transaction, args: Arguments, reply: Reply): 
   actAsConsumer(group, args[3]!, wallMs, (consumer) => {
     // Claims change only what follows the examined entries in the tree, so the rank stays valid.
     let { from: rank, to: end } = pending.between(start, MAX_ID);
+    let bytes = 0;
     for (let left = count * ATTEMPTS_PER_CLAIM; left > 0 && rank < end && changes() < count; left--) {
       const id = pending.keyAt(rank);
       const outcome = claimOne(group, consumer, id, claim);
       found[outcome].push(id);
       if (outcome === "deleted") end--;
       else rank++;
+      if (outcome === "claimed" && !claim.isJustId) bytes += group.stream.entries.get(id)!.length;
+      if (bytes >= DELIVERED_BYTES_MAX) break;
     }
     if (rank < end) next = pending.keyAt(rank);
     return changes() > 0;

@@ -1,4 +1,5 @@
 /** XREAD and XREADGROUP. */
+import { VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
 import { typeOf } from "../../data/collection-header.ts";
 import type { Consumer, Group } from "../../data/stream/group.ts";
 import { compareIds, formatId, MAX_ID, MIN_ID, type StreamId } from "../../data/stream/id.ts";
@@ -16,6 +17,7 @@ import type { Reply } from "../reply.ts";
 import { collectionCommands } from "./collection-parts.ts";
 import {
   actAsConsumer,
+  DELIVERED_BYTES_MAX,
   exactId,
   existingGroup,
   isSymbol,
@@ -31,8 +33,8 @@ interface Delivery {
   readonly fields: Uint8Array | undefined;
 }
 
-/** XREADGROUP stops after about this many bytes, so that its writes and its reply fit into one transaction. */
-const DELIVERED_BYTES_MAX = 2 * 1024 * 1024;
+/** Each stream delivers at least one entry, however long. Beyond this total, its new entries wait for the next call. */
+const REPLY_BYTES_MAX = DELIVERED_BYTES_MAX + VALUE_BYTES_MAX;
 /** What an entry costs besides its fields and the name of its consumer. */
 const DELIVERY_BYTES = 128;
 
@@ -116,11 +118,15 @@ function readGroup(transaction: Transaction, args: Arguments, reply: Reply, envi
     );
   });
   const found: { key: Uint8Array; deliveries: Delivery[] }[] = [];
+  let replyBytes = 0;
   for (const [i, key] of keys.entries()) {
     const group = groups.get(nameOfBytes(key))!;
     const start = compareIds(starts[i]!, MAX_ID) === 0 ? undefined : starts[i];
     actAsConsumer(group, options.consumer!, transaction.wallMs, (consumer) => {
       const deliveries = select(group, consumer, start, options);
+      const bytes = deliveries.reduce((sum, { fields }) => sum + (fields?.length ?? 0), 0);
+      if (start === undefined && replyBytes + bytes > REPLY_BYTES_MAX) return false;
+      replyBytes += bytes;
       if (start !== undefined) redeliver(group, consumer, deliveries, transaction.wallMs);
       else if (deliveries.length > 0) deliver(group, consumer, deliveries, transaction.wallMs, options);
       if (start !== undefined || deliveries.length > 0) found.push({ key, deliveries });

@@ -150,3 +150,17 @@ test("commands report the keyspace events of Redis", async () => {
     for (const event of events) expect(await listener.next(), line).toEndWith(`\n${event}`);
   }
 });
+
+test("long entries of many streams, or of many claims, are delivered in several calls", async () => {
+  const redis = await connect();
+  const keys = ["a", "b", "c", "d"];
+  const value = "v".repeat(3_200_000);
+  const entriesIn = (reply: string): number => reply.split(" f v").length - 1;
+  for (const key of keys) await redis(`XGROUP CREATE ${key} g 0 MKSTREAM`, `XADD ${key} 1-0 f ${value}`);
+  const read = `XREADGROUP GROUP g first STREAMS ${keys.join(" ")} > > > >`;
+  expect([entriesIn(await redis(read)), entriesIn(await redis(read))]).toEqual([3, 1]);
+  for (const id of [2, 3, 4])
+    await redis(`XADD a ${id}-0 f ${value}`, "XREADGROUP GROUP g first STREAMS a >");
+  const claimed = await redis("XAUTOCLAIM a g second 0 -");
+  expect([claimed.slice(0, 3), entriesIn(claimed)]).toEqual(["2-0", 1]);
+});
