@@ -149,8 +149,8 @@ async function votesFor(dropped: boolean): Promise<boolean> {
         replica = shard;
       },
       wake: silent,
-      calls: { waiters: NO_WAITERS },
     },
+    calls: { waiters: NO_WAITERS },
     send: (_group: number, message: GroupMessage) => void sent.push(message),
   };
   new Replicas(parts as unknown as ReplicasDependencies).follow();
