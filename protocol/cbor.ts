@@ -5,8 +5,10 @@
  * The writer produces the preferred serialization, except for arrays of indefinite length, so any CBOR library can read it. The
  * reader compares each length with the available bytes before it uses it.
  */
+
 import { assert } from "../src/lib/assert.ts";
 import { utf8 } from "../src/lib/bytes.ts";
+import { copyBytes } from "../src/lib/copy-bytes.ts";
 import { crc32 } from "../src/lib/crc32.ts";
 import { giveBuffer, LARGE_BUFFER_BYTES, takeBuffer } from "../src/lib/large-buffers.ts";
 import { ProtocolError } from "./errors.ts";
@@ -80,6 +82,13 @@ export class ByteWriter {
     this.#reserve(bytes.length);
     this.#bytes.set(bytes, this.#length);
     this.#length += bytes.length;
+  }
+
+  /** Like `append`, without a view of the range. */
+  appendRange(bytes: Uint8Array, start: number, end: number): void {
+    this.#reserve(end - start);
+    copyBytes(this.#bytes, this.#length, bytes, start, end);
+    this.#length += end - start;
   }
 
   /** Writes one byte for each character. All characters must be below U+0100. */

@@ -382,9 +382,9 @@ export class RespWriter {
   }
 
   /** A byte string. `bytes` is copied. */
-  bulk(bytes: Uint8Array): void {
-    this.#number("$", bytes.length);
-    this.#out.append(bytes);
+  bulk(bytes: Uint8Array, start = 0, end = bytes.length): void {
+    this.#number("$", end - start);
+    this.#out.appendRange(bytes, start, end);
     this.#out.u16(CRLF);
   }
 

@@ -7,8 +7,8 @@ export interface Reply {
   integer(value: number | bigint): void;
   /** `text`: the digits, if they differ from those of `formatDouble`. */
   double(value: number, text?: string): void;
-  /** Copies `bytes`. */
-  bulk(bytes: Uint8Array): void;
+  /** Copies `bytes`, or a range of them. */
+  bulk(bytes: Uint8Array, start?: number, end?: number): void;
   text(text: string): void;
   verbatim(text: string): void;
   nullBulk(): void;

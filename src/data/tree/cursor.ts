@@ -1,3 +1,4 @@
+import type { ByteSink } from "./fields.ts";
 import type { Path } from "./path.ts";
 
 /** Iterates over consecutive items of a tree. The tree must not change meanwhile, but the returned bytes stay valid if it does. */
@@ -28,6 +29,11 @@ export class Cursor {
 
   value(): Uint8Array {
     return this.#path!.value();
+  }
+
+  /** Faster than `value`, for replies with many values. */
+  writeValue(sink: ByteSink): void {
+    this.#path!.writeValue(sink);
   }
 
   hasKey(key: Uint8Array): boolean {

@@ -45,6 +45,17 @@ export function readField(pages: PageCache, page: Page, at: number, skip = 0): U
   return pages.loadOverflow(readUint(page.bytes, end - REFERENCE_BYTES, NUMBER_BYTES)).subarray(skip);
 }
 
+/** Receives borrowed bytes, as a reply does. */
+export interface ByteSink {
+  bulk(bytes: Uint8Array, start?: number, end?: number): void;
+}
+
+/** Like `readField`, without a copy. */
+export function writeField(pages: PageCache, page: Page, at: number, sink: ByteSink): void {
+  if (page.isOverflow(at)) sink.bulk(readField(pages, page, at));
+  else sink.bulk(page.bytes, at + FIELD_HEADER_BYTES, page.endOfField(at));
+}
+
 /** Deletes the overflow page of a field that is being removed. */
 export function releaseField(pages: PageCache, page: Page, at: number): void {
   if (!page.isOverflow(at)) return;

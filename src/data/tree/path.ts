@@ -1,4 +1,4 @@
-import { compareKey, readField } from "./fields.ts";
+import { type ByteSink, compareKey, readField, writeField } from "./fields.ts";
 import type { Page } from "./page.ts";
 import type { PageCache } from "./page-cache.ts";
 
@@ -75,6 +75,10 @@ export class Path {
 
   value(): Uint8Array {
     return readField(this.#cache, this.leaf, this.leaf.valueAt(this.index));
+  }
+
+  writeValue(sink: ByteSink): void {
+    writeField(this.#cache, this.leaf, this.leaf.valueAt(this.index), sink);
   }
 
   hasKey(key: Uint8Array): boolean {

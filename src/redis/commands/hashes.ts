@@ -206,7 +206,7 @@ function listing(name: string, summary: string, hasFields: boolean, hasValues: b
     const cursor = hash.range();
     return writeEach(cursor, () => {
       if (hasFields) reply.bulk(hash.fieldOf(cursor));
-      if (hasValues) reply.bulk(cursor.value());
+      if (hasValues) cursor.writeValue(reply);
     });
   };
   return {

@@ -168,7 +168,7 @@ function* popSeveral(list: Collection, end: ListEnd, countMax: number, reply: Re
   reply.arrayHeader(count);
   if (count === 0) return;
   const cursor = end === "left" ? list.tree.range(0, count) : list.tree.range(size - count, size, true);
-  yield* writeEach(cursor, () => reply.bulk(cursor.value()));
+  yield* writeEach(cursor, () => cursor.writeValue(reply));
   removeElements(list, end, count);
   list.save(POP_EVENTS[end]);
 }

@@ -88,7 +88,7 @@ export const LIST_COMMANDS = collectionCommands("list", "list", [
       const { from, to } = rankRange(start, stop, tree?.size ?? 0);
       reply.arrayHeader(to - from);
       const cursor = tree?.range(from, to);
-      return cursor && writeEach(cursor, () => reply.bulk(cursor.value()));
+      return cursor && writeEach(cursor, () => cursor.writeValue(reply));
     },
   },
   {

@@ -52,8 +52,8 @@ export class LuaReply implements Reply {
     this.#pushed();
   }
 
-  bulk(bytes: Uint8Array): void {
-    this.#stack.pushBytes(bytes);
+  bulk(bytes: Uint8Array, start?: number, end?: number): void {
+    this.#stack.pushBytes(start === undefined ? bytes : bytes.subarray(start, end));
     this.#pushed();
   }
 

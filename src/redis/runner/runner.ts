@@ -113,13 +113,13 @@ export class RedisRunner implements CommandRunner {
         this.#reply.reset();
         this.#writer.error(errorText(response));
       }
-      replies.push(this.#reply.copy(replies.at(-1)));
+      const isLast = replies.length === steps.length - 1;
+      replies.push(isLast ? this.#reply.view() : this.#reply.copy(replies.at(-1)));
       scriptKeys?.push(execution.scriptKeys!.keys);
-      if (replies.length === steps.length) break;
+      if (isLast) break;
       replyBytes += this.#reply.length + (execution.scriptKeys?.bytes ?? 0);
       if (replyBytes >= PIPELINE_REPLY_BYTES || transaction.isFull || clock.nowMs() >= endMs) break;
     }
-    this.#reply.reset();
     const blocked = ticket && this.#block(execution, ticket, transaction);
     const hasFailed = this.#writer.errors > errors;
     const part =
@@ -129,6 +129,7 @@ export class RedisRunner implements CommandRunner {
       { replies, messages: execution.messages, blocked, part, scriptKeys },
       request.isPipeline,
     );
+    this.#reply.reset();
     return this.#result.view();
   }
 
