@@ -23,6 +23,7 @@ import type { Replica } from "../../shard/replica.ts";
 import { RequestStats } from "../../shard/request-stats.ts";
 import { DEFAULT_SNAPSHOT_SIZES } from "../../shard/snapshot/snapshot-format.ts";
 import { ApplyBuffer } from "../../shard/state/apply-buffer.ts";
+import { TurnBudget } from "../../shard/turn-budget.ts";
 import type { ReplicaSet } from "../system/cluster-metadata.ts";
 import type { ReplicasDependencies } from "./replica-factory.ts";
 import { Replicas } from "./replicas.ts";
@@ -149,6 +150,7 @@ async function votesFor(dropped: boolean): Promise<boolean> {
         replica = shard;
       },
       wake: silent,
+      budget: new TurnBudget({ nowMs: () => 0 }, silent),
     },
     calls: { waiters: NO_WAITERS },
     send: (_group: number, message: GroupMessage) => void sent.push(message),
