@@ -2,14 +2,19 @@
  * Unions, intersections and differences of sorted sets and sets. They read their inputs in the order of `hashedKey`, so equal members meet
  * in a merge, and lookups in other inputs visit each page once.
  */
+
 import { compareBytes, equalBytes } from "../lib/bytes.ts";
 import { Heap } from "../lib/heap.ts";
 import { typeOf } from "./collection-header.ts";
+import { DataError } from "./errors.ts";
 import type { FieldMap } from "./field-map.ts";
 import { HASH_BYTES, hashedKey } from "./hashed-keys.ts";
 import { openSet } from "./set.ts";
 import { openSortedSet, type ScoredMember, SortedSet, scoreAt } from "./sorted-set.ts";
 import type { Transaction } from "./transaction.ts";
+
+/** A merge sorts each compact set in memory. */
+const COPIED_BYTES_MAX = 32 * 1024 * 1024;
 
 export interface Operand {
   /** `undefined`: the key does not exist. The members of a set have the score 1. */
@@ -89,6 +94,15 @@ function* merge(
   operands: readonly Operand[],
   fold: (total: number | undefined, index: number, score: number) => number,
 ): Generator<ScoredMember | undefined, void> {
+  const copiedBytes = operands.reduce(
+    (sum, { members }) => sum + (isCompactSet(members) ? members.collection.bytes : 0),
+    0,
+  );
+  if (copiedBytes > COPIED_BYTES_MAX)
+    throw new DataError(
+      "TOO_LARGE",
+      `the small sets of one command may have at most ${COPIED_BYTES_MAX} bytes together`,
+    );
   const inputs = new Heap<MergeInput>((a, b) => compareBytes(a.item.key, b.item.key) || a.index - b.index);
   for (const [index, operand] of operands.entries()) {
     const items = hashedItems(operand);
@@ -111,6 +125,10 @@ function* merge(
       total = undefined;
     }
   }
+}
+
+function isCompactSet(members: Operand["members"]): members is FieldMap {
+  return members !== undefined && !(members instanceof SortedSet) && members.isCompact;
 }
 
 function* hashedItems({ members }: Operand): Generator<HashedItem, void> {

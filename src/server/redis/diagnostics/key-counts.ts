@@ -74,7 +74,7 @@ export class KeyCounts {
     return this.#counts;
   }
 
-  /** A pass that is under way may have missed the caller's writes, so another one follows it. */
+  /** A pass in progress may have missed the caller's writes, so another one follows it. */
   #newCount(): Promise<void> {
     if (this.#counting === undefined) {
       this.#counting = this.#countAll();

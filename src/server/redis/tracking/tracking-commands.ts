@@ -51,6 +51,7 @@ export const TRACKING_COMMANDS: readonly CommandRow[] = [
 ];
 
 const PREFIXES_MAX = 1024;
+const PREFIX_BYTES_MAX = 1024;
 const NO_TARGET = "ERR The client ID you want redirect to does not exist";
 const NEEDS_LEVEL = "ERR CLIENT TRACKING needs feature level 3; upgrade all nodes of the cluster";
 const BEFORE_SWITCH =
@@ -136,6 +137,8 @@ function validate(options: ParsedOptions, tracker: Tracker | undefined): string 
 function validatePrefixes(added: readonly string[], existing: readonly string[]): string | undefined {
   if (added.length + existing.length > PREFIXES_MAX)
     return `ERR a connection may track at most ${PREFIXES_MAX} prefixes`;
+  if (added.some(({ length }) => length > PREFIX_BYTES_MAX))
+    return `ERR a prefix may have at most ${PREFIX_BYTES_MAX} bytes`;
   const shown = (prefix: string): string => shownText(bytesOfName(prefix));
   for (const [i, prefix] of added.entries()) {
     const overlaps = (other: string): boolean => other.startsWith(prefix) || prefix.startsWith(other);
