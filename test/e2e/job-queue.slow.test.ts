@@ -54,7 +54,7 @@ test("every acknowledged job completes while each node is killed in turn", async
       alive.delete(node);
       sendRound();
       await eventually(
-        "the round is under way",
+        "the round has begun",
         ROUND_MS_MAX,
         () => results.lines().length > sent - ROUND + 200,
       );
