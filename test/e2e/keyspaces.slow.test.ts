@@ -70,6 +70,9 @@ test("the data of a dropped keyspace disappear from every disk, though all nodes
     const { id } = await client.createKeyspace("gone");
     await client.createKeyspace("stays");
     const [gone, stays] = [await client.keyspace("gone"), await client.keyspace("stays")];
+    // Its keys are not counted: an expired key is stored until its deletion is applied.
+    await client.createKeyspace("timer");
+    const timer = await client.keyspace("timer");
     const keys = keyOfEachShard(SHARDS, "drop");
     await Promise.all(keys.flatMap((key) => [gone.put(key, "1"), stays.put(key, "2"), client.put(key, "3")]));
     await client.dropKeyspace("gone");
@@ -78,8 +81,8 @@ test("the data of a dropped keyspace disappear from every disk, though all nodes
       await Promise.all(cluster.nodes.map((node) => node.start()));
       await cluster.untilServing();
       // The nodes report missing keyspaces once a second.
-      await stays.put("wait", "", { ttlMs: 1000 });
-      await eventually("a second has passed", 10_000, async () => !(await stays.exists("wait")));
+      await timer.put("wait", "", { ttlMs: 1000 });
+      await eventually("a second has passed", 10_000, async () => !(await timer.exists("wait")));
       await Promise.all(cluster.nodes.map((node) => node.kill("SIGTERM")));
       const counts = await Promise.all(cluster.nodes.map(countKeys));
       for (const count of counts) expect([count[0], count[id + 1]]).toEqual([SHARDS, SHARDS]);
