@@ -58,7 +58,7 @@ export const uniteScored: ScoredOperation = function* (operands, aggregate) {
 export const intersectScored: ScoredOperation = function* (operands, aggregate) {
   const [smallest, ...others] = bySize(operands);
   for (const item of hashedItems(smallest!)) {
-    const member = item.key.subarray(HASH_BYTES);
+    const member = item.key.slice(HASH_BYTES);
     let total: number | undefined = zeroIfNaN(item.score * smallest!.weight);
     for (let i = 0; i < others.length && total !== undefined; i++) {
       const score = scoreIn(others[i]!, member);
@@ -121,7 +121,7 @@ function* merge(
     } else inputs.takeTop();
     if (inputs.top !== undefined && equalBytes(inputs.top.item.key, key)) yield;
     else {
-      yield { member: key.subarray(HASH_BYTES), score: total };
+      yield { member: key.slice(HASH_BYTES), score: total };
       total = undefined;
     }
   }

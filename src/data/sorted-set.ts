@@ -71,7 +71,7 @@ export class SortedSet {
     const { tree } = this.collection;
     const key = orderedKey(score, member);
     if (before !== undefined) tree.delete(orderedKey(before, member));
-    tree.set(hashedKey(member), key.subarray(1, MEMBER_OFFSET));
+    tree.set(hashedKey(member), key.slice(1, MEMBER_OFFSET));
     tree.set(key, NO_BYTES);
   }
 
@@ -152,7 +152,7 @@ export class SortedSet {
 
   fieldOf(cursor: Cursor): Uint8Array {
     const key = cursor.key();
-    return key.subarray(key[0] === ORDERED ? MEMBER_OFFSET : HASH_BYTES);
+    return key.slice(key[0] === ORDERED ? MEMBER_OFFSET : HASH_BYTES);
   }
 
   #rankOfKey(key: Uint8Array): number {
@@ -184,5 +184,5 @@ function decodeScore(bytes: Uint8Array, at: number): number {
 }
 
 function decodeEntry(key: Uint8Array): ScoredMember {
-  return { member: key.subarray(MEMBER_OFFSET), score: decodeScore(key, 1) };
+  return { member: key.slice(MEMBER_OFFSET), score: decodeScore(key, 1) };
 }

@@ -15,14 +15,14 @@ export function encodeFields(strings: readonly Uint8Array[], from = 0): Uint8Arr
   return encoded;
 }
 
-/** Returns fields and values in turn, as views of `encoded`. */
+/** Returns fields and values in turn. */
 export function decodeFields(encoded: Uint8Array): Uint8Array[] {
   const strings: Uint8Array[] = [];
   const count = readVarint(encoded, 0);
   for (let at = varintBytes(count); strings.length < count; ) {
     const length = readVarint(encoded, at);
     at += varintBytes(length) + length;
-    strings.push(encoded.subarray(at - length, at));
+    strings.push(encoded.slice(at - length, at));
   }
   return strings;
 }
