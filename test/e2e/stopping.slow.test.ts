@@ -109,7 +109,11 @@ test("a signal during the start stops the process as soon as signals are handled
 
 test.each([
   ["a shell that ignores it", ["sh", "-c", `trap "" HUP; exec "$@"`, "sh", ...NODE]],
-  ["nohup and bun run", ["bash", "-c", `nohup "$@"`, "bash", process.execPath, "run", "node"]],
+  // At level 0 with a socket as its input, bash acts as a remote shell and runs startup files, which overwrite `_`. A terminal's shell does not.
+  [
+    "nohup and bun run",
+    ["env", "SHLVL=1", "bash", "-c", `nohup "$@"`, "bash", process.execPath, "run", "node"],
+  ],
 ])("an ignored SIGHUP stays ignored: %s", async (_, command) => {
   const { port, args } = alone();
   const node = await serving(...command, ...args);
