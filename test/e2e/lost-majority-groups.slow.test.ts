@@ -20,11 +20,13 @@ async function getAll(cluster: TestCluster): Promise<(string | undefined)[]> {
 }
 
 async function recoverAt(cluster: TestCluster, node: NodeProcess): Promise<{ gone: number[] }> {
-  await eventually("the lost nodes are declared dead", WAIT_MS, async () =>
-    (await cluster.status(node)).nodes.every(({ id, state, status }) =>
-      cluster.node(id).isAlive ? status !== null : state === "dead",
-    ),
-  );
+  // The command may ask any survivor for the status.
+  for (const survivor of cluster.nodes.filter(({ isAlive }) => isAlive))
+    await eventually("the lost nodes are declared dead", WAIT_MS, async () =>
+      (await cluster.status(survivor)).nodes.every(({ id, state, status }) =>
+        cluster.node(id).isAlive ? status !== null : state === "dead",
+      ),
+    );
   const { code, output, errors } = await cli([node.address], "recover", "--yes", "--json");
   expect(code, output + errors).toBe(0);
   return JSON.parse(output);
