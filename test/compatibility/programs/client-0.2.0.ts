@@ -43,9 +43,20 @@ equal(await jobs.getText("b"), "2");
 
 const user = `${prefix}reader`;
 await store.setUser(user, ["on", ">example", "allkeys", "+@read", "+@connection"]);
-const reader = await connect({ ...options, user, password: "example" });
+const reader = await connectAsNewUser(Date.now() + 5000);
 await rejects(reader.put("k", "v"), { code: "DENIED" });
 reader.close();
 await store.deleteUser(user);
 for (const name of ["lww", "siblings", "counter", "jobs"]) await store.dropKeyspace(prefix + name);
 store.close();
+
+/** A new user reaches the other nodes shortly after `setUser` has returned. */
+async function connectAsNewUser(deadlineMs: number): ReturnType<typeof connect> {
+  try {
+    return await connect({ ...options, user, password: "example" });
+  } catch (error) {
+    if ((error as { code?: string }).code !== "UNAUTHENTICATED" || Date.now() > deadlineMs) throw error;
+    await new Promise((resolve) => setTimeout(resolve, 100));
+    return connectAsNewUser(deadlineMs);
+  }
+}
