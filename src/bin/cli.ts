@@ -44,6 +44,7 @@ const code = await runOnce(process.argv.slice(2), {
   variables: withEnvFiles(process.env),
   look: lookOf(process.stdout),
   connect,
+  jobHost: async () => (await import("./job-host.ts")).jobHost(),
   readInput: () => Bun.stdin.bytes(),
   writeOut: (bytes) => void output.push(bytes),
   flush,

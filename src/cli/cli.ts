@@ -1,4 +1,6 @@
+import { JobError } from "../backup/job.ts";
 import type { Client, ClientOptions } from "../client/client.ts";
+import { assert } from "../lib/assert.ts";
 import { utf8 } from "../lib/bytes.ts";
 import { commandPrefix } from "../lib/own-command.ts";
 import { UsageError } from "./command.ts";
@@ -10,11 +12,13 @@ import { wrapped } from "./layout.ts";
 import type { Look } from "./look.ts";
 import { logIn, type Passwords } from "./password-file.ts";
 import { type Reply, shownText } from "./reply.ts";
+import { type JobHost, runJob } from "./run-job.ts";
 import { watch } from "./watch.ts";
 
 const EXIT_OK = 0;
 const EXIT_NO = 1;
 const EXIT_USAGE = 2;
+const EXIT_INTERRUPTED = 130;
 
 /** The process around a command. */
 export interface Surroundings {
@@ -31,6 +35,8 @@ export interface Surroundings {
   /** Asks the user; `undefined` without a terminal. */
   readonly ask?: ((question: string) => Promise<string>) | undefined;
   readonly askSecret?: AskSecret;
+  /** Only long commands need it. */
+  readonly jobHost?: () => Promise<JobHost>;
 }
 
 /** Runs one command line, and returns the exit code. */
@@ -61,10 +67,19 @@ export async function runOnce(args: readonly string[], around: Surroundings): Pr
     if (parsed.settings.json === true) around.writeOut(utf8(`${JSON.stringify(failureJson(error))}\n`));
     else say(`error: ${failureText(error)}`);
   };
+  const { keyspace, json: asJson = false } = parsed.settings;
+  const connect = (): Promise<Client> => logIn(around.connect, options);
   try {
-    const client = await logIn(around.connect, options);
+    if ("job" in parsed.action) {
+      assert(around.jobHost !== undefined, "a long command needs a host");
+      const { ask, askSecret, writeError } = around;
+      const parts = { asJson, ask, askSecret, connect, keyspace, variables, warn: say, writeError };
+      const reply = await runJob(parsed.action, await around.jobHost(), parts);
+      show(reply);
+      return exitCodeOf(reply);
+    }
+    const client = await connect();
     try {
-      const { keyspace } = parsed.settings;
       const inKeyspace = keyspace === undefined ? client : await client.keyspace(keyspace);
       let reply = await parsed.action({
         client: inKeyspace,
@@ -89,16 +104,19 @@ export async function runOnce(args: readonly string[], around: Surroundings): Pr
         await around.flush();
         around.writeError(`${reply.notice}\n`);
       }
-      return reply.exitCode ?? (reply.ok ? EXIT_OK : EXIT_NO);
+      return exitCodeOf(reply);
     } finally {
       client.close();
     }
   } catch (error) {
     if (error instanceof UsageError) return usage(error.message, around);
     fail(error);
+    if (error instanceof JobError && error.code === "INTERRUPTED") return EXIT_INTERRUPTED;
     return parsed.command.failureExitCode ?? EXIT_NO;
   }
 }
+
+const exitCodeOf = (reply: Reply): number => reply.exitCode ?? (reply.ok ? EXIT_OK : EXIT_NO);
 
 function rendered(reply: Reply, settings: Settings, look: Look): Uint8Array {
   if (settings.json === true) return utf8(`${JSON.stringify(reply.json())}\n`);

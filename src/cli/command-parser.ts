@@ -10,7 +10,7 @@ import { version } from "../../package.json";
 import { assert } from "../lib/assert.ts";
 import { fromUtf8, utf8 } from "../lib/bytes.ts";
 import { escapeControls } from "../lib/printable-text.ts";
-import { type Action, type Command, type Options, UsageError } from "./command.ts";
+import { type Action, type Command, type JobAction, type Options, UsageError } from "./command.ts";
 import { COMMAND_GROUPS } from "./commands.ts";
 import { addConnectionOptions, type ConnectionSettings } from "./connection-options.ts";
 import { commandPosition, PROGRAMS } from "./programs.ts";
@@ -25,8 +25,8 @@ export type ParsedLine =
   | { readonly kind: "usage"; readonly message: string };
 
 interface Plan {
-  readonly command: Command;
-  readonly action: Action;
+  readonly command: Command<Action | JobAction>;
+  readonly action: Action | JobAction;
 }
 
 /** The options of `bun run cli` itself, which each command accepts too. The REPL has none of them. */
@@ -195,7 +195,7 @@ function termOf(command: CommanderCommand): string {
 
 function addCommand(
   program: CommanderCommand,
-  command: Command,
+  command: Plan["command"],
   surface: Surface,
   planned: (plan: Plan) => void,
 ): CommanderCommand {

@@ -1,8 +1,9 @@
 /** What a command of the REPL and of `flotilla` consists of. Each file in `commands/` has those of one subject. */
+import type { Job } from "../backup/job.ts";
 import type { Client } from "../client/client.ts";
 import type { Reply } from "./reply.ts";
 
-export interface Command {
+export interface Command<Planned = Action> {
   readonly name: string;
   readonly alias?: string;
   /** As help shows them: `<key>` is required, `[prefix]` is optional, `<pairs...>` takes all that follow. */
@@ -18,7 +19,7 @@ export interface Command {
   /** The exit code if the connection or a request fails; default 1. */
   readonly failureExitCode?: number;
   /** Checks the arguments before any node is asked, so that a mistake costs nothing. Throws `UsageError`. */
-  plan(args: readonly Uint8Array[], options: Options): Action;
+  plan(args: readonly Uint8Array[], options: Options): Planned;
 }
 
 export interface CommandArgument {
@@ -51,6 +52,19 @@ export interface CommandContext {
   readonly ask: ((question: string) => Promise<string>) | undefined;
   /** The same, without showing the answer. */
   readonly askSecret?: ((question: string) => Promise<string>) | undefined;
+}
+
+/** A long command, which runs only in a shell. It may also throw `JobError` and `FileError`. */
+export interface JobAction {
+  job(context: JobContext): Promise<Reply>;
+}
+
+export interface JobContext extends Job, Pick<CommandContext, "ask" | "askSecret"> {
+  /** A client of the default keyspace, which is closed after the job. */
+  connect(): Promise<Client>;
+  /** The value of `--keyspace`. */
+  readonly keyspace: string | undefined;
+  readonly variables: Readonly<Record<string, string | undefined>>;
 }
 
 /** The command line is wrong; the message is a sentence for the user. */

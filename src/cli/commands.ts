@@ -1,7 +1,8 @@
 /** The table of all commands, for the REPL and for `flotilla`, in the order in which help lists them. */
 
-import type { Command } from "./command.ts";
+import type { Action, Command, JobAction } from "./command.ts";
 import { EXPIRY_COMMANDS } from "./commands/expiry.ts";
+import { JOB_COMMANDS } from "./commands/jobs.ts";
 import { KEY_COMMANDS } from "./commands/keys.ts";
 import { KEYSPACE_COMMANDS } from "./commands/keyspaces.ts";
 import { MEMBER_COMMANDS } from "./commands/members.ts";
@@ -18,7 +19,7 @@ import { REDIS_COMMAND } from "./redis/redis-command.ts";
 
 export interface CommandGroup {
   readonly heading: string;
-  readonly commands: readonly Command[];
+  readonly commands: readonly Command<Action | JobAction>[];
 }
 
 export const COMMAND_GROUPS: readonly CommandGroup[] = [
@@ -36,6 +37,7 @@ export const COMMAND_GROUPS: readonly CommandGroup[] = [
       RECOVER_COMMAND,
     ],
   },
+  { heading: "Data in and out", commands: JOB_COMMANDS },
 ];
 
-export const COMMANDS: readonly Command[] = COMMAND_GROUPS.flatMap(({ commands }) => commands);
+export const COMMANDS: CommandGroup["commands"] = COMMAND_GROUPS.flatMap(({ commands }) => commands);

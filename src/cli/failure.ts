@@ -1,5 +1,7 @@
 import type { ErrorName } from "../../protocol/errors.ts";
+import { JobError } from "../backup/job.ts";
 import { FlotillaError } from "../client/client.ts";
+import { FileError } from "../env/env.ts";
 import { ownCommand } from "../lib/own-command.ts";
 import { escapeControls } from "../lib/printable-text.ts";
 
@@ -15,11 +17,15 @@ const ADVICE: Partial<Record<ErrorName, string>> = {
   READ_ONLY: "Free space on the node's disk; reads still work.",
 };
 
-/** What failed, and what to do about it. Throws errors that are not `FlotillaError`s. */
+/** What failed, and what to do about it. Throws unexpected errors. */
 export function failureText(error: unknown): string {
-  if (!(error instanceof FlotillaError)) throw error;
-  return `${escapeControls(error.message).replace(/\.$/, "")}. ${adviceOn(error)}`.trimEnd();
+  if (!(error instanceof FlotillaError || isJobFailure(error))) throw error;
+  const advice = error instanceof FlotillaError ? adviceOn(error) : "";
+  return `${escapeControls(error.message).replace(/\.$/, "")}. ${advice}`.trimEnd();
 }
+
+const isJobFailure = (error: unknown): error is JobError | FileError =>
+  error instanceof JobError || error instanceof FileError;
 
 function adviceOn(error: FlotillaError): string {
   // This error of a Redis command has its own advice.
@@ -44,6 +50,8 @@ function adviceOn(error: FlotillaError): string {
 
 /** The same as JSON. `line` is the position of the command in a script. */
 export function failureJson(error: unknown, line?: number): unknown {
+  if (isJobFailure(error))
+    return { error: { code: error.code, message: error.message, outcome: "unknown", retryable: false } };
   if (!(error instanceof FlotillaError)) throw error;
   const { code, message, outcome, retryable } = error;
   return { error: { code, message, outcome, retryable, line } };

@@ -1,5 +1,6 @@
 /** The commands that only the prompt has, and the prompt's overview of all commands. */
 import type { Command } from "./command.ts";
+import { JOB_COMMANDS } from "./commands/jobs.ts";
 import { COMMAND_GROUPS, COMMANDS } from "./commands.ts";
 
 /** The part of a command that help, hints and completion need. */
@@ -50,7 +51,8 @@ export function usageOf({ name, alias, arguments: args }: CommandSyntax): string
 
 /** Fits a terminal of 80 by 24: only the key commands have a line each. */
 export function promptHelp(): string {
-  const [keys, ...others] = [...COMMAND_GROUPS, { heading: "Prompt", commands: PROMPT_COMMANDS }];
+  const groups = COMMAND_GROUPS.filter(({ commands }) => commands !== JOB_COMMANDS);
+  const [keys, ...others] = [...groups, { heading: "Prompt", commands: PROMPT_COMMANDS }];
   const width = Math.max(...keys!.commands.map((command) => usageOf(command).length));
   return [
     `${keys!.heading}:`,

@@ -94,7 +94,10 @@ export class Repl {
     }
     const parsed = parseLine(split.words, "repl");
     if (parsed.kind === "usage") return this.#wrong(parsed.message);
-    return parsed.kind === "action" ? this.#perform(parsed.action) : this.#print(parsed.text);
+    if (parsed.kind === "text") return this.#print(parsed.text);
+    if ("job" in parsed.action)
+      return this.#wrong(`${parsed.command.name} runs only in a shell, not in the prompt.`);
+    return this.#perform(parsed.action);
   }
 
   complete(line: string): Promise<[string[], string]> {

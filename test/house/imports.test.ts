@@ -20,6 +20,7 @@ const LAYERS = [
   "src/shard/",
   "src/bench/",
   "src/cli/",
+  "src/backup/",
   "src/client/",
   "src/server/",
   "src/redis/",
@@ -39,7 +40,15 @@ const LAYERS = [
 
 /** Folders with stricter rules. */
 const ONLY: Readonly<Record<string, readonly string[]>> = {
-  "src/cli/": ["src/client/", PROTOCOL, LIB, ENV, "src/env/text-file.ts", "src/env/home-path.ts"],
+  "src/cli/": [
+    "src/backup/",
+    "src/client/",
+    PROTOCOL,
+    LIB,
+    ENV,
+    "src/env/text-file.ts",
+    "src/env/home-path.ts",
+  ],
   "src/client/": [PROTOCOL, LIB, ENV],
   "src/server/": ["src/redis/", "src/data/", "src/security/", PROTOCOL, LIB, ENV],
   "src/redis/": ["src/data/", "src/security/", PROTOCOL, LIB, ENV],

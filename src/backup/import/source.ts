@@ -1,0 +1,25 @@
+import type { Item } from "../items.ts";
+import type { Job } from "../job.ts";
+
+/**
+ * Reads a file or a server. A source begins its own phase of `job.progress`, and throws `JobError` or `FileError` if it cannot go on. The
+ * importer ends the iteration early after a failure, so a source closes its resources in `finally`.
+ */
+export type Source = (
+  location: string,
+  job: Job,
+  options: SourceOptions,
+) => Iterable<Batch> | AsyncIterable<Batch>;
+
+/** Items come in batches, because a promise for each would be slow. */
+export type Batch = Iterable<Item>;
+
+export interface SourceOptions {
+  /** The names of the columns of CSV, or of the fields of JSON records. */
+  readonly keyColumn?: string | undefined;
+  readonly valueColumn?: string | undefined;
+  /** The separator of CSV. */
+  readonly delimiter?: string | undefined;
+  /** The encoding of a text file. */
+  readonly encoding?: string | undefined;
+}

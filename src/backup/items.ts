@@ -1,0 +1,64 @@
+/** The logical records that pass from a source to the importer, and from the exporter to an output format. */
+import type { KeyspaceOptions } from "../client/options.ts";
+import type { RdbValue } from "../redis/rdb/value.ts";
+
+export type Item = KeyItem | KeyspaceItem | LibraryItem | RefusedItem;
+
+export interface KeyItem {
+  readonly kind: "key";
+  /** `default` for database 0, `1` to `15` for the others, or a name. `undefined`: the keyspace that the user chose. */
+  readonly keyspace: string | undefined;
+  readonly key: Uint8Array;
+  readonly value: Value;
+  /** Milliseconds since the Unix epoch; `undefined`: never. */
+  readonly expiresAtMs: number | undefined;
+  /** The position in a text file, for messages. */
+  readonly line?: number | undefined;
+}
+
+/** Precedes the keys of a keyspace other than the default one. Databases need none. */
+export interface KeyspaceItem {
+  readonly kind: "keyspace";
+  readonly name: string;
+  readonly options: KeyspaceOptions;
+}
+
+/** A function library, as FUNCTION LOAD takes it. */
+export interface LibraryItem {
+  readonly kind: "library";
+  readonly code: Uint8Array;
+}
+
+/** Something that cannot be carried over. The job lists it, goes on, and exits with 1. */
+export interface RefusedItem {
+  readonly kind: "refused";
+  readonly keyspace?: string | undefined;
+  readonly key?: Uint8Array | undefined;
+  readonly line?: number | undefined;
+  readonly reason: string;
+}
+
+/**
+ * Elements may be produced on demand. The consumer reads a value at most once, before it takes the next item, and may stop early or keep the
+ * bytes. If reading throws `Refusal` or `RdbError`, only this key is left out.
+ */
+export type Value = RdbValue | Payload | Parts;
+
+/** A result of DUMP, with its footer. */
+export interface Payload {
+  readonly type: "payload";
+  readonly payload: Uint8Array;
+}
+
+/** A collection in one or more parts of the same type. Only the last part of a stream is asked for its `state`. */
+export interface Parts {
+  readonly type: "parts";
+  readonly parts: AsyncIterable<Collection>;
+}
+
+export type Collection = Exclude<RdbValue, { type: "string" }>;
+
+/** One key cannot be carried over. The message is the reason. */
+export class Refusal extends Error {
+  override readonly name = "Refusal";
+}

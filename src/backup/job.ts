@@ -1,0 +1,55 @@
+/** What the long commands `backup`, `restore`, `import` and `export` get from the command line tool. */
+import type { Clock, Env } from "../env/env.ts";
+
+export interface Job {
+  readonly env: JobEnv;
+  readonly progress: Progress;
+  /** Aborted by Ctrl-C or SIGTERM, with a `JobError` of the code INTERRUPTED. */
+  readonly signal: AbortSignal;
+  /** Prints a line on standard error. It escapes control characters. */
+  warn(text: string): void;
+}
+
+export type JobEnv = Pick<Env, "clock" | "random" | "fs" | "transport">;
+
+export interface Progress {
+  /** Starts a phase, such as `importing`, and ends the previous one. Without a total, the time left is unknown. */
+  begin(phase: string, unit: "bytes" | "keys", total?: number): void;
+  /** A negative amount takes back work that must be repeated. */
+  advance(amount: number): void;
+  setTotal(total: number): void;
+  end(): void;
+}
+
+/** A job cannot go on. The message says why, and what to do. */
+export class JobError extends Error {
+  override readonly name = "JobError";
+  /** For `--json`, such as BAD_INPUT. */
+  readonly code: string;
+
+  constructor(code: string, message: string, options?: ErrorOptions) {
+    super(message, options);
+    this.code = code;
+  }
+}
+
+const TURN_MS = 25;
+
+/**
+ * Returns a function to await between the steps of a job. It throws after Ctrl-C. Signals, progress and connections need turns of the event
+ * loop, which a job that only reads files would never give them.
+ */
+export function checkpoints({ env: { clock }, signal }: Job): () => Promise<void> | undefined {
+  let turnEndMs = clock.nowMs() + TURN_MS;
+  return () => {
+    signal.throwIfAborted();
+    if (clock.nowMs() < turnEndMs) return undefined;
+    return pause(clock, 0).then(() => {
+      turnEndMs = clock.nowMs() + TURN_MS;
+    });
+  };
+}
+
+export function pause(clock: Clock, delayMs: number): Promise<void> {
+  return new Promise((resolve) => void clock.timer(delayMs, resolve));
+}

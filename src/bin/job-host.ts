@@ -1,0 +1,23 @@
+import type { JobHost } from "../cli/run-job.ts";
+import { bunFileSystem } from "../env/bun-fs.ts";
+import { bunTransport } from "../env/bun-transport.ts";
+import { systemClock } from "../env/system-clock.ts";
+import { systemRandom } from "../env/system-random.ts";
+
+export function jobHost(): JobHost {
+  return {
+    env: { clock: systemClock(), random: systemRandom(), fs: bunFileSystem(), transport: bunTransport() },
+    onStop: (listener) => {
+      let isStopping = false;
+      for (const signal of ["SIGINT", "SIGTERM"]) {
+        process.on(signal, () => {
+          // A second signal does not wait for the job to clean up.
+          if (isStopping) process.exit(130);
+          isStopping = true;
+          listener();
+        });
+      }
+    },
+    errorColumns: () => (process.stderr.isTTY === true ? process.stderr.columns : undefined),
+  };
+}
