@@ -1,0 +1,101 @@
+/** Finds the backups in a target. Each has its own subdirectory, so that a new backup never touches an earlier one. */
+import { JobError } from "../job.ts";
+import { type BackupStore, damaged } from "../store/store.ts";
+import { BlockFiles } from "./block-file.ts";
+import { readJson } from "./json-file.ts";
+import {
+  ARCHIVE_FILE,
+  type Archive,
+  archiveSchema,
+  MANIFEST_FILE,
+  type Manifest,
+  manifestSchema,
+} from "./manifest.ts";
+
+/** A complete backup, as its JSON files described it when they were read. */
+export interface Backup {
+  readonly files: BlockFiles;
+  readonly manifest: Manifest;
+  readonly archive: Archive | undefined;
+  /** The first and the last log time to which it can be restored. They are equal without an archive. */
+  readonly fromMs: number;
+  readonly untilMs: number;
+  /** The size of its data files. */
+  readonly bytes: number;
+}
+
+/** The names sort by the time at which the backups began. */
+const BACKUP_NAME = /^\d{8}T\d{6}\.\d{3}Z-[0-9a-f]{4}$/;
+
+/** `random`: 16 bits, which keep apart backups that begin at the same time. */
+export function backupName(wallMs: number, random: number): string {
+  return `${formatTime(wallMs).replaceAll(/[-:]/g, "")}-${random.toString(16).padStart(4, "0")}`;
+}
+
+/** The form in which `--until` takes a time. */
+export function formatTime(timeMs: number): string {
+  return new Date(timeMs).toISOString();
+}
+
+/** The directories of all backups, complete or not, the newest first. `source` may be one such directory itself. */
+export async function backupDirectories(source: BackupStore): Promise<readonly BackupStore[]> {
+  const names = await source.list();
+  if (names.includes(MANIFEST_FILE)) return [source];
+  return names
+    .filter((name) => BACKUP_NAME.test(name))
+    .sort()
+    .reverse()
+    .map((name) => source.child(name));
+}
+
+/** The newest complete backup, or the newest that covers `untilMs`. Throws `JobError`, also if a newer one is unreadable. */
+export async function findBackup(source: BackupStore, untilMs?: number): Promise<Backup> {
+  const covered: string[] = [];
+  for (const directory of await backupDirectories(source)) {
+    const backup = await openBackup(directory);
+    if (backup === undefined) continue;
+    if (untilMs === undefined || (backup.fromMs <= untilMs && untilMs <= backup.untilMs)) return backup;
+    covered.unshift(`\n  ${backup.manifest.id}: ${formatCoverage(backup)}`);
+  }
+  if (covered.length === 0) throw noBackupIn(source);
+  throw new JobError(
+    "NO_BACKUP",
+    `no backup in ${source.location} covers ${formatTime(untilMs!)}; it has${covered.join("")}`,
+  );
+}
+
+export function noBackupIn(source: BackupStore): JobError {
+  return new JobError(
+    "NO_BACKUP",
+    `${source.location} has no complete backup: no ${MANIFEST_FILE} was found`,
+  );
+}
+
+export function formatCoverage({ fromMs, untilMs }: Pick<Backup, "fromMs" | "untilMs">): string {
+  return fromMs === untilMs ? formatTime(fromMs) : `${formatTime(fromMs)} to ${formatTime(untilMs)}`;
+}
+
+/** `undefined`: the backup is incomplete. Throws `JobError`. */
+export async function openBackup(directory: BackupStore): Promise<Backup | undefined> {
+  const manifest = await readJson(directory, MANIFEST_FILE, manifestSchema);
+  if (manifest === undefined) return undefined;
+  const { groups, hasArchive, id, shards } = manifest;
+  const isCovered = groups.every((group, at) => group.shards.first === (groups[at - 1]?.shards.end ?? 0));
+  if (!isCovered || groups.at(-1)?.shards.end !== shards)
+    throw damaged(directory, MANIFEST_FILE, "does not list every shard once");
+  const archive = hasArchive ? await readJson(directory, ARCHIVE_FILE, archiveSchema) : undefined;
+  if (hasArchive && archive?.id !== id)
+    throw damaged(
+      directory,
+      ARCHIVE_FILE,
+      archive === undefined ? "is missing" : "belongs to another backup",
+    );
+  return backupOf(new BlockFiles(directory, id), manifest, archive);
+}
+
+export function backupOf(files: BlockFiles, manifest: Manifest, archive: Archive | undefined): Backup {
+  const { groups, leaderless } = manifest;
+  const fromMs = Math.max(...groups.map(({ clockMs }) => clockMs));
+  const bytes = [...groups, ...leaderless].reduce((sum, { file }) => sum + file.bytes, archive?.bytes ?? 0);
+  return { files, manifest, archive, fromMs, untilMs: Math.max(fromMs, archive?.untilMs ?? 0), bytes };
+}

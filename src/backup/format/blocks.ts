@@ -1,0 +1,74 @@
+/** The blocks of archived changes and of leaderless records. Those of snapshots are in `protocol/backup-rows.ts`. */
+import { ByteWriter, CborReader } from "../../../protocol/cbor.ts";
+import { decodeObject, encodeObject } from "../../../protocol/cbor-object.ts";
+import { decodeEffects, encodeEffects } from "../../../protocol/effects.ts";
+import { type LogIndex, logIndex, type ShardId } from "../../../protocol/ids.ts";
+import type { KeyValue } from "../../../protocol/messages.ts";
+import type { Mutation } from "../../../protocol/mutations.ts";
+import { decodeKey, decodeShard } from "../../../protocol/request-fields.ts";
+import { type Catalog, catalogSchema } from "./catalog.ts";
+
+export type Change = ArchivedEffects | { readonly kind: "catalog"; readonly catalog: Catalog };
+
+/** One record of a group's log. Its mutations take effect together. */
+export interface ArchivedEffects {
+  readonly kind: "effects";
+  readonly index: LogIndex;
+  /** The log time of the entry. */
+  readonly timeMs: number;
+  readonly revision: number;
+  readonly mutations: readonly Mutation[];
+}
+
+export interface RecordBlock {
+  readonly shard: ShardId;
+  /** In the order of their keys. A value is an encoded record (`docs/formats/quorum-records.md`). */
+  readonly records: readonly KeyValue[];
+}
+
+export function encodeChange(writer: ByteWriter, change: Change): void {
+  if (change.kind === "catalog") {
+    writer.bytes(encodeObject(change.catalog));
+    return;
+  }
+  const { index, timeMs, revision, mutations } = change;
+  writer.uint(index);
+  writer.uint(timeMs);
+  encodeEffects(writer, { kind: "effects", revision, completion: undefined, mutations });
+}
+
+/** Byte strings may be views of `block`. Throws `ProtocolError`. */
+export function decodeChanges(block: Uint8Array): Change[] {
+  const reader = new CborReader(block);
+  const changes: Change[] = [];
+  while (reader.remaining > 0) {
+    if (reader.isBytes()) {
+      changes.push({ kind: "catalog", catalog: catalogSchema(decodeObject(reader.bytes()), "catalog") });
+      continue;
+    }
+    const index = logIndex(reader.uint());
+    const timeMs = reader.uint();
+    const { revision, mutations } = decodeEffects(reader);
+    changes.push({ kind: "effects", index, timeMs, revision, mutations });
+  }
+  return changes;
+}
+
+export function encodeRecords({ shard, records }: RecordBlock): Uint8Array {
+  const writer = new ByteWriter();
+  writer.uint(shard);
+  for (const { key, value } of records) {
+    writer.bytes(key);
+    writer.bytes(value);
+  }
+  return writer.copy();
+}
+
+/** Byte strings may be views of `block`. Throws `ProtocolError`. */
+export function decodeRecords(block: Uint8Array): RecordBlock {
+  const reader = new CborReader(block);
+  const shard = decodeShard(reader);
+  const records: KeyValue[] = [];
+  while (reader.remaining > 0) records.push({ key: decodeKey(reader), value: reader.bytes() });
+  return { shard, records };
+}

@@ -1,0 +1,59 @@
+/** A JSON file with the version of the backup's format and a checksum of its content. */
+
+import { record, type Schema, text } from "../../../protocol/schema.ts";
+import { utf8 } from "../../lib/bytes.ts";
+import { xxh64 } from "../../lib/hash.ts";
+import { JobError } from "../job.ts";
+import { type BackupStore, damaged } from "../store/store.ts";
+import { hexOf } from "./block-file.ts";
+import { count } from "./catalog.ts";
+
+const FORMAT = 1;
+
+const envelopeSchema = record<{ format: number; checksum: string; content: unknown }>({
+  format: count,
+  checksum: text,
+  content: (value) => value,
+});
+
+export async function writeJson(store: BackupStore, name: string, content: unknown): Promise<void> {
+  const sink = await store.create(name);
+  try {
+    await sink.write(
+      utf8(`${JSON.stringify({ format: FORMAT, checksum: checksumOf(content), content }, null, 1)}\n`),
+    );
+    await sink.finish();
+  } catch (error) {
+    await sink.abort();
+    throw error;
+  }
+}
+
+/** `undefined`: there is no such file. Throws `JobError`. */
+export async function readJson<T>(
+  store: BackupStore,
+  name: string,
+  schema: Schema<T>,
+): Promise<T | undefined> {
+  const pieces = await store.read(name);
+  if (pieces === undefined) return undefined;
+  const json = Buffer.concat(await Array.fromAsync(pieces)).toString();
+  try {
+    const { format, checksum, content } = envelopeSchema(JSON.parse(json), name);
+    if (format !== FORMAT) {
+      throw new JobError(
+        "NEWER_FORMAT",
+        `the backup ${store.location} has format ${format}, but this version of Flotilla reads format ${FORMAT}; use a later version`,
+      );
+    }
+    const found = checksumOf(content);
+    if (found !== checksum) throw damaged(store, name, `has the checksum ${found}, expected ${checksum}`);
+    return schema(content, "content");
+  } catch (error) {
+    throw error instanceof JobError ? error : damaged(store, name, `is invalid: ${(error as Error).message}`);
+  }
+}
+
+function checksumOf(content: unknown): string {
+  return hexOf(xxh64(utf8(JSON.stringify(content))));
+}

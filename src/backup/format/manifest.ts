@@ -1,0 +1,120 @@
+/** What the two JSON files of a backup say. `docs/formats/backup.md` describes them. */
+import { type KeyspaceId, type LogIndex, logIndex, shardId } from "../../../protocol/ids.ts";
+import { SHARDS_MAX } from "../../../protocol/limits.ts";
+import { keyspaceIdSchema } from "../../../protocol/message-schemas.ts";
+import { boolean, list, record, type Schema, text, whole } from "../../../protocol/schema.ts";
+import type { ShardRange } from "../../../protocol/shard-range.ts";
+import { type Catalog, catalogSchema, count } from "./catalog.ts";
+
+/** Written last, and never changed. A backup without it is incomplete. */
+export const MANIFEST_FILE = "manifest.json";
+/** Replaced whenever `--follow` has archived more. */
+export const ARCHIVE_FILE = "archive.json";
+
+export interface Manifest {
+  /** The name that the backup's directory was given. */
+  readonly id: string;
+  /** The version of Flotilla that took the backup. */
+  readonly version: string;
+  readonly clusterId: string;
+  /** The number of shards. */
+  readonly shards: number;
+  /** As of the last group's snapshot. */
+  readonly catalog: Catalog;
+  /** In the order of their shards, which they cover once. */
+  readonly groups: readonly SavedGroup[];
+  readonly leaderless: readonly SavedRecords[];
+  /** Whether the backup has an `Archive`. */
+  readonly hasArchive: boolean;
+}
+
+/** The state of a Raft group at one index of its log. */
+export interface GroupHead {
+  readonly shards: ShardRange;
+  readonly index: LogIndex;
+  /** The time of the entry at `index`. */
+  readonly logTimeMs: number;
+  /** When the snapshot was taken: by the clock of the log, which may be ahead, and by the wall clock. */
+  readonly clockMs: number;
+  readonly wallMs: number;
+  /** The highest revision that the group has used. */
+  readonly revision: number;
+  readonly isPinned: boolean;
+}
+
+export interface SavedGroup extends GroupHead {
+  readonly file: FileSummary;
+}
+
+/** The records of a leaderless keyspace. */
+export interface SavedRecords {
+  readonly keyspace: KeyspaceId;
+  readonly file: FileSummary;
+}
+
+export interface FileSummary {
+  readonly name: string;
+  readonly bytes: number;
+  /** XXH64, in hexadecimal. */
+  readonly checksum: string;
+}
+
+/** How far the changes after the snapshots are archived. */
+export interface Archive {
+  /** The id of the backup. */
+  readonly id: string;
+  /** The number of files, and their total size. */
+  readonly segments: number;
+  readonly bytes: number;
+  /** The files hold every change with a log time up to this one. */
+  readonly untilMs: number;
+  /** By shard: the last log index that was read. */
+  readonly indexes: readonly LogIndex[];
+}
+
+/** The name of the archive's file with this number, which counts from 1. */
+export function segmentName(number: number): string {
+  return `changes-${String(number).padStart(9, "0")}`;
+}
+
+const index: Schema<LogIndex> = (value, path) => logIndex(count(value, path));
+const shard: Schema<ShardRange["first"]> = (value, path) => shardId(whole(0, SHARDS_MAX)(value, path));
+
+const file = record<FileSummary>({
+  name: (value, path) => {
+    const name = text(value, path);
+    if (/^[a-z]+-\d+$/.test(name)) return name;
+    throw new Error(`${path} is not the name of a file in a backup`);
+  },
+  bytes: count,
+  checksum: text,
+});
+
+export const GROUP_HEAD_FIELDS = {
+  shards: record<ShardRange>({ first: shard, end: shard }),
+  index,
+  logTimeMs: count,
+  clockMs: count,
+  wallMs: count,
+  revision: count,
+  isPinned: boolean,
+} as const;
+
+export const manifestSchema: Schema<Manifest> = record<Manifest>({
+  id: text,
+  version: text,
+  clusterId: text,
+  shards: whole(1, SHARDS_MAX),
+  catalog: catalogSchema,
+  groups: list(record<SavedGroup>({ ...GROUP_HEAD_FIELDS, file })),
+  leaderless: list(record<SavedRecords>({ keyspace: keyspaceIdSchema, file })),
+  hasArchive: boolean,
+});
+
+export const archiveSchema: Schema<Archive> = record<Archive>({
+  id: text,
+  segments: count,
+  bytes: count,
+  untilMs: count,
+  indexes: list(index),
+});

@@ -1,0 +1,43 @@
+/** Reads the data of a backup block by block. The caller owns the bytes. All functions throw `JobError`. */
+import { decodeRows, type SnapshotRow } from "../../../protocol/backup-rows.ts";
+import { shardsIn } from "../../../protocol/shard-range.ts";
+import type { Backup } from "./backups.ts";
+import { type Change, decodeChanges, decodeRecords, type RecordBlock } from "./blocks.ts";
+import { type SavedGroup, type SavedRecords, segmentName } from "./manifest.ts";
+
+/** Receives the number of stored bytes that were just read. They add up to `Backup.bytes`. */
+export type OnBytes = (bytes: number) => void;
+
+/** For each shard, the values and then the pages. They may belong to keyspaces that were dropped. */
+export function snapshotRows(
+  { files }: Backup,
+  { file }: SavedGroup,
+  onBytes?: OnBytes,
+): AsyncGenerator<readonly SnapshotRow[]> {
+  return files.read(file, decodeRows, onBytes);
+}
+
+export function leaderlessRecords(
+  { files }: Backup,
+  { file }: SavedRecords,
+  onBytes?: OnBytes,
+): AsyncGenerator<RecordBlock> {
+  return files.read(file, decodeRecords, onBytes);
+}
+
+/** The changes after the snapshots. Those of one shard are in log order; the times of different groups interleave. */
+export async function* archivedChanges(
+  { archive, files, manifest }: Backup,
+  onBytes?: OnBytes,
+): AsyncGenerator<readonly Change[]> {
+  const snapshotIndexes = manifest.groups.flatMap(({ index, shards }) => shardsIn(shards).map(() => index));
+  // The archive begins before the snapshots. A record never spans a snapshot that has it and one that lacks it.
+  const isNew = (change: Change): boolean =>
+    change.kind === "catalog"
+      ? change.catalog.timeMs >= manifest.catalog.timeMs
+      : change.mutations.some(({ shard }) => change.index > snapshotIndexes[shard]!);
+  for (let number = 1; number <= (archive?.segments ?? 0); number++) {
+    for await (const changes of files.read({ name: segmentName(number) }, decodeChanges, onBytes))
+      yield changes.filter(isNew);
+  }
+}

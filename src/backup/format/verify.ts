@@ -1,0 +1,136 @@
+import { DEFAULT_KEYSPACE, type KeyspaceId, keyspaceId } from "../../../protocol/ids.ts";
+import type { Backup } from "./backups.ts";
+import type { ArchivedEffects } from "./blocks.ts";
+import type { Catalog } from "./catalog.ts";
+import { archivedChanges, leaderlessRecords, type OnBytes, snapshotRows } from "./reader.ts";
+
+export interface BackupReport {
+  /** The keys in the snapshots and in leaderless keyspaces. */
+  readonly keys: number;
+  /** The archived records of effects. */
+  readonly writes: number;
+  /** No revision or collection id in the backup is higher. */
+  readonly revisionMax: number;
+  /** The earliest first. */
+  readonly events: readonly DeletionEvent[];
+  /** The catalog at a time that the backup covers. Default: the last one. */
+  catalogAt(untilMs?: number): Catalog;
+}
+
+/** All keys of a keyspace were deleted. A restore to an earlier time brings them back. */
+export interface DeletionEvent {
+  readonly kind: "flush" | "drop";
+  readonly keyspace: string;
+  readonly timeMs: number;
+}
+
+/** A flush reaches the shards one by one. The same shard again, or a longer pause, means another flush. */
+const FLUSH_SPAN_MS = 10_000;
+
+/** Reads and decodes all files of a backup. Throws `JobError` if one is missing or damaged. */
+export async function verifyBackup(backup: Backup, onBytes?: OnBytes): Promise<BackupReport> {
+  const { catalog, groups, leaderless } = backup.manifest;
+  const live = new Set<KeyspaceId | undefined>([undefined, ...catalog.keyspaces.live.map(({ id }) => id)]);
+  let keys = 0;
+  for (const group of groups) {
+    for await (const rows of snapshotRows(backup, group, onBytes))
+      for (const row of rows) if (row.kind === "value" && live.has(row.keyspace)) keys++;
+  }
+  for (const saved of leaderless)
+    for await (const { records } of leaderlessRecords(backup, saved, onBytes)) keys += records.length;
+  const history = new History(catalog);
+  for await (const changes of archivedChanges(backup, onBytes)) {
+    for (const change of changes) {
+      if (change.kind === "catalog") history.catalogs.push(change.catalog);
+      else history.add(change);
+    }
+  }
+  return {
+    keys,
+    writes: history.writes,
+    revisionMax: Math.max(history.revisionMax, ...groups.map(({ revision }) => revision)),
+    events: [...history.flushes(), ...history.drops()].sort((a, b) => a.timeMs - b.timeMs),
+    catalogAt: (untilMs = Number.POSITIVE_INFINITY) => history.catalogAt(untilMs),
+  };
+}
+
+interface Flush {
+  readonly keyspace: KeyspaceId | undefined;
+  timeMs: number;
+  readonly shards: Set<number>;
+}
+
+/** What the archived changes say about keyspaces. */
+class History {
+  readonly catalogs: Catalog[];
+  writes = 0;
+  revisionMax = 0;
+  readonly #flushes: Flush[] = [];
+  readonly #lastFlushes = new Map<KeyspaceId | undefined, Flush>();
+  readonly #firstWriteMs = new Map<KeyspaceId, number>();
+
+  constructor(first: Catalog) {
+    this.catalogs = [first];
+  }
+
+  add({ mutations, revision, timeMs }: ArchivedEffects): void {
+    this.writes++;
+    this.revisionMax = Math.max(this.revisionMax, revision);
+    for (const { keyspace, kind, shard } of mutations) {
+      if (kind === "clear") this.#cleared(keyspace, shard, timeMs);
+      if (keyspace !== undefined && timeMs < (this.#firstWriteMs.get(keyspace) ?? Number.POSITIVE_INFINITY))
+        this.#firstWriteMs.set(keyspace, timeMs);
+    }
+  }
+
+  flushes(): DeletionEvent[] {
+    const names = new Map(
+      this.catalogs.flatMap(({ keyspaces }) => keyspaces.live.map(({ id, name }) => [id, name])),
+    );
+    return this.#flushes.map(({ keyspace, timeMs }) => ({
+      kind: "flush",
+      keyspace: keyspace === undefined ? DEFAULT_KEYSPACE : (names.get(keyspace) ?? `#${keyspace}`),
+      timeMs,
+    }));
+  }
+
+  drops(): DeletionEvent[] {
+    return this.catalogs.slice(1).flatMap(({ keyspaces, timeMs }, previous) => {
+      const kept = new Set(keyspaces.live.map(({ id }) => id));
+      const dropped = this.catalogs[previous]!.keyspaces.live.filter(({ id }) => !kept.has(id));
+      return dropped.map(({ name }) => ({ kind: "drop", keyspace: name, timeMs }) as const);
+    });
+  }
+
+  /** Changes in quick succession share the time of the last one. So a keyspace exists from its first write on, if that is earlier. */
+  catalogAt(untilMs: number): Catalog {
+    const at = Math.max(
+      0,
+      this.catalogs.findLastIndex(({ timeMs }) => timeMs <= untilMs),
+    );
+    const catalog = this.catalogs[at]!;
+    const { next, drops, live } = catalog.keyspaces;
+    const early = (this.catalogs[at + 1]?.keyspaces.live ?? []).filter(
+      ({ id }) => id >= next && (this.#firstWriteMs.get(id) ?? Number.POSITIVE_INFINITY) <= untilMs,
+    );
+    if (early.length === 0) return catalog;
+    const kept = live.filter(({ name }) => !early.some((created) => created.name === name));
+    const keyspaces = {
+      next: keyspaceId(early.at(-1)!.id + 1),
+      drops: drops + live.length - kept.length,
+      live: [...kept, ...early],
+    };
+    return { ...catalog, keyspaces };
+  }
+
+  #cleared(keyspace: KeyspaceId | undefined, shard: number, timeMs: number): void {
+    let flush = this.#lastFlushes.get(keyspace);
+    if (flush === undefined || flush.shards.has(shard) || Math.abs(timeMs - flush.timeMs) > FLUSH_SPAN_MS) {
+      flush = { keyspace, timeMs, shards: new Set() };
+      this.#flushes.push(flush);
+      this.#lastFlushes.set(keyspace, flush);
+    }
+    flush.shards.add(shard);
+    flush.timeMs = Math.min(flush.timeMs, timeMs);
+  }
+}
