@@ -133,18 +133,6 @@ export interface CompareAndSet extends InKeyspace {
   readonly value: Uint8Array | undefined;
 }
 
-/** Sets or deletes a key if it exists and has one of `revisions`. */
-export interface CompareRevision extends InKeyspace {
-  readonly kind: "compareRevision";
-  readonly stamp: SessionStamp;
-  readonly key: Uint8Array;
-  readonly revisions: readonly number[];
-  /** `undefined`: delete the key. */
-  readonly value: Uint8Array | undefined;
-  /** The time to live of the new value; 0: it does not expire. */
-  readonly ttlMs: number;
-}
-
 /** Several puts that happen together or not at all. There is at least one, and the first key determines the leader and the session. */
 export interface Batch extends InKeyspace {
   readonly kind: "batch";

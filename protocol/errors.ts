@@ -1,7 +1,7 @@
 import type { NodeId } from "./ids.ts";
 
 /**
- * All errors that a node sends. A number is never given a second meaning.
+ * All errors of requests. A number is never given a second meaning.
  *
  * `outcome` tells a client what happened to its write. `notDone`: nothing, and nothing will. `unknown`: it may have been applied,
  * or may still be. `retryable`: the same request may succeed later or at another node. A write with an unknown outcome may be sent
@@ -45,6 +45,10 @@ export const ERRORS = {
   TOO_LATE: { code: 22, retryable: true, outcome: "notDone" },
   /** The request needs a string, and the key holds a collection. */
   WRONG_TYPE: { code: 23, retryable: false, outcome: "notDone" },
+  /** Other writes changed the keys of a transaction in each of its attempts. Only clients raise this and the next error. */
+  CONFLICT: { code: 26, retryable: true, outcome: "notDone" },
+  /** The client no longer holds its lock, or cannot be sure that it does. */
+  LOCK_LOST: { code: 27, retryable: false, outcome: "notDone" },
   INTERNAL: { code: 16, retryable: false, outcome: "unknown" },
 } as const satisfies Record<string, { code: number; retryable: boolean; outcome: "notDone" | "unknown" }>;
 

@@ -4,7 +4,7 @@
 export const KEY_BYTES_MAX = 65_535;
 /** Longest value. */
 export const VALUE_BYTES_MAX = 8 * 1024 * 1024;
-/** Longest list of commands of a call or a query, and the most bytes that a call may change and answer. */
+/** Longest list of commands of a call or a query, and the most bytes that a call or a transaction may change and answer. */
 export const CALL_BYTES_MAX = 12 * 1024 * 1024;
 /** Longest frame from a client, as its length field counts it. A batch has to fit into one frame. */
 export const CLIENT_FRAME_BYTES_MAX = 16 * 1024 * 1024;
@@ -23,7 +23,9 @@ export const SCAN_BYTES_MAX = 4 * 1024 * 1024;
 export const SNAPSHOT_LEASE_MS_MAX = 600_000;
 /** Most keys in one batch. */
 export const BATCH_KEYS_MAX = 10_000;
-/** Most revisions that a conditional write may list. */
+/** Most comparisons of a transaction, and most operations in each of its two lists. */
+export const TRANSACTION_ITEMS_MAX = 1024;
+/** Most revisions that a comparison may list. */
 export const REVISIONS_MAX = 64;
 /** Most keyspaces at one time, and the highest keyspace id. */
 export const KEYSPACES_MAX = 1024;

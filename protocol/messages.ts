@@ -30,7 +30,6 @@ import type {
   Clear,
   CloseSnapshot,
   CompareAndSet,
-  CompareRevision,
   Delete,
   Exists,
   Expire,
@@ -56,6 +55,7 @@ import type {
   NodeStatus,
   PlacementStatus,
 } from "./status-messages.ts";
+import type { TransactionRequest } from "./transaction-messages.ts";
 
 export * from "./admin-messages.ts";
 export * from "./data-messages.ts";
@@ -70,7 +70,7 @@ export type WriteRequest =
   | Delete
   | Increment
   | CompareAndSet
-  | CompareRevision
+  | TransactionRequest
   | Batch
   | Clear
   | Call

@@ -20,3 +20,12 @@ export { decodeRequest, encodeRequest } from "./request-codec.ts";
 export { REQUEST_TYPES } from "./request-kinds.ts";
 export { decodeResponse, encodeResponse, RESPONSE_TYPES } from "./response-codec.ts";
 export { shardOfSlot, slotOf } from "./slots.ts";
+export { decodeTransactionResult } from "./transaction-codec.ts";
+export {
+  type KeyComparison,
+  type KeyOperation,
+  type OperationResult,
+  type TransactionRequest,
+  type TransactionResult,
+  transactionRequest,
+} from "./transaction-messages.ts";

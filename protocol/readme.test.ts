@@ -219,13 +219,13 @@ const requests: Record<string, ClientRequest> = {
   'explain "color", linearizable': { kind: "explain", key: utf8("color"), consistency: "linearizable" },
   'exists "color", stale': { kind: "exists", key: utf8("color"), consistency: "stale" },
   'getWithRevision "k"': { kind: "getWithRevision", key: utf8("k"), consistency: "linearizable" },
-  'compareRevision: delete "k" at revision 5': {
-    kind: "compareRevision",
+  'transaction: delete "k" at revision 5, or else get it': {
+    kind: "transaction",
     stamp: NO_SESSION,
     key: utf8("k"),
-    revisions: [5],
-    value: undefined,
-    ttlMs: 0,
+    compare: [{ kind: "revision", key: utf8("k"), revisions: [5] }],
+    success: [{ kind: "delete", key: utf8("k") }],
+    failure: [{ kind: "get", key: utf8("k") }],
   },
   'ttl of "color": how long is left': {
     kind: "ttl",

@@ -16,7 +16,6 @@ import {
   type Call,
   type Consistency,
   type DeadlineCondition,
-  type Expire,
   type Expiry,
   type InKeyspace,
   NO_SESSION,
@@ -210,7 +209,10 @@ export function decodeCondition(reader: CborReader): PutCondition {
   return CONDITIONS[number] ?? reader.refuse(`the put condition ${number}`);
 }
 
-export function encodeExpiry(writer: ByteWriter, { expiry, expiryMs }: PutWith | Expire): void {
+export function encodeExpiry(
+  writer: ByteWriter,
+  { expiry, expiryMs }: Pick<PutWith, "expiry" | "expiryMs">,
+): void {
   const isTime = expiry === "after" || expiry === "at";
   if (!Number.isSafeInteger(expiryMs) || expiryMs < 0 || (!isTime && expiryMs !== 0)) {
     throw new ProtocolError(

@@ -3,12 +3,15 @@
 import type { LocalCall } from "./local-pipeline.ts";
 import type { ClientRequest } from "./messages.ts";
 import { REQUEST_KINDS } from "./request-kinds.ts";
+import { itemsOf, type KeyComparison, type KeyOperation } from "./transaction-messages.ts";
 
 /** The fields of a request that hold bytes, by name. */
 type ByteFields = { [name: string]: Uint8Array | undefined };
 
 /** What a request takes beside its keys and values, roughly. */
 export const REQUEST_BYTES = 256;
+/** The same for a comparison or an operation of a transaction. */
+const ITEM_BYTES = 64;
 /** A request is copied if it keeps a buffer in memory that is more than this many times its own size. */
 const PINNED_TIMES_MAX = 2;
 
@@ -21,6 +24,11 @@ export function bytesOfRequest(request: ClientRequest): number {
   if (request.kind === "batch") {
     for (const { key, value } of request.entries) bytes += key.length + value.length;
     return bytes;
+  }
+  if (request.kind === "transaction") {
+    for (const item of itemsOf(request))
+      bytes += ITEM_BYTES + item.key.length + ("value" in item ? item.value.length : 0);
+    return bytes + request.key.length;
   }
   if (request.kind === "call" || request.kind === "query")
     bytes += (request as LocalCall).pipeline?.bytes ?? 0;
@@ -61,6 +69,20 @@ function withBytes<Request extends ClientRequest>(
   if (request.kind === "batch") {
     const entries = request.entries.map(({ key, value }) => ({ key: change(key), value: change(value) }));
     return { ...request, entries };
+  }
+  if (request.kind === "transaction") {
+    const changed = <Item extends KeyComparison | KeyOperation>(item: Item): Item => ({
+      ...item,
+      key: change(item.key),
+      ...("value" in item && { value: change(item.value) }),
+    });
+    const { key, compare, success, failure } = request;
+    const lists = {
+      compare: compare.map(changed),
+      success: success.map(changed),
+      failure: failure.map(changed),
+    };
+    return { ...request, key: change(key), ...lists };
   }
   const copy = { ...request };
   const fields = copy as unknown as ByteFields;

@@ -1,6 +1,6 @@
 /** The writes, as rows of the table of request kinds. */
 import { ProtocolError } from "./errors.ts";
-import { BATCH_KEYS_MAX, REVISIONS_MAX } from "./limits.ts";
+import { BATCH_KEYS_MAX } from "./limits.ts";
 import type { KeyValue, WriteRequest } from "./messages.ts";
 import { quoteKey } from "./quote-key.ts";
 import {
@@ -30,6 +30,7 @@ import {
   expectKeyBody,
 } from "./request-fields.ts";
 import type { RequestKind } from "./request-kind.ts";
+import { decodeTransaction, encodeTransaction } from "./transaction-codec.ts";
 
 const INT64_MIN = -(1n << 63n);
 const INT64_MAX = (1n << 63n) - 1n;
@@ -135,34 +136,14 @@ export const WRITE_REQUESTS = {
       };
     },
   },
-  compareRevision: {
+  transaction: {
     type: 14,
     ...KEY_WRITE,
     feature: "effects",
-    byteFields: { key: true, value: true },
-    encode(writer, request) {
-      beginKeyBody(writer, 7, request);
-      encodeStamp(writer, request.stamp);
-      encodeKey(writer, request.key);
-      writer.arrayHeader(request.revisions.length);
-      for (const revision of request.revisions) writer.uint(revision);
-      encodeValueOrNil(writer, request.value);
-      writer.uint(request.ttlMs);
-      endKeyBody(writer, request);
-    },
-    decode(reader) {
-      const more = expectKeyBody(reader, 7);
-      const stamp = decodeStamp(reader);
-      const key = decodeKey(reader);
-      const count = reader.arrayHeader();
-      if (count < 0 || count > REVISIONS_MAX) reader.refuse(`a list of ${count} revisions`);
-      const revisions = Array.from({ length: count }, () => reader.uint());
-      const value = decodeValueOrNil(reader);
-      const ttlMs = reader.uint();
-      const keyspace = decodeKeyspace(reader, more);
-      const quorum = decodeQuorumWrite(reader, more);
-      return { kind: "compareRevision", stamp, key, revisions, value, ttlMs, keyspace, quorum };
-    },
+    byteFields: { key: true },
+    encode: encodeTransaction,
+    decode: decodeTransaction,
+    describe: ({ key }) => `transaction (first key ${quoteKey(key)})`,
   },
   batch: {
     type: 5,

@@ -27,6 +27,11 @@ export interface Siblings {
   readonly context: Uint8Array;
 }
 
+export interface RevisedValue {
+  readonly value: Uint8Array | undefined;
+  readonly revision: number;
+}
+
 type Response<Kind extends ClientResponse["kind"]> = Extract<ClientResponse, { kind: Kind }>;
 
 function answer<Kind extends ClientResponse["kind"], T>(
@@ -42,6 +47,11 @@ export const BOOLEAN = answer("boolean", ({ value }) => value);
 export const INTEGER = answer("integer", ({ value }) => value);
 export const VALUE = answer("value", ({ value }) => (value === undefined ? undefined : ownedPart(value)));
 export const TEXT = answer("value", ({ value }) => (value === undefined ? undefined : fromUtf8(value)));
+/** To getWithRevision. */
+export const REVISED_VALUE = answer<"value", RevisedValue>("value", ({ value, revision = 0 }) => ({
+  value: value && ownedPart(value),
+  revision,
+}));
 /** To get, in a keyspace that keeps concurrent values. */
 export const SIBLINGS = answer<"siblings", Siblings>("siblings", ({ context, values }) => ({
   values: values.map(ownedPart),

@@ -17,6 +17,7 @@
  */
 export type { Keyspace, KeyspaceMode, QuorumLevel, QuorumSettings } from "../../protocol/messages.ts";
 export type { BytesReply } from "../../protocol/resp-reply.ts";
+export type { OperationResult, TransactionResult } from "../../protocol/transaction-messages.ts";
 export { parseAddress } from "../lib/address.ts";
 export type { Siblings } from "./answers.ts";
 export type { Bytes, CommandArgument } from "./bytes.ts";
@@ -38,3 +39,5 @@ export type {
 } from "./options.ts";
 export type { ClientCounts } from "./request-runner.ts";
 export type { ScanOptions, SnapshotOptions } from "./scan.ts";
+export type { Comparison, ConditionalOperations, Operation } from "./transactions/compare-and-run.ts";
+export type { Transaction, TransactionOptions } from "./transactions/transaction.ts";

@@ -23,6 +23,7 @@ import {
 } from "../../protocol/messages.ts";
 import type { BytesReply } from "../../protocol/resp-reply.ts";
 import { slotOfKeyspace } from "../../protocol/slots.ts";
+import type { TransactionLists, TransactionResult } from "../../protocol/transaction-messages.ts";
 import { warnOnce } from "../lib/warn-once.ts";
 import {
   BOOLEAN,
@@ -64,6 +65,8 @@ import { type RepairOutcome, repairShards } from "./repair.ts";
 import { type ClientCounts, type ClientEnv, RequestRunner, type RunnerOptions } from "./request-runner.ts";
 import { type ScanOptions, scanShards } from "./scan.ts";
 import { SIGNATURES } from "./signatures.ts";
+import { type ConditionalOperations, compareAndRun } from "./transactions/compare-and-run.ts";
+import { runTransaction, type TransactionBody, type TransactionOptions } from "./transactions/transaction.ts";
 
 /** As in Redis, a password alone is that of this user. */
 const DEFAULT_USER = "default";
@@ -288,6 +291,23 @@ export class Client {
       bytes,
       BOOLEAN,
     );
+  }
+
+  /**
+   * Runs `success` if all comparisons hold, and otherwise `failure`, as one atomic step. In a cluster with several groups, all keys must
+   * belong to one shard.
+   */
+  compareAndRun(request: ConditionalOperations): Promise<TransactionResult> {
+    // `checkMethods` has converted the argument.
+    return compareAndRun(this.#keys, request as unknown as TransactionLists, "compareAndRun");
+  }
+
+  /**
+   * Runs `body` as a serializable transaction, and returns its result. If another write changes a key that `body` has read, it runs
+   * again, so it must have no other effects. If it throws, nothing is written.
+   */
+  transaction<T>(body: TransactionBody<T>, options?: TransactionOptions): Promise<T> {
+    return runTransaction(this.#keys, this.#runner, body, options);
   }
 
   /**

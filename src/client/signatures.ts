@@ -34,6 +34,8 @@ import {
 import type { ExpiryOptions, PutOptions } from "./expiry.ts";
 import type { BatchOptions, CommandOptions, KeyspaceOptions, ReadOptions, WriteOptions } from "./options.ts";
 import type { ScanOptions, SnapshotOptions } from "./scan.ts";
+import { conditionalOperations } from "./transactions/compare-and-run.ts";
+import type { TransactionOptions } from "./transactions/transaction.ts";
 
 const SYNONYMS: Synonyms = {
   ttlMs: ["ex", "px", "expire", "expires", "expiry", "expiration", "expiresin", "expirein", "ttlseconds"],
@@ -103,6 +105,8 @@ export const SIGNATURES = {
   delete: { key, options: ignoringIndex(writeOptions) },
   increment: { key, delta: optional(int64), options: writeOptions },
   compareAndSet: { key, expected: optional(value), value: optional(value) },
+  compareAndRun: { request: conditionalOperations },
+  transaction: { body: callback, options: optionsOf<TransactionOptions>({ attemptsMax: integer(1) }) },
   batch: { entries: listOf(entry), options: optionsOf<BatchOptions>({ atomic: flag }) },
   getMany: { keys: listOf(key), options: read.options },
   putMany: { entries: listOf(entry) },

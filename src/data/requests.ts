@@ -20,7 +20,7 @@ import type {
 import { unreachable } from "../lib/assert.ts";
 import { deleteKey, expire, timeToLive } from "./keys.ts";
 import { FALSE, TRUE } from "./responses.ts";
-import { compareRevision, getWithRevision } from "./revisions.ts";
+import { compareAndRun, getWithRevision } from "./revisions.ts";
 import { compareAndSet, getStringEntry, increment, put } from "./string.ts";
 import type { Transaction } from "./transaction.ts";
 
@@ -37,8 +37,8 @@ export function executeWrite(transaction: Transaction, request: DataWrite): Writ
       return increment(transaction, request);
     case "compareAndSet":
       return compareAndSet(transaction, request);
-    case "compareRevision":
-      return compareRevision(transaction, request);
+    case "transaction":
+      return compareAndRun(transaction, request);
     case "delete":
       return deleteKey(transaction, request);
     case "expire":

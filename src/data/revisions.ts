@@ -1,10 +1,23 @@
-/** Optimistic concurrency: a client reads a key's revision, and later writes only if the revision is the same. */
+/** Optimistic concurrency: a client reads keys with their revisions, and later writes only if they are unchanged. */
 
+import { ByteWriter } from "../../protocol/cbor.ts";
 import type { WriteResponse } from "../../protocol/effects.ts";
-import type { ClientResponse, CompareRevision, GetWithRevision } from "../../protocol/messages.ts";
-import { FALSE, TRUE } from "./responses.ts";
+import { type ClientResponse, type GetWithRevision, NO_SESSION } from "../../protocol/messages.ts";
+import { encodeTransactionResult } from "../../protocol/transaction-codec.ts";
+import type {
+  KeyComparison,
+  KeyOperation,
+  OperationResult,
+  TransactionLists,
+} from "../../protocol/transaction-messages.ts";
+import { equalBytes } from "../lib/bytes.ts";
 import { getStringEntry, put } from "./string.ts";
-import type { Transaction } from "./transaction.ts";
+import type { KeyEntry, Transaction } from "./transaction.ts";
+
+const PUT: OperationResult = { kind: "put" };
+/** An upper bound for the encoding of one result, without its value. */
+const RESULT_BYTES = 16;
+const scratch = new ByteWriter();
 
 export function getWithRevision(
   transaction: Transaction,
@@ -15,16 +28,69 @@ export function getWithRevision(
   return { kind: "value", value: entry?.value, ageMs, revision: entry?.revision ?? 0 };
 }
 
-export function compareRevision(
+/** Throws as the methods of `Transaction` do. The caller must then undo the writes. */
+export function compareAndRun(
   transaction: Transaction,
-  { stamp, key, revisions, value, ttlMs }: CompareRevision,
+  { compare, success, failure }: TransactionLists,
 ): WriteResponse {
-  const revision = transaction.get(key)?.revision ?? 0;
-  if (revision === 0 || !revisions.includes(revision)) return FALSE;
-  if (value === undefined) {
-    transaction.delete(key, "del");
-    return TRUE;
+  const { scope } = transaction;
+  // Whether the keys can be used together must not depend on the data.
+  for (const list of [compare, success, failure]) for (const { key } of list) scope.use(scope.shardOf(key));
+  const succeeded = compare.every((comparison) => holds(transaction, comparison));
+  const results: OperationResult[] = [];
+  let revision = 0;
+  for (const operation of succeeded ? success : failure) {
+    const result = run(transaction, operation);
+    transaction.reserve(RESULT_BYTES + (result.kind === "get" ? (result.value?.length ?? 0) : 0));
+    if (result.kind === "put" || (result.kind === "delete" && result.existed))
+      revision = transaction.revision;
+    results.push(result);
   }
-  const options = { expiry: ttlMs === 0 ? "clear" : "after", expiryMs: ttlMs, answersOld: false } as const;
-  return put(transaction, { kind: "putWith", stamp, key, value, condition: "always", ...options });
+  encodeTransactionResult(scratch, { succeeded, revision, results });
+  const value = scratch.copy();
+  scratch.reset();
+  return { kind: "value", value, ageMs: 0 };
+}
+
+function holds(transaction: Transaction, comparison: KeyComparison): boolean {
+  transaction.step();
+  if (comparison.kind === "value") {
+    const entry = getStringEntry(transaction, comparison.key);
+    return entry !== undefined && equalBytes(entry.value, comparison.value);
+  }
+  const revision = revisionOf(transaction.get(comparison.key));
+  return comparison.kind === "exists"
+    ? comparison.exists === (revision !== 0)
+    : comparison.revisions.includes(revision);
+}
+
+function run(transaction: Transaction, operation: KeyOperation): OperationResult {
+  transaction.step();
+  const { key } = operation;
+  if (operation.kind === "get") {
+    const entry = getStringEntry(transaction, key);
+    return { kind: "get", value: entry && new Uint8Array(entry.value), revision: revisionOf(entry) };
+  }
+  if (operation.kind === "delete") {
+    const existed = transaction.get(key) !== undefined;
+    if (existed) transaction.delete(key, "del");
+    return { kind: "delete", existed };
+  }
+  const { value, expiry, expiryMs } = operation;
+  put(transaction, {
+    kind: "putWith",
+    stamp: NO_SESSION,
+    key,
+    value,
+    condition: "always",
+    expiry,
+    expiryMs,
+    answersOld: false,
+  });
+  return PUT;
+}
+
+/** Only a missing key has the revision 0, even before the group has applied its first record of feature level 3. */
+function revisionOf(entry: KeyEntry | undefined): number {
+  return entry === undefined ? 0 : Math.max(1, entry.revision);
 }

@@ -25,6 +25,8 @@ export interface Transaction extends PageStore {
   readonly nowMs: number;
   /** The wall-clock time at `nowMs`. Clients use this time; `deadlines.ts` converts. */
   readonly wallMs: number;
+  /** The revision that its writes get; 0 in a read-only transaction. */
+  readonly revision: number;
 
   /** `undefined`: the key is missing or has expired. The entry and its value are borrowed until the next call of any method. */
   get(key: Uint8Array): KeyEntry | undefined;

@@ -87,8 +87,13 @@ export class Coordinator {
         );
         return;
       case "getWithRevision":
-      case "compareRevision":
-        reply(errorResponse("BAD_REQUEST", "a leaderless keyspace has no revisions"));
+      case "transaction":
+        reply(
+          errorResponse(
+            "BAD_REQUEST",
+            "a leaderless keyspace has no revisions, transactions or locks; use one of the mode raft",
+          ),
+        );
         return;
       case "openSnapshot":
         reply(errorResponse("BAD_REQUEST", "a leaderless keyspace has no snapshots; scan without one"));

@@ -41,7 +41,7 @@ export function isOvertaken(waiting: PendingRequest, executed: PendingRequest): 
 }
 
 function mayWriteAnyKey({ kind }: ShardRequest): boolean {
-  return kind === "clear" || kind === "call";
+  return kind === "clear" || kind === "call" || kind === "transaction";
 }
 
 function keysWritten(request: ShardRequest): readonly Uint8Array[] {

@@ -7,7 +7,8 @@ import { isDatabase } from "../../protocol/databases.ts";
 import { DEFAULT_KEYSPACE, type KeyspaceId } from "../../protocol/ids.ts";
 import type { ClientRequest, InKeyspace } from "../../protocol/messages.ts";
 import { REQUEST_KINDS } from "../../protocol/request-kinds.ts";
-import { fromUtf8, utf8 } from "../lib/bytes.ts";
+import { itemsOf, type TransactionLists, writesOf } from "../../protocol/transaction-messages.ts";
+import { fromUtf8, nameOfBytes, utf8 } from "../lib/bytes.ts";
 import type { KeyUse, NamedCommand, Permissions } from "./permissions.ts";
 
 interface RequestRule<Request> {
@@ -46,7 +47,8 @@ export const REQUEST_RULES: {
   delete: { command: "del", keys: "write" },
   increment: { command: "incrby", keys: "both" },
   compareAndSet: { command: "cas", keys: "both" },
-  compareRevision: { command: ({ value }) => (value === undefined ? "del" : "set"), keys: "write" },
+  // `refusalOfTransaction` checks each of its items.
+  transaction: ANYONE,
   batch: { command: "mset", keys: "write" },
   clear: { command: "flushdb" },
   // The leader checks each of their commands when it runs it.
@@ -113,7 +115,7 @@ export function refusalOf(
     !permissions.mayRun(command) &&
     !isAllowedBySelect(permissions, request)
   ) {
-    return { reason: "command", object: command, message: `the user has no permission for ${command}` };
+    return refusalOfCommand(command);
   }
   const usesKeys = REQUEST_KINDS[request.kind].access !== "admin" && request.kind !== "openSession";
   const keyspace = usesKeys
@@ -123,6 +125,7 @@ export function refusalOf(
     const name = typeof keyspace === "string" ? keyspace : nameOf(keyspace);
     if (!permissions.mayUseKeyspace(name)) return refusalOfKeyspace(name || `#${keyspace}`);
   }
+  if (request.kind === "transaction") return refusalOfTransaction(permissions, request);
   return authorizeKeys(permissions, request, wasCommand);
 }
 
@@ -151,9 +154,33 @@ export function authorizeKeys(
       : permissions.mayUseKey((request as WithKey).key, use)
         ? undefined
         : (request as WithKey);
-  if (denied === undefined) return undefined;
-  const message = "the user has no access to a key of the request";
-  return { reason: "key", object: fromUtf8(denied.key), message };
+  return denied && refusalOfKey(denied.key);
+}
+
+/**
+ * Each operation of both lists needs what it needs alone, and a comparison is a get. A conditional write, as with If-Match, needs no more
+ * than the write unless it compares the value.
+ */
+function refusalOfTransaction(
+  permissions: Permissions,
+  request: TransactionLists,
+): RequestRefusal | undefined {
+  const written = new Set(writesOf(request).map(({ key }) => nameOfBytes(key)));
+  for (const { kind, key } of itemsOf(request)) {
+    if ((kind === "revision" || kind === "exists") && written.has(nameOfBytes(key))) continue;
+    const command = kind === "put" ? "set" : kind === "delete" ? "del" : "get";
+    if (!permissions.mayRun(command)) return refusalOfCommand(command);
+    if (!permissions.mayUseKey(key, command === "get" ? "read" : "write")) return refusalOfKey(key);
+  }
+  return undefined;
+}
+
+function refusalOfCommand(command: string): RequestRefusal {
+  return { reason: "command", object: command, message: `the user has no permission for ${command}` };
+}
+
+function refusalOfKey(key: Uint8Array): RequestRefusal {
+  return { reason: "key", object: fromUtf8(key), message: "the user has no access to a key of the request" };
 }
 
 interface WithKey {

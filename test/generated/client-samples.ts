@@ -111,6 +111,48 @@ export function keySamples(key: string, state: KeyState) {
       { args: [key, undefined, "8"], ...conditional(!live) },
       { args: [key, VALUE, undefined], ...conditional(live, ABSENT) },
     ],
+    compareAndRun: [
+      {
+        args: [
+          {
+            compare: [{ key, value: VALUE }],
+            success: [{ put: key, value: "8", keepTtl: true }],
+            failure: [{ get: key }],
+          },
+        ],
+        ...conditional(live, ["8", expiresAtMs]),
+        result: live
+          ? { succeeded: true, revision: expect.any(Number), results: [{ kind: "put" }] }
+          : { succeeded: false, revision: 0, results: [{ kind: "get", value: undefined, revision: 0 }] },
+      },
+      {
+        args: [
+          {
+            compare: [
+              { key, revision: 0 },
+              { key, exists: false },
+            ],
+            failure: [{ delete: key }],
+          },
+        ],
+        ...conditional(live, ABSENT),
+        result: expect.objectContaining({ succeeded: !live }),
+      },
+    ],
+    transaction: [
+      {
+        args: [
+          async (tx) => {
+            const old = await tx.getText(key);
+            tx.put(key, "8", { expiresAtMs: LATER_MS });
+            return old;
+          },
+          { attemptsMax: 32 },
+        ],
+        ...conditional(true, ["8", LATER_MS]),
+        result: text,
+      },
+    ],
     increment: [
       {
         args: [key, 2],

@@ -58,6 +58,7 @@ describe("permissions", () => {
       { command: "scan", keyUse: "read", query: "prefix={key}" },
       { command: "scan", keyUse: "some", query: "prefix={key}&keysOnly=1" },
     ],
+    runTransaction: [{ command: "set", keyUse: "write", body: '{"success":[{"put":"{key}","value":"8"}]}' }],
     runCommand: [{ command: "getdel", keyUse: "both", body: '["GETDEL","{key}"]' }],
     explainKey: [{ command: "get", keyUse: "read" }],
     getStatus: [{ command: "info" }],
@@ -104,7 +105,7 @@ describe("permissions", () => {
       await check("except", command === undefined, "default");
       if (keyUse === undefined) continue;
       await check("byKeyspace", false, FOREIGN_KEYSPACE);
-      for (const keyspace of KEYSPACES) {
+      for (const keyspace of name === "runTransaction" ? ["default", "1"] : KEYSPACES) {
         await check("byKeyspace", true, keyspace);
         for (const [prefix, uses] of Object.entries(ALLOWED_USES))
           await check("byKey", uses.includes(keyUse), keyspace, prefix);

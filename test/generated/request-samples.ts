@@ -1,6 +1,7 @@
 /** Valid requests of the binary protocol, with the permissions that they need. A new kind of request does not compile without a row. */
 import { type KeyspaceId, nodeId, shardId } from "../../protocol/ids.ts";
 import { ANY_DEADLINE, ASK_TOPOLOGY, type ClientRequest, NO_SESSION } from "../../protocol/messages.ts";
+import type { KeyComparison, KeyOperation } from "../../protocol/transaction-messages.ts";
 import { prefixEnd, utf8 } from "../../src/lib/bytes.ts";
 import type { KeyUse } from "../../src/security/permissions.ts";
 
@@ -47,6 +48,15 @@ export function requestSamples({ key, keyspace, managed, address }: RequestNames
     shard: undefined,
   } as const;
   const call = { commands: value, isTransaction: false, protocolVersion: 2 } as const;
+  const absent = { kind: "revision", key, revisions: [0] } as const;
+  const get = { kind: "get", key } as const;
+  const set = { kind: "put", key, value, ...expiry } as const;
+  const transaction = (compare: KeyComparison[], success: KeyOperation[], failure: KeyOperation[]) => ({
+    ...write,
+    compare,
+    success,
+    failure,
+  });
   const samples: Samples = {
     put: [{ request: put, command: "set", keyUse: "write" }],
     putWith: [
@@ -60,9 +70,14 @@ export function requestSamples({ key, keyspace, managed, address }: RequestNames
     delete: [{ request: write, command: "del", keyUse: "write" }],
     increment: [{ request: { ...write, delta: 1n }, command: "incrby", keyUse: "both" }],
     compareAndSet: [{ request: { ...write, expected: value, value }, command: "cas", keyUse: "both" }],
-    compareRevision: [
-      { request: { ...write, revisions: [1], value, ttlMs: 0 }, command: "set", keyUse: "write" },
-      { request: { ...write, revisions: [1], value: undefined, ttlMs: 0 }, command: "del", keyUse: "write" },
+    transaction: [
+      { request: transaction([absent], [get], []), command: "get", keyUse: "read" },
+      { request: transaction([absent], [], []), command: "get", keyUse: "read" },
+      { request: transaction([{ kind: "value", key, value }], [], []), command: "get", keyUse: "read" },
+      { request: transaction([absent], [], [set]), command: "set", keyUse: "write" },
+      { request: transaction([], [{ kind: "delete", key }], []), command: "del", keyUse: "write" },
+      // A list that does not run needs its permissions too.
+      { request: transaction([], [], [set]), command: "set", keyUse: "write" },
     ],
     batch: [{ request: { ...write, entries: [{ key, value }] }, command: "mset", keyUse: "write" }],
     clear: [{ request: { ...write, shard }, command: "flushdb", keyUse: "all" }],

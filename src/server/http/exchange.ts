@@ -2,7 +2,7 @@ import { type Caller, setCaller } from "../../../protocol/caller.ts";
 import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
 import type { ClientRequest, ClientResponse, Keyspace } from "../../../protocol/messages.ts";
 import type { Routing } from "../../../protocol/request-handler.ts";
-import { REQUEST_KINDS } from "../../../protocol/request-kinds.ts";
+import { isWrite, REQUEST_KINDS } from "../../../protocol/request-kinds.ts";
 import { withoutSiblings } from "../../../protocol/siblings.ts";
 import type { Connection } from "../../env/env.ts";
 import type { Permissions } from "../../security/permissions.ts";
@@ -110,13 +110,21 @@ export class Exchange {
         request,
         {
           ordersWrites: true,
-          reply: (_, response) => resolve(owned(withoutSiblings(response), this.bodies)),
+          reply: (_, response) =>
+            resolve(isWrite(request) ? ownedResult(response) : owned(withoutSiblings(response), this.bodies)),
         },
         0,
         routing,
       );
     });
   }
+}
+
+/** The result of a write is copied whatever the memory budget says, because OVERLOADED would claim that nothing was done. */
+function ownedResult(response: ClientResponse): ClientResponse {
+  return response.kind === "value"
+    ? { ...response, value: response.value && new Uint8Array(response.value) }
+    : response;
 }
 
 /** Copies the bytes that a sink only borrows. */

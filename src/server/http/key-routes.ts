@@ -10,6 +10,8 @@ import {
   type QuorumWrite,
   type WriteRequest,
 } from "../../../protocol/messages.ts";
+import { decodeTransactionResult } from "../../../protocol/transaction-codec.ts";
+import { type KeyOperation, transactionRequest } from "../../../protocol/transaction-messages.ts";
 import type { HttpResponse } from "./connection/response.ts";
 import type { Exchange } from "./exchange.ts";
 import type { Query } from "./parameters.ts";
@@ -95,21 +97,26 @@ async function putKey(exchange: Exchange): Promise<HttpResponse> {
   const condition = conditionOf(exchange, keyspace);
   const target = targetOf(query, keyspace);
   const value = await bodies.receive(request, VALUE_BYTES_MAX);
-  const { value: isWritten } = await exchange.execute(
-    putRequest(target, value, condition, query.ttl ?? 0),
-    "boolean",
-  );
+  const ttlMs = query.ttl ?? 0;
+  const expiry = ttlMs === 0 ? "clear" : "after";
+  if (typeof condition !== "string")
+    return writeIfMatch(exchange, target, condition, {
+      kind: "put",
+      key: target.key,
+      value,
+      expiry,
+      expiryMs: ttlMs,
+    });
+  const { value: isWritten } = await exchange.execute(putRequest(target, value, condition, ttlMs), "boolean");
   return isWritten ? noContent() : preconditionFailed();
 }
 
 function putRequest(
   target: WriteTarget,
   value: Uint8Array,
-  condition: Condition,
+  condition: PutCondition,
   ttlMs: number,
 ): WriteRequest {
-  if (typeof condition !== "string")
-    return { kind: "compareRevision", ...target, revisions: condition, value, ttlMs };
   if (ttlMs === 0) return { kind: "put", ...target, value, condition };
   return {
     kind: "putWith",
@@ -126,14 +133,23 @@ async function deleteKey(exchange: Exchange): Promise<HttpResponse> {
   const keyspace = await exchange.keyspace();
   const condition = conditionOf(exchange, keyspace);
   const target = targetOf(exchange.query, keyspace);
-  const { value: isDeleted } = await exchange.execute(
-    typeof condition === "string"
-      ? { kind: "delete", ...target }
-      : { kind: "compareRevision", ...target, revisions: condition, value: undefined, ttlMs: 0 },
-    "boolean",
-  );
+  if (typeof condition !== "string")
+    return writeIfMatch(exchange, target, condition, { kind: "delete", key: target.key });
+  const { value: isDeleted } = await exchange.execute({ kind: "delete", ...target }, "boolean");
   if (isDeleted) return noContent();
   return condition === "always" ? noKey() : preconditionFailed();
+}
+
+async function writeIfMatch(
+  exchange: Exchange,
+  target: WriteTarget,
+  revisions: readonly number[],
+  write: KeyOperation,
+): Promise<HttpResponse> {
+  const compare = [{ kind: "revision", key: target.key, revisions }] as const;
+  const request = transactionRequest({ compare, success: [write], failure: [] }, NO_SESSION, target);
+  const { value } = await exchange.execute(request, "value");
+  return decodeTransactionResult(value).succeeded ? noContent() : preconditionFailed();
 }
 
 function hasRevisions({ node }: Exchange, keyspace: Keyspace | undefined): boolean {

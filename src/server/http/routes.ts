@@ -8,10 +8,12 @@ import type { Route } from "./route.ts";
 import { SCAN_ROUTE } from "./scan-route.ts";
 import { STATUS_ROUTES } from "./status-routes.ts";
 import { percentDecode, type Target } from "./target.ts";
+import { TRANSACTION_ROUTE } from "./transaction-route.ts";
 
 export const ROUTES: readonly Route[] = [
   ...KEY_ROUTES,
   SCAN_ROUTE,
+  TRANSACTION_ROUTE,
   COMMAND_ROUTE,
   ...STATUS_ROUTES,
   ...MONITORING_ROUTES,

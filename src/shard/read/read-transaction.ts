@@ -25,6 +25,7 @@ export class ReadTransaction implements Transaction {
   readonly buffers: BufferPool;
   readonly step: () => void;
   readonly isFull = false;
+  readonly revision = 0;
   keyspace: KeyspaceId | undefined;
   nowMs = 0;
   wallMs = 0;

@@ -56,7 +56,7 @@ class Oracle {
   }
 
   apply(request: LoggedWrite): unknown {
-    if (!("key" in request) || request.kind === "compareRevision") throw new Error("not asked here");
+    if (!("key" in request) || request.kind === "transaction") throw new Error("not asked here");
     const key = fromUtf8(request.key);
     const found = this.#find(key);
     switch (request.kind) {

@@ -130,9 +130,10 @@ export class Executor {
     const before = batch.byteLength;
     const transaction = this.#transaction;
     const keyspace = request.kind === "openSession" ? undefined : request.keyspace;
-    const layout = request.kind === "call" || request.kind === "batch" ? this.#deps.layout : undefined;
-    // The frame size limits a native request.
-    const bytesMax = request.kind === "call" ? CALL_BYTES_MAX : Number.POSITIVE_INFINITY;
+    // The frame size limits the other requests.
+    const isLimited = request.kind === "call" || request.kind === "transaction";
+    const bytesMax = isLimited ? CALL_BYTES_MAX : Number.POSITIVE_INFINITY;
+    const layout = isLimited || request.kind === "batch" ? this.#deps.layout : undefined;
     transaction.begin(home, keyspace, this.#revision + 1, layout, bytesMax);
     let response: WriteResponse | undefined;
     try {

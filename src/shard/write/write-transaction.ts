@@ -101,6 +101,10 @@ export class WriteTransaction implements Transaction {
     return this.#overlay.mutations.slice(this.#start);
   }
 
+  get revision(): number {
+    return this.#revision;
+  }
+
   /** The revision of the record. Collection ids come from the same counter, so it skips those that the transaction has taken. */
   get finalRevision(): number {
     return this.#revision + Math.max(0, this.#newIds - 1);

@@ -8,6 +8,7 @@ import { SNAPSHOT_LEASE_MS_MAX } from "../../../protocol/limits.ts";
 import type { LoggedWrite } from "../../../protocol/log-command.ts";
 import type { ClientRequest, ClientResponse } from "../../../protocol/messages.ts";
 import type { GroupMessage } from "../../../protocol/peer-messages.ts";
+import { transactionRequest } from "../../../protocol/transaction-messages.ts";
 
 const bytes = fc.uint8Array({ maxLength: 300 });
 const key = fc.uint8Array({ maxLength: 40 });
@@ -105,18 +106,34 @@ export const anyWrite: fc.Arbitrary<LoggedWrite> = fc.oneof(
   fc.record({ kind: fc.constant("openSession" as const), shard }),
 );
 
+const comparison = fc.oneof(
+  fc.record({ kind: fc.constant("value" as const), key, value: bytes }),
+  fc.record({ kind: fc.constant("revision" as const), key, revisions: fc.array(fc.maxSafeNat()) }),
+  fc.record({ kind: fc.constant("exists" as const), key, exists: fc.boolean() }),
+);
+const operation = fc.oneof(
+  fc.record({ kind: fc.constantFrom("get" as const, "delete" as const), key }),
+  fc.record({
+    kind: fc.constant("put" as const),
+    key,
+    value: bytes,
+    expiry: fc.constantFrom("after" as const, "at" as const),
+    expiryMs: fc.maxSafeNat(),
+  }),
+);
+
 export const anyRequest: fc.Arbitrary<ClientRequest> = fc.oneof(
   { weight: 3, arbitrary: anyWrite },
   fc.record({ kind: fc.constant("call" as const), stamp, keyspace, ...commands }),
-  fc.record({
-    kind: fc.constant("compareRevision" as const),
-    stamp,
-    keyspace,
-    key,
-    revisions: fc.array(fc.maxSafeNat()),
-    value: optional(bytes),
-    ttlMs: fc.maxSafeNat(),
-  }),
+  fc
+    .record({
+      stamp,
+      keyspace,
+      compare: fc.array(comparison, { minLength: 1 }),
+      success: fc.array(operation),
+      failure: fc.array(operation),
+    })
+    .map((fields) => transactionRequest(fields, fields.stamp, fields)),
   fc.record({
     kind: fc.constant("call" as const),
     stamp,
