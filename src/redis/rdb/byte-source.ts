@@ -5,7 +5,14 @@ export interface ByteSource {
   byte(): number;
   /** The result stays valid and must not be modified. */
   bytes(length: number): Uint8Array;
+  skip(length: number): void;
+  readonly offset: number;
+  readonly remaining: number;
+  /** Another source, for the bytes between two offsets of this one. */
+  range(start: number, end: number): ByteSource;
 }
+
+export const ENDS_EARLY = "the data ends too early";
 
 export class ArraySource implements ByteSource {
   offset = 0;
@@ -20,13 +27,21 @@ export class ArraySource implements ByteSource {
   }
 
   byte(): number {
-    return this.#array[this.offset++] ?? malformed("the data ends too early");
+    return this.#array[this.offset++] ?? malformed(ENDS_EARLY);
   }
 
   bytes(length: number): Uint8Array {
-    if (length > this.remaining) malformed("the data ends too early");
-    this.offset += length;
+    this.skip(length);
     return this.#array.subarray(this.offset - length, this.offset);
+  }
+
+  skip(length: number): void {
+    if (length > this.remaining) malformed(ENDS_EARLY);
+    this.offset += length;
+  }
+
+  range(start: number, end: number): ByteSource {
+    return new ArraySource(this.#array.subarray(start, end));
   }
 }
 

@@ -1,23 +1,45 @@
 /** The checksum of RDB: CRC-64 with the Jones polynomial, reflected. */
 
-/** The low and the high half of each entry of the table. */
-const CRC_LOW = new Uint32Array(256);
-const CRC_HIGH = new Uint32Array(256);
+export const CHECKSUM_BYTES = 8;
+
+/** Eight tables, each entry as its low and its high half. Table `n` is for a byte that `n` more bytes follow. */
+const TABLES = new Int32Array(8 * 512);
 for (let byte = 0; byte < 256; byte++) {
-  let crc = BigInt(byte);
-  for (let bit = 0; bit < 8; bit++) crc = (crc & 1n) === 1n ? (crc >> 1n) ^ 0x95ac9329ac4bc9b5n : crc >> 1n;
-  CRC_LOW[byte] = Number(crc & 0xffff_ffffn);
-  CRC_HIGH[byte] = Number(crc >> 32n);
+  let low = byte;
+  let high = 0;
+  for (let table = 0; table < 8; table++) {
+    for (let bit = 0; bit < 8; bit++) {
+      const mask = -(low & 1);
+      low = ((low >>> 1) | (high << 31)) ^ (mask & 0xac4bc9b5);
+      high = (high >>> 1) ^ (mask & 0x95ac9329);
+    }
+    TABLES[512 * table + 2 * byte] = low;
+    TABLES[512 * table + 2 * byte + 1] = high;
+  }
 }
 
 /** `previous`: the checksum of the bytes before these. */
 export function crc64(bytes: Uint8Array, previous = 0n): bigint {
+  const t = TABLES;
   let low = Number(BigInt.asIntN(32, previous));
   let high = Number(BigInt.asIntN(32, previous >> 32n));
-  for (let i = 0; i < bytes.length; i++) {
-    const entry = (low ^ bytes[i]!) & 0xff;
-    low = ((low >>> 8) | (high << 24)) ^ CRC_LOW[entry]!;
-    high = (high >>> 8) ^ CRC_HIGH[entry]!;
+  let i = 0;
+  for (; i + 8 <= bytes.length; i += 8) {
+    const a = 3584 + 2 * ((low ^ bytes[i]!) & 0xff);
+    const b = 3072 + 2 * (((low >>> 8) ^ bytes[i + 1]!) & 0xff);
+    const c = 2560 + 2 * (((low >>> 16) ^ bytes[i + 2]!) & 0xff);
+    const d = 2048 + 2 * ((low >>> 24) ^ bytes[i + 3]!);
+    const e = 1536 + 2 * ((high ^ bytes[i + 4]!) & 0xff);
+    const f = 1024 + 2 * (((high >>> 8) ^ bytes[i + 5]!) & 0xff);
+    const g = 512 + 2 * (((high >>> 16) ^ bytes[i + 6]!) & 0xff);
+    const h = 2 * ((high >>> 24) ^ bytes[i + 7]!);
+    low = t[a]! ^ t[b]! ^ t[c]! ^ t[d]! ^ t[e]! ^ t[f]! ^ t[g]! ^ t[h]!;
+    high = t[a + 1]! ^ t[b + 1]! ^ t[c + 1]! ^ t[d + 1]! ^ t[e + 1]! ^ t[f + 1]! ^ t[g + 1]! ^ t[h + 1]!;
+  }
+  for (; i < bytes.length; i++) {
+    const entry = 2 * ((low ^ bytes[i]!) & 0xff);
+    low = ((low >>> 8) | (high << 24)) ^ t[entry]!;
+    high = (high >>> 8) ^ t[entry + 1]!;
   }
   return (BigInt(high >>> 0) << 32n) | BigInt(low >>> 0);
 }

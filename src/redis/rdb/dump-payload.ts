@@ -3,7 +3,7 @@ import { ByteWriter } from "../../../protocol/cbor.ts";
 import { CALL_BYTES_MAX } from "../../../protocol/limits.ts";
 import { CommandError } from "../errors.ts";
 import { ArraySource, viewOf } from "./byte-source.ts";
-import { crc64 } from "./crc64.ts";
+import { CHECKSUM_BYTES, crc64 } from "./crc64.ts";
 import { RdbInput, writeLittleEndian } from "./primitives.ts";
 import { malformed, RdbError, type RdbValue } from "./value.ts";
 import { readValue } from "./value-reader.ts";
@@ -13,8 +13,7 @@ export const BAD_FOOTER = "ERR DUMP payload version or checksum are wrong";
 
 /** Redis 8.8 has 14, and Valkey 9 has 80. Later versions are accepted, because each new encoding gets a type of its own. */
 const VERSION_MAX = 99;
-const FOOTER_BYTES = 10;
-const CHECKSUM_BYTES = 8;
+export const FOOTER_BYTES = 10;
 const CHECKSUM_STEP_BYTES = 2048;
 
 /** The result of the generator is the payload. */

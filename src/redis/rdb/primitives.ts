@@ -18,6 +18,7 @@ const UINT32 = 0x80;
 const UINT64 = 0x81;
 const DIGITS = 0xc0;
 const COMPRESSED = 0xc3;
+const IMPOSSIBLE_LENGTH = "a compressed string declares an impossible length";
 
 /** Reads the parts of one value. Its methods throw `RdbError`. */
 export class RdbInput {
@@ -48,12 +49,26 @@ export class RdbInput {
     const packedLength = this.count();
     const length = this.count();
     const packed = source.bytes(packedLength);
-    if (length > packedLength * LZF_RATIO_MAX) malformed("a compressed string declares an impossible length");
+    if (length > packedLength * LZF_RATIO_MAX) malformed(IMPOSSIBLE_LENGTH);
     this.#expandedBytes += length;
     if (this.#expandedBytes > this.#expandedBytesMax) {
       throw new RdbError("tooLarge", `the value expands to more than ${this.#expandedBytesMax} bytes`);
     }
     return decompress(packed, length);
+  }
+
+  /** Passes over a string without reading it. Returns its length, or that of its binary form if it is stored as an integer. */
+  skipString(): number {
+    const first = this.source.byte();
+    const stored =
+      first === COMPRESSED
+        ? this.count()
+        : first >= DIGITS && first < COMPRESSED
+          ? 1 << (first - DIGITS)
+          : Number(this.#integer(first));
+    const length = first === COMPRESSED ? this.count() : stored;
+    this.source.skip(stored);
+    return length > stored * LZF_RATIO_MAX ? malformed(IMPOSSIBLE_LENGTH) : length;
   }
 
   #integer(first: number): number | bigint {
@@ -68,10 +83,13 @@ export class RdbInput {
 export function writeCount(writer: ByteWriter, count: number): void {
   if (count < 0x40) writer.u8(count);
   else if (count < 0x4000) writer.u16(0x4000 | count);
-  else {
-    writer.u8(UINT32);
-    writer.u32(count);
-  }
+  else writeWideCount(writer, count);
+}
+
+/** Takes five bytes for any count, so that it can be overwritten later. */
+export function writeWideCount(writer: ByteWriter, count: number): void {
+  writer.u8(UINT32);
+  writer.u32(count);
 }
 
 /** Writes the lowest 64 bits of `value`. */

@@ -120,14 +120,14 @@ function withReleased(consumers: RdbConsumer[], released: RdbPending[]): RdbCons
 }
 
 /** Redis 8.6 remembers recent messages of each producer for the IDMP option of XADD, which Flotilla does not have. */
-function skipProducers(input: RdbInput): void {
+export function skipProducers(input: RdbInput): void {
   // Two settings precede the producers, and two statistics follow them.
   input.count();
   input.count();
   for (let producers = input.count(); producers > 0; producers--) {
-    input.string();
+    input.skipString();
     for (let messages = input.count(); messages > 0; messages--) {
-      input.string();
+      input.skipString();
       readId(input);
     }
   }

@@ -73,6 +73,11 @@ export function readValue(input: RdbInput, type: number): RdbValue {
       throw new RdbError("unsupported", "the value belongs to a Redis module, and modules are not supported");
     case RDB_TYPE.array:
       throw new RdbError("unsupported", "the value is an array of Redis 8, and arrays are not supported");
+    case RDB_TYPE.hashZipmap:
+      throw new RdbError(
+        "unsupported",
+        "the hash has the encoding of Redis 2.4; save it with a later Redis first",
+      );
     default:
       return malformed(`the type ${type} is unknown`);
   }

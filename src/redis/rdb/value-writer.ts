@@ -5,7 +5,7 @@ import { unreachable } from "../../lib/assert.ts";
 import type { Steps } from "../command.ts";
 import { writeCount, writeLittleEndian, writeString, writeUint64 } from "./primitives.ts";
 import { encodeNode, halvesOf } from "./stream-node.ts";
-import { RDB_TYPE, type RdbEntry, type RdbGroup, type RdbStream, type RdbValue } from "./value.ts";
+import { RDB_TYPE, type RdbEntry, type RdbGroup, type RdbValue } from "./value.ts";
 
 /** The RDB versions of Redis 7.0 and 7.2. Only the second stores when a consumer was last active. */
 export type RdbVersion = 10 | 11;
@@ -14,38 +14,84 @@ export type RdbVersion = 10 | 11;
 const NODE_ENTRIES_MAX = 100;
 const NODE_BYTES_MAX = 4096;
 
+type RdbCollection = Exclude<RdbValue, { type: "string" }>;
+
 /** Writes the type of a value, and the value. It yields after each element, but not within a string. */
 export function* writeValue(writer: ByteWriter, value: RdbValue, version: RdbVersion): Steps {
-  const streamType = version === 10 ? RDB_TYPE.streamWithCounters : RDB_TYPE.streamWithActiveTimes;
-  writer.u8(value.type === "stream" ? streamType : RDB_TYPE[value.type]);
-  switch (value.type) {
-    case "string":
-      writeString(writer, value.bytes);
-      return;
-    case "list":
-    case "set":
-      yield* writeCounted(writer, value.elements, writeString);
-      return;
-    case "hash":
-      yield* writeCounted(writer, value.elements, (body, [field, content]) => {
-        writeString(body, field);
-        writeString(body, content);
-      });
-      return;
-    case "zset": {
-      const bytes = Buffer.alloc(8);
-      yield* writeCounted(writer, value.elements, (body, { member, score }) => {
-        writeString(body, member);
-        bytes.writeDoubleLE(score);
-        body.append(bytes);
-      });
-      return;
+  writer.u8(typeByteOf(value, version));
+  if (value.type === "string") return writeString(writer, value.bytes);
+  const collection = new CollectionWriter();
+  const body = new ByteWriter(64);
+  yield* collection.writeElements(body, value);
+  writeCount(writer, collection.count);
+  writer.append(body.view());
+  body.reset();
+  yield* collection.writeEnd(writer, value, version);
+}
+
+export function typeByteOf({ type }: RdbValue, version: RdbVersion): number {
+  if (type !== "stream") return RDB_TYPE[type];
+  return version === 10 ? RDB_TYPE.streamWithCounters : RDB_TYPE.streamWithActiveTimes;
+}
+
+/** Writes one collection, which may come in several parts. The caller puts `count` before the elements. */
+export class CollectionWriter {
+  /** The elements so far, or the nodes of a stream. */
+  count = 0;
+  #entries = 0;
+  #firstId: StreamId | undefined;
+
+  *writeElements(writer: ByteWriter, part: RdbCollection): Steps {
+    switch (part.type) {
+      case "list":
+      case "set":
+        return yield* this.#each(part.elements, (element) => writeString(writer, element));
+      case "hash":
+        return yield* this.#each(part.elements, ([field, content]) => {
+          writeString(writer, field);
+          writeString(writer, content);
+        });
+      case "zset": {
+        const bytes = Buffer.alloc(8);
+        return yield* this.#each(part.elements, ({ member, score }) => {
+          writeString(writer, member);
+          bytes.writeDoubleLE(score);
+          writer.append(bytes);
+        });
+      }
+      case "stream":
+        for (const entries of nodesOf(part.elements)) {
+          this.count++;
+          this.#entries += entries.length;
+          this.#firstId ??= entries[0]!.id;
+          writeCount(writer, ID_BYTES);
+          writer.append(entries[0]!.id);
+          writeString(writer, encodeNode(entries));
+          for (let i = 0; i < entries.length; i++) yield;
+        }
+        return;
+      default:
+        unreachable(part, "cannot write a value as RDB");
     }
-    case "stream":
-      yield* writeStream(writer, value, version);
-      return;
-    default:
-      unreachable(value, "cannot write a value as RDB");
+  }
+
+  /** Writes what follows the elements. */
+  *writeEnd(writer: ByteWriter, lastPart: RdbCollection, version: RdbVersion): Steps {
+    if (lastPart.type !== "stream") return;
+    const { lastId, maxDeletedId, entriesAdded, groups } = lastPart.state();
+    writeCount(writer, this.#entries);
+    for (const id of [lastId, this.#firstId ?? MIN_ID, maxDeletedId]) writeId(writer, id);
+    writeUint64(writer, BigInt(entriesAdded));
+    writeCount(writer, groups.length);
+    for (const group of groups) yield* writeGroup(writer, group, version);
+  }
+
+  *#each<Element>(elements: Iterable<Element>, write: (element: Element) => void): Steps {
+    for (const element of elements) {
+      write(element);
+      this.count++;
+      yield;
+    }
   }
 }
 
@@ -64,25 +110,6 @@ function* writeCounted<Element>(
   writeCount(writer, count);
   writer.append(body.view());
   body.reset();
-}
-
-function* writeStream(writer: ByteWriter, stream: RdbStream, version: RdbVersion): Steps {
-  let length = 0;
-  let firstId: StreamId | undefined;
-  const nodes = writeCounted(writer, nodesOf(stream.elements), (body, entries) => {
-    length += entries.length;
-    firstId ??= entries[0]!.id;
-    writeCount(body, ID_BYTES);
-    body.append(entries[0]!.id);
-    writeString(body, encodeNode(entries));
-  });
-  for (let reported = 0; !nodes.next().done; ) for (; reported < length; reported++) yield;
-  const { lastId, maxDeletedId, entriesAdded, groups } = stream.state();
-  writeCount(writer, length);
-  for (const id of [lastId, firstId ?? MIN_ID, maxDeletedId]) writeId(writer, id);
-  writeUint64(writer, BigInt(entriesAdded));
-  writeCount(writer, groups.length);
-  for (const group of groups) yield* writeGroup(writer, group, version);
 }
 
 function* nodesOf(entries: Iterable<RdbEntry>): Generator<RdbEntry[], void> {

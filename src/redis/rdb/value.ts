@@ -67,6 +67,7 @@ export const RDB_TYPE = {
   zset: 5,
   earlyModule: 6,
   module: 7,
+  hashZipmap: 9,
   listZiplist: 10,
   intset: 11,
   zsetZiplist: 12,

@@ -11,6 +11,7 @@ export const hasRedis72 = program !== null && Bun.spawnSync([program, "--version
 /** A real redis-server. `path`: the program. */
 export interface RedisServer {
   readonly port: number;
+  readonly directory: string;
   stop(): Promise<void>;
 }
 
@@ -29,6 +30,7 @@ export async function startRedisServer(path: string, ...options: string[]): Prom
     client.close();
     return {
       port,
+      directory,
       stop: async () => {
         server.kill();
         await server.exited;

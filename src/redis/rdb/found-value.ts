@@ -1,0 +1,82 @@
+/** A value in a file or a payload whose end is known, and that Flotilla can store. */
+import { VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
+import type { ByteSource } from "./byte-source.ts";
+import { RdbInput } from "./primitives.ts";
+import { RDB_TYPE, RdbError, type RdbValue } from "./value.ts";
+import { readValue } from "./value-reader.ts";
+import { readModuleName, skipValue } from "./value-skipper.ts";
+
+/** A listpack is decoded in memory. Redis keeps listpacks far smaller, unless they hold a large element. */
+const PACKED_BYTES_MAX = 4 * VALUE_BYTES_MAX;
+
+/** The types that `readValue` may refuse. */
+const DOUBTFUL_TYPES: ReadonlySet<number> = new Set([
+  RDB_TYPE.hashZipmap,
+  RDB_TYPE.earlyHashWithDeadlines,
+  RDB_TYPE.earlyHashListpackWithDeadlines,
+  RDB_TYPE.hashWithDeadlines,
+  RDB_TYPE.hashListpackWithDeadlines,
+  RDB_TYPE.array,
+]);
+
+export const MODULE_METADATA = "the key has metadata of a module, and modules are not supported";
+
+export interface FoundValue {
+  /** One of `RDB_TYPE`. */
+  readonly type: number;
+  /** The encoded value. It is independent of the source in which it was found. */
+  readonly body: ByteSource;
+}
+
+/**
+ * Moves the input to the end of a value. The result is the value, or the reason why Flotilla cannot store it, so that a caller never writes
+ * only the first part of a collection. Throws `RdbError` if the end cannot be found.
+ */
+export function findValue(input: RdbInput, type: number, isValkey: boolean): FoundValue | string {
+  const { source } = input;
+  const start = source.offset;
+  const longest = skipValue(input, type, isValkey);
+  const found = { type, body: source.range(start, source.offset) };
+  if (type === RDB_TYPE.module) {
+    return `the value has the module type ${readModuleName(inputOf(found))}, and modules are not supported`;
+  }
+  if (type === RDB_TYPE.string) return longest > VALUE_BYTES_MAX ? tooLarge("the value", longest) : found;
+  if (longest > PACKED_BYTES_MAX) return tooLarge("an element or a listpack", longest);
+  if (longest <= VALUE_BYTES_MAX && !DOUBTFUL_TYPES.has(type)) return found;
+  try {
+    const size = largestElement(openValue(found));
+    return size > VALUE_BYTES_MAX ? tooLarge("an element", size) : found;
+  } catch (error) {
+    if (error instanceof RdbError && error.kind === "unsupported") return error.message;
+    throw error;
+  }
+}
+
+/** Each call reads the value from its start. This function and the iteration throw `RdbError`. */
+export function openValue(found: FoundValue): RdbValue {
+  return readValue(inputOf(found), found.type);
+}
+
+/** Reads all of a value. */
+export function largestElement(value: RdbValue): number {
+  if (value.type === "string") return value.bytes.length;
+  let largest = 0;
+  for (const element of value.elements) {
+    if (element instanceof Uint8Array) largest = Math.max(largest, element.length);
+    else if ("member" in element) largest = Math.max(largest, element.member.length);
+    else if ("fields" in element) {
+      const size = element.fields.reduce((sum, { length }) => sum + length, 0);
+      largest = Math.max(largest, size);
+    } else largest = Math.max(largest, element[0].length, element[1].length);
+  }
+  if (value.type === "stream") value.state();
+  return largest;
+}
+
+function inputOf({ body }: FoundValue): RdbInput {
+  return new RdbInput(body.range(body.offset, body.offset + body.remaining), Number.POSITIVE_INFINITY);
+}
+
+function tooLarge(what: string, bytes: number): string {
+  return `${what} has ${bytes} bytes, and the limit is ${VALUE_BYTES_MAX}`;
+}

@@ -1,0 +1,142 @@
+/** Finds the end of a value without decoding it. RDB does not store the size of a value, so each type needs its own rule. */
+import { ID_BYTES } from "../../data/stream/id.ts";
+import type { RdbInput } from "./primitives.ts";
+import { skipProducers } from "./stream-reader.ts";
+import { malformed, RDB_TYPE, RdbError } from "./value.ts";
+
+const TIME_BYTES = 8;
+/** The length bytes of a text score from here on stand for NaN and the infinities. */
+const SPECIAL_SCORES = 253;
+const NAME_CHARACTERS = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
+
+/** Returns the length of the longest string in the value, where a listpack counts as one string. Throws `RdbError`. */
+export function skipValue(input: RdbInput, type: number, isValkey: boolean): number {
+  if (type === RDB_TYPE.string) return input.skipString();
+  // Valkey and Redis number their newer types independently.
+  if (isValkey && type > RDB_TYPE.earlyHashWithDeadlines) throw unknownType(type);
+  const { source } = input;
+  let longest = 0;
+  const string = (): void => {
+    longest = Math.max(longest, input.skipString());
+  };
+  switch (type) {
+    case RDB_TYPE.hashZipmap:
+    case RDB_TYPE.listZiplist:
+    case RDB_TYPE.intset:
+    case RDB_TYPE.zsetZiplist:
+    case RDB_TYPE.hashZiplist:
+    case RDB_TYPE.hashListpack:
+    case RDB_TYPE.zsetListpack:
+    case RDB_TYPE.setListpack:
+    case RDB_TYPE.earlyHashListpackWithDeadlines:
+      string();
+      break;
+    case RDB_TYPE.hashListpackWithDeadlines:
+      source.skip(TIME_BYTES);
+      string();
+      break;
+    case RDB_TYPE.list:
+    case RDB_TYPE.set:
+    case RDB_TYPE.listOfZiplists:
+      repeat(input, string);
+      break;
+    case RDB_TYPE.listOfListpacks:
+      repeat(input, () => input.count(), string);
+      break;
+    case RDB_TYPE.hash:
+      repeat(input, string, string);
+      break;
+    case RDB_TYPE.earlyHashWithDeadlines:
+      if (isValkey) repeat(input, string, string, () => source.skip(TIME_BYTES));
+      else repeat(input, () => input.count(), string, string);
+      break;
+    case RDB_TYPE.hashWithDeadlines:
+      source.skip(TIME_BYTES);
+      repeat(input, () => input.count(), string, string);
+      break;
+    case RDB_TYPE.zset:
+      repeat(input, string, () => source.skip(8));
+      break;
+    case RDB_TYPE.zsetWithTextScores:
+      repeat(input, string, () => {
+        const length = source.byte();
+        if (length < SPECIAL_SCORES) source.skip(length);
+      });
+      break;
+    case RDB_TYPE.stream:
+    case RDB_TYPE.streamWithCounters:
+    case RDB_TYPE.streamWithActiveTimes:
+    case RDB_TYPE.streamWithProducers:
+    case RDB_TYPE.streamWithReleasedEntries:
+      skipStream(input, type, string);
+      break;
+    case RDB_TYPE.module:
+      input.uint64();
+      skipModuleData(input);
+      break;
+    case RDB_TYPE.array:
+      skipArray(input);
+      break;
+    default:
+      throw unknownType(type);
+  }
+  return longest;
+}
+
+/** A module writes a sequence of tagged items, and 0 at the end. */
+export function skipModuleData(input: RdbInput): void {
+  for (let tag = input.count(); tag !== 0; tag = input.count()) {
+    if (tag === 1 || tag === 2) input.count();
+    else if (tag === 3 || tag === 4) input.source.skip(tag === 3 ? 4 : 8);
+    else if (tag === 5) input.skipString();
+    else malformed(`the data of a module has an item of type ${tag}`);
+  }
+}
+
+/** Reads the id of a module's type: nine characters of six bits each, then ten bits for its version. */
+export function readModuleName(input: RdbInput): string {
+  const id = input.uint64();
+  return Array.from({ length: 9 }, (_, i) => NAME_CHARACTERS[Number((id >> BigInt(58 - 6 * i)) & 63n)]).join(
+    "",
+  );
+}
+
+function unknownType(type: number): RdbError {
+  return new RdbError("unsupported", `the type ${type} is unknown`);
+}
+
+/** Reads a count, and runs the steps that many times. */
+function repeat(input: RdbInput, ...steps: readonly (() => void)[]): void {
+  for (let rest = input.count(); rest > 0; rest--) for (const step of steps) step();
+}
+
+function skipStream(input: RdbInput, type: number, string: () => void): void {
+  const integers = (count: number) => (): void => {
+    for (let i = 0; i < count; i++) input.count();
+  };
+  const bytes = (count: number) => (): void => input.source.skip(count);
+  const ids = (): void => input.source.skip(input.count() * ID_BYTES);
+  const hasCounters = type >= RDB_TYPE.streamWithCounters;
+  const times = bytes((type >= RDB_TYPE.streamWithActiveTimes ? 2 : 1) * TIME_BYTES);
+  repeat(input, string, string);
+  integers(hasCounters ? 8 : 3)();
+  repeat(input, string, integers(hasCounters ? 3 : 2), () => {
+    repeat(input, bytes(ID_BYTES + TIME_BYTES), integers(1));
+    repeat(input, string, times, ids);
+    if (type >= RDB_TYPE.streamWithReleasedEntries) ids();
+  });
+  if (type >= RDB_TYPE.streamWithProducers) skipProducers(input);
+}
+
+/** The number of elements, an optional insert position, and for each element its index, a tag, and a string or a number of 8 bytes. */
+function skipArray(input: RdbInput): void {
+  const count = input.count();
+  if (input.count() !== 0) input.count();
+  for (let i = 0; i < count; i++) {
+    input.count();
+    const tag = input.count();
+    if (tag === 0 || tag === 3) input.skipString();
+    else if (tag === 1 || tag === 2) input.source.skip(8);
+    else malformed(`an array has an element of type ${tag}`);
+  }
+}
