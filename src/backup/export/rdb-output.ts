@@ -1,0 +1,140 @@
+/** Writes databases 0 to 15 and the function libraries as an RDB file of version 10, which Redis 7.0 and later and Valkey load. */
+import { ByteWriter } from "../../../protocol/cbor.ts";
+import { DATABASES, isDatabase } from "../../../protocol/databases.ts";
+import type { Keyspace } from "../../../protocol/messages.ts";
+import type { FileHandle } from "../../env/env.ts";
+import { assert } from "../../lib/assert.ts";
+import { CHECKSUM_BYTES } from "../../redis/rdb/crc64.ts";
+import { FOOTER_BYTES, resultOf } from "../../redis/rdb/dump-payload.ts";
+import { OPCODE } from "../../redis/rdb/file-header.ts";
+import { checksumOfFile } from "../../redis/rdb/file-source.ts";
+import { writeCount, writeLittleEndian, writeString, writeWideCount } from "../../redis/rdb/primitives.ts";
+import { RDB_TYPE } from "../../redis/rdb/value.ts";
+import { CollectionWriter, typeByteOf } from "../../redis/rdb/value-writer.ts";
+import type { Collection, KeyItem, KeyspaceItem, LibraryItem } from "../items.ts";
+import { checkpoints, type Job } from "../job.ts";
+import type { Output } from "./output.ts";
+
+const VERSION = 10;
+const BUFFER_BYTES = 1024 * 1024;
+
+export class RdbOutput implements Output {
+  readonly #file: FileHandle;
+  readonly #job: Job;
+  readonly #buffer = new ByteWriter(2 * BUFFER_BYTES);
+  #flushedBytes = 0;
+  #keyspace: string | undefined;
+
+  constructor(file: FileHandle, job: Job) {
+    this.#file = file;
+    this.#job = job;
+    this.#buffer.ascii(`REDIS00${VERSION}`);
+  }
+
+  reasonToOmit({ name }: Keyspace): string | undefined {
+    return isDatabase(name) ? undefined : `an RDB file holds only the databases 0 to ${DATABASES - 1}`;
+  }
+
+  write(item: KeyItem | KeyspaceItem | LibraryItem): void | Promise<void> {
+    const buffer = this.#buffer;
+    if (buffer.length >= BUFFER_BYTES) this.#flush();
+    if (item.kind === "keyspace") return;
+    if (item.kind === "library") {
+      buffer.u8(OPCODE.library);
+      writeString(buffer, item.code);
+      return;
+    }
+    this.#select(item.keyspace ?? "default");
+    const { value } = item;
+    if (value.type === "string") {
+      this.#beginKey(item, RDB_TYPE.string);
+      writeString(buffer, value.bytes);
+    } else if (value.type === "payload") {
+      this.#beginKey(item, value.payload[0]!);
+      buffer.appendRange(value.payload, 1, value.payload.length - FOOTER_BYTES);
+    } else return this.#writeCollection(item, value.type === "parts" ? value.parts : [value]);
+  }
+
+  /** Counts were filled in after their elements, so the checksum comes from a second pass over the file. */
+  async finish(): Promise<void> {
+    const { progress } = this.#job;
+    const checkpoint = checkpoints(this.#job);
+    this.#buffer.u8(OPCODE.end);
+    this.#flush();
+    progress.begin("computing the checksum", "bytes", this.#flushedBytes);
+    const steps = checksumOfFile(this.#file, this.#flushedBytes);
+    let step = steps.next();
+    for (; !step.done; step = steps.next()) {
+      progress.advance(step.value);
+      await checkpoint();
+    }
+    writeLittleEndian(this.#buffer, step.value, CHECKSUM_BYTES);
+    this.#flush();
+  }
+
+  #select(keyspace: string): void {
+    if (keyspace === this.#keyspace) return;
+    this.#keyspace = keyspace;
+    this.#buffer.u8(OPCODE.database);
+    writeCount(this.#buffer, isDatabase(keyspace) ? Number(keyspace) : 0);
+  }
+
+  #beginKey({ key, expiresAtMs }: KeyItem, type: number): void {
+    if (expiresAtMs !== undefined) {
+      this.#buffer.u8(OPCODE.deadlineMs);
+      writeLittleEndian(this.#buffer, expiresAtMs, 8);
+    }
+    this.#buffer.u8(type);
+    writeString(this.#buffer, key);
+  }
+
+  async #writeCollection(
+    item: KeyItem,
+    parts: AsyncIterable<Collection> | Iterable<Collection>,
+  ): Promise<void> {
+    const start = this.#position();
+    const collection = new CollectionWriter();
+    let countPosition = 0;
+    let last: Collection | undefined;
+    try {
+      for await (const part of parts) {
+        if (last === undefined) {
+          this.#beginKey(item, typeByteOf(part, VERSION));
+          countPosition = this.#position();
+          writeWideCount(this.#buffer, 0);
+        }
+        last = part;
+        for (const _ of collection.writeElements(this.#buffer, part)) {
+          if (this.#buffer.length >= BUFFER_BYTES) this.#flush();
+        }
+      }
+      assert(last !== undefined, "cannot write a collection without parts");
+      resultOf(collection.writeEnd(this.#buffer, last, VERSION));
+    } catch (error) {
+      this.#truncate(start);
+      throw error;
+    }
+    const count = new ByteWriter(8);
+    writeWideCount(count, collection.count);
+    if (countPosition < this.#flushedBytes) this.#file.write(count.view(), 0, count.length, countPosition);
+    else this.#buffer.view().set(count.view(), countPosition - this.#flushedBytes);
+  }
+
+  #position(): number {
+    return this.#flushedBytes + this.#buffer.length;
+  }
+
+  #truncate(position: number): void {
+    if (position < this.#flushedBytes) {
+      this.#file.truncate(position);
+      this.#flushedBytes = position;
+    }
+    this.#buffer.truncate(position - this.#flushedBytes);
+  }
+
+  #flush(): void {
+    this.#file.write(this.#buffer.view(), 0, this.#buffer.length, this.#flushedBytes);
+    this.#flushedBytes += this.#buffer.length;
+    this.#buffer.reset();
+  }
+}

@@ -1,0 +1,107 @@
+/** Reads the keys of one database of a Redis server with SCAN and DUMP. */
+import { shorten } from "../../../lib/printable-text.ts";
+import { ArraySource, type ByteSource, readUnsigned } from "../../../redis/rdb/byte-source.ts";
+import { FOOTER_BYTES } from "../../../redis/rdb/dump-payload.ts";
+import { FileSource } from "../../../redis/rdb/file-source.ts";
+import { findValue, MODULE_METADATA } from "../../../redis/rdb/found-value.ts";
+import { RdbInput } from "../../../redis/rdb/primitives.ts";
+import { RDB_TYPE, RdbError } from "../../../redis/rdb/value.ts";
+import type { Item, Value } from "../../items.ts";
+import type { Job } from "../../job.ts";
+import type { Batch } from "../source.ts";
+import { valueOfFound } from "./found-items.ts";
+import {
+  ErrorReply,
+  type RedisCommand,
+  type RedisLink,
+  type RedisReply,
+  SpooledReply,
+} from "./redis-link.ts";
+import { accepted, listOf, textOf } from "./redis-server.ts";
+
+/** Redis buffers the payloads of a whole page, so the number of keys follows their size. */
+const PAGE_BYTES = 2 * 1024 * 1024;
+const PAGE_KEYS_MAX = 1000;
+const FIRST_VALKEY_VERSION = 80;
+const NO_KEY = -2;
+
+/** `isRedis7`: the server has PEXPIRETIME. The link must have selected the database. */
+export async function* scanDatabase(
+  link: RedisLink,
+  keyspace: string | undefined,
+  isRedis7: boolean,
+  { env, progress }: Job,
+): AsyncGenerator<Batch, void> {
+  const deadlineCommand = isRedis7 ? "PEXPIRETIME" : "PTTL";
+  let pageKeys = 1;
+  link.send([["SCAN", "0", "COUNT", "1"]]);
+  for (let cursor = ""; cursor !== "0"; ) {
+    const page = listOf(link, accepted(link, "SCAN", await link.receive()));
+    cursor = textOf(link, page[0]);
+    const keys = listOf(link, page[1]).filter((key) => key instanceof Uint8Array);
+    if (keys.length < listOf(link, page[1]).length)
+      yield [{ kind: "refused", keyspace, reason: "a key is too long" }];
+    const commands = keys.flatMap((key): RedisCommand[] => [
+      ["DUMP", key],
+      [deadlineCommand, key],
+    ]);
+    link.send(cursor === "0" ? commands : [...commands, ["SCAN", cursor, "COUNT", `${pageKeys}`]]);
+    const baseMs = isRedis7 ? 0 : Math.round(env.clock.wallMs());
+
+    let batch: Item[] = [];
+    let batchBytes = 0;
+    let pageBytes = 1;
+    for (const key of keys) {
+      const payload = await link.receive();
+      const deadline = await link.receive();
+      progress.advance(1);
+      if (payload instanceof ErrorReply && /^NOPERM .* to access /.test(payload.text)) {
+        batch.push({ kind: "refused", keyspace, key, reason: shorten(payload.text) });
+        continue;
+      }
+      accepted(link, "DUMP", payload);
+      const time = accepted(link, deadlineCommand, deadline);
+      if (typeof time !== "number") throw link.unexpected();
+      if (payload === null || time === NO_KEY) continue;
+      const source = sourceOf(link, payload);
+      batchBytes += source.remaining;
+      pageBytes += source.remaining;
+      const value = valueOfPayload(source);
+      batch.push(
+        typeof value === "string"
+          ? { kind: "refused", keyspace, key, reason: value }
+          : { kind: "key", keyspace, key, value, expiresAtMs: time < 0 ? undefined : baseMs + time },
+      );
+      // A spooled payload is larger than this, so the importer reads it before the next one arrives.
+      if (batchBytes < PAGE_BYTES) continue;
+      yield batch;
+      batch = [];
+      batchBytes = 0;
+    }
+    yield batch;
+    const fitting = Math.ceil((PAGE_BYTES * Math.max(1, keys.length)) / pageBytes);
+    pageKeys = Math.min(fitting, 2 * pageKeys, PAGE_KEYS_MAX);
+  }
+}
+
+function sourceOf(link: RedisLink, payload: RedisReply): ByteSource {
+  if (payload instanceof SpooledReply) return new FileSource(payload.file, 0, payload.length);
+  if (payload instanceof Uint8Array && payload.length > FOOTER_BYTES) return new ArraySource(payload);
+  throw link.unexpected();
+}
+
+/** The value, or the reason why it is left out. A payload has a known end, so even an unknown type affects only its key. */
+function valueOfPayload(payload: ByteSource): Value | string {
+  const end = payload.remaining - FOOTER_BYTES;
+  const isValkey = readUnsigned(payload.range(end, end + 2), 2) >= FIRST_VALKEY_VERSION;
+  const source = payload.range(0, end);
+  try {
+    const type = source.byte();
+    if (type === RDB_TYPE.moduleMetadata) return MODULE_METADATA;
+    const found = findValue(new RdbInput(source, Number.POSITIVE_INFINITY), type, isValkey);
+    return typeof found === "string" ? found : valueOfFound(found);
+  } catch (error) {
+    if (!(error instanceof RdbError)) throw error;
+    return error.message;
+  }
+}

@@ -1,0 +1,122 @@
+/** Logs in to a Redis server, and asks what it holds. */
+import { type Address, formatAddress } from "../../../lib/address.ts";
+import { fromUtf8 } from "../../../lib/bytes.ts";
+import { shorten } from "../../../lib/printable-text.ts";
+import type { Item } from "../../items.ts";
+import { JobError } from "../../job.ts";
+import { ErrorReply, type RedisLink, type RedisReply } from "./redis-link.ts";
+
+export interface ServerFacts {
+  readonly isCluster: boolean;
+  /** Redis 7.0 brought functions and PEXPIRETIME. */
+  readonly isRedis7: boolean;
+  /** A replica that has lost its primary. */
+  readonly isStale: boolean;
+  /** The number of keys in each database that has any. */
+  readonly keys: ReadonlyMap<number, number>;
+}
+
+export async function logIn(
+  link: RedisLink,
+  user: string | undefined,
+  password: string | undefined,
+): Promise<void> {
+  await link.opened();
+  if (password !== undefined || user !== undefined) {
+    const reply = await link.call("AUTH", ...(user === undefined ? [] : [user]), password ?? "");
+    if (reply instanceof ErrorReply) {
+      // The reply is not shown, because some errors quote the arguments.
+      const cause = reply.text.startsWith("WRONGPASS")
+        ? "the user or the password is wrong"
+        : "the server refused AUTH; it may not require a password";
+      throw new JobError("UNAUTHENTICATED", `cannot log in to ${link.name}: ${cause}`);
+    }
+  }
+  // From Redis 7.2 on, this keeps the import from affecting eviction. Earlier versions refuse it.
+  await link.call("CLIENT", "NO-TOUCH", "ON");
+}
+
+export async function factsOf(link: RedisLink): Promise<ServerFacts> {
+  const info = textOf(link, accepted(link, "INFO", await link.call("INFO")));
+  const mode = /^(?:redis|server)_mode:(\w+)/m.exec(info)?.[1];
+  if (mode === "sentinel") {
+    throw new JobError(
+      "BAD_INPUT",
+      `${link.name} is a Sentinel; give the address of the primary that it monitors`,
+    );
+  }
+  if (/^loading:1/m.test(info)) {
+    throw new JobError("UNAVAILABLE", `${link.name} is still loading its data; try again later`);
+  }
+  const databases = [...info.matchAll(/^db(\d+):keys=(\d+)/gm)];
+  return {
+    isCluster: mode === "cluster",
+    isRedis7: Number(/^redis_version:(\d+)/m.exec(info)?.[1]) >= 7,
+    isStale: /^master_link_status:down/m.test(info),
+    keys: new Map(databases.map(([, database, keys]) => [Number(database), Number(keys)])),
+  };
+}
+
+export interface ClusterLayout {
+  readonly primaries: readonly Address[];
+  /** Changes when a hash slot moves to another primary. */
+  readonly fingerprint: string;
+}
+
+/** `host`: the host of the link, for a node that does not announce one. */
+export async function layoutOf(link: RedisLink, host: string): Promise<ClusterLayout> {
+  const ranges = listOf(link, accepted(link, "CLUSTER SLOTS", await link.call("CLUSTER", "SLOTS")));
+  const primaries = new Map<string, Address>();
+  const owners = ranges.map((range) => {
+    const [first, last, primary] = listOf(link, range);
+    const [announced, port] = listOf(link, primary);
+    const address = { host: (announced !== null && textOf(link, announced)) || host, port: Number(port) };
+    primaries.set(formatAddress(address), address);
+    return `${first}-${last} ${formatAddress(address)}`;
+  });
+  if (primaries.size === 0)
+    throw new JobError("UNAVAILABLE", `${link.name} is a node of a Redis Cluster without hash slots`);
+  return { primaries: [...primaries.values()], fingerprint: owners.sort().join() };
+}
+
+export async function librariesOf(link: RedisLink): Promise<Item[]> {
+  const reply = await link.call("FUNCTION", "LIST", "WITHCODE");
+  if (reply instanceof ErrorReply) {
+    // A service without the command has no functions either.
+    if (reply.text.startsWith("ERR unknown")) return [];
+    return [{ kind: "refused", reason: `function libraries, if there are any: ${shorten(reply.text)}` }];
+  }
+  return listOf(link, reply).map((library) => {
+    const fields = listOf(link, library);
+    const name = fields.findIndex((field, i) => i % 2 === 0 && textOf(link, field) === "library_code");
+    const code = fields[name + 1];
+    if (name < 0 || !(code instanceof Uint8Array)) throw link.unexpected();
+    return { kind: "library", code };
+  });
+}
+
+/** Throws if the reply is an error. */
+export function accepted(link: RedisLink, command: string, reply: RedisReply): RedisReply {
+  if (!(reply instanceof ErrorReply)) return reply;
+  if (reply.text.startsWith("NOAUTH")) {
+    throw new JobError(
+      "UNAUTHENTICATED",
+      `${link.name} requires a password; put it into REDISCLI_AUTH or into the URL`,
+    );
+  }
+  const advice = /^(MOVED|ASK) /.test(reply.text)
+    ? "; run the command again when no hash slots are moving"
+    : "";
+  throw new JobError("UNAVAILABLE", `${link.name} refused ${command}: ${shorten(reply.text)}${advice}`);
+}
+
+export function listOf(link: RedisLink, reply: RedisReply | undefined): readonly RedisReply[] {
+  if (!Array.isArray(reply)) throw link.unexpected();
+  return reply;
+}
+
+export function textOf(link: RedisLink, reply: RedisReply | undefined): string {
+  if (typeof reply === "string") return reply;
+  if (!(reply instanceof Uint8Array)) throw link.unexpected();
+  return fromUtf8(reply);
+}

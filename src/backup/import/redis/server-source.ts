@@ -1,0 +1,113 @@
+/**
+ * The source for `redis://` and `rediss://`. It reads key by key, because managed services refuse SYNC, and because SYNC makes a server
+ * fork and may overwrite its RDB file. So each key is read at one moment, but different keys at different moments.
+ */
+import { DATABASES } from "../../../../protocol/databases.ts";
+import type { Transport } from "../../../env/env.ts";
+import { type Address, formatAddress } from "../../../lib/address.ts";
+import type { Item } from "../../items.ts";
+import { type Job, JobError } from "../../job.ts";
+import type { Batch } from "../source.ts";
+import { scanDatabase } from "./database-scan.ts";
+import { keyspaceOf, refusalOfDatabase } from "./found-items.ts";
+import { RedisLink } from "./redis-link.ts";
+import {
+  accepted,
+  type ClusterLayout,
+  factsOf,
+  layoutOf,
+  librariesOf,
+  logIn,
+  type ServerFacts,
+} from "./redis-server.ts";
+import { parseRedisUrl } from "./redis-url.ts";
+
+export interface ServerOptions {
+  /** For a URL without a password. */
+  readonly password: string | undefined;
+  /** For `rediss://`. */
+  transportWithTls(): Pick<Transport, "connect">;
+  readonly temporaryDirectory: string;
+  /** The user chose a keyspace, which then takes the database of the URL. */
+  readonly hasKeyspace: boolean;
+}
+
+type Connect = (address: Address) => Promise<RedisLink>;
+
+interface Server extends ServerFacts {
+  readonly address: Address;
+}
+
+/** The servers that hold the data. `layout`: that of a Redis Cluster. */
+interface Survey {
+  readonly servers: readonly Server[];
+  readonly libraries: readonly Item[];
+  readonly layout: ClusterLayout | undefined;
+}
+
+export async function* readRedisServer(
+  location: string,
+  job: Job,
+  options: ServerOptions,
+): AsyncGenerator<Batch, void> {
+  const url = parseRedisUrl(location);
+  const transport = url.isEncrypted ? options.transportWithTls() : job.env.transport;
+  // Each step has its own connection, because services close idle ones.
+  const connect: Connect = async (address) => {
+    const link = new RedisLink(address, transport, job, options.temporaryDirectory);
+    try {
+      await logIn(link, url.user, url.password ?? options.password);
+      return link;
+    } catch (error) {
+      link[Symbol.dispose]();
+      throw error;
+    }
+  };
+  const { servers, libraries, layout } = await survey(url.address, connect, job);
+  const databasesOf = ({ keys }: Server): [database: number, keys: number][] =>
+    url.database === undefined ? [...keys] : [[url.database, keys.get(url.database) ?? 0]];
+  const isRedirected = url.database !== undefined && options.hasKeyspace;
+  const total = servers.flatMap(databasesOf).reduce((sum, [, keys]) => sum + keys, 0);
+  job.progress.begin("importing", "keys", total);
+  yield libraries;
+  for (const server of servers) {
+    using link = await connect(server.address);
+    for (const [database, keys] of databasesOf(server)) {
+      if (database !== 0) accepted(link, "SELECT", await link.call("SELECT", `${database}`));
+      if (database < DATABASES || isRedirected) {
+        yield* scanDatabase(link, isRedirected ? undefined : keyspaceOf(database), server.isRedis7, job);
+      } else {
+        job.progress.advance(keys);
+        yield [refusalOfDatabase(database, keys)];
+      }
+    }
+  }
+  if (layout === undefined) return;
+  using link = await connect(url.address);
+  if ((await layoutOf(link, url.address.host)).fingerprint !== layout.fingerprint) {
+    throw new JobError(
+      "UNAVAILABLE",
+      "hash slots of the Redis Cluster moved, so keys may be missing; run the command again",
+    );
+  }
+}
+
+async function survey(address: Address, connect: Connect, job: Job): Promise<Survey> {
+  using link = await connect(address);
+  const facts = await factsOf(link);
+  const libraries = facts.isRedis7 ? await librariesOf(link) : [];
+  if (!facts.isCluster) {
+    if (facts.isStale) job.warn(`${link.name} is a replica without a primary, so its data may be stale`);
+    return { servers: [{ address, ...facts }], libraries, layout: undefined };
+  }
+  const layout = await layoutOf(link, address.host);
+  job.warn(
+    `${link.name} belongs to a Redis Cluster; reading from ${layout.primaries.map(formatAddress).join(", ")}`,
+  );
+  const servers: Server[] = [];
+  for (const primary of layout.primaries) {
+    using other = await connect(primary);
+    servers.push({ address: primary, ...(await factsOf(other)) });
+  }
+  return { servers, libraries, layout };
+}
