@@ -1,4 +1,5 @@
 /** Requests about the cluster and its nodes, as rows of the table of request kinds. */
+
 import { decodeObject, encodeObject } from "./cbor-object.ts";
 import { functionChangeSchema } from "./function-libraries.ts";
 import { type GroupId, groupId, isKeyspaceName, isNodeId, type NodeId } from "./ids.ts";
@@ -25,6 +26,7 @@ import {
 } from "./request-fields.ts";
 import type { RequestKind } from "./request-kind.ts";
 import { REQUIREMENTS } from "./requirements.ts";
+import { CHANGE_RESTORE } from "./restore-requests.ts";
 
 const CONFLICTS = ["lww", "siblings", "counter"] as const satisfies readonly QuorumSettings["conflicts"][];
 const CLIENTS_SUBJECTS = [
@@ -571,6 +573,7 @@ export const ADMIN_REQUESTS = {
     },
     describe: ({ at }) => `split at shard ${at}`,
   },
+  changeRestore: CHANGE_RESTORE,
   changeFunctions: {
     type: 62,
     ...ADMIN,

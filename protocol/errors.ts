@@ -49,6 +49,8 @@ export const ERRORS = {
   CONFLICT: { code: 26, retryable: true, outcome: "notDone" },
   /** The client no longer holds its lock, or cannot be sure that it does. */
   LOCK_LOST: { code: 27, retryable: false, outcome: "notDone" },
+  /** A restore is filling the cluster, or was interrupted. */
+  RESTORING: { code: 24, retryable: false, outcome: "notDone" },
   INTERNAL: { code: 16, retryable: false, outcome: "unknown" },
 } as const satisfies Record<string, { code: number; retryable: boolean; outcome: "notDone" | "unknown" }>;
 

@@ -54,6 +54,8 @@ export const LEVELS = [
       "clientLists",
       /** Hashes, lists, sets, sorted sets and streams. */
       "collections",
+      /** The metadata has an epoch, and a backup can be restored into the cluster. */
+      "restore",
     ],
   },
 ] as const satisfies readonly {

@@ -1,5 +1,5 @@
 /**
- * The commands in a group's log: records of effects (`effects.ts`), `openSession`, `keepKeyspaces`, `pin` and `split`. Below feature level 3 the log holds
+ * The commands in a group's log: records of effects (`effects.ts`), `openSession`, `keepKeyspaces`, `pin`, `split` and `restore`. Below feature level 3 the log holds
  * writes as clients sent them, and `legacy-effects.ts`, instead of records.
  *
  * A command is its type as one byte, which is itself a CBOR integer (the types of writes are below 24), and its body. So
@@ -14,7 +14,7 @@ import { expectSupport, type FeatureLevel, levelOf, type Program, THIS_PROGRAM }
 import type { KeyspaceId, ShardId } from "./ids.ts";
 import { decodeLegacyEffects, encodeLegacyEffects, type LegacyEffects } from "./legacy-effects.ts";
 import { KEYSPACES_MAX } from "./limits.ts";
-import type { Call, WriteRequest } from "./messages.ts";
+import type { Call, RestoreData, WriteRequest } from "./messages.ts";
 import { decodeKeyspaceId, decodeShard, expectItems } from "./request-fields.ts";
 import { kindOfType, REQUEST_KINDS } from "./request-kinds.ts";
 
@@ -45,17 +45,28 @@ export interface Split {
   readonly discardsChild: boolean;
 }
 
+/** `begin` closes the group to clients, and the other steps open it. `begin` and `abandon` delete all keys. */
+export interface RestoreMark {
+  readonly kind: "restore";
+  readonly step: (typeof RESTORE_STEPS)[number];
+  /** Identifies the restore. The end of another one has no effect. */
+  readonly epoch: number;
+}
+
+const RESTORE_STEPS = ["begin", "finish", "abandon"] as const;
+
 /** Types that no write has. */
 const KEEP_KEYSPACES = 9;
 const LEGACY_EFFECTS = 12;
 const EFFECTS = 13;
 const PIN = 15;
 const SPLIT = 16;
+const RESTORE = 17;
 
 /** The writes that the log holds as clients sent them. */
-export type LoggedWrite = Exclude<WriteRequest, Call>;
+export type LoggedWrite = Exclude<WriteRequest, Call | RestoreData>;
 
-export type LogCommand = LoggedWrite | KeepKeyspaces | Effects | LegacyEffects | Pin | Split;
+export type LogCommand = LoggedWrite | KeepKeyspaces | Effects | LegacyEffects | Pin | Split | RestoreMark;
 
 /** The type of the note. Its body is an array of the level and the first version that supports it. */
 const REQUIRES = 10;
@@ -65,6 +76,7 @@ export function requirementOf(command: LogCommand): FeatureLevel | undefined {
   if (command.kind === "keepKeyspaces") return undefined;
   if (command.kind === "effects") return levelOf("effects");
   if (command.kind === "pin" || command.kind === "split") return levelOf("groups");
+  if (command.kind === "restore") return levelOf("restore");
   const feature = command.kind === "legacyEffects" ? "calls" : REQUEST_KINDS[command.kind].feature;
   return feature === undefined ? undefined : levelOf(feature);
 }
@@ -105,6 +117,13 @@ export function encodeLogCommand(writer: ByteWriter, command: LogCommand): void 
     writer.bool(command.discardsChild);
     return;
   }
+  if (command.kind === "restore") {
+    writer.u8(RESTORE);
+    writer.arrayHeader(2);
+    writer.uint(RESTORE_STEPS.indexOf(command.step));
+    writer.uint(command.epoch);
+    return;
+  }
   const kind = REQUEST_KINDS[command.kind];
   writer.u8(kind.type);
   kind.encode(writer, command);
@@ -129,6 +148,11 @@ export function decodeLogCommand(reader: CborReader, program: Program = THIS_PRO
   if (type === SPLIT) {
     expectItems(reader, 2);
     return { kind: "split", at: decodeShard(reader), discardsChild: reader.bool() };
+  }
+  if (type === RESTORE) {
+    expectItems(reader, 2);
+    const step = RESTORE_STEPS[reader.uint()] ?? reader.refuse("an unknown step of a restore");
+    return { kind: "restore", step, epoch: reader.uint() };
   }
   const kind = kindOfType(type);
   if (kind?.access !== "write") return reader.refuse(`type ${type}, which is not a write,`);

@@ -236,6 +236,7 @@ export const nodeStatusSchema: Schema<NodeStatus> = record<NodeStatus>({
   clusterId: text,
   uptimeMs: number,
   readOnly: boolean,
+  isRestoring: optional(boolean),
   readiness: optional(record<Readiness>({ isReady: boolean, reason: text })),
   peers: list(peerStatus),
   shards: list(shardStatus),

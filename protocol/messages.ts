@@ -48,6 +48,7 @@ import type {
 } from "./data-messages.ts";
 import type { ErrorResponse } from "./errors.ts";
 import type { NodeId } from "./ids.ts";
+import type { ChangeRestore, RestoreData } from "./restore-messages.ts";
 import type {
   ClusterStatus,
   GroupLogStatus,
@@ -60,6 +61,7 @@ import type { TransactionRequest } from "./transaction-messages.ts";
 export * from "./admin-messages.ts";
 export * from "./data-messages.ts";
 export type { ErrorResponse, LeaderHint } from "./errors.ts";
+export type { ChangeRestore, RestoreCatalog, RestoreData } from "./restore-messages.ts";
 export * from "./status-messages.ts";
 
 /** Requests that go through a shard's log. */
@@ -74,6 +76,7 @@ export type WriteRequest =
   | Batch
   | Clear
   | Call
+  | RestoreData
   | OpenSession;
 
 export type ReadRequest = Get | GetWithRevision | Exists | Scan | Ttl | Explain | OpenSnapshot | Query;
@@ -101,6 +104,7 @@ export type AdminRequest =
   | ChangeRequirement
   | ChangeFunctions
   | ReadFunctions
+  | ChangeRestore
   | SplitGroup;
 
 export type ClientRequest = WriteRequest | ReadRequest | AdminRequest;

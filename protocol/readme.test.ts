@@ -303,6 +303,16 @@ const requests: Record<string, ClientRequest> = {
   listUsers: { kind: "listUsers" },
   createToken: { kind: "createToken", forwarded: false },
   splitGroup: { kind: "splitGroup", at: shardId(32), isForced: false, forwarded: false },
+  changeRestore: { kind: "changeRestore", action: "abandon", token: 0, catalog: undefined, forwarded: false },
+  restoreData: {
+    kind: "restoreData",
+    stamp: NO_SESSION,
+    shard: shardId(3),
+    epoch: 1,
+    step: "replay",
+    position: 9,
+    data: Uint8Array.of(5, 3, 0),
+  },
   changeFunctions: {
     kind: "changeFunctions",
     change: { token: "t", action: "flush", libraries: [] },

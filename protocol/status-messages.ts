@@ -42,6 +42,8 @@ export interface NodeStatus {
   readonly clusterId: string;
   readonly uptimeMs: number;
   readonly readOnly: boolean;
+  /** Present while a restore keeps clients from the data. */
+  readonly isRestoring?: boolean;
   /** Missing before 0.3.0. */
   readonly readiness?: Readiness;
   readonly peers: readonly PeerStatus[];

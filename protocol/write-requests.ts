@@ -1,4 +1,5 @@
 /** The writes, as rows of the table of request kinds. */
+
 import { ProtocolError } from "./errors.ts";
 import { BATCH_KEYS_MAX } from "./limits.ts";
 import type { KeyValue, WriteRequest } from "./messages.ts";
@@ -30,6 +31,7 @@ import {
   expectKeyBody,
 } from "./request-fields.ts";
 import type { RequestKind } from "./request-kind.ts";
+import { RESTORE_DATA } from "./restore-requests.ts";
 import { decodeTransaction, encodeTransaction } from "./transaction-codec.ts";
 
 const INT64_MIN = -(1n << 63n);
@@ -308,6 +310,7 @@ export const WRITE_REQUESTS = {
       return { kind: "expire", stamp, key, expiry, expiryMs, condition, answersOld, keyspace, quorum };
     },
   },
+  restoreData: RESTORE_DATA,
 } as const satisfies {
   readonly [Kind in WriteRequest["kind"]]: RequestKind<Extract<WriteRequest, { readonly kind: Kind }>>;
 };

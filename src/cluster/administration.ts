@@ -2,6 +2,7 @@
  * What operators and joining nodes ask of the cluster. `handlers` has an entry for each request that the system group decides: a new
  * one needs its message in `protocol/`, an entry here, and a command in `src/cli/`.
  */
+
 import { type ErrorName, errorResponse } from "../../protocol/errors.ts";
 import type { NodeId } from "../../protocol/ids.ts";
 import type {
@@ -19,6 +20,7 @@ import type {
 import type { PeerNetwork } from "../../protocol/peer-network.ts";
 import type { ReplySink } from "../../protocol/request-handler.ts";
 import type { RequestTo } from "../../protocol/request-kinds.ts";
+import { RESTORING } from "../../protocol/restore-messages.ts";
 import type { Clock, Log } from "../env/env.ts";
 import { parseAddress } from "../lib/address.ts";
 import {
@@ -43,6 +45,7 @@ import type { Membership } from "./membership/membership.ts";
 import type { Recovery } from "./membership/recovery.ts";
 import { PendingAnswers } from "./pending-answers.ts";
 import type { Placement } from "./placement/placement.ts";
+import type { Restores } from "./restores.ts";
 import { faultOf, groupsOf, type ReplicaChange, type SystemCommand } from "./system/cluster-metadata.ts";
 import {
   type Proposal,
@@ -55,6 +58,12 @@ import {
 const LOG_ENTRIES_MAX = 1000;
 /** These refusals never change: names and incarnations are bound once. */
 const FINAL_REFUSALS: ReadonlySet<ErrorName> = new Set<ErrorName>(["REMOVED", "WRONG_INCARNATION"]);
+const REFUSED_DURING_RESTORE: ReadonlySet<AdministrationRequest["kind"]> = new Set([
+  "createKeyspace",
+  "changeKeyspace",
+  "dropKeyspace",
+  "splitGroup",
+]);
 const DONE = { kind: "boolean", value: true } as const;
 
 type AdministrationRequest = RequestTo<"administration" | "keyspaces">;
@@ -74,6 +83,7 @@ export interface AdministrationDependencies {
   readonly users: Users;
   readonly administrators: Pick<Administrators, "approve">;
   readonly requirements: Requirements;
+  readonly restores: Pick<Restores, "decide">;
   readonly sendToClients: FunctionRequestsDependencies["send"];
   /** How long a request may wait until its effect is visible. */
   readonly timeoutMs: number;
@@ -112,6 +122,8 @@ export class Administration {
     else if (request.kind === "changeRequirement") this.#changeRequirement(request, sink, requestId);
     else if (request.kind === "recover")
       this.#pending.add(this.#deps.recovery.begin(request), sink, requestId);
+    else if (this.#deps.membership.metadata.restore?.isRunning && REFUSED_DURING_RESTORE.has(request.kind))
+      sink.reply(requestId, RESTORING);
     else {
       const handler = this.#handlers[request.kind] as SystemRequestHandler;
       this.#systemRequests.execute(request, handler, sink, requestId);
@@ -203,6 +215,7 @@ function handlers(deps: AdministrationDependencies, pending: PendingAnswers): Ha
       },
     },
     changeRequirement: requirements,
+    changeRestore: deps.restores,
     splitGroup: { decide: (request) => placement.decideSplit(request, deps.timeoutMs) },
     changeMember: { decide: (request) => changeMember(membership, request) },
     changeReplica: { decide: (request) => changeReplica(membership, placement, request) },

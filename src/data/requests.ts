@@ -13,6 +13,7 @@ import type {
   Get,
   GetWithRevision,
   OpenSession,
+  RestoreData,
   Scan,
   Ttl,
   WriteRequest,
@@ -24,7 +25,7 @@ import { compareAndRun, getWithRevision } from "./revisions.ts";
 import { compareAndSet, getStringEntry, increment, put } from "./string.ts";
 import type { Transaction } from "./transaction.ts";
 
-export type DataWrite = Exclude<WriteRequest, Call | OpenSession>;
+export type DataWrite = Exclude<WriteRequest, Call | OpenSession | RestoreData>;
 export type DataRead = Get | GetWithRevision | Exists | Ttl | Scan;
 
 /** The caller owns the response. Throws as the methods of `Transaction` do. */

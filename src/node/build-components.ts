@@ -15,6 +15,7 @@ import { StartHistory } from "../cluster/membership/start-history.ts";
 import { createPlacement, initialReplicaSets } from "../cluster/placement/placement.ts";
 import { Reconciler } from "../cluster/placement/reconciler.ts";
 import { Replicas } from "../cluster/replicas/replicas.ts";
+import { Restores } from "../cluster/restores.ts";
 import { ReadinessCheck } from "../cluster/status/readiness.ts";
 import { SystemMachine } from "../cluster/system/system-machine.ts";
 import type { FileLock } from "../env/env.ts";
@@ -30,7 +31,7 @@ import { DEFAULT_SNAPSHOT_SIZES } from "../shard/snapshot/snapshot-format.ts";
 import { ApplyBuffer } from "../shard/state/apply-buffer.ts";
 import { ENGINE_LIMITS } from "../shard/state/engine-keys.ts";
 import { openLsm } from "../storage/lsm.ts";
-import { buildRouter } from "./build-router.ts";
+import { buildRouter, validatePeers } from "./build-router.ts";
 import type { Components } from "./components.ts";
 import { createQuorumService } from "./leaderless.ts";
 import { EventLoopMonitor } from "./metrics/event-loop-monitor.ts";
@@ -210,6 +211,13 @@ export async function buildComponents(
     enforcedBy: (node) => (node === id ? services.enforcement.names : services.peers.helloOf(node)?.requires),
     hasAdministrator: () => administrators.exist,
   });
+  const restores = new Restores({
+    clock: services.clock,
+    host,
+    metadata: () => membership.metadata,
+    machineOf: (group) => replicas.machineOf(group),
+    faultOfPeers: () => validatePeers(services, membership),
+  });
   const readiness = new ReadinessCheck({
     self: id,
     clock: env.clock,
@@ -233,6 +241,7 @@ export async function buildComponents(
     placement,
     recovery,
     replicas,
+    restores,
   });
   const reconciler: Reconciler = new Reconciler({
     self: id,
@@ -243,6 +252,7 @@ export async function buildComponents(
     identityFile,
     replicas,
     keyspaces,
+    restores,
     placement,
     discovery,
     requirements,
@@ -267,6 +277,7 @@ export async function buildComponents(
     replicas,
     discovery,
     reconciler,
+    restores,
     router,
     status,
     readiness,

@@ -22,7 +22,15 @@ import { collectClusterStatus, readNodeStatus } from "./status-sources.ts";
 interface RouterDependencies
   extends Pick<
     Components,
-    "engine" | "host" | "keyspaces" | "leaderless" | "logStore" | "membership" | "readiness" | "replicas"
+    | "engine"
+    | "host"
+    | "keyspaces"
+    | "leaderless"
+    | "logStore"
+    | "membership"
+    | "readiness"
+    | "replicas"
+    | "restores"
   > {
   readonly placement: Placement;
   readonly recovery: Recovery;
@@ -64,6 +72,7 @@ export function buildRouter(
     self: id,
     host,
     service: leaderless,
+    restore: () => membership.metadata.restore,
     replicasOf: (shard) => membership.contactsFor(shard),
     isReachable: (node) => services.peerEvents.isReachable(node),
     addressOf: (node) => membership.addressOf(node),
@@ -115,6 +124,7 @@ export function buildRouter(
       leaderless,
       administrators,
       requirements,
+      restores: dependencies.restores,
       users: new Users({
         clock,
         access: services.access,
@@ -140,7 +150,7 @@ export function buildRouter(
 }
 
 /** Returns an error message that names the members that have not proven their identity to this node. */
-function validatePeers(services: Services, { nodes }: Membership): string | undefined {
+export function validatePeers(services: Services, { nodes }: Membership): string | undefined {
   const unproven = nodes.filter(({ id }) => id !== services.config.id && !services.peers.isProven(id));
   if (unproven.length === 0) return undefined;
   return `${unproven.map(({ id }) => id).join(", ")} must be connected, and be started with a certificate or with --cluster-secret-file`;

@@ -7,6 +7,7 @@ import type { Membership } from "../cluster/membership/membership.ts";
 import type { StartHistory } from "../cluster/membership/start-history.ts";
 import type { Reconciler } from "../cluster/placement/reconciler.ts";
 import type { Replicas } from "../cluster/replicas/replicas.ts";
+import type { Restores } from "../cluster/restores.ts";
 import type { ReadinessCheck } from "../cluster/status/readiness.ts";
 import type { FileLock } from "../env/env.ts";
 import type { QuorumService } from "../quorum/quorum-service.ts";
@@ -30,6 +31,7 @@ export interface Components {
   readonly discovery: Discovery;
   readonly reconciler: Reconciler;
   readonly leaderless: QuorumService;
+  readonly restores: Restores;
   readonly router: Router;
   readonly keyspaces: Keyspaces;
   readonly readiness: ReadinessCheck;

@@ -15,7 +15,7 @@ import { QuorumHost } from "../quorum/quorum-host.ts";
 import { QuorumService } from "../quorum/quorum-service.ts";
 import type { RepairSettings } from "../quorum/repair.ts";
 import { isMember, isVoter } from "../raft/configuration.ts";
-import { QuorumMode } from "../routing/quorum-mode.ts";
+import { QuorumMode, type QuorumModeDependencies } from "../routing/quorum-mode.ts";
 import { failureResponse } from "../server/request-failure.ts";
 import type { ReplicaHost } from "../shard/replica-host.ts";
 import type { RequestStats } from "../shard/request-stats.ts";
@@ -83,11 +83,12 @@ export function createQuorumService(deps: LeaderlessDependencies): QuorumService
 }
 
 export function createQuorumMode(
-  deps: Pick<LeaderlessDependencies, "host" | "isReachable" | "self"> & {
-    readonly service: QuorumService;
-    readonly replicasOf: (shard: ShardId) => readonly NodeId[];
-    readonly addressOf: (node: NodeId) => string | undefined;
-  },
+  deps: Pick<LeaderlessDependencies, "host" | "isReachable" | "self"> &
+    Pick<QuorumModeDependencies, "restore"> & {
+      readonly service: QuorumService;
+      readonly replicasOf: (shard: ShardId) => readonly NodeId[];
+      readonly addressOf: (node: NodeId) => string | undefined;
+    },
 ): QuorumMode {
   const { host, self, service } = deps;
   return new QuorumMode({

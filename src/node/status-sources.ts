@@ -20,7 +20,11 @@ export function readNodeStatus(
     logStore,
     membership,
     readiness,
-  }: Pick<Components, "engine" | "host" | "leaderless" | "logStore" | "membership" | "readiness">,
+    restores,
+  }: Pick<
+    Components,
+    "restores" | "engine" | "host" | "leaderless" | "logStore" | "membership" | "readiness"
+  >,
   shards: NodeStatus["shards"] | undefined,
   queues: () => NodeStatus["queues"],
 ): NodeStatus {
@@ -47,6 +51,7 @@ export function readNodeStatus(
     requiresTls: services.enforcement.has("tls"),
     access: () => services.accessStatus,
     readiness: readiness.check(),
+    isRestoring: restores.isRestoring,
     disk: services.env.usage?.diskSpace(services.config.dataDirectory),
     memoryUse: services.env.memoryUse,
     leaderless: () => leaderless.status,

@@ -22,7 +22,7 @@ import { liveValueOf, SIBLINGS_BYTES_MAX } from "./read-results.ts";
 /** A write of one key; a batch is one put for each of its keys. */
 export type KeyWrite = Exclude<
   WriteRequest,
-  { readonly kind: "batch" | "call" | "clear" | "openSession" | "transaction" }
+  { readonly kind: "batch" | "call" | "clear" | "openSession" | "restoreData" | "transaction" }
 >;
 
 export interface Change {

@@ -22,6 +22,7 @@ import { ReadCoordinator, type ReadObserver } from "./read-coordinator.ts";
 import { type KeyRead, responseToRead } from "./read-results.ts";
 import type { Acknowledgement } from "./record-store.ts";
 import type { Place, ReplicaMessage } from "./replica-messages.ts";
+import { restoreRecords } from "./restored-records.ts";
 import { ScanCoordinator } from "./scan-coordinator.ts";
 import { WriteCoordinator } from "./write-coordinator.ts";
 
@@ -116,6 +117,9 @@ export class Coordinator {
         return;
       case "scan":
         this.#scan(request, sets, levelOfRead(request.consistency, settings), reply);
+        return;
+      case "restoreData":
+        restoreRecords({ context: this.#context, writes: this.#writes }, request, sets, settings, reply);
         return;
       case "batch":
         this.#writer.writeBatch(shard, request, sets, settings, reply);

@@ -28,6 +28,7 @@ const CODES: Partial<Record<ErrorName, string>> = {
   TIMEOUT: "TIMEOUT",
   OVERLOADED: "TRYAGAIN",
   READ_ONLY: "MISCONF",
+  RESTORING: "LOADING",
   UNAUTHENTICATED: "NOAUTH",
   DENIED: "NOPERM",
 };

@@ -1,11 +1,14 @@
 /** The `quorum` mode: any replica of a shard coordinates its requests, and no node leads (`src/quorum`). */
+
 import { errorResponse } from "../../protocol/errors.ts";
 import type { NodeId, ShardId } from "../../protocol/ids.ts";
 import type { ClientResponse, ErrorResponse } from "../../protocol/messages.ts";
 import type { ReplySink } from "../../protocol/request-handler.ts";
 import { isWrite } from "../../protocol/request-kinds.ts";
+import { RESTORING } from "../../protocol/restore-messages.ts";
 import { type ShardRange, shardRange } from "../../protocol/shard-range.ts";
 import type { QuorumHost } from "../quorum/quorum-host.ts";
+import { type ClusterRestore, refusalOfEpoch } from "../shard/state/restore-state.ts";
 import { type Mode, type ShardRequest, SNAPSHOT_GONE } from "./mode.ts";
 
 export interface QuorumModeDependencies {
@@ -19,6 +22,7 @@ export interface QuorumModeDependencies {
   readonly isReachable: (node: NodeId) => boolean;
   /** `host:port` of a member. */
   readonly addressOf: (node: NodeId) => string | undefined;
+  readonly restore: () => ClusterRestore | undefined;
 }
 
 const OPENING = errorResponse("UNAVAILABLE", "this node is opening its leaderless keyspaces; try again");
@@ -91,7 +95,13 @@ export class QuorumMode implements Mode {
       return;
     }
     const host = this.#deps.host();
-    if (host !== undefined && this.#deps.isReplica(shard)) host.execute(shard, request, sink, requestId);
+    const restore = this.#deps.restore();
+    const refusal =
+      request.kind === "restoreData"
+        ? refusalOfEpoch(restore, request.epoch)
+        : restore?.isRunning && RESTORING;
+    if (refusal) sink.reply(requestId, refusal);
+    else if (host !== undefined && this.#deps.isReplica(shard)) host.execute(shard, request, sink, requestId);
     else sink.reply(requestId, this.#redirect(shard));
   }
 

@@ -21,6 +21,7 @@ const BEFORE_SESSION_LOOKUP: ReadonlySet<ErrorName> = new Set([
   "NO_KEYSPACE",
   "UNAUTHENTICATED",
   "DENIED",
+  "RESTORING",
 ]);
 
 /** Whether only this attempt was rejected. Any other error is the write's result, which the session remembers for all attempts. */
@@ -45,6 +46,12 @@ function mayWriteAnyKey({ kind }: ShardRequest): boolean {
 }
 
 function keysWritten(request: ShardRequest): readonly Uint8Array[] {
-  if (!isWrite(request) || request.kind === "openSession" || request.kind === "clear") return [];
+  if (
+    !isWrite(request) ||
+    request.kind === "openSession" ||
+    request.kind === "clear" ||
+    request.kind === "restoreData"
+  )
+    return [];
   return request.kind === "batch" ? request.entries.map(({ key }) => key) : [request.key];
 }

@@ -20,6 +20,8 @@ interface RequestRule<Request> {
   readonly manages?: (request: Request) => string | KeyspaceId;
   /** Only nodes send it to each other. */
   readonly isInternal?: true;
+  /** It can write any key or create any user, so it needs a user without limits. */
+  readonly needsAll?: true;
 }
 
 /** What can be done to a cluster and has no command of Redis. Rules name these like commands: `+manage|keyspaces`, `+@admin`. */
@@ -81,6 +83,8 @@ export const REQUEST_RULES: {
   transferLeader: { command: "manage|replicas" },
   groupLog: { command: "manage|replicas" },
   recover: { command: "manage|recovery" },
+  changeRestore: { command: "manage|recovery", needsAll: true },
+  restoreData: { command: "manage|recovery", needsAll: true },
   redisClients: { command: undefined, isInternal: true },
   changeFunctions: { command: undefined, isInternal: true },
   readFunctions: { command: undefined, isInternal: true },
@@ -116,6 +120,10 @@ export function refusalOf(
     !isAllowedBySelect(permissions, request)
   ) {
     return refusalOfCommand(command);
+  }
+  if (rule.needsAll) {
+    const message = "the user must have permission for all commands, keys, channels and keyspaces";
+    return { reason: "command", object: command!, message };
   }
   const usesKeys = REQUEST_KINDS[request.kind].access !== "admin" && request.kind !== "openSession";
   const keyspace = usesKeys

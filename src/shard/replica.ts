@@ -71,6 +71,7 @@ import type { SplitRequest } from "./split/split-proposer.ts";
 import { type ChildState, Splitter } from "./split/splitter.ts";
 import { splitIn } from "./state/command-batch.ts";
 import type { KeyValueMachine } from "./state/key-value-machine.ts";
+import { revisionAt } from "./write/restore-steps.ts";
 import { WriteQueue } from "./write/write-queue.ts";
 
 export interface HostedReplicaDependencies extends ReplicaDependencies {
@@ -503,6 +504,10 @@ export class Replica {
   continueAlone(index: LogIndex): boolean {
     if (this.#installer.isInProgress) return false;
     this.#core.continueAlone(index);
+    // The lost replicas may have issued later revisions.
+    const revision = revisionAt(this.#writes.timeMs);
+    if (this.#deps.executor?.hasRevisions)
+      this.#writes.proposeAlone({ kind: "effects", revision, completion: undefined, mutations: [] });
     this.#idleTicks = 0;
     this.#deps.wake(this);
     return true;

@@ -289,6 +289,12 @@ describe("binary protocol", () => {
         return;
       }
       await limitByCommand(sample.command ?? "echo");
+      if (sample.needsAll) {
+        expect((await run(index, "default", "default")).status).toMatch(/^(ok|BAD_REQUEST)$/);
+        for (const user of ["only", "except", "byKey", "byChannel", "byKeyspace"])
+          expect(await run(index, "default", user), user).toEqual(REFUSED);
+        return;
+      }
       const hasKeyspace = "keyspace" in sample.request;
       for (const keyspace of hasKeyspace ? KEYSPACES : ["default"]) await check(sample, index, keyspace);
       if (hasKeyspace || sample.command === "manage|keyspaces")

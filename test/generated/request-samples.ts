@@ -13,6 +13,8 @@ export interface RequestSample<Request = ClientRequest> {
   readonly keyUse?: KeyUse | "all";
   /** Only nodes may send the request. */
   readonly isInternal?: true;
+  /** Only a user without limits may send the request. */
+  readonly needsAll?: true;
 }
 
 type Samples = {
@@ -122,6 +124,15 @@ export function requestSamples({ key, keyspace, managed, address }: RequestNames
     transferLeader: [{ request: { to: node, shard, forwarded }, command: "manage|replicas" }],
     groupLog: [{ request: { shard, limit: 100 }, command: "manage|replicas" }],
     recover: [{ request: { lost: [node], groups: [] }, command: "manage|recovery" }],
+    changeRestore: [
+      { request: { action: "abandon", token: 0, catalog: undefined, forwarded }, needsAll: true },
+    ],
+    restoreData: [
+      {
+        request: { stamp: NO_SESSION, shard, epoch: 0, step: "check", position: 0, data: value },
+        needsAll: true,
+      },
+    ],
     redisClients: [{ request: { node, subject: "channels", name: key, content: value }, isInternal: true }],
     changeFunctions: [
       { request: { change: { token: "t", action: "flush", libraries: [] }, forwarded }, isInternal: true },

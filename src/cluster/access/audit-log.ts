@@ -24,6 +24,7 @@ const IS_CHANGE: Readonly<Record<AdminRequest["kind"], boolean>> = {
   changeReplica: true,
   splitGroup: true,
   changeRequirement: true,
+  changeRestore: true,
   changeUser: true,
   closeSnapshot: false,
   createKeyspace: true,
@@ -69,6 +70,7 @@ export class AuditLog implements Audit {
   watch(request: ClientRequest, client: AuditedClient, sink: ReplySink): ReplySink {
     if (IS_CHANGE[request.kind as AdminRequest["kind"]] !== true) return sink;
     if (request.kind === "rebalance" && request.dryRun) return sink;
+    if (request.kind === "changeRestore" && request.action === "check") return sink;
     // The request may lead to another one, and the keyspace may be gone when it is answered.
     const fields = this.#detailsOf(request as AdminRequest);
     const { user, client: address } = client;
@@ -127,6 +129,11 @@ export class AuditLog implements Audit {
     if (request.kind === "changeFunctions") {
       const { action, name, libraries } = request.change;
       return { action, libraries: name === undefined ? libraries.map((library) => library.name) : [name] };
+    }
+    if (request.kind === "changeRestore") {
+      const { action, catalog } = request;
+      const users = action === "finish" ? catalog?.users.length : undefined;
+      return { action, users };
     }
     const { kind: _kind, ...fields } = request;
     const details: Record<string, unknown> = fields;

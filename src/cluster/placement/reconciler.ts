@@ -1,3 +1,4 @@
+import { levelOf } from "../../../protocol/features.ts";
 import type { NodeId } from "../../../protocol/ids.ts";
 import type { ConfigurationReport } from "../../../protocol/peer-messages.ts";
 import type { Env } from "../../env/env.ts";
@@ -13,6 +14,7 @@ import type { IdentityFile } from "../membership/identity-file.ts";
 import type { Membership } from "../membership/membership.ts";
 import type { PeerDirectory } from "../membership/peer-directory.ts";
 import type { Replicas } from "../replicas/replicas.ts";
+import type { Restores } from "../restores.ts";
 import type { ClusterMetadata, SystemCommand } from "../system/cluster-metadata.ts";
 import { encodeSystemCommand } from "../system/system-encoding.ts";
 import type { Placement } from "./placement.ts";
@@ -26,6 +28,7 @@ export interface ReconcilerDependencies {
   readonly identityFile: Pick<IdentityFile, "saveMetadata">;
   readonly replicas: Pick<Replicas, "follow" | "reports">;
   readonly keyspaces: Pick<Keyspaces, "propagateDrops">;
+  readonly restores: Pick<Restores, "openGroups">;
   readonly placement: Pick<Placement, "driver" | "splits">;
   readonly discovery: Pick<Discovery, "turn">;
   readonly requirements: Pick<Requirements, "commands">;
@@ -58,6 +61,7 @@ export class Reconciler {
       this.followMetadata();
       host.followMembers();
       onMetadataChanged();
+      this.#deps.restores.openGroups();
       placement.splits.turn();
       placement.driver.turn();
       // A cluster that an older version has bootstrapped gets its features at once.
@@ -85,6 +89,7 @@ export class Reconciler {
     identityFile.saveMetadata(membership.savedMetadata);
     discovery.turn();
     keyspaces.propagateDrops();
+    this.#deps.restores.openGroups();
     this.#proposeLevel();
     this.#proposeRequirements();
     if (host.systemReplica.isLeader) this.#proposeMissingMetadata();
@@ -128,6 +133,10 @@ export class Reconciler {
 
   #proposeMissingMetadata(): void {
     const { env, membership } = this.#deps;
+    const { featureLevel, lostNodes } = membership.metadata;
+    const lost = [...membership.lost].filter((node) => !lostNodes.includes(node));
+    if (lost.length > 0 && featureLevel.level >= levelOf("restore").level)
+      this.#propose({ kind: "noteRecovery", lost, timeMs: Math.round(env.clock.wallMs()) });
     for (const command of membership.missingMetadata(() => randomId(env.random))) this.#propose(command);
   }
 

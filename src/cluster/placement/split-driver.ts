@@ -40,7 +40,8 @@ export class SplitDriver {
   turn(): void {
     const { clock, isResponsive, isApplied, propose } = this.#deps;
     const metadata = this.#deps.metadata();
-    const due = metadata === undefined ? [] : splitChoice(metadata, isResponsive).due;
+    const due =
+      metadata === undefined || metadata.restore?.isRunning ? [] : splitChoice(metadata, isResponsive).due;
     this.#dueSinceMs = due.length === 0 ? undefined : (this.#dueSinceMs ?? clock.nowMs());
     if (metadata === undefined || !isApplied()) return;
     const isSettled = this.#dueSinceMs !== undefined && clock.nowMs() >= this.#dueSinceMs + SETTLE_MS;

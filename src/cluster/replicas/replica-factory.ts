@@ -193,7 +193,12 @@ export class ReplicaFactory {
     return {
       machine,
       reader: new GroupReader({ ...commands, snapshots: this.readings }),
-      executor: new Executor({ ...commands, features, log: env.log }),
+      executor: new Executor({
+        ...commands,
+        features,
+        log: env.log,
+        restore: () => membership.metadata.restore,
+      }),
       space: new GroupSpace(machine.data, engine, this.#keys),
       splits: {
         machine,

@@ -67,6 +67,7 @@ function sources(engine: CountingEngine, readOnlyReason?: string) {
     access: () => ({ users: 1, isOpen: true, isExposed: false }),
     clock: { status: { aheadMs: 4, isWrong: false, jumps: 0 } },
     leaderless: () => undefined,
+    isRestoring: false,
     readiness: { isReady: true, reason: "ready" },
     disk: undefined,
     memoryUse: () => ({ residentBytes: 8, heapBytes: 4 }),

@@ -34,6 +34,7 @@ export interface StatusSources {
   readonly requiresTls: boolean;
   readonly access: () => AccessStatus;
   readonly readiness: Readiness;
+  readonly isRestoring: boolean;
   readonly disk: StorageStatus["disk"];
   /** One row per replica, if the caller has read it already. */
   readonly shards?: NodeStatus["shards"] | undefined;
@@ -56,6 +57,7 @@ export function nodeStatus(sources: StatusSources): NodeStatus {
     clusterId: sources.clusterId(),
     uptimeMs: sources.uptimeMs(),
     readOnly: host.readOnlyReason !== undefined,
+    ...(sources.isRestoring && { isRestoring: true }),
     readiness: sources.readiness,
     peers: sources.peers(),
     shards: onePerShard(sources.shards ?? host.replicas.map((replica) => replica.status())),

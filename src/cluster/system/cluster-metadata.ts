@@ -18,6 +18,7 @@ import {
   type Requirement,
   type RequirementState,
 } from "../../../protocol/requirements.ts";
+import { RESTORING } from "../../../protocol/restore-messages.ts";
 import { evenRangeOf, formatRange, type ShardRange, shardRange } from "../../../protocol/shard-range.ts";
 import type { CommittedMembers } from "../../raft/configuration.ts";
 import type { User } from "../../security/user.ts";
@@ -30,6 +31,7 @@ import {
   type KeyspaceMetadata,
   NO_KEYSPACES,
 } from "../../shard/state/keyspaces.ts";
+import { faultOfRestore, type RestorableMetadata, type RestoreCommand } from "./restore-commands.ts";
 import { NO_FUNCTIONS, type StoredFunctions } from "./stored-functions.ts";
 
 /**
@@ -78,7 +80,7 @@ export interface ReplicaSet {
   readonly current: CommittedMembers;
 }
 
-export interface ClusterMetadata {
+export interface ClusterMetadata extends RestorableMetadata {
   /** 0: the cluster is not bootstrapped yet. */
   readonly version: number;
   /** Hexadecimal; empty until the cluster is bootstrapped. */
@@ -122,6 +124,8 @@ export const NO_METADATA: ClusterMetadata = {
   tokens: [],
   requirements: NO_REQUIREMENTS,
   functions: NO_FUNCTIONS,
+  epoch: 0,
+  lostNodes: [],
 };
 
 export type SystemCommand =
@@ -173,6 +177,7 @@ export type SystemCommand =
     }
   | { readonly kind: "changeFunctions"; readonly change: FunctionChange }
   | KeyspaceCommand
+  | RestoreCommand
   | UserCommand;
 
 export interface ReplicaChange {
@@ -224,13 +229,22 @@ export function faultOf(metadata: ClusterMetadata, command: SystemCommand): stri
       return unknown === undefined ? undefined : `there is no shard ${unknown.shard}`;
     }
     case "createKeyspace":
-      return faultOfKeyspace(metadata.keyspaces, command.name);
+      return metadata.restore?.isRunning
+        ? RESTORING.message
+        : faultOfKeyspace(metadata.keyspaces, command.name);
+    case "changeKeyspace":
+    case "dropKeyspace":
+      return metadata.restore?.isRunning ? RESTORING.message : undefined;
+    case "noteRecovery":
+    case "beginRestore":
+    case "restoreKeyspaces":
+    case "finishRestore":
+    case "abandonRestore":
+      return faultOfRestore(metadata, command);
     case "raiseLevel":
       return faultOfLevel(metadata, command);
     case "changeUser":
       return faultOfUser(metadata.users, command.user, command.rules);
-    case "changeKeyspace":
-    case "dropKeyspace":
     case "notePrograms":
     case "addToken":
     case "changeRequirement":

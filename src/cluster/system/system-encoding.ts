@@ -46,6 +46,7 @@ import type {
   SystemCommand,
 } from "./cluster-metadata.ts";
 import { groupsOf } from "./cluster-metadata.ts";
+import { clusterRestoreSchema, type RestoreCommand } from "./restore-commands.ts";
 import { NO_FUNCTIONS, storedFunctionsSchema } from "./stored-functions.ts";
 
 type Command<Kind extends SystemCommand["kind"]> = Extract<SystemCommand, { kind: Kind }>;
@@ -62,6 +63,7 @@ type StoredCommand =
   | Command<"notePrograms">
   | Command<"changeRequirement">
   | Command<"changeFunctions">
+  | RestoreCommand
   | UserCommand
   | KeyspaceCommand;
 
@@ -74,6 +76,11 @@ const NEW_COMMANDS: Partial<Record<SystemCommand["kind"], FeatureName>> = {
   requestSplit: "groups",
   changeRequirement: "requirements",
   changeFunctions: "functions",
+  noteRecovery: "restore",
+  beginRestore: "restore",
+  restoreKeyspaces: "restore",
+  finishRestore: "restore",
+  abandonRestore: "restore",
 };
 
 interface StoredChange {
@@ -98,7 +105,15 @@ interface StoredSet extends Pick<ReplicaSet, "split" | "isPinned"> {
 export interface StoredMetadata
   extends Omit<
     ClusterMetadata,
-    "shards" | "featureLevel" | "programs" | "users" | "tokens" | "requirements" | "functions"
+    | "shards"
+    | "featureLevel"
+    | "programs"
+    | "users"
+    | "tokens"
+    | "requirements"
+    | "functions"
+    | "epoch"
+    | "lostNodes"
   > {
   /** By group. */
   readonly shards: readonly StoredSet[];
@@ -110,6 +125,9 @@ export interface StoredMetadata
   readonly requirements?: ClusterMetadata["requirements"];
   /** Missing until the first change. */
   readonly functions?: ClusterMetadata["functions"];
+  /** Both are missing while the epoch is 0. */
+  readonly epoch?: number;
+  readonly lostNodes?: readonly NodeId[];
 }
 
 /** What `SystemMachine` applies. Borrowed until the next call of `encodeObject`. */
@@ -199,6 +217,8 @@ export function dumpMetadata({
   tokens,
   requirements,
   functions,
+  epoch,
+  lostNodes,
   ...metadata
 }: ClusterMetadata): StoredMetadata {
   const dump = {
@@ -206,6 +226,7 @@ export function dumpMetadata({
     shards: groupsOf(metadata.shards).map(toStoredSet),
     ...storedRequirements(requirements),
     ...(functions.tokens.length > 0 && { functions }),
+    ...(epoch > 0 && { epoch, lostNodes }),
   };
   return featureLevel.level === FIRST_LEVEL.level ? dump : { ...dump, featureLevel, programs, users, tokens };
 }
@@ -218,6 +239,8 @@ export function restoreMetadata(dump: StoredMetadata): ClusterMetadata {
     tokens = [],
     requirements = NO_REQUIREMENTS,
     functions = NO_FUNCTIONS,
+    epoch = 0,
+    lostNodes = [],
   } = dump;
   return {
     ...dump,
@@ -228,6 +251,8 @@ export function restoreMetadata(dump: StoredMetadata): ClusterMetadata {
     tokens,
     requirements,
     functions,
+    epoch,
+    lostNodes,
   };
 }
 
@@ -321,4 +346,7 @@ export const storedMetadataSchema: Schema<StoredMetadata> = record<StoredMetadat
   tokens: optional(tokensSchema),
   requirements: optional(requirementsSchema),
   functions: optional(storedFunctionsSchema),
+  epoch: optional(count),
+  lostNodes: optional(nodes),
+  restore: optional(clusterRestoreSchema),
 });

@@ -20,6 +20,7 @@ import {
   type ReplicaSet,
   type SystemCommand,
 } from "./cluster-metadata.ts";
+import { afterRestoreCommand } from "./restore-commands.ts";
 import { afterFunctionChange } from "./stored-functions.ts";
 import {
   decodeSystemCommand,
@@ -153,6 +154,12 @@ export function applied(metadata: ClusterMetadata, command: SystemCommand): Clus
         ? metadata
         : { ...metadata, functions };
     }
+    case "noteRecovery":
+    case "beginRestore":
+    case "restoreKeyspaces":
+    case "finishRestore":
+    case "abandonRestore":
+      return afterRestoreCommand(metadata, command);
     case "addToken":
       return { ...metadata, tokens: afterToken(metadata.tokens, command) };
     case "createKeyspace":

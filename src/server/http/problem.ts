@@ -25,6 +25,7 @@ const STATUSES: Partial<Record<ProblemCode, ProblemStatus>> = {
   WRONG_TYPE: 409,
   TOO_LARGE: 413,
   INTERNAL: 500,
+  RESTORING: 503,
 };
 
 export type ProblemStatus = Exclude<HttpResponse["status"], 200 | 204 | 304 | 307>;

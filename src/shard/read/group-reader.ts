@@ -2,6 +2,7 @@ import { errorResponse } from "../../../protocol/errors.ts";
 import type { ShardId } from "../../../protocol/ids.ts";
 import type { Pin } from "../../../protocol/log-command.ts";
 import type { ClientResponse, Explain, Query, ReadRequest } from "../../../protocol/messages.ts";
+import { RESTORING } from "../../../protocol/restore-messages.ts";
 import { hasShard } from "../../../protocol/shard-range.ts";
 import { storedBytesOf, typeOf } from "../../data/collection-header.ts";
 import type { CommandRunner } from "../../data/command-runner.ts";
@@ -17,7 +18,7 @@ import { type ReadTime, ReadTransaction } from "./read-transaction.ts";
 import type { ScanSnapshots } from "./scan-snapshots.ts";
 
 export interface GroupReaderDependencies {
-  readonly machine: Pick<KeyValueMachine, "data" | "isPinned" | "pinCommand">;
+  readonly machine: Pick<KeyValueMachine, "data" | "isPinned" | "pinCommand" | "activeRestore">;
   readonly snapshots: Pick<ScanSnapshots, "open">;
   readonly runner: CommandRunner;
   readonly layout: KeyLayout;
@@ -60,6 +61,7 @@ export class GroupReader {
   ): ClientResponse | undefined {
     const { machine, snapshots } = this.#deps;
     if (!hasShard(machine.data.shards, home)) return SHARD_MOVED;
+    if (machine.activeRestore !== undefined) return RESTORING;
     if (request.kind === "scan" && request.shardEnd !== undefined) {
       if (request.shardEnd > machine.data.shards.end) return SEVERAL_GROUPS;
       return this.#mergedScans.read(request, { first: home, end: request.shardEnd }, time, deletedKeysMax);

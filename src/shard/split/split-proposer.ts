@@ -15,7 +15,7 @@ export interface SplitRequest {
 export interface ProposerDependencies {
   readonly core: RaftCore;
   readonly state: Pick<AppliedState, "index">;
-  readonly machine: Pick<KeyValueMachine, "data" | "isPinned">;
+  readonly machine: Pick<KeyValueMachine, "data" | "isPinned" | "activeRestore">;
   readonly writes: Pick<WriteQueue, "proposeAlone">;
   readonly electionTicks: number;
 }
@@ -86,6 +86,7 @@ export class SplitProposer {
     const { core, machine } = this.#deps;
     const { first, end } = machine.data.shards;
     if (!core.acceptsProposals || isJoint(core.membership.configuration)) return false;
+    if (machine.activeRestore !== undefined) return false;
     return at > first && at < end && (isForced || !machine.isPinned);
   }
 }

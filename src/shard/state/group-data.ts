@@ -115,12 +115,40 @@ export class GroupData {
     page: number,
     snapshot?: Snapshot,
   ): Uint8Array {
-    return (
-      this.#buffer.reader().getEntry(this.#keys.ofPage(shard, keyspace, id, page), snapshot)?.value ??
-      broken(
-        `shard ${shard}: page ${page} of collection ${id} is missing from this replica; replace the node`,
-      )
-    );
+    return this.findPage(shard, keyspace, id, page, snapshot) ?? missingPage(shard, id, page);
+  }
+
+  findPage(
+    shard: ShardId,
+    keyspace: KeyspaceId | undefined,
+    id: number,
+    page: number,
+    snapshot?: Snapshot,
+  ): Uint8Array | undefined {
+    return this.#buffer.reader().getEntry(this.#keys.ofPage(shard, keyspace, id, page), snapshot)?.value;
+  }
+
+  /** The pages of a collection from the number `first` on. Each is borrowed until the next one. */
+  *pages(
+    shard: ShardId,
+    keyspace: KeyspaceId | undefined,
+    id: number,
+    first: number,
+  ): Generator<readonly [page: number, value: Uint8Array]> {
+    const [, lt] = this.#keys.pageSpan(shard, keyspace, id);
+    const gte = this.#keys.ofPage(shard, keyspace, id, first).slice();
+    using pages = this.#buffer.reader().iterate({ gte, lt });
+    while (pages.next()) yield [pageNumberOf(pages.key), pages.value];
+  }
+
+  /** Whether any keyspace has a key at the log time `now`. */
+  hasKeys(now: number): boolean {
+    return shardsIn(this.#shards).some((shard) => {
+      const [gte] = this.#keys.keyspaceSpan(shard, undefined);
+      const [lt] = this.#keys.keyspaceSpan(shard, undefined, SECTIONS.pages);
+      using keys = this.#buffer.reader().iterate({ gte, lt, now, limit: 1, keysOnly: true });
+      return keys.next();
+    });
   }
 
   /** Reads one page of a scan at the log time `now`. See `readScanPage`. */
@@ -251,11 +279,9 @@ export class GroupData {
       case "copyPages": {
         this.withDependents.add(positionOf(shard, keyspace));
         this.flushEdits();
-        const [gte, lt] = keys.pageSpan(mutation.fromShard, keyspace, mutation.fromId);
-        using pages = this.#buffer.reader().iterate({ gte, lt });
-        while (pages.next()) {
-          this.#buffer.put(keys.ofPage(shard, keyspace, id, pageNumberOf(pages.key)), pages.value);
-          this.rewrittenBytes += pages.valueEnd - pages.valueStart;
+        for (const [page, value] of this.pages(mutation.fromShard, keyspace, mutation.fromId, 0)) {
+          this.#buffer.put(keys.ofPage(shard, keyspace, id, page), value);
+          this.rewrittenBytes += value.length;
         }
         return;
       }
@@ -300,4 +326,10 @@ export class GroupData {
     this.withDependents.add(positionOf(mutation.shard, mutation.keyspace));
     this.expiry.update(mutation, indexed, deadline);
   }
+}
+
+export function missingPage(shard: ShardId, id: number, page: number): never {
+  return broken(
+    `shard ${shard}: page ${page} of collection ${id} is missing from this replica; replace the node`,
+  );
 }

@@ -15,8 +15,9 @@
 import type { Effects } from "../../../protocol/effects.ts";
 import { ProtocolError } from "../../../protocol/errors.ts";
 import type { ShardId } from "../../../protocol/ids.ts";
-import { shardId } from "../../../protocol/ids.ts";
-import type { KeepKeyspaces, Pin } from "../../../protocol/log-command.ts";
+import { keyspaceId, shardId } from "../../../protocol/ids.ts";
+import { KEYSPACE_ID_MAX } from "../../../protocol/limits.ts";
+import type { KeepKeyspaces, Pin, RestoreMark } from "../../../protocol/log-command.ts";
 import type { Mutation } from "../../../protocol/mutations.ts";
 import { formatRange, type ShardRange, shardsIn, widthOf } from "../../../protocol/shard-range.ts";
 import type { WriteListener } from "../../data/command-runner.ts";
@@ -31,6 +32,7 @@ import { KeyspaceGate } from "./keyspace-gate.ts";
 import { type KeyspaceMetadata, keepCommand } from "./keyspaces.ts";
 import { LegacyReplay } from "./legacy-replay.ts";
 import { decodeDump, encodeDump } from "./machine-dump.ts";
+import type { GroupRestore } from "./restore-state.ts";
 import { DEFAULT_SESSION_LIMITS, type SessionLimits, SessionTable } from "./sessions.ts";
 import type { ResponseReceiver, StateMachine } from "./state-machine.ts";
 import { StoredReplies } from "./stored-replies.ts";
@@ -47,6 +49,8 @@ export class KeyValueMachine implements StateMachine {
   readonly data: GroupData;
   readonly sessions: GroupSessions;
   readonly gate = new KeyspaceGate();
+  /** While it is set, the group serves no clients, does not split, and keeps expired keys. */
+  activeRestore: GroupRestore | undefined;
   readonly #options: MachineOptions;
   #isPinned = false;
 
@@ -102,6 +106,8 @@ export class KeyValueMachine implements StateMachine {
         this.#isPinned = command.width === widthOf(data.shards);
       } else if (command.kind === "split") {
         // The replica calls `splitOff`, because a split also concerns its log and its members.
+      } else if (command.kind === "restore") {
+        this.#applyRestore(command);
       } else if (command.kind === "openSession") {
         const session = this.sessions.open(command.shard, timeMs);
         receiver?.resolve({ kind: "integer", value: BigInt(session) });
@@ -142,6 +148,7 @@ export class KeyValueMachine implements StateMachine {
       revision,
       isPinned: this.#isPinned,
       withDependents: [...withDependents],
+      activeRestore: this.activeRestore,
     });
   }
 
@@ -161,17 +168,28 @@ export class KeyValueMachine implements StateMachine {
 
   /** If the dump is from after a split, this deletes the upper shards. */
   restore(dump: unknown): void {
-    const { sessions, latestDeadlineMs, keyspaces, revision, isPinned, withDependents } = decodeDump(dump);
+    const { sessions, latestDeadlineMs, keyspaces, revision, isPinned, withDependents, activeRestore } =
+      decodeDump(dump);
     const { data } = this;
     const end = shardId(data.shards.first + sessions.length);
     if (end < data.shards.end) data.splitOff(end).deleteAll();
     this.sessions.restore(sessions);
     this.gate.restore(keyspaces);
     this.#isPinned = isPinned;
+    this.activeRestore = activeRestore;
     data.latestDeadlineMs = latestDeadlineMs;
     data.revision = revision;
     data.withDependents = new Set(withDependents);
     for (const shard of shardsIn(data.shards)) data.watched(shard).forget();
+  }
+
+  #applyRestore({ step, epoch }: RestoreMark): void {
+    const { data } = this;
+    if (step !== "begin" && epoch !== this.activeRestore?.epoch) return;
+    this.activeRestore = step === "begin" ? { epoch, baseRevision: data.revision } : undefined;
+    if (step === "finish") return;
+    for (const shard of shardsIn(data.shards))
+      data.deleteKeyspaces(shard, undefined, keyspaceId(KEYSPACE_ID_MAX));
   }
 
   #applyEffects({ revision, completion, mutations }: Effects, timeMs: number, isOwn: boolean): void {

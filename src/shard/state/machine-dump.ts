@@ -1,6 +1,8 @@
 /** The state of a `KeyValueMachine` outside of the engine's keys, as a group's meta and its snapshots hold it. */
+
 import { ProtocolError } from "../../../protocol/errors.ts";
 import { boolean, list, whole } from "../../../protocol/schema.ts";
+import type { GroupRestore } from "./restore-state.ts";
 
 export interface MachineDump {
   /** One table for each shard. So the length is the width of the group. */
@@ -11,6 +13,7 @@ export interface MachineDump {
   readonly isPinned: boolean;
   /** See `GroupData.withDependents`. */
   readonly withDependents: readonly number[];
+  readonly activeRestore?: GroupRestore | undefined;
 }
 
 const count = whole(0, Number.MAX_SAFE_INTEGER);
@@ -23,14 +26,18 @@ export function encodeDump({
   revision,
   isPinned,
   withDependents,
+  activeRestore,
 }: MachineDump): unknown {
   const legacy = [sessions[0], latestDeadlineMs, keyspaces];
-  return revision === 0 ? legacy : [...legacy, revision, sessions.slice(1), isPinned, withDependents];
+  const restore = activeRestore === undefined ? [] : [activeRestore.epoch, activeRestore.baseRevision];
+  return revision === 0
+    ? legacy
+    : [...legacy, revision, sessions.slice(1), isPinned, withDependents, ...restore];
 }
 
 /** Throws `ProtocolError` (BAD_REQUEST). Does not validate the sessions and the keyspaces. */
 export function decodeDump(dump: unknown): MachineDump {
-  if (!Array.isArray(dump) || ![3, 4, 6, 7].includes(dump.length)) {
+  if (!Array.isArray(dump) || ![3, 4, 6, 7, 9].includes(dump.length)) {
     throw new ProtocolError("BAD_REQUEST", "malformed dump");
   }
   const [first, latestDeadlineMs, keyspaces, revision, others = [], isPinned = false, positions = []] =
@@ -42,5 +49,11 @@ export function decodeDump(dump: unknown): MachineDump {
     revision: dump.length === 3 ? 0 : whole(1, Number.MAX_SAFE_INTEGER)(revision, "the revision"),
     isPinned: boolean(isPinned, "the pin"),
     withDependents: list(count)(positions, "the positions with pages or deadlines"),
+    ...(dump.length === 9 && {
+      activeRestore: {
+        epoch: count(dump[7], "the epoch"),
+        baseRevision: count(dump[8], "the base revision"),
+      },
+    }),
   };
 }

@@ -19,11 +19,13 @@ import {
   type Call,
   type ErrorResponse,
   NO_SESSION,
+  type RestoreData,
   type SessionStamp,
   type WriteRequest,
 } from "../../../protocol/messages.ts";
 import type { Mutation } from "../../../protocol/mutations.ts";
 import { featureOf } from "../../../protocol/request-kinds.ts";
+import { RESTORING } from "../../../protocol/restore-messages.ts";
 import type { CommandRunner } from "../../data/command-runner.ts";
 import { DataError, TransactionAborted, transactionTooLarge } from "../../data/errors.ts";
 import { type DataWrite, executeWrite } from "../../data/requests.ts";
@@ -35,14 +37,21 @@ import type { CommandBatch } from "../state/command-batch.ts";
 import type { DueKeys } from "../state/expiry-index.ts";
 import { FIRST_REVISION } from "../state/group-data.ts";
 import type { KeyValueMachine } from "../state/key-value-machine.ts";
+import type { ClusterRestore } from "../state/restore-state.ts";
 import type { TurnBudget } from "../turn-budget.ts";
 import { legacyEffects, legacyWrite } from "./legacy-encoding.ts";
 import { Overlay } from "./overlay.ts";
 import { PendingCompletions } from "./pending-completions.ts";
+import { RestoreSteps } from "./restore-steps.ts";
 import { WriteTransaction } from "./write-transaction.ts";
 
 export interface ExecutorDependencies {
-  readonly machine: Pick<KeyValueMachine, "data" | "sessions" | "gate" | "isPinned" | "pinCommand">;
+  readonly machine: Pick<
+    KeyValueMachine,
+    "data" | "sessions" | "gate" | "isPinned" | "pinCommand" | "activeRestore"
+  >;
+  /** The latest restore in the cluster metadata. */
+  readonly restore: () => ClusterRestore | undefined;
   readonly runner: CommandRunner;
   readonly layout: KeyLayout;
   readonly budget: TurnBudget;
@@ -78,6 +87,7 @@ export class Executor {
   readonly #deps: ExecutorDependencies;
   readonly #overlay: Overlay;
   readonly #transaction: WriteTransaction;
+  readonly #restore: RestoreSteps;
   readonly #completions = new PendingCompletions();
   readonly #entries: PendingEntry[] = [];
   #pendingBytes = 0;
@@ -90,6 +100,7 @@ export class Executor {
     this.#deps = deps;
     this.#overlay = new Overlay(deps.machine.data);
     this.#transaction = new WriteTransaction(deps.machine.data, this.#overlay, deps.budget.step);
+    this.#restore = new RestoreSteps(deps.machine, this.#overlay, deps.restore);
   }
 
   /** Whether further writes must wait until pending ones are applied. */
@@ -103,13 +114,20 @@ export class Executor {
     return machine.data.revision === 0 && features.isActive("effects") ? FIRST_RECORD : undefined;
   }
 
+  get hasRevisions(): boolean {
+    return this.#deps.machine.data.revision > 0 || this.#deps.features.isActive("effects");
+  }
+
   /** Starts an entry for the first of the `queued` writes, at the log time `nowMs`. `false`: pending entries must be applied first. */
   beginEntry(queued: readonly { readonly request: WriteRequest }[], nowMs: number, wallMs: number): boolean {
     const previous = this.#entries.at(-1)?.format;
     const format = previous === "effects" ? previous : this.#formatFor(queued);
     const isOverlayComplete = previous === undefined || previous === "effects";
     if (this.isFull || (format !== "legacyWrites" && !isOverlayComplete)) return false;
-    if (previous === undefined) this.#revision = Math.max(FIRST_REVISION, this.#deps.machine.data.revision);
+    if (previous === undefined) {
+      this.#revision = Math.max(FIRST_REVISION, this.#deps.machine.data.revision);
+      this.#restore.current = this.#deps.machine.activeRestore;
+    }
     this.#entries.push({ index: Number.POSITIVE_INFINITY, format, bytes: 0, completions: 0 });
     this.#transaction.setTime(nowMs, wallMs);
     this.#transaction.allowsCollections = format === "effects";
@@ -138,6 +156,7 @@ export class Executor {
     let response: WriteResponse | undefined;
     try {
       if (request.kind === "openSession") batch.add(request);
+      else if (request.kind === "restoreData") response = this.#executeRestore(request, stamp, batch);
       else if (entry.format === "effects") response = this.#execute(request, stamp, batch);
       else response = this.#executeLegacy(request, stamp, batch, entry.format);
     } catch (error) {
@@ -157,12 +176,14 @@ export class Executor {
 
   /** The expiry index has no key with an earlier deadline whose deletion is not pending. */
   get nextDeadline(): number {
-    return this.#deps.machine.data.expiry.nextDeadline;
+    const { activeRestore, data } = this.#deps.machine;
+    return activeRestore === undefined ? data.expiry.nextDeadline : Number.POSITIVE_INFINITY;
   }
 
   /** Some of the keys that have expired at `nowMs`. The caller must pass them to `expire`. */
   takeDueKeys(nowMs: number): readonly DueKeys[] {
-    return this.#deps.machine.data.expiry.takeDue(nowMs);
+    const { activeRestore, data } = this.#deps.machine;
+    return activeRestore === undefined ? data.expiry.takeDue(nowMs) : [];
   }
 
   /** Adds the deletion of expired keys to the current entry. */
@@ -203,9 +224,9 @@ export class Executor {
 
   /** A group never returns to legacy commands. Its log or a peer's request may prove level 3 before this node has learned of it. */
   #formatFor(queued: readonly { readonly request: WriteRequest }[]): EntryFormat {
-    const { machine, features } = this.#deps;
-    if (machine.data.revision > 0 || features.isActive("effects")) return "effects";
-    if (queued.some(({ request }) => featureOf(request) === "effects")) return "effects";
+    if (this.hasRevisions) return "effects";
+    if (queued.some(({ request }) => featureOf(request) === "effects" || request.kind === "restoreData"))
+      return "effects";
     return queued.some(({ request }) => request.kind === "call") ? "legacyMixed" : "legacyWrites";
   }
 
@@ -213,23 +234,38 @@ export class Executor {
     const { machine } = this.#deps;
     const { scope } = this.#transaction;
     // A retry gets its response even if a split has separated its keys since.
-    const remembered =
-      stamp.session === 0
-        ? undefined
-        : (this.#completions.lookup(scope.home, stamp) ?? machine.sessions.of(scope.home).lookup(stamp));
+    const remembered = this.#remembered(stamp);
     if (remembered !== undefined) return remembered;
+    if (this.#restore.current !== undefined) return RESTORING;
     const response = machine.gate.validate(request.keyspace) ?? this.#run(request);
     if (scope.needsPin && !machine.isPinned) batch.add(machine.pinCommand);
     this.#log(stamp, response, batch);
     return response;
   }
 
+  #executeRestore(request: RestoreData, stamp: SessionStamp, batch: CommandBatch): WriteResponse {
+    const known = this.#remembered(stamp) ?? this.#restore.refusalOf(request);
+    if (known !== undefined) return known;
+    const step = this.#restore.execute(request, this.#revision, this.#transaction.nowMs, batch);
+    this.#log(stamp, step.response, batch, step.revision);
+    this.#entries.at(-1)!.bytes += step.editedBytes;
+    this.#pendingBytes += step.editedBytes;
+    return step.response;
+  }
+
+  #remembered(stamp: SessionStamp): WriteResponse | undefined {
+    if (stamp.session === 0) return undefined;
+    const { home } = this.#transaction.scope;
+    return this.#completions.lookup(home, stamp) ?? this.#deps.machine.sessions.of(home).lookup(stamp);
+  }
+
   /** A request with a session is logged even if it changed nothing. Otherwise its retry could see later writes. */
-  #log(stamp: SessionStamp, response: WriteResponse, batch: CommandBatch): void {
+  #log(stamp: SessionStamp, response: WriteResponse, batch: CommandBatch, restoredRevision?: number): void {
     const transaction = this.#transaction;
     const mutations = transaction.mutations();
     const completion = stamp.session === 0 ? undefined : { shard: transaction.scope.home, stamp, response };
-    const revision = mutations.length === 0 ? this.#revision : transaction.finalRevision;
+    const revision =
+      restoredRevision ?? (mutations.length === 0 ? this.#revision : transaction.finalRevision);
     const isLogged = mutations.length > 0 || completion !== undefined;
     if (isLogged && !batch.add({ kind: "effects", revision, completion, mutations }))
       throw transactionTooLarge(CALL_BYTES_MAX);

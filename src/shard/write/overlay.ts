@@ -8,7 +8,7 @@ import { collectionEntry, PAGE_ENTRIES_MAX } from "../../data/scan-pages.ts";
 import type { KeyEntry, KeyRange, ScanPage } from "../../data/transaction.ts";
 import { broken } from "../../lib/assert.ts";
 import { bytesOfName, compareBytes, concatBytes, nameOfBytes } from "../../lib/bytes.ts";
-import type { GroupData } from "../state/group-data.ts";
+import { type GroupData, missingPage } from "../state/group-data.ts";
 import { positionOf } from "../state/positions.ts";
 import { PendingPages } from "./pending-pages.ts";
 
@@ -120,8 +120,18 @@ export class Overlay {
 
   /** Borrowed until the next read. */
   getPage(shard: ShardId, keyspace: KeyspaceId | undefined, id: number, page: number): Uint8Array {
+    return this.findPage(shard, keyspace, id, page) ?? missingPage(shard, id, page);
+  }
+
+  /** May return a page that a pending write deletes. */
+  findPage(
+    shard: ShardId,
+    keyspace: KeyspaceId | undefined,
+    id: number,
+    page: number,
+  ): Uint8Array | undefined {
     this.#updateIndex();
-    return this.#pages.get(shard, keyspace, id, page);
+    return this.#pages.find(shard, keyspace, id, page);
   }
 
   /** Whether the transaction with this revision has written the page. */

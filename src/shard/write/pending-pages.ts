@@ -3,7 +3,7 @@ import type { PageMutation } from "../../../protocol/mutations.ts";
 import type { BufferPool } from "../../data/buffer-pool.ts";
 import { EditedEntry, plainEntry } from "../../data/edited-entry.ts";
 import type { KeyEntry } from "../../data/transaction.ts";
-import type { GroupData } from "../state/group-data.ts";
+import { type GroupData, missingPage } from "../state/group-data.ts";
 import { positionOf } from "../state/positions.ts";
 
 interface PendingCollection {
@@ -27,9 +27,9 @@ export class PendingPages {
   }
 
   /** Borrowed until the next read. */
-  get(shard: ShardId, keyspace: KeyspaceId | undefined, id: number, page: number): Uint8Array {
+  find(shard: ShardId, keyspace: KeyspaceId | undefined, id: number, page: number): Uint8Array | undefined {
     const pending = this.#collections.get(positionOf(shard, keyspace))?.get(id);
-    if (pending === undefined) return this.#data.getPage(shard, keyspace, id, page);
+    if (pending === undefined) return this.#data.findPage(shard, keyspace, id, page);
     return pending.pages.get(page)?.value ?? this.#applied(pending, keyspace, page);
   }
 
@@ -45,7 +45,9 @@ export class PendingPages {
     } else if (mutation.kind === "editPage") {
       const pending = this.#collection(shard, keyspace, id);
       const { page } = mutation;
-      const before = pending.pages.get(page) ?? plainEntry(this.#applied(pending, keyspace, page), revision);
+      const before =
+        pending.pages.get(page) ??
+        plainEntry(this.#applied(pending, keyspace, page) ?? missingPage(shard, id, page), revision);
       const entry = before instanceof EditedEntry ? before : new EditedEntry(before, this.#buffers);
       entry.apply(mutation, revision);
       pending.pages.set(page, entry);
@@ -71,11 +73,15 @@ export class PendingPages {
     this.#collections.clear();
   }
 
-  #applied(pending: PendingCollection, keyspace: KeyspaceId | undefined, page: number): Uint8Array {
+  #applied(
+    pending: PendingCollection,
+    keyspace: KeyspaceId | undefined,
+    page: number,
+  ): Uint8Array | undefined {
     let stored = pending;
     while (stored.copy !== undefined && stored.copy.revision > this.#data.revision)
       stored = stored.copy.source;
-    return this.#data.getPage(stored.shard, keyspace, stored.id, page);
+    return this.#data.findPage(stored.shard, keyspace, stored.id, page);
   }
 
   #collection(

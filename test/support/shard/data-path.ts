@@ -34,6 +34,12 @@ export function dataPathOf(
     machine,
     budget,
     reader: new GroupReader({ ...commands, machine, snapshots: NO_SNAPSHOTS }),
-    executor: new Executor({ ...commands, machine, features: featuresAt(level), log: new MemoryLog() }),
+    executor: new Executor({
+      ...commands,
+      machine,
+      features: featuresAt(level),
+      log: new MemoryLog(),
+      restore: () => undefined,
+    }),
   };
 }
