@@ -1,5 +1,6 @@
 /** Requests about the cluster and its nodes, as rows of the table of request kinds. */
 
+import { BACKUP_REQUESTS } from "./backup-requests.ts";
 import { decodeObject, encodeObject } from "./cbor-object.ts";
 import { functionChangeSchema } from "./function-libraries.ts";
 import { type GroupId, groupId, isKeyspaceName, isNodeId, type NodeId } from "./ids.ts";
@@ -70,6 +71,7 @@ export const USER_RULES_MAX = 4096;
 const ADMIN = { access: "admin", retry: "always", byteFields: {} } as const;
 
 export const ADMIN_REQUESTS = {
+  ...BACKUP_REQUESTS,
   closeSnapshot: {
     type: 22,
     ...ADMIN,

@@ -107,3 +107,9 @@ export function decodeRows(part: Uint8Array): SnapshotRow[] {
   }
   return rows;
 }
+
+/** The shard of a part's first row. Throws `ProtocolError`. */
+export function firstShardOf(part: Uint8Array): ShardId {
+  const reader = new CborReader(part);
+  return reader.takeNil() ? decodeShard(reader) : reader.refuse("a row without a shard");
+}

@@ -56,6 +56,8 @@ export const LEVELS = [
       "collections",
       /** The metadata has an epoch, and a backup can be restored into the cluster. */
       "restore",
+      /** Online backups, and the time of the last one in the system group. */
+      "backups",
     ],
   },
 ] as const satisfies readonly {

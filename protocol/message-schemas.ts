@@ -331,6 +331,7 @@ export const clusterStatusSchema: Schema<ClusterStatus> = record<ClusterStatus>(
   ),
   featureLevel: optional(number),
   requirements: optional(requirementsSchema),
+  backupMs: optional(number),
   upgrade: optional(
     nullable(record<NonNullable<ClusterStatus["upgrade"]>>({ featureLevel: number, waitsFor: list(node) })),
   ),

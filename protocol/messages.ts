@@ -24,6 +24,7 @@ import type {
   TopologyRequest,
   TransferLeader,
 } from "./admin-messages.ts";
+import type { BackupRequest } from "./backup-messages.ts";
 import type {
   Batch,
   Call,
@@ -105,6 +106,7 @@ export type AdminRequest =
   | ChangeFunctions
   | ReadFunctions
   | ChangeRestore
+  | BackupRequest
   | SplitGroup;
 
 export type ClientRequest = WriteRequest | ReadRequest | AdminRequest;

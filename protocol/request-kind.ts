@@ -11,9 +11,9 @@ export interface RequestKind<Request extends ClientRequest = ClientRequest> {
   readonly access: Request extends WriteRequest ? "write" : Request extends ReadRequest ? "read" : "admin";
   /**
    * What serves it: the shard of its `key`, of the keys of a `batch`, or the `shard` that it names; for a `scan`, one shard or all;
-   * the `node` that received it; or the cluster's `keyspaces` or `administration`.
+   * the `node` that received it; or the cluster's `keyspaces`, `administration` or `backup` service.
    */
-  readonly target: "key" | "batch" | "shard" | "scan" | "node" | "keyspaces" | "administration";
+  readonly target: "key" | "batch" | "shard" | "scan" | "node" | "keyspaces" | "administration" | "backup";
   /** Whether a client may send it again when no answer came: always, or only with the same session stamp. */
   readonly retry: Request extends { readonly stamp: SessionStamp } ? "withSession" : "always";
   /** `false`: a node serves it before it knows of any shards. */

@@ -235,6 +235,8 @@ export interface StorageStatus {
 export interface ClusterStatus {
   /** Whether the cluster requires authentication and TLS. Missing before 0.3.0. */
   readonly requirements?: ClusterRequirements;
+  /** The latest time that a complete backup covers, in milliseconds since the epoch. Missing: none was recorded. */
+  readonly backupMs?: number;
   readonly clusterId: string;
   /**
    * All members. `state` and `load` come from the answering node's gossip. `status` comes from the member itself; if it is `null`,

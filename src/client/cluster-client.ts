@@ -107,6 +107,11 @@ export class Client {
     this.#quorum = keyspace?.quorum;
   }
 
+  /** For the commands of `flotilla` whose requests the library does not offer. The package exports `Client` only as a type. */
+  static runnerOf(client: Client): RequestRunner {
+    return client.#runner;
+  }
+
   /** Resolves when a node has sent the topology. Rejects if none does within `requestTimeoutMs`, and at once if every address refuses the connection or fails with TLS. */
   static async open(options: ClientOptions, env: ClientEnv): Promise<Client> {
     const site = callSite();

@@ -37,6 +37,7 @@ import { tokenOf } from "./access/access-control.ts";
 import type { Administrators } from "./access/administrators.ts";
 import type { Requirements } from "./access/requirements.ts";
 import type { Users } from "./access/users.ts";
+import { catalogHandlers } from "./backup/catalog-requests.ts";
 import { FunctionRequests, type FunctionRequestsDependencies } from "./function-requests.ts";
 import { type Keyspaces, keyspaceHandlers } from "./keyspaces.ts";
 import type { LeaderHints } from "./leader-hints.ts";
@@ -206,6 +207,7 @@ function handlers(deps: AdministrationDependencies, pending: PendingAnswers): Ha
     readFunctions: { decide: (request) => functions.read(request) },
     changeFunctions: { decide: (request) => functions.change(request) },
     ...keyspaceHandlers(keyspaces),
+    ...catalogHandlers(deps),
     ...users.handlers,
     changeUser: {
       decide: (request) => {

@@ -228,7 +228,7 @@ export async function buildComponents(
     isOpeningLeaderless: () => leaderless.isOpening,
     waitsFor: () => services.waitsFor(),
   });
-  const { router, status } = buildRouter(services, {
+  const { backups, router, status } = buildRouter(services, {
     readiness,
     administrators,
     requirements,
@@ -279,6 +279,7 @@ export async function buildComponents(
     reconciler,
     restores,
     router,
+    backups,
     status,
     readiness,
     eventLoop,

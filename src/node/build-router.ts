@@ -3,6 +3,7 @@ import type { Administrators } from "../cluster/access/administrators.ts";
 import type { Requirements } from "../cluster/access/requirements.ts";
 import { Users } from "../cluster/access/users.ts";
 import { Administration } from "../cluster/administration.ts";
+import { BackupService } from "../cluster/backup/backup-service.ts";
 import { LeaderHints } from "../cluster/leader-hints.ts";
 import { randomId } from "../cluster/membership/identity.ts";
 import type { Membership } from "../cluster/membership/membership.ts";
@@ -42,7 +43,7 @@ interface RouterDependencies
 export function buildRouter(
   services: Services,
   dependencies: RouterDependencies,
-): Pick<Components, "router" | "status"> {
+): Pick<Components, "router" | "status" | "backups"> {
   const { administrators, requirements, placement, recovery } = dependencies;
   const { host, keyspaces, leaderless, membership, replicas } = dependencies;
   const { id } = services.config;
@@ -100,7 +101,20 @@ export function buildRouter(
       snapshots.queue,
     ]);
   const topology = topologyOf(host, membership, leaders, view);
+  const backups = new BackupService({
+    self: id,
+    clock,
+    log: services.env.log,
+    host,
+    keyspaces,
+    leaders,
+    leaderless,
+    membership,
+    network: services.peers,
+    requests: () => services.stats.reads + services.stats.writes,
+  });
   const router: Router = new Router({
+    backups,
     groups: () => groupsOf(membership.replicaSets).map(({ shards }) => shards),
     shards: () => membership.replicaSets.length,
     clock,
@@ -146,7 +160,7 @@ export function buildRouter(
     clusterStatus: (sink, requestId) =>
       collectClusterStatus(services, dependencies, status(), sink, requestId),
   });
-  return { router, status };
+  return { backups, router, status };
 }
 
 /** Returns an error message that names the members that have not proven their identity to this node. */

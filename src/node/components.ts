@@ -1,4 +1,5 @@
 import type { NodeStatus } from "../../protocol/messages.ts";
+import type { BackupService } from "../cluster/backup/backup-service.ts";
 import type { Keyspaces } from "../cluster/keyspaces.ts";
 import type { Bootstrap } from "../cluster/membership/bootstrap.ts";
 import type { Discovery } from "../cluster/membership/discovery.ts";
@@ -33,6 +34,7 @@ export interface Components {
   readonly leaderless: QuorumService;
   readonly restores: Restores;
   readonly router: Router;
+  readonly backups: BackupService;
   readonly keyspaces: Keyspaces;
   readonly readiness: ReadinessCheck;
   readonly eventLoop: EventLoopMonitor;

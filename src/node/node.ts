@@ -133,6 +133,7 @@ class Node implements FlotillaNode {
     await components.host.stop();
     await components.leaderless.stop();
     components.replicas.readings.closeAll();
+    components.backups.stop();
     // With everything in tables, the next start has no log to replay. A flush to a full disk would never end.
     if (components.host.readOnlyReason === undefined) await components.engine.flush();
     await components.engine.close();

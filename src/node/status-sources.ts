@@ -87,6 +87,7 @@ export function collectClusterStatus(
       upgrade: upgradeOf(membership.metadata, membership.programs),
     },
     requirements: membership.metadata.requirements,
+    backupMs: membership.metadata.backupMs,
     splitting: splittingStatus(membership.metadata, services.peerEvents.isUp),
     deadlineMs: services.timings.statusTimeoutMs,
     sink,

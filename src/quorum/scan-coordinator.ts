@@ -7,7 +7,7 @@
 
 import type { LogIndex, NodeId } from "../../protocol/ids.ts";
 import { keyAfter } from "../../protocol/key-after.ts";
-import { SCAN_BYTES_MAX, SCAN_ENTRIES_MAX } from "../../protocol/limits.ts";
+import { SCAN_BYTES_MAX, SCAN_ENTRIES_MAX, VALUE_BYTES_MAX } from "../../protocol/limits.ts";
 import type { ClientResponse, KeyValue, QuorumLevel, Scan } from "../../protocol/messages.ts";
 import { compareBytes, nameOfBytes } from "../lib/bytes.ts";
 import { decodeRecord, hashOfRecord, latestStampOf, mergeEncoded } from "./core/record-format.ts";
@@ -23,6 +23,11 @@ import {
   type WriteCoordinator,
   type WriteFailure,
 } from "./write-coordinator.ts";
+
+/** For a backup: the value of each entry is the whole record, with its siblings or counts. */
+export interface RecordScan extends Scan {
+  readonly asRecords: true;
+}
 
 export interface Page {
   readonly more: boolean;
@@ -230,9 +235,12 @@ export class ScanCoordinator {
     const { entries, scan } = pending;
     const nowMs = this.#context.clock.wallMs();
     for (const { key, record } of records) {
-      const value = liveValueOf(decodeRecord(record), nowMs)?.value;
-      if (value === undefined) continue;
-      if (entries.length === scan.limit || pending.bytes >= SCAN_BYTES_MAX) {
+      const live = liveValueOf(decodeRecord(record), nowMs);
+      if (live === undefined) continue;
+      const value = "asRecords" in scan ? record : live.value;
+      // A record with siblings may fill a frame by itself.
+      const isTooLong = entries.length > 0 && value.length > VALUE_BYTES_MAX;
+      if (entries.length === scan.limit || pending.bytes >= SCAN_BYTES_MAX || isTooLong) {
         pending.done({ kind: "entries", entries, more: true });
         return;
       }

@@ -1,4 +1,5 @@
 /** Finds the part that serves a request: the shard of its key, all shards, this node itself, or the cluster's administration. */
+
 import { errorResponse } from "../../protocol/errors.ts";
 import { type FeatureName, type Features, levelOf } from "../../protocol/features.ts";
 import { type KeyspaceId, type ShardId, shardId } from "../../protocol/ids.ts";
@@ -25,6 +26,7 @@ import {
 import { shardOfSlot, slotOf } from "../../protocol/slots.ts";
 import type { AccessControl } from "../cluster/access/access-control.ts";
 import type { Administration } from "../cluster/administration.ts";
+import type { BackupService } from "../cluster/backup/backup-service.ts";
 import type { Keyspaces } from "../cluster/keyspaces.ts";
 import { partLimit } from "../data/scan-pages.ts";
 import type { Clock } from "../env/env.ts";
@@ -48,6 +50,7 @@ export interface RouterDependencies {
   readonly topology: (request: TopologyRequest) => ClientResponse;
   readonly nodeStatus: () => ClientResponse;
   readonly administration: Administration;
+  readonly backups: Pick<BackupService, "execute">;
   readonly snapshots: Pick<ScanSnapshots, "scan" | "close">;
   readonly keyspaces: Pick<Keyspaces, "refusal" | "slotOf" | "quorumSettings">;
   readonly features: Features;
@@ -211,6 +214,9 @@ export class Router implements RequestHandler {
           sink,
           requestId,
         );
+        break;
+      case "backup":
+        this.#deps.backups.execute(request as RequestTo<"backup">, sink, requestId);
         break;
       case "node":
         this.#answerHere(request as RequestTo<"node">, sink, requestId);

@@ -18,6 +18,8 @@ interface RequestRule<Request> {
   readonly keys?: KeyUse | ((request: Request) => KeyUse);
   /** The keyspace that an administrative request concerns: its name or id. */
   readonly manages?: (request: Request) => string | KeyspaceId;
+  /** The user must be allowed to read all keys in all keyspaces. */
+  readonly needsAllData?: true;
   /** Only nodes send it to each other. */
   readonly isInternal?: true;
   /** It can write any key or create any user, so it needs a user without limits. */
@@ -32,10 +34,12 @@ export const OPERATIONS: readonly NamedCommand[] = [
   "manage|replicas",
   "manage|recovery",
   "manage|join",
+  "manage|backup",
 ].map((name) => ({ name, categories: ["admin", "slow", "dangerous"] }));
 
 const FIRST_KEY = new Uint8Array(0);
 const ANYONE = { command: undefined } as const;
+const BACKUP = { command: "manage|backup", needsAllData: true } as const;
 
 export const REQUEST_RULES: {
   readonly [Kind in ClientRequest["kind"]]: RequestRule<Extract<ClientRequest, { readonly kind: Kind }>>;
@@ -93,6 +97,11 @@ export const REQUEST_RULES: {
   listUsers: { command: "acl|list" },
   changeRequirement: { command: "acl|setuser" },
   createToken: { command: "manage|members" },
+  openBackup: BACKUP,
+  readBackup: BACKUP,
+  readRecords: BACKUP,
+  readCatalog: BACKUP,
+  recordBackup: BACKUP,
 };
 
 /** Why a user may not do what a request asks for. */
@@ -124,6 +133,12 @@ export function refusalOf(
   if (rule.needsAll) {
     const message = "the user must have permission for all commands, keys, channels and keyspaces";
     return { reason: "command", object: command!, message };
+  }
+  if (
+    rule.needsAllData &&
+    !(permissions.hasAllKeyspaces && permissions.mayUseRange(FIRST_KEY, undefined, "read"))
+  ) {
+    return { reason: "key", object: "*", message: "the user needs read access to all keys in all keyspaces" };
   }
   const usesKeys = REQUEST_KINDS[request.kind].access !== "admin" && request.kind !== "openSession";
   const keyspace = usesKeys

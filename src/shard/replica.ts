@@ -64,6 +64,7 @@ import { type KeyRead, ReadPath, type ReadTurn } from "./read/read-path.ts";
 import type { ReplicaDependencies } from "./replica-dependencies.ts";
 import { recoverLog } from "./replica-recovery.ts";
 import { caughtUp, logStatus, shardStatus } from "./replica-status.ts";
+import type { GroupSpace } from "./snapshot/group-space.ts";
 import { SnapshotExchange } from "./snapshot/snapshot-exchange.ts";
 import { SnapshotInstaller } from "./snapshot/snapshot-installer.ts";
 import type { EarlyMessage } from "./split/pending-splits.ts";
@@ -262,6 +263,12 @@ export class Replica {
   /** The latest time of an applied entry, in milliseconds since the epoch. */
   get logTimeMs(): number {
     return this.#state.logTimeMs;
+  }
+
+  /** For a backup of a data group. The data matches `appliedIndex` between turns. */
+  stateForBackup(): { space: GroupSpace; revision: number; clockMs: number; wallMs: number } {
+    const { timeMs: clockMs, wallMs } = this.#writes;
+    return { space: this.#deps.space!, revision: this.#deps.splits!.machine.data.revision, clockMs, wallMs };
   }
 
   /** What the engine must store together with the data applied so far. Borrowed until the next call. */

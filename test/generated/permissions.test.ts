@@ -260,12 +260,16 @@ describe("binary protocol", () => {
       : String(value);
   }
 
-  async function check({ command, keyUse }: RequestSample, index: number, keyspace: string): Promise<void> {
+  async function check(sample: RequestSample, index: number, keyspace: string): Promise<void> {
+    const { command, keyUse, needsAllKeyspaces } = sample;
     const unlimited = await run(index, keyspace, "default");
-    const mustSucceed = keyspace === "default" && !/members|join|replicas|recovery/.test(command ?? "");
+    const mustSucceed =
+      keyspace === "default" && !/members|join|replicas|recovery|backup/.test(command ?? "");
     expect(unlimited.status).toMatch(mustSucceed ? /^ok$/ : /^(?!refused|INTERNAL)/);
-    for (const user of ["only", "byChannel", "byKeyspace"])
-      expect(await run(index, keyspace, user), user).toEqual(unlimited);
+    for (const user of ["only", "byChannel", "byKeyspace"]) {
+      const isRefused = needsAllKeyspaces && user === "byKeyspace";
+      expect(await run(index, keyspace, user), user).toEqual(isRefused ? REFUSED : unlimited);
+    }
     if (command !== undefined) expect(await run(index, keyspace, "except")).toEqual(REFUSED);
     for (const [prefix, allowed] of Object.entries(ALLOWED_USES)) {
       const isAllowed = keyUse === undefined || (keyUse !== "all" && allowed.includes(keyUse));

@@ -11,6 +11,7 @@ export interface RequestSample<Request = ClientRequest> {
   readonly command?: string;
   /** The access that the key needs. `all`: write access to every key. */
   readonly keyUse?: KeyUse | "all";
+  readonly needsAllKeyspaces?: true;
   /** Only nodes may send the request. */
   readonly isInternal?: true;
   /** Only a user without limits may send the request. */
@@ -31,6 +32,8 @@ export interface RequestNames {
   /** The keyspace to create, change or drop. */
   readonly managed: { readonly id: KeyspaceId; readonly name: string };
 }
+
+const BACKUP = { command: "manage|backup", keyUse: "all", needsAllKeyspaces: true } as const;
 
 /** No sample changes the members: each names an unknown node, or joins under an id that is taken. */
 export function requestSamples({ key, keyspace, managed, address }: RequestNames): readonly RequestSample[] {
@@ -138,6 +141,11 @@ export function requestSamples({ key, keyspace, managed, address }: RequestNames
       { request: { change: { token: "t", action: "flush", libraries: [] }, forwarded }, isInternal: true },
     ],
     readFunctions: [{ request: { node, version: "", forwarded }, isInternal: true }],
+    openBackup: [{ request: { shard, stream: 1, forwarded }, ...BACKUP }],
+    readBackup: [{ request: { node, stream: 1, part: undefined }, ...BACKUP }],
+    readRecords: [{ request: { shard, id: managed.id, after: key, forwarded }, ...BACKUP }],
+    readCatalog: [{ request: { known: undefined, forwarded }, ...BACKUP }],
+    recordBackup: [{ request: { timeMs: 1, forwarded }, ...BACKUP }],
     authenticate: [{ request: { user: "default", password: value } }],
     changeUser: [
       { request: { user: "sample", rules: ["off"], forwarded }, command: "acl|setuser" },

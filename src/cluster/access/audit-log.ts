@@ -15,7 +15,7 @@ const FILE_BYTES_MAX = 16 * 1024 * 1024;
 const OLD_FILES = 4;
 const FAILURES_PER_MINUTE_MAX = 100;
 
-/** Which requests of operators are changes. TypeScript asks for an answer for each new one. */
+/** Which requests of operators are changes, or begin a backup. TypeScript asks for an answer for each new one. */
 const IS_CHANGE: Readonly<Record<AdminRequest["kind"], boolean>> = {
   authenticate: false,
   changeFunctions: true,
@@ -34,9 +34,14 @@ const IS_CHANGE: Readonly<Record<AdminRequest["kind"], boolean>> = {
   join: true,
   listKeyspaces: false,
   listUsers: false,
+  openBackup: true,
   ping: false,
+  readBackup: false,
+  readCatalog: true,
   readFunctions: false,
+  readRecords: false,
   rebalance: true,
+  recordBackup: true,
   recover: true,
   redisClients: false,
   repair: false,
@@ -71,6 +76,7 @@ export class AuditLog implements Audit {
     if (IS_CHANGE[request.kind as AdminRequest["kind"]] !== true) return sink;
     if (request.kind === "rebalance" && request.dryRun) return sink;
     if (request.kind === "changeRestore" && request.action === "check") return sink;
+    if (request.kind === "readCatalog" && request.known !== undefined) return sink;
     // The request may lead to another one, and the keyspace may be gone when it is answered.
     const fields = this.#detailsOf(request as AdminRequest);
     const { user, client: address } = client;

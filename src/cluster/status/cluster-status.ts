@@ -53,6 +53,7 @@ export class StatusCollector implements ReplySink {
   readonly #replicas: number;
   readonly #levels: Required<Pick<ClusterStatus, "featureLevel" | "upgrade">>;
   readonly #requirements: ClusterRequirements;
+  readonly #backupMs: number | undefined;
   readonly #splitting: ClusterStatus["splitting"];
   readonly #outlook: (heldOf: (node: NodeId) => Held | undefined) => MoveOutlook;
   readonly #statuses: (NodeStatus | undefined)[];
@@ -76,6 +77,7 @@ export class StatusCollector implements ReplySink {
     readonly own: NodeStatus;
     readonly levels: Required<Pick<ClusterStatus, "featureLevel" | "upgrade">>;
     readonly requirements: ClusterRequirements;
+    readonly backupMs?: number | undefined;
     readonly splitting: ClusterStatus["splitting"];
     readonly deadlineMs: number;
     readonly sink: ReplySink;
@@ -87,6 +89,7 @@ export class StatusCollector implements ReplySink {
     this.#replicas = deps.replicas;
     this.#levels = deps.levels;
     this.#requirements = deps.requirements;
+    this.#backupMs = deps.backupMs;
     this.#splitting = deps.splitting;
     this.#outlook = deps.outlook;
     this.#statuses = members.map((member) => (member.id === own.id ? own : undefined));
@@ -134,6 +137,7 @@ export class StatusCollector implements ReplySink {
         ...status,
         ...this.#levels,
         requirements: this.#requirements,
+        ...(this.#backupMs !== undefined && { backupMs: this.#backupMs }),
         ...(this.#splitting && { splitting: this.#splitting }),
       },
     });

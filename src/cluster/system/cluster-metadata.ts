@@ -105,6 +105,8 @@ export interface ClusterMetadata extends RestorableMetadata {
   readonly tokens: readonly JoinToken[];
   readonly requirements: ClusterRequirements;
   readonly functions: StoredFunctions;
+  /** The latest time that a complete backup covers, in milliseconds since the epoch. */
+  readonly backupMs?: number;
 }
 
 export type Programs = Readonly<Record<string, Program>>;
@@ -176,6 +178,7 @@ export type SystemCommand =
       readonly to: RequirementState;
     }
   | { readonly kind: "changeFunctions"; readonly change: FunctionChange }
+  | { readonly kind: "recordBackup"; readonly timeMs: number }
   | KeyspaceCommand
   | RestoreCommand
   | UserCommand;
@@ -249,6 +252,7 @@ export function faultOf(metadata: ClusterMetadata, command: SystemCommand): stri
     case "addToken":
     case "changeRequirement":
     case "changeFunctions":
+    case "recordBackup":
       return undefined;
   }
 }

@@ -64,6 +64,7 @@ type StoredCommand =
   | Command<"changeRequirement">
   | Command<"changeFunctions">
   | RestoreCommand
+  | Command<"recordBackup">
   | UserCommand
   | KeyspaceCommand;
 
@@ -81,6 +82,7 @@ const NEW_COMMANDS: Partial<Record<SystemCommand["kind"], FeatureName>> = {
   restoreKeyspaces: "restore",
   finishRestore: "restore",
   abandonRestore: "restore",
+  recordBackup: "backups",
 };
 
 interface StoredChange {
@@ -349,4 +351,5 @@ export const storedMetadataSchema: Schema<StoredMetadata> = record<StoredMetadat
   epoch: optional(count),
   lostNodes: optional(nodes),
   restore: optional(clusterRestoreSchema),
+  backupMs: optional(count),
 });

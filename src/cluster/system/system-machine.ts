@@ -160,6 +160,8 @@ export function applied(metadata: ClusterMetadata, command: SystemCommand): Clus
     case "finishRestore":
     case "abandonRestore":
       return afterRestoreCommand(metadata, command);
+    case "recordBackup":
+      return command.timeMs > (metadata.backupMs ?? 0) ? { ...metadata, backupMs: command.timeMs } : metadata;
     case "addToken":
       return { ...metadata, tokens: afterToken(metadata.tokens, command) };
     case "createKeyspace":

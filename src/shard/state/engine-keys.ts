@@ -94,6 +94,15 @@ export function parseExpiryRow(
   return { deadline: readUint(engineKey, at, DEADLINE_BYTES), key: engineKey.subarray(at + DEADLINE_BYTES) };
 }
 
+export function pagePartsOf(engineKey: Uint8Array): {
+  readonly keyspace: KeyspaceId | undefined;
+  readonly id: number;
+  readonly page: number;
+} {
+  const { keyspace, key } = partsOf(engineKey.subarray(1));
+  return { keyspace, id: readUint(key, 0, ID_BYTES), page: pageNumberOf(engineKey) };
+}
+
 export function pageNumberOf(engineKey: Uint8Array): number {
   return readUint(engineKey, engineKey.length - PAGE_NUMBER_BYTES, PAGE_NUMBER_BYTES);
 }

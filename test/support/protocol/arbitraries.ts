@@ -291,6 +291,31 @@ export const anyRequest: fc.Arbitrary<ClientRequest> = fc.oneof(
     version: fc.string(),
     forwarded: fc.boolean(),
   }),
+  fc.record({
+    kind: fc.constant("openBackup" as const),
+    shard,
+    stream: wholeNumber,
+    forwarded: fc.boolean(),
+  }),
+  fc.record({
+    kind: fc.constant("readBackup" as const),
+    node,
+    stream: wholeNumber,
+    part: optional(wholeNumber),
+  }),
+  fc.record({
+    kind: fc.constant("readRecords" as const),
+    shard,
+    id: fc.integer({ min: 1, max: 1000 }).map(keyspaceId),
+    after: optional(key),
+    forwarded: fc.boolean(),
+  }),
+  fc.record({
+    kind: fc.constant("readCatalog" as const),
+    known: optional(wholeNumber),
+    forwarded: fc.boolean(),
+  }),
+  fc.record({ kind: fc.constant("recordBackup" as const), timeMs: wholeNumber, forwarded: fc.boolean() }),
   fc.constantFrom({ kind: "listUsers" } as const, { kind: "createToken", forwarded: true } as const),
   fc.record({ kind: fc.constant("groupLog" as const), shard: optional(shard), limit: wholeNumber }),
   fc.record({

@@ -1,0 +1,56 @@
+/** The requests of a backup that the leader of the system group answers. */
+
+import type { ReadCatalog, RecordBackup } from "../../../protocol/backup-messages.ts";
+import { encodeObject } from "../../../protocol/cbor-object.ts";
+import type { ClientResponse } from "../../../protocol/messages.ts";
+import { RESTORING } from "../../../protocol/restore-messages.ts";
+import type { Catalog } from "../../backup/format/catalog.ts";
+import type { Clock } from "../../env/env.ts";
+import type { ReplicaHost } from "../../shard/replica-host.ts";
+import type { Membership } from "../membership/membership.ts";
+import type { SystemRequestHandler } from "../system/system-requests.ts";
+
+interface Dependencies {
+  readonly clock: Pick<Clock, "wallMs">;
+  readonly host: Pick<ReplicaHost, "systemReplica">;
+  readonly membership: Pick<Membership, "metadata">;
+}
+
+const DONE: ClientResponse = { kind: "boolean", value: true };
+
+export function catalogHandlers({ clock, host, membership }: Dependencies): {
+  readonly readCatalog: SystemRequestHandler<ReadCatalog>;
+  readonly recordBackup: SystemRequestHandler<RecordBackup>;
+} {
+  return {
+    readCatalog: {
+      decide: ({ known }) => {
+        const { version, clusterId, keyspaces, users, requirements, functions, shards } = membership.metadata;
+        if (membership.metadata.restore?.isRunning) return RESTORING;
+        if (version === known) return { kind: "value", value: undefined, ageMs: 0 };
+        const live = keyspaces.live.map(({ token: _, ...keyspace }) => keyspace);
+        const catalog: Catalog = {
+          timeMs: host.systemReplica.logTimeMs,
+          keyspaces: { next: keyspaces.next, drops: keyspaces.drops, live },
+          users,
+          requirements,
+          functions: functions.libraries,
+          isPinned: shards.some(({ isPinned }) => isPinned),
+        };
+        return {
+          kind: "value",
+          value: new Uint8Array(encodeObject({ version, clusterId, catalog })),
+          ageMs: 0,
+        };
+      },
+    },
+    recordBackup: {
+      decide: (request) => {
+        // A time in the future would hide missing backups until then.
+        const timeMs = Math.min(request.timeMs, Math.floor(clock.wallMs()));
+        const answer = () => ((membership.metadata.backupMs ?? 0) >= timeMs ? DONE : undefined);
+        return answer() ?? { kind: "proposal", command: { kind: "recordBackup", timeMs }, answer };
+      },
+    },
+  };
+}
