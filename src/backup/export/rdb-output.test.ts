@@ -1,0 +1,49 @@
+import { expect, test } from "bun:test";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { testJob } from "../../../test/support/test-job.ts";
+import { fromUtf8, utf8 } from "../../lib/bytes.ts";
+import { checkFile } from "../../redis/rdb/file-check.ts";
+import { RdbFileReader } from "../../redis/rdb/file-reader.ts";
+import { openValue } from "../../redis/rdb/found-value.ts";
+import { type Collection, type KeyItem, Refusal } from "../items.ts";
+import { RdbOutput } from "./rdb-output.ts";
+
+/** Each part has two elements of 100 kB. */
+function list(key: string, keyspace: string, partCount: number, failure?: Error): KeyItem {
+  async function* parts(): AsyncGenerator<Collection> {
+    for (let i = 0; i < partCount; i++)
+      yield { type: "list", elements: Array(2).fill(new Uint8Array(100_000)) };
+    if (failure !== undefined) throw failure;
+  }
+  return { kind: "key", keyspace, key: utf8(key), expiresAtMs: 5, value: { type: "parts", parts: parts() } };
+}
+
+test("a collection gets its count afterwards, or is taken back, whether it is buffered or already in the file", async () => {
+  const directory = mkdtempSync(join(tmpdir(), "flotilla-rdb-"));
+  const job = testJob();
+  const file = job.env.fs.open(join(directory, "dump.rdb"), "create");
+  rmSync(directory, { recursive: true });
+  const output = new RdbOutput(file, job);
+  const failure = new Refusal("the key changed");
+  await output.write(list("small", "default", 1));
+  await expect(output.write(list("lost", "1", 1, failure))).rejects.toBe(failure);
+  await output.write(list("large", "1", 12));
+  await expect(output.write(list("lost", "2", 12, failure))).rejects.toBe(failure);
+  await output.finish();
+
+  Array.from(checkFile(file));
+  const reader = new RdbFileReader(file);
+  const found: unknown[] = [];
+  for (let record = reader.next(); record?.kind === "key"; record = reader.next()) {
+    const { elements } = openValue(record.value) as Collection;
+    found.push([record.database, fromUtf8(record.key), record.deadlineMs, [...elements].length]);
+  }
+  expect(found).toEqual([
+    [0, "small", 5, 2],
+    [1, "large", 5, 24],
+  ]);
+  expect(reader.source.bytes(8)).not.toEqual(new Uint8Array(8));
+  file.close();
+});

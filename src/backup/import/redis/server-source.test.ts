@@ -1,0 +1,201 @@
+import { afterAll, describe, expect, test } from "bun:test";
+import { mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { TestCertificates } from "../../../../test/support/certificates.ts";
+import { eventually } from "../../../../test/support/eventually.ts";
+import { freePorts } from "../../../../test/support/free-port.ts";
+import {
+  DEADLINE_MS,
+  LIBRARY,
+  type Peer,
+  run,
+  startPeer,
+  usualPeer,
+} from "../../../../test/support/server/redis-peers.ts";
+import { testJob } from "../../../../test/support/test-job.ts";
+import { netTransport } from "../../../env/net-transport.ts";
+import { nameOfBytes } from "../../../lib/bytes.ts";
+import type { Item } from "../../items.ts";
+import { readRedisServer, type ServerOptions } from "./server-source.ts";
+
+const temporaryDirectory = mkdtempSync(join(tmpdir(), "flotilla-source-"));
+afterAll(() => rmSync(temporaryDirectory, { recursive: true }));
+
+const OPTIONS: ServerOptions = {
+  password: undefined,
+  transportWithTls: () => netTransport({}),
+  temporaryDirectory,
+  hasKeyspace: false,
+};
+
+function describeItem(item: Item): string {
+  if (item.kind === "refused") return `refused ${item.key ? nameOfBytes(item.key) : "-"}: ${item.reason}`;
+  if (item.kind !== "key") return item.kind;
+  const size = "elements" in item.value ? ` with ${[...item.value.elements].length}` : "";
+  return `${item.keyspace} ${nameOfBytes(item.key)}${size}${item.expiresAtMs ? ` until ${item.expiresAtMs}` : ""}`;
+}
+
+/** The sorted items, or the message of the failure. */
+async function read(
+  url: string,
+  options: Partial<ServerOptions> = {},
+  job = testJob(),
+  onBatch = async () => {},
+) {
+  const items: string[] = [];
+  try {
+    for await (const batch of readRedisServer(url, job, { ...OPTIONS, ...options })) {
+      for (const item of batch) items.push(describeItem(item));
+      await onBatch();
+    }
+  } catch (error) {
+    return (error as Error).message;
+  }
+  return items.sort();
+}
+
+test("a port that is closed, or is not Redis, is named", async () => {
+  const port = freePorts(1)[0]!;
+  expect(await read(`redis://:secret@127.0.0.1:${port}`)).toBe(
+    `cannot connect to 127.0.0.1:${port}: connection refused`,
+  );
+  using web = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: () => new Response() });
+  expect(await read(`redis://127.0.0.1:${web.port}`)).toEndWith("does not reply like a Redis server");
+});
+
+test("Ctrl-C ends the wait for a silent server", async () => {
+  const job = testJob();
+  const data = (): void => job.stop.abort(new Error("interrupted"));
+  using silent = Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { data } });
+  expect(await read(`redis://127.0.0.1:${silent.port}`, {}, job)).toBe("interrupted");
+});
+
+describe.skipIf(usualPeer === undefined)("with redis-server", () => {
+  const start = (...options: string[]): Promise<Peer> => startPeer(usualPeer!, ...options);
+
+  test("all databases are read, or that of the URL, and the server does not change", async () => {
+    await using redis = await start("--databases", "32");
+    await run(redis.client, [
+      ["FUNCTION", "LOAD", LIBRARY],
+      ...["20", "3", "0"].flatMap((database) => [
+        ["SELECT", database],
+        ["SET", "k", "v", "PXAT", `${DEADLINE_MS + Number(database)}`],
+      ]),
+    ]);
+    const changes = async (): Promise<unknown> =>
+      (await redis.client.call("INFO")).match(/^(rdb_changes_since_last_save|total_forks):.*/gm);
+    const before = await changes();
+    expect(await read(redis.url)).toEqual([
+      `3 k until ${DEADLINE_MS + 3}`,
+      `default k until ${DEADLINE_MS}`,
+      "library",
+      expect.stringMatching(/^refused -: database 20 with 1 key/),
+    ]);
+    expect(await read(`${redis.url}/3`)).toEqual([`3 k until ${DEADLINE_MS + 3}`, "library"]);
+    expect(await read(`${redis.url}/20`, { hasKeyspace: true })).toContain(
+      `undefined k until ${DEADLINE_MS + 20}`,
+    );
+    expect(await read(`${redis.url}/40`)).toContain("refused SELECT: ERR DB index is out of range");
+    expect(await changes()).toEqual(before);
+  });
+
+  test("a user needs only the documented commands, and no message has the password", async () => {
+    await using redis = await start();
+    const at = `127.0.0.1:${redis.port}`;
+    expect(await read(`redis://:secret@${at}`)).toMatch(/^cannot log in (?!.*secret).*may not require/);
+    const commands = ["+info", "+select", "+scan", "+dump", "+pexpiretime"];
+    await run(redis.client, [
+      ["MSET", "public", "1", "private", "2"],
+      ["ACL", "SETUSER", "reader", "on", ">secret", "%R~*", ...commands, "+function|list"],
+      ["ACL", "SETUSER", "limited", "on", ">secret", "~public", ...commands],
+      ["ACL", "SETUSER", "nodump", "on", ">secret", "~*", ...commands, "-dump"],
+      ["CONFIG", "SET", "requirepass", "other"],
+    ]);
+    const all = ["default private", "default public"];
+    expect(await read(`redis://reader:secret@${at}`)).toEqual(all);
+    expect(await read(`redis://reader:@${at}`, { password: "secret" })).toEqual(all);
+    expect(await read(redis.url, { password: "other" })).toEqual(all);
+    expect(await read(`redis://limited:secret@${at}`)).toEqual([
+      "default public",
+      expect.stringMatching(/^refused -: function libraries.*NOPERM/),
+      expect.stringMatching(/^refused private: NOPERM/),
+    ]);
+    expect(await read(`redis://nodump:secret@${at}`)).toContain("refused DUMP: NOPERM");
+    expect(await read(redis.url)).toContain("requires a password");
+    expect(await read(`redis://:secret@${at}`)).toBe(
+      `cannot log in to ${at}: the user or the password is wrong`,
+    );
+  });
+
+  test("large values pass through a temporary file that leaves no trace", async () => {
+    await using redis = await start("--rdbcompression", "no");
+    const fill = "for i = 1, ARGV[1] do redis.call('rpush', KEYS[1], string.rep('x', 1000000)) end";
+    await run(redis.client, [
+      ["EVAL", fill, "1", "a", "20"],
+      ["EVAL", fill, "1", "b", "18"],
+      ["SETRANGE", "c", "20000000", "x"],
+    ]);
+    expect(await read(redis.url)).toEqual([
+      "default a with 20",
+      "default b with 18",
+      expect.stringMatching(/^refused c: the value has 20000001 bytes/),
+    ]);
+    expect(readdirSync(temporaryDirectory)).toEqual([]);
+  });
+
+  test("a lost connection fails the import", async () => {
+    await using redis = await start();
+    await run(redis.client, [["DEBUG", "POPULATE", "5000"]]);
+    const cut = async (): Promise<void> => void (await redis.client.call("CLIENT", "KILL", "TYPE", "normal"));
+    expect(await read(redis.url, {}, testJob(), cut)).toContain(
+      "closed the connection; run the command again",
+    );
+  });
+
+  test("rediss:// checks the certificate", async () => {
+    const certificates = new TestCertificates("n1");
+    const { ca, cert, key } = certificates.files("n1");
+    const port = freePorts(1)[0]!;
+    const files = ["--tls-ca-cert-file", ca, "--tls-cert-file", cert, "--tls-key-file", key];
+    await using redis = await start("--tls-port", `${port}`, ...files);
+    const texts = certificates.texts("n1");
+    certificates.remove();
+    await run(redis.client, [["SET", "k", "v"]]);
+    const url = `rediss://127.0.0.1:${port}`;
+    expect(await read(url, { transportWithTls: () => netTransport(texts) })).toEqual(["default k"]);
+    expect(await read(url)).toContain("not trusted");
+    expect(await read(`redis://127.0.0.1:${port}`)).toContain("use rediss://");
+  });
+
+  test("one node of a Redis Cluster leads to all primaries, and a moved slot fails the import", async () => {
+    const [firstBus, secondBus] = freePorts(2).map(String) as [string, string];
+    await using first = await start("--cluster-enabled", "yes", "--cluster-port", firstBus);
+    await using second = await start("--cluster-enabled", "yes", "--cluster-port", secondBus);
+    await run(second.client, [["CLUSTER", "ADDSLOTSRANGE", "8000", "16383"]]);
+    await run(first.client, [
+      ["CLUSTER", "ADDSLOTSRANGE", "0", "7999"],
+      ["CLUSTER", "MEET", "127.0.0.1", `${second.port}`, secondBus],
+    ]);
+    for (const [{ client }, key] of [
+      [first, "b"],
+      [second, "a"],
+    ] as const) {
+      await eventually(
+        "a working cluster",
+        15_000,
+        async () => (await client.call("SET", key, "v")) === "+OK",
+      );
+    }
+    const job = testJob();
+    expect(await read(first.url, {}, job)).toEqual(["default a", "default b"]);
+    expect(job.warnings).toEqual([expect.stringContaining(`127.0.0.1:${second.port}`)]);
+
+    const secondId = (await second.client.call("CLUSTER", "MYID")).split("\r\n")[1]!;
+    const move = async (): Promise<void> => {
+      for (const { client } of [second, first])
+        await run(client, [["CLUSTER", "SETSLOT", "5", "NODE", secondId]]);
+    };
+    expect(await read(first.url, {}, testJob(), move)).toContain("hash slots of the Redis Cluster moved");
+  }, 30_000);
+});
