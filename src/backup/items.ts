@@ -12,11 +12,13 @@ export interface KeyItem {
   readonly value: Value;
   /** Milliseconds since the Unix epoch; `undefined`: never. */
   readonly expiresAtMs: number | undefined;
+  /** In a leaderless keyspace, the older values that are concurrent with `value`. */
+  readonly siblings?: readonly Uint8Array[] | undefined;
   /** The position in a text file, for messages. */
   readonly line?: number | undefined;
 }
 
-/** Precedes the keys of a keyspace other than the default one. Databases need none. */
+/** Precedes the keys of a keyspace. A source may omit it for the default keyspace and for databases. */
 export interface KeyspaceItem {
   readonly kind: "keyspace";
   readonly name: string;

@@ -1,4 +1,6 @@
 /** The long commands that move data into and out of a cluster. */
 import type { Command, JobAction } from "../command.ts";
+import { EXPORT_COMMAND } from "./export.ts";
+import { IMPORT_COMMAND } from "./import.ts";
 
-export const JOB_COMMANDS: readonly Command<JobAction>[] = [];
+export const JOB_COMMANDS: readonly Command<JobAction>[] = [IMPORT_COMMAND, EXPORT_COMMAND];

@@ -1,0 +1,153 @@
+/** Writes the keys and functions of a running cluster into a file. It reads them one after another, not at one moment. */
+import { dirname } from "node:path";
+import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
+import type { Keyspace } from "../../../protocol/messages.ts";
+import type { Client } from "../../client/cluster-client.ts";
+import type { KeyspaceOptions } from "../../client/options.ts";
+import { checkpoints, type Job } from "../job.ts";
+import { Refusals } from "../refusals.ts";
+import { isRejection, retrying } from "../retries.ts";
+import type { Output, OutputFormat } from "./output.ts";
+import { Vanished } from "./read-collection.ts";
+import { readKeys } from "./read-keys.ts";
+import { field } from "./read-stream.ts";
+
+export interface ExportOptions {
+  readonly path: string;
+  readonly format: OutputFormat;
+  /** Exports only this keyspace, as if it were the default one. */
+  readonly keyspace: string | undefined;
+  readonly prefix: Uint8Array | undefined;
+}
+
+export interface ExportResult {
+  keys: number;
+  libraries: number;
+  bytes: number;
+  /** The keyspaces that the format cannot hold. */
+  readonly omitted: { readonly keyspace: string; readonly reason: string }[];
+  readonly refusals: Refusals;
+}
+
+/** A keyspace to export, and its name in the file. */
+interface Selected {
+  readonly name: string;
+  readonly client: Client;
+  readonly settings: Keyspace | undefined;
+}
+
+/** The file gets its name only when it is complete and durable. */
+export async function exportFile(job: Job, client: Client, options: ExportOptions): Promise<ExportResult> {
+  const { fs, random } = job.env;
+  const { path } = options;
+  const result: ExportResult = { keys: 0, libraries: 0, bytes: 0, omitted: [], refusals: new Refusals(job) };
+  const temporary = `${path}.${random.below(2 ** 30).toString(36)}.partial`;
+  const file = fs.open(temporary, "create");
+  try {
+    const output = options.format(file, job);
+    await writeAll(job, client, options, output, result);
+    await output.finish();
+    await file.sync();
+    result.bytes = file.size();
+    job.signal.throwIfAborted();
+    fs.rename(temporary, path);
+    await fs.syncDirectory(dirname(path));
+    return result;
+  } finally {
+    file.close();
+    fs.remove(temporary);
+  }
+}
+
+async function writeAll(
+  job: Job,
+  client: Client,
+  options: ExportOptions,
+  output: Output,
+  result: ExportResult,
+): Promise<void> {
+  const selected = await selectKeyspaces(job, client, options, output, result);
+  job.progress.begin("exporting", "keys");
+  if (options.prefix === undefined) void countKeys(job, selected);
+  if (options.keyspace === undefined && options.prefix === undefined)
+    await writeLibraries(job, client, output, result);
+  for (const keyspace of selected) {
+    try {
+      await writeKeyspace(job, keyspace, options.prefix ?? new Uint8Array(), output, result);
+    } catch (error) {
+      if (selected.length === 1) throw error;
+      result.refusals.addError({ keyspace: keyspace.name }, error);
+    }
+  }
+}
+
+async function selectKeyspaces(
+  job: Job,
+  client: Client,
+  { keyspace: only }: ExportOptions,
+  output: Output,
+  { omitted }: ExportResult,
+): Promise<Selected[]> {
+  const all = await retrying(job, () => client.listKeyspaces());
+  const open = (name: string): Promise<Client> => retrying(job, () => client.keyspace(name));
+  if (only !== undefined)
+    return [
+      { name: DEFAULT_KEYSPACE, client: await open(only), settings: all.find(({ name }) => name === only) },
+    ];
+  const selected: Selected[] = [{ name: DEFAULT_KEYSPACE, client, settings: undefined }];
+  for (const settings of all) {
+    const { name } = settings;
+    const reason = output.reasonToOmit(settings);
+    if (reason === undefined) selected.push({ name, client: await open(name), settings });
+    else omitted.push({ keyspace: name, reason });
+  }
+  return selected;
+}
+
+/** Only the time left depends on the total, so the export neither waits for it nor fails with it. */
+async function countKeys({ progress }: Job, selected: readonly Selected[]): Promise<void> {
+  try {
+    let total = 0;
+    for (const { client } of selected) total += await client.command<number>(["DBSIZE"]);
+    progress.setTotal(total);
+  } catch {}
+}
+
+async function writeLibraries(job: Job, client: Client, output: Output, result: ExportResult): Promise<void> {
+  let libraries: Map<Uint8Array, unknown>[] = [];
+  try {
+    libraries = await retrying(job, () => client.commandBytes(["FUNCTION", "LIST", "WITHCODE"]));
+  } catch (error) {
+    if (!isRejection(error)) throw error;
+    result.refusals.add({}, `the function libraries: ${error.message}`);
+  }
+  for (const library of libraries)
+    await output.write({ kind: "library", code: field(library, "library_code") });
+  result.libraries = libraries.length;
+}
+
+async function writeKeyspace(
+  job: Job,
+  { name, client, settings }: Selected,
+  prefix: Uint8Array,
+  output: Output,
+  result: ExportResult,
+): Promise<void> {
+  const { mode = "raft", colocated, quorum } = settings ?? {};
+  await output.write({ kind: "keyspace", name, options: { mode, colocated, ...quorum } as KeyspaceOptions });
+  const { refusals } = result;
+  const hasSiblings = quorum?.conflicts === "siblings";
+  const checkpoint = checkpoints(job);
+  for await (const items of readKeys({ job, client, keyspace: name, prefix, hasSiblings, refusals })) {
+    for (const item of items) {
+      try {
+        const written = output.write(item);
+        if (written !== undefined) await written;
+        result.keys++;
+      } catch (error) {
+        if (!(error instanceof Vanished)) refusals.addError(item, error);
+      }
+    }
+    await checkpoint();
+  }
+}

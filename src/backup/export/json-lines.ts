@@ -1,0 +1,131 @@
+/** Writes JSON Lines. `docs/import-and-export.md` describes the records. */
+import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
+import { formatId } from "../../data/stream/id.ts";
+import type { FileHandle } from "../../env/env.ts";
+import { bytesAsJson } from "../../lib/json-bytes.ts";
+import type { RdbStreamState } from "../../redis/rdb/value.ts";
+import type { KeyItem } from "../items.ts";
+import { type Chunk, chunksOf, scoreText } from "../values.ts";
+import type { Output } from "./output.ts";
+
+export const EXPORT_FORMAT = "flotilla-export";
+export const EXPORT_VERSION = 1;
+
+const BUFFERED_CHARACTERS = 256 * 1024;
+
+export function jsonLinesOutput(file: FileHandle): Output {
+  const lines = new LineWriter(file);
+  lines.add({ format: EXPORT_FORMAT, version: EXPORT_VERSION });
+  return {
+    reasonToOmit: () => undefined,
+    write: (item) => {
+      if (item.kind === "library") return lines.add({ library: bytesAsJson(item.code) });
+      if (item.kind === "keyspace")
+        return item.name === DEFAULT_KEYSPACE
+          ? undefined
+          : lines.add({ keyspace: item.name, options: item.options });
+      if (item.value.type !== "string") return writeCollection(lines, item);
+      const { keyspace, key, expiresAtMs } = headOf(item);
+      const value = bytesAsJson(item.value.bytes);
+      return lines.add({ keyspace, key, value, expiresAtMs, siblings: item.siblings?.map(bytesAsJson) });
+    },
+    finish: () => {
+      lines.add({ format: EXPORT_FORMAT, end: true });
+      lines.flush();
+    },
+  };
+}
+
+function headOf({ keyspace, key, expiresAtMs }: KeyItem) {
+  return {
+    keyspace: keyspace === DEFAULT_KEYSPACE ? undefined : keyspace,
+    key: bytesAsJson(key),
+    expiresAtMs,
+  };
+}
+
+async function writeCollection(lines: LineWriter, item: KeyItem): Promise<void> {
+  const head = headOf(item);
+  let start: number | undefined;
+  try {
+    for await (const chunk of chunksOf(item.value)) {
+      const { type, isLast } = chunk;
+      if (!isLast) start ??= lines.flush();
+      const stream = type === "stream" && isLast ? stateAsJson(chunk.state()) : undefined;
+      lines.add({ ...head, type, value: elementsAsJson(chunk), stream, more: isLast ? undefined : true });
+    }
+  } catch (error) {
+    if (start !== undefined) lines.truncate(start);
+    throw error;
+  }
+}
+
+function elementsAsJson(chunk: Chunk): unknown[] {
+  switch (chunk.type) {
+    case "list":
+    case "set":
+      return chunk.elements.map(bytesAsJson);
+    case "hash":
+      return chunk.elements.map((pair) => pair.map(bytesAsJson));
+    case "zset":
+      return chunk.elements.map(({ member, score }) => [
+        bytesAsJson(member),
+        Number.isFinite(score) && !Object.is(score, -0) ? score : scoreText(score),
+      ]);
+    case "stream":
+      return chunk.elements.map(({ id, fields }) => [formatId(id), fields.map(bytesAsJson)]);
+  }
+}
+
+function stateAsJson({ lastId, maxDeletedId, entriesAdded, groups }: RdbStreamState): unknown {
+  return {
+    lastId: formatId(lastId),
+    maxDeletedId: formatId(maxDeletedId),
+    entriesAdded,
+    groups: groups.map((group) => ({
+      name: bytesAsJson(group.name),
+      lastId: formatId(group.lastId),
+      entriesRead: group.entriesRead,
+      consumers: group.consumers.map(({ name, seenMs, activeMs, pending }) => ({
+        name: bytesAsJson(name),
+        seenMs,
+        activeMs,
+        pending: pending.map(({ id, deliveredMs, deliveries }) => ({
+          id: formatId(id),
+          deliveredMs,
+          deliveries,
+        })),
+      })),
+    })),
+  };
+}
+
+class LineWriter {
+  readonly #file: FileHandle;
+  #buffered = "";
+  #length = 0;
+
+  constructor(file: FileHandle) {
+    this.#file = file;
+  }
+
+  add(record: object): void {
+    this.#buffered += `${JSON.stringify(record)}\n`;
+    if (this.#buffered.length >= BUFFERED_CHARACTERS) this.flush();
+  }
+
+  /** Returns the length of the file. */
+  flush(): number {
+    const bytes = Buffer.from(this.#buffered);
+    this.#buffered = "";
+    this.#file.write(bytes, 0, bytes.length, this.#length);
+    this.#length += bytes.length;
+    return this.#length;
+  }
+
+  truncate(length: number): void {
+    this.#buffered = "";
+    this.#file.truncate(length);
+    this.#length = length;
+  }
+}

@@ -1,0 +1,95 @@
+/** Reads a collection: at once with DUMP, or in pages if it is large. */
+import type { KeyValue } from "../../../protocol/messages.ts";
+import type { CommandArgument } from "../../client/bytes.ts";
+import type { Client } from "../../client/cluster-client.ts";
+import { fromUtf8 } from "../../lib/bytes.ts";
+import { parseDouble } from "../../redis/arguments.ts";
+import type { Collection, Value } from "../items.ts";
+import type { Job } from "../job.ts";
+import { isRejection, retrying } from "../retries.ts";
+import { pageLength } from "../stream-entries.ts";
+import { LENGTH_COMMANDS, unpack } from "../values.ts";
+import { streamParts, withActiveTimes } from "./read-stream.ts";
+
+type CollectionType = NonNullable<KeyValue["type"]>;
+
+/** A larger collection is read in pages, when the output gets to it. */
+export const DUMPED_BYTES_MAX = 4 * 1024 * 1024;
+
+const SCAN_COMMANDS = { set: "SSCAN", hash: "HSCAN", zset: "ZSCAN" } as const;
+
+/** A key was deleted while its pages were read. */
+export class Vanished extends Error {
+  override readonly name = "Vanished";
+}
+
+/** `bytes`: its approximate size. `undefined`: the key no longer exists. */
+export async function readCollection(
+  job: Job,
+  client: Client,
+  key: Uint8Array,
+  type: CollectionType,
+  bytes: number,
+): Promise<Value | undefined> {
+  const inPages = (): Value => ({ type: "parts", parts: pagesOf(job, client, key, type, bytes) });
+  if (bytes > DUMPED_BYTES_MAX) return inPages();
+  let payload: Uint8Array | null;
+  try {
+    payload = await retrying(job, () => client.commandBytes<Uint8Array | null>(["DUMP", key]));
+  } catch (error) {
+    // DUMP may be forbidden, or the collection may have grown beyond its limit.
+    if (isRejection(error)) return inPages();
+    throw error;
+  }
+  if (payload === null) return undefined;
+  const dumped = { type: "payload", payload } as const;
+  const value = unpack(dumped);
+  if (value.type === "stream") return withActiveTimes(job, client, key, value);
+  return value.type === "string" ? value : dumped;
+}
+
+async function* pagesOf(
+  job: Job,
+  client: Client,
+  key: Uint8Array,
+  type: CollectionType,
+  bytes: number,
+): AsyncGenerator<Collection, void> {
+  const run = <Reply>(...command: CommandArgument[]): Promise<Reply> => {
+    job.signal.throwIfAborted();
+    return retrying(job, () => client.commandBytes<Reply>(command));
+  };
+  const exists = async (): Promise<boolean> => (await run<number>("EXISTS", key)) === 1;
+  const length = await run<number>(LENGTH_COMMANDS[type], key);
+  if (length === 0 && !(type === "stream" && (await exists()))) throw new Vanished();
+  const count = pageLength(bytes, length);
+  if (type === "stream") yield* streamParts(job, client, key, count);
+  else if (type === "list") {
+    for (let at = 0; at < length; at += count)
+      yield { type, elements: await run<Uint8Array[]>("LRANGE", key, at, at + count - 1) };
+  } else {
+    let cursor = "0";
+    do {
+      const [next, items] = await run<[Uint8Array, Uint8Array[]]>(
+        SCAN_COMMANDS[type],
+        key,
+        cursor,
+        "COUNT",
+        count,
+      );
+      cursor = fromUtf8(next);
+      if (type === "set") yield { type, elements: items };
+      else if (type === "hash") yield { type, elements: pairsOf(items) };
+      else
+        yield {
+          type,
+          elements: pairsOf(items).map(([member, score]) => ({ member, score: parseDouble(score)! })),
+        };
+    } while (cursor !== "0");
+  }
+  if (!(await exists())) throw new Vanished();
+}
+
+function pairsOf(items: readonly Uint8Array[]): [Uint8Array, Uint8Array][] {
+  return Array.from({ length: items.length / 2 }, (_, at) => [items[2 * at]!, items[2 * at + 1]!]);
+}

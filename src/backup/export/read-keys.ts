@@ -1,0 +1,112 @@
+/** Reads the keys of one keyspace with their values and deadlines. */
+import type { KeyValue } from "../../../protocol/messages.ts";
+import type { Client } from "../../client/cluster-client.ts";
+import { equalBytes } from "../../lib/bytes.ts";
+import type { KeyItem, Value } from "../items.ts";
+import type { Job } from "../job.ts";
+import type { Refusals } from "../refusals.ts";
+import { isRejection, retrying, settled } from "../retries.ts";
+import { DUMPED_BYTES_MAX, readCollection } from "./read-collection.ts";
+
+export interface KeyspaceReading {
+  readonly job: Job;
+  readonly client: Client;
+  /** The name in the file. */
+  readonly keyspace: string;
+  readonly prefix: Uint8Array;
+  readonly hasSiblings: boolean;
+  readonly refusals: Refusals;
+}
+
+const PAGE_KEYS = 2048;
+const PAGE_BYTES = 4 * 1024 * 1024;
+/** A key may have 16 MiB of siblings. */
+const SIBLINGS_PAGE_KEYS = 64;
+
+/** The keys in order, a page at a time. */
+export async function* readKeys(reading: KeyspaceReading): AsyncGenerator<KeyItem[], void> {
+  for await (const page of scanPages(reading)) {
+    const sizes = await settled(page.map(({ key, type }) => (type === undefined ? 0 : sizeOf(reading, key))));
+    for (let from = 0, to = 0; from < page.length; from = to) {
+      for (let bytes = 0; to < page.length && bytes < PAGE_BYTES; to++)
+        bytes += Math.min(sizes[to]!, DUMPED_BYTES_MAX);
+      const items = page.slice(from, to).map((entry, at) =>
+        itemOf(reading, entry, sizes[from + at]!).catch((error) => {
+          return void reading.refusals.addError({ keyspace: reading.keyspace, key: entry.key }, error);
+        }),
+      );
+      yield (await settled(items)).filter((item) => item !== undefined);
+    }
+    reading.job.progress.advance(page.length);
+  }
+}
+
+/** After a failure, the scan continues behind the last key. */
+async function* scanPages({
+  job,
+  client,
+  prefix,
+  hasSiblings,
+}: KeyspaceReading): AsyncGenerator<KeyValue[], void> {
+  let after: Uint8Array | undefined;
+  const start = () => client.scan({ prefix, withTypes: true, ...(after && { after }) });
+  let scan = start();
+  try {
+    for (let isDone = false; !isDone; ) {
+      const page: KeyValue[] = [];
+      let bytes = 0;
+      await retrying(job, async (isRepeated) => {
+        if (isRepeated) scan = start();
+        while (page.length < (hasSiblings ? SIBLINGS_PAGE_KEYS : PAGE_KEYS) && bytes < PAGE_BYTES) {
+          const { done, value: entry } = await scan.next();
+          isDone = done === true;
+          if (done) return;
+          page.push(entry);
+          after = entry.key;
+          bytes += entry.key.length + entry.value.length;
+        }
+      });
+      yield page;
+    }
+  } finally {
+    await scan.return();
+  }
+}
+
+/** Without the permission to ask, every collection counts as large. */
+async function sizeOf({ job, client }: KeyspaceReading, key: Uint8Array): Promise<number> {
+  try {
+    return (await retrying(job, () => client.command<number | null>(["MEMORY", "USAGE", key]))) ?? 0;
+  } catch (error) {
+    if (!isRejection(error)) throw error;
+    return DUMPED_BYTES_MAX + 1;
+  }
+}
+
+/** `undefined`: the key no longer exists. */
+async function itemOf(
+  reading: KeyspaceReading,
+  entry: KeyValue,
+  bytes: number,
+): Promise<KeyItem | undefined> {
+  const { job, client, keyspace } = reading;
+  const { key, type } = entry;
+  const value: Value | undefined =
+    type === undefined
+      ? { type: "string", bytes: entry.value }
+      : await readCollection(job, client, key, type, bytes);
+  const deadline = await retrying(job, () => client.expiresAt(key));
+  if (value === undefined || deadline === undefined) return undefined;
+  const item: KeyItem = {
+    kind: "key",
+    keyspace,
+    key,
+    value,
+    expiresAtMs: Number.isFinite(deadline) ? deadline : undefined,
+  };
+  if (!reading.hasSiblings) return item;
+  const siblings = [...(await retrying(job, () => client.getSiblings(key))).values];
+  const newest = siblings.findIndex((other) => equalBytes(other, entry.value));
+  if (newest >= 0) siblings.splice(newest, 1);
+  return siblings.length === 0 ? item : { ...item, siblings };
+}

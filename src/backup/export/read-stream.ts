@@ -1,0 +1,125 @@
+/** Reads a stream with its consumer groups. */
+import type { Client } from "../../client/cluster-client.ts";
+import { parseId } from "../../data/stream/id.ts";
+import { equalBytes, fromUtf8, nameOfBytes } from "../../lib/bytes.ts";
+import type { RdbGroup, RdbPending, RdbStream, RdbStreamState } from "../../redis/rdb/value.ts";
+import type { Collection, Value } from "../items.ts";
+import type { Job } from "../job.ts";
+import { retrying } from "../retries.ts";
+import { streamEntries } from "../stream-entries.ts";
+
+/** A map of XINFO. */
+type Info = Map<Uint8Array, unknown>;
+type PendingRow = [id: Uint8Array, owner: Uint8Array, ms: number, deliveries: number];
+
+const PENDING_PAGE = 5000;
+const CLOCK_ERROR_MS_MAX = 5000;
+
+/** DUMP omits when a consumer was last active. */
+export async function withActiveTimes(
+  job: Job,
+  client: Client,
+  key: Uint8Array,
+  stream: RdbStream,
+): Promise<Value> {
+  const elements = [...stream.elements];
+  let state = stream.state();
+  if (state.groups.some(({ consumers }) => consumers.length > 0)) {
+    const times = new Map<string, Map<string, number>>();
+    for (const group of field<Info[]>(await describe(job, client, key), "groups")) {
+      const consumers = field<Info[]>(group, "consumers").map(consumerOf);
+      times.set(
+        nameOfBytes(field(group, "name")),
+        new Map(consumers.map(({ name, activeMs }) => [nameOfBytes(name), activeMs])),
+      );
+    }
+    const groups = state.groups.map((group) => ({
+      ...group,
+      consumers: group.consumers.map((consumer) => ({
+        ...consumer,
+        activeMs: times.get(nameOfBytes(group.name))?.get(nameOfBytes(consumer.name)) ?? consumer.activeMs,
+      })),
+    }));
+    state = { ...state, groups };
+  }
+  const parts = async function* (): AsyncGenerator<Collection, void> {
+    yield { type: "stream", elements, state: () => state };
+  };
+  return { type: "parts", parts: parts() };
+}
+
+/** Reads the groups first, and leaves out later entries. So a consumer may get an entry again, but misses none. */
+export async function* streamParts(
+  job: Job,
+  client: Client,
+  key: Uint8Array,
+  count: number,
+): AsyncGenerator<Collection, void> {
+  const info = await describe(job, client, key);
+  const groups: RdbGroup[] = [];
+  for (const group of field<Info[]>(info, "groups")) groups.push(await readGroup(job, client, key, group));
+  const state: RdbStreamState = {
+    lastId: parseId(field(info, "last-generated-id"))!,
+    maxDeletedId: parseId(field(info, "max-deleted-entry-id"))!,
+    entriesAdded: Number(field(info, "entries-added")),
+    groups,
+  };
+  for await (const elements of streamEntries(job, client, key, state.lastId, count))
+    yield { type: "stream", elements, state: () => state };
+  yield { type: "stream", elements: [], state: () => state };
+}
+
+function describe(job: Job, client: Client, key: Uint8Array): Promise<Info> {
+  return retrying(job, () => client.commandBytes<Info>(["XINFO", "STREAM", key, "FULL", "COUNT", 1]));
+}
+
+async function readGroup(job: Job, client: Client, key: Uint8Array, info: Info): Promise<RdbGroup> {
+  const name = field<Uint8Array>(info, "name");
+  const lastId = field<Uint8Array>(info, "last-delivered-id");
+  const consumers = new Map(
+    field<Info[]>(info, "consumers")
+      .map(consumerOf)
+      .map((one) => [nameOfBytes(one.name), one]),
+  );
+  // XPENDING has only idle times. Each page begins with an entry whose delivery time is known, which gives the node's exact time.
+  let [known] = field<PendingRow[]>(info, "pending");
+  for (let isFirst = true; known !== undefined; isFirst = false) {
+    const [start, , startMs]: PendingRow = known;
+    const rows = await retrying(job, () =>
+      client.commandBytes<PendingRow[]>(["XPENDING", key, name, start, "+", PENDING_PAGE]),
+    );
+    const wallMs = job.env.clock.wallMs();
+    const derivedMs = startMs + (rows[0]?.[2] ?? 0);
+    const nowMs = Math.abs(derivedMs - wallMs) < CLOCK_ERROR_MS_MAX ? derivedMs : wallMs;
+    for (const [id, owner, idleMs, deliveries] of rows) {
+      known = [id, owner, Math.max(0, nowMs - idleMs), deliveries];
+      if (!isFirst && equalBytes(id, start)) continue;
+      if (!consumers.has(nameOfBytes(owner)))
+        consumers.set(nameOfBytes(owner), { name: owner, seenMs: nowMs, activeMs: nowMs, pending: [] });
+      consumers
+        .get(nameOfBytes(owner))!
+        .pending.push({ id: parseId(id)!, deliveredMs: known[2], deliveries: Number(deliveries) });
+    }
+    if (rows.length < PENDING_PAGE) break;
+  }
+  return {
+    name,
+    lastId: parseId(lastId)!,
+    entriesRead: Number(field(info, "entries-read") ?? -1),
+    consumers: [...consumers.values()],
+  };
+}
+
+function consumerOf(info: Info) {
+  return {
+    name: field<Uint8Array>(info, "name"),
+    seenMs: field<number>(info, "seen-time"),
+    activeMs: field<number>(info, "active-time"),
+    pending: [] as RdbPending[],
+  };
+}
+
+export function field<Value>(info: Info, name: string): Value {
+  for (const [key, value] of info) if (fromUtf8(key) === name) return value as Value;
+  throw new Error(`the reply has no field ${name}`);
+}

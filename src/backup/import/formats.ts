@@ -1,0 +1,17 @@
+import { csvSource } from "./csv.ts";
+import { jsonSource } from "./json.ts";
+import type { Source } from "./source.ts";
+
+export interface ImportFormat {
+  /** The value of `--format`. */
+  readonly name: string;
+  /** The locations that have this format unless `--format` says otherwise. The first format that matches counts. */
+  readonly pattern: RegExp;
+  readonly source: Source;
+}
+
+export const IMPORT_FORMATS: readonly ImportFormat[] = [
+  { name: "jsonl", pattern: /\.(jsonl|ndjson)$/i, source: jsonSource("jsonl") },
+  { name: "json", pattern: /\.json$/i, source: jsonSource("json") },
+  { name: "csv", pattern: /\.(csv|tsv)$/i, source: csvSource },
+];

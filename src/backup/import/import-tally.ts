@@ -1,0 +1,52 @@
+import type { KeyItem } from "../items.ts";
+import type { Job } from "../job.ts";
+import { Refusals } from "../refusals.ts";
+
+export interface SampleKey {
+  readonly keyspace: string;
+  readonly key: Uint8Array;
+  readonly type: string;
+  /** Of a string. */
+  readonly value: Uint8Array | undefined;
+  readonly expiresAtMs: number | undefined;
+}
+
+const SAMPLE_KEYS = 10;
+
+/** What an import has done, or would do. */
+export class ImportTally {
+  written = 0;
+  existing = 0;
+  expired = 0;
+  readonly libraries = { written: 0, existing: 0 };
+  /** The written keys by keyspace and type. */
+  readonly keyspaces = new Map<string, Record<string, number>>();
+  /** The first written keys. */
+  readonly sample: SampleKey[] = [];
+  readonly refusals: Refusals;
+
+  constructor(job: Job) {
+    this.refusals = new Refusals(job);
+  }
+
+  count(keyspace: string, { key, value, expiresAtMs }: KeyItem, type: string, isWritten: boolean): void {
+    if (!isWritten) {
+      this.existing++;
+      return;
+    }
+    if (this.written++ < SAMPLE_KEYS)
+      this.sample.push({
+        keyspace,
+        key,
+        type,
+        value: value.type === "string" ? value.bytes : undefined,
+        expiresAtMs,
+      });
+    let types = this.keyspaces.get(keyspace);
+    if (types === undefined) {
+      types = {};
+      this.keyspaces.set(keyspace, types);
+    }
+    types[type] = (types[type] ?? 0) + 1;
+  }
+}

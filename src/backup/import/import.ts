@@ -1,0 +1,180 @@
+/**
+ * Writes the items of a source into a running cluster. Strings and small collections are pipelined. A large collection is built under another
+ * name and then renamed, so every key appears whole, and an import that was interrupted can simply run again.
+ */
+import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
+import { KEY_BYTES_MAX } from "../../../protocol/limits.ts";
+import type { Client } from "../../client/cluster-client.ts";
+import { encodePayload, resultOf } from "../../redis/rdb/dump-payload.ts";
+import { RDB_TYPE } from "../../redis/rdb/value.ts";
+import { type Item, type KeyItem, Refusal, type Value } from "../items.ts";
+import { checkpoints, type Job } from "../job.ts";
+import { isRejection, retrying } from "../retries.ts";
+import { type Chunk, checkedSize, chunksOf, unpack } from "../values.ts";
+import { type Destination, Destinations } from "./destinations.ts";
+import type { ImportTally } from "./import-tally.ts";
+import { writeInChunks } from "./large-collection.ts";
+import { isKept, type WriteSettings } from "./small-writes.ts";
+import type { Batch } from "./source.ts";
+import { WriteQueue } from "./write-queue.ts";
+
+export interface ImportOptions {
+  /** Receives the keys of the default keyspace, and those for which the source names none. */
+  readonly keyspace: string;
+  readonly replaces: boolean;
+  readonly isDryRun: boolean;
+}
+
+/** A node serves no other request during a RESTORE, so larger payloads are written in chunks. */
+const PAYLOAD_BYTES_MAX = 256 * 1024;
+const ITEMS_PER_CHECKPOINT = 256;
+
+/** `tally` is also valid after a failure. */
+export async function importItems(
+  job: Job,
+  client: Client,
+  batches: Iterable<Batch> | AsyncIterable<Batch>,
+  options: ImportOptions,
+  tally: ImportTally,
+): Promise<void> {
+  const { shards } = await retrying(job, () => client.topology());
+  await new Importer(job, client, shards.length, options, tally).run(batches);
+}
+
+class Importer {
+  readonly #job: Job;
+  readonly #client: Client;
+  readonly #options: ImportOptions;
+  readonly #tally: ImportTally;
+  readonly #settings: WriteSettings;
+  readonly #destinations: Destinations;
+  readonly #queue: WriteQueue;
+
+  constructor(job: Job, client: Client, shards: number, options: ImportOptions, tally: ImportTally) {
+    this.#job = job;
+    this.#client = client;
+    this.#options = options;
+    this.#tally = tally;
+    this.#settings = {
+      ...options,
+      job,
+      shards,
+      done: ({ name }, { item, type }, isWritten) => tally.count(name, item, type, isWritten),
+      failed: ({ name }, { item }, error) => tally.refusals.addError({ ...item, keyspace: name }, error),
+    };
+    this.#destinations = new Destinations(job, client, options.isDryRun);
+    this.#queue = new WriteQueue(this.#settings);
+  }
+
+  async run(batches: Iterable<Batch> | AsyncIterable<Batch>): Promise<void> {
+    await this.#destinations.require(this.#options.keyspace);
+    const checkpoint = checkpoints(this.#job);
+    let count = 0;
+    try {
+      for await (const batch of batches) {
+        for (const item of batch) {
+          const taken = this.#take(item);
+          if (taken !== undefined) await taken;
+          if (++count % ITEMS_PER_CHECKPOINT === 0) await checkpoint();
+        }
+        await checkpoint();
+      }
+      await this.#queue.flush();
+    } finally {
+      await this.#queue.abandon();
+    }
+  }
+
+  #take(item: Item): Promise<unknown> | undefined {
+    switch (item.kind) {
+      case "key":
+        return this.#takeKey(item);
+      case "keyspace":
+        return this.#destinations.open(item.name, item.options).then((found) => {
+          if (typeof found === "string") this.#tally.refusals.add({ keyspace: item.name }, found);
+        });
+      case "library":
+        return this.#loadLibrary(item.code);
+      case "refused":
+        this.#tally.refusals.add(item, item.reason);
+        return undefined;
+    }
+  }
+
+  #takeKey(item: KeyItem): Promise<unknown> | undefined {
+    const { key, expiresAtMs } = item;
+    const keyspace =
+      (item.keyspace ?? DEFAULT_KEYSPACE) === DEFAULT_KEYSPACE ? this.#options.keyspace : item.keyspace!;
+    const destination = this.#destinations.known(keyspace);
+    if (destination === undefined) return this.#destinations.open(keyspace).then(() => this.#takeKey(item));
+    if (expiresAtMs !== undefined && expiresAtMs <= this.#job.env.clock.wallMs()) {
+      this.#tally.expired++;
+      return undefined;
+    }
+    const refuse = (error: unknown): undefined =>
+      void this.#tally.refusals.addError({ ...item, keyspace }, error);
+    try {
+      if (typeof destination === "string") throw new Refusal(destination);
+      if (key.length > KEY_BYTES_MAX)
+        throw new Refusal(`the key has ${key.length} bytes, and the limit is ${KEY_BYTES_MAX}`);
+      let { value } = item;
+      if (value.type === "payload" && value.payload[0] === RDB_TYPE.string) value = unpack(value);
+      if (value.type !== "string") return this.#takeCollection(destination, item, value).catch(refuse);
+      checkedSize(value.bytes, "the value");
+      if (item.siblings !== undefined && destination.conflicts !== "siblings")
+        throw new Refusal("the key has concurrent values, but the keyspace does not keep siblings");
+      return this.#queue.add(destination, { item, type: "string", value: value.bytes });
+    } catch (error) {
+      return refuse(error);
+    }
+  }
+
+  async #takeCollection(destination: Destination, item: KeyItem, value: Value): Promise<void> {
+    if (destination.conflicts !== undefined) throw new Refusal("a leaderless keyspace holds only strings");
+    if (value.type === "payload" && value.payload.length <= PAYLOAD_BYTES_MAX)
+      return this.#queue.add(destination, { item, type: unpack(value).type, value });
+    const chunks = chunksOf(value);
+    try {
+      const first = (await chunks.next()).value as Chunk;
+      if (!first.isLast) return await this.#takeLarge(destination, item, first, chunks);
+      const payload = resultOf(encodePayload(first, 11));
+      await this.#queue.add(destination, { item, type: first.type, value: { type: "payload", payload } });
+    } finally {
+      await chunks.return();
+    }
+  }
+
+  async #takeLarge(
+    destination: Destination,
+    item: KeyItem,
+    first: Chunk,
+    rest: AsyncIterable<Chunk>,
+  ): Promise<void> {
+    const { replaces, isDryRun } = this.#options;
+    await this.#queue.flush();
+    let isWritten = !(await isKept(this.#settings, destination, item.key));
+    // A dry run reads the elements to find those that are too large.
+    if (isWritten && isDryRun) for await (const _ of rest) this.#job.signal.throwIfAborted();
+    else if (isWritten)
+      isWritten = await writeInChunks(this.#job, destination.client!, item, joined(first, rest), replaces);
+    this.#tally.count(destination.name, item, first.type, isWritten);
+  }
+
+  async #loadLibrary(code: Uint8Array): Promise<void> {
+    const { replaces, isDryRun } = this.#options;
+    const command = ["FUNCTION", "LOAD", ...(replaces ? ["REPLACE"] : []), code];
+    try {
+      if (!isDryRun) await retrying(this.#job, () => this.#client.command(command));
+      this.#tally.libraries.written++;
+    } catch (error) {
+      if (!isRejection(error)) throw error;
+      if (/^ERR Library .* already exists/.test(error.message)) this.#tally.libraries.existing++;
+      else this.#tally.refusals.add({}, `a function library: ${error.message}`);
+    }
+  }
+}
+
+async function* joined(first: Chunk, rest: AsyncIterable<Chunk>): AsyncGenerator<Chunk, void> {
+  yield first;
+  yield* rest;
+}

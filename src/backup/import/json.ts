@@ -1,0 +1,124 @@
+/** JSON Lines, and JSON with an array of records or an object of keys. The content tells them apart, and all are read piece by piece. */
+import { shorten } from "../../lib/printable-text.ts";
+import { type Item, Refusal } from "../items.ts";
+import { type JsonRecord, RecordReader } from "./json-records.ts";
+import { fieldOf, MemberScanner } from "./json-text.ts";
+import { bytesOf } from "./json-values.ts";
+import type { Batch, Source } from "./source.ts";
+import { badInput, lineBreaksIn, peek, RECORD_CHARACTERS_MAX, readText, startingWith } from "./text-file.ts";
+
+const START_CHARACTERS = 16 * 1024 * 1024;
+const TOO_LONG = `the record has more than ${RECORD_CHARACTERS_MAX} characters`;
+const SECOND_LINE = /\S[ \t]*[\r\n]\s*\S/;
+/** A line that is a whole object, followed by another line. */
+const LINES = /^\s*\{[^\r\n]*\}[ \t]*[\r\n]\s*\{/;
+
+/** `format` decides about a file that has a single object. */
+export function jsonSource(format: "json" | "jsonl"): Source {
+  return async function* (path, job, options) {
+    const file = readText(path, job, options.encoding);
+    try {
+      const start = await peek(file, (text) => text.length >= START_CHARACTERS || SECOND_LINE.test(text));
+      const pieces = startingWith(start, file);
+      if (/^\s*\[/.test(start)) yield* new RecordReader(job, membersOfFile(pieces), options).batches();
+      else if (format === "json" && !LINES.test(start))
+        for await (const page of membersOfFile(pieces)) yield keysOf(page);
+      else yield* new RecordReader(job, linesOf(pieces), options).batches();
+    } finally {
+      await file.return();
+    }
+  };
+}
+
+async function* linesOf(pieces: AsyncIterable<string>): AsyncGenerator<JsonRecord[], void> {
+  let line = 1;
+  let rest = "";
+  let endedWithReturn = false;
+  const recordsOf = (lines: readonly string[]): JsonRecord[] =>
+    lines.map((text) => ({ json: text.trim(), line: line++ })).filter(({ json }) => json !== "");
+  for await (const piece of pieces) {
+    const text: string = endedWithReturn && piece.startsWith("\n") ? piece.slice(1) : piece;
+    endedWithReturn = text.endsWith("\r");
+    const lines = text.split(text.includes("\r") ? /\r\n?|\n/ : "\n");
+    lines[0] = rest + lines[0];
+    rest = lines.pop()!;
+    yield recordsOf(lines);
+    if (rest.length > RECORD_CHARACTERS_MAX) throw badInput(line, TOO_LONG);
+  }
+  yield recordsOf([rest]);
+}
+
+/** The members of the array or object that the file holds. */
+async function* membersOfFile(pieces: AsyncIterable<string>): AsyncGenerator<JsonRecord[], void> {
+  const scanner = new MemberScanner();
+  let state: "before" | "inside" | "after" = "before";
+  let line = 1;
+  let rest = "";
+  /** Counts the lines of `text`, and returns the line of its first token. */
+  const pass = (text: string): number => {
+    const first = line + lineBreaksIn(text.slice(0, Math.max(0, text.search(/\S/))));
+    line += lineBreaksIn(text);
+    return first;
+  };
+  for await (const piece of pieces) {
+    const page: JsonRecord[] = [];
+    let from = 0;
+    if (state === "before") {
+      from = piece.search(/\S/) + 1;
+      const first = pass(from === 0 ? piece : piece.slice(0, from));
+      if (from === 0) continue;
+      if (!"[{".includes(piece[from - 1]!)) throw badInput(first, "the file must begin with [ or {");
+      state = "inside";
+    }
+    while (state === "inside") {
+      const end = scanner.next(piece, from);
+      if (end < 0) break;
+      const text = rest + piece.slice(from, end);
+      const record = { json: text.trim(), line: pass(text) };
+      if (record.json !== "") page.push(record);
+      if (piece[end] !== ",") state = "after";
+      rest = "";
+      from = end + 1;
+    }
+    const tail = piece.slice(from);
+    if (state === "inside") rest += tail;
+    else {
+      const first = pass(tail);
+      if (tail.trim() !== "") throw badInput(first, "text follows the end of the JSON value");
+    }
+    yield page;
+    if (rest.length > RECORD_CHARACTERS_MAX) throw badInput(pass(rest), TOO_LONG);
+  }
+  if (state === "before") throw badInput(1, "the file is empty");
+  if (state === "inside")
+    throw badInput(pass(rest), "the file ends before this value, or the outermost bracket, is closed");
+}
+
+function* keysOf(members: readonly JsonRecord[]): Batch {
+  for (const { json, line } of members) {
+    try {
+      JSON.parse(`{${json}}`);
+    } catch (error) {
+      throw badInput(line, shorten((error as Error).message));
+    }
+    yield keyOf(json, line);
+  }
+}
+
+function keyOf(member: string, line: number): Item {
+  const [name, json] = fieldOf(member);
+  try {
+    const key = bytesOf(JSON.stringify(name));
+    return {
+      kind: "key",
+      keyspace: undefined,
+      key,
+      value: { type: "string", bytes: bytesOf(json) },
+      expiresAtMs: undefined,
+      line,
+    };
+  } catch (error) {
+    if (!(error instanceof Refusal)) throw error;
+    return { kind: "refused", line, reason: error.message };
+  }
+}

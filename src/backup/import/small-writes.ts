@@ -1,0 +1,152 @@
+/** Writes strings and small collections, many at a time. */
+import { shardOfSlot, slotOf } from "../../../protocol/slots.ts";
+import type { Client } from "../../client/cluster-client.ts";
+import { parseInt64 } from "../../data/integer.ts";
+import { type KeyItem, type Payload, Refusal } from "../items.ts";
+import type { Job } from "../job.ts";
+import { isRejection, retrying, settled } from "../retries.ts";
+import { chunksOf } from "../values.ts";
+import type { Destination } from "./destinations.ts";
+import { writeInChunks } from "./large-collection.ts";
+
+export interface SmallWrite {
+  readonly item: KeyItem;
+  readonly type: string;
+  /** A string, or a collection. */
+  readonly value: Uint8Array | Payload;
+}
+
+export interface WriteSettings {
+  readonly job: Job;
+  readonly shards: number;
+  readonly replaces: boolean;
+  readonly isDryRun: boolean;
+  /** `isWritten` is false if the key exists, and was kept. */
+  done(destination: Destination, write: SmallWrite, isWritten: boolean): void;
+  /** Throws if the error ends the import. */
+  failed(destination: Destination, write: SmallWrite, error: unknown): void;
+}
+
+/** The keys must be distinct. */
+export async function writeAll(
+  settings: WriteSettings,
+  destination: Destination,
+  writes: Iterable<SmallWrite>,
+): Promise<void> {
+  const one = (write: SmallWrite): Promise<void> =>
+    writeOne(settings, destination, write).then(
+      (isWritten) => settings.done(destination, write, isWritten),
+      (error) => settings.failed(destination, write, error),
+    );
+  const { client, conflicts } = destination;
+  const takesBatches = !settings.isDryRun && conflicts === undefined;
+  const running: Promise<unknown>[] = [];
+  const batches: SmallWrite[][] = [];
+  for (const write of writes) {
+    if (takesBatches && write.type === "string" && write.item.expiresAtMs === undefined) {
+      const shard = shardOfSlot(client!.keyspaceSlot ?? slotOf(write.item.key), settings.shards);
+      batches[shard] ??= [];
+      batches[shard].push(write);
+    } else running.push(one(write));
+  }
+  const all = async (batch: SmallWrite[]): Promise<void> => {
+    if (await writeBatch(settings, client!, batch))
+      for (const write of batch) settings.done(destination, write, true);
+    else await settled(batch.map(one));
+  };
+  await settled([...running, ...Object.values(batches).map(all)]);
+}
+
+/** Sets strings of one shard. `false`: one of them exists or was rejected, and none was written. */
+async function writeBatch(
+  { job, replaces }: WriteSettings,
+  client: Client,
+  batch: readonly SmallWrite[],
+): Promise<boolean> {
+  try {
+    if (replaces) {
+      await retrying(job, () =>
+        client.batch(batch.map(({ item, value }) => [item.key, value as Uint8Array])),
+      );
+      return true;
+    }
+    const command: (string | Uint8Array)[] = ["MSETNX"];
+    for (const { item, value } of batch) command.push(item.key, value as Uint8Array);
+    return (await retrying(job, () => client.command(command))) === 1;
+  } catch (error) {
+    if (!isRejection(error)) throw error;
+    return false;
+  }
+}
+
+/** Whether the import must leave `key` as it is. */
+export async function isKept(
+  { job, replaces }: WriteSettings,
+  { client }: Destination,
+  key: Uint8Array,
+): Promise<boolean> {
+  return !replaces && client !== undefined && retrying(job, () => client.exists(key));
+}
+
+async function writeOne(
+  settings: WriteSettings,
+  destination: Destination,
+  { item, value }: SmallWrite,
+): Promise<boolean> {
+  const { job, replaces, isDryRun } = settings;
+  const { key, expiresAtMs } = item;
+  const { conflicts } = destination;
+  // Leaderless keyspaces have no conditional writes.
+  if ((isDryRun || conflicts !== undefined) && (await isKept(settings, destination, key))) return false;
+  if (isDryRun) return true;
+  const client = destination.client!;
+  if (!(value instanceof Uint8Array)) return restore(settings, client, item, value);
+  if (conflicts === "counter") await setCounter(job, client, item, value);
+  else if (conflicts === "siblings") await setSiblings(job, client, item, value);
+  else {
+    const condition = replaces || conflicts !== undefined ? "always" : "ifAbsent";
+    return retrying(job, () => client.put(key, value, { condition, expiresAtMs }));
+  }
+  return true;
+}
+
+async function restore(
+  { job, replaces }: WriteSettings,
+  client: Client,
+  item: KeyItem,
+  value: Payload,
+): Promise<boolean> {
+  const command = ["RESTORE", item.key, item.expiresAtMs ?? 0, value.payload, "ABSTTL"];
+  if (replaces) command.push("REPLACE");
+  try {
+    await retrying(job, () => client.commandBytes(command));
+    return true;
+  } catch (error) {
+    if (!isRejection(error)) throw error;
+    if (error.message.startsWith("BUSYKEY")) return false;
+    // RESTORE may be forbidden, and rejects duplicate members and values that expand beyond its limit.
+    return writeInChunks(job, client, item, chunksOf(value), replaces);
+  }
+}
+
+async function setCounter(
+  job: Job,
+  client: Client,
+  { key, expiresAtMs }: KeyItem,
+  value: Uint8Array,
+): Promise<void> {
+  const wanted = parseInt64(value);
+  if (wanted === undefined || expiresAtMs !== undefined)
+    throw new Refusal("a keyspace of counters takes only integers without a deadline");
+  await retrying(job, async () => client.increment(key, wanted - BigInt((await client.getText(key)) ?? 0)));
+}
+
+async function setSiblings(job: Job, client: Client, item: KeyItem, newest: Uint8Array): Promise<void> {
+  const { key, expiresAtMs, siblings = [] } = item;
+  const [first, ...others] = [...siblings, newest];
+  await retrying(job, async () => {
+    const { context } = await client.getSiblings(key);
+    await client.put(key, first!, { context, expiresAtMs });
+    for (const value of others) await client.put(key, value, { expiresAtMs });
+  });
+}

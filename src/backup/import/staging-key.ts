@@ -1,0 +1,108 @@
+import { slotOf } from "../../../protocol/slots.ts";
+import type { CommandArgument } from "../../client/bytes.ts";
+import type { Client } from "../../client/cluster-client.ts";
+import { formatId } from "../../data/stream/id.ts";
+import { concatBytes, utf8 } from "../../lib/bytes.ts";
+import { Refusal } from "../items.ts";
+import type { Job } from "../job.ts";
+import { isRejection, retrying, settled } from "../retries.ts";
+import { type Chunk, LENGTH_COMMANDS, scoreText } from "../values.ts";
+
+export type RedisCommand = readonly CommandArgument[];
+
+/** An import that is killed leaves its staging key behind for this long. */
+const LIFETIME_MS = 10 * 60_000;
+const PREFIX_BYTES_MAX = 256;
+
+/** A key in which a collection grows until it is complete. Other clients never see a part of the collection under its real name. */
+export class StagingKey {
+  readonly key: Uint8Array;
+  length = 0;
+  bytes = 0;
+  readonly #job: Job;
+  readonly #client: Client;
+
+  constructor(job: Job, client: Client, target: Uint8Array) {
+    this.key = stagingName(target);
+    this.#job = job;
+    this.#client = client;
+  }
+
+  /** For commands that may be repeated. */
+  run<Reply>(command: RedisCommand): Promise<Reply> {
+    return retrying(this.#job, () => this.#client.commandBytes<Reply>(command));
+  }
+
+  async append(chunk: Chunk): Promise<void> {
+    const { key, length: before } = this;
+    const isOrdered = chunk.type === "list" || chunk.type === "stream";
+    const measure = (): Promise<number> => this.#client.command<number>([LENGTH_COMMANDS[chunk.type], key]);
+    const isIntact = await retrying(this.#job, async (isRepeated) => {
+      const done = isRepeated && isOrdered ? (await measure()) - before : 0;
+      const commands = [...commandsOf(key, chunk, done), ["PEXPIRE", key, LIFETIME_MS]];
+      const [added] = await settled(commands.map((command) => this.#client.commandBytes(command)));
+      this.length = await measure();
+      if (isOrdered) return this.length === before + chunk.elements.length;
+      return isRepeated ? this.length >= before : this.length === before + Number(added);
+    });
+    if (!isIntact) throw new Refusal("the collection changed while it was written; run the import again");
+    this.bytes += chunk.bytes;
+  }
+
+  async prolong(): Promise<void> {
+    await this.run(["PEXPIRE", this.key, LIFETIME_MS]);
+  }
+
+  /** Gives the collection its name and deadline. `false`: the key exists, and was kept. */
+  async publish(target: Uint8Array, expiresAtMs: number | undefined, replaces: boolean): Promise<boolean> {
+    const { key } = this;
+    await this.run(expiresAtMs === undefined ? ["PERSIST", key] : ["PEXPIREAT", key, expiresAtMs]);
+    return retrying(this.#job, async (isRepeated) => {
+      try {
+        return (await this.#client.command([replaces ? "RENAME" : "RENAMENX", key, target])) !== 0;
+      } catch (error) {
+        const mayBeGone = isRepeated || expiresAtMs !== undefined;
+        if (mayBeGone && isRejection(error) && error.message.includes("no such key")) return true;
+        throw error;
+      }
+    });
+  }
+
+  async clear(): Promise<void> {
+    await retrying(this.#job, () => this.#client.delete(this.key));
+  }
+
+  /** One attempt, whose failure must not hide the reason for it. */
+  async discard(): Promise<void> {
+    await this.#client.delete(this.key).catch(() => undefined);
+  }
+}
+
+/**
+ * The name begins like the key, so that a user's key patterns allow it, and has the same slot, so that RENAME moves no data. It is the same in
+ * each run, so the next run removes a leftover.
+ */
+export function stagingName(key: Uint8Array): Uint8Array {
+  const slot = slotOf(key);
+  const prefix = key.subarray(0, PREFIX_BYTES_MAX);
+  const base = concatBytes([prefix, utf8(`:importing:${Bun.hash(key).toString(36)}`)]);
+  let name = concatBytes([base, utf8("{"), prefix, utf8("}")]);
+  for (let n = 0; slotOf(name) !== slot; n++) name = concatBytes([base, utf8(`:${n}`)]);
+  return name;
+}
+
+/** The commands that add the elements from `from` on. Only lists and streams may begin after the first. */
+function commandsOf(key: Uint8Array, chunk: Chunk, from: number): RedisCommand[] {
+  switch (chunk.type) {
+    case "list":
+      return from > 0 ? [] : [["RPUSH", key, ...chunk.elements]];
+    case "set":
+      return [["SADD", key, ...chunk.elements]];
+    case "hash":
+      return [["HSET", key, ...chunk.elements.flat()]];
+    case "zset":
+      return [["ZADD", key, ...chunk.elements.flatMap(({ member, score }) => [scoreText(score), member])]];
+    case "stream":
+      return chunk.elements.slice(from).map(({ id, fields }) => ["XADD", key, formatId(id), ...fields]);
+  }
+}

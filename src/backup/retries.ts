@@ -1,0 +1,53 @@
+/** Repeats requests across a failover, which may outlast the timeout of one request. */
+import type { ErrorName } from "../../protocol/errors.ts";
+import { FlotillaError } from "../client/errors.ts";
+import { type Job, pause } from "./job.ts";
+
+const PATIENCE_MS = 30_000;
+const RETRY_DELAY_MS = 200;
+
+const TRANSIENT: readonly ErrorName[] = [
+  "TIMEOUT",
+  "UNAVAILABLE",
+  "OVERLOADED",
+  "SHUTTING_DOWN",
+  "SESSION_EXPIRED",
+];
+/** Errors that concern one key, and say nothing about the others. */
+const OF_ONE_KEY: readonly ErrorName[] = [
+  "DENIED",
+  "TOO_LARGE",
+  "BAD_REQUEST",
+  "WRONG_TYPE",
+  "NOT_AN_INTEGER",
+];
+
+/** An earlier attempt may have taken effect when `isRepeated` is true. */
+export async function retrying<Result>(
+  job: Job,
+  attempt: (isRepeated: boolean) => Promise<Result>,
+): Promise<Result> {
+  const { clock } = job.env;
+  let deadlineMs: number | undefined;
+  for (;;) {
+    try {
+      return await attempt(deadlineMs !== undefined);
+    } catch (error) {
+      if (!(error instanceof FlotillaError && TRANSIENT.includes(error.code))) throw error;
+      job.signal.throwIfAborted();
+      deadlineMs ??= clock.nowMs() + PATIENCE_MS;
+      if (clock.nowMs() >= deadlineMs) throw error;
+      await pause(clock, RETRY_DELAY_MS);
+    }
+  }
+}
+
+export function isRejection(error: unknown): error is FlotillaError {
+  return error instanceof FlotillaError && OF_ONE_KEY.includes(error.code);
+}
+
+/** Like `Promise.all`, but no request is still under way when it rejects. */
+export async function settled<Result>(promises: readonly (Result | Promise<Result>)[]): Promise<Result[]> {
+  await Promise.allSettled(promises);
+  return Promise.all(promises);
+}

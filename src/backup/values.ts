@@ -1,0 +1,83 @@
+/** Converts between the forms of a value. */
+import { VALUE_BYTES_MAX } from "../../protocol/limits.ts";
+import { bodyOf } from "../redis/rdb/dump-payload.ts";
+import { RdbInput } from "../redis/rdb/primitives.ts";
+import type { RdbEntry, RdbValue } from "../redis/rdb/value.ts";
+import { readValue } from "../redis/rdb/value-reader.ts";
+import { type Collection, type Payload, Refusal, type Value } from "./items.ts";
+
+export type ElementOf<Type extends Collection> =
+  Type["elements"] extends Iterable<infer Element> ? Element : never;
+
+/** A part of a collection that is in memory, and fits into one request. */
+export type Chunk = WithArray<Collection> & { readonly bytes: number; readonly isLast: boolean };
+type WithArray<Type> = Type extends Collection
+  ? Omit<Type, "elements"> & { readonly elements: readonly ElementOf<Type>[] }
+  : never;
+
+export const LENGTH_COMMANDS = {
+  list: "LLEN",
+  set: "SCARD",
+  hash: "HLEN",
+  zset: "ZCARD",
+  stream: "XLEN",
+} as const;
+
+const CHUNK_BYTES = 1024 * 1024;
+const CHUNK_ELEMENTS = 5000;
+
+/** Throws `Refusal` or `RdbError` for a damaged payload, also while the elements are read. */
+export function unpack({ payload }: Payload): RdbValue {
+  const source = bodyOf(payload);
+  if (source === undefined) throw new Refusal("the version or the checksum of the payload is wrong");
+  return readValue(new RdbInput(source, Number.POSITIVE_INFINITY), source.byte());
+}
+
+/** `value` must be a collection. */
+export function partsOf(value: Value): Iterable<Collection> | AsyncIterable<Collection> {
+  if (value.type === "parts") return value.parts;
+  return [(value.type === "payload" ? unpack(value) : value) as Collection];
+}
+
+/** Cuts or joins the parts of a collection into chunks. Only the last one of a stream has a valid `state`. */
+export async function* chunksOf(value: Value): AsyncGenerator<Chunk, void> {
+  let elements: ElementOf<Collection>[] = [];
+  let bytes = 0;
+  let last: Collection | undefined;
+  for await (const part of partsOf(value)) {
+    last = part;
+    for (const element of part.elements) {
+      const size = sizeOf(element);
+      if (elements.length === CHUNK_ELEMENTS || (elements.length > 0 && bytes + size > CHUNK_BYTES)) {
+        yield { type: part.type, elements, bytes, isLast: false } as Chunk;
+        elements = [];
+        bytes = 0;
+      }
+      elements.push(element);
+      bytes += size;
+    }
+  }
+  if (last?.type === "stream") {
+    const state = last.state();
+    yield { type: "stream", elements: elements as RdbEntry[], state: () => state, bytes, isLast: true };
+  } else if (last === undefined || elements.length === 0) throw new Refusal("the collection is empty");
+  else yield { type: last.type, elements, bytes, isLast: true } as Chunk;
+}
+
+/** A score as ZADD takes it. */
+export const scoreText = (score: number): string =>
+  Object.is(score, -0) ? "-0" : String(score).replace("Infinity", "inf");
+
+/** Throws `Refusal` above the limit of a value. */
+export function checkedSize({ length }: Uint8Array, what: string): number {
+  if (length <= VALUE_BYTES_MAX) return length;
+  throw new Refusal(`${what} has ${length} bytes, and the limit is ${VALUE_BYTES_MAX}`);
+}
+
+function sizeOf(element: ElementOf<Collection>): number {
+  if (element instanceof Uint8Array) return checkedSize(element, "an element");
+  if ("member" in element) return sizeOf(element.member);
+  let sum = 0;
+  for (const bytes of "fields" in element ? element.fields : element) sum += 1 + sizeOf(bytes);
+  return sum;
+}

@@ -1,0 +1,58 @@
+import { exportFile } from "../../backup/export/export.ts";
+import { EXPORT_FORMATS } from "../../backup/export/formats.ts";
+import { JobError } from "../../backup/job.ts";
+import { expandHome } from "../../env/home-path.ts";
+import { fromUtf8 } from "../../lib/bytes.ts";
+import { counted } from "../../lib/counted.ts";
+import type { Command, JobAction } from "../command.ts";
+import { textReply } from "../reply.ts";
+import { bytes } from "../views/figures.ts";
+import { bytesOf } from "./arguments.ts";
+import { chosenFormat, chosenKeyspace, formatOption } from "./file-formats.ts";
+
+export const EXPORT_COMMAND: Command<JobAction> = {
+  name: "export",
+  arguments: [{ syntax: "<file>", summary: "the file to write" }],
+  options: [
+    formatOption(EXPORT_FORMATS),
+    { flags: "--prefix <prefix>", summary: "only the keys that begin with it" },
+    { flags: "--replace", summary: "overwrite the file if it exists" },
+  ],
+  summary: "write all keys into a file",
+  details: [
+    "Writes all keyspaces, types, deadlines and functions. With --keyspace, it",
+    "writes only that keyspace, as if it were the default one. Keys are read one",
+    "after another, so the file is not a snapshot of one moment. The file appears",
+    "only when it is complete. Exit code 1 if something could not be read.",
+  ],
+  examples: ["export all.jsonl", "export users.jsonl --prefix user:"],
+  takesKeys: false,
+  plan: ([file], options) => {
+    const location = fromUtf8(file!);
+    const format = chosenFormat(EXPORT_FORMATS, location, options).output;
+    return {
+      job: async (job) => {
+        const path = expandHome(location);
+        if (options.replace !== true && job.env.fs.exists(path))
+          throw new JobError("EEXIST", `${path} exists; --replace overwrites it`);
+        const settings = { path, format, keyspace: chosenKeyspace(job), prefix: bytesOf(options.prefix) };
+        const { refusals, ...result } = await exportFile(job, await job.connect(), settings);
+        const libraries =
+          result.libraries === 0
+            ? ""
+            : ` and ${counted(result.libraries, "function library", "function libraries")}`;
+        const lines = [
+          `exported ${counted(result.keys, "key")}${libraries} (${bytes(result.bytes)})`,
+          ...result.omitted.map(({ keyspace, reason }) => `left out keyspace ${keyspace}: ${reason}`),
+        ];
+        if (refusals.count > 0)
+          lines.push(`skipped ${counted(refusals.count, "item")} that could not be read`);
+        return textReply(refusals.count === 0, lines.join("\n"), {
+          ...result,
+          skipped: refusals.count,
+          problems: refusals.listed,
+        });
+      },
+    };
+  },
+};

@@ -1,0 +1,130 @@
+import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
+import { IMPORT_FORMATS } from "../../backup/import/formats.ts";
+import { importItems } from "../../backup/import/import.ts";
+import { ImportTally, type SampleKey } from "../../backup/import/import-tally.ts";
+import type { SourceOptions } from "../../backup/import/source.ts";
+import { expandHome } from "../../env/home-path.ts";
+import { fromUtf8 } from "../../lib/bytes.ts";
+import { counted } from "../../lib/counted.ts";
+import { bytesAsJson } from "../../lib/json-bytes.ts";
+import { type Command, type JobAction, type Options, UsageError } from "../command.ts";
+import { quoteWithin } from "../layout.ts";
+import type { Reply } from "../reply.ts";
+import { bytesOf, textOf } from "./arguments.ts";
+import { chosenFormat, chosenKeyspace, formatOption } from "./file-formats.ts";
+
+const SAMPLE_COLUMNS = 36;
+const SAMPLE_BYTES_MAX = 1024;
+
+export const IMPORT_COMMAND: Command<JobAction> = {
+  name: "import",
+  arguments: [{ syntax: "<source>", summary: "the file to read" }],
+  options: [
+    formatOption(IMPORT_FORMATS),
+    { flags: "--replace", summary: "overwrite existing keys and function libraries" },
+    { flags: "--dry-run", summary: "show what would be written, and write nothing" },
+    { flags: "--key-column <name>", summary: "column or field of the keys (default: key)" },
+    { flags: "--value-column <name>", summary: "column or field of the values (default: value)" },
+    { flags: "--delimiter <character>", summary: "separator of CSV (default: that of the header)" },
+    { flags: "--encoding <name>", summary: "encoding of a text file (default: detected)" },
+  ],
+  summary: "load keys from a file",
+  details: [
+    "Keeps types, databases and deadlines. Existing keys stay as they are, so an",
+    "interrupted import can run again. With --keyspace, that keyspace takes the",
+    "place of the default one. Exit code 1 if something was skipped because it",
+    "cannot be imported; standard error lists it.",
+  ],
+  examples: ["import export.jsonl", "import users.csv --key-column id --value-column email --dry-run"],
+  takesKeys: false,
+  plan: ([source], options) => {
+    const location = fromUtf8(source!);
+    const format = chosenFormat(IMPORT_FORMATS, location, options);
+    const sourceOptions = sourceOptionsOf(options);
+    const isDryRun = options.dryRun === true;
+    return {
+      job: async (job) => {
+        const client = await job.connect();
+        const keyspace = chosenKeyspace(job) ?? DEFAULT_KEYSPACE;
+        const tally = new ImportTally(job);
+        const batches = format.source(expandHome(location), job, sourceOptions);
+        try {
+          await importItems(
+            job,
+            client,
+            batches,
+            { keyspace, replaces: options.replace === true, isDryRun },
+            tally,
+          );
+        } catch (error) {
+          if (tally.written > 0 && !isDryRun)
+            job.warn(`${counted(tally.written, "key")} had been imported when the import stopped`);
+          throw error;
+        }
+        return importReply(tally, isDryRun);
+      },
+    };
+  },
+};
+
+function sourceOptionsOf(options: Options): SourceOptions {
+  const text = (name: string): string | undefined => textOf(bytesOf(options[name]));
+  const delimiter = text("delimiter")?.replace(/^(\\t|tab)$/i, "\t");
+  if (delimiter !== undefined && !/^[^"\r\n]$/u.test(delimiter))
+    throw new UsageError("--delimiter must be one character other than a quote, or the word tab.");
+  return {
+    keyColumn: text("keyColumn"),
+    valueColumn: text("valueColumn"),
+    delimiter,
+    encoding: text("encoding"),
+  };
+}
+
+function importReply(tally: ImportTally, isDryRun: boolean): Reply {
+  const { written, existing, expired, libraries, keyspaces, sample, refusals } = tally;
+  const lines = [`${isDryRun ? "would import" : "imported"} ${counted(written, "key")}`];
+  if (libraries.written > 0)
+    lines[0] += ` and ${counted(libraries.written, "function library", "function libraries")}`;
+  for (const [name, types] of keyspaces) {
+    const counts = Object.entries(types)
+      .sort()
+      .map(([type, count]) => counted(count, type, type === "hash" ? "hashes" : undefined));
+    lines.push(`  keyspace ${name}: ${counts.join(", ")}`);
+  }
+  if (isDryRun && sample.length > 0)
+    lines.push(written > sample.length ? "for example:" : "the keys:", ...sample.map(sampleLine));
+  const kept = isDryRun ? "would keep" : "kept";
+  if (existing > 0)
+    lines.push(`${kept} ${counted(existing, "existing key")}; --replace overwrites existing keys`);
+  if (libraries.existing > 0)
+    lines.push(
+      `${kept} ${counted(libraries.existing, "existing function library", "existing function libraries")}`,
+    );
+  if (expired > 0) lines.push(`left out ${counted(expired, "expired key")}`);
+  if (refusals.count > 0) lines.push(`skipped ${counted(refusals.count, "item")} that cannot be imported`);
+  return {
+    ok: refusals.count === 0,
+    text: () => lines.join("\n"),
+    json: () => ({
+      dryRun: isDryRun,
+      written,
+      existing,
+      expired,
+      libraries,
+      keyspaces: Object.fromEntries(keyspaces),
+      skipped: refusals.count,
+      problems: refusals.listed,
+      sample: isDryRun
+        ? sample.map((one) => ({
+            ...one,
+            key: bytesAsJson(one.key),
+            value: one.value && bytesAsJson(one.value.subarray(0, SAMPLE_BYTES_MAX)),
+          }))
+        : undefined,
+    }),
+  };
+}
+
+function sampleLine({ key, type, value }: SampleKey): string {
+  return `  ${quoteWithin(key, SAMPLE_COLUMNS)} ${value === undefined ? `(${type})` : quoteWithin(value, SAMPLE_COLUMNS)}`;
+}
