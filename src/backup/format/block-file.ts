@@ -17,12 +17,12 @@ type Hashers = Awaited<ReturnType<typeof xxhash>>;
 /** The files of one backup. */
 export class BlockFiles {
   readonly store: BackupStore;
-  readonly #backupId: string;
+  readonly backupId: string;
   #hashers: Promise<Hashers> | undefined;
 
   constructor(store: BackupStore, backupId: string) {
     this.store = store;
-    this.#backupId = backupId;
+    this.backupId = backupId;
   }
 
   /** Writes a file durably, or leaves none. */
@@ -91,7 +91,7 @@ export class BlockFiles {
   /** The seed binds a file to its name and its backup. */
   async #hasherFor(name: string): Promise<ReturnType<Hashers["create64"]>> {
     this.#hashers ??= xxhash();
-    return (await this.#hashers).create64(xxh64(utf8(`${this.#backupId}/${name}`)));
+    return (await this.#hashers).create64(xxh64(utf8(`${this.backupId}/${name}`)));
   }
 }
 

@@ -1,6 +1,8 @@
 /** The long commands that move data into and out of a cluster. */
+
 import type { Command, JobAction } from "../command.ts";
+import { BACKUP_COMMAND } from "./backup.ts";
 import { EXPORT_COMMAND } from "./export.ts";
 import { IMPORT_COMMAND } from "./import.ts";
 
-export const JOB_COMMANDS: readonly Command<JobAction>[] = [IMPORT_COMMAND, EXPORT_COMMAND];
+export const JOB_COMMANDS: readonly Command<JobAction>[] = [BACKUP_COMMAND, IMPORT_COMMAND, EXPORT_COMMAND];

@@ -1,0 +1,161 @@
+import { decodeObject } from "../../../protocol/cbor-object.ts";
+import { type KeyspaceId, type NodeId, type ShardId, shardId } from "../../../protocol/ids.ts";
+import { SLOTS } from "../../../protocol/limits.ts";
+import { node, record, text } from "../../../protocol/schema.ts";
+import { BOOLEAN, ENTRIES, VALUE } from "../../client/answers.ts";
+import type { Route } from "../../client/call.ts";
+import { FlotillaError } from "../../client/errors.ts";
+import type { RequestRunner } from "../../client/request-runner.ts";
+import type { RecordBlock } from "../format/blocks.ts";
+import { type Catalog, catalogSchema, count } from "../format/catalog.ts";
+import { GROUP_HEAD_FIELDS, type GroupHead } from "../format/manifest.ts";
+import { type Job, JobError, pause } from "../job.ts";
+
+export interface CatalogVersion {
+  /** The version of the cluster metadata. */
+  readonly version: number;
+  readonly clusterId: string;
+  readonly catalog: Catalog;
+}
+
+/** A snapshot that a node keeps until it is disposed of. */
+export interface OpenSnapshot extends AsyncDisposable {
+  readonly head: GroupHead;
+  /** Fails if the node does. */
+  parts(): AsyncGenerator<Uint8Array>;
+}
+
+/** A backup waits this long for a cluster that has no leader or is overloaded. */
+const PATIENCE_MS = 60_000;
+const RETRY_MS = 200;
+
+const versionSchema = record<CatalogVersion>({ version: count, clusterId: text, catalog: catalogSchema });
+const openedSchema = record<GroupHead & { readonly node: NodeId }>({ ...GROUP_HEAD_FIELDS, node });
+
+/** The cluster that is being backed up. */
+export class ClusterSource {
+  readonly runner: RequestRunner;
+  readonly clusterId: string;
+  readonly #job: Job;
+
+  private constructor(job: Job, runner: RequestRunner, clusterId: string) {
+    this.#job = job;
+    this.runner = runner;
+    this.clusterId = clusterId;
+  }
+
+  /** Fails at once if the user may not take a backup, or the cluster cannot. */
+  static async open(job: Job, runner: RequestRunner): Promise<ClusterSource> {
+    return new ClusterSource(job, runner, (await readCatalog(runner, undefined))!.clusterId);
+  }
+
+  get shards(): number {
+    return this.runner.shards;
+  }
+
+  async catalog(): Promise<Catalog> {
+    return (await this.persist(() => this.changedCatalog(undefined)))!.catalog;
+  }
+
+  /** `undefined`: the version is still `known`. */
+  async changedCatalog(known: number | undefined): Promise<CatalogVersion | undefined> {
+    const found = await readCatalog(this.runner, known);
+    if (found === undefined || found.clusterId === this.clusterId) return found;
+    throw new JobError(
+      "OTHER_CLUSTER",
+      `the address now leads to cluster ${found.clusterId}, not ${this.clusterId}`,
+    );
+  }
+
+  /** Takes a snapshot of the group that begins at `shard`. */
+  async openSnapshot(shard: ShardId): Promise<OpenSnapshot> {
+    const { runner } = this;
+    const [route, stream] = [this.#routeTo(shard), runner.drawToken()];
+    const opened = await this.persist(() =>
+      runner.run({ kind: "openBackup", shard, stream, forwarded: false }, VALUE, route),
+    );
+    const { node, ...head } = openedSchema(decodeObject(opened!), "snapshot");
+    const read = (part: number | undefined): Promise<Uint8Array | undefined> =>
+      runner.run({ kind: "readBackup", node, stream, part }, VALUE, route);
+    let isNodeSilent = false;
+    const noteFailure = (): void => {
+      isNodeSilent = true;
+    };
+    const readAhead = (part: number): Promise<Uint8Array | undefined> => {
+      const bytes = read(part);
+      bytes.catch(noteFailure);
+      return bytes;
+    };
+    return {
+      head,
+      async *parts() {
+        // The node builds the next part while this one is compressed and written.
+        for (let part = 0, next = readAhead(part); ; ) {
+          const bytes = await next;
+          if (bytes === undefined) return;
+          next = readAhead(++part);
+          yield bytes;
+        }
+      },
+      async [Symbol.asyncDispose]() {
+        // Otherwise the node releases the snapshot after a while.
+        if (!isNodeSilent) await read(undefined).catch(noteFailure);
+      },
+    };
+  }
+
+  async *records(id: KeyspaceId): AsyncGenerator<RecordBlock> {
+    for (let shard = shardId(0); shard < this.shards; shard = shardId(shard + 1)) {
+      for (let after: Uint8Array | undefined, more = true; more; ) {
+        const page = await this.persist(() =>
+          this.runner.run(
+            { kind: "readRecords", shard, id, after, forwarded: false },
+            ENTRIES,
+            this.#routeTo(shard),
+          ),
+        );
+        if (page.entries.length > 0) yield { shard, records: page.entries };
+        after = page.entries.at(-1)?.key;
+        more = page.more;
+      }
+    }
+  }
+
+  /** For metrics and `doctor`. A failure does not make the backup less complete. */
+  async recordBackup(timeMs: number): Promise<void> {
+    try {
+      await this.runner.run({ kind: "recordBackup", timeMs, forwarded: false }, BOOLEAN, "any");
+    } catch (error) {
+      this.#job.warn(`warning: the cluster has not recorded the backup's time: ${(error as Error).message}`);
+    }
+  }
+
+  /** Repeats a call for as long as it may succeed later. */
+  async persist<T>(call: () => Promise<T>): Promise<T> {
+    const { env, signal } = this.#job;
+    for (const giveUpMs = env.clock.nowMs() + PATIENCE_MS; ; await pause(env.clock, RETRY_MS)) {
+      signal.throwIfAborted();
+      try {
+        return await call();
+      } catch (error) {
+        if (!isTransient(error) || env.clock.nowMs() > giveUpMs) throw error;
+      }
+    }
+  }
+
+  #routeTo(shard: ShardId): Route {
+    return { slot: Math.ceil((shard * SLOTS) / this.shards) };
+  }
+}
+
+export function isTransient(error: unknown): error is FlotillaError {
+  return error instanceof FlotillaError && (error.retryable || error.code === "SNAPSHOT_GONE");
+}
+
+async function readCatalog(
+  runner: RequestRunner,
+  known: number | undefined,
+): Promise<CatalogVersion | undefined> {
+  const bytes = await runner.run({ kind: "readCatalog", known, forwarded: false }, VALUE, "any");
+  return bytes && versionSchema(decodeObject(bytes), "catalog");
+}

@@ -1,0 +1,138 @@
+import { THIS_PROGRAM } from "../../../protocol/features.ts";
+import { type Backup, backupDirectories, backupName, backupOf, openBackup } from "../format/backups.ts";
+import { BlockFiles } from "../format/block-file.ts";
+import { writeJson } from "../format/json-file.ts";
+import { type Archive, MANIFEST_FILE, type Manifest } from "../format/manifest.ts";
+import { type Job, JobError } from "../job.ts";
+import type { BackupStore } from "../store/store.ts";
+import type { ClusterSource } from "./cluster-source.ts";
+import { saveData } from "./save-data.ts";
+
+interface Entry {
+  readonly directory: BackupStore;
+  readonly backup: Backup | "incomplete" | "unreadable";
+}
+
+/** The directory or bucket that holds the backups of one cluster. */
+export class Target {
+  readonly #job: Job;
+  readonly #store: BackupStore;
+  readonly #source: ClusterSource;
+
+  private constructor(job: Job, store: BackupStore, source: ClusterSource) {
+    this.#job = job;
+    this.#store = store;
+    this.#source = source;
+  }
+
+  /** Refuses the backups of another cluster: after a disaster, a scheduled job would hide them behind those of an empty one. */
+  static async open(job: Job, store: BackupStore, source: ClusterSource): Promise<Target> {
+    const target = new Target(job, store, source);
+    for (const { backup, directory } of await target.#entries()) {
+      if (directory === store)
+        throw new JobError(
+          "BAD_LOCATION",
+          `${store.location} is a backup itself; name the directory above it`,
+        );
+      if (typeof backup === "string" || backup.manifest.clusterId === source.clusterId) continue;
+      throw new JobError(
+        "OTHER_CLUSTER",
+        `${store.location} holds backups of cluster ${backup.manifest.clusterId}, but this is cluster ${source.clusterId}; choose another target`,
+      );
+    }
+    return target;
+  }
+
+  /** The complete backups, the newest first. */
+  async backups(): Promise<readonly Backup[]> {
+    return (await this.#entries()).flatMap(({ backup }) => (typeof backup === "string" ? [] : [backup]));
+  }
+
+  /** Takes a backup without an archive. A failure leaves nothing of it. */
+  async take(): Promise<Backup> {
+    const files = this.newFiles();
+    try {
+      return await this.save(files);
+    } catch (error) {
+      await this.discard(files);
+      throw error;
+    }
+  }
+
+  /** The files of a new backup. Nothing is written yet. */
+  newFiles(): BlockFiles {
+    const { clock, random } = this.#job.env;
+    const id = backupName(Math.floor(clock.wallMs()), random.below(2 ** 16));
+    return new BlockFiles(this.#store.child(id), id);
+  }
+
+  /** Saves the cluster. `archive` writes the archive's file, if the backup has one. After a failure, call `discard`. */
+  async save(files: BlockFiles, archive?: () => Promise<Archive>): Promise<Backup> {
+    const { clusterId, shards } = this.#source;
+    const data = await saveData(this.#job, this.#source, files);
+    const archived = await archive?.();
+    const hasArchive = archived !== undefined;
+    const manifest: Manifest = {
+      id: files.backupId,
+      version: THIS_PROGRAM.version,
+      clusterId,
+      shards,
+      hasArchive,
+      ...data,
+    };
+    await writeJson(files.store, MANIFEST_FILE, manifest);
+    const backup = backupOf(files, manifest, archived);
+    await this.#source.recordBackup(backup.untilMs);
+    return backup;
+  }
+
+  /** Frees the space of a backup that has failed. */
+  async discard({ store }: BlockFiles): Promise<void> {
+    await remove(store).catch((error: Error) => this.#job.warn(`warning: ${error.message}`));
+  }
+
+  /**
+   * Deletes what is older than the newest `keep` complete backups, and returns the locations. Spares a backup whose archive covers
+   * later times than these, and one that cannot be read.
+   */
+  async prune(keep: number): Promise<readonly string[]> {
+    const deleted: string[] = [];
+    const kept: Backup[] = [];
+    for (const { backup, directory } of await this.#entries()) {
+      if (kept.length < keep) {
+        if (typeof backup !== "string") kept.push(backup);
+      } else if (backup === "incomplete" || (backup !== "unreadable" && isSuperseded(backup, kept))) {
+        await remove(directory);
+        deleted.push(directory.location);
+      }
+    }
+    return deleted;
+  }
+
+  async #entries(): Promise<readonly Entry[]> {
+    const entries: Entry[] = [];
+    for (const directory of await backupDirectories(this.#store)) {
+      const backup = await openBackup(directory).catch((error: unknown) => {
+        if (!(error instanceof JobError) || error.code === "STORE_FAILED") throw error;
+        return "unreadable" as const;
+      });
+      entries.push({ directory, backup: backup ?? "incomplete" });
+    }
+    return entries;
+  }
+}
+
+/** An archive ends shortly after the next followed backup begins. */
+function isSuperseded({ archive, untilMs }: Backup, kept: readonly Backup[]): boolean {
+  return (
+    archive === undefined ||
+    untilMs <= kept.at(-1)!.fromMs ||
+    kept.some((other) => other.archive !== undefined)
+  );
+}
+
+/** The manifest goes first, so that an interruption leaves an incomplete backup and not a damaged one. */
+async function remove(directory: BackupStore): Promise<void> {
+  await directory.remove(MANIFEST_FILE);
+  await directory.removeAll();
+}

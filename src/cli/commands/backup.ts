@@ -1,0 +1,64 @@
+/** The command that saves a running cluster, and checks backups. */
+
+import { type Backup, formatCoverage } from "../../backup/format/backups.ts";
+import { openStore } from "../../backup/store/open-store.ts";
+import { ClusterSource } from "../../backup/take/cluster-source.ts";
+import { Target } from "../../backup/take/target.ts";
+import { verifyAll } from "../../backup/verify-all.ts";
+import { Client } from "../../client/cluster-client.ts";
+import { fromUtf8 } from "../../lib/bytes.ts";
+import { escapeControls } from "../../lib/printable-text.ts";
+import { type Command, type JobAction, type JobContext, UsageError } from "../command.ts";
+import { type Reply, textReply } from "../reply.ts";
+import { backupJson, verifyReply } from "../views/backups.ts";
+import { bytes } from "../views/figures.ts";
+import { bytesOf, numberOf } from "./arguments.ts";
+
+export const BACKUP_COMMAND: Command<JobAction> = {
+  name: "backup",
+  arguments: [{ syntax: "<target>", summary: "a directory, or s3://bucket/prefix" }],
+  options: [
+    { flags: "--keep <count>", summary: "afterwards, delete all but this many backups" },
+    { flags: "--verify", summary: "check the target's backups; needs no cluster" },
+  ],
+  summary: "save the running cluster, or check backups",
+  details: [
+    "Saves all keyspaces, users and functions into a new subdirectory of the target.",
+    "S3 needs AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and AWS_REGION or",
+    "AWS_ENDPOINT_URL.",
+  ],
+  examples: ["backup /mnt/backups --keep 7", "backup /mnt/backups --verify"],
+  takesKeys: false,
+  plan: ([target], options) => {
+    const location = fromUtf8(target!);
+    if (options.verify === true) {
+      if (options.keep !== undefined)
+        throw new UsageError("--verify changes nothing, and takes no other options.");
+      return {
+        job: async (context) => verifyReply(await verifyAll(context, openStore(location, context.variables))),
+      };
+    }
+    const count = bytesOf(options.keep);
+    const keep = count && numberOf(count, "--keep");
+    if (keep === 0) throw new UsageError("--keep must be at least 1.");
+    return { job: (context) => backUp(context, location, keep) };
+  },
+};
+
+async function backUp(context: JobContext, location: string, keep: number | undefined): Promise<Reply> {
+  if (context.keyspace !== undefined)
+    throw new UsageError("a backup has all keyspaces; to save one, use export with --keyspace.");
+  const store = openStore(location, context.variables);
+  const source = await ClusterSource.open(context, Client.runnerOf(await context.connect()));
+  const target = await Target.open(context, store, source);
+  const backup = await target.take();
+  return savedReply(backup, keep === undefined ? [] : await target.prune(keep));
+}
+
+function savedReply(backup: Backup, deleted: readonly string[]): Reply {
+  const lines = [
+    `saved ${backup.files.store.location}: ${bytes(backup.bytes)}, covers ${formatCoverage(backup)}`,
+    ...deleted.map((location) => `deleted ${location}`),
+  ];
+  return textReply(true, lines.map(escapeControls).join("\n"), { ...backupJson(backup), deleted });
+}

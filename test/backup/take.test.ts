@@ -1,0 +1,193 @@
+import { afterAll, describe, expect, test } from "bun:test";
+import { readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from "../../protocol/limits.ts";
+import { findBackup } from "../../src/backup/format/backups.ts";
+import { leaderlessRecords, snapshotRows } from "../../src/backup/format/reader.ts";
+import { verifyBackup } from "../../src/backup/format/verify.ts";
+import { verifyAll } from "../../src/backup/verify-all.ts";
+import { connect } from "../../src/client/client.ts";
+import { fromUtf8 } from "../../src/lib/bytes.ts";
+import { totalOf } from "../../src/quorum/core/counter.ts";
+import { decodeRecord } from "../../src/quorum/core/record-format.ts";
+import { backupJob, openTarget, savedStrings, TestStore, takeBackup } from "../support/backups.ts";
+import { startMemoryNodes } from "../support/server/memory-node.ts";
+
+async function startNode() {
+  const [only] = await startMemoryNodes(1, { shards: 8, groups: 2 });
+  const client = await connect(`127.0.0.1:${only!.port}`);
+  const stop = async (): Promise<void> => {
+    client.close();
+    await only!.node.stop();
+  };
+  return { client, [Symbol.asyncDispose]: stop };
+}
+
+const node = await startNode();
+const { client } = node;
+afterAll(() => node[Symbol.asyncDispose]());
+await client.putMany(Array.from({ length: 100 }, (_, n) => [`k${n}`, `v${n}`]));
+
+test("a backup has values at their limits, deadlines, pages, keyspaces and functions", async () => {
+  await using own = await startNode();
+  using store = new TestStore();
+  const { client } = own;
+  const [longKey, longValue] = ["k".repeat(KEY_BYTES_MAX), "v".repeat(VALUE_BYTES_MAX)];
+  await client.put(longKey, longValue);
+  await client.put("", "");
+  await client.put("expiring", "x", { ttlMs: 3_600_000 });
+  await client.put("deleted", "x");
+  await client.delete("deleted");
+  const { id } = await client.createKeyspace("orders", { colocated: true });
+  await client.createKeyspace("dropped");
+  await client.dropKeyspace("dropped");
+  const fields = Array.from({ length: 4000 }, (_, n) => `field ${n}`);
+  await (await client.keyspace("orders")).command(["HSET", "hash", ...fields]);
+  await client.command([
+    "FUNCTION",
+    "LOAD",
+    "#!lua name=lib\nredis.register_function('f', function() return 1 end)",
+  ]);
+  const beforeMs = Date.now();
+  await takeBackup(client, store);
+
+  const backup = await findBackup(store);
+  expect(await savedStrings(backup)).toEqual(
+    new Map([
+      [longKey, longValue],
+      ["", ""],
+      ["expiring", "x"],
+    ]),
+  );
+  const { catalog, groups } = backup.manifest;
+  const rows = (await Promise.all(groups.map((group) => Array.fromAsync(snapshotRows(backup, group))))).flat(
+    2,
+  );
+  expect(rows.filter((row) => row.kind === "value" && row.deadline !== 0)).toMatchObject([
+    { deadline: await client.expiresAt("expiring") },
+  ]);
+  const ofHash = rows.filter(({ keyspace }) => keyspace === id);
+  expect(ofHash[0]).toMatchObject({ kind: "value", isCollection: true });
+  expect(
+    ofHash
+      .slice(1)
+      .map(({ value }) => fromUtf8(value))
+      .join(),
+  ).toContain("field 3999");
+  expect(catalog).toMatchObject({
+    keyspaces: { next: id + 2, drops: 1, live: [{ id, name: "orders", colocated: true }] },
+    functions: [{ name: "lib" }],
+  });
+  expect((await verifyBackup(backup)).keys).toBe(4);
+  expect(backup.fromMs).toBeWithin(beforeMs, Date.now() + 1);
+  expect((await client.status()).backupMs).toBe(backup.untilMs);
+  const { location } = backup.files.store;
+  for (const name of [".", ...readdirSync(location)])
+    expect(statSync(join(location, name)).mode & 0o077).toBe(0);
+});
+
+test("leaderless keyspaces are saved with siblings and counters, and without deleted keys", async () => {
+  await using own = await startNode();
+  using store = new TestStore();
+  const open = async (conflicts: "lww" | "siblings" | "counter") => {
+    await own.client.createKeyspace(conflicts, { mode: "quorum", conflicts });
+    return own.client.keyspace(conflicts);
+  };
+  const [plain, siblings, counters] = [await open("lww"), await open("siblings"), await open("counter")];
+  await plain.putMany(Array.from({ length: 1200 }, (_, n) => [`{one shard}${n}`, "v"]));
+  await plain.delete("{one shard}7");
+  for (const key of ["{a}1", "{a}2"])
+    for (const fill of ["a", "b"])
+      await siblings.put(key, fill.repeat(key === "{a}1" ? 2 ** 20 : 7.5 * 2 ** 20));
+  await counters.increment("visits", 41);
+  const backup = await takeBackup(own.client, store);
+  const [registers, withSiblings, [counter]] = (await Promise.all(
+    backup.manifest.leaderless.map(async (saved) =>
+      (
+        await Array.fromAsync(leaderlessRecords(backup, saved))
+      ).flatMap(({ records }) => records.map(({ value }) => decodeRecord(value))),
+    ),
+  )) as [unknown[], { values: unknown[] }[], Parameters<typeof totalOf>];
+  expect(registers).toHaveLength(1199);
+  expect(withSiblings.map(({ values }) => values.length)).toEqual([2, 2]);
+  expect(totalOf(counter)).toBe(41n);
+});
+
+test("a keyspace that is dropped during the backup is saved whole or not at all", async () => {
+  using store = new TestStore();
+  await client.createKeyspace("early");
+  await client.createKeyspace("late");
+  await client.createKeyspace("leaderless", { mode: "quorum" });
+  store.beforeWrite(async (name, writes) => {
+    if (writes > 0) return;
+    if (name === "group-0000") await client.dropKeyspace("early");
+    if (name === "group-0004")
+      await Promise.all(["late", "leaderless"].map((each) => client.dropKeyspace(each)));
+  });
+  const job = backupJob();
+  const { manifest } = await takeBackup(client, store, job);
+  expect(manifest.catalog.keyspaces.live.map(({ name }) => name)).toEqual(["late"]);
+  expect(job.warnings).toEqual(["keyspace leaderless was dropped during the backup, and is left out"]);
+});
+
+describe("a target that is used again", () => {
+  test.each(["group-0004", "manifest.json"])("keeps its backup if the disk is full at %s", async (full) => {
+    using store = new TestStore();
+    const { manifest } = await takeBackup(client, store);
+    store.beforeWrite((name) => {
+      if (name === full) throw new Error("ENOSPC");
+    });
+    await expect(takeBackup(client, store)).rejects.toThrow("ENOSPC");
+    expect(await store.list()).toEqual([manifest.id]);
+  });
+
+  test("has nothing of interrupted backups, which release their snapshots", async () => {
+    using store = new TestStore();
+    for (let run = 0; run < 10; run++) {
+      const job = backupJob();
+      store.beforeWrite(job.stop);
+      await expect(takeBackup(client, store, job)).rejects.toThrow("interrupted");
+    }
+    expect(await store.list()).toEqual([]);
+  });
+
+  test("offers the newest complete backup, and deletes only older ones", async () => {
+    using store = new TestStore();
+    const ids: string[] = [];
+    for (let run = 0; run < 5; run++) ids.push((await takeBackup(client, store)).manifest.id);
+    for (const killed of [ids[0]!, ids[4]!]) rmSync(join(store.location, killed, "manifest.json"));
+    writeFileSync(join(store.location, "notes.txt"), "");
+    expect((await findBackup(store)).manifest.id).toBe(ids[3]!);
+    await expect(findBackup(store, 1)).rejects.toThrow(`covers 1970-01-01T00:00:00.001Z; it has`);
+    await (await openTarget(client, store)).prune(2);
+    expect((await store.list()).toSorted()).toEqual([...ids.slice(2), "notes.txt"]);
+  });
+
+  test("is refused for another cluster", async () => {
+    await using other = await startNode();
+    using store = new TestStore();
+    await takeBackup(client, store);
+    await expect(takeBackup(other.client, store)).rejects.toMatchObject({ code: "OTHER_CLUSTER" });
+  });
+});
+
+test("verification finds every changed byte, and cut, missing or swapped files", async () => {
+  using store = new TestStore();
+  const { location } = (await takeBackup(client, store)).files.store;
+  const state = async (): Promise<string> => (await verifyAll(backupJob(), store))[0]!.state;
+  const [first, second] = [join(location, "group-0000"), join(location, "group-0004")];
+  for (const path of [first, join(location, "manifest.json")]) {
+    const sound = readFileSync(path);
+    const variants = [sound.subarray(0, -2), sound.subarray(0, 0), Buffer.concat([sound, Buffer.of(0)])];
+    for (let at = 0; at < sound.length; at += path === first ? 1 : 7)
+      variants.push(Buffer.from(sound.with(at, sound[at]! ^ 0x40)));
+    for (const variant of variants) {
+      writeFileSync(path, variant);
+      expect(await state()).toBe("damaged");
+    }
+    writeFileSync(path, sound);
+  }
+  expect(await state()).toBe("ok");
+  renameSync(second, first);
+  expect(await state()).toBe("damaged");
+});
