@@ -1,5 +1,5 @@
 /** What the long commands `backup`, `restore`, `import` and `export` get from the command line tool. */
-import type { Clock, Env } from "../env/env.ts";
+import type { Clock, Env, Transport } from "../env/env.ts";
 
 export interface Job {
   readonly env: JobEnv;
@@ -10,7 +10,17 @@ export interface Job {
   warn(text: string): void;
 }
 
-export type JobEnv = Pick<Env, "clock" | "random" | "fs" | "transport">;
+export interface JobEnv extends Pick<Env, "clock" | "random" | "fs" | "transport"> {
+  /** For servers other than the cluster. */
+  transportWithTls(tls: PemTexts): Pick<Transport, "connect">;
+}
+
+export interface PemTexts {
+  /** Without it, connections trust the authorities of the system. */
+  readonly ca?: string;
+  readonly cert?: string;
+  readonly key?: string;
+}
 
 export interface Progress {
   /** Starts a phase, such as `importing`, and ends the previous one. Without a total, the time left is unknown. */

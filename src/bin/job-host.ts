@@ -1,12 +1,19 @@
 import type { JobHost } from "../cli/run-job.ts";
 import { bunFileSystem } from "../env/bun-fs.ts";
 import { bunTransport } from "../env/bun-transport.ts";
+import { netTransport } from "../env/net-transport.ts";
 import { systemClock } from "../env/system-clock.ts";
 import { systemRandom } from "../env/system-random.ts";
 
 export function jobHost(): JobHost {
   return {
-    env: { clock: systemClock(), random: systemRandom(), fs: bunFileSystem(), transport: bunTransport() },
+    env: {
+      clock: systemClock(),
+      random: systemRandom(),
+      fs: bunFileSystem(),
+      transport: bunTransport(),
+      transportWithTls: netTransport,
+    },
     onStop: (listener) => {
       let isStopping = false;
       for (const signal of ["SIGINT", "SIGTERM"]) {

@@ -1,5 +1,6 @@
 /** How the commands and the prompt reach the cluster: the options that both have, and the variables of the environment behind them. */
 import type { Command as CommanderCommand } from "commander";
+import type { PemTexts } from "../backup/job.ts";
 import type { ClientOptions, ClientTls } from "../client/client.ts";
 import { FileError } from "../env/env.ts";
 import { expandHome } from "../env/home-path.ts";
@@ -75,13 +76,29 @@ async function passwordFrom(
 }
 
 function tlsFrom(settings: ConnectionSettings, variables: Variables): ClientTls | true | undefined {
-  const ca = readPem("--tls-ca", settings.tlsCa ?? variables.FLOTILLA_TLS_CA);
-  const cert = readPem("--tls-cert", settings.tlsCert ?? variables.FLOTILLA_TLS_CERT);
-  const key = readPem("--tls-key", settings.tlsKey ?? variables.FLOTILLA_TLS_KEY);
+  const tls = readTlsFiles(
+    "--tls",
+    settings.tlsCa ?? variables.FLOTILLA_TLS_CA,
+    settings.tlsCert ?? variables.FLOTILLA_TLS_CERT,
+    settings.tlsKey ?? variables.FLOTILLA_TLS_KEY,
+  );
+  return tls ?? (settings.tls === true ? true : undefined);
+}
+
+/** `flag`: the common start of the three flags. `undefined`: no file is named. Throws `UsageError`. */
+export function readTlsFiles(
+  flag: string,
+  caPath: string | undefined,
+  certPath: string | undefined,
+  keyPath: string | undefined,
+): PemTexts | undefined {
+  const ca = readPem(`${flag}-ca`, caPath);
+  const cert = readPem(`${flag}-cert`, certPath);
+  const key = readPem(`${flag}-key`, keyPath);
   if ((cert === undefined) !== (key === undefined)) {
-    throw new UsageError("--tls-cert and --tls-key belong together: give both or none.");
+    throw new UsageError(`${flag}-cert and ${flag}-key belong together: give both or none.`);
   }
-  if (ca === undefined && cert === undefined) return settings.tls === true ? true : undefined;
+  if (ca === undefined && cert === undefined) return undefined;
   return {
     ...(ca === undefined ? {} : { ca }),
     ...(cert === undefined || key === undefined ? {} : { cert, key }),

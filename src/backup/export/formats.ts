@@ -1,5 +1,6 @@
 import { jsonLinesOutput } from "./json-lines.ts";
 import type { OutputFormat } from "./output.ts";
+import { RdbOutput } from "./rdb-output.ts";
 
 export interface ExportFormat {
   /** The value of `--format`. */
@@ -11,4 +12,5 @@ export interface ExportFormat {
 
 export const EXPORT_FORMATS: readonly ExportFormat[] = [
   { name: "jsonl", pattern: /\.(jsonl|ndjson)$/i, output: jsonLinesOutput },
+  { name: "rdb", pattern: /\.rdb$/i, output: (file, job) => new RdbOutput(file, job) },
 ];

@@ -1,5 +1,6 @@
 import { csvSource } from "./csv.ts";
 import { jsonSource } from "./json.ts";
+import { readRdbFile } from "./redis/rdb-source.ts";
 import type { Source } from "./source.ts";
 
 export interface ImportFormat {
@@ -14,4 +15,6 @@ export const IMPORT_FORMATS: readonly ImportFormat[] = [
   { name: "jsonl", pattern: /\.(jsonl|ndjson)$/i, source: jsonSource("jsonl") },
   { name: "json", pattern: /\.json$/i, source: jsonSource("json") },
   { name: "csv", pattern: /\.(csv|tsv)$/i, source: csvSource },
+  // The source explains what to do with a compressed or an append-only file.
+  { name: "rdb", pattern: /\.(rdb|aof)(\.[\w.-]+)?$/i, source: readRdbFile },
 ];

@@ -2,6 +2,7 @@ import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
 import { IMPORT_FORMATS } from "../../backup/import/formats.ts";
 import { importItems } from "../../backup/import/import.ts";
 import { ImportTally, type SampleKey } from "../../backup/import/import-tally.ts";
+import { isRedisUrl } from "../../backup/import/redis/redis-url.ts";
 import type { SourceOptions } from "../../backup/import/source.ts";
 import { expandHome } from "../../env/home-path.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
@@ -12,13 +13,14 @@ import { quoteWithin } from "../layout.ts";
 import type { Reply } from "../reply.ts";
 import { bytesOf, textOf } from "./arguments.ts";
 import { chosenFormat, chosenKeyspace, formatOption } from "./file-formats.ts";
+import { SERVER_OPTIONS, serverSource } from "./import-server.ts";
 
 const SAMPLE_COLUMNS = 36;
 const SAMPLE_BYTES_MAX = 1024;
 
 export const IMPORT_COMMAND: Command<JobAction> = {
   name: "import",
-  arguments: [{ syntax: "<source>", summary: "the file to read" }],
+  arguments: [{ syntax: "<source>", summary: "a file, or the URL of a Redis server" }],
   options: [
     formatOption(IMPORT_FORMATS),
     { flags: "--replace", summary: "overwrite existing keys and function libraries" },
@@ -27,19 +29,28 @@ export const IMPORT_COMMAND: Command<JobAction> = {
     { flags: "--value-column <name>", summary: "column or field of the values (default: value)" },
     { flags: "--delimiter <character>", summary: "separator of CSV (default: that of the header)" },
     { flags: "--encoding <name>", summary: "encoding of a text file (default: detected)" },
+    ...SERVER_OPTIONS,
   ],
-  summary: "load keys from a file",
+  summary: "load keys from a file or from Redis",
   details: [
     "Keeps types, databases and deadlines. Existing keys stay as they are, so an",
     "interrupted import can run again. With --keyspace, that keyspace takes the",
     "place of the default one. Exit code 1 if something was skipped because it",
-    "cannot be imported; standard error lists it.",
+    "cannot be imported; standard error lists it. The password of a Redis server",
+    "may be in REDISCLI_AUTH.",
   ],
-  examples: ["import export.jsonl", "import users.csv --key-column id --value-column email --dry-run"],
+  examples: [
+    "import dump.rdb",
+    "import redis://127.0.0.1:6379",
+    "import users.csv --key-column id --value-column email --dry-run",
+  ],
   takesKeys: false,
-  plan: ([source], options) => {
-    const location = fromUtf8(source!);
-    const format = chosenFormat(IMPORT_FORMATS, location, options);
+  plan: ([argument], options) => {
+    const location = fromUtf8(argument!);
+    // A URL may hold a password, so it must never be taken for a path and appear in a message.
+    const source = isRedisUrl(location)
+      ? serverSource(options)
+      : chosenFormat(IMPORT_FORMATS, location, options).source;
     const sourceOptions = sourceOptionsOf(options);
     const isDryRun = options.dryRun === true;
     return {
@@ -47,7 +58,7 @@ export const IMPORT_COMMAND: Command<JobAction> = {
         const client = await job.connect();
         const keyspace = chosenKeyspace(job) ?? DEFAULT_KEYSPACE;
         const tally = new ImportTally(job);
-        const batches = format.source(expandHome(location), job, sourceOptions);
+        const batches = source(expandHome(location), job, sourceOptions);
         try {
           await importItems(
             job,

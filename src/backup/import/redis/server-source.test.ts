@@ -14,7 +14,6 @@ import {
   usualPeer,
 } from "../../../../test/support/server/redis-peers.ts";
 import { testJob } from "../../../../test/support/test-job.ts";
-import { netTransport } from "../../../env/net-transport.ts";
 import { nameOfBytes } from "../../../lib/bytes.ts";
 import type { Item } from "../../items.ts";
 import { readRedisServer, type ServerOptions } from "./server-source.ts";
@@ -24,7 +23,7 @@ afterAll(() => rmSync(temporaryDirectory, { recursive: true }));
 
 const OPTIONS: ServerOptions = {
   password: undefined,
-  transportWithTls: () => netTransport({}),
+  tls: undefined,
   temporaryDirectory,
   hasKeyspace: false,
 };
@@ -163,8 +162,9 @@ describe.skipIf(usualPeer === undefined)("with redis-server", () => {
     certificates.remove();
     await run(redis.client, [["SET", "k", "v"]]);
     const url = `rediss://127.0.0.1:${port}`;
-    expect(await read(url, { transportWithTls: () => netTransport(texts) })).toEqual(["default k"]);
+    expect(await read(url, { tls: texts })).toEqual(["default k"]);
     expect(await read(url)).toContain("not trusted");
+    expect(await read(redis.url, { tls: texts })).toContain("need a URL that begins with rediss://");
     expect(await read(`redis://127.0.0.1:${port}`)).toContain("use rediss://");
   });
 

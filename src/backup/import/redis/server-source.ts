@@ -3,10 +3,9 @@
  * fork and may overwrite its RDB file. So each key is read at one moment, but different keys at different moments.
  */
 import { DATABASES } from "../../../../protocol/databases.ts";
-import type { Transport } from "../../../env/env.ts";
 import { type Address, formatAddress } from "../../../lib/address.ts";
 import type { Item } from "../../items.ts";
-import { type Job, JobError } from "../../job.ts";
+import { type Job, JobError, type PemTexts } from "../../job.ts";
 import type { Batch } from "../source.ts";
 import { scanDatabase } from "./database-scan.ts";
 import { keyspaceOf, refusalOfDatabase } from "./found-items.ts";
@@ -26,7 +25,7 @@ export interface ServerOptions {
   /** For a URL without a password. */
   readonly password: string | undefined;
   /** For `rediss://`. */
-  transportWithTls(): Pick<Transport, "connect">;
+  readonly tls: PemTexts | undefined;
   readonly temporaryDirectory: string;
   /** The user chose a keyspace, which then takes the database of the URL. */
   readonly hasKeyspace: boolean;
@@ -51,7 +50,10 @@ export async function* readRedisServer(
   options: ServerOptions,
 ): AsyncGenerator<Batch, void> {
   const url = parseRedisUrl(location);
-  const transport = url.isEncrypted ? options.transportWithTls() : job.env.transport;
+  if (options.tls !== undefined && !url.isEncrypted) {
+    throw new JobError("BAD_INPUT", "certificates for the source need a URL that begins with rediss://");
+  }
+  const transport = url.isEncrypted ? job.env.transportWithTls(options.tls ?? {}) : job.env.transport;
   // Each step has its own connection, because services close idle ones.
   const connect: Connect = async (address) => {
     const link = new RedisLink(address, transport, job, options.temporaryDirectory);

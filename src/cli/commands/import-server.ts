@@ -1,0 +1,26 @@
+/** The part of `import` that reads from a running Redis server. */
+import { tmpdir } from "node:os";
+import { readRedisServer } from "../../backup/import/redis/server-source.ts";
+import type { Batch } from "../../backup/import/source.ts";
+import type { CommandOption, JobContext, Options } from "../command.ts";
+import { readTlsFiles } from "../connection-options.ts";
+import { bytesOf, textOf } from "./arguments.ts";
+
+export const SERVER_OPTIONS: readonly CommandOption[] = [
+  { flags: "--source-tls-ca <file>", summary: "CA certificate for rediss://" },
+  { flags: "--source-tls-cert <file>", summary: "client certificate for rediss:// (PEM)" },
+  { flags: "--source-tls-key <file>", summary: "private key of that certificate (PEM)" },
+];
+
+/** Throws `UsageError`. */
+export function serverSource(options: Options): (url: string, job: JobContext) => AsyncIterable<Batch> {
+  const path = (name: string): string | undefined => textOf(bytesOf(options[name]));
+  const tls = readTlsFiles("--source-tls", path("sourceTlsCa"), path("sourceTlsCert"), path("sourceTlsKey"));
+  return (url, job) =>
+    readRedisServer(url, job, {
+      password: job.variables.REDISCLI_AUTH || undefined,
+      tls,
+      temporaryDirectory: tmpdir(),
+      hasKeyspace: job.keyspace !== undefined,
+    });
+}

@@ -1,0 +1,88 @@
+/** Runs the steps of docs/migrating-from-redis.md with a real Redis server. */
+import { afterAll, describe, expect, test } from "bun:test";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { CLI, cli } from "../support/cli.ts";
+import { empty, fingerprintOf } from "../support/redis-round-trip.ts";
+import { testSeed } from "../support/seed.ts";
+import {
+  DEADLINE_MS,
+  everyEncoding,
+  LIBRARY,
+  run,
+  startPeer,
+  usualPeer,
+} from "../support/server/redis-peers.ts";
+import { RespClient } from "../support/server/resp-client.ts";
+import { sharedCluster } from "../support/shared-cluster.ts";
+
+const ROOT = join(import.meta.dir, "../..");
+const SAVED = join(ROOT, "src/redis/rdb/testdata/redis-8.8.rdb");
+const cluster = sharedCluster({ nodes: 1, shards: 4 });
+const directory = mkdtempSync(join(tmpdir(), "flotilla-migration-"));
+afterAll(() => rmSync(directory, { recursive: true }));
+
+const connect = (): Promise<RespClient> => RespClient.connect(cluster().nodes[0]!.port);
+
+test("a damaged file writes nothing, and an intact one writes all that Flotilla can store", async () => {
+  const path = join(directory, "damaged.rdb");
+  writeFileSync(path, readFileSync(SAVED).subarray(0, -20));
+  const damaged = await cli(cluster().addresses(), "import", path);
+  expect(damaged).toMatchObject({
+    code: 1,
+    errors: expect.stringMatching(/truncated.*offset.*Nothing was written/s),
+  });
+  using client = await connect();
+  expect(await client.call("DBSIZE")).toBe(":0");
+
+  const { code, output } = await cli(cluster().addresses(), "--json", "import", SAVED);
+  expect(code).toBe(1);
+  expect(JSON.parse(output)).toMatchObject({ written: 42, skipped: 8, libraries: { written: 1 } });
+  expect(output).toContain("database 20 with 2 keys");
+  expect(await client.call("PEXPIRETIME", "list:large")).toBe(`:${DEADLINE_MS}`);
+  await empty(cluster());
+});
+
+test.each([
+  [["import", "redis://ann:secret@127.0.0.1:1", "--format", "rdb"]],
+  [["import", "redis://ann:secret@127.0.0.1:1", "--json"]],
+  [["import", "redis:/ann:secret@127.0.0.1:1"]],
+  [["import", "dump.rdb", "redis://ann:secret@127.0.0.1:1"]],
+])("%p does not print the password", async (args) => {
+  const { code, output, errors } = await cli(cluster().addresses(), ...args);
+  expect(code).not.toBe(0);
+  expect(output + errors).not.toContain("secret");
+});
+
+describe.skipIf(usualPeer === undefined)("with redis-server", () => {
+  test("the documented steps lead to Flotilla and back, and the digest is the same", async () => {
+    await using redis = await startPeer(usualPeer!, "--repl-diskless-sync-delay", "0");
+    await run(redis.client, [
+      ...everyEncoding(testSeed(import.meta.file), 600),
+      ["FUNCTION", "LOAD", LIBRARY],
+    ]);
+
+    const page = readFileSync(join(ROOT, "docs/migrating-from-redis.md"), "utf8");
+    const lines = [...page.matchAll(/^```sh\n(.*?)\n```$/gms)].flatMap((match) => match[1]!.split("\n"));
+    const [program, , , ...options] = lines.pop()!.split(" ");
+    expect(program).toBe("redis-server");
+    const script = lines
+      .join("\n")
+      .replaceAll(/6379|7001/g, (port) => `${(port === "6379" ? redis : cluster().nodes[0]!).port}`);
+    const shell = Bun.spawn(["sh", "-ec", `flotilla() { "${process.execPath}" "${CLI}" "$@"; }\n${script}`], {
+      cwd: directory,
+      env: { ...process.env, FLOTILLA_ADDR: cluster().addresses().join() },
+      stderr: "pipe",
+    });
+    const [output, errors] = await Promise.all([shell.stdout.text(), shell.stderr.text()]);
+    expect(await shell.exited, errors).toBe(0);
+    expect(output.match(/^imported 41 keys and 1 function library$/gm)).toHaveLength(2);
+    expect(await redis.client.call("SET", "forgotten", "1")).toStartWith("-NOREPLICAS");
+
+    await using back = await startPeer(usualPeer!, "--dir", directory, ...options);
+    expect(await fingerprintOf(back)).toEqual(await fingerprintOf(redis));
+    expect(await back.client.call("PEXPIRETIME", "list:large")).toBe(`:${DEADLINE_MS}`);
+    expect(await back.client.call("FCALL", "greet", "0")).toBe("$5\r\nhello");
+  }, 60_000);
+});

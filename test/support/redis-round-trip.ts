@@ -1,0 +1,50 @@
+/** Moves data from a Redis server into a cluster and back, and compares it. */
+import { expect } from "bun:test";
+import { dirname } from "node:path";
+import { cli } from "./cli.ts";
+import type { TestCluster } from "./cluster.ts";
+import { type Peer, type PeerProgram, run, startPeer } from "./server/redis-peers.ts";
+import { RespClient } from "./server/resp-client.ts";
+
+export async function succeeds(cluster: TestCluster, ...args: string[]): Promise<string> {
+  const { code, output, errors } = await cli(cluster.addresses(), ...args);
+  expect(code, errors).toBe(0);
+  return output;
+}
+
+export async function empty(cluster: TestCluster): Promise<void> {
+  using client = await RespClient.connect(cluster.nodes[0]!.port);
+  await run(client, [["FLUSHALL"], ["FUNCTION", "FLUSH"]]);
+}
+
+/** Starts a server on the file `back.rdb`. It checks the inner structure of each value while it loads. */
+export function loadExport(program: PeerProgram, path: string): Promise<Peer> {
+  return startPeer(
+    program,
+    "--dir",
+    dirname(path),
+    "--dbfilename",
+    "back.rdb",
+    "--sanitize-dump-payload",
+    "yes",
+  );
+}
+
+/** `DEBUG DIGEST` of the data of `everyEncoding`, and what the digest omits: the state of streams. */
+export async function fingerprintOf({ client }: Peer): Promise<string[]> {
+  const replies = await run(client, [
+    ["DEBUG", "DIGEST"],
+    ...["stream:empty", "stream:small", "stream:large"].flatMap((key) => [
+      ["XINFO", "STREAM", key, "FULL", "COUNT", "5"],
+    ]),
+  ]);
+  return [replies[0]!, ...replies.slice(1).map(portablePart)];
+}
+
+/** The fields of XINFO that all versions have, and that do not depend on the encoding. */
+function portablePart(info: string): string {
+  const fields =
+    /\n(length|last-generated-id|name|last-delivered-id|pel-count|seen-time)\r\n(?:\$\d+\r\n)?(.*)/g;
+  const pending = /\n\d+-\d+\r\n\$\d+\r\n\w+\r\n:\d+\r\n:\d+/g;
+  return [...info.match(fields)!, ...(info.match(pending) ?? [])].join();
+}
