@@ -33,7 +33,7 @@ const catalogSchema = record<RestoreCatalog>({
 });
 
 export const CHANGE_RESTORE = {
-  type: 70,
+  type: 90,
   access: "admin",
   target: "administration",
   retry: "always",
@@ -59,7 +59,7 @@ export const CHANGE_RESTORE = {
 } as const satisfies RequestKind<ChangeRestore>;
 
 export const RESTORE_DATA = {
-  type: 71,
+  type: 91,
   access: "write",
   target: "shard",
   retry: "withSession",

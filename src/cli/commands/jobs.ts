@@ -4,5 +4,11 @@ import type { Command, JobAction } from "../command.ts";
 import { BACKUP_COMMAND } from "./backup.ts";
 import { EXPORT_COMMAND } from "./export.ts";
 import { IMPORT_COMMAND } from "./import.ts";
+import { RESTORE_COMMAND } from "./restore.ts";
 
-export const JOB_COMMANDS: readonly Command<JobAction>[] = [BACKUP_COMMAND, IMPORT_COMMAND, EXPORT_COMMAND];
+export const JOB_COMMANDS: readonly Command<JobAction>[] = [
+  BACKUP_COMMAND,
+  RESTORE_COMMAND,
+  IMPORT_COMMAND,
+  EXPORT_COMMAND,
+];

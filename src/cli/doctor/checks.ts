@@ -1,9 +1,11 @@
 /** The checks of `flotilla doctor`. Each one reads the cluster's status, in which older nodes leave some fields out. */
+
 import type { ClusterStatus, NodeStatus } from "../../../protocol/messages.ts";
 import { onePerGroup } from "../../../protocol/shard-rows.ts";
 import { counted } from "../../lib/counted.ts";
 import { expiryWarning } from "../views/certificates.ts";
 import { ago, bytes, clockError, percent } from "../views/figures.ts";
+import { isRestoring, RESTORING_CAUSE, RESTORING_REMEDY } from "../views/restoring.ts";
 import { snapshotSpaceWarning } from "../views/snapshot-space.ts";
 import { upgradeText } from "../views/version.ts";
 
@@ -179,8 +181,9 @@ function* checkRedundancy({ clusterId, nodes, redundancy, shards }: ClusterStatu
   }
 }
 
-function* checkGroups({ splitting }: ClusterStatus): Iterable<Finding> {
-  if (splitting?.reason !== "pinned") return;
+function* checkGroups(status: ClusterStatus): Iterable<Finding> {
+  if (isRestoring(status)) yield finding("critical", null, RESTORING_CAUSE, RESTORING_REMEDY);
+  if (status.splitting?.reason !== "pinned") return;
   yield finding(
     "note",
     null,

@@ -1,4 +1,5 @@
 /** The reply to `status`. */
+
 import pc from "picocolors";
 import type { ClusterStatus, NodeStatus } from "../../../protocol/messages.ts";
 import { widthOf } from "../../../protocol/shard-range.ts";
@@ -18,6 +19,7 @@ import { expiryWarning } from "./certificates.ts";
 import { ago, bytes, clockError, clusterName, duration, latency, NONE, percent } from "./figures.ts";
 import { hasMany, shardsSummary } from "./many-shards.ts";
 import { requirementsText } from "./requirements.ts";
+import { isRestoring, RESTORING_CAUSE, RESTORING_REMEDY } from "./restoring.ts";
 import { snapshotSpaceWarning } from "./snapshot-space.ts";
 import { memberWord } from "./state-word.ts";
 import { levelOf, upgradeText } from "./version.ts";
@@ -33,6 +35,7 @@ export function statusReply(status: ClusterStatus): Reply {
       [
         [
           summary(status, look),
+          ...(isRestoring(status) ? [`${RESTORING_CAUSE}. ${RESTORING_REMEDY}`] : []),
           ...redundancyText(status, look),
           ...(status.splitting?.explanation ?? []),
           ...leaderlessText(status),

@@ -1,0 +1,156 @@
+/** Fills an empty cluster from a backup. `docs/decisions/restore.md` explains the steps. */
+import { FUNCTION_LEASE_MS } from "../../../protocol/function-libraries.ts";
+import type { RestoreCatalog } from "../../../protocol/messages.ts";
+import { Client } from "../../client/cluster-client.ts";
+import { type Backup, findBackup, formatTime } from "../format/backups.ts";
+import type { Catalog } from "../format/catalog.ts";
+import { type BackupReport, verifyBackup } from "../format/verify.ts";
+import { type Job, JobError, pause } from "../job.ts";
+import type { BackupStore } from "../store/store.ts";
+import { MutationSender } from "./mutation-sender.ts";
+import { sendChanges, sendRecords, sendSnapshots, type Transfer } from "./send-data.ts";
+import { RestoreTarget } from "./target.ts";
+
+export interface RestoreOptions {
+  /** A log time. A flush or a drop at exactly this time is left out. Default: everything that the newest backup has. */
+  readonly untilMs?: number | undefined;
+  readonly skipsUsers?: boolean;
+}
+
+export interface RestoreResult {
+  /** The id of the backup. */
+  readonly backup: string;
+  /** The time of the restored state. */
+  readonly untilMs: number;
+  /** The keys of the snapshot and of leaderless keyspaces, and the archived writes that followed. */
+  readonly keys: number;
+  readonly writes: number;
+  readonly keyspaces: number;
+  readonly users: number;
+  readonly libraries: number;
+}
+
+/** Throws `JobError` or `FlotillaError`. Changes nothing unless the whole backup is intact and the cluster is empty. */
+export async function restore(
+  source: BackupStore,
+  client: Client,
+  job: Job,
+  options: RestoreOptions = {},
+): Promise<RestoreResult> {
+  const { untilMs = Number.POSITIVE_INFINITY } = options;
+  const backup = await findBackup(source, options.untilMs);
+  const target = new RestoreTarget(Client.runnerOf(client), job);
+  await target.check(catalogFor(backup, backup.manifest.catalog, options));
+
+  const onBytes = (bytes: number): void => {
+    job.signal.throwIfAborted();
+    job.progress.advance(bytes);
+  };
+  job.progress.begin("verifying", "bytes", backup.bytes);
+  const report = await verifyBackup(backup, onBytes);
+  const dropsAtEnd = report.events.some(({ kind, timeMs }) => kind === "drop" && timeMs === untilMs);
+  const saved = report.catalogAt(dropsAtEnd ? untilMs - 1 : untilMs);
+  const catalog = catalogFor(backup, saved, options);
+  for (const warning of await warningsAbout(client, backup, report, saved, untilMs)) job.warn(warning);
+
+  job.progress.begin("restoring", "bytes", backup.bytes);
+  const sender = new MutationSender(target, await target.begin(catalog, report.revisionMax));
+  const live = new Set([undefined, ...catalog.keyspaces.map(({ id }) => id)]);
+  const counts = await fill({ backup, live, onBytes }, target, sender, catalog, untilMs).catch(
+    (error: unknown) => {
+      target.stop();
+      throw unfinished(error);
+    },
+  );
+  await target.finish(catalog);
+  // A node may use its former list of libraries until its lease ends.
+  if (catalog.libraries.length > 0) await pause(job.env.clock, FUNCTION_LEASE_MS);
+  return {
+    backup: backup.manifest.id,
+    untilMs: options.untilMs ?? backup.untilMs,
+    ...counts,
+    keyspaces: catalog.keyspaces.length,
+    users: catalog.users.length,
+    libraries: catalog.libraries.length,
+  };
+}
+
+/** Deletes what an interrupted restore wrote, and opens the cluster to clients. `false`: no restore was running. */
+export function abandonRestore(client: Client, job: Job): Promise<boolean> {
+  return new RestoreTarget(Client.runnerOf(client), job).abandonAny();
+}
+
+async function fill(
+  transfer: Transfer,
+  target: RestoreTarget,
+  sender: MutationSender,
+  catalog: RestoreCatalog,
+  untilMs: number,
+): Promise<Pick<RestoreResult, "keys" | "writes">> {
+  const ids = await target.addKeyspaces(catalog);
+  let keys = await sendSnapshots(transfer, sender);
+  const writes = await sendChanges(transfer, sender, untilMs);
+  await sender.drain();
+  for (const saved of transfer.backup.manifest.leaderless) {
+    const name = catalog.keyspaces.find(({ id }) => id === saved.keyspace)?.name;
+    const id = name === undefined ? undefined : ids.get(name);
+    if (id === undefined) transfer.onBytes(saved.file.bytes);
+    else keys += await sendRecords(transfer, target, saved, id);
+  }
+  return { keys, writes };
+}
+
+function catalogFor({ manifest }: Backup, saved: Catalog, { skipsUsers }: RestoreOptions): RestoreCatalog {
+  return {
+    shards: manifest.shards,
+    isPinned: isPinned(manifest, saved),
+    nextKeyspace: saved.keyspaces.next,
+    keyspaces: saved.keyspaces.live,
+    users: skipsUsers ? [] : saved.users,
+    libraries: saved.functions,
+  };
+}
+
+function isPinned({ groups }: Backup["manifest"], saved: Catalog): boolean {
+  return saved.isPinned || groups.some((group) => group.isPinned);
+}
+
+async function warningsAbout(
+  client: Client,
+  backup: Backup,
+  { events }: BackupReport,
+  saved: Catalog,
+  untilMs: number,
+): Promise<readonly string[]> {
+  const warnings: string[] = [];
+  const deletion = events.findLast(({ timeMs }) => timeMs < untilMs);
+  if (deletion !== undefined) {
+    const { kind, keyspace, timeMs } = deletion;
+    warnings.push(
+      `this includes the ${kind} of keyspace ${keyspace}; to leave it out, use --until ${formatTime(timeMs)}`,
+    );
+  }
+  if (backup.archive !== undefined && saved.keyspaces.live.some(({ mode }) => mode === "quorum"))
+    warnings.push(`leaderless keyspaces are as old as the snapshot of ${formatTime(backup.fromMs)}`);
+  if (isPinned(backup.manifest, saved) && Client.runnerOf(client).scanRanges.length > 1) {
+    warnings.push(
+      "clients of the original used several shards atomically, which fails in this cluster because it has several groups; to keep that, restore into a cluster with --groups 1",
+    );
+  }
+  if (saved.requirements.auth === "required") {
+    const { access } = await client.status({ scope: "node" });
+    if (access?.requires?.includes("auth") !== true)
+      warnings.push(
+        "the original required authentication, and this cluster does not; start its nodes with --require-auth",
+      );
+  }
+  return warnings;
+}
+
+/** Adds what the operator can do now. */
+function unfinished(error: unknown): unknown {
+  if (!(error instanceof Error) || !("code" in error) || typeof error.code !== "string") return error;
+  const advice =
+    "The cluster refuses clients until a restore finishes; to empty it instead, run: flotilla restore --abandon";
+  return new JobError(error.code, `${error.message}\n${advice}`, { cause: error });
+}

@@ -1,0 +1,112 @@
+/** Sends the files of a backup to the target. */
+import type { SnapshotRow } from "../../../protocol/backup-rows.ts";
+import { ByteWriter } from "../../../protocol/cbor.ts";
+import type { KeyspaceId } from "../../../protocol/ids.ts";
+import { isKeyMutation, type Mutation } from "../../../protocol/mutations.ts";
+import { NO_EVENT } from "../../data/transaction.ts";
+import type { Backup } from "../format/backups.ts";
+import type { SavedRecords } from "../format/manifest.ts";
+import { archivedChanges, leaderlessRecords, type OnBytes, snapshotRows } from "../format/reader.ts";
+import type { MutationSender } from "./mutation-sender.ts";
+import { SendWindow } from "./send-window.ts";
+import type { RestoreTarget } from "./target.ts";
+
+export interface Transfer {
+  readonly backup: Backup;
+  /** The keyspaces that exist at the restored time, with `undefined` for the default one. */
+  readonly live: ReadonlySet<KeyspaceId | undefined>;
+  readonly onBytes: OnBytes;
+}
+
+/** Each record is a write of its own between the replicas. */
+const RECORDS_PER_REQUEST = 500;
+const RECORD_REQUEST_BYTES = 256 * 1024;
+const RECORD_REQUESTS_MAX = 4;
+
+/** Returns the number of keys. */
+export async function sendSnapshots(
+  { backup, live, onBytes }: Transfer,
+  sender: MutationSender,
+): Promise<number> {
+  let keys = 0;
+  for (const group of backup.manifest.groups) {
+    for await (const rows of snapshotRows(backup, group, onBytes)) {
+      for (const row of rows) {
+        if (!live.has(row.keyspace)) continue;
+        if (row.kind === "value") keys++;
+        sender.add(mutationOf(row));
+      }
+      await sender.room();
+    }
+  }
+  return keys;
+}
+
+/** Sends the archived writes up to the log time `untilMs`, and returns their number. A flush at exactly that time ends them. */
+export async function sendChanges(
+  { backup, live, onBytes }: Transfer,
+  sender: MutationSender,
+  untilMs: number,
+): Promise<number> {
+  let writes = 0;
+  let lastMs = untilMs;
+  sender.beginReplay();
+  for await (const changes of archivedChanges(backup, onBytes)) {
+    for (const change of changes) {
+      if (change.kind !== "effects" || change.timeMs > lastMs) continue;
+      if (change.timeMs === untilMs && change.mutations.some(({ kind }) => kind === "clear")) {
+        lastMs = untilMs - 1;
+        continue;
+      }
+      writes++;
+      for (const mutation of change.mutations) {
+        if (mutation.kind === "notify" || !live.has(mutation.keyspace)) continue;
+        if (sender.spansGroups(mutation)) await sender.copyBetweenGroups(mutation);
+        else sender.add(isKeyMutation(mutation) ? { ...mutation, event: NO_EVENT } : mutation);
+      }
+    }
+    await sender.room();
+  }
+  return writes;
+}
+
+/** Sends the records of a leaderless keyspace, which has the id `keyspace` in the target. Returns their number. */
+export async function sendRecords(
+  { backup, onBytes }: Transfer,
+  target: RestoreTarget,
+  saved: SavedRecords,
+  keyspace: KeyspaceId,
+): Promise<number> {
+  const window = new SendWindow(RECORD_REQUESTS_MAX - 1);
+  let count = 0;
+  for await (const { shard, records } of leaderlessRecords(backup, saved, onBytes)) {
+    count += records.length;
+    for (let at = 0; at < records.length; await window.room()) {
+      const writer = new ByteWriter();
+      const end = Math.min(records.length, at + RECORDS_PER_REQUEST);
+      for (; at < end && writer.length < RECORD_REQUEST_BYTES; at++) {
+        writer.bytes(records[at]!.key);
+        writer.bytes(records[at]!.value);
+      }
+      window.add(1, target.merge(shard, keyspace, writer.view()));
+    }
+  }
+  await window.drain();
+  return count;
+}
+
+function mutationOf(row: SnapshotRow): Mutation {
+  if (row.kind === "page") return { ...row, kind: "putPage" };
+  const { shard, keyspace, key, value, deadline, isCollection } = row;
+  return {
+    kind: "put",
+    shard,
+    keyspace,
+    key,
+    event: NO_EVENT,
+    value,
+    deadline,
+    isCollection,
+    indexedDeadline: 0,
+  };
+}

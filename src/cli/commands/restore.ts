@@ -1,0 +1,86 @@
+import { formatTime } from "../../backup/format/backups.ts";
+import { abandonRestore, type RestoreResult, restore } from "../../backup/restore/restore.ts";
+import { parseTime } from "../../backup/restore/until.ts";
+import { openStore } from "../../backup/store/open-store.ts";
+import { fromUtf8 } from "../../lib/bytes.ts";
+import { counted } from "../../lib/counted.ts";
+import { type Command, type JobAction, type Options, UsageError } from "../command.ts";
+import { quote } from "../quoting.ts";
+import { type Reply, textReply } from "../reply.ts";
+
+export const RESTORE_COMMAND: Command<JobAction> = {
+  name: "restore",
+  arguments: [{ syntax: "[source]", summary: "the backup: a directory or s3://bucket/prefix" }],
+  options: [
+    { flags: "--until <time>", summary: "restore this moment; needs a backup with --follow" },
+    { flags: "--skip-users", summary: "do not restore users" },
+    { flags: "--abandon", summary: "delete what an interrupted restore wrote" },
+  ],
+  summary: "fill an empty cluster from a backup",
+  details: [
+    "The cluster must have as many shards as the original, and refuses clients until",
+    "the restore is complete. After an interruption, run the command again.",
+    "A time is in ISO 8601, and local if it has no zone. backup --verify lists the",
+    "times of flushes and drops; such a time restores the moment before.",
+  ],
+  examples: ["restore /var/backups/flotilla", "restore s3://backups/prod --until 2026-03-01T14:30:00Z"],
+  takesKeys: false,
+  plan: ([source], options) =>
+    options.abandon === undefined ? planRestore(source, options) : planAbandon(source, options),
+};
+
+function planRestore(source: Uint8Array | undefined, options: Options): JobAction {
+  if (source === undefined)
+    throw new UsageError("restore needs the backup: a directory or s3://bucket/prefix");
+  const untilMs = options.until instanceof Uint8Array ? untilOf(options.until) : undefined;
+  const skipsUsers = options.skipUsers !== undefined;
+  return {
+    job: async (context) => {
+      if (context.keyspace !== undefined)
+        context.warn("--keyspace has no effect: a restore fills all keyspaces");
+      const store = openStore(fromUtf8(source), context.variables);
+      return restoredReply(await restore(store, await context.connect(), context, { untilMs, skipsUsers }));
+    },
+  };
+}
+
+function planAbandon(source: Uint8Array | undefined, { until }: Options): JobAction {
+  if (source !== undefined || until !== undefined)
+    throw new UsageError("--abandon takes no backup and no time");
+  return {
+    job: async (context) => {
+      const abandoned = await abandonRestore(await context.connect(), context);
+      const text = abandoned
+        ? "abandoned the restore; the cluster is empty"
+        : "no restore is running; nothing was changed";
+      return textReply(true, text, { abandoned });
+    },
+  };
+}
+
+function untilOf(text: Uint8Array): number {
+  const timeMs = parseTime(fromUtf8(text));
+  if (timeMs !== undefined) return timeMs;
+  throw new UsageError(
+    `--until needs a time such as 2026-03-01T14:30:00Z or "2026-03-01 14:30", found ${quote(text)}`,
+  );
+}
+
+function restoredReply({ untilMs, ...result }: RestoreResult): Reply {
+  const until = formatTime(untilMs);
+  const parts = [
+    counted(result.keys, "key"),
+    ...(
+      [
+        [result.writes, "later write", "later writes"],
+        [result.keyspaces, "keyspace", "keyspaces"],
+        [result.users, "user", "users"],
+        [result.libraries, "function library", "function libraries"],
+      ] as const
+    ).flatMap(([count, noun, plural]) => (count === 0 ? [] : counted(count, noun, plural))),
+  ];
+  return textReply(true, `restored backup ${result.backup} as of ${until}: ${parts.join(", ")}`, {
+    ...result,
+    until,
+  });
+}
