@@ -1,33 +1,11 @@
-/** Moves data from a Redis server into a cluster and back, and compares it. */
-import { expect } from "bun:test";
-import { dirname } from "node:path";
-import { cli } from "./cli.ts";
+/** For tests that move data from a Redis server into a cluster and back. */
 import type { TestCluster } from "./cluster.ts";
-import { type Peer, type PeerProgram, run, startPeer } from "./server/redis-peers.ts";
+import { type Peer, run } from "./server/redis-peers.ts";
 import { RespClient } from "./server/resp-client.ts";
-
-export async function succeeds(cluster: TestCluster, ...args: string[]): Promise<string> {
-  const { code, output, errors } = await cli(cluster.addresses(), ...args);
-  expect(code, errors).toBe(0);
-  return output;
-}
 
 export async function empty(cluster: TestCluster): Promise<void> {
   using client = await RespClient.connect(cluster.nodes[0]!.port);
   await run(client, [["FLUSHALL"], ["FUNCTION", "FLUSH"]]);
-}
-
-/** Starts a server on the file `back.rdb`. It checks the inner structure of each value while it loads. */
-export function loadExport(program: PeerProgram, path: string): Promise<Peer> {
-  return startPeer(
-    program,
-    "--dir",
-    dirname(path),
-    "--dbfilename",
-    "back.rdb",
-    "--sanitize-dump-payload",
-    "yes",
-  );
 }
 
 /** `DEBUG DIGEST` of the data of `everyEncoding`, and what the digest omits: the state of streams. */
