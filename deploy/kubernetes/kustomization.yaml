@@ -5,6 +5,7 @@ resources:
   - services.yaml
   - statefulset.yaml
   - disruption-budget.yaml
+  # - backup.yaml
 configMapGenerator:
   - name: flotilla-scripts
     files: [start.sh]

@@ -245,3 +245,19 @@ tests:
             exp_annotations:
               summary: The nodes run different versions.
               runbook: docs/monitoring.md#flotillamixedversions
+
+  - interval: 1m
+    input_series:
+      - series: 'flotilla_backup_time_seconds{job="flotilla", instance="a"}'
+        values: 600+0x1700
+      - series: 'flotilla_backup_time_seconds{job="without backups", instance="b"}'
+        values: 0+0x1700
+    alert_rule_test:
+      - { alertname: FlotillaBackupOverdue, eval_time: 26h10m, exp_alerts: [] }
+      - alertname: FlotillaBackupOverdue
+        eval_time: 26h40m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: flotilla }
+            exp_annotations:
+              summary: The last backup is more than 26 hours old.
+              runbook: docs/monitoring.md#flotillabackupoverdue

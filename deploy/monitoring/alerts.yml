@@ -145,3 +145,12 @@ groups:
         annotations:
           summary: "The nodes run different versions."
           runbook: docs/monitoring.md#flotillamixedversions
+
+      - alert: FlotillaBackupOverdue
+        expr: time() - max by (job) (flotilla_backup_time_seconds > 0) > 26 * 3600
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The last backup is more than 26 hours old."
+          runbook: docs/monitoring.md#flotillabackupoverdue

@@ -1,10 +1,12 @@
 /** Runs the commands, variables and probes of the files in `deploy/` with the real executable, in network namespaces. */
+
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { cpSync, mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { createUserCertificate } from "../../src/env/certificate-authority.ts";
 import type { CommandProcess } from "../support/command-process.ts";
+import { cronJob, timerJob } from "../support/deploy/backup-jobs.ts";
 import {
   type Container,
   ContainerNetwork,
@@ -18,6 +20,7 @@ import { eventually } from "../support/eventually.ts";
 const WAIT_MS = 25_000;
 const TEST_MS = 180_000;
 const CREATE_ADMIN = "echo secret | flotilla user set admin --new-password allkeys allchannels +@all";
+const CREATE_BACKUP_USER = /flotilla user set backup .*/.exec(documented("user set backup", "backup.md"))![0];
 const ADMIN = { FLOTILLA_USER: "admin", FLOTILLA_PASSWORD: "secret", REDISCLI_AUTH: "secret" };
 const PAIRS = "a 1 b 2 c 3 d 4 e 5 f 6";
 
@@ -190,10 +193,18 @@ describe.skipIf(!canRunContainers())("deployments", () => {
     expect(
       await outside.run('redis-cli --tls --cacert "$FLOTILLA_TLS_CA" -p 7001 --user admin mget a b c d e f'),
     ).toBe("1\n2\n3\n4\n5\n6");
+
+    createUserCertificate(tls, "backup");
+    await inside.run(CREATE_BACKUP_USER);
+    network.publish("flotilla", pods[0]!.container);
+    const { script, variables } = cronJob("/var/lib/backups");
+    const mounts = { "/etc/flotilla/tls": tls, "/var/lib/backups": network.volume("backups") };
+    expect(await succeeds(await network.create({ mounts, variables }), script)).toStartWith("saved ");
   });
 
   scenario("systemd: the unit's command and configuration file run a cluster with TLS", async (network) => {
     const certs = await certificates(network, "db$i.example");
+    createUserCertificate(certs, "backup");
     const [program, ...args] = /^ExecStart=(.*)$/m
       .exec(deployFile("systemd/flotilla.service"))![1]!
       .split(" ");
@@ -204,10 +215,14 @@ describe.skipIf(!canRunContainers())("deployments", () => {
           join(etc, "node.toml"),
           deployFile("systemd/node.toml").replace('"n1"', `"n${number}"`),
         );
-        cpSync(join(certs, "ca.crt"), join(etc, "ca.crt"));
+        for (const name of ["ca.crt", "backup.crt", "backup.key"]) cpSync(join(certs, name), join(etc, name));
         for (const type of ["crt", "key"])
           cpSync(join(certs, `n${number}.${type}`), join(etc, `node.${type}`));
-        const mounts = { "/etc/flotilla": etc, "/var/lib/flotilla": network.volume(`data-${number}`) };
+        const mounts = {
+          "/etc/flotilla": etc,
+          "/var/lib/flotilla": network.volume(`data-${number}`),
+          "/var/lib/flotilla-backup": network.volume("backups"),
+        };
         const server = await network.create({
           mounts,
           variables: { ...FEW_SHARDS, FLOTILLA_TLS_CA: "/etc/flotilla/ca.crt" },
@@ -223,6 +238,13 @@ describe.skipIf(!canRunContainers())("deployments", () => {
     await succeeds(servers[0]!, `${curl}/v1/keys/a -f -u admin:secret -X PUT -d 1`);
     expect(await servers[0]!.run(`${curl}/v1/keys/a`)).toContain("UNAUTHENTICATED");
     expect(await servers[0]!.run("redis-cli -h db2.example -p 7001 get a")).toContain("use TLS");
+
+    await servers[0]!.run(`export FLOTILLA_USER=admin FLOTILLA_PASSWORD=secret; ${CREATE_BACKUP_USER}`);
+    const { script, variables } = timerJob();
+    const exported = Object.entries(variables).map(([name, value]) => `export ${name}=${value}; `);
+    expect(
+      await servers[0]!.run(`${exported.join("")}${script} && ${script.replace(/--keep.*/, "--verify")}`),
+    ).toContain("1 key in");
   });
 });
 

@@ -99,6 +99,17 @@ describe("doctor", () => {
     expect(reply.exitCode).toBe(exitCode);
   });
 
+  test.each([
+    [undefined, "no backup was taken", "ok"],
+    [DAY_MS, "the last backup is from 1 d 0 h ago", "ok"],
+    [0, "the last backup is from 2 d 0 h ago", "warning"],
+  ])("reports a backup at %p: %s", async (backupMs, cause, health) => {
+    const found = await cluster().status();
+    const reply = doctorReply({ ...found, ...(backupMs !== undefined && { backupMs }) }, 2 * DAY_MS);
+    const { checks } = reply.json() as { checks: unknown[] };
+    expect(checks.at(-1)).toMatchObject({ health, findings: [{ cause }] });
+  });
+
   test("a cluster that cannot be reached is critical", async () => {
     const { code, output } = await cli([`127.0.0.1:${freePorts(1)[0]}`], "doctor", "--json");
     expect([code, JSON.parse(output).error.code]).toEqual([2, "UNAVAILABLE"]);

@@ -56,20 +56,34 @@ export class S3Store implements BackupStore {
 
   async create(name: string): Promise<FileSink> {
     const location = this.#locationOf(name);
-    const writer = this.#client.file(this.#prefix + name).writer({ partSize: PART_BYTES, queueSize: 1 });
-    let bufferedBytes = 0;
+    const file = this.#client.file(this.#prefix + name);
+    const held: Uint8Array[] = [];
+    let heldBytes = 0;
+    let upload: Bun.NetworkSink | undefined;
+    const send = async (): Promise<Bun.NetworkSink> => {
+      upload ??= file.writer({ partSize: PART_BYTES, queueSize: 1 });
+      for (const bytes of held.splice(0)) await upload.write(bytes);
+      heldBytes %= PART_BYTES;
+      await upload.flush();
+      return upload;
+    };
     return {
-      write: (bytes) =>
+      write: async (bytes) => {
+        held.push(bytes);
+        heldBytes += bytes.length;
+        if (heldBytes >= PART_BYTES) await attempt("write", location, send);
+      },
+      finish: () =>
         attempt("write", location, async () => {
-          await writer.write(bytes);
-          bufferedBytes += bytes.length;
-          if (bufferedBytes < PART_BYTES) return;
-          bufferedBytes %= PART_BYTES;
-          await writer.flush();
+          if (upload === undefined) await file.write(Buffer.concat(held));
+          else await (await send()).end();
         }),
-      finish: () => attempt("write", location, async () => void (await writer.end())),
-      abort: () =>
-        attempt("abort", location, async () => void (await writer.end(new Error("aborted")))).catch(() => {}),
+      abort: async () => {
+        if (upload === undefined) return;
+        // Bun cannot abort a multipart upload: even an end with an error stores the object.
+        await attempt("write", location, async () => upload!.end()).catch(() => {});
+        await this.remove(name).catch(() => {});
+      },
     };
   }
 

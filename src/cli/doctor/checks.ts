@@ -31,11 +31,14 @@ export const CHECKS: Readonly<Record<string, Check>> = {
   versions: checkVersions,
   certificates: onEachNode(checkCertificate),
   access: onEachNode(checkAccess),
+  backups: checkBackups,
 };
 
 /** The same threshold as in the alert FlotillaDiskSpaceLow. */
 const FREE_SPACE_MIN = 0.1;
 const CERTIFICATE_CRITICAL_MS = 7 * 86_400_000;
+/** The same threshold as in the alert FlotillaBackupOverdue. */
+const BACKUP_AGE_MS_MAX = 26 * 3_600_000;
 const MAKE_SPACE = "Free space or enlarge the volume. Never delete files in the data directory.";
 
 function finding(severity: Severity, node: string | null, cause: string, remedy: string): Finding {
@@ -240,6 +243,15 @@ function checkVersions(status: ClusterStatus): Iterable<Finding> {
   return upgradeText(status).map((cause) =>
     finding("warning", null, cause, "Upgrade the remaining nodes, one at a time."),
   );
+}
+
+function* checkBackups({ backupMs }: ClusterStatus, nowMs: number): Iterable<Finding> {
+  const cause =
+    backupMs === undefined ? "no backup was taken" : `the last backup is from ${ago(nowMs - backupMs)}`;
+  if (backupMs === undefined) yield finding("note", null, cause, "Run: flotilla backup <target>");
+  else if (nowMs - backupMs > BACKUP_AGE_MS_MAX)
+    yield finding("warning", null, cause, "Check the job that runs flotilla backup, or run it now.");
+  else yield finding("note", null, cause, "To check its files, run: flotilla backup <target> --verify");
 }
 
 function* checkCertificate({ id, tls }: NodeStatus, nowMs: number): Iterable<Finding> {

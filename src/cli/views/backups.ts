@@ -37,8 +37,7 @@ function linesOf(verdict: Verdict): string[] {
     `  ${counted(report.keys, "key")}${writes} in ${counted(backup.manifest.shards, "shard")}, ${bytes(backup.bytes)}`,
     `  covers ${formatCoverage(backup)}`,
     ...report.events.map(
-      ({ keyspace, kind, timeMs }) =>
-        `  ${kind} of keyspace ${keyspace} at ${formatTime(timeMs)}; to undo it: --until ${formatTime(timeMs - 1)}`,
+      ({ keyspace, kind, timeMs }) => `  ${kind} of keyspace ${keyspace} at ${formatTime(timeMs)}`,
     ),
   ];
 }

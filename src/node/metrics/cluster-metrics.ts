@@ -7,7 +7,7 @@ import { gauge, type Metric, seconds } from "./metric.ts";
 
 export function clusterMetrics(
   status: NodeStatus,
-  { nodes, replicaSets }: Membership,
+  { metadata, nodes, replicaSets }: Membership,
   isUp: (node: NodeId) => boolean,
 ): Metric[] {
   const { id: self, leaderless, shards } = status;
@@ -44,6 +44,11 @@ export function clusterMetrics(
           current.voters.length !== desiredVoters.length ||
           desiredVoters.some((node) => !current.voters.includes(node)),
       ).length,
+    ),
+    gauge(
+      "flotilla_backup_time_seconds",
+      "The latest time that a backup covers, in Unix time; 0: none.",
+      seconds(metadata.backupMs ?? 0),
     ),
     gauge(
       "flotilla_leaderless_hints",

@@ -1,0 +1,68 @@
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { randomBytes } from "node:crypto";
+import { findBackup } from "../../src/backup/format/backups.ts";
+import { verifyBackup } from "../../src/backup/format/verify.ts";
+import { openStore } from "../../src/backup/store/open-store.ts";
+import { PIECE_BYTES } from "../../src/backup/store/store.ts";
+import { connect } from "../../src/client/client.ts";
+import { openTarget } from "../support/backups.ts";
+import { BUCKET, type S3Server, startS3Server, WEED } from "../support/s3-server.ts";
+import { startMemoryNodes } from "../support/server/memory-node.ts";
+
+const TEST_MS = 60_000;
+
+describe.skipIf(WEED === null)("S3", () => {
+  let server: S3Server;
+  beforeAll(async () => {
+    server = await startS3Server();
+  }, TEST_MS);
+  afterAll(() => server[Symbol.asyncDispose]());
+  const storeAt = (prefix: string) => openStore(`s3://${BUCKET}/${prefix}`, server.variables);
+
+  test.each([1, PIECE_BYTES, 9 * PIECE_BYTES + 1])(
+    "a file of %d bytes appears when it is finished, and not when it is aborted",
+    async (length) => {
+      const store = storeAt(`files ${length}/ü+&/`);
+      const content = randomBytes(length);
+      for (const end of ["abort", "finish"] as const) {
+        const sink = await store.create(end);
+        for (let at = 0; at < length; at += 700_000) await sink.write(content.subarray(at, at + 700_000));
+        await sink[end]();
+      }
+      expect(Buffer.concat(await Array.fromAsync((await store.read("finish"))!)).equals(content)).toBe(true);
+      expect(await store.list()).toEqual(["finish"]);
+      expect(await store.read("abort")).toBeUndefined();
+    },
+    TEST_MS,
+  );
+
+  test(
+    "backups are saved, verified and deleted",
+    async () => {
+      const [only] = await startMemoryNodes(1, { shards: 2 });
+      using client = await connect(`127.0.0.1:${only!.port}`);
+      try {
+        const store = storeAt("cluster");
+        const target = await openTarget(client, store);
+        await target.take();
+        await client.put("k", "v");
+        const { manifest } = await target.take();
+        expect(await target.prune(1)).toHaveLength(1);
+        expect((await target.backups()).map((backup) => backup.manifest.id)).toEqual([manifest.id]);
+        expect((await verifyBackup(await findBackup(store))).keys).toBe(1);
+      } finally {
+        await only!.node.stop();
+      }
+    },
+    TEST_MS,
+  );
+
+  test("a wrong key is an error, and not an empty target", async () => {
+    const store = openStore(`s3://${BUCKET}`, { ...server.variables, AWS_SECRET_ACCESS_KEY: "wrong" });
+    await expect(store.list()).rejects.toThrow(`cannot list s3://${BUCKET}: `);
+    await expect(store.read("manifest.json")).rejects.toMatchObject({ code: "STORE_FAILED" });
+    const sink = await store.create("file");
+    await sink.write(Uint8Array.of(1));
+    await expect(sink.finish()).rejects.toMatchObject({ code: "STORE_FAILED" });
+  });
+});
