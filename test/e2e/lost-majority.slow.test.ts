@@ -1,8 +1,11 @@
 /** A majority of the cluster is lost for good, with its disks. `cli recover` continues from the node that is left. */
+
 import { expect, test } from "bun:test";
+import { utf8 } from "../../src/lib/bytes.ts";
 import { cli } from "../support/cli.ts";
 import { withCluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
+import { askNode } from "../support/raw-connection.ts";
 
 const SHARDS = 4;
 const KEYS = 200;
@@ -29,6 +32,7 @@ test("one node of three is left: it continues with its data, lost nodes stay out
     });
     expect(shown).toMatchObject({ code: 1, output: "nothing was changed\n" });
     expect(shown.errors).toContain("Run it again with --yes");
+    const beforeRecoveryMs = Date.now();
     const recovered = await cli([n1.address], "recover", "--yes");
     expect(recovered).toMatchObject({
       code: 0,
@@ -38,6 +42,13 @@ test("one node of three is left: it continues with its data, lost nodes stay out
     const client = await cluster.connect({ addresses: [n1.address] });
     for (let i = 0; i < KEYS; i++) expect(await client.getText(`key:${i}`)).toBe(`value ${i}`);
     await client.put("after", "recovery");
+    // The lost nodes may have issued revisions that n1 never saw.
+    const read = await askNode(n1.port, {
+      kind: "getWithRevision",
+      key: utf8("after"),
+      consistency: "linearizable",
+    });
+    expect(read.kind === "value" && read.revision).toBeGreaterThan(1000 * beforeRecoveryMs);
 
     // n2 still has its disk, and a log that says that it may vote.
     await n2.start();
