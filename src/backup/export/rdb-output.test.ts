@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { testJob } from "../../../test/support/test-job.ts";
+import { MAX_ID, MIN_ID } from "../../data/stream/id.ts";
 import { fromUtf8, utf8 } from "../../lib/bytes.ts";
 import { checkFile } from "../../redis/rdb/file-check.ts";
 import { RdbFileReader } from "../../redis/rdb/file-reader.ts";
@@ -20,12 +21,17 @@ function list(key: string, keyspace: string, partCount: number, failure?: Error)
   return { kind: "key", keyspace, key: utf8(key), expiresAtMs: 5, value: { type: "parts", parts: parts() } };
 }
 
-test("a collection gets its count afterwards, or is taken back, whether it is buffered or already in the file", async () => {
+function newOutput() {
   const directory = mkdtempSync(join(tmpdir(), "flotilla-rdb-"));
   const job = testJob();
   const file = job.env.fs.open(join(directory, "dump.rdb"), "create");
   rmSync(directory, { recursive: true });
   const output = new RdbOutput(file, job);
+  return { job, file, output };
+}
+
+test("a collection gets its count afterwards, or is taken back, whether it is buffered or already in the file", async () => {
+  const { file, output } = newOutput();
   const failure = new Refusal("the key changed");
   await output.write(list("small", "default", 1));
   await expect(output.write(list("lost", "1", 1, failure))).rejects.toBe(failure);
@@ -45,5 +51,16 @@ test("a collection gets its count afterwards, or is taken back, whether it is bu
     [1, "large", 5, 24],
   ]);
   expect(reader.source.bytes(8)).not.toEqual(new Uint8Array(8));
+  file.close();
+});
+
+test("a stream that newer servers misread gets a warning", async () => {
+  const { job, file, output } = newOutput();
+  const state = () => ({ lastId: MAX_ID, maxDeletedId: MIN_ID, entriesAdded: 1, groups: [] });
+  for (const length of [16_377, 16_378, 16_379]) {
+    const elements = [{ id: MAX_ID, fields: [utf8("f"), new Uint8Array(length)] }];
+    await output.write({ ...list(`s${length}`, "default", 0), value: { type: "stream", elements, state } });
+  }
+  expect(job.warnings).toEqual([expect.stringContaining("s16378")]);
   file.close();
 });

@@ -2,6 +2,7 @@
 import { ByteWriter } from "../../../protocol/cbor.ts";
 import { DATABASES, isDatabase } from "../../../protocol/databases.ts";
 import type { Keyspace } from "../../../protocol/messages.ts";
+import { quoteKey } from "../../../protocol/quote-key.ts";
 import type { FileHandle } from "../../env/env.ts";
 import { assert } from "../../lib/assert.ts";
 import { CHECKSUM_BYTES } from "../../redis/rdb/crc64.ts";
@@ -113,6 +114,12 @@ export class RdbOutput implements Output {
     } catch (error) {
       this.#truncate(start);
       throw error;
+    }
+    if (collection.hasDisputedString) {
+      this.#job.warn(
+        `the stream ${quoteKey(item.key)} has a field or value of 16,378 or 2,097,146 bytes, which Redis 7.0 to 8.6 read, ` +
+          "but which can crash Redis 8.8 and Valkey 9.1",
+      );
     }
     const count = new ByteWriter(8);
     writeWideCount(count, collection.count);

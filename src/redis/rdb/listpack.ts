@@ -79,6 +79,11 @@ export function encodeListpack(items: readonly PackedItem[]): Uint8Array {
   return bytes;
 }
 
+/** Whether Redis 7 and Redis 8.8 expect different bytes after this string. No encoding of it suits both. */
+export function isDisputed({ length }: Uint8Array): boolean {
+  return length === 16_378 || length === 2_097_146;
+}
+
 function writeStringItem(writer: ByteWriter, bytes: Uint8Array): void {
   if (bytes.length < 64) writer.u8(0x80 | bytes.length);
   else if (bytes.length < 4096) writer.u16(0xe000 | bytes.length);

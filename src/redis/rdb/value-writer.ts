@@ -3,6 +3,7 @@ import { ByteWriter } from "../../../protocol/cbor.ts";
 import { ID_BYTES, MIN_ID, type StreamId } from "../../data/stream/id.ts";
 import { unreachable } from "../../lib/assert.ts";
 import type { Steps } from "../command.ts";
+import { isDisputed } from "./listpack.ts";
 import { writeCount, writeLittleEndian, writeString, writeUint64 } from "./primitives.ts";
 import { encodeNode, halvesOf } from "./stream-node.ts";
 import { RDB_TYPE, type RdbEntry, type RdbGroup, type RdbValue } from "./value.ts";
@@ -38,6 +39,8 @@ export function typeByteOf({ type }: RdbValue, version: RdbVersion): number {
 export class CollectionWriter {
   /** The elements so far, or the nodes of a stream. */
   count = 0;
+  /** See `isDisputed`. */
+  hasDisputedString = false;
   #entries = 0;
   #firstId: StreamId | undefined;
 
@@ -64,6 +67,7 @@ export class CollectionWriter {
           this.count++;
           this.#entries += entries.length;
           this.#firstId ??= entries[0]!.id;
+          this.hasDisputedString ||= entries.some(({ fields }) => fields.some(isDisputed));
           writeCount(writer, ID_BYTES);
           writer.append(entries[0]!.id);
           writeString(writer, encodeNode(entries));
