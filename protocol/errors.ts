@@ -51,6 +51,8 @@ export const ERRORS = {
   LOCK_LOST: { code: 27, retryable: false, outcome: "notDone" },
   /** A restore is filling the cluster, or was interrupted. */
   RESTORING: { code: 24, retryable: false, outcome: "notDone" },
+  /** The changes after a position are no longer kept, or the position belongs to another history. */
+  COMPACTED: { code: 30, retryable: false, outcome: "notDone" },
   INTERNAL: { code: 16, retryable: false, outcome: "unknown" },
 } as const satisfies Record<string, { code: number; retryable: boolean; outcome: "notDone" | "unknown" }>;
 

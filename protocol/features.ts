@@ -54,6 +54,8 @@ export const LEVELS = [
       "clientLists",
       /** Hashes, lists, sets, sorted sets and streams. */
       "collections",
+      /** Watchers and backups read changes from the logs of the groups. */
+      "changeFeed",
       /** The metadata has an epoch, and a backup can be restored into the cluster. */
       "restore",
       /** Online backups, and the time of the last one in the system group. */

@@ -27,6 +27,8 @@ export const BATCH_KEYS_MAX = 10_000;
 export const TRANSACTION_ITEMS_MAX = 1024;
 /** Most revisions that a comparison may list. */
 export const REVISIONS_MAX = 64;
+/** Most keys and prefixes in one request for changes. */
+export const WATCH_FILTERS_MAX = 128;
 /** Most keyspaces at one time, and the highest keyspace id. */
 export const KEYSPACES_MAX = 1024;
 export const KEYSPACE_ID_MAX = 2 ** 32 - 1;

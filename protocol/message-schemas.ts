@@ -221,6 +221,7 @@ const storage = record<StorageStatus>({
   tableBytes: number,
   cacheHitRate: nullable(number),
   logBytes: number,
+  historyMs: optional(number),
   compactions: number,
   syncMs: nullable(latency),
   slowDisk: boolean,

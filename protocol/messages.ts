@@ -48,6 +48,7 @@ import type {
   Ttl,
 } from "./data-messages.ts";
 import type { ErrorResponse } from "./errors.ts";
+import type { ChangePage, Changes, WatchStart } from "./feed-messages.ts";
 import type { NodeId } from "./ids.ts";
 import type { ChangeRestore, RestoreData } from "./restore-messages.ts";
 import type {
@@ -80,7 +81,16 @@ export type WriteRequest =
   | RestoreData
   | OpenSession;
 
-export type ReadRequest = Get | GetWithRevision | Exists | Scan | Ttl | Explain | OpenSnapshot | Query;
+export type ReadRequest =
+  | Get
+  | GetWithRevision
+  | Exists
+  | Scan
+  | Ttl
+  | Explain
+  | OpenSnapshot
+  | Query
+  | WatchStart;
 
 /** `status`: of the receiving `node`, or of the whole `cluster`. */
 export type AdminRequest =
@@ -109,7 +119,7 @@ export type AdminRequest =
   | BackupRequest
   | SplitGroup;
 
-export type ClientRequest = WriteRequest | ReadRequest | AdminRequest;
+export type ClientRequest = WriteRequest | ReadRequest | Changes | AdminRequest;
 
 export type ClientResponse =
   | { readonly kind: "pong" }
@@ -146,4 +156,6 @@ export type ClientResponse =
   | { readonly kind: "joined"; readonly cluster: JoinedCluster }
   /** To rebalance. */
   | { readonly kind: "placement"; readonly placement: PlacementStatus }
+  /** To watchStart and changes. */
+  | ChangePage
   | ErrorResponse;

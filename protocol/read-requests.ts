@@ -220,7 +220,9 @@ export const READ_REQUESTS = {
     describe: ({ shard }) => `a snapshot of shard ${shard}`,
   },
 } as const satisfies {
-  readonly [Kind in ReadRequest["kind"]]: RequestKind<Extract<ReadRequest, { readonly kind: Kind }>>;
+  readonly [Kind in Exclude<ReadRequest["kind"], "watchStart">]: RequestKind<
+    Extract<ReadRequest, { readonly kind: Kind }>
+  >;
 };
 
 function checkLease(leaseMs: number): void {

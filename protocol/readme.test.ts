@@ -1,4 +1,5 @@
 /** Compares every example, type, error, limit and slot of README.md with the code. */
+
 import { describe, expect, test } from "bun:test";
 import { utf8 } from "../src/lib/bytes.ts";
 import { frameOf, written } from "../test/support/protocol/frames.ts";
@@ -36,6 +37,7 @@ import { encodePreamble, encodePreambleReply, parsePreamble, parsePreambleReply 
 import { decodeRequest, encodeRequest } from "./request-codec.ts";
 import { REQUEST_TYPES } from "./request-kinds.ts";
 import { decodeResponse, encodeResponse, RESPONSE_TYPES } from "./response-codec.ts";
+import { shardRange } from "./shard-range.ts";
 import { slotOf } from "./slots.ts";
 
 const README = await Bun.file(new URL("README.md", import.meta.url)).text();
@@ -329,6 +331,21 @@ const requests: Record<string, ClientRequest> = {
     forwarded: false,
   },
   readCatalog: { kind: "readCatalog", known: 5, forwarded: false },
+  'watchStart of the prefix "k"': {
+    kind: "watchStart",
+    shard: shardId(0),
+    key: utf8("k"),
+    isPrefix: true,
+    cursor: undefined,
+  },
+  'changes of the prefix "k"': {
+    kind: "changes",
+    history: "0-a",
+    from: { shards: shardRange(0, 4), index: 9, offset: 0 },
+    filters: [{ key: utf8("k"), isPrefix: true }],
+    waitMs: 1000,
+    isFallback: false,
+  },
   recordBackup: { kind: "recordBackup", timeMs: 1000, forwarded: false },
   changeRequirement: { kind: "changeRequirement", name: "tls", isRequired: false, forwarded: false },
   "recover shard 3 without n2": { kind: "recover", lost: [N2], groups: [groupId(4)] },
@@ -362,6 +379,15 @@ const responses: Record<string, ClientResponse> = {
     kind: "siblings",
     values: [utf8("red"), utf8("blue")],
     context: utf8("abc"),
+  },
+  'changes: "k" was set to "v"': {
+    kind: "changes",
+    history: "0-a",
+    next: { shards: shardRange(0, 4), index: 10, offset: 0 },
+    completeMs: 1000,
+    isCut: false,
+    cursor: undefined,
+    body: Uint8Array.fromHex("8900090105416b6373657400417600"),
   },
   "keyspaces: orders": {
     kind: "keyspaces",

@@ -2,18 +2,32 @@
 
 import type { ByteWriter, CborReader } from "./cbor.ts";
 import type { FeatureName } from "./features.ts";
+import type { Changes } from "./feed-messages.ts";
 import type { ClientRequest, ReadRequest, SessionStamp, WriteRequest } from "./messages.ts";
 
 export interface RequestKind<Request extends ClientRequest = ClientRequest> {
   /** Its frame type, and in a shard's log its first byte. A number is never given a second meaning. */
   readonly type: number;
   /** `write`: goes through a shard's log, so its outcome is unknown when no answer comes. */
-  readonly access: Request extends WriteRequest ? "write" : Request extends ReadRequest ? "read" : "admin";
+  readonly access: Request extends WriteRequest
+    ? "write"
+    : Request extends ReadRequest | Changes
+      ? "read"
+      : "admin";
   /**
    * What serves it: the shard of its `key`, of the keys of a `batch`, or the `shard` that it names; for a `scan`, one shard or all;
-   * the `node` that received it; or the cluster's `keyspaces`, `administration` or `backup` service.
+   * the change `feed`; the `node` that received it; or the cluster's `keyspaces`, `administration` or `backup` service.
    */
-  readonly target: "key" | "batch" | "shard" | "scan" | "node" | "keyspaces" | "administration" | "backup";
+  readonly target:
+    | "key"
+    | "batch"
+    | "shard"
+    | "scan"
+    | "feed"
+    | "node"
+    | "keyspaces"
+    | "administration"
+    | "backup";
   /** Whether a client may send it again when no answer came: always, or only with the same session stamp. */
   readonly retry: Request extends { readonly stamp: SessionStamp } ? "withSession" : "always";
   /** `false`: a node serves it before it knows of any shards. */

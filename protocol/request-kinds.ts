@@ -1,17 +1,18 @@
 /**
  * Every kind of request, described once: its number on the wire, its body, and what routers, forwarders and clients have to know
- * about it. A new kind needs its message in `messages.ts`, a row in one of the three tables here, and the code that executes it.
+ * about it. A new kind needs its message in `messages.ts`, a row in one of the tables here, and the code that executes it.
  */
 
 import { ADMIN_REQUESTS } from "./admin-requests.ts";
 import type { FeatureName } from "./features.ts";
+import { FEED_REQUESTS } from "./feed-codec.ts";
 import type { ClientRequest, ReadRequest, WriteRequest } from "./messages.ts";
 import { quoteKey } from "./quote-key.ts";
 import { READ_REQUESTS } from "./read-requests.ts";
 import type { RequestKind } from "./request-kind.ts";
 import { WRITE_REQUESTS } from "./write-requests.ts";
 
-const KINDS = { ...WRITE_REQUESTS, ...READ_REQUESTS, ...ADMIN_REQUESTS };
+const KINDS = { ...WRITE_REQUESTS, ...READ_REQUESTS, ...FEED_REQUESTS, ...ADMIN_REQUESTS };
 
 type Name = ClientRequest["kind"];
 

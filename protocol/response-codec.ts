@@ -1,9 +1,11 @@
 /** Responses as frames. `README.md` has every body as a table. */
+
 import { unreachable } from "../src/lib/assert.ts";
 import { clockOf, setClock, setTime, timeOf } from "./causal-clock.ts";
 import { type ByteWriter, CborReader } from "./cbor.ts";
 import { decodeObject, encodeObject } from "./cbor-object.ts";
 import { ERRORS, errorName, ProtocolError } from "./errors.ts";
+import { decodeChangePage, encodeChangePage } from "./feed-codec.ts";
 import { beginFrame, endFrame, FLAG_CLOCK, type Frame } from "./frame.ts";
 import { isNodeId } from "./ids.ts";
 import { KEY_TYPES } from "./key-types.ts";
@@ -39,6 +41,7 @@ export const RESPONSE_TYPES = {
   joined: 139,
   placement: 141,
   siblings: 145,
+  changes: 150,
   error: 191,
 } as const satisfies Record<ClientResponse["kind"], number>;
 
@@ -143,6 +146,9 @@ export function encodeResponseBody(writer: ByteWriter, response: ClientResponse)
     case "placement":
       writer.append(encodeObject(response.placement));
       return;
+    case "changes":
+      encodeChangePage(writer, response);
+      return;
     case "error":
       encodeError(writer, response);
       return;
@@ -189,6 +195,8 @@ export function decodeResponseBody(type: number, reader: CborReader): ClientResp
       const { node, address } = decodeAddress(reader);
       return { kind: "snapshot", snapshot, node, address };
     }
+    case RESPONSE_TYPES.changes:
+      return decodeChangePage(reader);
     case RESPONSE_TYPES.error:
       return decodeError(reader);
     default:

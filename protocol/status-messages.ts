@@ -220,6 +220,8 @@ export interface StorageStatus {
   readonly tableBytes: number;
   readonly cacheHitRate: number | null;
   readonly logBytes: number;
+  /** The log has the changes of at least this long for watchers. Missing before 0.3.0. */
+  readonly historyMs?: number;
   readonly compactions: number;
   /**
    * How long syncs of the log took, whether the disk is too slow for the node to lead, and how often it became too slow since the

@@ -63,6 +63,10 @@ export async function runOnce(args: readonly string[], around: Surroundings): Pr
     return usage(error.message, around);
   }
   const show = (reply: Reply): void => around.writeOut(rendered(reply, parsed.settings, around.look));
+  const showAndFlush = (reply: Reply): Promise<void> => {
+    show(reply);
+    return around.flush();
+  };
   const fail = (error: unknown): void => {
     if (parsed.settings.json === true) around.writeOut(utf8(`${JSON.stringify(failureJson(error))}\n`));
     else say(`error: ${failureText(error)}`);
@@ -74,7 +78,8 @@ export async function runOnce(args: readonly string[], around: Surroundings): Pr
       assert(around.jobHost !== undefined, "a long command needs a host");
       const { ask, askSecret, writeError } = around;
       const parts = { asJson, ask, askSecret, connect, keyspace, variables, warn: say, writeError };
-      const reply = await runJob(parsed.action, await around.jobHost(), parts);
+      const reply = await runJob(parsed.action, await around.jobHost(), { ...parts, show: showAndFlush });
+      if (reply === undefined) return EXIT_OK;
       show(reply);
       return exitCodeOf(reply);
     }

@@ -56,12 +56,15 @@ export interface CommandContext {
 
 /** A long command, which runs only in a shell. It may also throw `JobError` and `FileError`. */
 export interface JobAction {
-  job(context: JobContext): Promise<Reply>;
+  /** `undefined`: the job has shown all of its output. */
+  job(context: JobContext): Promise<Reply | undefined>;
 }
 
 export interface JobContext extends Job, Pick<CommandContext, "ask" | "askSecret"> {
   /** A client of the default keyspace, which is closed after the job. */
   connect(): Promise<Client>;
+  /** Prints a reply before the job ends. Resolves when the reader has taken it. */
+  show(reply: Reply): Promise<void>;
   /** The value of `--keyspace`. */
   readonly keyspace: string | undefined;
   readonly variables: Readonly<Record<string, string | undefined>>;

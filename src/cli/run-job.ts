@@ -16,12 +16,12 @@ export interface JobHost {
 }
 
 interface JobParts
-  extends Pick<JobContext, "ask" | "askSecret" | "connect" | "keyspace" | "variables" | "warn"> {
+  extends Pick<JobContext, "ask" | "askSecret" | "connect" | "keyspace" | "show" | "variables" | "warn"> {
   readonly asJson: boolean;
   writeError(text: string): void;
 }
 
-export async function runJob(action: JobAction, host: JobHost, parts: JobParts): Promise<Reply> {
+export async function runJob(action: JobAction, host: JobHost, parts: JobParts): Promise<Reply | undefined> {
   const { asJson, writeError, ...context } = parts;
   const { env, errorColumns } = host;
   const progress = new ProgressReporter(env.clock, { asJson, columns: errorColumns, write: writeError });

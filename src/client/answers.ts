@@ -1,4 +1,5 @@
 /** What the caller of the client library receives for each kind of response. */
+import type { ChangePage } from "../../protocol/feed-messages.ts";
 import type {
   ClientResponse,
   ClusterStatus,
@@ -82,6 +83,7 @@ export const SNAPSHOT = answer<"snapshot", OpenedSnapshot>("snapshot", ({ snapsh
   snapshot,
   address,
 }));
+export const CHANGES = answer<"changes", ChangePage>("changes", (page) => page);
 /** To openSession. */
 export const SESSION = answer("integer", ({ value }) => Number(value));
 

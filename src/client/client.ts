@@ -19,6 +19,7 @@ export type { Keyspace, KeyspaceMode, QuorumLevel, QuorumSettings } from "../../
 export type { BytesReply } from "../../protocol/resp-reply.ts";
 export type { OperationResult, TransactionResult } from "../../protocol/transaction-messages.ts";
 export { parseAddress } from "../lib/address.ts";
+export type { SlotRange, WatchEvent, WatchEventKind } from "../watch/watch-event.ts";
 export type { Siblings } from "./answers.ts";
 export type { Bytes, CommandArgument } from "./bytes.ts";
 export type { Client } from "./cluster-client.ts";
@@ -41,3 +42,4 @@ export type { ClientCounts } from "./request-runner.ts";
 export type { ScanOptions, SnapshotOptions } from "./scan.ts";
 export type { Comparison, ConditionalOperations, Operation } from "./transactions/compare-and-run.ts";
 export type { Transaction, TransactionOptions } from "./transactions/transaction.ts";
+export type { Watcher, WatchOptions } from "./watch/watcher.ts";

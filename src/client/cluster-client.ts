@@ -67,6 +67,8 @@ import { type ScanOptions, scanShards } from "./scan.ts";
 import { SIGNATURES } from "./signatures.ts";
 import { type ConditionalOperations, compareAndRun } from "./transactions/compare-and-run.ts";
 import { runTransaction, type TransactionBody, type TransactionOptions } from "./transactions/transaction.ts";
+import { type FeedSources, feedSources } from "./watch/feed-source.ts";
+import { Watcher, type WatchOptions } from "./watch/watcher.ts";
 
 /** As in Redis, a password alone is that of this user. */
 const DEFAULT_USER = "default";
@@ -87,6 +89,7 @@ export class Client {
 
   readonly #runner: RequestRunner;
   readonly #commands: CommandRunner;
+  readonly #feeds: FeedSources;
   readonly #keyspace: Keyspace | undefined;
   /** Runs requests on keys, in the client's keyspace. */
   readonly #keys: KeyRunner;
@@ -97,7 +100,13 @@ export class Client {
   /** The settings of a leaderless keyspace. */
   readonly #quorum: Keyspace["quorum"];
 
-  private constructor(runner: RequestRunner, commands: CommandRunner, keyspace?: Keyspace) {
+  private constructor(
+    runner: RequestRunner,
+    commands: CommandRunner,
+    feeds: FeedSources,
+    keyspace?: Keyspace,
+  ) {
+    this.#feeds = feeds;
     this.#commands = commands;
     this.#keyspace = keyspace;
     this.#runner = runner;
@@ -132,7 +141,7 @@ export class Client {
         site,
       );
     }
-    return new Client(runner, new CommandRunner(runner, settings, env));
+    return new Client(runner, new CommandRunner(runner, settings, env), feedSources(runner));
   }
 
   /**
@@ -141,8 +150,8 @@ export class Client {
    * on its keys fail with NO_KEYSPACE, even if a new keyspace has the same name.
    */
   async keyspace(name: string): Promise<Client> {
-    if (name === DEFAULT_KEYSPACE) return new Client(this.#runner, this.#commands);
-    return new Client(this.#runner, this.#commands, await findKeyspace(this.#runner, name));
+    if (name === DEFAULT_KEYSPACE) return new Client(this.#runner, this.#commands, this.#feeds);
+    return new Client(this.#runner, this.#commands, this.#feeds, await findKeyspace(this.#runner, name));
   }
 
   /** Creates a keyspace. Rejects with BAD_REQUEST if the name is taken. */
@@ -360,6 +369,18 @@ export class Client {
    */
   scan(options: ScanOptions = {}): AsyncGenerator<KeyValue, void> {
     return scanShards(this.#keys, this.#runner.hasCollections ? options : { ...options, withTypes: false });
+  }
+
+  /**
+   * Follows the changes of one `key`, of the keys with a `prefix`, or of all keys. The events of a key come in order, once and without
+   * gaps, also across failovers.
+   *
+   * ```ts
+   * for await (const event of store.watch({ prefix: "config/" })) console.log(event.kind, event.keyText, event.valueText);
+   * ```
+   */
+  watch(options?: WatchOptions): Watcher {
+    return new Watcher(this.#feeds(this.#keyspace), options);
   }
 
   /**

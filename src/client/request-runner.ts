@@ -144,6 +144,10 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     return this.#options.requestTimeoutMs;
   }
 
+  get isClosed(): boolean {
+    return this.#closed;
+  }
+
   get counts(): ClientCounts {
     return { requests: this.#routed, redirected: this.#misrouted };
   }
@@ -162,6 +166,10 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
 
   timer(delayMs: number, callback: () => void): Timer {
     return this.#env.clock.timer(delayMs, callback);
+  }
+
+  endOfTurn(callback: () => void): void {
+    this.#env.clock.endOfTurn(callback);
   }
 
   /** Resolves after `delayMs`. */

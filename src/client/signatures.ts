@@ -127,6 +127,8 @@ export const SIGNATURES = {
       SYNONYMS,
     ),
   },
+  // `Watcher` checks the options, so that it can report the error.
+  watch: { options: (given) => given },
   command,
   commandBytes: command,
 

@@ -50,3 +50,9 @@ export function concatBytes(parts: readonly Uint8Array[]): Uint8Array {
   // Not a Buffer: its `slice` does not copy, while a Uint8Array's does.
   return new Uint8Array(joined.buffer, joined.byteOffset, joined.length);
 }
+
+export function startsWith(bytes: Uint8Array, prefix: Uint8Array): boolean {
+  if (bytes.length < prefix.length) return false;
+  for (let at = 0; at < prefix.length; at++) if (bytes[at] !== prefix[at]) return false;
+  return true;
+}

@@ -21,8 +21,16 @@ import { SystemMachine } from "../cluster/system/system-machine.ts";
 import type { FileLock } from "../env/env.ts";
 import { DEFAULT_REPAIR } from "../quorum/repair.ts";
 import type { KeyStore } from "../server/redis/pubsub/event-source.ts";
-import { addressOf, DEFAULT_LIMITS, moveLimitsOf } from "../settings/config.ts";
-import { progressOf } from "../shard/feed/group-progress.ts";
+import {
+  addressOf,
+  DEFAULT_HISTORY_MS,
+  DEFAULT_LIMITS,
+  logBytesOf,
+  moveLimitsOf,
+} from "../settings/config.ts";
+import { ChangeFeed } from "../shard/feed/change-feed.ts";
+import { historyOf } from "../shard/feed/history.ts";
+import { leaderAgeMs } from "../shard/feed/leader-age.ts";
 import { LogStore } from "../shard/log/log-store.ts";
 import { PauseDetector } from "../shard/read/pause-detector.ts";
 import { ReplicaHost } from "../shard/replica-host.ts";
@@ -109,7 +117,8 @@ export async function buildComponents(
     logStore,
     seals,
     stats: services.stats,
-    logBytesMax: services.options.logBytesMax ?? DEFAULT_LIMITS.logBytesMax,
+    logBytesMax: services.options.logBytesMax ?? logBytesOf(services.config),
+    historyMs: services.config.historyMs ?? DEFAULT_HISTORY_MS,
     waitingRequestsMax: services.waiting.requestsMax,
     network: services.peers,
     onFatal,
@@ -117,11 +126,22 @@ export async function buildComponents(
       eventLoop.tick(env.clock.nowMs());
       services.clock.check();
       reconciler.tick();
+      feed.tick();
     },
     onMaintenance: () => {
       reconciler.maintain();
       readiness.observe();
     },
+  });
+  const silentMs = (node: NodeId): number => (node === id ? 0 : services.peers.silentMs(node));
+  const feed: ChangeFeed = new ChangeFeed({
+    clock: env.clock,
+    clusterMs: () => services.clock.wallMs(),
+    log: env.log,
+    logStore,
+    history: () => historyOf(membership.metadata),
+    ageMs: (replica) => leaderAgeMs(replica, env.clock.nowMs(), silentMs),
+    authorize: (request) => services.access.authorize(request),
   });
   const leaderless = createQuorumService({
     env,
@@ -161,6 +181,7 @@ export async function buildComponents(
     stats: services.stats,
     calls: services.server.commandRunner,
     keyEvents: services.server.keyEvents,
+    feed,
     slotOfKeyspace: (keyspace) => keyspaces.slotOf(keyspace),
     leaderless,
     isMetadataSaved: () => identityFile.metadata === membership.savedMetadata,
@@ -229,6 +250,7 @@ export async function buildComponents(
     waitsFor: () => services.waitsFor(),
   });
   const { backups, router, status } = buildRouter(services, {
+    feed,
     readiness,
     administrators,
     requirements,
@@ -262,7 +284,7 @@ export async function buildComponents(
     onMetadataChanged: () => router.metadataChanged(),
   });
 
-  services.server.keyEvents.store = keyStoreOf(services, { host, replicas, keyspaces });
+  services.server.keyEvents.store = keyStoreOf(services, { host, replicas, keyspaces }, silentMs);
   replicas.recover();
   host.start();
   return {
@@ -290,16 +312,18 @@ export async function buildComponents(
 
 /** What the feeds of key events need to know about this node's replicas and keyspaces. */
 function keyStoreOf(
-  { config, env, peers }: Services,
+  { env }: Services,
   { host, replicas, keyspaces }: Pick<Components, "host" | "replicas" | "keyspaces">,
+  silentMs: (node: NodeId) => number,
 ): KeyStore {
-  const silentMs = (node: NodeId): number => (node === config.id ? 0 : peers.silentMs(node));
   return {
     watch: () => replicas.watchKeys(),
     progress: () =>
       host.replicas.flatMap((replica) => {
         const machine = replicas.machineOf(replica.group);
-        return machine === undefined ? [] : progressOf(replica, machine.data, env.clock.nowMs(), silentMs);
+        if (machine === undefined) return [];
+        const { shards, revision } = machine.data;
+        return { shards, revision, ageMs: leaderAgeMs(replica, env.clock.nowMs(), silentMs) };
       }),
     nameOf: (keyspace) => (keyspace < keyspaces.metadata.next ? keyspaces.nameOf(keyspace) : undefined),
     drops: () => keyspaces.metadata.drops,

@@ -11,10 +11,13 @@ import type { Recovery } from "../cluster/membership/recovery.ts";
 import type { Placement } from "../cluster/placement/placement.ts";
 import { groupsOf } from "../cluster/system/cluster-metadata.ts";
 import { topologyOf } from "../cluster/topology.ts";
+import { FeedRouter } from "../routing/feed-router.ts";
 import { Forwarder } from "../routing/forwarder.ts";
 import { RaftMode } from "../routing/raft-mode.ts";
 import { Router } from "../routing/router.ts";
 import { DEFAULT_LIMITS } from "../settings/config.ts";
+import type { ChangeFeed } from "../shard/feed/change-feed.ts";
+import { historyOf } from "../shard/feed/history.ts";
 import type { Components } from "./components.ts";
 import { createQuorumMode } from "./leaderless.ts";
 import type { Services } from "./services.ts";
@@ -33,6 +36,7 @@ interface RouterDependencies
     | "replicas"
     | "restores"
   > {
+  readonly feed: ChangeFeed;
   readonly placement: Placement;
   readonly recovery: Recovery;
   readonly administrators: Administrators;
@@ -119,6 +123,14 @@ export function buildRouter(
     shards: () => membership.replicaSets.length,
     clock,
     forwarder,
+    feed: new FeedRouter({
+      self: id,
+      host,
+      feed: dependencies.feed,
+      history: () => historyOf(membership.metadata),
+      mode: raftMode,
+      network: services.peers,
+    }),
     newKeyspaceWaitMs: services.timings.forwardWaitMs,
     scanLimits: DEFAULT_LIMITS.scans,
     snapshots,

@@ -13,7 +13,7 @@ import type { Engine } from "../storage/engine.ts";
 import { decodeRecord } from "./core/record-format.ts";
 import type { ReplicaSets } from "./core/replica-sets.ts";
 import type { Actor } from "./core/version.ts";
-import { REPLICAS_UNKNOWN, unreachable } from "./errors.ts";
+import { NO_FEED, REPLICAS_UNKNOWN, unreachable } from "./errors.ts";
 import { explainKey } from "./key-versions.ts";
 import { KeyWriter } from "./key-writer.ts";
 import type { Questions } from "./questions.ts";
@@ -98,6 +98,9 @@ export class Coordinator {
         return;
       case "openSnapshot":
         reply(errorResponse("BAD_REQUEST", "a leaderless keyspace has no snapshots; scan without one"));
+        return;
+      case "watchStart":
+        reply(NO_FEED);
         return;
       case "get":
       case "exists":

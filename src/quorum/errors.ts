@@ -42,3 +42,8 @@ export function partlyWritten(cause: ErrorResponse): ErrorResponse {
     `a part of the batch may have been written; for one of its keys: ${cause.message}`,
   );
 }
+
+export const NO_FEED = errorResponse(
+  "BAD_REQUEST",
+  "a leaderless keyspace cannot be watched, because its writes have no order; use a keyspace of the mode raft",
+);

@@ -148,7 +148,7 @@ export class RaftMode implements Mode {
     if (reads && canReadStale(replica, request)) {
       replica.readStale(shard, request, sink, requestId, clock.nowMs());
     } else if (replica === undefined || !replica.isLeader) {
-      sink.reply(requestId, this.#redirect(shard, leaders.leaderOf(shard)));
+      sink.reply(requestId, this.redirect(shard, leaders.leaderOf(shard)));
     } else if (reads) {
       replica.read(shard, request, sink, requestId, this.#turn.nowMs());
     } else {
@@ -181,7 +181,8 @@ export class RaftMode implements Mode {
     }
   }
 
-  #redirect(shard: ShardId, leader: NodeId | undefined): ErrorResponse {
+  /** The response for a request that this node cannot serve, because it does not lead the shard. */
+  redirect(shard: ShardId, leader: NodeId | undefined): ErrorResponse {
     if (leader === undefined || leader === this.#deps.self) return this.unavailable(shard);
     this.#deps.stats.redirected++;
     const address = this.#deps.addressOf(leader);

@@ -31,7 +31,9 @@ import type { Keyspaces } from "../cluster/keyspaces.ts";
 import { partLimit } from "../data/scan-pages.ts";
 import type { Clock } from "../env/env.ts";
 import { unreachable } from "../lib/assert.ts";
+import { NO_FEED } from "../quorum/errors.ts";
 import type { ScanSnapshots } from "../shard/read/scan-snapshots.ts";
+import type { FeedRouter } from "./feed-router.ts";
 import type { Forwarder } from "./forwarder.ts";
 import { GatherScan } from "./gather-scan.ts";
 import { NewKeyspaces } from "./new-keyspaces.ts";
@@ -46,6 +48,7 @@ export interface RouterDependencies {
   /** How long a request that may be forwarded waits for a keyspace that this node has not heard of. */
   readonly newKeyspaceWaitMs: number;
   readonly forwarder: Forwarder;
+  readonly feed: FeedRouter;
   readonly scanLimits: { readonly gathers: ScanLimits; readonly shardScans: ScanLimits };
   readonly topology: (request: TopologyRequest) => ClientResponse;
   readonly nodeStatus: () => ClientResponse;
@@ -205,6 +208,13 @@ export class Router implements RequestHandler {
         const onShard = request as RequestTo<"shard">;
         if (this.#refusesShard(onShard.shard, sink, requestId)) return;
         forwarder.execute(onShard.shard, onShard, sink, requestId, routing);
+        break;
+      }
+      case "feed": {
+        const changes = request as RequestTo<"feed">;
+        if (this.#refusesShard(shardId(changes.from.shards.end - 1), sink, requestId)) return;
+        if (this.#isLeaderless(changes.keyspace)) sink.reply(requestId, NO_FEED);
+        else this.#deps.feed.execute(changes, sink, requestId, routing);
         break;
       }
       case "keyspaces":

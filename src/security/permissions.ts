@@ -1,7 +1,7 @@
 /**
  * What a user may do, made ready for being asked for each command. The checks allocate nothing.
  */
-import { compareBytes, equalBytes, fromUtf8, prefixEnd, utf8 } from "../lib/bytes.ts";
+import { compareBytes, equalBytes, fromUtf8, prefixEnd, startsWith, utf8 } from "../lib/bytes.ts";
 import { globMatches, globPrefix } from "../lib/glob.ts";
 import type { User } from "./user.ts";
 
@@ -161,10 +161,4 @@ function isWithin(prefix: Uint8Array, start: Uint8Array, end: Uint8Array | undef
   if (end === undefined) return prefix.length === 0;
   const after = prefixEnd(prefix);
   return after === undefined || compareBytes(end, after) <= 0;
-}
-
-function startsWith(bytes: Uint8Array, prefix: Uint8Array): boolean {
-  if (bytes.length < prefix.length) return false;
-  for (let at = 0; at < prefix.length; at++) if (bytes[at] !== prefix[at]) return false;
-  return true;
 }

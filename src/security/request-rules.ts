@@ -4,11 +4,12 @@
  */
 
 import { isDatabase } from "../../protocol/databases.ts";
+import type { KeyFilter } from "../../protocol/feed-messages.ts";
 import { DEFAULT_KEYSPACE, type KeyspaceId } from "../../protocol/ids.ts";
 import type { ClientRequest, InKeyspace } from "../../protocol/messages.ts";
 import { REQUEST_KINDS } from "../../protocol/request-kinds.ts";
 import { itemsOf, type TransactionLists, writesOf } from "../../protocol/transaction-messages.ts";
-import { fromUtf8, nameOfBytes, utf8 } from "../lib/bytes.ts";
+import { fromUtf8, nameOfBytes, prefixEnd, utf8 } from "../lib/bytes.ts";
 import type { KeyUse, NamedCommand, Permissions } from "./permissions.ts";
 
 interface RequestRule<Request> {
@@ -69,6 +70,13 @@ export const REQUEST_RULES: {
   explain: { command: "get", keys: "read" },
   scan: { command: "scan" },
   openSnapshot: { command: "scan" },
+  watchStart: { command: ({ isPrefix }) => (isPrefix ? "scan" : "get") },
+  changes: {
+    command: ({ filters }) => {
+      if (filters === undefined) return "manage|backup";
+      return filters.some(({ isPrefix }) => isPrefix) ? "scan" : "get";
+    },
+  },
 
   closeSnapshot: ANYONE,
   ping: ANYONE,
@@ -166,6 +174,8 @@ export function authorizeKeys(
 ): RequestRefusal | undefined {
   const { keys } = REQUEST_RULES[request.kind] as RequestRule<ClientRequest>;
   if (request.kind === "scan") return refusalOfScan(permissions, request, wasCommand);
+  if (request.kind === "watchStart") return authorizeFilters(permissions, [request]);
+  if (request.kind === "changes") return authorizeFilters(permissions, request.filters);
   if (request.kind === "clear" && !wasCommand && !permissions.mayUseRange(FIRST_KEY, undefined, "write")) {
     return { reason: "key", object: "*", message: "the user has no access to all keys" };
   }
@@ -225,4 +235,18 @@ function refusalOfScan(
   }
   const message = "the user may scan only keys with a prefix that it has access to";
   return { reason: "key", object: fromUtf8(start), message };
+}
+
+/** A watcher must be allowed to read every key that it selects. Without filters it selects all keys of all keyspaces. */
+function authorizeFilters(
+  permissions: Permissions,
+  filters: readonly KeyFilter[] | undefined,
+): RequestRefusal | undefined {
+  if (filters === undefined && !permissions.hasAllKeyspaces) return refusalOfKeyspace("*");
+  const denied = (filters ?? [{ key: FIRST_KEY, isPrefix: true }]).find(({ key, isPrefix }) =>
+    isPrefix ? !permissions.mayUseRange(key, prefixEnd(key), "read") : !permissions.mayUseKey(key, "read"),
+  );
+  if (denied === undefined) return undefined;
+  const message = "the user may watch only a key or a prefix that it may read";
+  return { reason: "key", object: fromUtf8(denied.key), message };
 }

@@ -10,13 +10,7 @@ import { setCaller } from "../../protocol/caller.ts";
 import { type ErrorName, errorResponse, ProtocolError } from "../../protocol/errors.ts";
 import { type Frame, FrameReader } from "../../protocol/frame.ts";
 import { CLIENT_FRAME_BYTES_MAX } from "../../protocol/limits.ts";
-import type {
-  Authenticate,
-  ClientRequest,
-  ClientResponse,
-  ErrorResponse,
-  ReadRequest,
-} from "../../protocol/messages.ts";
+import type { Authenticate, ClientRequest, ClientResponse, ErrorResponse } from "../../protocol/messages.ts";
 import { decodeRequest } from "../../protocol/request-codec.ts";
 import type { ReplySink, RequestHandler, Routing } from "../../protocol/request-handler.ts";
 import { REQUEST_KINDS } from "../../protocol/request-kinds.ts";
@@ -26,7 +20,7 @@ import { REQUEST_RULES } from "../security/request-rules.ts";
 import { type Access, UNKNOWN_USERS } from "./access.ts";
 import { BufferedConnection, type ConnectionProtocol } from "./buffered-connection.ts";
 import { ClientIdentity } from "./client-identity.ts";
-import { DeferredReads, isDeferrable } from "./deferred-reads.ts";
+import { type DeferrableRequest, DeferredReads, isDeferrable } from "./deferred-reads.ts";
 import type { FlushQueue } from "./flush-queue.ts";
 import type { ServerLimits } from "./limits.ts";
 import { failureResponse } from "./request-failure.ts";
@@ -59,6 +53,13 @@ const NO_USERS = errorResponse(
 const WRONG = errorResponse("UNAUTHENTICATED", "there is no such user, or the password is wrong");
 const LATER = errorResponse("OVERLOADED", "too many attempts to authenticate; try again later");
 
+/** A watcher of all keys has one request for each group. */
+const WATCHING_MAX = 4096;
+const TOO_MANY_WATCHES = errorResponse(
+  "OVERLOADED",
+  `${WATCHING_MAX} requests of this connection wait for changes already; try again later`,
+);
+
 /** Slots do not wrap around here; `DeferredReads` wants a mask. */
 const SLOT_MASK = 0x7fff_ffff;
 /** In place of the id of a request that was answered. */
@@ -74,11 +75,13 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
   readonly #identity: ClientIdentity;
   #routing: Routing = "redirect";
   #inFlight = 0;
+  /** The requests for changes among them. They may wait for a second, so they must not keep other requests from being read. */
+  #watching = 0;
   /** By slot of a request in flight: the client's id for it, and the request if it may be sent again. */
   readonly #ids: number[] = [];
-  readonly #reads: (ReadRequest | undefined)[] = [];
+  readonly #reads: (DeferrableRequest | undefined)[] = [];
   readonly #freeSlots: number[] = [];
-  readonly #deferred = new DeferredReads();
+  readonly #deferred = new DeferredReads<DeferrableRequest>();
   /** The client's id of the request that subscribed to the topology; -1 without a subscription. */
   #subscription = -1;
   #knownView: number | undefined;
@@ -91,13 +94,13 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
   }
 
   get isIdle(): boolean {
-    return this.#inFlight === 0;
+    return this.#inFlight === this.#watching;
   }
 
   isBusy(): boolean {
     const { limits } = this.#parts;
     return (
-      this.#inFlight >= limits.requestsInFlightMax ||
+      this.#inFlight - this.#watching >= limits.requestsInFlightMax ||
       this.#identity.isChecking ||
       this.connection.output.length > limits.replyBytesPause ||
       !this.#deferred.isEmpty ||
@@ -135,7 +138,6 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
         this.connection.queueFlush();
         return;
       }
-      this.#reads[slot] = undefined;
     }
     if (response.kind === "topology") this.#knownView = response.topology.view;
     this.#freeSlots.push(slot);
@@ -146,6 +148,8 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
     const requestId = this.#ids[slot]!;
     this.#ids[slot] = ANSWERED;
     this.#inFlight--;
+    if (this.#reads[slot]?.kind === "changes") this.#watching--;
+    this.#reads[slot] = undefined;
     this.#respond(requestId, response);
   }
 
@@ -160,7 +164,6 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
       const response = failureResponse(error, env.log);
       if (this.#ids[slot] === ANSWERED) return;
       this.#deferred.answered(slot);
-      this.#reads[slot] = undefined;
       this.#answer(slot, response);
     }
   }
@@ -233,6 +236,7 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
       this.#parts.feed.add(this);
     }
     this.#inFlight++;
+    if (request.kind === "changes") this.#watching++;
     const slot = this.#freeSlots.pop() ?? this.#ids.length;
     this.#ids[slot] = frame.requestId;
     this.#reads[slot] = isDeferrable(request) ? request : undefined;
@@ -245,6 +249,7 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
     if (kind === "changeUser" && request.forwarded) {
       return errorResponse("BAD_REQUEST", "only nodes forward a changeUser");
     }
+    if (kind === "changes" && this.#watching >= WATCHING_MAX) return TOO_MANY_WATCHES;
     if (REQUEST_RULES[kind].isInternal === true) {
       return errorResponse("BAD_REQUEST", `only nodes send each other a ${kind}`);
     }
@@ -294,6 +299,7 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
 /** Roughly how many bytes a response takes. */
 function lengthOf(response: ClientResponse): number {
   if (response.kind === "value") return response.value?.length ?? 0;
+  if (response.kind === "changes") return response.body.length;
   if (response.kind !== "entries") return 0;
   let bytes = 0;
   for (const { key, value } of response.entries) bytes += key.length + value.length;

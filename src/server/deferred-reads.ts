@@ -1,4 +1,7 @@
+import type { Changes } from "../../protocol/feed-messages.ts";
 import type { ClientRequest, ReadRequest } from "../../protocol/messages.ts";
+
+export type DeferrableRequest = ReadRequest | Changes;
 
 /**
  * The reads of one connection whose values did not fit into its output. A value's length is known only when it arrives, so a
@@ -7,8 +10,8 @@ import type { ClientRequest, ReadRequest } from "../../protocol/messages.ts";
  *
  * A read stays in flight until its value is written. Repeating it therefore does not change the order of commands.
  */
-export class DeferredReads {
-  readonly #deferred = new Map<number, DeferredRead>();
+export class DeferredReads<Request extends DeferrableRequest = ReadRequest> {
+  readonly #deferred = new Map<number, { readonly request: Request; readonly bytes: number }>();
   /** By slot: the expected length of the value of a read that was sent again. */
   readonly #expected = new Map<number, number>();
   #expectedBytes = 0;
@@ -23,7 +26,7 @@ export class DeferredReads {
   }
 
   /** Keeps the read of `slot`, whose value had `bytes`. */
-  defer(slot: number, request: ReadRequest, bytes: number): void {
+  defer(slot: number, request: Request, bytes: number): void {
     this.#deferred.set(slot, { request, bytes });
   }
 
@@ -43,7 +46,7 @@ export class DeferredReads {
   }
 
   /** Removes the read of `slot`, for the caller to send it again. */
-  take(slot: number): ReadRequest {
+  take(slot: number): Request {
     const { request, bytes } = this.#deferred.get(slot)!;
     this.#deferred.delete(slot);
     this.#expected.set(slot, bytes);
@@ -56,12 +59,14 @@ export class DeferredReads {
   }
 }
 
-interface DeferredRead {
-  readonly request: ReadRequest;
-  readonly bytes: number;
-}
-
 /** Whether `request` has an answer that may be long, and may be sent a second time. */
-export function isDeferrable(request: ClientRequest): request is ReadRequest {
-  return request.kind === "get" || request.kind === "getWithRevision" || request.kind === "scan";
+export function isDeferrable(request: ClientRequest): request is DeferrableRequest {
+  const { kind } = request;
+  return (
+    kind === "get" ||
+    kind === "getWithRevision" ||
+    kind === "scan" ||
+    kind === "watchStart" ||
+    kind === "changes"
+  );
 }

@@ -35,6 +35,9 @@ export interface NodeConfig {
   readonly groups?: number | "auto" | undefined;
   /** Bandwidth limit of the whole cluster for moving replicas, if it differs from the default. */
   readonly moveMibPerSecond?: number | undefined;
+  /** How long, and within how much disk space, the log keeps changes for watchers, if these differ from the defaults. */
+  readonly historyMs?: number | undefined;
+  readonly historyMib?: number | undefined;
   /** For a Redis command on a key of another node: `forward` it, or answer MOVED. */
   readonly redirect?: "forward" | "moved";
   /** The master names that SENTINEL MASTERS lists, if they differ from the default. */
@@ -98,8 +101,6 @@ export const DEFAULT_LIMITS = {
   /** An entry that reaches this size is proposed at once; later writes of the turn go into the next entry. */
   entryBytesMax: 1 * MIB,
   waiting: { requestsMax: 65_536, forwardedBytesMax: 256 * MIB },
-  /** The log that is kept for followers that are behind. One that needs older entries gets a snapshot. */
-  logBytesMax: 256 * MIB,
   /** Most snapshots that a node sends at the same time. */
   snapshotStreamsMax: 2,
   replication: { appendBytesMax: 1 * MIB, inflightAppendsMax: 64, inflightBytesMax: 4 * MIB },
@@ -120,12 +121,19 @@ export const DEFAULT_PORT = 7001;
 export const DEFAULT_SHARDS = 64;
 export const DEFAULT_REPLICAS = 3;
 export const DEFAULT_VIRTUAL_NODES = 150;
+export const DEFAULT_HISTORY_MS = 300_000;
+/** Also the log that is kept for followers that are behind. One that needs older entries gets a snapshot. */
+export const DEFAULT_HISTORY_MIB = 256;
 export const DEFAULT_MOVE_MIB_PER_SECOND = MOVE_LIMITS.bytesPerSecond / MIB;
 
 /** The limits for moving replicas while this node leads the system group. */
 export function moveLimitsOf({ moveMibPerSecond }: NodeConfig): MoveLimits {
   if (moveMibPerSecond === undefined) return MOVE_LIMITS;
   return { ...MOVE_LIMITS, bytesPerSecond: moveMibPerSecond * MIB };
+}
+
+export function logBytesOf({ historyMib = DEFAULT_HISTORY_MIB }: NodeConfig): number {
+  return historyMib * MIB;
 }
 
 export function memberAt(id: NodeId, host: string, port: number): Member {

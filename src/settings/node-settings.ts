@@ -10,6 +10,8 @@ import { readTextFile } from "../env/text-file.ts";
 import { parseAddress } from "../lib/address.ts";
 import { faultOfLabels, isShardCount, VIRTUAL_NODES_MAX } from "./cluster-settings.ts";
 import {
+  DEFAULT_HISTORY_MIB,
+  DEFAULT_HISTORY_MS,
   DEFAULT_HOST,
   DEFAULT_MOVE_MIB_PER_SECOND,
   DEFAULT_PORT,
@@ -23,6 +25,10 @@ import { numberFrom, oneOf, type Setting, SettingError, wholeNumber } from "./se
 import { TIMING_SETTINGS } from "./timings.ts";
 
 const MOVE_MIB_PER_SECOND_MAX = 65_536;
+const WEEK_MS = 604_800_000;
+/** The log is kept in whole segments, and watchers need two of them. */
+const HISTORY_MIB_MIN = 128;
+const HISTORY_MIB_MAX = 16_384;
 
 export const NODE_SETTINGS = {
   id: setting<NodeId>({
@@ -138,6 +144,18 @@ export const NODE_SETTINGS = {
     help: "bandwidth limit of the whole cluster for moving replicas to other nodes",
     default: DEFAULT_MOVE_MIB_PER_SECOND,
     parse: numberFrom(1, MOVE_MIB_PER_SECOND_MAX),
+  }),
+  historyMs: setting<number>({
+    placeholder: "ms",
+    help: "keep changes at least this long, so that watchers and continuous backups can resume",
+    default: DEFAULT_HISTORY_MS,
+    parse: numberFrom(1000, WEEK_MS),
+  }),
+  historyMib: setting<number>({
+    placeholder: "number",
+    help: "size limit of the log that is kept for watchers and for replicas that lag",
+    default: DEFAULT_HISTORY_MIB,
+    parse: numberFrom(HISTORY_MIB_MIN, HISTORY_MIB_MAX),
   }),
   tlsCert: setting<string>({
     placeholder: "file",

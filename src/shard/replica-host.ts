@@ -17,6 +17,7 @@
  * The host does not decide which replicas belong here, nor which nodes are members of a group: `src/cluster` does. It
  * does not route requests to replicas: `src/routing` does.
  */
+
 import { type GroupId, type NodeId, type ShardId, SYSTEM_GROUP, shardOfGroup } from "../../protocol/ids.ts";
 import { SHARDS_MAX } from "../../protocol/limits.ts";
 import type { QueueStatus } from "../../protocol/messages.ts";
@@ -30,6 +31,7 @@ import type { Engine } from "../storage/engine.ts";
 import { ActiveReplicas } from "./active-replicas.ts";
 import { LeaderBalancer, type LeaderPreference } from "./leader-balancer.ts";
 import { LogFlusher, type LogFlusherOptions } from "./log/log-flusher.ts";
+import { LogHistory } from "./log/log-history.ts";
 import type { LogStore } from "./log/log-store.ts";
 import type { ReadTurn } from "./read/read-path.ts";
 import type { Replica } from "./replica.ts";
@@ -68,8 +70,10 @@ export interface HostDependencies {
   readonly logStore: LogStore;
   readonly seals: SealTracker;
   readonly stats: RequestStats;
-  /** The log keeps entries for members that lag, up to this size. Beyond it they get a snapshot. */
+  /** The log keeps entries for watchers and for members that lag, up to this size. Beyond it members get a snapshot. */
   readonly logBytesMax: number;
+  /** How long the log keeps applied entries for watchers. */
+  readonly historyMs: number;
   /** The limit of waiting requests per replica, for `queues`. */
   readonly waitingRequestsMax: number;
   readonly network: PeerNetwork;
@@ -95,6 +99,7 @@ const HANDOVER_RETRY_MS = 200;
 export class ReplicaHost implements Omit<PeerListener, "reported"> {
   /** The time for Redis commands in a turn: once for writes, and once for reads. */
   readonly budget: TurnBudget;
+  readonly history: LogHistory;
   readonly #deps: HostDependencies;
   readonly #groups = new Map<GroupId, Replica>();
   /** The same replicas by group: the system group comes first. */
@@ -135,6 +140,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     this.#deps = deps;
     const { engine, env, logStore, self, timings } = deps;
     this.budget = new TurnBudget(env.clock, () => this.keepAlive());
+    this.history = new LogHistory({ ms: deps.historyMs, bytes: deps.logBytesMax });
     this.#balancer = new LeaderBalancer(self, timings.settleMs, deps.leaderPreference);
     this.#removals = new ReplicaRemovals({ engine, logStore, fail: (error) => this.#fail(error) });
     this.#flusher = new LogFlusher(
@@ -528,10 +534,10 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
   #maintain(nowMs: number): void {
     const { logStore, seals, engine } = this.#deps;
     engine.advanceTime(seals.flushedTimeMs, seals.appliedTimeMs);
-    const oldestWanted = logStore.oldestWanted;
+    this.history.update(logStore.segments, nowMs, this.readOnlyReason !== undefined);
     const mayForget = logStore.byteLength > this.#deps.logBytesMax;
     for (const replica of this.#replicas) {
-      replica.maintain(seals.flushedIndex(replica.group), oldestWanted, mayForget);
+      replica.maintain(seals.flushedIndex(replica.group), this.history.oldestSegment, mayForget);
     }
     this.followMembers();
     if (this.declinesToLead) this.#transferAll();

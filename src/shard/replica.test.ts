@@ -820,12 +820,15 @@ test("the log is compacted up to the entries that are in tables, applied and on 
   turn();
   await flush();
   core.script({ committed: entriesFrom(1, 1, data) });
-  shard.maintain(logIndex(4), 1, false);
+  shard.maintain(logIndex(4), 2, false);
   expect(logStore.group(GROUP).firstIndex).toBe(logIndex(1));
   turn();
-  shard.maintain(logIndex(1), 1, false);
+  // Watchers keep the first segment.
+  shard.maintain(logIndex(4), 1, true);
+  expect(logStore.group(GROUP).firstIndex).toBe(logIndex(1));
+  shard.maintain(logIndex(1), 2, false);
   expect(logStore.group(GROUP).firstIndex).toBe(logIndex(2));
-  shard.maintain(logIndex(4), 1, false);
+  shard.maintain(logIndex(4), 2, false);
   expect(logStore.group(GROUP).firstIndex).toBe(logIndex(3));
 });
 
@@ -1040,11 +1043,11 @@ test("the log behind a snapshot stays while it is sent, however large the log is
   turn();
   core.script({ committed: entries.slice(3) });
   turn();
-  shard.maintain(logIndex(8), 1, true);
+  shard.maintain(logIndex(8), 2, true);
   expect(logStore.group(GROUP).firstIndex).toBe(logIndex(4));
   // This replica does not lead any more, so no member waits for the snapshot.
   core.role = "follower";
   shard.tick(0);
-  shard.maintain(logIndex(8), 1, true);
+  shard.maintain(logIndex(8), 2, true);
   expect(logStore.group(GROUP).firstIndex).toBe(logIndex(9));
 });

@@ -621,8 +621,8 @@ export class Replica {
   /**
    * Compacts the log, and moves the log's time in an idle group. To be called about once a second.
    *
-   * `flushedIndex`: the engine's tables include the entries up to here. `oldestSegmentMax`: the log store wants to
-   * delete the segments before this one. `mayForget`: the log is too large, so entries go even if a member still
+   * `flushedIndex`: the engine's tables include the entries up to here. `oldestSegmentMax`: the segments from this one
+   * on are kept for watchers, and the log store wants to delete the others. `mayForget`: the log is too large, so entries go even if a member still
    * lacks them; that member will get a snapshot.
    */
   maintain(flushedIndex: LogIndex, oldestSegmentMax: number, mayForget: boolean): void {
@@ -634,7 +634,8 @@ export class Replica {
     // A member that skips a split by a snapshot gets no replica of the child, which may still need it for a majority.
     const needed =
       mayForget && this.isRangeRecorded ? (sent ?? this.#state.index) : this.#state.replicatedIndex;
-    const compactTo = logIndex(Math.min(flushedIndex, needed, this.#state.index));
+    const unwatched = this.#log.lastIndexBefore(oldestSegmentMax);
+    const compactTo = logIndex(Math.min(flushedIndex, needed, this.#state.index, unwatched));
     if (compactTo > this.#log.compacted.index) this.#deps.logStore.compact(this.group, compactTo);
   }
 

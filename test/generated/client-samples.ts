@@ -2,7 +2,7 @@
 import { expect } from "bun:test";
 import { nodeId } from "../../protocol/ids.ts";
 import type { AsyncMethodName } from "../../src/client/checked-methods.ts";
-import type { Client } from "../../src/client/client.ts";
+import type { Client, Watcher } from "../../src/client/client.ts";
 import { utf8 } from "../../src/lib/bytes.ts";
 import { EXPIRES_AT_MS, isLive, type KeyState, type KeyspaceKind, RAFT_KINDS, VALUE } from "./key-states.ts";
 
@@ -64,6 +64,14 @@ export function keySamples(key: string, state: KeyState) {
     ],
     expiresAt: [{ args: [key], result: expiresAtMs }],
     explain: [{ args: [key], result: expect.objectContaining({ valueBytes: live ? VALUE.length : null }) }],
+    watch: [
+      {
+        args: [{ key, initial: true, signal: new AbortController().signal }],
+        result: entries,
+        kinds: RAFT_KINDS,
+      },
+      { args: [{ prefix: key, initial: true }], result: entries, kinds: RAFT_KINDS },
+    ],
     scan: [
       { args: [{ prefix: key, limit: 5 }], result: entries },
       {
@@ -212,8 +220,21 @@ export function clusterSamples(address: string): ClusterSamples {
   };
 }
 
-/** Calls a method as a program without types does, and collects the entries of a scan. A synchronous exception stays synchronous. */
+/** Calls a method as a program without types does, and collects the entries of a scan or a watch. A synchronous exception stays synchronous. */
 export function invoke(client: Client, method: string, args: readonly unknown[]): Promise<unknown> {
   const result = Reflect.apply(client[method as MethodName], client, args);
+  if (method === "watch") return currentKeysOf(result);
   return Symbol.asyncIterator in result ? Array.fromAsync(result) : result;
+}
+
+async function currentKeysOf(watcher: Watcher): Promise<unknown[]> {
+  await watcher.ready;
+  const entries = [];
+  // Only a watch with `initial` begins with keys. Their groups have the index 0 in its first token.
+  if (!/\.\d+-0-0\./.test(watcher.token!)) watcher.close();
+  for await (const { kind, key, value } of watcher) {
+    if (kind === "ready") break;
+    entries.push({ key, value });
+  }
+  return entries;
 }

@@ -58,6 +58,10 @@ describe("permissions", () => {
       { command: "scan", keyUse: "read", query: "prefix={key}" },
       { command: "scan", keyUse: "some", query: "prefix={key}&keysOnly=1" },
     ],
+    watch: [
+      { command: "scan", keyUse: "read", query: "prefix={key}&initial=1" },
+      { command: "get", keyUse: "read", query: "key={key}" },
+    ],
     runTransaction: [{ command: "set", keyUse: "write", body: '{"success":[{"put":"{key}","value":"8"}]}' }],
     runCommand: [{ command: "getdel", keyUse: "both", body: '["GETDEL","{key}"]' }],
     explainKey: [{ command: "get", keyUse: "read" }],
@@ -90,10 +94,12 @@ describe("permissions", () => {
         prefix = "own",
       ): Promise<void> => {
         const key = keyOf(prefix, 0);
-        const line = `${method} ${path}?${query}${keyUse ? `&keyspace=${keyspace}` : ""}`.replace(
-          "{key}",
-          key,
-        );
+        // The body of a watch never ends.
+        const line =
+          `${name === "watch" ? "HEAD" : method} ${path}?${query}${keyUse ? `&keyspace=${keyspace}` : ""}`.replace(
+            "{key}",
+            key,
+          );
         const { status, text } = await http.as(user).send(line, body?.replace("{key}", key));
         expect(text).not.toContain(SECRET_VALUE);
         expect([status < 300 || status, await fixture.restore([keyspace])], `${line} as ${user}`).toEqual([
@@ -105,7 +111,7 @@ describe("permissions", () => {
       await check("except", command === undefined, "default");
       if (keyUse === undefined) continue;
       await check("byKeyspace", false, FOREIGN_KEYSPACE);
-      for (const keyspace of name === "runTransaction" ? ["default", "1"] : KEYSPACES) {
+      for (const keyspace of name === "runTransaction" || name === "watch" ? ["default", "1"] : KEYSPACES) {
         await check("byKeyspace", true, keyspace);
         for (const [prefix, uses] of Object.entries(ALLOWED_USES))
           await check("byKey", uses.includes(keyUse), keyspace, prefix);

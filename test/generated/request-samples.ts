@@ -1,6 +1,8 @@
 /** Valid requests of the binary protocol, with the permissions that they need. A new kind of request does not compile without a row. */
+
 import { type KeyspaceId, nodeId, shardId } from "../../protocol/ids.ts";
 import { ANY_DEADLINE, ASK_TOPOLOGY, type ClientRequest, NO_SESSION } from "../../protocol/messages.ts";
+import { shardRange } from "../../protocol/shard-range.ts";
 import type { KeyComparison, KeyOperation } from "../../protocol/transaction-messages.ts";
 import { prefixEnd, utf8 } from "../../src/lib/bytes.ts";
 import type { KeyUse } from "../../src/security/permissions.ts";
@@ -62,6 +64,8 @@ export function requestSamples({ key, keyspace, managed, address }: RequestNames
     success,
     failure,
   });
+  const from = { shards: shardRange(0), index: 1, offset: 0 };
+  const changes = { history: "", from, waitMs: 0, isFallback: false };
   const samples: Samples = {
     put: [{ request: put, command: "set", keyUse: "write" }],
     putWith: [
@@ -99,6 +103,31 @@ export function requestSamples({ key, keyspace, managed, address }: RequestNames
       { request: { ...scan, keysOnly: true }, command: "scan", keyUse: "some" },
     ],
     openSnapshot: [{ request: { keyspace, shard, leaseMs: 1, consistency }, command: "scan" }],
+    watchStart: [
+      {
+        request: { keyspace, shard, key, isPrefix: false, cursor: undefined },
+        command: "get",
+        keyUse: "read",
+      },
+      {
+        request: { keyspace, shard, key, isPrefix: true, cursor: utf8("") },
+        command: "scan",
+        keyUse: "read",
+      },
+    ],
+    changes: [
+      {
+        request: { ...changes, keyspace, filters: [{ key, isPrefix: false }] },
+        command: "get",
+        keyUse: "read",
+      },
+      {
+        request: { ...changes, keyspace, filters: [{ key, isPrefix: true }] },
+        command: "scan",
+        keyUse: "read",
+      },
+      { request: { ...changes, filters: undefined }, ...BACKUP },
+    ],
     closeSnapshot: [{ request: { snapshot: 1 } }],
     ping: [{ request: {} }],
     topology: [{ request: ASK_TOPOLOGY }],

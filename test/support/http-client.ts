@@ -60,10 +60,8 @@ export class HttpClient {
     const type = headers.get("content-type")?.split(";")[0];
     const json = method !== "HEAD" && /[/+]json$/.test(type ?? "") ? JSON.parse(text) : {};
     if (json.code !== "NO_ROUTE" && status !== 405) {
-      const path = `${url.pathname}${url.searchParams.has("key") ? "/" : ""}`.replace(
-        /^(\/v1\/\w+\/).*/,
-        "$1{key}",
-      );
+      const isKeyInQuery = url.searchParams.has("key") && url.pathname !== "/v1/watch";
+      const path = `${url.pathname}${isKeyInQuery ? "/" : ""}`.replace(/^(\/v1\/\w+\/).*/, "$1{key}");
       const described =
         this.description.paths[path]?.[method.replace("HEAD", "GET").toLowerCase()]?.responses[status];
       expect(described && Object.keys(described.content ?? {}), `${line}: ${status} in OpenAPI`).toEqual(

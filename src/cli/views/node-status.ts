@@ -48,6 +48,9 @@ function facts(status: NodeStatus): string {
       `${counted(storage.tables, "table")} of ${bytes(storage.tableBytes)}, memtable ${bytes(storage.memtableBytes)}, ` +
         `log ${bytes(storage.logBytes)}, ${counted(storage.compactions, "compaction")}`,
     ],
+    ...(storage.historyMs === undefined
+      ? []
+      : [["history", `${duration(storage.historyMs)} of changes, for watchers`] as [string, string]]),
     ["cache", storage.cacheHitRate === null ? NONE : `${percent(storage.cacheHitRate)} hits`],
     ["syncs", fullLatency(storage.syncMs)],
     [

@@ -11,8 +11,10 @@ import { createRaft } from "../../raft/raft.ts";
 import type { LogFloor } from "../../raft/types.ts";
 import { DEFAULT_LIMITS, type ReplicationLimits } from "../../settings/config.ts";
 import type { NodeTimings } from "../../settings/timings.ts";
+import type { ChangeFeed } from "../../shard/feed/change-feed.ts";
 import { keyEventReader } from "../../shard/feed/effects-reader.ts";
 import { ExpiringKeys } from "../../shard/feed/expiring-keys.ts";
+import { historyOf } from "../../shard/feed/history.ts";
 import type { GroupMeta } from "../../shard/group-meta.ts";
 import { EntryBuffers } from "../../shard/log/entry-buffers.ts";
 import type { LogStore } from "../../shard/log/log-store.ts";
@@ -66,6 +68,7 @@ export interface ReplicasDependencies {
   readonly calls: CommandRunner;
   /** Receives the keyspace events of this node's replicas. */
   readonly keyEvents: KeyObserver;
+  readonly feed: Pick<ChangeFeed, "applying">;
   /** The slot of all keys of a colocated keyspace; `undefined` for others. */
   readonly slotOfKeyspace: (keyspace: KeyspaceId) => number | undefined;
   /** The same shards' data of leaderless keyspaces. */
@@ -122,11 +125,15 @@ export class ReplicaFactory {
   }
 
   newMachine(shards: ShardRange): KeyValueMachine {
-    const { buffer, env, self, keyEvents } = this.#deps;
+    const { buffer, env, self, keyEvents, feed } = this.#deps;
+    const reportKeyEvents = keyEventReader(keyEvents, this.expiring);
     return KeyValueMachine.create(shards, buffer, this.#keys, {
       replicaId: `${self}-${env.clock.wallMs()}`,
       waiters: this.#deps.calls.waiters,
-      effectsReader: keyEventReader(keyEvents, this.expiring),
+      effectsReader: (mutations, data, revision, timeMs, isOwn) => {
+        reportKeyEvents(mutations, data, revision, timeMs, isOwn);
+        feed.applying(data.shards.first, mutations);
+      },
     });
   }
 
@@ -192,7 +199,11 @@ export class ReplicaFactory {
     const { first } = machine.data.shards;
     return {
       machine,
-      reader: new GroupReader({ ...commands, snapshots: this.readings }),
+      reader: new GroupReader({
+        ...commands,
+        snapshots: this.readings,
+        history: () => historyOf(membership.metadata),
+      }),
       executor: new Executor({
         ...commands,
         features,

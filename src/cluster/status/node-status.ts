@@ -77,6 +77,7 @@ export function nodeStatus(sources: StatusSources): NodeStatus {
       tableBytes: engine.tableBytes,
       cacheHitRate: cacheReads === 0 ? null : engine.blockCacheHits / cacheReads,
       logBytes: logStore.byteLength,
+      historyMs: Math.floor(host.history.spanMs),
       compactions: engine.compactions,
       syncMs: host.diskHealth.syncMs,
       slowDisk: host.diskHealth.isSlow,

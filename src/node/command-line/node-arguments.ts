@@ -140,6 +140,8 @@ function configOf(settings: Settings, knownIn: (directory: string) => KnownNode 
     groups: settings.groups(),
     virtualNodes: settings.get("virtualNodes"),
     moveMibPerSecond: settings.get("moveMibPerSecond"),
+    historyMs: settings.get("historyMs"),
+    historyMib: settings.get("historyMib"),
     redirect: settings.getOrDefault("redirect"),
     sentinelNames: settings.get("sentinelNames"),
     ...securityOf(settings, known?.security),

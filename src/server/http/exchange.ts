@@ -134,6 +134,10 @@ function owned(response: ClientResponse, bodies: Bodies): ClientResponse {
       ? { ...response, value: new Uint8Array(response.value) }
       : NO_ROOM;
   }
+  if (response.kind === "changes")
+    return bodies.mayCopy(response.body.length)
+      ? { ...response, body: new Uint8Array(response.body) }
+      : NO_ROOM;
   if (response.kind !== "entries") return response;
   if (!bodies.mayCopy(response.entries.reduce((sum, { key, value }) => sum + key.length + value.length, 0)))
     return NO_ROOM;

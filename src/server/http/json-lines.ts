@@ -2,7 +2,7 @@
 import { utf8 } from "../../lib/bytes.ts";
 import type { Part } from "./bodies.ts";
 
-const AT_ONCE_BYTES_MAX = 256 * 1024;
+export const AT_ONCE_BYTES_MAX = 256 * 1024;
 const CHUNK_CHARACTERS = 16 * 1024;
 
 /** One line for each value. The values hold `dataBytes` of data, and contain no `undefined`. */

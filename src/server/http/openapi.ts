@@ -64,8 +64,9 @@ function describeRoute(route: Route): object {
     };
   }
   const parameters = route.parameters.map((name) => {
-    const { description, expected, type } = PARAMETERS[name];
-    const location = name === "key" ? { in: "path", required: true } : { in: "query" };
+    const { expected, type } = PARAMETERS[name];
+    const description = route.descriptions?.[name] ?? PARAMETERS[name].description;
+    const location = route.path.includes(`{${name}}`) ? { in: "path", required: true } : { in: "query" };
     return { name, ...location, description: `${description} Must be ${expected}.`, schema: { type } };
   });
   const headers = Object.entries(route.headers ?? {}).map(([name, description]) => ({

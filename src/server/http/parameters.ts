@@ -33,6 +33,7 @@ export const PARAMETERS = {
   },
   keysOnly: switchParameter("Omit the values."),
   withTypes: switchParameter("Also list the keys of Redis' collections, and give each key a `type`."),
+  initial: switchParameter("Begin with the current keys, and then send a `ready` event."),
   keyspace: {
     description: "The keyspace. Default: `default`.",
     type: "string",

@@ -23,6 +23,7 @@ const STATUSES: Partial<Record<ProblemCode, ProblemStatus>> = {
   DENIED: 403,
   NO_KEYSPACE: 404,
   WRONG_TYPE: 409,
+  COMPACTED: 410,
   TOO_LARGE: 413,
   INTERNAL: 500,
   RESTORING: 503,

@@ -15,6 +15,8 @@ export interface Route {
   /** Probes need no login, and accept any host name and origin. */
   readonly isProbe?: true;
   readonly parameters: readonly ParameterName[];
+  /** Replaces the usual descriptions of parameters. */
+  readonly descriptions?: { readonly [Name in ParameterName]?: string };
   /** Descriptions of request headers, by name. */
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: Content;

@@ -9,11 +9,13 @@ import { SCAN_ROUTE } from "./scan-route.ts";
 import { STATUS_ROUTES } from "./status-routes.ts";
 import { percentDecode, type Target } from "./target.ts";
 import { TRANSACTION_ROUTE } from "./transaction-route.ts";
+import { WATCH_ROUTE } from "./watch-route.ts";
 
 export const ROUTES: readonly Route[] = [
   ...KEY_ROUTES,
   SCAN_ROUTE,
   TRANSACTION_ROUTE,
+  WATCH_ROUTE,
   COMMAND_ROUTE,
   ...STATUS_ROUTES,
   ...MONITORING_ROUTES,

@@ -155,6 +155,17 @@ export class GroupLog implements LogReader {
     return this.#slots[this.#head]?.segment;
   }
 
+  /** The last entry that lies in a segment before the one with this number, or the compaction point. */
+  lastIndexBefore(segment: number): LogIndex {
+    let low = this.#head;
+    for (let high = this.#slots.length; low < high; ) {
+      const middle = (low + high) >>> 1;
+      if ((this.#slots[middle]!.segment?.number ?? Number.POSITIVE_INFINITY) < segment) low = middle + 1;
+      else high = middle;
+    }
+    return indexPlus(this.#compactedIndex, low - this.#head);
+  }
+
   #slotAt(index: LogIndex): EntrySlot | undefined {
     return index > this.#compactedIndex
       ? this.#slots[this.#head + index - this.#compactedIndex - 1]

@@ -101,7 +101,7 @@ class LogRecovery {
     const path = this.#path(number);
     const salt = recordSalt(number);
     const file = this.#env.fs.open(path, "write");
-    const segment: Segment = { number, path, file, salt, allocatedBytes: 0, end: 0, durable: 0 };
+    const segment: Segment = { number, path, file, salt, allocatedBytes: 0, end: 0, durable: 0, entries: 0 };
     this.#segments.push(segment);
     const visitor = this.#replayInto(segment);
     const isLast = next === undefined;
@@ -161,6 +161,7 @@ class LogRecovery {
       entry: (group, index, stored) => {
         const log = this.#logOf(group);
         const { compacted } = log;
+        segment.entries++;
         const isBehindGap = index > log.lastIndex + 1;
         const overwritesGap = compacted.term === 0 && index <= compacted.index;
         if (isBehindGap || overwritesGap) {

@@ -38,6 +38,8 @@ export interface Segment {
   end: number;
   /** Everything before this offset is on disk. */
   durable: number;
+  /** How many entries were written to it. */
+  entries: number;
 }
 
 export function segmentName(number: number): string {
@@ -68,7 +70,10 @@ export function beginRecord(writer: ByteWriter): void {
 }
 
 /** Fills in the header of the record in `writer`, which will be written at the end of the segment. */
-export function sealRecord(writer: ByteWriter, { salt, end, durable }: Omit<Segment, "file">): void {
+export function sealRecord(
+  writer: ByteWriter,
+  { salt, end, durable }: Omit<Segment, "file" | "entries">,
+): void {
   seal(writer.view(), 0, writer.length, FLUSH, end, durable, salt);
 }
 

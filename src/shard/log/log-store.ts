@@ -173,11 +173,9 @@ export class LogStore {
     return this.#segments.reduce((sum, segment) => sum + segment.end, 0);
   }
 
-  /**
-   * The newest segment's number. A group with entries in an earlier segment keeps that segment from being deleted.
-   */
-  get oldestWanted(): number {
-    return this.#segments.at(-1)!.number;
+  /** Ascending. A segment is deleted once no group has an entry in it or in an earlier one. */
+  get segments(): readonly Segment[] {
+    return this.#segments;
   }
 
   /**
@@ -244,6 +242,7 @@ export class LogStore {
     sealRecord(record, segment);
     segment.file.write(record.view(), 0, record.length, start);
     segment.end += record.length;
+    segment.entries += this.#flushingSlots.length;
     this.#unwritten = false;
     for (const slot of this.#flushingSlots) {
       slot.offset += start;
@@ -400,7 +399,7 @@ export class LogStore {
       throw error;
     }
     const end = SEGMENT_HEADER_BYTES + record.length;
-    const segment = { number, path, file, salt, allocatedBytes, end, durable: end };
+    const segment = { number, path, file, salt, allocatedBytes, end, durable: end, entries: 0 };
     this.#segments.push(segment);
     return segment;
   }

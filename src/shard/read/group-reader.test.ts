@@ -25,7 +25,7 @@ test("explain reports a value as expired before the leader has deleted it", asyn
     budget: new TurnBudget(env.clock, () => {}),
   } as GroupReaderDependencies);
   const explainAt = (logMs: number) => {
-    const time = { logMs, clockMs: logMs, wallMs: logMs, checksClockExpiry: false };
+    const time = { index: 0, logMs, clockMs: logMs, wallMs: logMs, checksClockExpiry: false };
     return reader.read(data.shards.first, { kind: "explain", key, consistency: "stale" }, 0, time);
   };
   expect(explainAt(9)).toMatchObject({ explanation: { steps: [{ verdict: "value" }], valueBytes: 5 } });

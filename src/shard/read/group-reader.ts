@@ -9,6 +9,7 @@ import type { CommandRunner } from "../../data/command-runner.ts";
 import { deadlineOnWall, hasExpired } from "../../data/deadlines.ts";
 import { DataError, TransactionAborted } from "../../data/errors.ts";
 import { executeRead } from "../../data/requests.ts";
+import { startWatch } from "../feed/key-listing.ts";
 import type { KeyLayout } from "../group-scope.ts";
 import { SHARD_MOVED } from "../group-scope.ts";
 import type { KeyValueMachine } from "../state/key-value-machine.ts";
@@ -19,7 +20,8 @@ import type { ScanSnapshots } from "./scan-snapshots.ts";
 
 export interface GroupReaderDependencies {
   readonly machine: Pick<KeyValueMachine, "data" | "isPinned" | "pinCommand" | "activeRestore">;
-  readonly snapshots: Pick<ScanSnapshots, "open">;
+  readonly snapshots: Pick<ScanSnapshots, "open" | "renew" | "shortenLease">;
+  readonly history: () => string;
   readonly runner: CommandRunner;
   readonly layout: KeyLayout;
   readonly budget: TurnBudget;
@@ -71,6 +73,8 @@ export class GroupReader {
     switch (request.kind) {
       case "explain":
         return this.#explain(home, request, time);
+      case "watchStart":
+        return startWatch({ ...this.#deps, data: machine.data }, request, time.index, time.logMs);
       case "openSnapshot":
         // The log time must be current, so that the snapshot holds no expired keys.
         return time.checksClockExpiry

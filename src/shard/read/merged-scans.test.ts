@@ -50,7 +50,7 @@ function read(scan: Scan, { shards = data.shards, logMs = 0, clockMs = 0 } = {})
   const page = scans.read(
     scan,
     shards,
-    { logMs, clockMs, wallMs: 0, checksClockExpiry: clockMs > logMs },
+    { index: 0, logMs, clockMs, wallMs: 0, checksClockExpiry: clockMs > logMs },
     1000,
   );
   const entries = page?.entries.map(({ key, value }) => fromUtf8(key) + fromUtf8(value));

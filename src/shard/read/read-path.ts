@@ -70,7 +70,7 @@ export class ReadPath {
   /** Pauses of this machine after which leases were ended. */
   #pausesSeen = 0;
   /** Reused by all reads. */
-  readonly #time: ReadTime = { logMs: 0, clockMs: 0, wallMs: 0, checksClockExpiry: false };
+  readonly #time: ReadTime = { index: 0, logMs: 0, clockMs: 0, wallMs: 0, checksClockExpiry: false };
 
   constructor(
     deps: Dependencies,
@@ -328,7 +328,8 @@ export class ReadPath {
     let late: WaitingRead[] | undefined;
     for (const read of reads) {
       const { kind } = read.request;
-      if (kind === "scan" || (kind === "query" && (turn.bytesLeft <= 0 || this.#deps.budget.isSpent))) {
+      const isLong = kind === "scan" || kind === "watchStart";
+      if (isLong || (kind === "query" && (turn.bytesLeft <= 0 || this.#deps.budget.isSpent))) {
         this.#postponed.push({ read, checksClockExpiry, isStale: false });
         continue;
       }
@@ -363,6 +364,7 @@ export class ReadPath {
 
   #timeOfRead(checksClockExpiry: boolean): ReadTime {
     const time = this.#time;
+    time.index = this.#state.index;
     time.logMs = this.#state.logTimeMs;
     if (this.#state.mayExpire) {
       this.#readClock();
@@ -380,6 +382,7 @@ export class ReadPath {
 /** How long the response is, as a measure for the time that it takes. */
 function costOf(response: ClientResponse): number {
   if (response.kind === "value") return response.value === undefined ? 0 : response.value.length;
+  if (response.kind === "changes") return ENTRY_BYTES + 4 * response.body.length;
   if (response.kind !== "entries") return 0;
   let bytes = response.entries.length * ENTRY_BYTES;
   for (const { value } of response.entries) bytes += value.length;

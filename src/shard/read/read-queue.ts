@@ -54,7 +54,8 @@ export class ReadQueue {
   }
 
   add(read: WaitingRead): void {
-    if (read.request.consistency === "lease") this.#gatheredForLease.push(read);
+    const { request } = read;
+    if (request.kind !== "watchStart" && request.consistency === "lease") this.#gatheredForLease.push(read);
     else this.#batched.push(read);
   }
 

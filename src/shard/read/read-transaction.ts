@@ -9,6 +9,8 @@ import type { GroupData } from "../state/group-data.ts";
 
 /** The times with which a read compares deadlines. */
 export interface ReadTime {
+  /** The last applied entry. */
+  index: number;
   /** Keys with a deadline at or before this log time have expired. */
   logMs: number;
   /** The time that a new entry would get, which is the log time or later. */

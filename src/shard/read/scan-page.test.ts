@@ -34,7 +34,7 @@ for (let i = 0; i < RUN; i++) {
 }
 buffer.put(keyOf("string"), utf8("v"));
 
-const time = { logMs: 10, clockMs: 10, wallMs: 10, checksClockExpiry: false };
+const time = { index: 0, logMs: 10, clockMs: 10, wallMs: 10, checksClockExpiry: false };
 const READERS: Record<string, (scan: Scan) => ScanPage | undefined> = {
   "one shard": (scan) =>
     data.scan(shardId(0), undefined, scan, { now: time.logMs, deletedKeysMax: SKIPS_MAX }, () => false),

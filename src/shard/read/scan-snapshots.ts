@@ -112,14 +112,24 @@ export class ScanSnapshots {
 
   /** Reads a page, which may be unfinished, and renews the lease of its snapshot. */
   read(request: Scan): ClientResponse {
-    const leased = this.#leased.get(request.snapshot!);
-    if (leased === undefined || leased.shard !== request.shard || leased.keyspace !== request.keyspace)
-      return GONE;
-    const { engine, clock } = this.#deps;
-    leased.expiresMs = clock.nowMs() + leased.leaseMs;
+    const leased = this.renew(request.snapshot!, request.shard, request.keyspace);
+    if (leased === undefined) return GONE;
     const { gte, lt, snapshot, logMs } = leased;
     const as = { snapshot, now: logMs, deletedKeysMax: SKIPPED_KEYS_PER_TURN };
-    return readScanPage(engine, gte, lt, request, as, NEVER_PAST)!;
+    return readScanPage(this.#deps.engine, gte, lt, request, as, NEVER_PAST)!;
+  }
+
+  /** Returns a snapshot that was opened for this shard and keyspace, and renews its lease. It covers the whole engine. */
+  renew(id: number, shard: ShardId | undefined, keyspace: KeyspaceId | undefined): Leased | undefined {
+    const leased = this.#leased.get(id);
+    if (leased === undefined || leased.shard !== shard || leased.keyspace !== keyspace) return undefined;
+    leased.expiresMs = this.#deps.clock.nowMs() + leased.leaseMs;
+    return leased;
+  }
+
+  /** Makes an existing snapshot end after `ms`, unless it is renewed. */
+  shortenLease(id: number, ms: number): void {
+    this.#leased.get(id)!.expiresMs = this.#deps.clock.nowMs() + ms;
   }
 
   /** Returns `false` if there is no such snapshot. */

@@ -203,7 +203,7 @@ class Replica {
   /** A reader returns what the model holds. */
   check(): void {
     const nowMs = this.logTimeMs;
-    const time = { logMs: nowMs, clockMs: nowMs, wallMs: nowMs, checksClockExpiry: false };
+    const time = { index: 0, logMs: nowMs, clockMs: nowMs, wallMs: nowMs, checksClockExpiry: false };
     const scan = this.#reader.read(
       this.shard,
       {

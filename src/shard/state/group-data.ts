@@ -171,12 +171,13 @@ export class GroupData {
     end: Uint8Array | undefined,
     now: number,
     deletedKeysMax: number,
+    snapshot?: Snapshot,
   ): EngineIterator {
     const keys = this.#keys;
     const gte = keys.of(shard, keyspace, start).slice();
     const lt =
       end === undefined ? keys.keyspaceSpan(shard, keyspace)[1] : keys.of(shard, keyspace, end).slice();
-    return this.#buffer.reader().iterate({ gte, lt, now, deletedKeysMax });
+    return this.#buffer.reader().iterate({ gte, lt, now, deletedKeysMax, snapshot });
   }
 
   trace(shard: ShardId, keyspace: KeyspaceId | undefined, key: Uint8Array, nowMs: number): KeyTrace {

@@ -171,6 +171,7 @@ test("keyspaces do not see each other's keys, and a dropped one leaves no data",
   const read = (keyspace: KeyspaceId | undefined) => {
     const get = { kind: "get", key: utf8("a"), consistency: "linearizable", keyspace } as const;
     const answer = shared.read(shardId(2), get, 0, {
+      index: 0,
       logMs: 1,
       clockMs: 1,
       wallMs: 1,

@@ -1,4 +1,5 @@
 /** fast-check arbitraries for all messages of the protocol. */
+
 import fc from "fast-check";
 import { encodeConfiguration } from "../../../protocol/configuration-codec.ts";
 import { ERRORS, type ErrorName } from "../../../protocol/errors.ts";
@@ -8,6 +9,7 @@ import { SNAPSHOT_LEASE_MS_MAX } from "../../../protocol/limits.ts";
 import type { LoggedWrite } from "../../../protocol/log-command.ts";
 import type { ClientRequest, ClientResponse } from "../../../protocol/messages.ts";
 import type { GroupMessage } from "../../../protocol/peer-messages.ts";
+import { shardRange } from "../../../protocol/shard-range.ts";
 import { transactionRequest } from "../../../protocol/transaction-messages.ts";
 
 const bytes = fc.uint8Array({ maxLength: 300 });
@@ -32,6 +34,13 @@ const keyspace = fc.option(fc.constantFrom(1, 23, 24, 239, 240, 65_536, 2 ** 32 
 });
 const keyValue = fc.record({ key, value: bytes });
 const optional = <T>(value: fc.Arbitrary<T>) => fc.option(value, { nil: undefined });
+
+const keyFilter = { key, isPrefix: fc.boolean() };
+const feedPosition = fc.record({
+  shards: fc.tuple(shard, shard).map(([a, b]) => shardRange(Math.min(a, b), Math.max(a, b) + 1)),
+  index: wholeNumber,
+  offset: wholeNumber,
+});
 
 const putWith = {
   kind: fc.constant("putWith" as const),
@@ -173,6 +182,22 @@ export const anyRequest: fc.Arbitrary<ClientRequest> = fc.oneof(
     shard,
     consistency,
     leaseMs: fc.integer({ min: 1, max: SNAPSHOT_LEASE_MS_MAX }),
+  }),
+  fc.record({
+    kind: fc.constant("watchStart" as const),
+    keyspace,
+    shard,
+    ...keyFilter,
+    cursor: optional(bytes),
+  }),
+  fc.record({
+    kind: fc.constant("changes" as const),
+    keyspace,
+    history: fc.string(),
+    from: feedPosition,
+    filters: optional(fc.array(fc.record(keyFilter), { minLength: 1 })),
+    waitMs: wholeNumber,
+    isFallback: fc.boolean(),
   }),
   fc.record({ kind: fc.constant("closeSnapshot" as const), snapshot: wholeNumber }),
   fc.record({
@@ -466,6 +491,15 @@ export const anyResponse: fc.Arbitrary<ClientResponse> = fc.oneof(
     }),
   }),
   fc.record({ kind: fc.constant("unchanged" as const) }),
+  fc.record({
+    kind: fc.constant("changes" as const),
+    history: text,
+    next: feedPosition,
+    completeMs: wholeNumber,
+    isCut: fc.boolean(),
+    cursor: optional(bytes),
+    body: bytes,
+  }),
   fc.record({ kind: fc.constant("snapshot" as const), snapshot: wholeNumber, node, address: text }),
   fc.record({
     kind: fc.constant("explanation" as const),

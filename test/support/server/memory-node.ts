@@ -26,7 +26,7 @@ export interface MemoryNode {
 
 export interface MemoryNodeOptions
   extends Partial<Pick<NodeConfig, "shards" | "groups" | "redirect" | "timings">>,
-    Pick<NodeOptions, "server" | "program" | "waiting"> {
+    Pick<NodeOptions, "server" | "program" | "waiting" | "logBytesMax" | "engine"> {
   readonly clock?: Clock;
   readonly transport?: Transport;
 }

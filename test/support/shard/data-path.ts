@@ -33,7 +33,7 @@ export function dataPathOf(
   return {
     machine,
     budget,
-    reader: new GroupReader({ ...commands, machine, snapshots: NO_SNAPSHOTS }),
+    reader: new GroupReader({ ...commands, machine, snapshots: NO_SNAPSHOTS, history: () => "" }),
     executor: new Executor({
       ...commands,
       machine,

@@ -170,6 +170,7 @@ export class Member {
       seals,
       stats,
       logBytesMax: hosts.logBytesMax,
+      historyMs: 0,
       waitingRequestsMax: LIMITS.waitingRequestsMax,
       network: {
         send: (group, message) => hosts.send(group, message),

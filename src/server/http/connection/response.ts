@@ -26,6 +26,7 @@ export const STATUS_TEXTS = {
   404: "Not Found",
   405: "Method Not Allowed",
   409: "Conflict",
+  410: "Gone",
   412: "Precondition Failed",
   413: "Content Too Large",
   431: "Request Header Fields Too Large",

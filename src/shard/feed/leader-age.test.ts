@@ -1,8 +1,7 @@
 import { expect, test } from "bun:test";
 import { type NodeId, nodeId } from "../../../protocol/ids.ts";
-import { shardRange } from "../../../protocol/shard-range.ts";
 import { initialConfiguration } from "../../raft/configuration.ts";
-import { progressOf } from "./group-progress.ts";
+import { leaderAgeMs } from "./leader-age.ts";
 
 const VOTERS = ["n1", "n2", "n3"].map(nodeId);
 
@@ -11,8 +10,8 @@ test.each([
   ["a quiescent leader that hears a majority", true, true, [0, 20, 9_000], 20],
   ["a quiescent leader that is cut off", true, true, [0, 8_000, 9_000], 8_000],
   ["a follower", false, true, [0, 0, 0], Number.POSITIVE_INFINITY],
-])("the age of the progress of %s", (_case, isLeader, isQuiescent, silences, ageMs) => {
+])("the age of %s", (_case, isLeader, isQuiescent, silences, ageMs) => {
   const replica = { isLeader, isQuiescent, members: initialConfiguration(VOTERS), dataAgeMs: () => 5 };
   const silentMs = (node: NodeId): number => silences[VOTERS.indexOf(node)]!;
-  expect(progressOf(replica, { shards: shardRange(0), revision: 1 }, 0, silentMs).ageMs).toBe(ageMs);
+  expect(leaderAgeMs(replica, 0, silentMs)).toBe(ageMs);
 });

@@ -1,0 +1,92 @@
+import { callerOf, withCaller } from "../../protocol/caller.ts";
+import { errorResponse } from "../../protocol/errors.ts";
+import type { Changes } from "../../protocol/feed-messages.ts";
+import { groupOfShard, type NodeId } from "../../protocol/ids.ts";
+import type { ClientResponse, ErrorResponse } from "../../protocol/messages.ts";
+import type { PeerNetwork } from "../../protocol/peer-network.ts";
+import type { ReplySink, Routing } from "../../protocol/request-handler.ts";
+import type { ChangeFeed } from "../shard/feed/change-feed.ts";
+import { validateHistory } from "../shard/feed/history.ts";
+import type { ReplicaHost } from "../shard/replica-host.ts";
+import type { RaftMode } from "./raft-mode.ts";
+
+export interface FeedRouterDependencies {
+  readonly self: NodeId;
+  readonly host: Pick<ReplicaHost, "group">;
+  readonly feed: Pick<ChangeFeed, "read">;
+  readonly history: () => string;
+  readonly mode: Pick<RaftMode, "nodeFor" | "relayFor" | "refused" | "redirect">;
+  readonly network: Pick<PeerNetwork, "forward">;
+}
+
+const NO_REPLICA = errorResponse("UNAVAILABLE", "this node has no replica of the group");
+
+/**
+ * Brings a request for changes to the leader of its group. It bypasses the forwarding queues: a request that waits for changes would
+ * hold back their writes after a split or a failover. So nothing is retried here, and the watcher repeats its request.
+ */
+export class FeedRouter {
+  readonly #deps: FeedRouterDependencies;
+
+  constructor(deps: FeedRouterDependencies) {
+    this.#deps = deps;
+  }
+
+  execute(request: Changes, sink: ReplySink, requestId: number, routing: Routing): void {
+    const { host, feed, history, self } = this.#deps;
+    const error = validateHistory(request.history, history());
+    const replica = host.group(groupOfShard(request.from.shards.first));
+    if (error !== undefined) sink.reply(requestId, error);
+    else if (request.isFallback) {
+      if (replica === undefined) sink.reply(requestId, NO_REPLICA);
+      else feed.read(replica, request, sink, requestId);
+    } else if (replica?.isLeader) {
+      const reply = (id: number, response: ClientResponse): void => {
+        if (response.kind !== "error" || response.error !== "COMPACTED") sink.reply(id, response);
+        else {
+          const { voters, learners } = replica.members;
+          const others = [...voters, ...learners].filter((node) => node !== self);
+          this.#askOthers(others, request, response, sink, id);
+        }
+      };
+      feed.read(replica, request, { reply }, requestId);
+    } else this.#passOn(request, sink, requestId, routing);
+  }
+
+  #passOn(request: Changes, sink: ReplySink, requestId: number, routing: Routing): void {
+    const { mode, network, self } = this.#deps;
+    const shard = request.from.shards.first;
+    const leader = mode.nodeFor(shard);
+    const target = leader ?? (routing === "forward" ? mode.relayFor(shard) : undefined);
+    if (routing === "redirect" || target === undefined || target === self) {
+      sink.reply(requestId, mode.redirect(shard, leader));
+      return;
+    }
+    const reply = (id: number, response: ClientResponse): void => {
+      if (response.kind === "error" && (response.error === "NOT_LEADER" || response.error === "UNAVAILABLE"))
+        mode.refused(shard, target, response.leader?.node);
+      sink.reply(id, response);
+    };
+    network.forward(target, request, { reply }, requestId, leader === undefined);
+  }
+
+  /** Replicas compact their logs independently, and a leader that began with a snapshot has no earlier entries. */
+  #askOthers(
+    [node, ...others]: readonly NodeId[],
+    request: Changes,
+    compacted: ErrorResponse,
+    sink: ReplySink,
+    requestId: number,
+  ): void {
+    if (node === undefined) {
+      sink.reply(requestId, compacted);
+      return;
+    }
+    const reply = (id: number, response: ClientResponse): void => {
+      if (response.kind === "changes") sink.reply(id, response);
+      else this.#askOthers(others, request, compacted, sink, id);
+    };
+    const fallback = withCaller({ ...request, isFallback: true }, callerOf(request));
+    this.#deps.network.forward(node, fallback, { reply }, requestId);
+  }
+}

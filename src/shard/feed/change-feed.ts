@@ -1,0 +1,180 @@
+/**
+ * Serves requests for changes from the Raft logs of this node's replicas. The log is the feed: a watch adds no write, and the node keeps
+ * nothing for a watcher between its requests. Only applied entries are read, so every replica gives the same changes for a position.
+ *
+ * A request without changes waits on the leader (`waiting-reads.ts`). Waiting does not wake a quiescent group.
+ *
+ * The feed does not find the leader (`src/routing/feed-router.ts`), and does not decide how long entries are kept (`log/log-history.ts`).
+ */
+import { errorResponse } from "../../../protocol/errors.ts";
+import type { Changes } from "../../../protocol/feed-messages.ts";
+import type { ShardId } from "../../../protocol/ids.ts";
+import type { ClientResponse, ErrorResponse } from "../../../protocol/messages.ts";
+import type { Mutation } from "../../../protocol/mutations.ts";
+import type { ReplySink } from "../../../protocol/request-handler.ts";
+import { formatRange } from "../../../protocol/shard-range.ts";
+import type { Clock, Log } from "../../env/env.ts";
+import { failureResponse } from "../../server/request-failure.ts";
+import type { LogStore } from "../log/log-store.ts";
+import type { Replica } from "../replica.ts";
+import { LogPages } from "./log-pages.ts";
+import { type FeedRead, WaitingReads } from "./waiting-reads.ts";
+
+export interface ChangeFeedDependencies {
+  readonly clock: Pick<Clock, "nowMs" | "endOfTurn">;
+  /** The time that the nodes agree on. */
+  readonly clusterMs: () => number;
+  readonly log: Log;
+  readonly logStore: Pick<LogStore, "group">;
+  readonly history: () => string;
+  /** How long ago a leader was last known to have all committed entries. */
+  readonly ageMs: (replica: Replica) => number;
+  readonly authorize: (request: Changes) => ErrorResponse | undefined;
+}
+
+/** Idle watchers get a new position this often. It bounds how much of the log they must read again after a failover. */
+const WAIT_MS_MAX = 1000;
+/** All requests of a group share the earliest deadline, so one client must not make it arbitrarily short. */
+const WAIT_MS_MIN = 100;
+/** A leader that has not heard a majority for this long may have been replaced. */
+const AGE_MS_MAX = 2000;
+const COST_PER_TURN = 512 * 1024;
+const RESPONSE_COST = 2048;
+
+const NOT_CURRENT = errorResponse(
+  "UNAVAILABLE",
+  "this node cannot tell whether it has the group's latest changes; try again",
+);
+
+export class ChangeFeed {
+  readonly #deps: ChangeFeedDependencies;
+  readonly #pages = new LogPages();
+  /** By the first shard of the group. */
+  readonly #waiting = new Map<ShardId, WaitingReads>();
+  /** The reads that get a page in turn. */
+  readonly #ready = new Set<FeedRead>();
+  #isScheduled = false;
+
+  constructor(deps: ChangeFeedDependencies) {
+    this.#deps = deps;
+  }
+
+  /** `replica` must belong to the group that begins with the request's first shard. */
+  read(replica: Replica, request: Changes, sink: ReplySink, requestId: number): void {
+    const mayWait = request.waitMs > 0 && !request.isFallback;
+    const waitMs = mayWait ? Math.min(Math.max(request.waitMs, WAIT_MS_MIN), WAIT_MS_MAX) : 0;
+    this.#enqueue({ request, sink, requestId, replica, from: request.from, waitMs });
+  }
+
+  /** To be called with each committed record of the group that begins with `first`, while its entry is applied. */
+  applying(first: ShardId, mutations: readonly Mutation[]): void {
+    if (this.#waiting.size > 0) this.#waiting.get(first)?.applying(mutations);
+  }
+
+  tick(): void {
+    if (this.#waiting.size === 0) return;
+    const nowMs = this.#deps.clock.nowMs();
+    for (const [first, waiting] of this.#waiting)
+      if (nowMs >= waiting.deadlineMs || !waiting.isIntact) this.#release(first);
+  }
+
+  #release(first: ShardId): void {
+    this.#waiting.get(first)!.release();
+    this.#waiting.delete(first);
+  }
+
+  readonly #enqueue = (read: FeedRead): void => {
+    this.#ready.add(read);
+    this.#schedule();
+  };
+
+  #schedule(): void {
+    if (this.#isScheduled) return;
+    this.#isScheduled = true;
+    this.#deps.clock.endOfTurn(this.#serveReady);
+  }
+
+  readonly #serveReady = (): void => {
+    this.#isScheduled = false;
+    let cost = 0;
+    for (const read of this.#ready) {
+      this.#ready.delete(read);
+      cost += RESPONSE_COST + this.#serve(read);
+      if (cost >= COST_PER_TURN) break;
+    }
+    if (this.#ready.size > 0) this.#schedule();
+  };
+
+  /** Responds, or makes the read wait. Returns the cost. */
+  #serve(read: FeedRead): number {
+    const { request, replica, from } = read;
+    const { logStore, history, log } = this.#deps;
+    const respond = (response: ClientResponse): void => read.sink.reply(read.requestId, response);
+    const error = this.#validate(read);
+    if (error !== undefined) {
+      respond(error);
+      return 0;
+    }
+    let response: ClientResponse | undefined;
+    let cost = 0;
+    try {
+      const page = this.#pages.read(logStore.group(replica.group), replica.appliedIndex, request, from);
+      const { next, isCut, body } = page;
+      const isAtEnd = next.index > replica.appliedIndex;
+      const hasNews = body.length > 0 || next.shards.end < from.shards.end || !isAtEnd;
+      cost = page.cost + body.length;
+      read.from = next;
+      if (isAtEnd && next.shards.end !== replica.shards.end) response = unrelated(request);
+      else if (!hasNews && (request.isFallback || this.#deps.ageMs(replica) > AGE_MS_MAX))
+        response = NOT_CURRENT;
+      else if (hasNews || read.waitMs === 0) {
+        const completeMs = Math.max(0, (isAtEnd ? this.#nextTimeMs(replica) : page.timeMs) - 1);
+        response = { kind: "changes", history: history(), next, completeMs, isCut, cursor: undefined, body };
+      }
+    } catch (failure) {
+      response = failureResponse(failure, log);
+    }
+    if (response === undefined) this.#wait(read);
+    // The user may have lost a permission while the request waited.
+    else respond((response.kind === "changes" && this.#deps.authorize(request)) || response);
+    return cost;
+  }
+
+  #validate({ request, replica, from }: FeedRead): ErrorResponse | undefined {
+    const mayServe = replica.isLeader || request.isFallback;
+    if (!mayServe || replica.isInstalling) return NOT_CURRENT;
+    const log = this.#deps.logStore.group(replica.group);
+    // The log of a removed replica is empty.
+    if (from.index > replica.appliedIndex + 1 || log.lastIndex < replica.appliedIndex) return NOT_CURRENT;
+    if (from.index >= log.firstIndex) return undefined;
+    return errorResponse(
+      "COMPACTED",
+      `the token is too old: the changes of ${formatRange(from.shards)} after it are no longer kept; watch again with the current keys, or start the nodes with a larger --history-ms and --history-mib`,
+    );
+  }
+
+  #wait(read: FeedRead): void {
+    const { first } = read.from.shards;
+    if (this.#waiting.get(first)?.isIntact === false) this.#release(first);
+    let waiting = this.#waiting.get(first);
+    if (waiting === undefined) {
+      waiting = new WaitingReads(read.replica, this.#enqueue);
+      this.#waiting.set(first, waiting);
+    }
+    waiting.add(read, this.#deps.clock.nowMs());
+  }
+
+  /** The earliest time that an entry after the applied ones can have. */
+  #nextTimeMs(replica: Replica): number {
+    const { logStore, clusterMs, ageMs } = this.#deps;
+    const isIdle = replica.isLeader && logStore.group(replica.group).lastIndex === replica.appliedIndex;
+    return Math.max(replica.logTimeMs, isIdle ? Math.floor(clusterMs() - ageMs(replica)) : 0);
+  }
+}
+
+function unrelated({ from }: Changes): ErrorResponse {
+  return errorResponse(
+    "BAD_REQUEST",
+    `no group had ${formatRange(from.shards)} at the position of the token`,
+  );
+}

@@ -1,0 +1,64 @@
+import type { KeyFilter } from "../../../protocol/feed-messages.ts";
+import { filterMatches } from "../../../protocol/key-filter.ts";
+
+export interface IndexedFilter<Owner> {
+  readonly filter: KeyFilter;
+  readonly owner: Owner;
+  readonly hash: number;
+}
+
+/** Longer filters are hashed by their beginning. */
+const HASHED_BYTES_MAX = 256;
+const FNV_PRIME = 16_777_619;
+/** Small integers are cheaper keys of a map. */
+const HASH_MASK = 0x3fff_ffff;
+
+/** Finds the filters that match a key, with one pass over the key and one lookup for each length that a filter has. */
+export class FilterIndex<Owner> {
+  readonly #buckets = new Map<number, Set<IndexedFilter<Owner>>>();
+  /** By length: whether a filter has had it. */
+  readonly #hasLength: boolean[] = [];
+
+  add(filter: KeyFilter, owner: Owner): IndexedFilter<Owner> {
+    const { key } = filter;
+    const length = Math.min(key.length, HASHED_BYTES_MAX);
+    let hash = 0;
+    for (let at = 0; at < length; at++) hash = nextHash(hash, key[at]!);
+    while (this.#hasLength.length <= length) this.#hasLength.push(false);
+    this.#hasLength[length] = true;
+    const indexed = { filter, owner, hash };
+    const bucket = this.#buckets.get(hash);
+    if (bucket === undefined) this.#buckets.set(hash, new Set<IndexedFilter<Owner>>().add(indexed));
+    else bucket.add(indexed);
+    return indexed;
+  }
+
+  delete(indexed: IndexedFilter<Owner>): void {
+    const bucket = this.#buckets.get(indexed.hash)!;
+    bucket.delete(indexed);
+    if (bucket.size === 0) this.#buckets.delete(indexed.hash);
+  }
+
+  /** Whether a filter matches. Calls `visit` with the owner of each one; it may delete filters. */
+  match(key: Uint8Array, visit?: (owner: Owner) => void): boolean {
+    const hasLength = this.#hasLength;
+    const last = Math.min(key.length, hasLength.length - 1);
+    let isMatch = false;
+    let hash = 0;
+    for (let length = 0; length <= last; length++) {
+      if (length > 0) hash = nextHash(hash, key[length - 1]!);
+      const bucket = hasLength[length] ? this.#buckets.get(hash) : undefined;
+      if (bucket === undefined) continue;
+      for (const { filter, owner } of bucket) {
+        if (!filterMatches(filter, key)) continue;
+        isMatch = true;
+        visit?.(owner);
+      }
+    }
+    return isMatch;
+  }
+}
+
+function nextHash(hash: number, byte: number): number {
+  return Math.imul(hash ^ (byte + 1), FNV_PRIME) & HASH_MASK;
+}

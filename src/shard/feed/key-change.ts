@@ -1,0 +1,64 @@
+/** Translates the mutations of a record into the changes that watchers see. */
+import type { KeyChange } from "../../../protocol/feed-messages.ts";
+import type { KeyType } from "../../../protocol/key-types.ts";
+import type { KeyMutation, Mutation } from "../../../protocol/mutations.ts";
+import { typeOf } from "../../data/collection-header.ts";
+import { NO_EVENT } from "../../data/transaction.ts";
+import { equalBytes } from "../../lib/bytes.ts";
+
+const EXPIRED = "expired";
+const STRING_EDITS: ReadonlySet<string> = new Set(["append", "setrange", "setbit", "pfadd"]);
+const TYPE_BY_INITIAL: Readonly<Record<string, KeyType>> = {
+  h: "hash",
+  l: "list",
+  r: "list",
+  s: "set",
+  z: "zset",
+};
+
+/** The change for `mutations[at]`, which has a key. `undefined`: the mutation changes nothing, or is part of another one's change. */
+export function keyChangeOf(
+  mutations: readonly Mutation[],
+  at: number,
+  index: number,
+  offset: number,
+  revision: number,
+): KeyChange | undefined {
+  const kind = kindOf(mutations, at);
+  if (kind === undefined) return undefined;
+  const mutation = mutations[at] as KeyMutation;
+  const { key, event: operation } = mutation;
+  const isPut = mutation.kind === "put";
+  const type = isPut ? typeOf(mutation) : kind === "update" ? typeOfEdit(operation) : undefined;
+  const value = isPut && kind === "put" ? mutation.value : undefined;
+  const deadline = "deadline" in mutation ? mutation.deadline : undefined;
+  return { kind, index, offset, revision, key, operation, type, value, deadline };
+}
+
+function kindOf(mutations: readonly Mutation[], at: number): KeyChange["kind"] | undefined {
+  const mutation = mutations[at] as KeyMutation;
+  const isSilent = mutation.event === NO_EVENT;
+  switch (mutation.kind) {
+    case "put":
+      if (mutation.isCollection) return "update";
+      // An edit of a missing key first stores an empty string.
+      return isSilent && splices(mutations[at + 1], mutation.key) ? undefined : "put";
+    case "splice":
+      return isSilent && splices(mutations[at - 1], mutation.key) ? undefined : "update";
+    case "setDeadline":
+      return isSilent ? undefined : "deadline";
+    case "delete":
+      return mutation.event === EXPIRED ? "expire" : "delete";
+    case "notify":
+      return mutation.event === EXPIRED ? "expire" : undefined;
+  }
+}
+
+function splices(mutation: Mutation | undefined, key: Uint8Array): boolean {
+  return mutation?.kind === "splice" && equalBytes(mutation.key, key);
+}
+
+/** A splice does not hold the type, but Redis' names of events tell it. Only streams have edits without a name. */
+function typeOfEdit(operation: string): KeyType {
+  return STRING_EDITS.has(operation) ? "string" : (TYPE_BY_INITIAL[operation.charAt(0)] ?? "stream");
+}

@@ -1,0 +1,160 @@
+/** Reads pages of changes from the applied entries of a group's log. */
+
+import { ByteWriter } from "../../../protocol/cbor.ts";
+import type { Effects } from "../../../protocol/effects.ts";
+import { encodeChange } from "../../../protocol/feed-codec.ts";
+import type { Changes, FeedPosition, Flush } from "../../../protocol/feed-messages.ts";
+import { logIndex, type ShardId } from "../../../protocol/ids.ts";
+import { encodeLoggedRecord } from "../../../protocol/logged-record.ts";
+import { isKeyMutation, type Mutation } from "../../../protocol/mutations.ts";
+import type { Entry } from "../../../protocol/peer-messages.ts";
+import { shardRange } from "../../../protocol/shard-range.ts";
+import type { LogReader } from "../../raft/types.ts";
+import { CommandBatchReader } from "../state/command-batch.ts";
+import { loggedBytesOf } from "../write/compact-mutations.ts";
+import { FilterIndex } from "./filter-index.ts";
+import { keyChangeOf } from "./key-change.ts";
+
+export interface LogPage {
+  readonly next: FeedPosition;
+  readonly isCut: boolean;
+  /** Borrowed until the next page is read. */
+  readonly body: Uint8Array;
+  /** The latest time of the entries that were read. */
+  readonly timeMs: number;
+  /** The work that the page took, in bytes of entries. */
+  readonly cost: number;
+}
+
+interface DecodedEntry {
+  readonly data: Uint8Array;
+  readonly timeMs: number;
+  readonly records: readonly Effects[];
+  readonly splitAt: ShardId | undefined;
+}
+
+/** A page reads at most this much of the log, or one entry. It ends after the record with which its body reaches the same size. */
+const PAGE_BYTES = 256 * 1024;
+const PAGE_ENTRIES_MAX = 512;
+const ENTRY_COST = PAGE_BYTES / PAGE_ENTRIES_MAX;
+/** A page of this size ends even inside a record, so that it fits a frame with the longest value. */
+const CUT_BYTES = 4 * 1024 * 1024;
+/** An upper bound of what a mutation takes besides `loggedBytesOf`. */
+const MUTATION_BYTES = 64;
+const NO_ENTRY: DecodedEntry = { data: new Uint8Array(0), timeMs: 0, records: [], splitAt: undefined };
+
+export class LogPages {
+  readonly #writer = new ByteWriter();
+  readonly #reader = new CommandBatchReader();
+  /** Watchers that are up to date all read the same entry. */
+  #last = NO_ENTRY;
+
+  /** Reads from `from`, which the log must have, up to the entry `applied` at most. */
+  read(log: LogReader, applied: number, request: Changes, from: FeedPosition): LogPage {
+    const writer = this.#writer;
+    const { shards } = from;
+    const end = Math.min(applied + 1, from.index + PAGE_ENTRIES_MAX);
+    const entries = log.entries(logIndex(from.index), logIndex(end), PAGE_BYTES);
+    const addRecord = request.filters === undefined ? addMutations : changeAdder(request);
+    let timeMs = 0;
+    let cost = 0;
+    const page = (next: FeedPosition, isCut = false): LogPage => ({
+      next,
+      isCut,
+      body: writer.view(),
+      timeMs,
+      cost,
+    });
+    writer.reset();
+    for (const entry of entries) {
+      const { index } = entry;
+      const decoded = this.#decode(entry);
+      const skipped = index === from.index ? from.offset : 0;
+      timeMs = Math.max(timeMs, decoded.timeMs);
+      cost += ENTRY_COST + entry.data.length;
+      if (decoded.splitAt !== undefined && decoded.splitAt < shards.end)
+        return page({ shards: shardRange(shards.first, decoded.splitAt), index: index + 1, offset: 0 });
+      let offset = 0;
+      for (const record of decoded.records) {
+        const { length } = record.mutations;
+        if (offset + length > skipped) {
+          if (writer.length >= PAGE_BYTES) return page({ shards, index, offset });
+          const first = Math.max(0, skipped - offset);
+          const added = addRecord(writer, record, first, { index, offset, timeMs: decoded.timeMs });
+          if (added < length) return page({ shards, index, offset: offset + added }, true);
+        }
+        offset += length;
+      }
+    }
+    return page(entries.length === 0 ? from : { shards, index: from.index + entries.length, offset: 0 });
+  }
+
+  #decode({ kind, data }: Entry): DecodedEntry {
+    if (kind !== "commands") return NO_ENTRY;
+    if (data === this.#last.data) return this.#last;
+    const reader = this.#reader;
+    const records: Effects[] = [];
+    let splitAt: ShardId | undefined;
+    reader.open(data);
+    for (let command = reader.next(); command !== undefined; command = reader.next()) {
+      if (command.kind === "effects") records.push(command);
+      else if (command.kind === "split") splitAt = command.at;
+    }
+    this.#last = { data, timeMs: reader.timeMs, records, splitAt };
+    return this.#last;
+  }
+}
+
+/** Writes a record from its mutation `first` on. Returns the number of the first mutation that did not fit. */
+type RecordAdder = (
+  writer: ByteWriter,
+  record: Effects,
+  first: number,
+  start: { readonly index: number; readonly offset: number; readonly timeMs: number },
+) => number;
+
+const addMutations: RecordAdder = (writer, { revision, mutations }, first, { index, timeMs }) => {
+  let end = first;
+  for (let bytes = 0; end < mutations.length && bytes < CUT_BYTES; end++)
+    bytes += MUTATION_BYTES + loggedBytesOf(mutations[end]!);
+  encodeLoggedRecord(writer, { index, timeMs, revision, mutations: mutations.slice(first, end) });
+  return end;
+};
+
+function changeAdder({ filters = [], keyspace }: Changes): RecordAdder {
+  const selected = new FilterIndex<undefined>();
+  for (const filter of filters) selected.add(filter, undefined);
+  return (writer, { revision, mutations }, first, { index, offset }) => {
+    for (let at = first; at < mutations.length; at++) {
+      const mutation = mutations[at]!;
+      if (mutation.keyspace !== keyspace) continue;
+      const after = offset + at + 1;
+      const change = isKeyMutation(mutation)
+        ? selected.match(mutation.key) && keyChangeOf(mutations, at, index, after, revision)
+        : flushOf(mutations, at, index, after, revision);
+      if (!change) continue;
+      if (writer.length >= CUT_BYTES) return at;
+      encodeChange(writer, change);
+    }
+    return mutations.length;
+  };
+}
+
+/** One change for a run of `clear` mutations of adjacent shards, at the last of them. */
+function flushOf(
+  mutations: readonly Mutation[],
+  at: number,
+  index: number,
+  offset: number,
+  revision: number,
+): Flush | undefined {
+  const { kind, shard, keyspace } = mutations[at]!;
+  const continuesRun = (distance: number): boolean => {
+    const other = mutations[at + distance];
+    return other?.kind === "clear" && other.shard === shard + distance && other.keyspace === keyspace;
+  };
+  if (kind !== "clear" || continuesRun(1)) return undefined;
+  let width = 1;
+  while (continuesRun(-width)) width++;
+  return { kind: "flush", index, offset, revision, shards: shardRange(shard + 1 - width, shard + 1) };
+}
