@@ -12,6 +12,9 @@ const HTTP_WORDS = ["post", "host:"];
 const SCRIPTS = ["eval", "evalsha", "fcall"];
 const BLOCKING = /^(b[lr]pop|brpoplpush|blmove|b[lz]mpop|bzpop(min|max)|wait(aof)?)$/;
 
+/** Enough for the header and the line ends of an argument. */
+const FRAMING_BYTES = 24;
+
 /** By the first word of a Redis error. */
 const ERROR_CODES: ReadonlyMap<string, ErrorName> = new Map([
   ["CLUSTERDOWN", "UNAVAILABLE"],
@@ -52,7 +55,8 @@ export function encodeSingleCommand(args: RespCommand): Uint8Array {
 }
 
 export function encodeCommand(args: RespCommand): Uint8Array {
-  const bytes = new ByteWriter(64);
+  // A writer that has to grow takes at least 64 KiB.
+  const bytes = new ByteWriter(args.reduce((sum, { length }) => sum + length + FRAMING_BYTES, FRAMING_BYTES));
   const writer = new RespWriter(bytes);
   writer.arrayHeader(args.length);
   for (const arg of args) writer.bulk(arg);

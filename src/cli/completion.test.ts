@@ -20,7 +20,7 @@ test("bash completes commands, their options and the fixed values of arguments",
   expect(completed("engine", "ver")).toEqual(["verify"]);
   expect(completed("keyspace", "d")).toEqual(["drop"]);
   expect(completed("--addr", "a:1", "set", "k", "v", "--if")).toEqual(["--if-absent", "--if-present"]);
-  expect(completed("help", "exp")).toEqual(["expire", "explain"]);
+  expect(completed("help", "exp")).toEqual(["expire", "explain", "export"]);
 });
 
 test("zsh and fish get the same words, with what they mean", () => {

@@ -103,7 +103,7 @@ function fish(commands: readonly Completed[], globals: readonly Described[]): st
   // No files, except where they are arguments.
   lines.push(
     "complete -c flotilla -f",
-    "complete -c flotilla -n '__fish_seen_subcommand_from engine node start' -F",
+    "complete -c flotilla -n '__fish_seen_subcommand_from engine node start import export backup restore' -F",
   );
   const add = (condition: string, { word, summary }: Described): void => {
     const what = word.startsWith("--") ? `-l ${word.slice(2)}` : `-a ${word}`;

@@ -133,12 +133,13 @@ test(
     );
     const cut = await run("import", pathOf("cut.jsonl"), "--keyspace", "large-copy");
     expect(cut).toMatchObject({ code: 1, error: { message: expect.stringContaining("is incomplete") } });
-    expect([...(await storedData(to)).keys()]).toEqual(["empty", "hash{"]);
+    const early = await to.command<string[]>(["KEYS", "*"]);
+    expect(early.filter((key) => key.startsWith("list"))).toEqual([]);
 
     expect(await run("import", path, "--keyspace", "large-copy")).toMatchObject({
       code: 0,
-      written: 5,
-      existing: 2,
+      written: 7 - early.length,
+      existing: early.length,
     });
     expect(await storedData(to)).toEqual(expected);
     await to.command(["RPUSH", "list", "more"]);
@@ -304,6 +305,7 @@ test(
       text
         .split("\n")
         .slice(1, -2)
+        .sort()
         .map((line) => JSON.parse(line)),
     ).toMatchObject(records);
     expect(await run("export", out)).toMatchObject({ code: 1, error: { code: "EEXIST" } });

@@ -1,6 +1,7 @@
 /** Writes the keys and functions of a running cluster into a file. It reads them one after another, not at one moment. */
 import { dirname } from "node:path";
 import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
+import { SCAN_ENTRIES_MAX } from "../../../protocol/limits.ts";
 import type { Keyspace } from "../../../protocol/messages.ts";
 import type { Client } from "../../client/cluster-client.ts";
 import type { KeyspaceOptions } from "../../client/options.ts";
@@ -11,6 +12,7 @@ import type { Output, OutputFormat } from "./output.ts";
 import { Vanished } from "./read-collection.ts";
 import { readKeys } from "./read-keys.ts";
 import { field } from "./read-stream.ts";
+import { scanPages } from "./scan-pages.ts";
 
 export interface ExportOptions {
   readonly path: string;
@@ -68,16 +70,20 @@ async function writeAll(
 ): Promise<void> {
   const selected = await selectKeyspaces(job, client, options, output, result);
   job.progress.begin("exporting", "keys");
-  if (options.prefix === undefined) void countKeys(job, selected);
-  if (options.keyspace === undefined && options.prefix === undefined)
-    await writeLibraries(job, client, output, result);
-  for (const keyspace of selected) {
-    try {
-      await writeKeyspace(job, keyspace, options.prefix ?? new Uint8Array(), output, result);
-    } catch (error) {
-      if (selected.length === 1) throw error;
-      result.refusals.addError({ keyspace: keyspace.name }, error);
+  const prefix = options.prefix ?? new Uint8Array();
+  const over = new AbortController();
+  void countKeys({ ...job, signal: over.signal }, selected, prefix);
+  try {
+    if (options.keyspace === undefined && options.prefix === undefined)
+      await writeLibraries(job, client, output, result);
+    for (const keyspace of selected) {
+      await writeKeyspace(job, keyspace, prefix, output, result).catch((error) => {
+        if (selected.length === 1) throw error;
+        result.refusals.addError({ keyspace: keyspace.name }, error);
+      });
     }
+  } finally {
+    over.abort();
   }
 }
 
@@ -105,12 +111,19 @@ async function selectKeyspaces(
 }
 
 /** Only the time left depends on the total, so the export neither waits for it nor fails with it. */
-async function countKeys({ progress }: Job, selected: readonly Selected[]): Promise<void> {
-  try {
-    let total = 0;
-    for (const { client } of selected) total += await client.command<number>(["DBSIZE"]);
-    progress.setTotal(total);
-  } catch {}
+async function countKeys(job: Job, selected: readonly Selected[], prefix: Uint8Array): Promise<void> {
+  let total = 0;
+  for (const { client, settings } of selected) {
+    try {
+      for await (const page of scanPages({ job, client, settings, prefix }, SCAN_ENTRIES_MAX, true)) {
+        if (job.signal.aborted) return;
+        total += page.length;
+      }
+    } catch (error) {
+      if (!isRejection(error)) return;
+    }
+  }
+  job.progress.setTotal(total);
 }
 
 async function writeLibraries(job: Job, client: Client, output: Output, result: ExportResult): Promise<void> {
@@ -136,9 +149,8 @@ async function writeKeyspace(
   const { mode = "raft", colocated, quorum } = settings ?? {};
   await output.write({ kind: "keyspace", name, options: { mode, colocated, ...quorum } as KeyspaceOptions });
   const { refusals } = result;
-  const hasSiblings = quorum?.conflicts === "siblings";
   const checkpoint = checkpoints(job);
-  for await (const items of readKeys({ job, client, keyspace: name, prefix, hasSiblings, refusals })) {
+  for await (const items of readKeys({ job, client, keyspace: name, prefix, settings, refusals })) {
     for (const item of items) {
       try {
         const written = output.write(item);

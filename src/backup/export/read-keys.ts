@@ -1,20 +1,15 @@
 /** Reads the keys of one keyspace with their values and deadlines. */
 import type { KeyValue } from "../../../protocol/messages.ts";
-import type { Client } from "../../client/cluster-client.ts";
 import { equalBytes } from "../../lib/bytes.ts";
 import type { KeyItem, Value } from "../items.ts";
-import type { Job } from "../job.ts";
 import type { Refusals } from "../refusals.ts";
 import { isRejection, retrying, settled } from "../retries.ts";
 import { DUMPED_BYTES_MAX, readCollection } from "./read-collection.ts";
+import { type ScannedKeys, scanPages } from "./scan-pages.ts";
 
-export interface KeyspaceReading {
-  readonly job: Job;
-  readonly client: Client;
+export interface KeyspaceReading extends ScannedKeys {
   /** The name in the file. */
   readonly keyspace: string;
-  readonly prefix: Uint8Array;
-  readonly hasSiblings: boolean;
   readonly refusals: Refusals;
 }
 
@@ -23,9 +18,10 @@ const PAGE_BYTES = 4 * 1024 * 1024;
 /** A key may have 16 MiB of siblings. */
 const SIBLINGS_PAGE_KEYS = 64;
 
-/** The keys in order, a page at a time. */
+/** The keys, a page at a time. */
 export async function* readKeys(reading: KeyspaceReading): AsyncGenerator<KeyItem[], void> {
-  for await (const page of scanPages(reading)) {
+  const pageKeys = hasSiblings(reading) ? SIBLINGS_PAGE_KEYS : PAGE_KEYS;
+  for await (const page of scanPages(reading, pageKeys)) {
     const sizes = await settled(page.map(({ key, type }) => (type === undefined ? 0 : sizeOf(reading, key))));
     for (let from = 0, to = 0; from < page.length; from = to) {
       for (let bytes = 0; to < page.length && bytes < PAGE_BYTES; to++)
@@ -38,38 +34,6 @@ export async function* readKeys(reading: KeyspaceReading): AsyncGenerator<KeyIte
       yield (await settled(items)).filter((item) => item !== undefined);
     }
     reading.job.progress.advance(page.length);
-  }
-}
-
-/** After a failure, the scan continues behind the last key. */
-async function* scanPages({
-  job,
-  client,
-  prefix,
-  hasSiblings,
-}: KeyspaceReading): AsyncGenerator<KeyValue[], void> {
-  let after: Uint8Array | undefined;
-  const start = () => client.scan({ prefix, withTypes: true, ...(after && { after }) });
-  let scan = start();
-  try {
-    for (let isDone = false; !isDone; ) {
-      const page: KeyValue[] = [];
-      let bytes = 0;
-      await retrying(job, async (isRepeated) => {
-        if (isRepeated) scan = start();
-        while (page.length < (hasSiblings ? SIBLINGS_PAGE_KEYS : PAGE_KEYS) && bytes < PAGE_BYTES) {
-          const { done, value: entry } = await scan.next();
-          isDone = done === true;
-          if (done) return;
-          page.push(entry);
-          after = entry.key;
-          bytes += entry.key.length + entry.value.length;
-        }
-      });
-      yield page;
-    }
-  } finally {
-    await scan.return();
   }
 }
 
@@ -104,9 +68,11 @@ async function itemOf(
     value,
     expiresAtMs: Number.isFinite(deadline) ? deadline : undefined,
   };
-  if (!reading.hasSiblings) return item;
+  if (!hasSiblings(reading)) return item;
   const siblings = [...(await retrying(job, () => client.getSiblings(key))).values];
   const newest = siblings.findIndex((other) => equalBytes(other, entry.value));
   if (newest >= 0) siblings.splice(newest, 1);
   return siblings.length === 0 ? item : { ...item, siblings };
 }
+
+const hasSiblings = ({ settings }: KeyspaceReading): boolean => settings?.quorum?.conflicts === "siblings";

@@ -43,7 +43,7 @@ export async function* csvSource(
       (name, at) => name !== "" && at !== header.keyAt && at !== header.valueAt,
     );
     if (unused.length > 0) job.warn(`these columns are not imported: ${shorten(unused.join(", "))}`);
-    yield* readRows(startingWith(start.slice(header.end), pieces), header);
+    yield* readRows(startingWith(start.slice(header.end), pieces), header, job);
   } finally {
     await pieces.return();
   }
@@ -96,9 +96,14 @@ function columnOf(names: readonly string[], wanted: string, line: number): numbe
   return names.findIndex(matches);
 }
 
-async function* readRows(pieces: AsyncIterable<string>, header: Header): AsyncGenerator<Batch, void> {
+async function* readRows(
+  pieces: AsyncIterable<string>,
+  header: Header,
+  job: Job,
+): AsyncGenerator<Batch, void> {
   const items: Item[] = [];
   let line = header.line + 1;
+  let hasSpacedKey = false;
   let failure: JobError | undefined;
   const parser = new Parser({
     delimiter: header.delimiter,
@@ -113,8 +118,13 @@ async function* readRows(pieces: AsyncIterable<string>, header: Header): AsyncGe
       const { record, raw } = row as unknown as { record: string[]; raw: string };
       if (record.some((cell) => hasSwallowedRows(cell, raw))) failure ??= badInput(line, OPEN_QUOTE);
       if (failure !== undefined) return null;
-      const item = itemOf(record, header, line++);
+      const item = itemOf(record, header, line);
       if (item !== undefined) items.push(item);
+      if (!hasSpacedKey && item?.kind === "key" && /^\s|\s$/.test(record[header.keyAt]!)) {
+        hasSpacedKey = true;
+        job.warn(`line ${line}: the key begins or ends with a space; spaces are kept, also in later keys`);
+      }
+      line++;
       for (const cell of record) line += lineBreaksIn(cell);
       return null;
     },

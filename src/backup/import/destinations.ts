@@ -2,8 +2,10 @@ import { isDatabase } from "../../../protocol/databases.ts";
 import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
 import type { QuorumSettings } from "../../../protocol/messages.ts";
 import type { Client } from "../../client/cluster-client.ts";
+import type { KeyRunner } from "../../client/keyspace-runner.ts";
 import type { KeyspaceOptions } from "../../client/options.ts";
 import { type Job, JobError } from "../job.ts";
+import { keyRunnerOf } from "../key-runner.ts";
 import { isRejection, retrying } from "../retries.ts";
 
 /** A keyspace that receives keys. */
@@ -11,6 +13,8 @@ export interface Destination {
   readonly name: string;
   /** `undefined` in a dry run, if the keyspace would be created. */
   readonly client: Client | undefined;
+  /** The same keyspace, for batches. */
+  readonly keys?: KeyRunner;
   /** Only of a leaderless keyspace. */
   readonly conflicts: QuorumSettings["conflicts"] | undefined;
 }
@@ -27,7 +31,12 @@ export class Destinations {
     this.#job = job;
     this.#client = client;
     this.#isDryRun = isDryRun;
-    this.#known.set(DEFAULT_KEYSPACE, { name: DEFAULT_KEYSPACE, client, conflicts: undefined });
+    this.#known.set(DEFAULT_KEYSPACE, {
+      name: DEFAULT_KEYSPACE,
+      client,
+      keys: keyRunnerOf(client, undefined),
+      conflicts: undefined,
+    });
   }
 
   known(name: string): Destination | string | undefined {
@@ -61,6 +70,7 @@ export class Destinations {
       if (this.#isDryRun) return { name, client: undefined, conflicts };
       keyspace = await this.#client.createKeyspace(name, options);
     }
-    return { name, client: await this.#client.keyspace(name), conflicts: keyspace.quorum?.conflicts };
+    const client = await this.#client.keyspace(name);
+    return { name, client, keys: keyRunnerOf(client, keyspace), conflicts: keyspace.quorum?.conflicts };
   }
 }

@@ -5,6 +5,7 @@
 import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
 import { KEY_BYTES_MAX } from "../../../protocol/limits.ts";
 import type { Client } from "../../client/cluster-client.ts";
+import { fromUtf8 } from "../../lib/bytes.ts";
 import { encodePayload, resultOf } from "../../redis/rdb/dump-payload.ts";
 import { RDB_TYPE } from "../../redis/rdb/value.ts";
 import { type Item, type KeyItem, Refusal, type Value } from "../items.ts";
@@ -37,8 +38,7 @@ export async function importItems(
   options: ImportOptions,
   tally: ImportTally,
 ): Promise<void> {
-  const { shards } = await retrying(job, () => client.topology());
-  await new Importer(job, client, shards.length, options, tally).run(batches);
+  await new Importer(job, client, options, tally).run(batches);
 }
 
 class Importer {
@@ -50,7 +50,7 @@ class Importer {
   readonly #destinations: Destinations;
   readonly #queue: WriteQueue;
 
-  constructor(job: Job, client: Client, shards: number, options: ImportOptions, tally: ImportTally) {
+  constructor(job: Job, client: Client, options: ImportOptions, tally: ImportTally) {
     this.#job = job;
     this.#client = client;
     this.#options = options;
@@ -58,7 +58,6 @@ class Importer {
     this.#settings = {
       ...options,
       job,
-      shards,
       done: ({ name }, { item, type }, isWritten) => tally.count(name, item, type, isWritten),
       failed: ({ name }, { item }, error) => tally.refusals.addError({ ...item, keyspace: name }, error),
     };
@@ -162,10 +161,13 @@ class Importer {
 
   async #loadLibrary(code: Uint8Array): Promise<void> {
     const { replaces, isDryRun } = this.#options;
-    const command = ["FUNCTION", "LOAD", ...(replaces ? ["REPLACE"] : []), code];
+    const name = /name=(\w+)/i.exec(fromUtf8(code))?.[1] ?? "";
+    const command = isDryRun
+      ? ["FUNCTION", "LIST", "LIBRARYNAME", name]
+      : ["FUNCTION", "LOAD", ...(replaces ? ["REPLACE"] : []), code];
     try {
-      if (!isDryRun) await retrying(this.#job, () => this.#client.command(command));
-      this.#tally.libraries.written++;
+      const reply = await retrying(this.#job, () => this.#client.command<unknown[]>(command));
+      this.#tally.libraries[isDryRun && !replaces && reply.length > 0 ? "existing" : "written"]++;
     } catch (error) {
       if (!isRejection(error)) throw error;
       if (/^ERR Library .* already exists/.test(error.message)) this.#tally.libraries.existing++;

@@ -4,11 +4,11 @@ import type { KeyspaceOptions } from "../../client/options.ts";
 import { equalBytes } from "../../lib/bytes.ts";
 import { shorten } from "../../lib/printable-text.ts";
 import { EXPORT_FORMAT, EXPORT_VERSION } from "../export/json-lines.ts";
-import { type Collection, type Item, type KeyItem, Refusal } from "../items.ts";
+import { type Collection, type Item, type KeyItem, Refusal, type Value } from "../items.ts";
 import { type Job, JobError } from "../job.ts";
 import { plainName } from "./csv.ts";
-import { fieldOf, membersOf } from "./json-text.ts";
-import { arrayOf, bytesOf, COLLECTION_TYPES, collectionOf, integerOf, unexpected } from "./json-values.ts";
+import { JsonFields } from "./json-fields.ts";
+import { arrayOf, bytesOf, collectionOf, DEPTHS, integerOf, unexpected } from "./json-values.ts";
 import type { Batch, SourceOptions } from "./source.ts";
 import { badInput } from "./text-file.ts";
 
@@ -17,10 +17,7 @@ export interface JsonRecord {
   readonly line: number;
 }
 
-/** By `plainName`, the text of each field. */
-type Fields = ReadonlyMap<string, string>;
-
-const KNOWN_FIELDS = ["keyspace", "type", "expiresatms", "siblings", "stream", "more"];
+const KNOWN_FIELDS = ["keyspace", "type", "expiresAtMs", "siblings", "stream", "more"];
 const UNUSED_FIELDS_MAX = 20;
 
 export class RecordReader {
@@ -30,7 +27,7 @@ export class RecordReader {
   readonly #valueField: string;
   /** With other names for key and value, a field such as `type` is the user's own data. */
   readonly #isForeign: boolean;
-  readonly #usedFields: Set<string>;
+  readonly #usedFields: ReadonlyMap<string, string>;
   readonly #unused = new Set<string>();
   #page: readonly JsonRecord[] = [];
   #at = 0;
@@ -49,7 +46,10 @@ export class RecordReader {
     this.#keyField = plainName(keyColumn ?? "key");
     this.#valueField = plainName(valueColumn ?? "value");
     this.#isForeign = keyColumn !== undefined || valueColumn !== undefined;
-    this.#usedFields = new Set([this.#keyField, this.#valueField, ...(this.#isForeign ? [] : KNOWN_FIELDS)]);
+    const used = [this.#keyField, this.#valueField, ...(this.#isForeign ? [] : KNOWN_FIELDS)];
+    this.#usedFields = new Map(
+      used.flatMap((name) => [name, plainName(name)].map((form) => [form, plainName(name)])),
+    );
   }
 
   async *batches(): AsyncGenerator<Batch, void> {
@@ -86,62 +86,45 @@ export class RecordReader {
     }
   }
 
-  #nextFields(): Fields {
+  #nextFields(): JsonFields {
     const { json, line } = this.#page[this.#at++]!;
     this.#line = line;
-    try {
-      JSON.parse(json);
-    } catch (error) {
-      throw new Refusal(shorten((error as Error).message));
-    }
-    if (!json.startsWith("{")) unexpected("an object", json);
-    const fields = new Map<string, string>();
-    for (const member of membersOf(json)) {
-      const [name, value] = fieldOf(member);
-      const plain = this.#usedFields.has(name) ? name : plainName(name);
-      if (fields.has(plain) && this.#usedFields.has(plain))
-        throw new Refusal(`the field "${shorten(name)}" occurs twice`);
-      fields.set(plain, value);
-    }
-    return fields;
+    return new JsonFields(json, this.#usedFields);
   }
 
-  #itemOf(fields: Fields): Item | undefined {
-    const keyJson = fields.get(this.#keyField);
-    if (keyJson === undefined) return this.#otherItemOf(fields);
-    const valueJson = fields.get(this.#valueField);
-    if (valueJson === undefined) throw missing(this.#valueField, "--value-column", fields);
-    if (keyJson === "null") throw new Refusal("the key is null");
+  #itemOf(fields: JsonFields): Item | undefined {
+    if (!fields.has(this.#keyField)) return this.#otherItemOf(fields);
+    if (!fields.has(this.#valueField)) throw missing(this.#valueField, "--value-column", fields);
+    if (fields.get(this.#keyField) === undefined) throw new Refusal("the key is null");
     this.#noteUnused(fields);
-    const own = (name: string): unknown => (this.#isForeign ? undefined : parsed(fields, name));
-    const type = String(own("type") ?? "string").toLowerCase();
+    const own = (name: string): unknown => (this.#isForeign ? undefined : fields.get(name));
+    const type = own("type") === undefined ? "string" : typeOf(fields);
     const deadline = own("expiresatms");
-    const common = {
+    const isContinued = type !== "string" && own("more") === true;
+    const content = isContinued ? undefined : fields.exact(this.#valueField, type);
+    let value: Value;
+    if (isContinued) value = { type: "parts", parts: this.#parts(fields, type) };
+    else
+      value =
+        type === "string" ? { type, bytes: bytesOf(content) } : collectionOf(type, content, own("stream"));
+    const item: KeyItem = {
       kind: "key",
       keyspace: keyspaceOf(own("keyspace")),
-      key: bytesOf(keyJson),
+      key: bytesOf(fields.exact(this.#keyField, "string")),
+      value,
       expiresAtMs: deadline === undefined ? undefined : integerOf(deadline),
+      siblings:
+        own("siblings") === undefined ? undefined : arrayOf(fields.exact("siblings", "list")).map(bytesOf),
       line: this.#line,
-    } as const;
-    if (type === "string") {
-      const siblings =
-        own("siblings") === undefined ? undefined : arrayOf(fields.get("siblings")!).map(bytesOf);
-      return { ...common, value: { type, bytes: bytesOf(valueJson) }, siblings };
-    }
-    if (!COLLECTION_TYPES.includes(type))
-      unexpected(`the type string, ${COLLECTION_TYPES.join(", ")}`, fields.get("type"));
-    if (own("more") !== true)
-      return { ...common, value: collectionOf(type, valueJson, fields.get("stream")) };
-    const item: KeyItem = { ...common, value: { type: "parts", parts: this.#parts(fields) } };
-    this.#continued = item;
+    };
+    if (isContinued) this.#continued = item;
     return item;
   }
 
-  async *#parts(first: Fields): AsyncGenerator<Collection, void> {
-    const type = String(parsed(first, "type")).toLowerCase();
+  async *#parts(first: JsonFields, type: string): AsyncGenerator<Collection, void> {
     let length = 0;
     for (let fields = first; ; fields = await this.#nextPart(this.#continued)) {
-      const part = collectionOf(type, fields.get("value") ?? "nothing", fields.get("stream"));
+      const part = collectionOf(type, fields.exact("value", type), fields.get("stream"));
       length += (part.elements as readonly unknown[]).length;
       if (part.type !== "stream" || fields.has("stream")) yield part;
       else yield { ...part, state: () => ({ ...part.state(), entriesAdded: length }) };
@@ -149,15 +132,15 @@ export class RecordReader {
     }
   }
 
-  async #nextPart({ key, keyspace, line }: KeyItem): Promise<Fields> {
+  async #nextPart({ key, keyspace, line }: KeyItem): Promise<JsonFields> {
     try {
       if (!(await this.#hasRecords())) throw new Refusal("the file ends");
       const fields = this.#nextFields();
       const isSame =
-        equalBytes(bytesOf(fields.get("key") ?? "null"), key) &&
-        keyspaceOf(parsed(fields, "keyspace")) === keyspace;
+        equalBytes(bytesOf(fields.exact("key", "string")), key) &&
+        keyspaceOf(fields.get("keyspace")) === keyspace;
       if (!isSame) throw new Refusal("the record has another key");
-      if (parsed(fields, "more") !== true) this.#continued = undefined;
+      if (fields.get("more") !== true) this.#continued = undefined;
       return fields;
     } catch (error) {
       if (!(error instanceof Refusal)) throw error;
@@ -165,41 +148,45 @@ export class RecordReader {
     }
   }
 
-  #otherItemOf(fields: Fields): Item | undefined {
-    if (fields.has("library")) return { kind: "library", code: bytesOf(fields.get("library")!) };
-    const name = keyspaceOf(parsed(fields, "keyspace"));
-    if (name !== undefined && fields.get("options")?.startsWith("{"))
-      return { kind: "keyspace", name, options: parsed(fields, "options") as KeyspaceOptions };
-    if (parsed(fields, "format") !== EXPORT_FORMAT) throw missing(this.#keyField, "--key-column", fields);
-    const isEnd = parsed(fields, "end") === true;
-    if (!isEnd && parsed(fields, "version") !== EXPORT_VERSION)
+  #otherItemOf(fields: JsonFields): Item | undefined {
+    if (fields.has("library")) return { kind: "library", code: bytesOf(fields.get("library")) };
+    const name = keyspaceOf(fields.get("keyspace"));
+    if (name !== undefined && typeof fields.get("options") === "object")
+      return { kind: "keyspace", name, options: fields.get("options") as KeyspaceOptions };
+    if (fields.get("format") !== EXPORT_FORMAT) throw missing(this.#keyField, "--key-column", fields);
+    const isEnd = fields.get("end") === true;
+    if (!isEnd && fields.get("version") !== EXPORT_VERSION)
       throw new JobError("BAD_INPUT", "the export has another version; import it with a newer Flotilla");
     this.#expectsEnd = !isEnd;
     return undefined;
   }
 
-  #noteUnused(fields: Fields): void {
-    for (const name of fields.keys()) {
+  #noteUnused(fields: JsonFields): void {
+    for (const name of fields.names) {
       if (this.#usedFields.has(name) || this.#unused.has(name) || this.#unused.size >= UNUSED_FIELDS_MAX)
         continue;
+      if (this.#usedFields.has(plainName(name))) continue;
       this.#unused.add(name);
       this.#job.warn(`line ${this.#line}: the field "${shorten(name)}" is not imported`);
     }
   }
 }
 
-function parsed(fields: Fields, name: string): unknown {
-  const json = fields.get(name);
-  return json === undefined ? undefined : (JSON.parse(json) ?? undefined);
+function typeOf(fields: JsonFields): string {
+  const type = fields.get("type");
+  const name = typeof type === "string" ? plainName(type) : "";
+  return Object.hasOwn(DEPTHS, name)
+    ? name
+    : unexpected(`one of the types ${Object.keys(DEPTHS).join(", ")}`, type);
 }
 
 function keyspaceOf(value: unknown): string | undefined {
   if (value === undefined) return undefined;
-  if (typeof value !== "string" && typeof value !== "number") unexpected("a keyspace", JSON.stringify(value));
+  if (typeof value !== "string" && typeof value !== "number") unexpected("a keyspace", value);
   return String(value) === "0" ? DEFAULT_KEYSPACE : String(value);
 }
 
-function missing(name: string, flag: string, fields: Fields): Refusal {
-  const found = shorten(JSON.stringify([...fields.keys()]));
+function missing(name: string, flag: string, fields: JsonFields): Refusal {
+  const found = shorten(JSON.stringify(fields.names));
   return new Refusal(`the record has no field "${name}", only ${found}; ${flag} names another field`);
 }

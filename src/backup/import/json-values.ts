@@ -1,4 +1,4 @@
-/** The values of JSON records. All functions take the text of valid JSON, and throw `Refusal`. */
+/** Converts the values of JSON records. The functions throw `Refusal`. */
 import { MIN_ID, parseId, type StreamId } from "../../data/stream/id.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import { bytesFromJson } from "../../lib/json-bytes.ts";
@@ -8,70 +8,90 @@ import type { RdbConsumer, RdbEntry, RdbGroup, RdbStreamState } from "../../redi
 import { type Collection, Refusal } from "../items.ts";
 import { compact, fieldOf, membersOf } from "./json-text.ts";
 
-export const COLLECTION_TYPES: readonly string[] = ["list", "set", "hash", "zset", "stream"];
+/** By type, the levels of arrays or objects above the strings of a value. */
+export const DEPTHS: Readonly<Record<string, number>> = {
+  string: 0,
+  list: 1,
+  set: 1,
+  hash: 2,
+  zset: 2,
+  stream: 3,
+};
 
 const BASE64 = /^\{\s*"base64"\s*:\s*"[^"]*"\s*\}$/;
 
-/** A string is its text, and `{"base64": "..."}` its bytes. Any other value is stored as JSON. */
-export function bytesOf(json: string): Uint8Array {
-  if (!json.startsWith('"') && !BASE64.test(json)) return utf8(compact(json));
-  return decoded(JSON.parse(json));
+/** Whether a parsed value is the same as its `exactValue`, which is slower. */
+export function isExact(value: unknown, depth: number, hasScores = false): boolean {
+  if (typeof value === "string") return true;
+  if (depth <= 0)
+    return typeof (value as Fields | null)?.base64 === "string" && Object.keys(value!).length === 1;
+  if (!Array.isArray(value)) return false;
+  if (hasScores && depth === 1) return isExact(value[0], 0) && ["number", "string"].includes(typeof value[1]);
+  return value.every((item) => isExact(item, depth - 1, hasScores));
 }
 
-/** `stateJson`: the counters and groups of a stream, if the record has them. */
-export function collectionOf(type: string, json: string, stateJson: string | undefined): Collection {
-  if (type === "list" || type === "set") return { type, elements: arrayOf(json).map(bytesOf) };
-  const pairs = pairsOf(json);
+/**
+ * Parses `depth` levels of valid JSON, and makes objects arrays of pairs. Below that, a string or `{"base64": "..."}` is parsed, and any other
+ * value becomes its text.
+ */
+export function exactValue(json: string, depth: number): unknown {
+  if (depth > 0 && json.startsWith("["))
+    return membersOf(json).map((member) => exactValue(member, depth - 1));
+  if (depth > 0 && json.startsWith("{"))
+    return membersOf(json)
+      .map(fieldOf)
+      .map(([name, value]) => [name, exactValue(value, depth - 2)]);
+  return json.startsWith('"') || BASE64.test(json) ? JSON.parse(json) : compact(json);
+}
+
+export function bytesOf(value: unknown): Uint8Array {
+  return bytesFromJson(value) ?? unexpected("valid Unicode or base64", value);
+}
+
+/** `stream`: the counters and groups of a stream, if the record has them. */
+export function collectionOf(type: string, value: unknown, stream: unknown): Collection {
+  if (type === "list" || type === "set") return { type, elements: arrayOf(value).map(bytesOf) };
+  const pairs = arrayOf(value).map((pair) =>
+    Array.isArray(pair) && pair.length === 2 ? pair : unexpected("a pair", pair),
+  );
   if (type === "hash")
-    return { type, elements: pairs.map(([field, value]) => [bytesOf(field), bytesOf(value)]) };
-  if (type === "zset") {
-    const elements = pairs.map(([member, score]) => ({
-      member: bytesOf(member),
-      score: parseDouble(bytesOf(score)) ?? unexpected("a score", score),
-    }));
-    return { type, elements };
-  }
+    return { type, elements: pairs.map(([field, text]) => [bytesOf(field), bytesOf(text)]) };
+  if (type === "zset")
+    return {
+      type,
+      elements: pairs.map(([member, score]) => ({ member: bytesOf(member), score: scoreOf(score) })),
+    };
   const elements = pairs.map(([id, fields]) => entryOf(id, fields));
   const state: RdbStreamState =
-    stateJson === undefined
+    stream === undefined
       ? {
           lastId: elements.at(-1)?.id ?? MIN_ID,
           maxDeletedId: MIN_ID,
           entriesAdded: elements.length,
           groups: [],
         }
-      : stateOf(JSON.parse(stateJson));
+      : stateOf(stream);
   return { type: "stream", elements, state: () => state };
 }
 
-export function unexpected(what: string, json: string | undefined): never {
-  throw new Refusal(`expected ${what}, but found ${json === undefined ? "nothing" : shorten(json, 40)}`);
+export function unexpected(what: string, found: unknown): never {
+  throw new Refusal(
+    `expected ${what}, but found ${found === undefined ? "nothing" : shorten(JSON.stringify(found), 40)}`,
+  );
 }
 
-export function arrayOf(json: string): string[] {
-  return json.startsWith("[") ? membersOf(json) : unexpected("an array", json);
+export function arrayOf(value: unknown): unknown[] {
+  return Array.isArray(value) ? value : unexpected("an array", value);
 }
 
-function decoded(value: unknown): Uint8Array {
-  return bytesFromJson(value) ?? unexpected("valid Unicode or base64", JSON.stringify(value));
+function scoreOf(score: unknown): number {
+  return typeof score === "number" ? score : (parseDouble(bytesOf(score)) ?? unexpected("a score", score));
 }
 
-/** An object, or an array of pairs. */
-function pairsOf(json: string): (readonly [string, string])[] {
-  if (json.startsWith("{"))
-    return membersOf(json)
-      .map(fieldOf)
-      .map(([name, value]) => [JSON.stringify(name), value]);
-  return arrayOf(json).map((member) => {
-    const pair = arrayOf(member);
-    return pair.length === 2 ? (pair as [string, string]) : unexpected("a pair", member);
-  });
-}
-
-function entryOf(id: string, json: string): RdbEntry {
-  const fields = json.startsWith("{") ? pairsOf(json).flat() : arrayOf(json);
-  if (fields.length === 0 || fields.length % 2 === 1) unexpected("fields and their values", json);
-  return { id: idOf(JSON.parse(id)), fields: fields.map(bytesOf) };
+function entryOf(id: unknown, value: unknown): RdbEntry {
+  const fields = arrayOf(value).flat();
+  if (fields.length === 0 || fields.length % 2 === 1) unexpected("fields and their values", value);
+  return { id: idOf(id), fields: fields.map(bytesOf) };
 }
 
 type Fields = Readonly<Record<string, unknown>>;
@@ -88,7 +108,7 @@ function stateOf(value: unknown): RdbStreamState {
 
 function groupOf({ name, lastId, entriesRead, consumers }: Fields): RdbGroup {
   return {
-    name: decoded(name),
+    name: bytesOf(name),
     lastId: idOf(lastId),
     entriesRead: integerOf(entriesRead, -1),
     consumers: listOf(consumers).map(consumerOf),
@@ -97,7 +117,7 @@ function groupOf({ name, lastId, entriesRead, consumers }: Fields): RdbGroup {
 
 function consumerOf({ name, seenMs, activeMs, pending }: Fields): RdbConsumer {
   return {
-    name: decoded(name),
+    name: bytesOf(name),
     seenMs: integerOf(seenMs),
     activeMs: integerOf(activeMs, -1),
     pending: listOf(pending).map(({ id, deliveredMs, deliveries }) => ({
@@ -109,24 +129,18 @@ function consumerOf({ name, seenMs, activeMs, pending }: Fields): RdbConsumer {
 }
 
 function fieldsOf(value: unknown): Fields {
-  return typeof value === "object" && value !== null
-    ? (value as Fields)
-    : unexpected("an object", JSON.stringify(value));
+  return typeof value === "object" && value !== null ? (value as Fields) : unexpected("an object", value);
 }
 
-function listOf(value: unknown): Fields[] {
-  return Array.isArray(value) ? value.map(fieldsOf) : unexpected("an array", JSON.stringify(value));
-}
+const listOf = (value: unknown): Fields[] => arrayOf(value).map(fieldsOf);
 
 function idOf(value: unknown): StreamId {
-  return (
-    (typeof value === "string" ? parseId(utf8(value)) : undefined) ??
-    unexpected("a stream id", JSON.stringify(value))
-  );
+  return (typeof value === "string" ? parseId(utf8(value)) : undefined) ?? unexpected("a stream id", value);
 }
 
 export function integerOf(value: unknown, min = 0): number {
+  if (typeof value === "string" && /^\d{1,15}$/.test(value)) return Number(value);
   return Number.isSafeInteger(value) && (value as number) >= min
     ? (value as number)
-    : unexpected("a whole number", JSON.stringify(value));
+    : unexpected("a whole number", value);
 }

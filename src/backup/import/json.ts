@@ -3,7 +3,7 @@ import { shorten } from "../../lib/printable-text.ts";
 import { type Item, Refusal } from "../items.ts";
 import { type JsonRecord, RecordReader } from "./json-records.ts";
 import { fieldOf, MemberScanner } from "./json-text.ts";
-import { bytesOf } from "./json-values.ts";
+import { bytesOf, exactValue } from "./json-values.ts";
 import type { Batch, Source } from "./source.ts";
 import { badInput, lineBreaksIn, peek, RECORD_CHARACTERS_MAX, readText, startingWith } from "./text-file.ts";
 
@@ -19,6 +19,7 @@ export function jsonSource(format: "json" | "jsonl"): Source {
     const file = readText(path, job, options.encoding);
     try {
       const start = await peek(file, (text) => text.length >= START_CHARACTERS || SECOND_LINE.test(text));
+      if (start.trim() === "") throw badInput(1, "the file is empty");
       const pieces = startingWith(start, file);
       if (/^\s*\[/.test(start)) yield* new RecordReader(job, membersOfFile(pieces), options).batches();
       else if (format === "json" && !LINES.test(start))
@@ -89,7 +90,6 @@ async function* membersOfFile(pieces: AsyncIterable<string>): AsyncGenerator<Jso
     yield page;
     if (rest.length > RECORD_CHARACTERS_MAX) throw badInput(pass(rest), TOO_LONG);
   }
-  if (state === "before") throw badInput(1, "the file is empty");
   if (state === "inside")
     throw badInput(pass(rest), "the file ends before this value, or the outermost bracket, is closed");
 }
@@ -108,12 +108,12 @@ function* keysOf(members: readonly JsonRecord[]): Batch {
 function keyOf(member: string, line: number): Item {
   const [name, json] = fieldOf(member);
   try {
-    const key = bytesOf(JSON.stringify(name));
+    const key = bytesOf(name);
     return {
       kind: "key",
       keyspace: undefined,
       key,
-      value: { type: "string", bytes: bytesOf(json) },
+      value: { type: "string", bytes: bytesOf(exactValue(json, 0)) },
       expiresAtMs: undefined,
       line,
     };

@@ -1,6 +1,10 @@
 /** Writes strings and small collections, many at a time. */
-import { shardOfSlot, slotOf } from "../../../protocol/slots.ts";
+import { TRANSACTION_ITEMS_MAX } from "../../../protocol/limits.ts";
+import { shardOfSlot } from "../../../protocol/slots.ts";
+import type { KeyComparison, KeyOperation } from "../../../protocol/transaction-messages.ts";
 import type { Client } from "../../client/cluster-client.ts";
+import type { KeyRunner } from "../../client/keyspace-runner.ts";
+import { compareAndRun } from "../../client/transactions/compare-and-run.ts";
 import { parseInt64 } from "../../data/integer.ts";
 import { type KeyItem, type Payload, Refusal } from "../items.ts";
 import type { Job } from "../job.ts";
@@ -18,7 +22,6 @@ export interface SmallWrite {
 
 export interface WriteSettings {
   readonly job: Job;
-  readonly shards: number;
   readonly replaces: boolean;
   readonly isDryRun: boolean;
   /** `isWritten` is false if the key exists, and was kept. */
@@ -38,41 +41,52 @@ export async function writeAll(
       (isWritten) => settings.done(destination, write, isWritten),
       (error) => settings.failed(destination, write, error),
     );
-  const { client, conflicts } = destination;
-  const takesBatches = !settings.isDryRun && conflicts === undefined;
-  const running: Promise<unknown>[] = [];
-  const batches: SmallWrite[][] = [];
-  for (const write of writes) {
-    if (takesBatches && write.type === "string" && write.item.expiresAtMs === undefined) {
-      const shard = shardOfSlot(client!.keyspaceSlot ?? slotOf(write.item.key), settings.shards);
-      batches[shard] ??= [];
-      batches[shard].push(write);
-    } else running.push(one(write));
+  const { keys, conflicts } = destination;
+  if (keys === undefined || settings.isDryRun || conflicts !== undefined) {
+    await settled(Array.from(writes, one));
+    return;
   }
   const all = async (batch: SmallWrite[]): Promise<void> => {
-    if (await writeBatch(settings, client!, batch))
+    if (await writeBatch(settings, keys, batch))
       for (const write of batch) settings.done(destination, write, true);
     else await settled(batch.map(one));
   };
-  await settled([...running, ...Object.values(batches).map(all)]);
+  const running: Promise<void>[] = [];
+  // A node joins the consecutive commands of one shard.
+  for (const ofShard of Map.groupBy(writes, ({ item }) =>
+    shardOfSlot(keys.slotOf(item.key), keys.shards),
+  ).values()) {
+    const strings: SmallWrite[] = [];
+    for (const write of ofShard) {
+      if (write.type !== "string") running.push(one(write));
+      else if (strings.push(write) === TRANSACTION_ITEMS_MAX) running.push(all(strings.splice(0)));
+    }
+    if (strings.length > 0) running.push(all(strings));
+  }
+  await settled(running);
 }
 
 /** Sets strings of one shard. `false`: one of them exists or was rejected, and none was written. */
 async function writeBatch(
   { job, replaces }: WriteSettings,
-  client: Client,
+  keys: KeyRunner,
   batch: readonly SmallWrite[],
 ): Promise<boolean> {
+  const compare = replaces
+    ? []
+    : batch.map(({ item: { key } }): KeyComparison => ({ kind: "exists", key, exists: false }));
+  const success = batch.map(
+    ({ item: { key, expiresAtMs }, value }): KeyOperation => ({
+      kind: "put",
+      key,
+      value: value as Uint8Array,
+      expiry: expiresAtMs === undefined ? "clear" : "at",
+      expiryMs: expiresAtMs ?? 0,
+    }),
+  );
   try {
-    if (replaces) {
-      await retrying(job, () =>
-        client.batch(batch.map(({ item, value }) => [item.key, value as Uint8Array])),
-      );
-      return true;
-    }
-    const command: (string | Uint8Array)[] = ["MSETNX"];
-    for (const { item, value } of batch) command.push(item.key, value as Uint8Array);
-    return (await retrying(job, () => client.command(command))) === 1;
+    return (await retrying(job, () => compareAndRun(keys, { compare, success, failure: [] }, "import")))
+      .succeeded;
   } catch (error) {
     if (!isRejection(error)) throw error;
     return false;

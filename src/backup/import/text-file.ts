@@ -106,7 +106,7 @@ async function detectEncoding(file: FileHandle, job: Job): Promise<string> {
     else {
       for (const [index, text] of block.toString().split("\n").entries()) {
         if (text.includes("\ufffd")) invalidLine ??= line + index;
-        else hasUtf8 ||= /[^\0-\x7f]/.test(text);
+        hasUtf8 ||= /[\u0080-\ufffc]/.test(text);
       }
     }
     for (let at = block.indexOf(NEWLINE); at >= 0; at = block.indexOf(NEWLINE, at + 1)) line++;
@@ -117,7 +117,7 @@ async function detectEncoding(file: FileHandle, job: Job): Promise<string> {
   if (hasUtf8)
     throw badInput(
       invalidLine,
-      "the line is not UTF-8, but others are; correct it, or choose one encoding with --encoding",
+      "the line is not valid UTF-8, although the file has UTF-8; correct it, or choose one encoding with --encoding",
     );
   job.warn(
     `line ${invalidLine} is not UTF-8, so the file is read as Windows-1252; --encoding names another encoding`,

@@ -1,0 +1,213 @@
+import { afterAll, describe, expect, test } from "bun:test";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import fc from "fast-check";
+import { testSeed } from "../../../test/support/seed.ts";
+import { testJob } from "../../../test/support/test-job.ts";
+import { fromUtf8 } from "../../lib/bytes.ts";
+import { JobError } from "../job.ts";
+import { chunksOf } from "../values.ts";
+import { IMPORT_FORMATS } from "./formats.ts";
+import type { SourceOptions } from "./source.ts";
+
+const seed = testSeed("text-sources");
+const directory = mkdtempSync(join(tmpdir(), "flotilla-text-"));
+afterAll(() => rmSync(directory, { recursive: true }));
+
+/** Each key with its value, each refusal as `line: reason`, and the warnings. */
+async function read(format: string, content: string | Uint8Array, options: SourceOptions = {}) {
+  const path = join(directory, "file");
+  writeFileSync(path, content);
+  const job = testJob();
+  const found: unknown[] = [];
+  const asText = (_: string, value: unknown) => (value instanceof Uint8Array ? fromUtf8(value) : value);
+  for await (const batch of IMPORT_FORMATS.find(({ name }) => name === format)!.source(path, job, options)) {
+    for (const item of batch) {
+      if (item.kind === "refused") found.push(`${item.line}: ${item.reason}`);
+      if (item.kind !== "key") continue;
+      const { key, value } = item;
+      const elements =
+        value.type === "string" ? value.bytes : (await Array.fromAsync(chunksOf(value)))[0]!.elements;
+      found.push(JSON.parse(JSON.stringify([key, elements], asText)));
+    }
+  }
+  return { found, warnings: job.warnings };
+}
+
+const utf16 = (text: string): Buffer => Buffer.from(text, "utf16le");
+const latin1 = (text: string): Buffer => Buffer.from(text, "latin1");
+
+describe("CSV", () => {
+  const clean = 'key,value\n007,café\nb,"1,5"\n';
+  test.each<[string, string | Uint8Array]>([
+    ["a byte order mark and CRLF", `\ufeff${clean.replaceAll("\n", "\r\n")}`],
+    ["CR, and no last line ending", clean.trim().replaceAll("\n", "\r")],
+    ["UTF-16 with tabs", utf16("\ufeffkey\tvalue\r\n007\tcafé\r\nb\t1,5\r\n")],
+    ["big-endian UTF-16 without a mark", utf16(clean).swap16()],
+    ["Windows-1252", latin1(clean)],
+    ["semicolons, a title and empty rows", 'Prices, "final\n;\nVALUE;Key;\ncafé;007;\n;;\n\n1,5;b;\n'],
+    ["spaces after the commas", 'key, value\n007, café\nb, "1,5"\n'],
+    ["a repeated header", 'key,value\n007,café\n\ufeffkey,value\nb,"1,5"\n'],
+  ])("with %s", async (_, content) => {
+    expect((await read("csv", content)).found).toEqual([
+      ["007", "café"],
+      ["b", "1,5"],
+    ]);
+  });
+
+  test("guesses and unused columns are reported", async () => {
+    const options = { keyColumn: "id", valueColumn: "price" };
+    expect(await read("csv", latin1("ID,note,price\na ,,5 \x80\n"), options)).toEqual({
+      found: [["a ", "5 €"]],
+      warnings: [/^line 2 .*Windows-1252/, /not imported: note$/, /^line 2: .* space/].map(
+        expect.stringMatching,
+      ),
+    });
+    expect((await read("csv", latin1("key,value\na,\xe4\n"), { encoding: "windows-1251" })).found).toEqual([
+      ["a", "д"],
+    ]);
+  });
+
+  test("rows that do not fit the header are refused with their line", async () => {
+    const { found } = await read(
+      "csv",
+      'Title\r\nkey,value\r\na,"1\r\n2"\r\nb,1,5\r\nTotal\r\n,x\r\nc,5" disk\r\n',
+    );
+    expect(found).toEqual([
+      ["a", "1\r\n2"],
+      ...[/^5: the row has 3 cells/, /^6: the row has 1 of/, /^7: the key is empty/].map(
+        expect.stringMatching,
+      ),
+      ["c", '5" disk'],
+    ]);
+  });
+
+  test("random cells keep their text", async () => {
+    const cell = fc.oneof(
+      fc.string({ unit: "binary" }),
+      fc.string({ unit: fc.constantFrom(...'",;\t \r\na') }),
+    );
+    const rows = fc.array(
+      fc.tuple(
+        cell.map((key) => `k${key}`),
+        cell,
+      ),
+    );
+    const property = fc.asyncProperty(rows, fc.constantFrom(...",;\t|"), async (pairs, delimiter) => {
+      const lines = pairs.map((pair) =>
+        pair.map((text) => `"${text.replaceAll('"', '""')}"`).join(delimiter),
+      );
+      expect((await read("csv", [`key${delimiter}value`, ...lines].join("\r\n"))).found).toEqual(pairs);
+    });
+    await fc.assert(property, { seed });
+  });
+});
+
+describe("JSON", () => {
+  const values = {
+    big: "12345678901234567890",
+    price: "1.50",
+    object: '{"2":1e400,"1":[-0,"a b"]}',
+    none: "null",
+  };
+  const records = Object.entries(values).map(
+    ([key, value]) => `{"Key": "${key}", "value": ${value.replace(":", " : ")}}`,
+  );
+  const fields = Object.entries(values).map(([key, value]) => `"${key}": ${value.replace(",", ",\n ")}`);
+  test.each<[string, string, string | Uint8Array]>([
+    ["lines", "jsonl", records.join("\r\n\r\n")],
+    ["lines in a .json file", "json", utf16(`\ufeff${records.join("\n")}`)],
+    ["an array", "json", `[\n${records.join(",\n")}\n]\n`],
+    ["an object", "json", `\ufeff{${fields.join(",")}}`],
+  ])("%s: numbers and the order of fields stay", async (_, format, content) => {
+    expect(await read(format, content)).toEqual({ found: Object.entries(values), warnings: [] });
+  });
+
+  test("collections take objects, pairs and any value as an element", async () => {
+    const lines = [
+      '{"key":1.0,"type":"list","value":[1.0,[2],{"base64":"YQ=="}]}',
+      '{"key":"h","type":"HASH","value":{"2":1.0,"base64":{}}}',
+      '{"key":"z","type":"zset","value":[[1.0,2.50]]}',
+    ];
+    expect((await read("jsonl", lines.join("\n"))).found).toEqual([
+      ["1.0", ["1.0", "[2]", "a"]],
+      [
+        "h",
+        [
+          ["2", "1.0"],
+          ["base64", "{}"],
+        ],
+      ],
+      ["z", [{ member: "1.0", score: 2.5 }]],
+    ]);
+  });
+
+  test("with other field names, a type is the user's own data", async () => {
+    expect(
+      await read("json", '[{"id":7,"type":"list","name":"Ada"}]', { keyColumn: "id", valueColumn: "name" }),
+    ).toEqual({
+      found: [["7", "Ada"]],
+      warnings: ['line 1: the field "type" is not imported'],
+    });
+  });
+
+  test("a bad record is refused with its line, and the next one is read", async () => {
+    const bad = [
+      "{",
+      "7",
+      '{"key":"a"}',
+      '{"key":"\\ud800","value":1}',
+      '{"key":1,"value":{"base64":"!"}}',
+      '{"key":1,"KEY":2,"value":1}',
+      '{"key":1,"value":1,"type":"toString"}',
+      '{"key":1,"value":1,"expiresAtMs":1.5}',
+    ];
+    expect((await read("jsonl", [...bad, '{"key":"a","value":"b"}'].join("\n"))).found).toEqual([
+      ...bad.map((_, at) => expect.stringMatching(new RegExp(`^${at + 1}: `))),
+      ["a", "b"],
+    ]);
+  });
+
+  test("random values survive the borders between the blocks of a file", async () => {
+    const samples = fc.sample(fc.tuple(fc.string({ unit: "binary" }), fc.json({ stringUnit: "binary" })), {
+      seed,
+      numRuns: 3000,
+    });
+    const pairs = samples.map(([key, json]) => [key, `[${json},"${"€".repeat(100)}"]`]);
+    const pretty = pairs.map(([key, json]) => JSON.stringify({ key, value: JSON.parse(json!) }, null, 1));
+    expect((await read("json", `[${pretty.join(",")}]`)).found).toEqual(pairs);
+  });
+});
+
+test.each<[string, string | Uint8Array, string]>([
+  [
+    "csv",
+    "id;name\n1;Ada\n",
+    'line 1: found no header with the columns "key" and "value"; this line has ["id","name"]',
+  ],
+  ["csv", 'key,value\na,1\nb,"2\nc,3\n', "line 3: a quoted cell does not end"],
+  ["csv", 'key,value\na,1\nb,"2\nc,"3"\n', "line 3: a quoted cell does not end"],
+  ["csv", latin1("key,value\na,caf\xc3\xa9\nb,caf\xe9\n"), "line 3: the line is not valid UTF-8"],
+  ["csv", utf16("key,value\na,\ud800\n"), "line 2: the text is not valid utf-16le"],
+  ["csv", Bun.gzipSync("key,value\n"), "compressed with gzip"],
+  ["jsonl", "\n", "the file is empty"],
+  [
+    "jsonl",
+    '{"format":"flotilla-export","version":1}\n{"key":"a","value":""}\n',
+    "line 2: the export is incomplete",
+  ],
+  ["jsonl", '{"format":"flotilla-export","version":2}\n', "another version"],
+  [
+    "jsonl",
+    '{"key":"a","type":"set","value":[1],"more":true}\n{"key":"b","value":[1]}',
+    "line 2: the collection of line 1 is incomplete",
+  ],
+  ["json", '{\n"a": 1,\n"b": "x', "line 3: the file ends"],
+  ["json", '{\n"a": 1,\n"b" 2}', "line 3: JSON Parse error"],
+  ["json", '{\n"a": 1}\n\nx', "line 4: text follows"],
+])("a broken %s file ends the import (%#)", async (format, content, message) => {
+  const failure = await read(format, content).catch((error) => error);
+  expect(failure).toBeInstanceOf(JobError);
+  expect(failure.message).toContain(message);
+});
