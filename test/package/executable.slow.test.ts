@@ -46,6 +46,13 @@ test("it runs a cluster, whose nodes also run scripts, and commands on it", asyn
   redis.close();
   const get = Bun.spawnSync([executable, "--addr", `127.0.0.1:${port}`, "get", "greeting"]);
   expect(get.stdout.toString()).toBe('"from Lua"\n');
+  await Bun.write(join(directory, "keys.csv"), "key;value\nfrom;CSV\n");
+  for (const args of [
+    ["import", "keys.csv"],
+    ["export", "keys.jsonl"],
+  ])
+    Bun.spawnSync([executable, "--addr", `127.0.0.1:${port}`, ...args], { cwd: directory });
+  expect(await Bun.file(join(directory, "keys.jsonl")).text()).toContain('{"key":"from","value":"CSV"}');
   cluster.process.kill("SIGTERM");
   expect(await cluster.exitCode()).toBe(0);
   const verify = Bun.spawnSync([executable, "engine", "verify", join(directory, "data/n1/engine")]);

@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { COMMANDS } from "../../src/cli/commands.ts";
 import { ROOT } from "../house/source-files.ts";
+import { cli } from "../support/cli.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
 
 const page = readFileSync(join(ROOT, "docs/json.md"), "utf8");
@@ -52,8 +53,10 @@ const COMMANDS_OF: Readonly<Record<string, readonly string[]>> = {
   repair: ["repair"],
   recover: ["recover --dry-run"],
 };
-/** These need more nodes, and have one short answer each. */
-const WITH_MORE_NODES = ["drain", "remove", "replace", "member"];
+/** These run only in a shell. The second word is a path. */
+const LONG_COMMANDS = ["backup saved", "export all.jsonl", "import all.jsonl --replace --dry-run"];
+/** These need more nodes or an empty cluster, and have one short answer each. */
+const WITH_MORE_NODES = ["drain", "remove", "replace", "member", "restore"];
 
 let directory: string;
 beforeAll(() => {
@@ -63,9 +66,11 @@ beforeAll(() => {
 afterAll(() => rmSync(directory, { recursive: true }));
 
 test("every command is on the page", () => {
-  const documented = [...Object.keys(COMMANDS_OF), ...WITH_MORE_NODES].map((name) => name.split(" ")[0]!);
+  const documented = [...Object.keys(COMMANDS_OF), ...LONG_COMMANDS, ...WITH_MORE_NODES].map(
+    (name) => name.split(" ")[0]!,
+  );
   expect(COMMANDS.map(({ name }) => name).filter((name) => !documented.includes(name))).toEqual([]);
-  const missing = WITH_MORE_NODES.filter((name) => !types.includes(`\n  ${name}: `));
+  const missing = WITH_MORE_NODES.filter((name) => !types.includes(`\n  ${name}:`));
   expect(missing).toEqual([]);
 });
 
@@ -83,6 +88,11 @@ test("the answers have the documented shapes", async () => {
       return `check<Answers[${JSON.stringify(shape)}]>(${answer}); // ${command}`;
     }),
   );
+  for (const command of LONG_COMMANDS) {
+    const [name, path, ...flags] = command.split(" ");
+    const { output } = await cli(cluster().addresses(), "--json", name!, join(directory, path!), ...flags);
+    checks.push(`check<Answers["${name}"]>(${output});`);
+  }
   // Ids are branded strings and numbers, which no literal is.
   const program = `${types}
 type Plain<T> = T extends string ? string : T extends number ? number : T extends object ? { [K in keyof T]: Plain<T[K]> } : T;
