@@ -66,7 +66,7 @@ function writeLicenses(): void {
     for (const [, name] of text.matchAll(LIBRARY)) names.add(name!);
   }
   const files = [
-    ...[...names].sort().map((name) => ({ name, path: join(ROOT, "node_modules", name, "LICENSE") })),
+    ...[...names].sort().map((name) => ({ name, path: licenseIn(join(ROOT, "node_modules", name)) })),
     ...readdirSync(COMPILED_LICENSES)
       .sort()
       .map((name) => ({ name, path: join(COMPILED_LICENSES, name) })),
@@ -124,4 +124,8 @@ function adapt(file: string, done: Set<string>): void {
   // The default target of TypeScript 5 is ES5, which has no private identifiers.
   const adapted = text.replaceAll(IMPORT, '$1"$2.js"').replaceAll("#private;", 'private "#private";');
   writeFileSync(file, `/// <reference lib="es2022" />\n${reference}${adapted}`);
+}
+
+function licenseIn(library: string): string {
+  return join(library, readdirSync(library).find((name) => name.startsWith("LICENSE")) ?? "LICENSE");
 }
