@@ -1,15 +1,7 @@
 import { expect, test } from "bun:test";
 import { copyBytes } from "../lib/copy-bytes.ts";
-import {
-  GrowingBytes,
-  readBigU64,
-  readU32,
-  readU64,
-  writeBigU64,
-  writeU32,
-  writeU64,
-  writeVarint,
-} from "./encoding.ts";
+import { writeVarint } from "../lib/varint.ts";
+import { GrowingBytes, readBigU64, readU32, readU64, writeBigU64, writeU32, writeU64 } from "./encoding.ts";
 
 test("numbers are encoded little-endian and decoded unchanged", () => {
   const bytes = new Uint8Array(16);

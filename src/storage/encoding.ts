@@ -49,21 +49,6 @@ export function writeBigU64(bytes: Uint8Array, at: number, value: bigint): void 
   writeU32(bytes, at + 4, halves[1]!);
 }
 
-/**
- * Writes a number below 2^32 as a varint: 7 bits per byte, low ones first, at most 5 bytes. Returns the offset behind
- * it.
- */
-export function writeVarint(bytes: Uint8Array, at: number, value: number): number {
-  let rest = value >>> 0;
-  let offset = at;
-  while (rest >= 0x80) {
-    bytes[offset++] = (rest & 0x7f) | 0x80;
-    rest >>>= 7;
-  }
-  bytes[offset++] = rest;
-  return offset;
-}
-
 /** A growing byte array, in which blocks, records and edits are built. */
 export class GrowingBytes {
   bytes: Uint8Array;

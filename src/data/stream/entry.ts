@@ -1,4 +1,5 @@
 /** The stored form of an entry's fields and values: their number, and then each one behind its length. Both are LEB128 integers. */
+import { readVarint, varintBytes, writeVarint } from "../../lib/varint.ts";
 
 /** Encodes the strings from the index `from` on. */
 export function encodeFields(strings: readonly Uint8Array[], from = 0): Uint8Array {
@@ -25,21 +26,4 @@ export function decodeFields(encoded: Uint8Array): Uint8Array[] {
     strings.push(encoded.slice(at - length, at));
   }
   return strings;
-}
-
-function varintBytes(value: number): number {
-  return Math.ceil((32 - Math.clz32(value | 1)) / 7);
-}
-
-function writeVarint(out: Uint8Array, start: number, value: number): number {
-  let at = start;
-  let rest = value;
-  for (; rest >= 0x80; rest >>>= 7) out[at++] = rest | 0x80;
-  out[at] = rest;
-  return at + 1;
-}
-
-function readVarint(bytes: Uint8Array, at: number): number {
-  const byte = bytes[at]!;
-  return byte < 0x80 ? byte : (byte & 0x7f) | (readVarint(bytes, at + 1) << 7);
 }

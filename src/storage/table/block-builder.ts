@@ -1,6 +1,7 @@
 import { copyBytes } from "../../lib/copy-bytes.ts";
+import { writeVarint } from "../../lib/varint.ts";
 import { attributeBytes, isExtended, KIND_DELETE, valueKind, writeAttributes } from "../attributes.ts";
-import { GrowingBytes, writeU32, writeVarint } from "../encoding.ts";
+import { GrowingBytes, writeU32 } from "../encoding.ts";
 import { compareRanges, type Entry } from "../entry.ts";
 
 /**

@@ -1,5 +1,6 @@
 import { assert } from "../../lib/assert.ts";
 import { copyBytes } from "../../lib/copy-bytes.ts";
+import { readVarint } from "../../lib/varint.ts";
 import { attributeBytes, KIND_DELETE, readAttributes } from "../attributes.ts";
 import { readU32 } from "../encoding.ts";
 import { Entry, SEQUENCE_MAX } from "../entry.ts";
@@ -363,17 +364,6 @@ export class BlockCursor implements Cursor {
 /** The low 56 bits of the u64; the high 8 are the entry's kind. */
 function readSequence(bytes: Uint8Array, at: number): number {
   return (readU32(bytes, at + 4) & 0xff_ffff) * 0x1_0000_0000 + readU32(bytes, at);
-}
-
-function readVarint(bytes: Uint8Array, at: number): number {
-  let value = 0;
-  let offset = at;
-  for (let shift = 0; shift < 35; shift += 7) {
-    const byte = bytes[offset++]!;
-    value |= (byte & 0x7f) << shift;
-    if (byte < 0x80) break;
-  }
-  return value >>> 0;
 }
 
 function varintBytes(bytes: Uint8Array, at: number): number {
