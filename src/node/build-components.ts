@@ -119,6 +119,7 @@ export async function buildComponents(
     stats: services.stats,
     logBytesMax: services.options.logBytesMax ?? logBytesOf(services.config),
     historyMs: services.config.historyMs ?? DEFAULT_HISTORY_MS,
+    freeDiskBytes: () => env.usage?.diskSpace(dataDirectory)?.freeBytes ?? Number.POSITIVE_INFINITY,
     waitingRequestsMax: services.waiting.requestsMax,
     network: services.peers,
     onFatal,

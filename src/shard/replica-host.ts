@@ -74,6 +74,7 @@ export interface HostDependencies {
   readonly logBytesMax: number;
   /** How long the log keeps applied entries for watchers. */
   readonly historyMs: number;
+  readonly freeDiskBytes: () => number;
   /** The limit of waiting requests per replica, for `queues`. */
   readonly waitingRequestsMax: number;
   readonly network: PeerNetwork;
@@ -534,7 +535,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
   #maintain(nowMs: number): void {
     const { logStore, seals, engine } = this.#deps;
     engine.advanceTime(seals.flushedTimeMs, seals.appliedTimeMs);
-    this.history.update(logStore.segments, nowMs, this.readOnlyReason !== undefined);
+    this.history.update(logStore.segments, nowMs, this.#deps.freeDiskBytes());
     const mayForget = logStore.byteLength > this.#deps.logBytesMax;
     for (const replica of this.#replicas) {
       replica.maintain(seals.flushedIndex(replica.group), this.history.oldestSegment, mayForget);

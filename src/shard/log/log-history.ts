@@ -8,6 +8,8 @@ export interface HistoryLimits {
 
 /** Each entry has an object in memory, and a start reads them all. So an entry counts as at least this many bytes. */
 const ENTRY_BYTES_MIN = 256;
+/** Of the space that is free or in the log, the rest is left for data. */
+const DISK_SHARE_MAX = 1 / 4;
 
 export class LogHistory {
   readonly #limits: HistoryLimits;
@@ -22,11 +24,12 @@ export class LogHistory {
     this.#limits = limits;
   }
 
-  /** To be called about once a second. `segments` are ascending. `isDiskFull`: nothing is kept. */
-  update(segments: readonly Segment[], nowMs: number, isDiskFull: boolean): void {
+  /** To be called about once a second. `segments` are ascending. `freeBytes`: what the disk has left. */
+  update(segments: readonly Segment[], nowMs: number, freeBytes: number): void {
     for (const segment of segments) if (!this.#beganMs.has(segment)) this.#beganMs.set(segment, nowMs);
     const { ms, bytes } = this.#limits;
-    let bytesLeft = isDiskFull ? 0 : bytes;
+    const usedBytes = segments.reduce((sum, { end }) => sum + end, 0);
+    let bytesLeft = Math.min(bytes, (usedBytes + freeBytes) * DISK_SHARE_MAX);
     this.oldestSegment = segments.at(-1)!.number + 1;
     this.spanMs = 0;
     for (const segment of segments.toReversed()) {

@@ -171,6 +171,7 @@ export class Member {
       stats,
       logBytesMax: hosts.logBytesMax,
       historyMs: 0,
+      freeDiskBytes: () => 0,
       waitingRequestsMax: LIMITS.waitingRequestsMax,
       network: {
         send: (group, message) => hosts.send(group, message),
