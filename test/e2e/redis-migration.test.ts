@@ -44,6 +44,11 @@ test("a damaged file writes nothing, and an intact one writes all that Flotilla 
   await empty(cluster());
 });
 
+test("a pipe is not mistaken for an empty file", async () => {
+  const command = `true | "${process.execPath}" "${CLI}" --addr ${cluster().addresses()} import /dev/stdin --format rdb`;
+  expect(await Bun.spawn(["sh", "-c", command], { stderr: "pipe" }).stderr.text()).toContain("it is a pipe");
+});
+
 test.each([
   [["import", "redis://ann:secret@127.0.0.1:1", "--format", "rdb"]],
   [["import", "redis://ann:secret@127.0.0.1:1", "--json"]],

@@ -1,5 +1,6 @@
 /** The source for `dump.rdb`. */
 import { DATABASES } from "../../../../protocol/databases.ts";
+import { FileError } from "../../../env/env.ts";
 import { checkFile } from "../../../redis/rdb/file-check.ts";
 import { RdbFileReader, type RdbRecord } from "../../../redis/rdb/file-reader.ts";
 import type { ReadableFile } from "../../../redis/rdb/file-source.ts";
@@ -8,6 +9,11 @@ import type { Item } from "../../items.ts";
 import { checkpoints, type Job, JobError } from "../../job.ts";
 import type { Batch } from "../source.ts";
 import { keyspaceOf, refusalOfDatabase, valueOfFound } from "./found-items.ts";
+
+const NOT_FILES: Readonly<Record<string, string>> = {
+  EISDIR: "it is a directory; name the RDB file in it",
+  ESPIPE: "it is a pipe, but an RDB file is read twice; save it as a file first",
+};
 
 export async function* readRdbFile(path: string, job: Job): AsyncGenerator<Batch, void> {
   const file = job.env.fs.open(path, "read");
@@ -25,11 +31,22 @@ export async function* readRdbFile(path: string, job: Job): AsyncGenerator<Batch
 }
 
 async function check(file: ReadableFile, job: Job): Promise<void> {
+  expectRegularFile(file);
   const checkpoint = checkpoints(job);
   job.progress.begin("checking", "bytes", file.size());
   for (const bytes of checkFile(file)) {
     job.progress.advance(bytes / 2);
     await checkpoint();
+  }
+}
+
+/** A pipe has the size 0, so only a read tells it from an empty file. */
+function expectRegularFile(file: ReadableFile): void {
+  try {
+    file.read(new Uint8Array(1), 0, 1, 0);
+  } catch (error) {
+    const cause = error instanceof FileError ? NOT_FILES[error.code] : undefined;
+    throw cause === undefined ? error : new RdbError("unsupported", cause);
   }
 }
 
