@@ -4,7 +4,7 @@ import { compareBytes, utf8 } from "../../lib/bytes.ts";
 import { xxh64 } from "../../lib/hash.ts";
 import { zstdCompress, zstdDecompress } from "../../lib/zstd.ts";
 import { type BackupStore, damaged } from "../store/store.ts";
-import type { FileSummary } from "./manifest.ts";
+import { type FileSummary, hexOf } from "./manifest.ts";
 
 const MAGIC = utf8("FLOTBAK1");
 const LENGTH_BYTES = 4;
@@ -50,14 +50,14 @@ export class BlockFiles {
   }
 
   /**
-   * The decoded blocks of a file. Damage is certain to be noticed only after the last block, so verify a backup before you use it.
+   * Yields the decoded blocks, and returns the checksum. Some damage shows only after the last block, so verify a backup before using it.
    * `onBytes` receives the sizes of the stored pieces. Throws `JobError`.
    */
   async *read<T>(
     { name, checksum: expected }: { readonly name: string; readonly checksum?: string },
     decode: (block: Uint8Array) => T,
     onBytes?: (bytes: number) => void,
-  ): AsyncGenerator<T> {
+  ): AsyncGenerator<T, string> {
     const refuse = (finding: string): never => {
       throw damaged(this.store, name, finding);
     };
@@ -86,6 +86,7 @@ export class BlockFiles {
     if (found !== stored || found !== (expected ?? stored))
       refuse(`has the checksum ${found}, expected ${found === stored ? expected : stored}`);
     if ((await input.take(1)) !== undefined) refuse("has bytes after its end");
+    return found;
   }
 
   /** The seed binds a file to its name and its backup. */
@@ -93,10 +94,6 @@ export class BlockFiles {
     this.#hashers ??= xxhash();
     return (await this.#hashers).create64(xxh64(utf8(`${this.backupId}/${name}`)));
   }
-}
-
-export function hexOf(checksum: bigint): string {
-  return checksum.toString(16).padStart(2 * CHECKSUM_BYTES, "0");
 }
 
 function withLength(frame: Uint8Array): Uint8Array {

@@ -5,8 +5,8 @@ import { utf8 } from "../../lib/bytes.ts";
 import { xxh64 } from "../../lib/hash.ts";
 import { JobError } from "../job.ts";
 import { type BackupStore, damaged } from "../store/store.ts";
-import { hexOf } from "./block-file.ts";
 import { count } from "./catalog.ts";
+import { hexOf } from "./manifest.ts";
 
 const FORMAT = 1;
 

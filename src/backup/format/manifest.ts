@@ -1,9 +1,12 @@
 /** What the two JSON files of a backup say. `docs/formats/backup.md` describes them. */
+
 import { type KeyspaceId, type LogIndex, logIndex, shardId } from "../../../protocol/ids.ts";
 import { SHARDS_MAX } from "../../../protocol/limits.ts";
 import { keyspaceIdSchema } from "../../../protocol/message-schemas.ts";
 import { boolean, list, record, type Schema, text, whole } from "../../../protocol/schema.ts";
 import type { ShardRange } from "../../../protocol/shard-range.ts";
+import { utf8 } from "../../lib/bytes.ts";
+import { xxh64 } from "../../lib/hash.ts";
 import { type Catalog, catalogSchema, count } from "./catalog.ts";
 
 /** Written last, and never changed. A backup without it is incomplete. */
@@ -63,13 +66,35 @@ export interface FileSummary {
 export interface Archive {
   /** The id of the backup. */
   readonly id: string;
-  /** The number of files, and their total size. */
+  /** A random number of the process that appends to it. */
+  readonly writer: number;
+  /** The number of files, their total size, and their `chained` checksums. */
   readonly segments: number;
   readonly bytes: number;
+  readonly checksum: string;
   /** The files hold every change with a log time up to this one. */
   readonly untilMs: number;
-  /** By shard: the last log index that was read. */
-  readonly indexes: readonly LogIndex[];
+  /** The cluster and its epoch, as the change feed names them. */
+  readonly history: string;
+  readonly positions: readonly ArchivePosition[];
+}
+
+/** Where the archive continues in a group's log. */
+export interface ArchivePosition {
+  readonly shards: ShardRange;
+  /** The next entry. */
+  readonly index: LogIndex;
+  /** No later change of these shards gets an earlier time. */
+  readonly timeMs: number;
+}
+
+/** The checksum of an archive after one more file. It is empty before the first one. */
+export function chained(archiveChecksum: string, fileChecksum: string): string {
+  return hexOf(xxh64(utf8(archiveChecksum + fileChecksum)));
+}
+
+export function hexOf(checksum: bigint): string {
+  return checksum.toString(16).padStart(16, "0");
 }
 
 /** The name of the archive's file with this number, which counts from 1. */
@@ -115,6 +140,9 @@ export const archiveSchema: Schema<Archive> = record<Archive>({
   id: text,
   segments: count,
   bytes: count,
+  writer: count,
+  checksum: text,
   untilMs: count,
-  indexes: list(index),
+  history: text,
+  positions: list(record<ArchivePosition>({ shards: GROUP_HEAD_FIELDS.shards, index, timeMs: count })),
 });

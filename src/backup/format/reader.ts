@@ -1,9 +1,11 @@
 /** Reads the data of a backup block by block. The caller owns the bytes. All functions throw `JobError`. */
+
 import { decodeRows, type SnapshotRow } from "../../../protocol/backup-rows.ts";
 import { shardsIn } from "../../../protocol/shard-range.ts";
+import { damaged } from "../store/store.ts";
 import type { Backup } from "./backups.ts";
 import { type Change, decodeChanges, decodeRecords, type RecordBlock } from "./blocks.ts";
-import { type SavedGroup, type SavedRecords, segmentName } from "./manifest.ts";
+import { ARCHIVE_FILE, chained, type SavedGroup, type SavedRecords, segmentName } from "./manifest.ts";
 
 /** Receives the number of stored bytes that were just read. They add up to `Backup.bytes`. */
 export type OnBytes = (bytes: number) => void;
@@ -36,8 +38,11 @@ export async function* archivedChanges(
     change.kind === "catalog"
       ? change.catalog.timeMs >= manifest.catalog.timeMs
       : change.mutations.some(({ shard }) => change.index > snapshotIndexes[shard]!);
-  for (let number = 1; number <= (archive?.segments ?? 0); number++) {
-    for await (const changes of files.read({ name: segmentName(number) }, decodeChanges, onBytes))
-      yield changes.filter(isNew);
-  }
+  const decode = (block: Uint8Array): readonly Change[] => decodeChanges(block).filter(isNew);
+  if (archive === undefined) return;
+  let checksum = "";
+  for (let number = 1; number <= archive.segments; number++)
+    checksum = chained(checksum, yield* files.read({ name: segmentName(number) }, decode, onBytes));
+  if (checksum !== archive.checksum)
+    throw damaged(files.store, ARCHIVE_FILE, "does not match the files of changes");
 }

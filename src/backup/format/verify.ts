@@ -45,12 +45,15 @@ export async function verifyBackup(backup: Backup, onBytes?: OnBytes): Promise<B
       else history.add(change);
     }
   }
+  // After a gap, the archive may end with a catalog that is much later than its writes.
+  const endMs = Math.max(backup.untilMs, history.lastWriteMs);
+  const drops = history.drops().filter(({ timeMs }) => timeMs <= endMs);
   return {
     keys,
     writes: history.writes,
     revisionMax: Math.max(history.revisionMax, ...groups.map(({ revision }) => revision)),
-    events: [...history.flushes(), ...history.drops()].sort((a, b) => a.timeMs - b.timeMs),
-    catalogAt: (untilMs = Number.POSITIVE_INFINITY) => history.catalogAt(untilMs),
+    events: [...history.flushes(), ...drops].sort((a, b) => a.timeMs - b.timeMs),
+    catalogAt: (untilMs = endMs) => history.catalogAt(Math.min(untilMs, endMs)),
   };
 }
 
@@ -65,6 +68,7 @@ class History {
   readonly catalogs: Catalog[];
   writes = 0;
   revisionMax = 0;
+  lastWriteMs = 0;
   readonly #flushes: Flush[] = [];
   readonly #lastFlushes = new Map<KeyspaceId | undefined, Flush>();
   readonly #firstWriteMs = new Map<KeyspaceId, number>();
@@ -75,6 +79,7 @@ class History {
 
   add({ mutations, revision, timeMs }: ArchivedEffects): void {
     this.writes++;
+    this.lastWriteMs = Math.max(this.lastWriteMs, timeMs);
     this.revisionMax = Math.max(this.revisionMax, revision);
     for (const { keyspace, kind, shard } of mutations) {
       if (kind === "clear") this.#cleared(keyspace, shard, timeMs);

@@ -66,11 +66,11 @@ export class Target {
     return new BlockFiles(this.#store.child(id), id);
   }
 
-  /** Saves the cluster. `archive` writes the archive's file, if the backup has one. After a failure, call `discard`. */
-  async save(files: BlockFiles, archive?: () => Promise<Archive>): Promise<Backup> {
+  /** Saves the cluster. `archive`: the state of the backup's archive, if it has one. After a failure, call `discard`. */
+  async save(files: BlockFiles, archive?: () => Archive): Promise<Backup> {
     const { clusterId, shards } = this.#source;
     const data = await saveData(this.#job, this.#source, files);
-    const archived = await archive?.();
+    const archived = archive?.();
     const hasArchive = archived !== undefined;
     const manifest: Manifest = {
       id: files.backupId,

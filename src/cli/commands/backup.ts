@@ -3,36 +3,57 @@
 import { type Backup, formatCoverage } from "../../backup/format/backups.ts";
 import { openStore } from "../../backup/store/open-store.ts";
 import { ClusterSource } from "../../backup/take/cluster-source.ts";
+import { type FollowOptions, follow } from "../../backup/take/follow.ts";
 import { Target } from "../../backup/take/target.ts";
 import { verifyAll } from "../../backup/verify-all.ts";
 import { Client } from "../../client/cluster-client.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
 import { escapeControls } from "../../lib/printable-text.ts";
-import { type Command, type JobAction, type JobContext, UsageError } from "../command.ts";
+import { type Command, type JobAction, type JobContext, type Options, UsageError } from "../command.ts";
 import { type Reply, textReply } from "../reply.ts";
 import { backupJson, verifyReply } from "../views/backups.ts";
 import { bytes } from "../views/figures.ts";
 import { bytesOf, numberOf } from "./arguments.ts";
+import { parseDuration } from "./duration.ts";
+
+type Periods = Omit<FollowOptions, "keep">;
+
+const DAY_MS = 86_400_000;
+const INTERVAL_MS = 5000;
+const PERIOD_MS_MIN = 100;
+const PERIOD_MS_MAX = 14 * DAY_MS;
 
 export const BACKUP_COMMAND: Command<JobAction> = {
   name: "backup",
   arguments: [{ syntax: "<target>", summary: "a directory, or s3://bucket/prefix" }],
   options: [
     { flags: "--keep <count>", summary: "afterwards, delete all but this many backups" },
+    { flags: "--follow", summary: "then archive every change, until Ctrl-C" },
+    { flags: "--interval <time>", summary: "--follow: how often to write changes; default 5s" },
+    { flags: "--snapshot-every <time>", summary: "--follow: how often to begin a new backup; default 1d" },
     { flags: "--verify", summary: "check the target's backups; needs no cluster" },
   ],
   summary: "save the running cluster, or check backups",
   details: [
     "Saves all keyspaces, users and functions into a new subdirectory of the target.",
+    "With --follow, restore --until can bring back any moment since the snapshot.",
     "S3 needs AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and AWS_REGION or",
     "AWS_ENDPOINT_URL.",
   ],
-  examples: ["backup /mnt/backups --keep 7", "backup /mnt/backups --verify"],
+  examples: [
+    "backup /mnt/backups --keep 7",
+    "backup s3://backups/orders --follow",
+    "backup /mnt/backups --verify",
+  ],
   takesKeys: false,
   plan: ([target], options) => {
     const location = fromUtf8(target!);
     if (options.verify === true) {
-      if (options.keep !== undefined)
+      if (
+        [options.keep, options.follow, options.interval, options.snapshotEvery].some(
+          (given) => given !== undefined,
+        )
+      )
         throw new UsageError("--verify changes nothing, and takes no other options.");
       return {
         job: async (context) => verifyReply(await verifyAll(context, openStore(location, context.variables))),
@@ -41,16 +62,39 @@ export const BACKUP_COMMAND: Command<JobAction> = {
     const count = bytesOf(options.keep);
     const keep = count && numberOf(count, "--keep");
     if (keep === 0) throw new UsageError("--keep must be at least 1.");
-    return { job: (context) => backUp(context, location, keep) };
+    const periods = periodsOf(options);
+    return { job: (context) => backUp(context, location, keep, periods) };
   },
 };
 
-async function backUp(context: JobContext, location: string, keep: number | undefined): Promise<Reply> {
+/** `undefined`: without `--follow`. */
+function periodsOf({ follow: follows, interval, snapshotEvery }: Options): Periods | undefined {
+  const period = (option: Options[string], flag: string, defaultMs: number): number => {
+    const given = bytesOf(option);
+    if (given === undefined) return defaultMs;
+    if (follows !== true) throw new UsageError(`${flag} needs --follow.`);
+    const ms = parseDuration(given, flag);
+    if (ms < PERIOD_MS_MIN || ms > PERIOD_MS_MAX) throw new UsageError(`${flag} must be from 100ms to 14d.`);
+    return ms;
+  };
+  const intervalMs = period(interval, "--interval", INTERVAL_MS);
+  const snapshotEveryMs = period(snapshotEvery, "--snapshot-every", DAY_MS);
+  return follows === true ? { intervalMs, snapshotEveryMs } : undefined;
+}
+
+async function backUp(
+  context: JobContext,
+  location: string,
+  keep: number | undefined,
+  periods: Periods | undefined,
+): Promise<Reply> {
   if (context.keyspace !== undefined)
     throw new UsageError("a backup has all keyspaces; to save one, use export with --keyspace.");
   const store = openStore(location, context.variables);
   const source = await ClusterSource.open(context, Client.runnerOf(await context.connect()));
   const target = await Target.open(context, store, source);
+  if (periods !== undefined)
+    return savedReply(await follow(context, source, target, { ...periods, keep }), []);
   const backup = await target.take();
   return savedReply(backup, keep === undefined ? [] : await target.prune(keep));
 }

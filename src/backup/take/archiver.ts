@@ -1,0 +1,191 @@
+import { feedSources } from "../../client/watch/feed-source.ts";
+import { readLog } from "../../watch/log-reader.ts";
+import { formatTime } from "../format/backups.ts";
+import type { BlockFiles } from "../format/block-file.ts";
+import { readJson, writeJson } from "../format/json-file.ts";
+import { ARCHIVE_FILE, type Archive, archiveSchema, chained, segmentName } from "../format/manifest.ts";
+import { type Job, JobError, pause } from "../job.ts";
+import { type ClusterSource, isTransient } from "./cluster-source.ts";
+import { PendingChanges } from "./pending-changes.ts";
+
+/** More pending changes are written before the interval has passed. */
+const SEGMENT_BYTES = 16 * 1024 * 1024;
+/** How often the catalog is read, and idle groups confirm that nothing has changed. */
+const POLL_MS = 1000;
+const CATCH_UP_MS = 3000;
+const CATCH_UP_POLL_MS = 50;
+const STALLED_MS = 30_000;
+
+/** Appends the cluster's changes to one backup, from its construction until it is stopped or fails. */
+export class Archiver {
+  /** What is durable. */
+  archive: Archive;
+  /** Why it has stopped by itself. A `FlotillaError` with the code COMPACTED means that the logs no longer reach back far enough. */
+  failure: Error | undefined;
+  readonly #job: Job;
+  readonly #source: ClusterSource;
+  readonly #files: BlockFiles;
+  readonly #pending: PendingChanges;
+  readonly #stopped = new AbortController();
+  readonly #running: Promise<unknown>;
+  #history: string;
+  /** Both the writes and the catalogs up to this time are pending or durable. */
+  #untilMs: number;
+  #catalog: { readonly version: number; readonly content: string } | undefined;
+  /** The last of the steps that must not overlap. */
+  #polling = Promise.resolve();
+  #writing = Promise.resolve();
+
+  /** Takes the archive over: another process that follows it stops before its next file. */
+  static async start(
+    job: Job,
+    source: ClusterSource,
+    files: BlockFiles,
+    from: Archive,
+    intervalMs: number,
+  ): Promise<Archiver> {
+    const archive = { ...from, writer: source.runner.drawToken() };
+    await writeJson(files.store, ARCHIVE_FILE, archive);
+    return new Archiver(job, source, files, archive, intervalMs);
+  }
+
+  private constructor(
+    job: Job,
+    source: ClusterSource,
+    files: BlockFiles,
+    archive: Archive,
+    intervalMs: number,
+  ) {
+    this.#job = job;
+    this.#source = source;
+    this.#files = files;
+    this.archive = archive;
+    this.#history = archive.history;
+    this.#untilMs = archive.untilMs;
+    this.#pending = new PendingChanges(archive.positions, archive.untilMs);
+    const pollMs = Math.min(POLL_MS, intervalMs);
+    const tasks = [
+      this.#readLogs(pollMs),
+      this.#repeat(pollMs, () => this.#pollCatalog()),
+      this.#repeat(intervalMs, () => this.#write()),
+      this.#warnOfStalls(),
+    ];
+    this.#running = Promise.all(tasks.map((task) => task.catch((error: Error) => this.#fail(error))));
+  }
+
+  /** Waits a few seconds at most for the changes up to `untilMs`, writes what it has, and stops. */
+  async stop(untilMs: number): Promise<void> {
+    const { clock } = this.#job.env;
+    const giveUpMs = clock.nowMs() + CATCH_UP_MS;
+    const { signal } = this.#stopped;
+    while (!signal.aborted && this.#pending.completeMs < untilMs && clock.nowMs() < giveUpMs)
+      await pause(clock, CATCH_UP_POLL_MS);
+    this.#stopped.abort();
+    await this.#running;
+    try {
+      if (clock.nowMs() < giveUpMs) await this.#pollCatalog();
+    } catch (error) {
+      this.#fail(error as Error);
+    }
+    await this.#write().catch((error: Error) => this.#fail(error));
+  }
+
+  #fail(error: Error): void {
+    this.failure ??= error;
+    this.#stopped.abort();
+  }
+
+  async #readLogs(waitMs: number): Promise<void> {
+    const { history, positions } = this.archive;
+    const start = {
+      history,
+      positions: positions.map(({ shards, index }) => ({ shards, index, offset: 0 })),
+    };
+    const feed = { ...feedSources(this.#source.runner)(), waitMs };
+    for await (const page of readLog(feed, start, this.#stopped.signal)) {
+      this.#history = page.history;
+      this.#pending.addPage(page);
+      if (this.#pending.byteLength >= SEGMENT_BYTES) await this.#write();
+    }
+  }
+
+  #pollCatalog(): Promise<void> {
+    this.#polling = this.#polling.then(async () => {
+      // A catalog that is read after the writes up to some time has all changes up to that time.
+      const { completeMs } = this.#pending;
+      try {
+        const found = await this.#source.changedCatalog(this.#catalog?.version);
+        if (found !== undefined) {
+          const content = JSON.stringify({ ...found.catalog, timeMs: 0 });
+          if (content !== this.#catalog?.content)
+            this.#pending.add({ kind: "catalog", catalog: found.catalog });
+          this.#catalog = { version: found.version, content };
+        }
+        this.#untilMs = completeMs;
+      } catch (error) {
+        if (!isTransient(error)) throw error;
+      }
+    });
+    return this.#polling;
+  }
+
+  /** After a failure, all later calls fail too: the changes that were taken are lost. */
+  #write(): Promise<void> {
+    this.#writing = this.#writing.then(async () => {
+      const { store } = this.#files;
+      const { blocks, positions } = this.#pending.take();
+      let archive = { ...this.archive, history: this.#history, positions, untilMs: this.#untilMs };
+      if (blocks.length === 0 && archive.untilMs === this.archive.untilMs) return;
+      if ((await readJson(store, ARCHIVE_FILE, archiveSchema))?.writer !== archive.writer)
+        throw new JobError("REPLACED", `another process has taken over or deleted ${store.location}`);
+      if (blocks.length > 0) {
+        const segments = archive.segments + 1;
+        const { bytes, checksum } = await this.#files.write(segmentName(segments), blocks);
+        archive = {
+          ...archive,
+          segments,
+          bytes: archive.bytes + bytes,
+          checksum: chained(archive.checksum, checksum),
+        };
+      }
+      await writeJson(store, ARCHIVE_FILE, archive);
+      this.archive = archive;
+    });
+    return this.#writing;
+  }
+
+  #warnOfStalls(): Promise<void> {
+    let [seenMs, isStalled] = [this.#untilMs, false];
+    return this.#repeat(STALLED_MS, () => {
+      if (isStalled !== (this.#untilMs === seenMs)) {
+        isStalled = !isStalled;
+        const since = seenMs === 0 ? "" : ` after ${formatTime(seenMs)}`;
+        this.#job.warn(
+          isStalled
+            ? `warning: cannot read all changes${since}; still trying`
+            : "following the changes again",
+        );
+      }
+      seenMs = this.#untilMs;
+    });
+  }
+
+  async #repeat(everyMs: number, step: () => Promise<void> | void): Promise<void> {
+    const { signal } = this.#stopped;
+    while (await waited(this.#job, everyMs, signal)) await step();
+  }
+}
+
+/** `false`: the signal came first. */
+export function waited({ env }: Job, delayMs: number, signal: AbortSignal): Promise<boolean> {
+  return new Promise((resolve) => {
+    const end = (): void => {
+      timer.cancel();
+      signal.removeEventListener("abort", end);
+      resolve(!signal.aborted);
+    };
+    const timer = env.clock.timer(delayMs, end);
+    signal.addEventListener("abort", end);
+    if (signal.aborted) end();
+  });
+}

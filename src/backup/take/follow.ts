@@ -1,0 +1,163 @@
+/** `flotilla backup --follow`: a series of backups, each of which archives changes until the next one is complete. */
+import { logIndex, shardId } from "../../../protocol/ids.ts";
+import { FlotillaError } from "../../client/errors.ts";
+import { type Backup, backupOf, formatCoverage, formatTime } from "../format/backups.ts";
+import type { ArchivePosition } from "../format/manifest.ts";
+import { type Job, JobError } from "../job.ts";
+import { Archiver, waited } from "./archiver.ts";
+import { type ClusterSource, isTransient } from "./cluster-source.ts";
+import type { Target } from "./target.ts";
+
+export interface FollowOptions {
+  /** How often changes are written to the target. */
+  readonly intervalMs: number;
+  /** The age at which a backup is replaced by a new one, so that a restore need not replay more. */
+  readonly snapshotEveryMs: number;
+  readonly keep: number | undefined;
+}
+
+interface Followed {
+  readonly backup: Backup;
+  readonly archiver: Archiver;
+}
+
+const CHECK_MS = 100;
+/** Each record is a change of the cluster metadata. */
+const RECORD_EVERY_MS = 60_000;
+
+/** Follows the cluster until the job's signal. Returns the last backup. Rejects if the signal comes before the first one is complete. */
+export async function follow(
+  job: Job,
+  source: ClusterSource,
+  target: Target,
+  options: FollowOptions,
+): Promise<Backup> {
+  const { clock } = job.env;
+  let current = (await resume(job, source, target, options)) ?? (await begin(job, source, target, options));
+  try {
+    await prune(job, target, options);
+    for (let recordAtMs = 0; await waited(job, CHECK_MS, job.signal); ) {
+      const { archiver, backup } = current;
+      if (archiver.failure !== undefined && !isGap(archiver.failure)) throw archiver.failure;
+      if (archiver.failure !== undefined || clock.wallMs() >= backup.fromMs + options.snapshotEveryMs) {
+        current = await replace(job, source, target, options, current);
+      } else if (clock.nowMs() >= recordAtMs && archiver.archive.untilMs > backup.untilMs) {
+        recordAtMs = clock.nowMs() + RECORD_EVERY_MS;
+        await source.recordBackup(archiver.archive.untilMs);
+      }
+    }
+  } catch (error) {
+    if (!job.signal.aborted || error !== job.signal.reason) throw error;
+  } finally {
+    await current.archiver.stop(Math.floor(clock.wallMs()));
+  }
+  if (current.archiver.failure !== undefined) throw current.archiver.failure;
+  return latest(current);
+}
+
+/** Continues the newest backup that has an archive. */
+async function resume(
+  job: Job,
+  source: ClusterSource,
+  target: Target,
+  { intervalMs }: FollowOptions,
+): Promise<Followed | undefined> {
+  const backup = (await target.backups()).find(({ archive }) => archive !== undefined);
+  if (backup === undefined) return undefined;
+  const archiver = await Archiver.start(job, source, backup.files, backup.archive!, intervalMs);
+  job.warn(`following into ${backup.files.store.location}, which covers ${formatCoverage(backup)}`);
+  return { backup, archiver };
+}
+
+/** The archive begins before the snapshots, because saving those may take longer than the nodes keep their logs. */
+async function begin(
+  job: Job,
+  source: ClusterSource,
+  target: Target,
+  { intervalMs }: FollowOptions,
+): Promise<Followed> {
+  const files = target.newFiles();
+  let archiver: Archiver | undefined;
+  try {
+    const empty = {
+      id: files.backupId,
+      writer: 0,
+      segments: 0,
+      bytes: 0,
+      checksum: "",
+      untilMs: 0,
+      history: "",
+    };
+    const positions = await currentPositions(source);
+    const started = await Archiver.start(job, source, files, { ...empty, positions }, intervalMs);
+    archiver = started;
+    const backup = await target.save(files, () => started.archive);
+    job.warn(
+      `following into ${files.store.location}, which covers the times from ${formatTime(backup.fromMs)} on`,
+    );
+    return { backup, archiver };
+  } catch (error) {
+    await archiver?.stop(0);
+    await target.discard(files);
+    throw error;
+  }
+}
+
+/** Returns `old` if the cluster is unavailable for now. */
+async function replace(
+  job: Job,
+  source: ClusterSource,
+  target: Target,
+  options: FollowOptions,
+  old: Followed,
+): Promise<Followed> {
+  if (old.archiver.failure !== undefined)
+    job.warn(
+      "taking a new snapshot: the nodes no longer have all changes since the archive's end (see --history-ms and --history-mib)",
+    );
+  let next: Followed;
+  try {
+    next = await begin(job, source, target, options);
+  } catch (error) {
+    if (!isTransient(error)) throw error;
+    job.warn(`warning: cannot take a new snapshot yet: ${error.message}`);
+    return old;
+  }
+  await old.archiver.stop(next.backup.fromMs);
+  const { untilMs } = latest(old);
+  if (untilMs < next.backup.fromMs)
+    job.warn(
+      `warning: no backup covers the times between ${formatTime(untilMs)} and ${formatTime(next.backup.fromMs)}`,
+    );
+  await prune(job, target, options);
+  return next;
+}
+
+/** A failure must not end the archive. */
+async function prune(job: Job, target: Target, { keep }: FollowOptions): Promise<void> {
+  if (keep === undefined) return;
+  try {
+    for (const location of await target.prune(keep)) job.warn(`deleted ${location}`);
+  } catch (error) {
+    if (!(error instanceof JobError)) throw error;
+    job.warn(`warning: ${error.message}`);
+  }
+}
+
+async function currentPositions(source: ClusterSource): Promise<readonly ArchivePosition[]> {
+  const positions: ArchivePosition[] = [];
+  for (let first = shardId(0); first < source.shards; first = positions.at(-1)!.shards.end) {
+    await using snapshot = await source.openSnapshot(first);
+    const { shards, index, logTimeMs } = snapshot.head;
+    positions.push({ shards, index: logIndex(index + 1), timeMs: logTimeMs });
+  }
+  return positions;
+}
+
+function latest({ archiver, backup }: Followed): Backup {
+  return backupOf(backup.files, backup.manifest, archiver.archive);
+}
+
+function isGap(error: Error): boolean {
+  return error instanceof FlotillaError && error.code === "COMPACTED";
+}
