@@ -49,7 +49,8 @@ export class WriteQueue {
     }
     round.writes.set(name, write);
     this.#openBytes += item.key.length + (value instanceof Uint8Array ? value : value.payload).length;
-    if (++this.#openKeys < ROUND_KEYS && this.#openBytes < ROUND_BYTES) return undefined;
+    this.#openKeys += weightOf(write);
+    if (this.#openKeys < ROUND_KEYS && this.#openBytes < ROUND_BYTES) return undefined;
     this.#send();
     return this.#wait(ROUNDS_IN_FLIGHT - 1);
   }
@@ -84,4 +85,9 @@ export class WriteQueue {
       this.#sent.shift();
     }
   }
+}
+
+/** The work of a write for the leader, in strings. If each RESTORE counted as one, the last of a round would wait beyond its timeout. */
+function weightOf({ value }: SmallWrite): number {
+  return value instanceof Uint8Array ? 1 : 8 + value.payload.length / 64;
 }
