@@ -33,7 +33,7 @@ const catalogSchema = record<RestoreCatalog>({
 });
 
 export const CHANGE_RESTORE = {
-  type: 90,
+  type: 100,
   access: "admin",
   target: "administration",
   retry: "always",
@@ -59,7 +59,7 @@ export const CHANGE_RESTORE = {
 } as const satisfies RequestKind<ChangeRestore>;
 
 export const RESTORE_DATA = {
-  type: 91,
+  type: 101,
   access: "write",
   target: "shard",
   retry: "withSession",

@@ -90,6 +90,19 @@ test("a restoring cluster refuses clients, says why, and stays ready", async () 
   expect(doctor).toMatchObject({ code: 2, output: expect.stringContaining("--abandon") });
 });
 
+test("a client that was blocked before the restore is refused too", async () => {
+  using redis = await RespClient.connect(nodes[0]!.port);
+  const popped = redis.call("BLPOP", KEY, "0");
+  await eventually("the client is blocked", 5000, async () => /flags=b/.test(await other()));
+  await begun();
+  expect(await popped).toStartWith("-LOADING ");
+
+  async function other(): Promise<string> {
+    using observer = await RespClient.connect(nodes[0]!.port);
+    return await observer.call("CLIENT", "LIST");
+  }
+});
+
 test("a restore cannot begin in a cluster with a key, and leaves the key", async () => {
   await store.put(OTHER_KEY, "mine");
   await expect(newTarget().check(CATALOG)).rejects.toThrow("the cluster has keys");

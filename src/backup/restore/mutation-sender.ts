@@ -11,7 +11,7 @@ type CopyPages = Extract<Mutation, { kind: "copyPages" }>;
 interface GroupStream {
   readonly shards: ShardRange;
   /** The mutations that are not sent yet, and what they will take in the log. */
-  writer: ByteWriter | undefined;
+  readonly writer: ByteWriter;
   loggedBytes: number;
   /** How many mutations were added, and how many of those were sent. */
   added: number;
@@ -40,7 +40,7 @@ export class MutationSender {
     const written = Promise.resolve();
     this.#groups = groups.map((shards) => ({
       shards,
-      writer: undefined,
+      writer: new ByteWriter(),
       loggedBytes: 0,
       added: 0,
       sent: 0,
@@ -54,7 +54,6 @@ export class MutationSender {
     const group = this.#byShard[mutation.shard];
     if (group === undefined)
       throw new JobError("DAMAGED", `the backup has keys of an unknown shard ${mutation.shard}`);
-    group.writer ??= new ByteWriter();
     const before = group.writer.length;
     encodeMutation(group.writer, mutation);
     const bytes =
@@ -105,14 +104,14 @@ export class MutationSender {
   }
 
   #sendAll(): void {
-    for (const group of this.#groups) if (group.writer !== undefined) this.#send(group);
+    for (const group of this.#groups) if (group.added > group.sent) this.#send(group);
   }
 
   #send(group: GroupStream): void {
-    group.written = this.#write(group, group.writer!.view());
+    group.written = this.#write(group, group.writer.copy());
     this.#window.add(group.loggedBytes, group.written);
     this.#unsentBytes -= group.loggedBytes;
-    group.writer = undefined;
+    group.writer.reset();
     group.loggedBytes = 0;
     group.sent = group.added;
   }

@@ -248,6 +248,9 @@ export class Executor {
     if (known !== undefined) return known;
     const step = this.#restore.execute(request, this.#revision, this.#transaction.nowMs, batch);
     this.#log(stamp, step.response, batch, step.revision);
+    // Waiters would read collections that lack pages. A flush makes them repeat their commands, which the group now refuses.
+    this.#unannounced =
+      request.step === "begin" ? [{ kind: "clear", shard: request.shard, keyspace: undefined }] : undefined;
     this.#entries.at(-1)!.bytes += step.editedBytes;
     this.#pendingBytes += step.editedBytes;
     return step.response;
