@@ -1,4 +1,5 @@
 import { decodeObject } from "../../../protocol/cbor-object.ts";
+import { levelOf } from "../../../protocol/features.ts";
 import { type KeyspaceId, type NodeId, type ShardId, shardId } from "../../../protocol/ids.ts";
 import { SLOTS } from "../../../protocol/limits.ts";
 import { node, record, text } from "../../../protocol/schema.ts";
@@ -46,7 +47,18 @@ export class ClusterSource {
 
   /** Fails at once if the user may not take a backup, or the cluster cannot. */
   static async open(job: Job, runner: RequestRunner): Promise<ClusterSource> {
-    return new ClusterSource(job, runner, (await readCatalog(runner, undefined))!.clusterId);
+    try {
+      return new ClusterSource(job, runner, (await readCatalog(runner, undefined))!.clusterId);
+    } catch (cause) {
+      // Collections and backups have the same feature level.
+      if (runner.hasCollections) throw cause;
+      const { level, since } = levelOf("backups");
+      throw new JobError(
+        "UNAVAILABLE",
+        `a backup needs feature level ${level}: upgrade all nodes to ${since} or later`,
+        { cause },
+      );
+    }
   }
 
   get shards(): number {

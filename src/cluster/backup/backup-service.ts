@@ -5,8 +5,10 @@ import { encodeObject } from "../../../protocol/cbor-object.ts";
 import { errorResponse } from "../../../protocol/errors.ts";
 import type { NodeId } from "../../../protocol/ids.ts";
 import { keyAfter } from "../../../protocol/key-after.ts";
+import { CLIENT_FRAME_BYTES_MAX } from "../../../protocol/limits.ts";
 import type { ClientResponse, Exists } from "../../../protocol/messages.ts";
 import type { PeerNetwork } from "../../../protocol/peer-network.ts";
+import { quoteKey } from "../../../protocol/quote-key.ts";
 import type { ReplySink } from "../../../protocol/request-handler.ts";
 import type { RequestTo } from "../../../protocol/request-kinds.ts";
 import type { GroupHead } from "../../backup/format/manifest.ts";
@@ -33,6 +35,7 @@ export interface BackupServiceDependencies extends BackupStreamsDependencies {
 type Reply = (response: ClientResponse) => void;
 
 const RECORDS_PER_PAGE = 500;
+const RECORD_BYTES_MAX = CLIENT_FRAME_BYTES_MAX - 1024;
 const FIRST_KEY = new Uint8Array(0);
 const LEADERSHIP_CHECK: Exists = { kind: "exists", key: FIRST_KEY, consistency: "linearizable" };
 const NO_LEADER = errorResponse("UNAVAILABLE", "this node knows no leader of the shard; try again");
@@ -129,7 +132,17 @@ export class BackupService {
         consistency: "quorum",
         asRecords: true,
       };
-      leaderless.host.execute(shard, scan, { reply: (_id, response) => reply(response) }, 0);
+      leaderless.host.execute(shard, scan, { reply: (_id, response) => reply(withinFrame(response)) }, 0);
     }
   }
+}
+
+/** Concurrent writes can give a key more siblings than a response holds. A long record is the first of its page. */
+function withinFrame(response: ClientResponse): ClientResponse {
+  const first = response.kind === "entries" ? response.entries[0] : undefined;
+  if (first === undefined || first.key.length + first.value.length < RECORD_BYTES_MAX) return response;
+  return errorResponse(
+    "TOO_LARGE",
+    `the siblings of ${quoteKey(first.key)} exceed 16 MiB; read the key, and write it with its context`,
+  );
 }
