@@ -52,6 +52,7 @@ import { FlotillaError } from "./errors.ts";
 import { CLEAR, type ExpiryOptions, expiryOf, type PutOptions } from "./expiry.ts";
 import { type KeyRunner, KeyspaceRunner, refuseLevel } from "./keyspace-runner.ts";
 import { changeKeyspace, createKeyspace, dropKeyspace, findKeyspace, listKeyspaces } from "./keyspaces.ts";
+import { type Lock, type LockOptions, LockRequest } from "./locks/lock.ts";
 import { byShard, deleteMany, getMany, putBatch, putMany, throwFirst } from "./many-keys.ts";
 import type {
   BatchOptions,
@@ -66,7 +67,12 @@ import { type ClientCounts, type ClientEnv, RequestRunner, type RunnerOptions } 
 import { type ScanOptions, scanShards } from "./scan.ts";
 import { SIGNATURES } from "./signatures.ts";
 import { type ConditionalOperations, compareAndRun } from "./transactions/compare-and-run.ts";
-import { runTransaction, type TransactionBody, type TransactionOptions } from "./transactions/transaction.ts";
+import {
+  type ParsedTransactionOptions,
+  runTransaction,
+  type TransactionBody,
+  type TransactionOptions,
+} from "./transactions/transaction.ts";
 import { type FeedSources, feedSources } from "./watch/feed-source.ts";
 import { Watcher, type WatchOptions } from "./watch/watcher.ts";
 
@@ -321,7 +327,12 @@ export class Client {
    * again, so it must have no other effects. If it throws, nothing is written.
    */
   transaction<T>(body: TransactionBody<T>, options?: TransactionOptions): Promise<T> {
-    return runTransaction(this.#keys, this.#runner, body, options);
+    return runTransaction(this.#keys, this.#runner, body, options as ParsedTransactionOptions | undefined);
+  }
+
+  /** Waits for the lock `name`, and renews it until it is released: `await using lock = await store.lock("report")`. */
+  async lock(name: string, options?: LockOptions): Promise<Lock> {
+    return await new LockRequest(this, this.#runner, name, options).acquire();
   }
 
   /**

@@ -88,6 +88,8 @@ const REVIVE_EVERY_MS = 500;
 const REVIVE_EVERY_MS_MAX = 30_000;
 
 export class RequestRunner implements ConnectionOwner, SessionOwner {
+  /** Called when the client is closed. */
+  readonly onClose = new Set<() => void>();
   readonly #env: ClientEnv;
   readonly #options: RunnerOptions;
   readonly #topology: TopologyCache;
@@ -232,6 +234,7 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     this.#search.stop();
     for (const connection of this.#connections.values()) connection.close();
     this.#connections.clear();
+    for (const listener of this.onClose) listener();
   }
 
   // The events of connections.

@@ -32,9 +32,10 @@ import {
   value,
 } from "./argument-types.ts";
 import type { ExpiryOptions, PutOptions } from "./expiry.ts";
+import type { LockOptions } from "./locks/lock.ts";
 import type { BatchOptions, CommandOptions, KeyspaceOptions, ReadOptions, WriteOptions } from "./options.ts";
 import type { ScanOptions, SnapshotOptions } from "./scan.ts";
-import { conditionalOperations } from "./transactions/compare-and-run.ts";
+import { comparison, conditionalOperations } from "./transactions/compare-and-run.ts";
 import type { TransactionOptions } from "./transactions/transaction.ts";
 
 const SYNONYMS: Synonyms = {
@@ -48,6 +49,9 @@ const SYNONYMS: Synonyms = {
   end: ["lt", "lte", "to"],
   limit: ["count"],
 };
+
+const LOCK_TTL_MS_MIN = 100;
+const LOCK_TTL_MS_MAX = 24 * 60 * 60 * 1000;
 
 const shard = integer(0, SHARDS_MAX - 1);
 const expiry = { ttlMs: integer(1), expiresAtMs: integer(0), keepTtl: flag };
@@ -106,7 +110,14 @@ export const SIGNATURES = {
   increment: { key, delta: optional(int64), options: writeOptions },
   compareAndSet: { key, expected: optional(value), value: optional(value) },
   compareAndRun: { request: conditionalOperations },
-  transaction: { body: callback, options: optionsOf<TransactionOptions>({ attemptsMax: integer(1) }) },
+  transaction: {
+    body: callback,
+    options: optionsOf<TransactionOptions>({ attemptsMax: integer(1), fence: comparison }),
+  },
+  lock: {
+    name: text,
+    options: optionsOf<LockOptions>({ ttlMs: integer(LOCK_TTL_MS_MIN, LOCK_TTL_MS_MAX), signal }, SYNONYMS),
+  },
   batch: { entries: listOf(entry), options: optionsOf<BatchOptions>({ atomic: flag }) },
   getMany: { keys: listOf(key), options: read.options },
   putMany: { entries: listOf(entry) },

@@ -2,7 +2,7 @@
 import { expect } from "bun:test";
 import { nodeId } from "../../protocol/ids.ts";
 import type { AsyncMethodName } from "../../src/client/checked-methods.ts";
-import type { Client, Watcher } from "../../src/client/client.ts";
+import type { Client, Lock, Watcher } from "../../src/client/client.ts";
 import { utf8 } from "../../src/lib/bytes.ts";
 import { EXPIRES_AT_MS, isLive, type KeyState, type KeyspaceKind, RAFT_KINDS, VALUE } from "./key-states.ts";
 
@@ -199,6 +199,7 @@ export function clusterSamples(address: string): ClusterSamples {
     setRequirement: ["tls", false],
     command: [["SADD", "sample", 1], { signal: new AbortController().signal }],
     commandBytes: [["SMEMBERS", "sample"]],
+    lock: ["sample", { ttlMs: 60_000, signal: new AbortController().signal }],
     ping: [address],
     topology: [],
     status: [{ scope: "node", address }],
@@ -224,6 +225,8 @@ export function clusterSamples(address: string): ClusterSamples {
 export function invoke(client: Client, method: string, args: readonly unknown[]): Promise<unknown> {
   const result = Reflect.apply(client[method as MethodName], client, args);
   if (method === "watch") return currentKeysOf(result);
+  // Other calls wait for the same lock.
+  if (method === "lock") return result.then((lock: Lock) => lock.release());
   return Symbol.asyncIterator in result ? Array.fromAsync(result) : result;
 }
 

@@ -241,6 +241,28 @@ describe("transaction", () => {
     expect([pair, attempts]).toEqual([[undefined, undefined], 2]);
   });
 
+  test("a body that only reads ends with its second attempt, however often its keys change", async () => {
+    await store.put("changing", "0");
+    const body = async (tx: Transaction): Promise<string | undefined> => {
+      const value = await tx.getText("changing");
+      await store.increment("changing");
+      return value;
+    };
+    expect(await store.transaction(body, { attemptsMax: 2 })).toBe("1");
+  });
+
+  test("a key that becomes a collection does not fail an attempt that no longer reads it", async () => {
+    await store.put("pointer", "target");
+    const value = await store.transaction(async (tx) => {
+      const target = await tx.getText("pointer");
+      if (target === undefined) return "none";
+      await tx.get(target);
+      await store.delete("pointer");
+      return await store.command(["SADD", target, "a"]);
+    });
+    expect(value).toBe("none");
+  });
+
   test("an exception on consistent values escapes, and nothing is written", async () => {
     const error = new Error("insufficient funds");
     let leaked: Transaction | undefined;

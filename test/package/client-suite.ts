@@ -50,6 +50,21 @@ test("Redis commands, also blocking ones", async () => {
   await store.delete("suite:hash");
 });
 
+test("transactions and locks", async () => {
+  await store.delete("suite:locked");
+  const work = async (): Promise<void> => {
+    const lock = await store.lock("suite:locked", { signal: AbortSignal.timeout(20_000) });
+    await store.transaction(
+      async (tx) => tx.put("suite:locked", `${(await tx.getText("suite:locked")) ?? ""}x`),
+      { fence: lock.fence, attemptsMax: 1 },
+    );
+    await lock[Symbol.asyncDispose]();
+    equal(lock.signal.reason.code, "LOCK_LOST");
+  };
+  await Promise.all([work(), work(), work()]);
+  equal(await store.getText("suite:locked"), "xxx");
+});
+
 test("text, bytes, numbers and missing keys", async () => {
   await store.put("suite:text", "grüße");
   equal(await store.getText("suite:text"), "grüße");
@@ -148,6 +163,7 @@ test("the protocol's codecs", () => {
 });
 
 test("a closed client refuses requests, and lets the program end", async () => {
+  await store.lock(`suite:held:${Math.random()}`, { ttlMs: 600_000 });
   const waiting = errorOf(store.get("suite:text"));
   store.close();
   match((await waiting).message, /the client was closed/);

@@ -4,6 +4,9 @@
  *
  * That request is the serialization point: the function has seen exactly the values that the keys have at that moment. So it does no harm
  * if a key that was read as missing has been created and deleted in between.
+ *
+ * A function that only reads would starve among writers. So a failed comparison returns the current values of its keys, and an attempt that
+ * uses only this snapshot and writes nothing needs no comparison.
  */
 import type { KeyComparison, KeyOperation } from "../../../protocol/transaction-messages.ts";
 import { optionsOf, unchecked } from "../../lib/arguments.ts";
@@ -17,7 +20,7 @@ import { FlotillaError } from "../errors.ts";
 import { CLEAR, type ExpiryOptions } from "../expiry.ts";
 import type { KeyRunner } from "../keyspace-runner.ts";
 import type { RequestRunner } from "../request-runner.ts";
-import { compareAndRun, putOperation } from "./compare-and-run.ts";
+import { type Comparison, compareAndRun, putOperation } from "./compare-and-run.ts";
 
 /** The keys, as one attempt of a transaction sees them. Reads are repeatable, and see the attempt's own writes. */
 export interface Transaction {
@@ -32,9 +35,16 @@ export interface Transaction {
 export interface TransactionOptions {
   /** How often the function may run before the transaction rejects with CONFLICT. Default 32. */
   readonly attemptsMax?: number | undefined;
+  /** The `fence` of a lock. If the lock is no longer held at the commit, the transaction rejects with LOCK_LOST. */
+  readonly fence?: Comparison | undefined;
 }
 
+export type ParsedTransactionOptions = Omit<TransactionOptions, "fence"> & { readonly fence?: KeyComparison };
+
 export type TransactionBody<T> = (transaction: Transaction) => T | Promise<T>;
+
+/** By key: values that existed at one moment during the call. */
+type Snapshot = ReadonlyMap<string, RevisedValue>;
 
 const ATTEMPTS_MAX = 32;
 const BACKOFF_FIRST_MS = 2;
@@ -49,10 +59,11 @@ export async function runTransaction<T>(
   keys: KeyRunner,
   runner: Pick<RequestRunner, "pause" | "drawToken">,
   body: TransactionBody<T>,
-  { attemptsMax = ATTEMPTS_MAX }: TransactionOptions = {},
+  { attemptsMax = ATTEMPTS_MAX, fence }: ParsedTransactionOptions = {},
 ): Promise<T> {
+  let snapshot: Snapshot = new Map();
   for (let number = 1; ; number++) {
-    const attempt = new Attempt(keys);
+    const attempt = new Attempt(keys, snapshot);
     let outcome: { readonly value: T } | { readonly error: unknown };
     try {
       outcome = { value: await body(attempt) };
@@ -60,21 +71,33 @@ export async function runTransaction<T>(
       outcome = { error };
     }
     // An exception is validated like a result, because it may come from values that never existed together.
-    if (await attempt.finish("value" in outcome)) {
+    const conflict = await attempt.finish("value" in outcome, fence);
+    if (conflict === undefined) {
       if ("value" in outcome) return outcome.value;
       throw outcome.error;
+    }
+    if (fence !== undefined && !(await holds(keys, fence))) {
+      const message = "transaction: the lock of its fence is no longer held; nothing was changed";
+      throw atCaller(new FlotillaError("LOCK_LOST", message, "notDone"), undefined);
     }
     if (number >= attemptsMax) {
       const message = `transaction: other writes changed its keys in each of ${number} attempts; nothing was changed`;
       throw atCaller(new FlotillaError("CONFLICT", message, "notDone"), undefined);
     }
+    snapshot = conflict;
     const ceilingMs = Math.min(BACKOFF_MAX_MS, BACKOFF_FIRST_MS * 2 ** (number - 1));
     await runner.pause(runner.drawToken() % ceilingMs);
   }
 }
 
+async function holds(keys: KeyRunner, comparison: KeyComparison): Promise<boolean> {
+  return (await compareAndRun(keys, { compare: [comparison], success: [], failure: [] }, "transaction"))
+    .succeeded;
+}
+
 class Attempt implements Transaction {
   readonly #keys: KeyRunner;
+  readonly #snapshot: Snapshot;
   /** By key. */
   readonly #reads = new Map<string, Promise<Uint8Array | undefined>>();
   /** One for each read that has returned. */
@@ -83,8 +106,9 @@ class Attempt implements Transaction {
   readonly #writes = new Map<string, KeyOperation>();
   #isOver = false;
 
-  constructor(keys: KeyRunner) {
+  constructor(keys: KeyRunner, snapshot: Snapshot) {
     this.#keys = keys;
+    this.#snapshot = snapshot;
   }
 
   async get(key: Bytes): Promise<Uint8Array | undefined> {
@@ -120,13 +144,40 @@ class Attempt implements Transaction {
     this.#writes.set(nameOf(bytes), { kind: "delete", key: bytes });
   }
 
-  /** Validates the reads, and with `commits` applies the writes. `false`: a key has changed, and nothing was written. */
-  async finish(commits: boolean): Promise<boolean> {
+  /** Validates the reads, and with `commits` applies the writes. After a conflict, returns the snapshot for the next attempt. */
+  async finish(commits: boolean, fence: KeyComparison | undefined): Promise<Snapshot | undefined> {
     this.#isOver = true;
-    const compare = [...this.#comparisons];
+    const compare = this.#comparisons.concat(fence ?? []);
     const success = commits ? [...this.#writes.values()] : [];
-    if (compare.length + success.length === 0) return true;
-    return (await compareAndRun(this.#keys, { compare, success, failure: [] }, "transaction")).succeeded;
+    if (success.length === 0 && fence === undefined) {
+      if (compare.every(({ key }) => this.#snapshot.has(nameOf(key)))) return undefined;
+      try {
+        return await this.#commit(
+          compare,
+          [],
+          compare.map(({ key }) => ({ kind: "get", key })),
+        );
+      } catch (error) {
+        // The keys may no longer fit a snapshot.
+        const { code } = error as FlotillaError;
+        if (code !== "TOO_LARGE" && code !== "WRONG_TYPE") throw error;
+      }
+    }
+    return await this.#commit(compare, success, []);
+  }
+
+  async #commit(
+    compare: KeyComparison[],
+    success: KeyOperation[],
+    failure: KeyOperation[],
+  ): Promise<Snapshot | undefined> {
+    const { succeeded, results } = await compareAndRun(
+      this.#keys,
+      { compare, success, failure },
+      "transaction",
+    );
+    if (succeeded) return undefined;
+    return new Map(failure.map(({ key }, index) => [nameOf(key), results[index] as RevisedValue]));
   }
 
   #get(given: Bytes, method: string): Promise<Uint8Array | undefined> | Uint8Array | undefined {
@@ -134,14 +185,16 @@ class Attempt implements Transaction {
     const name = nameOf(key);
     const write = this.#writes.get(name);
     if (write !== undefined) return write.kind === "put" ? write.value : undefined;
-    const read = this.#reads.get(name) ?? this.#read(key);
+    const read = this.#reads.get(name) ?? this.#read(key, name);
     this.#reads.set(name, read);
     return read;
   }
 
-  async #read(key: Uint8Array): Promise<Uint8Array | undefined> {
+  async #read(key: Uint8Array, name: string): Promise<Uint8Array | undefined> {
     const request = { kind: "getWithRevision", key, consistency: "linearizable" } as const;
-    const found = await this.#keys.run(request, REVISED_VALUE, { slot: this.#keys.slotOf(key) });
+    const found =
+      this.#snapshot.get(name) ??
+      (await this.#keys.run(request, REVISED_VALUE, { slot: this.#keys.slotOf(key) }));
     this.#comparisons.push(unchanged(key, found));
     return found.value;
   }

@@ -1,0 +1,57 @@
+/** The keys of a lock: their names, and how a client waits for one to change. */
+import type { TransactionResult } from "../../../protocol/transaction-messages.ts";
+import { FlotillaError } from "../errors.ts";
+import type { ConditionalOperations } from "../transactions/compare-and-run.ts";
+import type { Watcher, WatchOptions } from "../watch/watcher.ts";
+
+/** The methods of `Client` that locks are built from. */
+export interface LockStore {
+  getText(key: string): Promise<string | undefined>;
+  compareAndRun(request: ConditionalOperations): Promise<TransactionResult>;
+  watch(options: WatchOptions): Watcher;
+}
+
+const HASH_TAG = /^[^{]*\{[^}]+\}/;
+
+/**
+ * The key of a lock, and the prefix of its other keys. It begins with the name, so that key patterns of users apply, and it has the slot
+ * of the name, so that a transaction can use both. Throws `FlotillaError` (BAD_REQUEST).
+ */
+export function lockKeyOf(name: string): string {
+  if (HASH_TAG.test(name)) return `${name}:lock`;
+  if (/^[^{}]+$/.test(name)) return `${name}:lock{${name}}`;
+  throw new FlotillaError(
+    "BAD_REQUEST",
+    "lock: name must not be empty, and may have braces only with a {hash tag}",
+    "notDone",
+  );
+}
+
+/** Waits until the key may no longer have `value`, the signal aborts or the client is closed. */
+export async function untilReplaced(
+  store: LockStore,
+  key: string,
+  value: string,
+  signal: AbortSignal | undefined,
+): Promise<void> {
+  const watcher = store.watch({ key, signal });
+  // While the cluster is down, a watcher keeps trying to start.
+  let abort = (): void => undefined;
+  const aborted = new Promise<void>((resolve) => {
+    abort = resolve;
+  });
+  signal?.addEventListener("abort", abort);
+  if (signal?.aborted) abort();
+  try {
+    await Promise.race([watcher.ready, aborted]);
+    if (signal?.aborted || (await store.getText(key)) !== value) return;
+    // A renewal writes the same value again.
+    for await (const event of watcher) if (event.valueText !== value) return;
+  } catch (error) {
+    // The caller reads the key again, so it needs no history.
+    if (!signal?.aborted && (error as FlotillaError).code !== "COMPACTED") throw error;
+  } finally {
+    signal?.removeEventListener("abort", abort);
+    watcher.close();
+  }
+}

@@ -1,0 +1,203 @@
+/**
+ * Locks. The holder is the client whose random id is in the lock's key, which expires unless it is renewed. Only a transaction that finds the
+ * key missing writes it, and the revision of that write is the fencing token. Nothing else matters for mutual exclusion.
+ *
+ * A queue gives order, and wakes one waiter at a time. The key `:last` has the id of the last waiter. Each waiter has a key of its own, and
+ * watches that of its predecessor; only the first one watches the lock. A waiter that gives up leaves the id of its predecessor in its key.
+ * If a waiter dies, its key expires, and its successor competes with the first one.
+ */
+import { FlotillaError } from "../errors.ts";
+import type { RequestRunner } from "../request-runner.ts";
+import type { Comparison, Operation } from "../transactions/compare-and-run.ts";
+import { Lease, type LeaseRunner } from "./lease.ts";
+import { type LockStore, lockKeyOf, untilReplaced } from "./lock-keys.ts";
+
+export interface Lock extends AsyncDisposable {
+  /** Higher than that of every earlier holder of this lock. */
+  readonly fencingToken: number;
+  /** Aborts with LOCK_LOST when the lock may be lost, and when it is released. */
+  readonly signal: AbortSignal;
+  /** Holds as long as the lock is held. A transaction that includes it cannot write after another client has taken the lock. */
+  readonly fence: Comparison;
+  /** Does nothing to a later holder. Disposal does the same but ignores errors, because the lock expires anyway. */
+  release(): Promise<void>;
+}
+
+export interface LockOptions {
+  /** How long the lock outlasts a holder that has stopped renewing it. Default 10,000. */
+  readonly ttlMs?: number | undefined;
+  /** Ends the wait with TIMEOUT. It has no effect on a lock that is held. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+type Runner = LeaseRunner & Pick<RequestRunner, "drawToken">;
+
+const TTL_MS = 10_000;
+/** The value of a waiter's key while it waits. */
+const WAITING = "";
+/** How often a lock may arrive with less than half of its time left. */
+const LATE_GRANTS_MAX = 3;
+
+/** One call of `lock`. */
+export class LockRequest {
+  readonly #store: LockStore;
+  readonly #runner: Runner;
+  readonly #ttlMs: number;
+  readonly #signal: AbortSignal | undefined;
+  readonly #id: string;
+  readonly #key: string;
+  readonly #lastKey: string;
+  readonly #ownKey: string;
+  #predecessor: string | undefined;
+  #lateGrants = 0;
+
+  /** Throws `FlotillaError` if the name is invalid. */
+  constructor(store: LockStore, runner: Runner, name: string, { ttlMs = TTL_MS, signal }: LockOptions = {}) {
+    this.#store = store;
+    this.#runner = runner;
+    this.#ttlMs = ttlMs;
+    this.#signal = signal;
+    this.#id = `${runner.drawToken().toString(36)}-${runner.drawToken().toString(36)}`;
+    this.#key = lockKeyOf(name);
+    this.#lastKey = `${this.#key}:last`;
+    this.#ownKey = this.#keyOfWaiter(this.#id);
+  }
+
+  async acquire(): Promise<Lock> {
+    this.#throwIfAborted();
+    try {
+      return (await this.#takeOrEnqueue()) ?? (await this.#wait());
+    } catch (error) {
+      // A request that failed may still have taken the lock. If these fail too, the keys expire.
+      await Promise.allSettled([this.#leaveQueue(), this.#deleteIfOwn(this.#key)]);
+      throw error;
+    }
+  }
+
+  async #takeOrEnqueue(): Promise<Lock | undefined> {
+    const sentMs = this.#runner.nowMs();
+    const { succeeded, revision, results } = await this.#store.compareAndRun({
+      compare: [
+        { key: this.#key, exists: false },
+        { key: this.#lastKey, exists: false },
+      ],
+      success: [this.#put(this.#key, this.#id)],
+      failure: [{ get: this.#lastKey }, this.#put(this.#lastKey, this.#id), this.#put(this.#ownKey, WAITING)],
+    });
+    if (succeeded) return await this.#granted(revision, sentMs);
+    const [last] = results;
+    if (last?.kind === "get" && last.value !== undefined)
+      this.#predecessor = new TextDecoder().decode(last.value);
+    return undefined;
+  }
+
+  async #wait(): Promise<Lock> {
+    const place = new Lease(this.#runner, this.#ttlMs, this.#runner.nowMs(), async () => {
+      const [isQueued] = await Promise.all([
+        this.#renew(this.#ownKey, WAITING),
+        this.#renew(this.#lastKey, this.#id),
+      ]);
+      return isQueued;
+    });
+    try {
+      while (this.#predecessor !== undefined)
+        this.#predecessor = await this.#until(
+          this.#keyOfWaiter(this.#predecessor),
+          (value) => value !== WAITING,
+        );
+      for (;;) {
+        await this.#until(this.#key, () => false);
+        const lock = await this.#takeFromQueue();
+        if (lock !== undefined) return lock;
+      }
+    } finally {
+      place.end("the wait is over");
+    }
+  }
+
+  async #takeFromQueue(): Promise<Lock | undefined> {
+    const sentMs = this.#runner.nowMs();
+    const { succeeded, revision } = await this.#store.compareAndRun({
+      compare: [{ key: this.#key, exists: false }],
+      success: [this.#put(this.#key, this.#id), { delete: this.#ownKey }],
+    });
+    if (!succeeded) return undefined;
+    // This only saves the next client a detour through the queue.
+    this.#deleteIfOwn(this.#lastKey).catch(() => undefined);
+    return await this.#granted(revision, sentMs);
+  }
+
+  /** `undefined`: the reply came so late that the caller might begin its work on a lock that has expired. */
+  async #granted(fencingToken: number, sentMs: number): Promise<Lock | undefined> {
+    if (this.#runner.nowMs() - sentMs < this.#ttlMs / 2) return this.#hold(fencingToken, sentMs);
+    if (++this.#lateGrants === LATE_GRANTS_MAX)
+      throw new FlotillaError(
+        "TIMEOUT",
+        "lock: the cluster needs more than half of ttlMs to respond; raise it",
+        "notDone",
+      );
+    await this.#deleteIfOwn(this.#key);
+    return undefined;
+  }
+
+  #hold(fencingToken: number, sentMs: number): Lock {
+    const lease = new Lease(this.#runner, this.#ttlMs, sentMs, () => this.#renew(this.#key, this.#id));
+    const release = (): Promise<void> => {
+      lease.end("the lock was released");
+      return this.#deleteIfOwn(this.#key);
+    };
+    return {
+      fencingToken,
+      get signal() {
+        return lease.signal;
+      },
+      fence: { key: this.#key, value: this.#id },
+      release,
+      [Symbol.asyncDispose]: () => release().catch(() => undefined),
+    };
+  }
+
+  #leaveQueue(): Promise<unknown> {
+    const handOn = (key: string): Operation =>
+      this.#predecessor === undefined ? { delete: key } : this.#put(key, this.#predecessor);
+    return this.#store.compareAndRun({
+      compare: [{ key: this.#lastKey, value: this.#id }],
+      success: [handOn(this.#lastKey), { delete: this.#ownKey }],
+      failure: [handOn(this.#ownKey)],
+    });
+  }
+
+  /** Waits until the key is missing or its value `isAwaited`, and returns the value. */
+  async #until(key: string, isAwaited: (value: string) => boolean): Promise<string | undefined> {
+    for (;;) {
+      this.#throwIfAborted();
+      const value = await this.#store.getText(key);
+      if (value === undefined || isAwaited(value)) return value;
+      await untilReplaced(this.#store, key, value, this.#signal);
+    }
+  }
+
+  async #renew(key: string, value: string): Promise<boolean> {
+    return (await this.#store.compareAndRun({ compare: [{ key, value }], success: [this.#put(key, value)] }))
+      .succeeded;
+  }
+
+  async #deleteIfOwn(key: string): Promise<void> {
+    await this.#store.compareAndRun({ compare: [{ key, value: this.#id }], success: [{ delete: key }] });
+  }
+
+  #put(key: string, value: string): Operation {
+    return { put: key, value, ttlMs: this.#ttlMs };
+  }
+
+  #keyOfWaiter(id: string): string {
+    return `${this.#key}:${id}`;
+  }
+
+  #throwIfAborted(): void {
+    if (this.#signal?.aborted)
+      throw new FlotillaError("TIMEOUT", "lock: the signal ended the wait", "notDone", {
+        cause: this.#signal.reason,
+      });
+  }
+}
