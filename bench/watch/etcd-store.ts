@@ -1,0 +1,44 @@
+/** etcd's gRPC API. Requests go to the leader, as those of Flotilla's client do. The numbers are the fields of etcd's `rpc.proto`. */
+import { eventually } from "../../test/support/eventually.ts";
+import type { Servers } from "../compare/servers.ts";
+import { GrpcConnection } from "./grpc-connection.ts";
+import { decodeFields, field } from "./protobuf.ts";
+import { type Store, VALUE } from "./store.ts";
+
+const ELECTION_MS_MAX = 30_000;
+const COMPARE_MOD_REVISION = 2;
+
+export async function connectEtcd(servers: Servers): Promise<Store> {
+  const port = await eventually("etcd has a leader", ELECTION_MS_MAX, () => leaderOf(servers.ports));
+  const writer = new GrpcConnection(port);
+  const put = (key: Uint8Array): Uint8Array[] => [field(1, key), field(2, VALUE)];
+  return {
+    servers,
+    put: (key) => writer.call("KV/Put", ...put(key)),
+    async putAtRevision(key, revision) {
+      const compare = field(1, field(2, COMPARE_MOD_REVISION), field(3, key), field(6, revision));
+      const reply = decodeFields(await writer.call("KV/Txn", compare, field(2, field(2, ...put(key)))));
+      if (reply.get(2) !== 1n) throw new Error("a comparison failed on etcd");
+      return Number(decodeFields(reply.get(1) as Uint8Array).get(3));
+    },
+    watch(key, onEvent) {
+      const reader = new GrpcConnection(port);
+      return new Promise((resolve, reject) => {
+        // The first response confirms the watch. Field 11 has the events.
+        const onMessage = (message: Uint8Array): void =>
+          decodeFields(message).has(11) ? onEvent() : resolve(reader);
+        reader.stream("Watch/Watch", field(1, field(1, key)), { onMessage, onEnd: reject });
+      });
+    },
+    [Symbol.dispose]: () => writer[Symbol.dispose](),
+  };
+}
+
+async function leaderOf(ports: readonly number[]): Promise<number | undefined> {
+  for (const port of ports) {
+    using connection = new GrpcConnection(port);
+    const status = decodeFields(await connection.call("Maintenance/Status"));
+    if (status.get(4) === decodeFields(status.get(1) as Uint8Array).get(2)) return port;
+  }
+  return undefined;
+}

@@ -1,0 +1,44 @@
+import { plainTable } from "../../src/cli/table.ts";
+import { utf8 } from "../../src/lib/bytes.ts";
+import { within } from "../../test/support/eventually.ts";
+import type { Store } from "./store.ts";
+
+const KEY = utf8("watched");
+const LATE_MS = 10_000;
+
+/** Writes a watched key, one write at a time. Returns the milliseconds from the start of each write to its event. */
+export async function eventDelays(store: Store, seconds: number): Promise<number[]> {
+  let arrived = Promise.withResolvers<number>();
+  using _watch = await store.watch(KEY, () => arrived.resolve(performance.now()));
+  const delays: number[] = [];
+  const write = async (untilMs: number): Promise<void> => {
+    for (let startMs = performance.now(); startMs < untilMs; startMs = performance.now()) {
+      const [eventMs] = await Promise.all([arrived.promise, store.put(KEY)]);
+      delays.push(eventMs - startMs);
+      arrived = Promise.withResolvers();
+    }
+  };
+  await within(
+    "the event of each write",
+    seconds * 1000 + LATE_MS,
+    write(performance.now() + seconds * 1000),
+  );
+  return delays;
+}
+
+export function latencyTable(ours: readonly number[], etcds: readonly number[]): string {
+  const table = plainTable(
+    ["from a write to its event", "ours, ms", "etcd", "ours / etcd"],
+    {},
+    { right: [1, 2, 3] },
+  );
+  for (const percent of [50, 99]) {
+    const [own, theirs] = [percentile(ours, percent), percentile(etcds, percent)];
+    table.push([`p${percent}`, ...[own, theirs, own / theirs].map((figure) => figure.toFixed(2))]);
+  }
+  return `${table.toString()}\n${ours.length} and ${etcds.length} writes.`;
+}
+
+function percentile(values: readonly number[], percent: number): number {
+  return values.toSorted((a, b) => a - b)[Math.ceil((values.length * percent) / 100) - 1]!;
+}

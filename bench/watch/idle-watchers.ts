@@ -1,0 +1,29 @@
+import { connect } from "../../src/client/client.ts";
+import { loadCluster } from "../compare/cluster-load.ts";
+import type { Sample } from "../compare/report.ts";
+import type { Servers } from "../compare/servers.ts";
+import { addressesOf } from "./store.ts";
+
+const CONNECTIONS = 100;
+const WATCHERS_PER_CONNECTION = 100;
+/** Watchers send their first requests, and nodes drop those of closed connections, before the load begins. */
+const SETTLE_MS = 500;
+
+/** Measures puts of 64 clients, optionally while watchers wait for prefixes that no put has. */
+export async function measurePuts(servers: Servers, withWatchers: boolean, seconds: number): Promise<Sample> {
+  using clients = new DisposableStack();
+  for (let connection = 0; withWatchers && connection < CONNECTIONS; connection++) {
+    const client = clients.use(await connect(addressesOf(servers)));
+    const watchers = Array.from({ length: WATCHERS_PER_CONNECTION }, (_, n) =>
+      client.watch({ prefix: `idle/${connection}/${n}/` }),
+    );
+    await Promise.all(watchers.map(({ ready }) => ready));
+    for (const watcher of watchers) void expectNoEvent(watcher);
+  }
+  await Bun.sleep(SETTLE_MS);
+  return await loadCluster(servers, { protocol: "binary", workload: "put", clients: 64, seconds });
+}
+
+async function expectNoEvent(watcher: AsyncIterable<unknown>): Promise<void> {
+  for await (const _ of watcher) throw new Error("an idle watcher got an event");
+}

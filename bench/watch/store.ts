@@ -1,0 +1,47 @@
+import { connect } from "../../src/client/client.ts";
+import type { Servers } from "../compare/servers.ts";
+
+/** The requests that are measured on Flotilla and on etcd. */
+export interface Store extends Disposable {
+  readonly servers: Servers;
+  put(key: Uint8Array): Promise<unknown>;
+  /** Writes the key if it has this revision, which is 0 for a missing key. Resolves with the new revision; rejects otherwise. */
+  putAtRevision(key: Uint8Array, revision: number): Promise<number>;
+  /** Watches on another connection than that of the writes. Resolves when the watch has begun. */
+  watch(key: Uint8Array, onEvent: () => void): Promise<Disposable>;
+}
+
+export const VALUE = crypto.getRandomValues(new Uint8Array(100));
+
+export function addressesOf({ ports }: Servers): string[] {
+  return ports.map((port) => `127.0.0.1:${port}`);
+}
+
+export async function connectFlotilla(servers: Servers): Promise<Store> {
+  const writer = await connect(addressesOf(servers));
+  const reader = await connect(addressesOf(servers));
+  return {
+    servers,
+    put: (key) => writer.put(key, VALUE),
+    async putAtRevision(key, revision) {
+      const result = await writer.compareAndRun({
+        compare: [{ key, revision }],
+        success: [{ put: key, value: VALUE }],
+      });
+      if (!result.succeeded) throw new Error("a comparison failed on Flotilla");
+      return result.revision;
+    },
+    async watch(key, onEvent) {
+      const watcher = reader.watch({ key });
+      await watcher.ready;
+      void (async () => {
+        for await (const _ of watcher) onEvent();
+      })();
+      return { [Symbol.dispose]: () => watcher.close() };
+    },
+    [Symbol.dispose]() {
+      writer.close();
+      reader.close();
+    },
+  };
+}
