@@ -8,6 +8,8 @@ import { freePorts } from "./free-port.ts";
 export const WEED = Bun.which("weed");
 export const BUCKET = "backups";
 
+const PARTS = ["s3", "master", "volume", "filer"] as const;
+
 export interface S3Server extends AsyncDisposable {
   /** The endpoint and the credentials, as environment variables. */
   readonly variables: Readonly<Record<string, string>>;
@@ -19,7 +21,7 @@ export async function startS3Server(): Promise<S3Server> {
   const identities = [{ name: "test", credentials: [credentials], actions: ["Admin"] }];
   writeFileSync(join(directory, "s3.json"), JSON.stringify({ identities }));
   const ports = freePorts(8);
-  const flags = ["s3", "master", "volume", "filer"].flatMap((part, at) => [
+  const flags = PARTS.flatMap((part, at) => [
     `-${part}.port=${ports[2 * at]}`,
     `-${part}.port.grpc=${ports[2 * at + 1]}`,
   ]);
@@ -44,6 +46,8 @@ export async function startS3Server(): Promise<S3Server> {
     server.kill("SIGKILL");
     await server.exited;
     rmSync(directory, { recursive: true });
+    for (const [at, part] of PARTS.entries())
+      rmSync(`/tmp/seaweedfs-${part}-grpc-${ports[2 * at + 1]}.sock`, { force: true });
   };
   try {
     await eventually("the bucket exists", 40_000, async () => {
