@@ -1,9 +1,11 @@
 /** The server's side of a restore, driven step by step. */
-import { afterAll, afterEach, expect, test } from "bun:test";
+
+import { afterAll, afterEach, expect, spyOn, test } from "bun:test";
 import { ByteWriter } from "../../protocol/cbor.ts";
 import { keyspaceId, shardId } from "../../protocol/ids.ts";
 import type { RestoreCatalog } from "../../protocol/messages.ts";
 import { encodeMutation, type Mutation } from "../../protocol/mutations.ts";
+import { MutationSender } from "../../src/backup/restore/mutation-sender.ts";
 import { RestoreTarget } from "../../src/backup/restore/target.ts";
 import { connect } from "../../src/client/client.ts";
 import { Client } from "../../src/client/cluster-client.ts";
@@ -124,6 +126,22 @@ test("mutations apply once and in order, whatever the order of requests", async 
   expect(await target.write(FIRST, "replay", 0, first)).toBe(3);
   await target.finish(CATALOG);
   expect(await store.getText(KEY)).toBe("abc");
+});
+
+test("the leader takes only a part of an expensive request, and the sender repeats the rest", async () => {
+  const target = newTarget();
+  const sender = new MutationSender(target, await target.begin(CATALOG, 10));
+  await target.addKeyspaces(CATALOG);
+  sender.beginReplay();
+  // The leader counts each flush as a sixteenth of what it does at once.
+  for (let n = 0; n < 40; n++) sender.add({ kind: "clear", ...IN_SHARD });
+  sender.add(put("b"));
+  sender.add(prepend("a"));
+  using writes = spyOn(target, "write");
+  await sender.drain();
+  expect(writes).toHaveBeenCalledTimes(3);
+  await target.finish(CATALOG);
+  expect(await store.getText(KEY)).toBe("ab");
 });
 
 test("a second restore deletes what the first wrote, and the first can do nothing more", async () => {

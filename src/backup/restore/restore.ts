@@ -150,7 +150,9 @@ async function warningsAbout(
 /** Adds what the operator can do now. */
 function unfinished(error: unknown): unknown {
   if (!(error instanceof Error) || !("code" in error) || typeof error.code !== "string") return error;
+  // That remark concerns one request, not the restore.
+  const cause = error.message.replace(/; nothing was changed$/, "");
   const advice =
     "The cluster refuses clients until a restore finishes; to empty it instead, run: flotilla restore --abandon";
-  return new JobError(error.code, `${error.message}\n${advice}`, { cause: error });
+  return new JobError(error.code, `${cause}. ${advice}`, { cause: error });
 }

@@ -76,13 +76,14 @@ export class RestoreTarget {
 
   /** Resolves when all nodes that respond serve clients again. */
   async finish(catalog: RestoreCatalog): Promise<void> {
+    let isFinished = false;
     try {
-      await this.#change("finish", catalog, BOOLEAN);
+      isFinished = await this.#change("finish", catalog, BOOLEAN);
       await this.#untilOpen();
     } catch (error) {
       // The restored rules of the user `default` may lock this client out, which proves that the restore has finished.
       const isLockedOut = hasCode(error, "UNAUTHENTICATED") || hasCode(error, "DENIED");
-      if (!isLockedOut || catalog.users.length === 0) throw error;
+      if (!isFinished && !(isLockedOut && catalog.users.length > 0)) throw error;
       await pause(this.#job.env.clock, 10 * POLL_MS);
     }
   }
