@@ -1,11 +1,14 @@
 /** `docs/json.md` has the shape of every command's JSON: the compiler compares the answers of a cluster with it. */
+
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { COMMANDS } from "../../src/cli/commands.ts";
 import { ROOT } from "../house/source-files.ts";
-import { cli } from "../support/cli.ts";
+import { CLI, cli } from "../support/cli.ts";
+import { CommandProcess } from "../support/command-process.ts";
+import { eventually } from "../support/eventually.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
 
 const page = readFileSync(join(ROOT, "docs/json.md"), "utf8");
@@ -66,7 +69,7 @@ beforeAll(() => {
 afterAll(() => rmSync(directory, { recursive: true }));
 
 test("every command is on the page", () => {
-  const documented = [...Object.keys(COMMANDS_OF), ...LONG_COMMANDS, ...WITH_MORE_NODES].map(
+  const documented = [...Object.keys(COMMANDS_OF), ...LONG_COMMANDS, "watch", ...WITH_MORE_NODES].map(
     (name) => name.split(" ")[0]!,
   );
   expect(COMMANDS.map(({ name }) => name).filter((name) => !documented.includes(name))).toEqual([]);
@@ -93,6 +96,14 @@ test("the answers have the documented shapes", async () => {
     const { output } = await cli(cluster().addresses(), "--json", name!, join(directory, path!), ...flags);
     checks.push(`check<Answers["${name}"]>(${output});`);
   }
+  const watch = new CommandProcess(
+    [process.execPath, CLI, "--addr", cluster().addresses().join(), "--json", "watch", "--initial"],
+    directory,
+  );
+  await eventually("watch has listed the keys", 20_000, () => /"ready".*\n/.test(watch.out)).finally(() =>
+    watch.kill(),
+  );
+  for (const event of watch.out.trim().split("\n")) checks.push(`check<Answers["watch"]>(${event});`);
   // Ids are branded strings and numbers, which no literal is.
   const program = `${types}
 type Plain<T> = T extends string ? string : T extends number ? number : T extends object ? { [K in keyof T]: Plain<T[K]> } : T;
