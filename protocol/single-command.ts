@@ -55,11 +55,19 @@ export function encodeSingleCommand(args: RespCommand): Uint8Array {
 }
 
 export function encodeCommand(args: RespCommand): Uint8Array {
+  return encodeCommands([args]);
+}
+
+export function encodeCommands(commands: readonly RespCommand[]): Uint8Array {
   // A writer that has to grow takes at least 64 KiB.
-  const bytes = new ByteWriter(args.reduce((sum, { length }) => sum + length + FRAMING_BYTES, FRAMING_BYTES));
+  let size = commands.length * FRAMING_BYTES;
+  for (const args of commands) for (const { length } of args) size += length + FRAMING_BYTES;
+  const bytes = new ByteWriter(size);
   const writer = new RespWriter(bytes);
-  writer.arrayHeader(args.length);
-  for (const arg of args) writer.bulk(arg);
+  for (const args of commands) {
+    writer.arrayHeader(args.length);
+    for (const arg of args) writer.bulk(arg);
+  }
   return bytes.view();
 }
 

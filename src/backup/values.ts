@@ -2,7 +2,7 @@
 import { VALUE_BYTES_MAX } from "../../protocol/limits.ts";
 import { bodyOf } from "../redis/rdb/dump-payload.ts";
 import { RdbInput } from "../redis/rdb/primitives.ts";
-import type { RdbEntry, RdbValue } from "../redis/rdb/value.ts";
+import { RDB_TYPE, type RdbEntry, type RdbValue } from "../redis/rdb/value.ts";
 import { readValue } from "../redis/rdb/value-reader.ts";
 import { type Collection, type Payload, Refusal, type Value } from "./items.ts";
 
@@ -23,6 +23,14 @@ export const LENGTH_COMMANDS = {
   stream: "XLEN",
 } as const;
 
+/** By `RDB_TYPE`, whose names begin with the type. */
+const TYPES = new Map<number, string | undefined>(
+  Object.entries(RDB_TYPE).map(([name, code]) => [
+    code,
+    /^(?:int)?(list|set|hash|zset|stream)/.exec(name)?.[1],
+  ]),
+);
+
 const CHUNK_BYTES = 1024 * 1024;
 const CHUNK_ELEMENTS = 5000;
 
@@ -31,6 +39,11 @@ export function unpack({ payload }: Payload): RdbValue {
   const source = bodyOf(payload);
   if (source === undefined) throw new Refusal("the version or the checksum of the payload is wrong");
   return readValue(new RdbInput(source, Number.POSITIVE_INFINITY), source.byte());
+}
+
+/** Reads only the first byte of the common encodings. */
+export function typeOfPayload(value: Payload): string {
+  return TYPES.get(value.payload[0]!) ?? unpack(value).type;
 }
 
 /** `value` must be a collection. */

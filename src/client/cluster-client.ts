@@ -21,6 +21,7 @@ import {
   type Topology,
   type Ttl,
 } from "../../protocol/messages.ts";
+import type { RespCommand } from "../../protocol/resp.ts";
 import type { BytesReply } from "../../protocol/resp-reply.ts";
 import { slotOfKeyspace } from "../../protocol/slots.ts";
 import type { TransactionLists, TransactionResult } from "../../protocol/transaction-messages.ts";
@@ -125,6 +126,15 @@ export class Client {
   /** For the commands of `flotilla` whose requests the library does not offer. The package exports `Client` only as a type. */
   static runnerOf(client: Client): RequestRunner {
     return client.#runner;
+  }
+
+  /** For `flotilla import`: `CommandRunner.pipeline` for commands on the shard of `key`. */
+  static pipeline(
+    client: Client,
+    key: Uint8Array,
+    commands: readonly RespCommand[],
+  ): Promise<(BytesReply | undefined)[]> {
+    return client.#commands.pipeline(commands, client.#keyspace, client.#keys.slotOf(key));
   }
 
   /** Resolves when a node has sent the topology. Rejects if none does within `requestTimeoutMs`, and at once if every address refuses the connection or fails with TLS. */

@@ -71,7 +71,8 @@ test(
       const source = async function* () {
         yield strings(numbers(10_000));
         await fail("1");
-        yield strings(numbers(10_000, 10_000));
+        yield strings(numbers(5000, 10_000));
+        yield numbers(5000, 15_000).map((key) => itemOf(key, { type: "set", elements: [utf8(key)] }));
         yield [
           itemOf("list", {
             type: "parts",

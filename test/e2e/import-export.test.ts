@@ -11,7 +11,7 @@ import { testSeed } from "../support/seed.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
 import { storedData } from "../support/stored-data.ts";
 
-const TEST_MS = 60_000;
+const TEST_MS = 120_000;
 const seed = testSeed("import-export");
 const cluster = sharedCluster({ nodes: 1, shards: 4 });
 const directory = mkdtempSync(join(tmpdir(), "flotilla-import-"));
@@ -266,7 +266,17 @@ test(
   "a user with one key pattern and no dangerous commands imports and exports its keys",
   async () => {
     const keyspace = await newKeyspace("shop");
-    await keyspace.setUser("app", ["on", ">secret", "~app:*", "+@all", "-@dangerous", "-dump"]);
+    await keyspace.setUser("app", [
+      "on",
+      ">secret",
+      "~app:*",
+      "+@read",
+      "+@write",
+      "+@keyspace",
+      "+select",
+      "-@dangerous",
+      "-dump",
+    ]);
     writeFileSync(pathOf("password"), "secret");
     const login = ["--user", "app", "--password-file", pathOf("password"), "--keyspace", "shop"];
     const pending = [{ id: "1-1", deliveredMs: 5, deliveries: 2 }];

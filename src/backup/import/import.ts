@@ -11,7 +11,7 @@ import { RDB_TYPE } from "../../redis/rdb/value.ts";
 import { type Item, type KeyItem, Refusal, type Value } from "../items.ts";
 import { checkpoints, type Job } from "../job.ts";
 import { isRejection, retrying } from "../retries.ts";
-import { type Chunk, checkedSize, chunksOf, unpack } from "../values.ts";
+import { type Chunk, checkedSize, chunksOf, typeOfPayload, unpack } from "../values.ts";
 import { type Destination, Destinations } from "./destinations.ts";
 import type { ImportTally } from "./import-tally.ts";
 import { writeInChunks } from "./large-collection.ts";
@@ -131,7 +131,7 @@ class Importer {
   async #takeCollection(destination: Destination, item: KeyItem, value: Value): Promise<void> {
     if (destination.conflicts !== undefined) throw new Refusal("a leaderless keyspace holds only strings");
     if (value.type === "payload" && value.payload.length <= PAYLOAD_BYTES_MAX)
-      return this.#queue.add(destination, { item, type: unpack(value).type, value });
+      return this.#queue.add(destination, { item, type: typeOfPayload(value), value });
     const chunks = chunksOf(value);
     try {
       const first = (await chunks.next()).value as Chunk;

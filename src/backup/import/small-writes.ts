@@ -2,10 +2,11 @@
 import { TRANSACTION_ITEMS_MAX } from "../../../protocol/limits.ts";
 import { shardOfSlot } from "../../../protocol/slots.ts";
 import type { KeyComparison, KeyOperation } from "../../../protocol/transaction-messages.ts";
-import type { Client } from "../../client/cluster-client.ts";
+import { Client } from "../../client/cluster-client.ts";
 import type { KeyRunner } from "../../client/keyspace-runner.ts";
 import { compareAndRun } from "../../client/transactions/compare-and-run.ts";
 import { parseInt64 } from "../../data/integer.ts";
+import { utf8 } from "../../lib/bytes.ts";
 import { type KeyItem, type Payload, Refusal } from "../items.ts";
 import type { Job } from "../job.ts";
 import { isRejection, retrying, settled } from "../retries.ts";
@@ -30,6 +31,11 @@ export interface WriteSettings {
   failed(destination: Destination, write: SmallWrite, error: unknown): void;
 }
 
+const RESTORE = utf8("RESTORE");
+const NEVER = utf8("0");
+const ABSTTL = utf8("ABSTTL");
+const REPLACE = utf8("REPLACE");
+
 /** The keys must be distinct. */
 export async function writeAll(
   settings: WriteSettings,
@@ -46,22 +52,32 @@ export async function writeAll(
     await settled(Array.from(writes, one));
     return;
   }
-  const all = async (batch: SmallWrite[]): Promise<void> => {
+  const putAll = async (batch: SmallWrite[]): Promise<void> => {
     if (await writeBatch(settings, keys, batch))
       for (const write of batch) settings.done(destination, write, true);
     else await settled(batch.map(one));
   };
+  const restoreAll = async (batch: SmallWrite[]): Promise<void> => {
+    const commands = batch.map(({ item, value }) =>
+      restoreCommand(item, value as Payload, settings.replaces),
+    );
+    const replies = await Client.pipeline(destination.client!, batch[0]!.item.key, commands);
+    const repeated: SmallWrite[] = [];
+    for (const [at, write] of batch.entries()) {
+      if (replies[at] === "OK" || isBusy(replies[at]))
+        settings.done(destination, write, replies[at] === "OK");
+      else repeated.push(write);
+    }
+    await settled(repeated.map(one));
+  };
   const running: Promise<void>[] = [];
-  // A node joins the consecutive commands of one shard.
   for (const ofShard of Map.groupBy(writes, ({ item }) =>
     shardOfSlot(keys.slotOf(item.key), keys.shards),
   ).values()) {
-    const strings: SmallWrite[] = [];
-    for (const write of ofShard) {
-      if (write.type !== "string") running.push(one(write));
-      else if (strings.push(write) === TRANSACTION_ITEMS_MAX) running.push(all(strings.splice(0)));
-    }
-    if (strings.length > 0) running.push(all(strings));
+    const strings = ofShard.filter(({ type }) => type === "string");
+    if (strings.length < ofShard.length)
+      running.push(restoreAll(ofShard.filter(({ type }) => type !== "string")));
+    while (strings.length > 0) running.push(putAll(strings.splice(0, TRANSACTION_ITEMS_MAX)));
   }
   await settled(running);
 }
@@ -130,18 +146,28 @@ async function restore(
   item: KeyItem,
   value: Payload,
 ): Promise<boolean> {
-  const command = ["RESTORE", item.key, item.expiresAtMs ?? 0, value.payload, "ABSTTL"];
-  if (replaces) command.push("REPLACE");
   try {
-    await retrying(job, () => client.commandBytes(command));
+    await retrying(job, () => client.commandBytes(restoreCommand(item, value, replaces)));
     return true;
   } catch (error) {
     if (!isRejection(error)) throw error;
-    if (error.message.startsWith("BUSYKEY")) return false;
+    if (isBusy(error)) return false;
     // RESTORE may be forbidden, and rejects duplicate members and values that expand beyond its limit.
     return writeInChunks(job, client, item, chunksOf(value), replaces);
   }
 }
+
+function restoreCommand(
+  { key, expiresAtMs }: KeyItem,
+  { payload }: Payload,
+  replaces: boolean,
+): Uint8Array[] {
+  const command = [RESTORE, key, expiresAtMs === undefined ? NEVER : utf8(`${expiresAtMs}`), payload, ABSTTL];
+  if (replaces) command.push(REPLACE);
+  return command;
+}
+
+const isBusy = (reply: unknown): boolean => reply instanceof Error && reply.message.startsWith("BUSYKEY");
 
 async function setCounter(
   job: Job,

@@ -1,14 +1,17 @@
+import { errorCodeOf } from "../../../protocol/single-command.ts";
 import { slotOf } from "../../../protocol/slots.ts";
 import type { CommandArgument } from "../../client/bytes.ts";
-import type { Client } from "../../client/cluster-client.ts";
+import { Client } from "../../client/cluster-client.ts";
+import { FlotillaError } from "../../client/errors.ts";
 import { formatId } from "../../data/stream/id.ts";
 import { concatBytes, utf8 } from "../../lib/bytes.ts";
+import type { RdbEntry } from "../../redis/rdb/value.ts";
 import { Refusal } from "../items.ts";
 import type { Job } from "../job.ts";
 import { isRejection, retrying, settled } from "../retries.ts";
 import { type Chunk, LENGTH_COMMANDS, scoreText } from "../values.ts";
 
-export type RedisCommand = readonly CommandArgument[];
+type RedisCommand = readonly CommandArgument[];
 
 /** An import that is killed leaves its staging key behind for this long. */
 const LIFETIME_MS = 10 * 60_000;
@@ -39,11 +42,14 @@ export class StagingKey {
     const measure = (): Promise<number> => this.#client.command<number>([LENGTH_COMMANDS[chunk.type], key]);
     const isIntact = await retrying(this.#job, async (isRepeated) => {
       const done = isRepeated && isOrdered ? (await measure()) - before : 0;
-      const commands = [...commandsOf(key, chunk, done), ["PEXPIRE", key, LIFETIME_MS]];
-      const [added] = await settled(commands.map((command) => this.#client.commandBytes(command)));
+      const [added] = await settled<unknown>([
+        this.#add(chunk, done),
+        this.#client.command(["PEXPIRE", key, LIFETIME_MS]),
+      ]);
       this.length = await measure();
-      if (isOrdered) return this.length === before + chunk.elements.length;
-      return isRepeated ? this.length >= before : this.length === before + Number(added);
+      if (isOrdered && this.length === before + chunk.elements.length) return true;
+      if (added instanceof Error) throw added;
+      return !isOrdered && (isRepeated ? this.length >= before : this.length === before + Number(added));
     });
     if (!isIntact) throw new Refusal("the collection changed while it was written; run the import again");
     this.bytes += chunk.bytes;
@@ -76,6 +82,46 @@ export class StagingKey {
   async discard(): Promise<void> {
     await this.#client.delete(this.key).catch(() => undefined);
   }
+
+  /** Adds the elements from `from` on; only lists and streams may begin after the first. Resolves with the number of new members. */
+  #add(chunk: Chunk, from: number): Promise<unknown> | undefined {
+    const send = (name: string, args: RedisCommand): Promise<unknown> =>
+      this.#client.commandBytes([name, this.key, ...args]);
+    switch (chunk.type) {
+      case "list":
+        return from > 0 ? undefined : send("RPUSH", chunk.elements);
+      case "set":
+        return send("SADD", chunk.elements);
+      case "hash":
+        return send("HSET", chunk.elements.flat());
+      case "zset":
+        return send(
+          "ZADD",
+          chunk.elements.flatMap(({ member, score }) => [scoreText(score), member]),
+        );
+      case "stream":
+        return this.#addEntries(chunk.elements.slice(from));
+    }
+  }
+
+  /**
+   * Uses a transaction, because an entry that a failover has left out cannot be added later. Resolves with an error, which does not matter if an
+   * earlier attempt has added the entries.
+   */
+  async #addEntries(entries: readonly RdbEntry[]): Promise<FlotillaError | undefined> {
+    const name = utf8("XADD");
+    const adds = entries.map(({ id, fields }) => [name, this.key, utf8(formatId(id)), ...fields]);
+    const replies = await Client.pipeline(this.#client, this.key, [[utf8("MULTI")], ...adds, [utf8("EXEC")]]);
+    // Without the permission for MULTI, the commands run one by one.
+    const error = replies
+      .slice(1)
+      .flat()
+      .find((reply) => reply instanceof Error);
+    if (error === undefined && !replies.includes(undefined)) return undefined;
+    if (error === undefined || error.message.startsWith("MOVED"))
+      return new FlotillaError("TIMEOUT", "the leader did not confirm the entries of a stream", "unknown");
+    return new FlotillaError(errorCodeOf(error.message) ?? "BAD_REQUEST", error.message, "unknown");
+  }
 }
 
 /**
@@ -89,20 +135,4 @@ export function stagingName(key: Uint8Array): Uint8Array {
   let name = concatBytes([base, utf8("{"), prefix, utf8("}")]);
   for (let n = 0; slotOf(name) !== slot; n++) name = concatBytes([base, utf8(`:${n}`)]);
   return name;
-}
-
-/** The commands that add the elements from `from` on. Only lists and streams may begin after the first. */
-function commandsOf(key: Uint8Array, chunk: Chunk, from: number): RedisCommand[] {
-  switch (chunk.type) {
-    case "list":
-      return from > 0 ? [] : [["RPUSH", key, ...chunk.elements]];
-    case "set":
-      return [["SADD", key, ...chunk.elements]];
-    case "hash":
-      return [["HSET", key, ...chunk.elements.flat()]];
-    case "zset":
-      return [["ZADD", key, ...chunk.elements.flatMap(({ member, score }) => [scoreText(score), member])]];
-    case "stream":
-      return chunk.elements.slice(from).map(({ id, fields }) => ["XADD", key, formatId(id), ...fields]);
-  }
 }

@@ -2,9 +2,9 @@ import { nameOfBytes } from "../../lib/bytes.ts";
 import type { Destination } from "./destinations.ts";
 import { type SmallWrite, type WriteSettings, writeAll } from "./small-writes.ts";
 
-const ROUND_KEYS = 4096;
-const ROUND_BYTES = 2 * 1024 * 1024;
-const ROUNDS_IN_FLIGHT = 3;
+const ROUND_KEYS = 8192;
+const ROUND_BYTES = 3 * 1024 * 1024;
+const ROUNDS_IN_FLIGHT = 2;
 
 interface Round {
   readonly destination: Destination;
@@ -89,5 +89,5 @@ export class WriteQueue {
 
 /** The work of a write for the leader, in strings. If each RESTORE counted as one, the last of a round would wait beyond its timeout. */
 function weightOf({ value }: SmallWrite): number {
-  return value instanceof Uint8Array ? 1 : 8 + value.payload.length / 64;
+  return value instanceof Uint8Array ? 1 : 8 + value.payload.length / 32;
 }

@@ -10,6 +10,7 @@ import type { RespCommand } from "../../../protocol/resp.ts";
 import type { BytesReply } from "../../../protocol/resp-reply.ts";
 import {
   encodeCommand,
+  encodeCommands,
   encodeSingleCommand,
   errorCodeOf,
   isWritingScript,
@@ -87,6 +88,34 @@ export class CommandRunner {
       if (isFinal || error.outcome === "unknown" || hasBlocked || isLate) throw error;
       await this.#runner.pause(backoffMs);
     }
+  }
+
+  /**
+   * Sends commands to the leader of `slot` in one piece, and only once. That costs far less than `run` for each. They must not block or leave a
+   * transaction open. The result has `undefined` for a command without a reply, whose outcome is unknown.
+   */
+  pipeline(
+    commands: readonly RespCommand[],
+    keyspace: Keyspace | undefined,
+    slot: number,
+  ): Promise<(BytesReply | undefined)[]> {
+    const replies: (BytesReply | undefined)[] = [];
+    if (this.#isClosed || commands.length === 0) return Promise.resolve(commands.map(() => undefined));
+    const connection = this.#connectionsOf(keyspace).shared(this.#runner.addressFor(slot, undefined));
+    return new Promise((resolve) => {
+      const timer = this.#runner.timer(this.#options.requestTimeoutMs, () =>
+        connection.close("the node did not answer in time"),
+      );
+      const done = (delivery: Delivery): void => {
+        if (replies.push(delivery.kind === "reply" ? delivery.reply : undefined) < commands.length) return;
+        timer.cancel();
+        resolve(replies);
+      };
+      // The first attempt carries all bytes, and each attempt takes one reply.
+      const [all, none] = [encodeCommands(commands), new Uint8Array()];
+      for (let at = 0; at < commands.length; at++)
+        connection.send({ command: at === 0 ? all : none, wasSent: false, isAbandoned: false, done });
+    });
   }
 
   close(): void {
