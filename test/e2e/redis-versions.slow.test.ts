@@ -19,7 +19,7 @@ import {
 } from "../support/server/redis-peers.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
 
-const cluster = sharedCluster({ shards: 4 });
+const cluster = sharedCluster({ nodes: 1, shards: 4 });
 const directory = mkdtempSync(join(tmpdir(), "flotilla-versions-"));
 afterAll(() => rmSync(directory, { recursive: true }));
 
@@ -59,10 +59,12 @@ for (const program of usualPeer === undefined ? [] : furtherPeers()) {
     const isRedis7 = program.version >= 7;
     const loader = isRedis7 ? program : usualPeer!;
     await using redis = await startPeer(program, "--list-compress-depth", "1");
-    await run(redis.client, [
-      ...everyEncoding(seed, 6000),
-      ...(program.name === usualPeer!.name ? EXTREMES : []),
-    ]);
+    // The importer cuts a collection after 5,000 elements, which does not depend on the version.
+    const isUsual = program.name === usualPeer!.name;
+    await run(
+      redis.client,
+      isUsual ? [...everyEncoding(seed, 6000), ...EXTREMES] : everyEncoding(seed, 2000),
+    );
     if (isRedis7) await run(redis.client, [["FUNCTION", "LOAD", LIBRARY]]);
     const saved = await redis.save();
     // Versions format scores differently for the digest.
