@@ -19,7 +19,9 @@ import { connectFlotilla } from "./watch/store.ts";
 import { measureTransactions } from "./watch/transactions.ts";
 
 const SECONDS = 1.5;
-const WARM_UP_SECONDS = 4;
+const WARM_UP_SECONDS = 2;
+/** Bun compiles the functions of a node during its first 150,000 transactions or so. */
+const COMPILE_SECONDS = 8;
 const CLIENT_COUNTS = [64, 256];
 
 process.exit(await main(process.argv.slice(2)));
@@ -69,9 +71,10 @@ async function measure(rounds: number, tell: (progress: string) => void): Promis
   };
 
   tell("warming up");
+  await measureTransactions(ours, CLIENT_COUNTS.at(-1)!, COMPILE_SECONDS);
   for (const store of [ours, theirs]) {
     await measureTransactions(store, CLIENT_COUNTS[0]!, WARM_UP_SECONDS);
-    await eventDelays(store, WARM_UP_SECONDS / 2);
+    await eventDelays(store, WARM_UP_SECONDS);
   }
   for (const clients of CLIENT_COUNTS) {
     await compare(
@@ -87,7 +90,7 @@ async function measure(rounds: number, tell: (progress: string) => void): Promis
     delays.ours.push(...(await eventDelays(ours, SECONDS)));
     delays.theirs.push(...(await eventDelays(theirs, SECONDS)));
   }
-  await measurePuts(flotilla, true, WARM_UP_SECONDS);
+  await measurePuts(flotilla, true, 2 * WARM_UP_SECONDS);
   await compare(
     "puts beside 10,000 idle watchers",
     "no watchers",
