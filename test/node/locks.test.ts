@@ -80,8 +80,11 @@ test.each([0, 2, 4])("waiters keep their order when number %d gives up", async (
     giveUp.abort();
     await expect(turns[quitter]).rejects.toMatchObject({ code: "TIMEOUT", outcome: "notDone" });
   }
+  using requests = spyOn(store, "compareAndRun");
   await first.release();
   await Promise.allSettled(turns);
+  // The order could be luck if two waiters competed.
+  expect(requests.mock.calls.filter(([{ compare }]) => "exists" in compare![0]!)).toHaveLength(5);
   expect(order).toEqual([0, 1, 2, 3, 4, 5].filter((n) => n !== quitter));
 });
 
@@ -145,6 +148,21 @@ test("without replies, the signal aborts before the key expires", async () => {
   for (const request of node.handler.held.splice(0)) node.handler.release(request);
   node.handler.held = undefined;
   expect(abortedAtMs).toBeLessThan(expiresAtMs);
+});
+
+test("the signal ends a wait whose watch cannot start", async () => {
+  using client = await open();
+  await using _held = await store.lock("stuck", LONG);
+  const giveUp = new AbortController();
+  const watch = client.watch.bind(client);
+  spyOn(client, "watch").mockImplementation((options) => {
+    queueMicrotask(() => giveUp.abort());
+    return Object.defineProperty(watch(options), "ready", { value: new Promise(() => undefined) });
+  });
+  await expect(client.lock("stuck", { ...LONG, signal: giveUp.signal })).rejects.toMatchObject({
+    code: "TIMEOUT",
+  });
+  expect(await keysOf("stuck")).toBe(1);
 });
 
 /** A client whose process seems to be paused: its clock jumps before any timer can run. */
