@@ -57,6 +57,8 @@ export class FeedReader implements TokenContent {
   readonly #streams: Stream[];
   readonly #arrivals: Arrival[] = [];
   #queuedBytes = 0;
+  /** Its last page has ended inside a transaction, so the pages of other groups must wait. */
+  #unfinished: Stream | undefined;
   #wake: (() => void) | undefined;
   #isClosed = false;
 
@@ -86,7 +88,7 @@ export class FeedReader implements TokenContent {
     for (const stream of this.#streams) void this.#fetch(stream);
     try {
       while (!this.#isClosed) {
-        const arrival = this.#arrivals.shift();
+        const arrival = this.#takeArrival();
         if (arrival === undefined) {
           await new Promise<void>((resolve) => {
             this.#wake = resolve;
@@ -99,6 +101,7 @@ export class FeedReader implements TokenContent {
         else {
           this.#queuedBytes -= page.body.length;
           this.history = page.history;
+          this.#unfinished = page.isCut ? stream : undefined;
           yield { at: this.#streams.indexOf(stream), page, isReset: stream.isReset };
           for (const next of this.#advance(stream, page)) void this.#fetch(next);
           yield undefined;
@@ -107,6 +110,13 @@ export class FeedReader implements TokenContent {
     } finally {
       this.#isClosed = true;
     }
+  }
+
+  #takeArrival(): Arrival | undefined {
+    const unfinished = this.#unfinished;
+    if (unfinished === undefined) return this.#arrivals.shift();
+    const at = this.#arrivals.findIndex((arrival) => "error" in arrival || arrival.stream === unfinished);
+    return at < 0 ? undefined : this.#arrivals.splice(at, 1)[0];
   }
 
   /** Moves a stream past its page. Returns the streams that continue it. */
@@ -137,7 +147,8 @@ export class FeedReader implements TokenContent {
     try {
       let page = await this.#request(stream);
       // A later page of a list is kept, because its snapshot may end before its turn.
-      const mayDrop = this.#queuedBytes >= QUEUED_BYTES_MAX && stream.cursor.length === 0;
+      const mayDrop =
+        this.#queuedBytes >= QUEUED_BYTES_MAX && stream.cursor.length === 0 && stream !== this.#unfinished;
       if (mayDrop && page?.body.length !== 0) page = undefined;
       this.#queuedBytes += page?.body.length ?? 0;
       this.#arrivals.push({ stream, page });
