@@ -5,8 +5,10 @@ import { groupOfShard, type NodeId } from "../../protocol/ids.ts";
 import type { ClientResponse, ErrorResponse } from "../../protocol/messages.ts";
 import type { PeerNetwork } from "../../protocol/peer-network.ts";
 import type { ReplySink, Routing } from "../../protocol/request-handler.ts";
+import { majority } from "../raft/quorum.ts";
 import type { ChangeFeed } from "../shard/feed/change-feed.ts";
 import { validateHistory } from "../shard/feed/history.ts";
+import type { Replica } from "../shard/replica.ts";
 import type { ReplicaHost } from "../shard/replica-host.ts";
 import type { RaftMode } from "./raft-mode.ts";
 
@@ -20,6 +22,10 @@ export interface FeedRouterDependencies {
 }
 
 const NO_REPLICA = errorResponse("UNAVAILABLE", "this node has no replica of the group");
+const NO_RESPONSE = errorResponse(
+  "UNAVAILABLE",
+  "the leader no longer has these changes, and the other replicas do not respond; try again",
+);
 
 /**
  * Brings a request for changes to the leader of its group. It bypasses the forwarding queues: a request that waits for changes would
@@ -33,7 +39,7 @@ export class FeedRouter {
   }
 
   execute(request: Changes, sink: ReplySink, requestId: number, routing: Routing): void {
-    const { host, feed, history, self } = this.#deps;
+    const { host, feed, history } = this.#deps;
     const error = validateHistory(request.history, history());
     const replica = host.group(groupOfShard(request.from.shards.first));
     if (error !== undefined) sink.reply(requestId, error);
@@ -43,11 +49,7 @@ export class FeedRouter {
     } else if (replica?.isLeader) {
       const reply = (id: number, response: ClientResponse): void => {
         if (response.kind !== "error" || response.error !== "COMPACTED") sink.reply(id, response);
-        else {
-          const { voters, learners } = replica.members;
-          const others = [...voters, ...learners].filter((node) => node !== self);
-          this.#askOthers(others, request, response, sink, id);
-        }
+        else this.#askOthers(replica.members, request, response, sink, id);
       };
       feed.read(replica, request, { reply }, requestId);
     } else this.#passOn(request, sink, requestId, routing);
@@ -70,23 +72,35 @@ export class FeedRouter {
     network.forward(target, request, { reply }, requestId, leader === undefined);
   }
 
-  /** Replicas compact their logs independently, and a leader that began with a snapshot has no earlier entries. */
+  /**
+   * Replicas compact their logs independently, and a leader that began with a snapshot has no earlier entries. COMPACTED ends a watch
+   * for good, so it takes a majority of the voters: a leader that has just lost its connections must not decide alone.
+   */
   #askOthers(
-    [node, ...others]: readonly NodeId[],
+    { voters, learners }: Replica["members"],
     request: Changes,
     compacted: ErrorResponse,
     sink: ReplySink,
     requestId: number,
   ): void {
-    if (node === undefined) {
-      sink.reply(requestId, compacted);
-      return;
-    }
-    const reply = (id: number, response: ClientResponse): void => {
-      if (response.kind === "changes") sink.reply(id, response);
-      else this.#askOthers(others, request, compacted, sink, id);
-    };
+    const { self, network } = this.#deps;
+    const unasked = [...voters, ...learners].filter((node) => node !== self);
     const fallback = withCaller({ ...request, isFallback: true }, callerOf(request));
-    this.#deps.network.forward(node, fallback, { reply }, requestId);
+    const lacking = new Set([self]);
+    const askNext = (): void => {
+      const node = unasked.shift();
+      if (node === undefined) {
+        const isGone = voters.filter((voter) => lacking.has(voter)).length >= majority(voters.length);
+        sink.reply(requestId, isGone ? compacted : NO_RESPONSE);
+        return;
+      }
+      const reply = (id: number, response: ClientResponse): void => {
+        if (response.kind === "error" && response.error === "COMPACTED") lacking.add(node);
+        if (response.kind === "changes") sink.reply(id, response);
+        else askNext();
+      };
+      network.forward(node, fallback, { reply }, requestId);
+    };
+    askNext();
   }
 }
