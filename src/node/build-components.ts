@@ -29,6 +29,7 @@ import {
   moveLimitsOf,
 } from "../settings/config.ts";
 import { ChangeFeed } from "../shard/feed/change-feed.ts";
+import { DEFAULT_FEED_SIZES } from "../shard/feed/feed-sizes.ts";
 import { historyOf } from "../shard/feed/history.ts";
 import { leaderAgeMs } from "../shard/feed/leader-age.ts";
 import { LogStore } from "../shard/log/log-store.ts";
@@ -135,7 +136,9 @@ export async function buildComponents(
     },
   });
   const silentMs = (node: NodeId): number => (node === id ? 0 : services.peers.silentMs(node));
+  const feedSizes = services.options.feed ?? DEFAULT_FEED_SIZES;
   const feed: ChangeFeed = new ChangeFeed({
+    sizes: feedSizes,
     clock: env.clock,
     clusterMs: () => services.clock.wallMs(),
     log: env.log,
@@ -171,6 +174,7 @@ export async function buildComponents(
     replication: services.options.replication ?? DEFAULT_LIMITS.replication,
     waitingRequestsMax: services.waiting.requestsMax,
     snapshots: services.options.snapshots ?? DEFAULT_SNAPSHOT_SIZES,
+    feedSizes,
     sendBytesPerSecond: moveLimits.bytesPerSecond,
     pauses: new PauseDetector(env.clock, tickMs),
     engine,

@@ -2,6 +2,7 @@ import type { Program } from "../../protocol/features.ts";
 import type { RepairSettings } from "../quorum/repair.ts";
 import type { ServerLimits } from "../server/limits.ts";
 import type { ReplicationLimits, WaitingLimits } from "../settings/config.ts";
+import type { FeedSizes } from "../shard/feed/feed-sizes.ts";
 import type { LogStoreOptions } from "../shard/log/log-store.ts";
 import type { SnapshotSizes } from "../shard/snapshot/snapshot-format.ts";
 import type { LsmOptions } from "../storage/lsm-options.ts";
@@ -17,6 +18,7 @@ export interface NodeOptions {
   readonly log?: LogStoreOptions;
   readonly replication?: ReplicationLimits;
   readonly snapshots?: SnapshotSizes;
+  readonly feed?: FeedSizes;
   readonly logBytesMax?: number;
   readonly waiting?: WaitingLimits;
   /** The secrets of the cluster, the one in use first. */

@@ -14,6 +14,7 @@ import type { NodeTimings } from "../../settings/timings.ts";
 import type { ChangeFeed } from "../../shard/feed/change-feed.ts";
 import { keyEventReader } from "../../shard/feed/effects-reader.ts";
 import { ExpiringKeys } from "../../shard/feed/expiring-keys.ts";
+import type { FeedSizes } from "../../shard/feed/feed-sizes.ts";
 import { historyOf } from "../../shard/feed/history.ts";
 import type { GroupMeta } from "../../shard/group-meta.ts";
 import { EntryBuffers } from "../../shard/log/entry-buffers.ts";
@@ -53,6 +54,7 @@ export interface ReplicasDependencies {
   /** Most writes, and most reads, of one group that may wait. */
   readonly waitingRequestsMax: number;
   readonly snapshots: SnapshotSizes;
+  readonly feedSizes: FeedSizes;
   /** Most bytes of snapshots that this node sends in a second. */
   readonly sendBytesPerSecond: number;
   /** Leases need it. */
@@ -202,6 +204,7 @@ export class ReplicaFactory {
       reader: new GroupReader({
         ...commands,
         snapshots: this.readings,
+        feedSizes: this.#deps.feedSizes,
         history: () => historyOf(membership.metadata),
       }),
       executor: new Executor({

@@ -17,6 +17,7 @@ import type { Clock, Log } from "../../env/env.ts";
 import { failureResponse } from "../../server/request-failure.ts";
 import type { LogStore } from "../log/log-store.ts";
 import type { Replica } from "../replica.ts";
+import type { FeedSizes } from "./feed-sizes.ts";
 import { LogPages } from "./log-pages.ts";
 import { type FeedRead, WaitingReads } from "./waiting-reads.ts";
 
@@ -27,6 +28,7 @@ export interface ChangeFeedDependencies {
   readonly log: Log;
   readonly logStore: Pick<LogStore, "group">;
   readonly history: () => string;
+  readonly sizes: FeedSizes;
   /** How long ago a leader was last known to have all committed entries. */
   readonly ageMs: (replica: Replica) => number;
   readonly authorize: (request: Changes) => ErrorResponse | undefined;
@@ -48,7 +50,7 @@ const NOT_CURRENT = errorResponse(
 
 export class ChangeFeed {
   readonly #deps: ChangeFeedDependencies;
-  readonly #pages = new LogPages();
+  readonly #pages: LogPages;
   /** By the first shard of the group. */
   readonly #waiting = new Map<ShardId, WaitingReads>();
   /** The reads that get a page in turn. */
@@ -57,6 +59,7 @@ export class ChangeFeed {
 
   constructor(deps: ChangeFeedDependencies) {
     this.#deps = deps;
+    this.#pages = new LogPages(deps.sizes);
   }
 
   /** `replica` must belong to the group that begins with the request's first shard. */

@@ -18,12 +18,14 @@ import { SKIPPED_KEYS_PER_TURN } from "../read/scan-page.ts";
 import type { ScanSnapshots } from "../read/scan-snapshots.ts";
 import { prefixBytesOf } from "../state/engine-keys.ts";
 import { FIRST_REVISION, type GroupData } from "../state/group-data.ts";
+import type { FeedSizes } from "./feed-sizes.ts";
 
 export interface KeyListingDependencies {
   readonly data: GroupData;
   readonly snapshots: Pick<ScanSnapshots, "open" | "renew" | "shortenLease">;
   readonly layout: KeyLayout;
   readonly history: () => string;
+  readonly feedSizes: FeedSizes;
 }
 
 /** Where a listing continues. The client passes it back unread. */
@@ -37,7 +39,6 @@ interface Cursor {
   readonly key: Uint8Array;
 }
 
-const PAGE_BYTES = 256 * 1024;
 const PAGE_KEYS_MAX = 2048;
 const LEASE_MS = 60_000;
 const LAST_LEASE_MS = 5_000;
@@ -112,7 +113,7 @@ function list(
     );
     while (iterator.next()) {
       const key = iterator.keyBytes.slice(iterator.keyStart + prefixBytesOf(keyspace), iterator.keyEnd);
-      if (keys++ === PAGE_KEYS_MAX || writer.length >= PAGE_BYTES) return { shard, key };
+      if (keys++ === PAGE_KEYS_MAX || writer.length >= deps.feedSizes.pageBytes) return { shard, key };
       if (!hasExpired(iterator.expiresAt, logMs)) encodeKey(writer, key, iterator);
       start = concatBytes([key, Uint8Array.of(0)]);
     }

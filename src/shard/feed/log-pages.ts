@@ -12,6 +12,7 @@ import { shardRange } from "../../../protocol/shard-range.ts";
 import type { LogReader } from "../../raft/types.ts";
 import { CommandBatchReader } from "../state/command-batch.ts";
 import { loggedBytesOf } from "../write/compact-mutations.ts";
+import type { FeedSizes } from "./feed-sizes.ts";
 import { FilterIndex } from "./filter-index.ts";
 import { keyChangeOf } from "./key-change.ts";
 
@@ -33,28 +34,32 @@ interface DecodedEntry {
   readonly splitAt: ShardId | undefined;
 }
 
-/** A page reads at most this much of the log, or one entry. It ends after the record with which its body reaches the same size. */
-const PAGE_BYTES = 256 * 1024;
+/** A page reads at most this much of the log, or one entry. */
+const READ_BYTES = 256 * 1024;
 const PAGE_ENTRIES_MAX = 512;
-const ENTRY_COST = PAGE_BYTES / PAGE_ENTRIES_MAX;
-/** A page of this size ends even inside a record, so that it fits a frame with the longest value. */
-const CUT_BYTES = 4 * 1024 * 1024;
+const ENTRY_COST = READ_BYTES / PAGE_ENTRIES_MAX;
 /** An upper bound of what a mutation takes besides `loggedBytesOf`. */
 const MUTATION_BYTES = 64;
 const NO_ENTRY: DecodedEntry = { data: new Uint8Array(0), timeMs: 0, records: [], splitAt: undefined };
 
 export class LogPages {
+  readonly #sizes: FeedSizes;
   readonly #writer = new ByteWriter();
   readonly #reader = new CommandBatchReader();
   /** Watchers that are up to date all read the same entry. */
   #last = NO_ENTRY;
 
+  constructor(sizes: FeedSizes) {
+    this.#sizes = sizes;
+  }
+
   /** Reads from `from`, which the log must have, up to the entry `applied` at most. */
   read(log: LogReader, applied: number, request: Changes, from: FeedPosition): LogPage {
     const writer = this.#writer;
     const { shards } = from;
+    const { pageBytes, cutBytes } = this.#sizes;
     const end = Math.min(applied + 1, from.index + PAGE_ENTRIES_MAX);
-    const entries = log.entries(logIndex(from.index), logIndex(end), PAGE_BYTES);
+    const entries = log.entries(logIndex(from.index), logIndex(end), READ_BYTES);
     const addRecord = request.filters === undefined ? addMutations : changeAdder(request);
     let timeMs = 0;
     let cost = 0;
@@ -78,9 +83,9 @@ export class LogPages {
       for (const record of decoded.records) {
         const { length } = record.mutations;
         if (offset + length > skipped) {
-          if (writer.length >= PAGE_BYTES) return page({ shards, index, offset });
+          if (writer.length >= pageBytes) return page({ shards, index, offset });
           const first = Math.max(0, skipped - offset);
-          const added = addRecord(writer, record, first, { index, offset, timeMs: decoded.timeMs });
+          const added = addRecord(writer, record, first, { index, offset, timeMs: decoded.timeMs }, cutBytes);
           if (added < length) return page({ shards, index, offset: offset + added }, true);
         }
         offset += length;
@@ -111,11 +116,12 @@ type RecordAdder = (
   record: Effects,
   first: number,
   start: { readonly index: number; readonly offset: number; readonly timeMs: number },
+  cutBytes: number,
 ) => number;
 
-const addMutations: RecordAdder = (writer, { revision, mutations }, first, { index, timeMs }) => {
+const addMutations: RecordAdder = (writer, { revision, mutations }, first, { index, timeMs }, cutBytes) => {
   let end = first;
-  for (let bytes = 0; end < mutations.length && bytes < CUT_BYTES; end++)
+  for (let bytes = 0; end < mutations.length && bytes < cutBytes; end++)
     bytes += MUTATION_BYTES + loggedBytesOf(mutations[end]!);
   encodeLoggedRecord(writer, { index, timeMs, revision, mutations: mutations.slice(first, end) });
   return end;
@@ -124,7 +130,7 @@ const addMutations: RecordAdder = (writer, { revision, mutations }, first, { ind
 function changeAdder({ filters = [], keyspace }: Changes): RecordAdder {
   const selected = new FilterIndex<undefined>();
   for (const filter of filters) selected.add(filter, undefined);
-  return (writer, { revision, mutations }, first, { index, offset }) => {
+  return (writer, { revision, mutations }, first, { index, offset }, cutBytes) => {
     for (let at = first; at < mutations.length; at++) {
       const mutation = mutations[at]!;
       if (mutation.keyspace !== keyspace) continue;
@@ -133,7 +139,7 @@ function changeAdder({ filters = [], keyspace }: Changes): RecordAdder {
         ? selected.match(mutation.key) && keyChangeOf(mutations, at, index, after, revision)
         : flushOf(mutations, at, index, after, revision);
       if (!change) continue;
-      if (writer.length >= CUT_BYTES) return at;
+      if (writer.length >= cutBytes) return at;
       encodeChange(writer, change);
     }
     return mutations.length;

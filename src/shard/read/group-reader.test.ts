@@ -6,6 +6,7 @@ import { consoleLog } from "../../env/console-log.ts";
 import { systemClock } from "../../env/system-clock.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import { openLsm } from "../../storage/lsm.ts";
+import { DEFAULT_FEED_SIZES } from "../feed/feed-sizes.ts";
 import { ApplyBuffer } from "../state/apply-buffer.ts";
 import { EngineKeys } from "../state/engine-keys.ts";
 import { GroupData } from "../state/group-data.ts";
@@ -21,6 +22,7 @@ test("explain reports a value as expired before the leader has deleted it", asyn
   const key = utf8("k");
   buffer.put(data.engineKey(data.shards.first, undefined, key), utf8("value"), 10, 2);
   const reader = new GroupReader({
+    feedSizes: DEFAULT_FEED_SIZES,
     machine: { data },
     budget: new TurnBudget(env.clock, () => {}),
   } as GroupReaderDependencies);

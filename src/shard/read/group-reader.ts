@@ -9,6 +9,7 @@ import type { CommandRunner } from "../../data/command-runner.ts";
 import { deadlineOnWall, hasExpired } from "../../data/deadlines.ts";
 import { DataError, TransactionAborted } from "../../data/errors.ts";
 import { executeRead } from "../../data/requests.ts";
+import type { FeedSizes } from "../feed/feed-sizes.ts";
 import { startWatch } from "../feed/key-listing.ts";
 import type { KeyLayout } from "../group-scope.ts";
 import { SHARD_MOVED } from "../group-scope.ts";
@@ -22,6 +23,7 @@ export interface GroupReaderDependencies {
   readonly machine: Pick<KeyValueMachine, "data" | "isPinned" | "pinCommand" | "activeRestore">;
   readonly snapshots: Pick<ScanSnapshots, "open" | "renew" | "shortenLease">;
   readonly history: () => string;
+  readonly feedSizes: FeedSizes;
   readonly runner: CommandRunner;
   readonly layout: KeyLayout;
   readonly budget: TurnBudget;

@@ -1,6 +1,7 @@
 import { featuresAt } from "../../../protocol/features.ts";
 import type { CommandRunner } from "../../../src/data/command-runner.ts";
 import { NO_EVENT } from "../../../src/data/transaction.ts";
+import { DEFAULT_FEED_SIZES } from "../../../src/shard/feed/feed-sizes.ts";
 import { GroupReader } from "../../../src/shard/read/group-reader.ts";
 import type { KeyValueMachine } from "../../../src/shard/state/key-value-machine.ts";
 import { TurnBudget } from "../../../src/shard/turn-budget.ts";
@@ -33,7 +34,13 @@ export function dataPathOf(
   return {
     machine,
     budget,
-    reader: new GroupReader({ ...commands, machine, snapshots: NO_SNAPSHOTS, history: () => "" }),
+    reader: new GroupReader({
+      ...commands,
+      machine,
+      snapshots: NO_SNAPSHOTS,
+      history: () => "",
+      feedSizes: DEFAULT_FEED_SIZES,
+    }),
     executor: new Executor({
       ...commands,
       machine,
