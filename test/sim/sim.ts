@@ -1,7 +1,7 @@
 /**
  * `bun run sim` runs the simulator once, or many times on all cores. The last line is JSON:
  * `{"seed","ok","trace","events","simulated_s","faults"}` for one run, `{"runs","failed","seeds_failed","simulated_h"}`
- * for many. Both end with the fields of `SplitCounts`.
+ * for many. Both end with the fields of `SplitCounts`, and the counts of watches and restores if there were any.
  * A run that fails prints the problem, and the command that shows the run event by event.
  */
 import { CommanderError } from "commander";
@@ -37,8 +37,10 @@ async function runOne({ options, trace, shrink: shrinks }: SimArguments): Promis
       console.log(`the smallest run that fails: bun run sim ${flagsOf(smallest)} --trace`);
     }
   }
-  const { seed, ok, trace: hash, events, simulatedS, faults, splits } = result;
-  console.log(JSON.stringify({ seed, ok, trace: hash, events, simulated_s: simulatedS, faults, ...splits }));
+  const { seed, ok, trace: hash, events, simulatedS, faults, splits, counts } = result;
+  console.log(
+    JSON.stringify({ seed, ok, trace: hash, events, simulated_s: simulatedS, faults, ...splits, ...counts }),
+  );
   return ok;
 }
 
@@ -54,7 +56,7 @@ async function runAll({ options, runs, workers, bail }: SimArguments): Promise<b
     done: (result) => {
       done++;
       simulatedS += result.simulatedS;
-      for (const [name, count] of Object.entries(result.splits ?? {}))
+      for (const [name, count] of Object.entries({ ...result.splits, ...result.counts }))
         totals[name] = (totals[name] ?? 0) + count;
       if (!result.ok) {
         failed.push(result.seed);

@@ -17,7 +17,7 @@ import { groupId, type KeyspaceId, nodeId, shardId } from "../../protocol/ids.ts
 import type { ClientRequest, KeyValue } from "../../protocol/messages.ts";
 import { TRUSTED_MS } from "../../src/cluster/cluster-clock.ts";
 import { type Random, seededRandom } from "../../src/lib/prng.ts";
-import { memberAt } from "../../src/settings/config.ts";
+import { DEFAULT_HISTORY_MS, memberAt } from "../../src/settings/config.ts";
 import { DEFAULT_TIMING_OPTIONS, DEFAULT_TIMINGS } from "../../src/settings/timings.ts";
 import { show } from "../support/history.ts";
 import { assertLinearizable } from "../support/linearizability.ts";
@@ -29,7 +29,7 @@ import { StateChecks } from "./checks/state-checks.ts";
 import { SimulatedClients } from "./clients/clients.ts";
 import { CollectionWorkload } from "./clients/collection-workload.ts";
 import { allKeys, isInSecondKeyspace, nameOf, shardOf } from "./clients/keys.ts";
-import { SimulatedKeyspaces } from "./clients/keyspaces.ts";
+import { SimulatedKeyspaces, TEMPORARY_KEYSPACE } from "./clients/keyspaces.ts";
 import { LastingKeys } from "./clients/lasting-keys.ts";
 import { LeaderlessClients } from "./clients/leaderless-clients.ts";
 import { type Library, releasedLibrary, THIS_LIBRARY } from "./clients/libraries.ts";
@@ -37,6 +37,7 @@ import { LibraryClient, type NetworkClientOptions } from "./clients/library-clie
 import { RedisClient } from "./clients/redis-client.ts";
 import { SplitRequests } from "./clients/split-requests.ts";
 import { TransactionClients } from "./clients/transaction-clients.ts";
+import { WatchWorkload } from "./clients/watch-workload.ts";
 import { FAULT_KINDS } from "./faults/fault-kinds.ts";
 import { SimulatedFaults } from "./faults/faults.ts";
 import { MemberChanges } from "./faults/member-changes.ts";
@@ -47,6 +48,7 @@ import type { SimulationOptions } from "./runs/options.ts";
 import { drawProfile, type Profile } from "./runs/profile.ts";
 import { Trace } from "./runs/trace.ts";
 import { Availability } from "./scenarios/availability.ts";
+import { SimulatedBackups } from "./scenarios/backups.ts";
 import { loseFounderDisk } from "./scenarios/bootstrap.ts";
 import { Figure8 } from "./scenarios/figure-8.ts";
 import { IdleLearners } from "./scenarios/idle-learners.ts";
@@ -61,6 +63,7 @@ import { assertStrictlySerializable } from "./serializability/serializability.ts
 import { SimulatedMachine } from "./world/machine.ts";
 import { visitMessages, visitReports } from "./world/message-frames.ts";
 import { MemoryNetwork, type Observer } from "./world/network.ts";
+import { synchronousWasm } from "./world/synchronous-wasm.ts";
 
 /** Longest time until all requests are answered, and until all replicas are equal, after the faults have ended. */
 const ANSWERS_MS = 40_000;
@@ -74,6 +77,10 @@ const FOLLOW_MS = 60_000;
  * log.
  */
 const QUIET_MS = 40_000;
+/** Longest time until watchers have caught up. A request on a connection that broke silently must time out first. */
+const WATCH_MS = 10_000;
+/** Longest time until a backup is current, and for all restores. */
+const BACKUP_MS = 60_000;
 const ELECTION_TIMEOUT_MS = DEFAULT_TIMINGS.electionTicks * DEFAULT_TIMINGS.tickMs;
 /** How often replicas of a shard are compared. */
 const CONTENT_MS = 150;
@@ -102,6 +109,8 @@ export interface RunResult {
   readonly operations: number;
   readonly snapshots: number;
   readonly splits?: SplitCounts;
+  /** What watchers and backups have done. */
+  readonly counts?: Readonly<Record<string, number>>;
   /** The number of planned faults, with those that `only` left out. */
   readonly planned: number;
   readonly profile: Profile | undefined;
@@ -130,6 +139,8 @@ class Simulation {
   readonly #transactions: TransactionClients;
   readonly #collections: CollectionWorkload;
   readonly #lastingKeys: LastingKeys | undefined;
+  readonly #watches: WatchWorkload | undefined;
+  readonly #backups: SimulatedBackups | undefined;
   readonly #keyspaces: SimulatedKeyspaces;
   readonly #leaderless: LeaderlessClients | undefined;
   readonly #members: MemberChanges;
@@ -164,8 +175,9 @@ class Simulation {
     const founders = Array.from({ length: profile.nodes }, (_, i) => `n${i + 1}`);
     const joiners = Array.from({ length: profile.joiners }, (_, i) => `n${profile.nodes + 1 + i}`);
     const all = [...founders, ...joiners].map((name) => memberAt(nodeId(name), name, 7001));
+    const { watch } = profile;
     this.#machines = all.map(
-      (member) =>
+      (member, number) =>
         new SimulatedMachine({
           network: this.#network,
           member,
@@ -180,6 +192,7 @@ class Simulation {
           replicas: profile.replicas,
           leaseDriftPercent: profile.leaseDriftPercent,
           lostAfterMs: profile.lostAfterMs,
+          historyMs: watch === undefined || (watch.hasForgetfulNode && number === 0) ? 0 : DEFAULT_HISTORY_MS,
           repairsLeaderless: profile.scenario !== "hints",
           sizes: profile.sizes,
           random: streamOf(seed, member.host),
@@ -250,6 +263,28 @@ class Simulation {
         shards: profile.shards,
         isAtomic: profile.spansShards === true && streamOf(seed, "atomic").below(2) === 0,
         checks: this.#checks.splits,
+      });
+    }
+    if (watch !== undefined && options.operationsMax > 0) {
+      this.#watches = new WatchWorkload({
+        clock: this.#clock,
+        random: streamOf(seed, "watches"),
+        profile,
+        watch,
+        machines: this.#machines,
+        networkOf: (host, keyspace) => this.#networkOf(host, keyspace),
+        observe: (event) => this.#observe("watch", event),
+      });
+    }
+    if (profile.scenario === "backup" && this.#watches !== undefined) {
+      this.#backups = new SimulatedBackups({
+        clock: this.#clock,
+        random: streamOf(seed, "backups"),
+        network: this.#networkOf("backup"),
+        writes: this.#watches.committed,
+        hasFaults: options.faults?.length !== 0,
+        // The faults of this cluster must not react to the events of a restored one.
+        trace: (event) => this.#trace.add(event),
       });
     }
     if (profile.isLeaderless) {
@@ -362,6 +397,7 @@ class Simulation {
   async run(): Promise<RunResult> {
     let problem: string | undefined;
     try {
+      using _wasm = this.#backups && synchronousWasm();
       await this.#run();
     } catch (error) {
       problem = (error as Error).message;
@@ -383,6 +419,7 @@ class Simulation {
       operations: this.#clients.history.length,
       snapshots: this.#snapshots,
       splits: this.#checks.splits.counts,
+      counts: { ...this.#watches?.counts, ...this.#backups?.counts },
       planned: this.#plan.length,
       profile: this.#profile,
     };
@@ -416,6 +453,8 @@ class Simulation {
     if (typeof groups === "number")
       void this.#splitRequests.run(isShort ? SPLITS_FROM_MS : faultsMs / 3, faultsMs);
     void this.#lastingKeys?.start();
+    this.#watches?.start();
+    this.#backups?.start();
     this.#clients.start(clients);
     this.#transactions.start(isShort ? 1 : Math.min(clients, TRANSACTION_CLIENTS_MAX));
     // Without client operations the cluster must be quiescent.
@@ -441,8 +480,12 @@ class Simulation {
       this.#collections.isDone &&
       this.#keyspaces.isDone &&
       this.#lastingKeys?.isDone !== false &&
+      this.#watches?.isDone !== false &&
       this.#leaderless?.isDone !== false;
     await this.#until(haveEnded, ANSWERS_MS, "all clients have their answers");
+    if (this.#watches !== undefined) await this.#awaitWatchers(this.#watches);
+    if (this.#backups !== undefined)
+      await this.#await(this.#backups.finish(), BACKUP_MS, "a backup is current");
     this.#faults.healAll();
     this.#off = [];
     await this.#until(() => this.#areUp(), ANSWERS_MS, "all nodes run again");
@@ -472,6 +515,7 @@ class Simulation {
       await this.#cutOffQuiescedLeader();
     await this.#compareReplicas();
     await this.#poll(() => !this.#hasOverdueKeys(), EQUAL_MS, "all overdue keys are deleted");
+    if (this.#watches !== undefined) await this.#compareCopies(this.#watches);
     const isClean = (machine: SimulatedMachine) =>
       machine.components !== undefined && this.#checks.splits.strayShard(machine) === undefined;
     await this.#poll(() => this.healthy.every(isClean), EQUAL_MS, "no node stores keys of other shards");
@@ -485,6 +529,7 @@ class Simulation {
     this.#throwProblems();
     assertLinearizable(this.#clients.history);
     assertStrictlySerializable(this.#transactions.history);
+    if (this.#backups !== undefined) await this.#restore(this.#backups);
   }
 
   #stopClients(): void {
@@ -493,7 +538,33 @@ class Simulation {
     this.#collections.stop();
     this.#keyspaces.stop();
     this.#lastingKeys?.stop();
+    this.#watches?.stop();
     this.#leaderless?.stop();
+  }
+
+  #awaitWatchers(watches: WatchWorkload): Promise<void> {
+    const count = watches.committed.all.length;
+    return this.#poll(() => watches.haveSeen(count), WATCH_MS, "all watchers have caught up");
+  }
+
+  async #compareCopies(watches: WatchWorkload): Promise<void> {
+    const { problemOfWrites } = watches;
+    if (problemOfWrites !== undefined) throw new Error(problemOfWrites);
+    await this.#awaitWatchers(watches);
+    // Keys may still expire.
+    const giveUpMs = this.#clock.nowMs() + EQUAL_MS;
+    const isOver = () => watches.difference === undefined || this.#clock.nowMs() > giveUpMs;
+    await this.#poll(isOver, 2 * EQUAL_MS, "the watchers' copies are compared");
+    const { difference } = watches;
+    if (difference !== undefined) throw new Error(`a watcher's copy differs from the store: ${difference}`);
+    watches.close();
+  }
+
+  async #restore(backups: SimulatedBackups): Promise<void> {
+    const { live } = this.healthy[0]!.components!.membership.metadata.keyspaces;
+    const lasting = live.filter(({ name }) => name !== TEMPORARY_KEYSPACE).map(({ id }) => id);
+    this.#faults.heal(this.#machines);
+    await this.#await(backups.check([undefined, ...lasting]), BACKUP_MS, "the backups are restored");
   }
 
   #startAvailability(): void {
@@ -663,7 +734,10 @@ class Simulation {
   /** Advances the clock until `condition` holds. Some turns run several events. */
   async #until(condition: () => boolean, limitMs: number, what: string): Promise<void> {
     const deadlineMs = this.#clock.nowMs() + limitMs;
-    const check = () => this.#checks.checkAll();
+    const check = (): void => {
+      this.#checks.checkAll();
+      for (const machine of this.#machines) this.#watches?.committed.observe(machine);
+    };
     while (!condition()) {
       this.#throwProblems();
       if (this.#clock.nowMs() > deadlineMs)
@@ -674,6 +748,18 @@ class Simulation {
     }
     this.#throwProblems();
     this.#traceEvent(what);
+  }
+
+  /** Advances the clock until `work` is done. Its rejection fails the run. */
+  #await(work: Promise<void>, limitMs: number, what: string): Promise<void> {
+    let isDone = false;
+    work.then(
+      () => {
+        isDone = true;
+      },
+      (error: Error) => this.#problems.push(error.message),
+    );
+    return this.#until(() => isDone, limitMs, what);
   }
 
   /** Like `#until`, for a condition that is too expensive to evaluate after every event. */
@@ -719,6 +805,8 @@ class Simulation {
 
   /** Passes a node's messages to the checks, and to the faults that wait for messages. */
   #sends(from: string, to: string, bytes: Uint8Array): void {
+    for (const machine of this.#machines)
+      if (machine.name === from) this.#watches?.committed.observe(machine);
     visitMessages(from, to, bytes, (group, message) => {
       this.#checks.sent(group, message);
       this.#elections.sent(group, message);

@@ -20,6 +20,8 @@ export interface KeyspacesOptions {
   readonly fail: (problem: string) => void;
 }
 
+export const TEMPORARY_KEYSPACE = "temporary";
+
 /** Longest waits: before a retry, and before the temporary keyspace is dropped. */
 const RETRY_MS_MAX = 300;
 const PAUSE_MS_MAX = 1_500;
@@ -67,7 +69,7 @@ export class SimulatedKeyspaces {
   /** Creates the temporary keyspace, writes to it and drops it. */
   async #useTemporary(): Promise<void> {
     const { random, names } = this.#options;
-    const keyspace = await this.#create("temporary");
+    const keyspace = await this.#create(TEMPORARY_KEYSPACE);
     if (keyspace === undefined) return;
     const written = new Set<string>();
     for (let left = random.below(WRITES_MAX); left > 0 && !this.#isStopped; left--) {

@@ -87,6 +87,13 @@ export class LibraryClient {
       .outcome;
   }
 
+  /** Runs any calls of the library. An error other than a `FlotillaError` fails the run. */
+  use(work: (client: Client) => Promise<void>): Promise<Pick<ActionResult, "outcome">> {
+    this.#breakConnections();
+    const action = { kind: "get" } as const;
+    return this.#perform(action, (client) => work(client).then(() => action));
+  }
+
   /** Closes the client. It may send no more requests. */
   close(): void {
     this.#client?.close();

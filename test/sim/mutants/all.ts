@@ -1,6 +1,7 @@
 /** All planted bugs. */
 
 import { AVAILABILITY_MUTANTS } from "./availability.ts";
+import { BACKUP_MUTANTS } from "./backups.ts";
 import { BOOTSTRAP_MUTANTS } from "./bootstrap.ts";
 import { CLIENT_MUTANTS } from "./client.ts";
 import { COLLECTION_MUTANTS } from "./collections.ts";
@@ -22,6 +23,7 @@ import { SESSION_MUTANTS } from "./sessions.ts";
 import { SNAPSHOT_MUTANTS } from "./snapshots.ts";
 import { SPLIT_MUTANTS } from "./splits.ts";
 import { WAITING_MUTANTS } from "./waiting.ts";
+import { WATCH_MUTANTS } from "./watches.ts";
 import { WRITE_PATH_MUTANTS } from "./write-path.ts";
 
 export const MUTANTS: readonly Mutant[] = [
@@ -47,4 +49,6 @@ export const MUTANTS: readonly Mutant[] = [
   ...WAITING_MUTANTS,
   ...AVAILABILITY_MUTANTS,
   ...FEATURE_LEVEL_MUTANTS,
+  ...WATCH_MUTANTS,
+  ...BACKUP_MUTANTS,
 ];

@@ -43,8 +43,8 @@ export const LOG_STORE_MUTANTS: readonly Mutant[] = [
   mutant(
     "log-is-compacted-before-the-tables-are-durable",
     "src/shard/replica.ts",
-    "logIndex(Math.min(flushedIndex, needed, this.#state.index))",
-    "logIndex(Math.min(needed, this.#state.index))",
+    "logIndex(Math.min(flushedIndex, needed, ",
+    "logIndex(Math.min(needed, ",
   ),
   mutant(
     "snapshot-counts-before-it-is-durable",

@@ -12,8 +12,8 @@ const UPGRADE_MUTANTS: readonly Mutant[] = [
   mutant(
     "effects-are-logged-below-level-3",
     EXECUTOR,
-    'machine.data.revision > 0 || features.isActive("effects")',
-    'machine.data.revision > 0 || features.isActive("calls")',
+    'machine.data.revision > 0 || this.#deps.features.isActive("effects")',
+    'machine.data.revision > 0 || this.#deps.features.isActive("calls")',
   ),
   mutant(
     "legacy-commands-run-before-the-log-is-applied",
@@ -51,7 +51,7 @@ export const WRITE_PATH_MUTANTS: readonly Mutant[] = [
   mutant(
     "retry-is-not-found-among-pending-entries",
     EXECUTOR,
-    "this.#completions.lookup(scope.home, stamp) ?? ",
+    "this.#completions.lookup(home, stamp) ?? ",
     "",
   ),
   mutant(

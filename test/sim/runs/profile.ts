@@ -6,6 +6,7 @@ import { DAMAGING, FAULT_KINDS, type FaultKind } from "../faults/fault-kinds.ts"
 import type { Scenario } from "../scenarios/scenarios.ts";
 import type { SimulationOptions } from "./options.ts";
 import { drawSplits } from "./splits-profile.ts";
+import { drawBackup, drawWatch, FEW_WATCHERS, type WatchProfile } from "./watch-profile.ts";
 
 /** The properties of a run, except for the single faults. */
 export interface Profile {
@@ -38,7 +39,12 @@ export interface Profile {
   readonly isLeaderless: boolean;
   /** About the most bytes in the collections of a client. */
   readonly collectionBytes: number;
-  readonly sizes: Pick<NodeOptions, "engine" | "log" | "replication" | "snapshots" | "waiting" | "server"> & {
+  /** Without watchers, nodes keep no history. */
+  readonly watch?: WatchProfile;
+  readonly sizes: Pick<
+    NodeOptions,
+    "engine" | "log" | "replication" | "snapshots" | "feed" | "waiting" | "server"
+  > & {
     readonly logBytesMax: number;
   };
 }
@@ -106,6 +112,7 @@ export function drawProfile(random: Random, scenarioRandom: Random, options: Sim
   return {
     ...changed,
     ...(options.scenario === undefined && drawGroups(scenarioRandom, changed)),
+    ...(WITH_FEW_WATCHERS.includes(scenario) && scenarioRandom.below(3) === 0 && { watch: FEW_WATCHERS }),
     sizes: { ...changed.sizes, server },
     // A snapshot must not take much longer than its scenario allows.
     collectionBytes: Math.min(
@@ -113,7 +120,7 @@ export function drawProfile(random: Random, scenarioRandom: Random, options: Sim
       SNAPSHOT_WINDOWS_MAX * changed.sizes.snapshots!.windowBytes,
     ),
     nodes: options.nodes || changed.nodes,
-    clients: options.clients || (scenario === "splits" ? changed : drawn).clients,
+    clients: options.clients || (WITH_FEW_CLIENTS.includes(scenario) ? changed : drawn).clients,
     faultsMs: options.minutes * 60_000 || changed.faultsMs,
     kinds: options.faults ?? changed.kinds,
     // Automatic splits need a cluster that grows from three nodes and loses none.
@@ -138,8 +145,14 @@ function drawScenario(random: Random, kinds: readonly FaultKind[], nodes: number
   if (random.below(5) === 0) return "snapshots";
   if (random.below(12) === 0) return "leader-loss";
   if (random.below(8) === 0) return "upgrade";
-  return random.below(4) === 0 ? "splits" : "any";
+  if (random.below(4) === 0) return "splits";
+  if (random.below(4) > 0) return "any";
+  return random.below(3) === 0 ? "backup" : "watch";
 }
+
+/** A third of the runs of these scenarios have watchers. */
+const WITH_FEW_WATCHERS: readonly Scenario[] = ["any", "churn", "upgrade"];
+const WITH_FEW_CLIENTS: readonly Scenario[] = ["splits", "watch", "backup"];
 
 /** The fault kinds that a scenario needs. */
 const FAULTS_NEEDED: Readonly<Record<Scenario, readonly FaultKind[]>> = {
@@ -156,6 +169,8 @@ const FAULTS_NEEDED: Readonly<Record<Scenario, readonly FaultKind[]>> = {
   "late-return": [],
   upgrade: [],
   splits: [],
+  watch: [],
+  backup: [],
   "lost-majority": [],
 };
 
@@ -171,6 +186,8 @@ const PROFILE_CHANGES: Readonly<Record<Scenario, (random: Random, drawn: Profile
   // It has a simulation of its own.
   "lost-majority": () => ({}),
   splits: drawSplits,
+  watch: drawWatch,
+  backup: drawBackup,
   churn: (random, { sizes }) => ({
     nodes: SPARSE_NODES + random.below(2),
     joiners: 1,

@@ -28,6 +28,10 @@ export const SCENARIOS = [
   "lost-majority",
   /** A short run in which groups split, with faults and moves at the steps of each split. It fails unless a group splits. */
   "splits",
+  /** Watchers follow conditional transactions, flushes and expiry in small pages, and resume from any token, while groups split. */
+  "watch",
+  /** The same writes are backed up, and restored into new clusters. */
+  "backup",
 ] as const;
 
 /** In the scenario `splits`, the cluster has data by this time, and splits and faults begin. */

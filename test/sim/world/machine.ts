@@ -50,13 +50,15 @@ export interface MachineOptions {
   /** The clock drift that the node is configured for. Without it there are no leases. */
   readonly leaseDriftPercent?: number;
   readonly lostAfterMs?: number;
+  /** How long applied entries are kept for watchers. Default 0, so that logs are compacted within a run. */
+  readonly historyMs?: number;
   /** Whether the replicas of leaderless keyspaces are compared during the run. Default true. */
   readonly repairsLeaderless?: boolean;
   /** The process ends once the cluster has removed the node, as the real one does. */
   readonly stopsWhenRemoved?: boolean;
   readonly sizes: Pick<
     NodeOptions,
-    "engine" | "log" | "replication" | "snapshots" | "logBytesMax" | "waiting" | "server"
+    "engine" | "log" | "replication" | "snapshots" | "feed" | "logBytesMax" | "waiting" | "server"
   >;
   readonly random: Random;
   /** Called with each event, for the trace. */
@@ -214,6 +216,7 @@ export class SimulatedMachine implements ReplySink {
       ...(joins ? { seeds: members.filter(({ id }) => id !== member.id).map(({ address }) => address) } : {}),
       ...(joins ? {} : { shards, groups, replicas }),
       logLevel: "error",
+      historyMs: this.#options.historyMs ?? 0,
       timings: { leaseDriftPercent, lostAfterMs },
     };
     // If a node starts in spite of the damage, it overwrites the evidence: a damaged identity, or the damaged end of a
