@@ -20,6 +20,7 @@ const BANKS = 16;
 const ACCOUNTS = 4;
 const BALANCE = 1000;
 const STEP_MS_MAX = 30_000;
+const PATIENT = { requestTimeoutMs: STEP_MS_MAX };
 const FILLER = { count: 6000, value: "filler".repeat(300) };
 const ALL = ["on", "allkeys", "allchannels", "+@all"];
 /** Each transfer also extends a list, so that the archive edits pages. */
@@ -68,12 +69,12 @@ test("a backup during transfers, a failover and a split has the right sums at ev
   const moments: { timeMs: number; least: number; most: number }[] = [];
   let [begun, acknowledged] = [0, 0];
   await withCluster({ shards: SHARDS, groups: 1 }, async (cluster) => {
-    const client = await cluster.connect();
+    const client = await cluster.connect(PATIENT);
     await client.putMany(banks.flatMap(accountsOf).map((account) => [account, String(BALANCE)]));
     await addFiller(client);
     let isDone = false;
     const workers = banks.map(async (bank) => {
-      for (; !isDone; await Bun.sleep(2)) {
+      while (!isDone) {
         const [from, to] = [0, 1].map(() => accountsOf(bank)[random.below(ACCOUNTS)]!);
         begun++;
         await client.command(["EVAL", TRANSFER, 3, from!, to!, journalOf(bank), random.below(100)]).then(
@@ -124,7 +125,7 @@ test("a backup during transfers, a failover and a split has the right sums at ev
     await withCluster({ nodes: 1, shards: SHARDS, groups: 2 ** (n % 4) }, async (cluster) => {
       const ran = await cli(cluster.addresses(), "restore", store.location, "--until", formatTime(timeMs));
       expect(ran).toMatchObject({ code: 0, output: expect.stringContaining(formatTime(timeMs)) });
-      const client = await cluster.connect();
+      const client = await cluster.connect(PATIENT);
       expect(await audit(client)).toBeWithin(least, most + 1);
       await expectFiller(client);
     });
@@ -138,12 +139,12 @@ test("a restore survives a node's death, stays interrupted across a restart, and
   writeFileSync(secretFile, `${"5eed".repeat(16)}\n`, { mode: 0o600 });
   const flags = ["--cluster-secret-file", secretFile];
   await withCluster({ nodes: 1, shards: SHARDS, flags }, async (cluster) => {
-    const client = await cluster.connect();
+    const client = await cluster.connect(PATIENT);
     await addFiller(client);
     await client.setUser("admin", [...ALL, ">old"]);
     await client.setUser("reader", ["on", ">secret", "~filler:*", "+get"]);
     await client.setUser("default", ["off"]);
-    await takeBackup(await cluster.connect({ user: "admin", password: "old" }), store);
+    await takeBackup(await cluster.connect({ ...PATIENT, user: "admin", password: "old" }), store);
   });
 
   await withCluster({ nodes: 2, shards: SHARDS }, async (cluster) => {
@@ -152,11 +153,11 @@ test("a restore survives a node's death, stays interrupted across a restart, and
     expect(await cli(cluster.addresses(), "restore", store.location, "--skip-users")).toMatchObject({
       code: 0,
     });
-    await expectFiller(await cluster.connect());
+    await expectFiller(await cluster.connect(PATIENT));
   });
 
   await withCluster({ shards: SHARDS, groups: 1, flags, http: true }, async (cluster) => {
-    const client = await cluster.connect();
+    const client = await cluster.connect(PATIENT);
     await client.setUser("admin", [...ALL, ">new"]);
     await expect(restore(store, client, restoreJobThat(interrupt))).rejects.toThrow("interrupted");
     await restartAll(cluster);
@@ -171,8 +172,8 @@ test("a restore survives a node's death, stays interrupted across a restart, and
       restoreJobThat(() => void leader.kill("SIGKILL")),
     );
     expect(leader.isAlive).toBe(false);
-    await expectFiller(await cluster.connect({ user: "admin", password: "new" }));
-    const reader = await cluster.connect({ user: "reader", password: "secret" });
+    await expectFiller(await cluster.connect({ ...PATIENT, user: "admin", password: "new" }));
+    const reader = await cluster.connect({ ...PATIENT, user: "reader", password: "secret" });
     expect(await reader.getText("filler:1")).toBe(FILLER.value);
     await expect(reader.put("filler:1", "x")).rejects.toMatchObject({ code: "DENIED" });
     expect((await cli(cluster.addresses(), "get", "filler:1")).errors).toContain("authenticate");

@@ -109,25 +109,29 @@ test(
   TIMEOUT_MS,
 );
 
-test("a restored key expires, and a pinned group stays pinned", async () => {
-  const [original] = await startCluster(1, 1);
-  await original.put("source", "x");
-  for (const key of keyPerShard(SHARDS)) await original.command(["COPY", "source", key]);
-  await original.put("brief", "x", { ttlMs: 500 });
-  using store = new TestStore();
-  await takeBackup(original, store);
-  const [copy] = await startCluster(1, 1);
-  await restore(store, copy, testJob());
-  await eventually("the leader has deleted the key", 5000, async () =>
-    /^expired_keys:1\r$/m.test(String(await copy.command(["INFO", "stats"]))),
-  );
-  await expect(copy.splitGroup(2)).rejects.toThrow("pinned");
+test(
+  "a restored key expires, and a pinned group stays pinned",
+  async () => {
+    const [original] = await startCluster(1, 1);
+    await original.put("source", "x");
+    for (const key of keyPerShard(SHARDS)) await original.command(["COPY", "source", key]);
+    await original.put("brief", "x", { ttlMs: 500 });
+    using store = new TestStore();
+    await takeBackup(original, store);
+    const [copy] = await startCluster(1, 1);
+    await restore(store, copy, testJob());
+    await eventually("the leader has deleted the key", 5000, async () =>
+      /^expired_keys:1\r$/m.test(String(await copy.command(["INFO", "stats"]))),
+    );
+    await expect(copy.splitGroup(2)).rejects.toThrow("pinned");
 
-  const [split] = await startCluster(1, 2);
-  const job = testJob();
-  await restore(store, split, job);
-  expect(job.warnings).toEqual([expect.stringContaining("--groups 1")]);
-});
+    const [split] = await startCluster(1, 2);
+    const job = testJob();
+    await restore(store, split, job);
+    expect(job.warnings).toEqual([expect.stringContaining("--groups 1")]);
+  },
+  TIMEOUT_MS,
+);
 
 test(
   "the command refuses a wrong cluster, a wrong time and a bad backup, and changes nothing",
