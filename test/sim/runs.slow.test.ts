@@ -111,6 +111,14 @@ test("a cluster that lost its majority is recovered, with every write that a sur
     await run({ ...DEFAULT_OPTIONS, seed: seed + at, scenario: "lost-majority" });
 }, 600_000);
 
+test("watchers get events, backups are restored, and both give the same run again", async () => {
+  const options = { ...DEFAULT_OPTIONS, seed: 1, scenario: "backup", faults: [], minutes: 0.04 } as const;
+  const { counts, trace } = await run(options);
+  expect(counts!.watchEvents).toBeGreaterThan(50);
+  expect(counts!.restores).toBe(2);
+  expect((await run(options)).trace).toBe(trace);
+}, 600_000);
+
 test("leaders of a shard are cut off as soon as they are elected", async () => {
   const events: string[] = [];
   const result = await simulate({ ...DEFAULT_OPTIONS, seed: 5, scenario: "figure-8", faults: [] }, (line) =>
