@@ -12,7 +12,7 @@ import { Target } from "../../src/backup/take/target.ts";
 import { connect } from "../../src/client/client.ts";
 import { Client } from "../../src/client/cluster-client.ts";
 import { fromUtf8 } from "../../src/lib/bytes.ts";
-import { backupJob, savedStrings, TestStore } from "../support/backups.ts";
+import { backupJob, openTarget, savedStrings, TestStore, takeBackup } from "../support/backups.ts";
 import { eventually } from "../support/eventually.ts";
 import { keyPerShard } from "../support/server/groups.ts";
 import { startMemoryNodes } from "../support/server/memory-node.ts";
@@ -193,4 +193,35 @@ test("a second process takes the archive over, and a full disk ends it without d
   await expect(second.ended).rejects.toThrow("ENOSPC");
   store.beforeWrite(() => {});
   expect(await valuesOf(await (await startFollowing(client, store)).stop(), "k")).toEqual(["0", "1", "2"]);
+});
+
+test("a scheduled backup into the same target neither deletes nor hides the running archive", async () => {
+  await using cluster = await startCluster();
+  const { client, store } = cluster;
+  const following = await startFollowing(client, store, { intervalMs: 1e6 });
+  await moment();
+  await takeBackup(client, store);
+  expect(await (await openTarget(client, store)).prune(1)).toEqual([]);
+  await client.put("k", "later");
+  await moment();
+  const { manifest } = await following.stop();
+  expect((await findBackup(store)).manifest.id).toBe(manifest.id);
+});
+
+test("an archive that has lost a file is not continued", async () => {
+  await using cluster = await startCluster();
+  const { client, store } = cluster;
+  const old = await (await startFollowing(client, store)).stop();
+  await old.files.store.remove("changes-000000001");
+  await verifyBackup(await (await startFollowing(client, store)).stop());
+});
+
+test("a restore without a time takes the archive, not a later snapshot that covers less", async () => {
+  await using cluster = await startCluster();
+  const { client, store } = cluster;
+  const following = await startFollowing(client, store);
+  await takeBackup(client, store);
+  await moment();
+  const { manifest } = await following.stop();
+  expect((await findBackup(store)).manifest.id).toBe(manifest.id);
 });

@@ -2,12 +2,14 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
 import { findBackup } from "../../src/backup/format/backups.ts";
 import { verifyBackup } from "../../src/backup/format/verify.ts";
+import { restore } from "../../src/backup/restore/restore.ts";
 import { openStore } from "../../src/backup/store/open-store.ts";
 import { PIECE_BYTES } from "../../src/backup/store/store.ts";
 import { connect } from "../../src/client/client.ts";
 import { openTarget } from "../support/backups.ts";
 import { BUCKET, type S3Server, startS3Server, WEED } from "../support/s3-server.ts";
 import { startMemoryNodes } from "../support/server/memory-node.ts";
+import { testJob } from "../support/test-job.ts";
 
 const TEST_MS = 60_000;
 
@@ -37,7 +39,7 @@ describe.skipIf(WEED === null)("S3", () => {
   );
 
   test(
-    "backups are saved, verified and deleted",
+    "backups are saved, verified, deleted and restored",
     async () => {
       const [only] = await startMemoryNodes(1, { shards: 2 });
       using client = await connect(`127.0.0.1:${only!.port}`);
@@ -45,11 +47,15 @@ describe.skipIf(WEED === null)("S3", () => {
         const store = storeAt("cluster");
         const target = await openTarget(client, store);
         await target.take();
-        await client.put("k", "v");
+        const value = randomBytes(PIECE_BYTES + 1);
+        await client.put("k", value);
         const { manifest } = await target.take();
         expect(await target.prune(1)).toHaveLength(1);
         expect((await target.backups()).map((backup) => backup.manifest.id)).toEqual([manifest.id]);
         expect((await verifyBackup(await findBackup(store))).keys).toBe(1);
+        await client.delete("k");
+        await restore(store, client, testJob());
+        expect(Buffer.from((await client.get("k"))!).equals(value)).toBe(true);
       } finally {
         await only!.node.stop();
       }

@@ -7,6 +7,7 @@ import { leaderlessRecords, snapshotRows } from "../../src/backup/format/reader.
 import { verifyBackup } from "../../src/backup/format/verify.ts";
 import { verifyAll } from "../../src/backup/verify-all.ts";
 import { connect } from "../../src/client/client.ts";
+import { systemClock } from "../../src/env/system-clock.ts";
 import { fromUtf8 } from "../../src/lib/bytes.ts";
 import { totalOf } from "../../src/quorum/core/counter.ts";
 import { decodeRecord } from "../../src/quorum/core/record-format.ts";
@@ -163,6 +164,36 @@ describe("a target that is used again", () => {
     await expect(findBackup(store, 1)).rejects.toThrow(`covers 1970-01-01T00:00:00.001Z; it has`);
     await (await openTarget(client, store)).prune(2);
     expect((await store.list()).toSorted()).toEqual([...ids.slice(2), "notes.txt"]);
+  });
+
+  test("keeps the latest backup after the clock was set back", async () => {
+    using store = new TestStore();
+    const job = backupJob();
+    const clock = Object.assign(systemClock(), { wallMs: () => Date.now() + 86_400_000 });
+    await takeBackup(client, store, { ...job, env: { ...job.env, clock } });
+    const target = await openTarget(client, store);
+    const { manifest } = await target.take();
+    await target.prune(1);
+    expect(await store.list()).toEqual([manifest.id]);
+  });
+
+  test("fails a backup whose first files an overlapping run has deleted", async () => {
+    using store = new TestStore();
+    store.beforeWrite(async (name) => {
+      if (name !== "group-0004") return;
+      rmSync(join(store.location, (await store.list())[0]!, "group-0000"), { force: true });
+    });
+    await expect(takeBackup(client, store)).rejects.toThrow("group-0000");
+    expect(await store.list()).toEqual([]);
+  });
+
+  test("does not count a backup with a missing file among those to keep", async () => {
+    using store = new TestStore();
+    const target = await openTarget(client, store);
+    await target.take();
+    await (await target.take()).files.store.remove("group-0004");
+    await target.take();
+    expect(await target.prune(2)).toEqual([]);
   });
 
   test("is refused for another cluster", async () => {

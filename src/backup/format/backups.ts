@@ -10,6 +10,7 @@ import {
   MANIFEST_FILE,
   type Manifest,
   manifestSchema,
+  segmentName,
 } from "./manifest.ts";
 
 /** A complete backup, as its JSON files described it when they were read. */
@@ -27,9 +28,15 @@ export interface Backup {
 /** The names sort by the time at which the backups began. */
 const BACKUP_NAME = /^\d{8}T\d{6}\.\d{3}Z-[0-9a-f]{4}$/;
 
-/** `random`: 16 bits, which keep apart backups that begin at the same time. */
-export function backupName(wallMs: number, random: number): string {
-  return `${formatTime(wallMs).replaceAll(/[-:]/g, "")}-${random.toString(16).padStart(4, "0")}`;
+/**
+ * A name that sorts after those in `target`, even if a clock was ahead when they were given. `random`: 16 bits, which keep apart backups
+ * that begin at the same time.
+ */
+export async function nextBackupName(target: BackupStore, wallMs: number, random: number): Promise<string> {
+  const newest = backupNames(await target.list())[0] ?? "";
+  const newestMs = Date.parse(newest.replace(/^(....)(..)(..T..)(..)(.*Z).*/, "$1-$2-$3:$4:$5")) || 0;
+  const time = formatTime(Math.max(wallMs, newestMs + 1));
+  return `${time.replaceAll(/[-:]/g, "")}-${random.toString(16).padStart(4, "0")}`;
 }
 
 /** The form in which `--until` takes a time. */
@@ -41,20 +48,25 @@ export function formatTime(timeMs: number): string {
 export async function backupDirectories(source: BackupStore): Promise<readonly BackupStore[]> {
   const names = await source.list();
   if (names.includes(MANIFEST_FILE)) return [source];
+  return backupNames(names).map((name) => source.child(name));
+}
+
+function backupNames(names: readonly string[]): readonly string[] {
   return names
     .filter((name) => BACKUP_NAME.test(name))
     .sort()
-    .reverse()
-    .map((name) => source.child(name));
+    .reverse();
 }
 
-/** The newest complete backup, or the newest that covers `untilMs`. Throws `JobError`, also if a newer one is unreadable. */
+/** The complete backup that covers the latest time, or the newest that covers `untilMs`. Throws `JobError`, also if a newer one is unreadable. */
 export async function findBackup(source: BackupStore, untilMs?: number): Promise<Backup> {
   const covered: string[] = [];
-  for (const directory of await backupDirectories(source)) {
+  const directories = await backupDirectories(source);
+  for (const [at, directory] of directories.entries()) {
     const backup = await openBackup(directory);
     if (backup === undefined) continue;
-    if (untilMs === undefined || (backup.fromMs <= untilMs && untilMs <= backup.untilMs)) return backup;
+    if (untilMs === undefined) return latestOf(backup, directories.slice(at + 1));
+    if (backup.fromMs <= untilMs && untilMs <= backup.untilMs) return backup;
     covered.unshift(`\n  ${backup.manifest.id}: ${formatCoverage(backup)}`);
   }
   if (covered.length === 0) throw noBackupIn(source);
@@ -62,6 +74,17 @@ export async function findBackup(source: BackupStore, untilMs?: number): Promise
     "NO_BACKUP",
     `no backup in ${source.location} covers ${formatTime(untilMs!)}; it has${covered.join("")}`,
   );
+}
+
+/** The archive of an older backup may have continued beyond the newest snapshot. */
+async function latestOf(newest: Backup, older: readonly BackupStore[]): Promise<Backup> {
+  if (newest.archive !== undefined) return newest;
+  for (const directory of older) {
+    const backup = await openIfReadable(directory);
+    if (typeof backup === "string" || backup.archive === undefined) continue;
+    return backup.untilMs > newest.untilMs ? backup : newest;
+  }
+  return newest;
 }
 
 export function noBackupIn(source: BackupStore): JobError {
@@ -91,6 +114,25 @@ export async function openBackup(directory: BackupStore): Promise<Backup | undef
       archive === undefined ? "is missing" : "belongs to another backup",
     );
   return backupOf(new BlockFiles(directory, id), manifest, archive);
+}
+
+/** Throws `JobError` only if the store fails. */
+export async function openIfReadable(directory: BackupStore): Promise<Backup | "incomplete" | "unreadable"> {
+  try {
+    return (await openBackup(directory)) ?? "incomplete";
+  } catch (error) {
+    if (!(error instanceof JobError) || error.code === "STORE_FAILED") throw error;
+    return "unreadable";
+  }
+}
+
+/** The name of a data file that the backup lacks. This reads none of them. */
+export async function missingFileOf({ archive, files, manifest }: Backup): Promise<string | undefined> {
+  const present = new Set(await files.store.list());
+  return [
+    ...[...manifest.groups, ...manifest.leaderless].map(({ file }) => file.name),
+    ...Array.from({ length: archive?.segments ?? 0 }, (_, at) => segmentName(at + 1)),
+  ].find((name) => !present.has(name));
 }
 
 export function backupOf(files: BlockFiles, manifest: Manifest, archive: Archive | undefined): Backup {

@@ -1,7 +1,7 @@
 /** `flotilla backup --follow`: a series of backups, each of which archives changes until the next one is complete. */
 import { logIndex, shardId } from "../../../protocol/ids.ts";
 import { FlotillaError } from "../../client/errors.ts";
-import { type Backup, backupOf, formatCoverage, formatTime } from "../format/backups.ts";
+import { type Backup, backupOf, formatCoverage, formatTime, missingFileOf } from "../format/backups.ts";
 import type { ArchivePosition } from "../format/manifest.ts";
 import { type Job, JobError } from "../job.ts";
 import { Archiver, waited } from "./archiver.ts";
@@ -64,6 +64,11 @@ async function resume(
 ): Promise<Followed | undefined> {
   const backup = (await target.backups()).find(({ archive }) => archive !== undefined);
   if (backup === undefined) return undefined;
+  const missing = await missingFileOf(backup);
+  if (missing !== undefined) {
+    job.warn(`warning: taking a new snapshot, because ${backup.files.store.location} lacks ${missing}`);
+    return undefined;
+  }
   const archiver = await Archiver.start(job, source, backup.files, backup.archive!, intervalMs);
   job.warn(`following into ${backup.files.store.location}, which covers ${formatCoverage(backup)}`);
   return { backup, archiver };
@@ -76,7 +81,7 @@ async function begin(
   target: Target,
   { intervalMs }: FollowOptions,
 ): Promise<Followed> {
-  const files = target.newFiles();
+  const files = await target.newFiles();
   let archiver: Archiver | undefined;
   try {
     const empty = {

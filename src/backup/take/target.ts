@@ -1,10 +1,17 @@
 import { THIS_PROGRAM } from "../../../protocol/features.ts";
-import { type Backup, backupDirectories, backupName, backupOf, openBackup } from "../format/backups.ts";
+import {
+  type Backup,
+  backupDirectories,
+  backupOf,
+  missingFileOf,
+  nextBackupName,
+  openIfReadable,
+} from "../format/backups.ts";
 import { BlockFiles } from "../format/block-file.ts";
 import { writeJson } from "../format/json-file.ts";
 import { type Archive, MANIFEST_FILE, type Manifest } from "../format/manifest.ts";
 import { type Job, JobError } from "../job.ts";
-import type { BackupStore } from "../store/store.ts";
+import { type BackupStore, damaged } from "../store/store.ts";
 import type { ClusterSource } from "./cluster-source.ts";
 import { saveData } from "./save-data.ts";
 
@@ -12,6 +19,9 @@ interface Entry {
   readonly directory: BackupStore;
   readonly backup: Backup | "incomplete" | "unreadable";
 }
+
+/** An archive that ended less than this before a snapshot may still be running. */
+const ARCHIVE_LAG_MS = 3_600_000;
 
 /** The directory or bucket that holds the backups of one cluster. */
 export class Target {
@@ -50,7 +60,7 @@ export class Target {
 
   /** Takes a backup without an archive. A failure leaves nothing of it. */
   async take(): Promise<Backup> {
-    const files = this.newFiles();
+    const files = await this.newFiles();
     try {
       return await this.save(files);
     } catch (error) {
@@ -60,9 +70,9 @@ export class Target {
   }
 
   /** The files of a new backup. Nothing is written yet. */
-  newFiles(): BlockFiles {
+  async newFiles(): Promise<BlockFiles> {
     const { clock, random } = this.#job.env;
-    const id = backupName(Math.floor(clock.wallMs()), random.below(2 ** 16));
+    const id = await nextBackupName(this.#store, Math.floor(clock.wallMs()), random.below(2 ** 16));
     return new BlockFiles(this.#store.child(id), id);
   }
 
@@ -80,8 +90,11 @@ export class Target {
       hasArchive,
       ...data,
     };
-    await writeJson(files.store, MANIFEST_FILE, manifest);
     const backup = backupOf(files, manifest, archived);
+    const missing = await missingFileOf(backup);
+    if (missing !== undefined)
+      throw damaged(files.store, missing, "was deleted meanwhile, perhaps by another run with --keep");
+    await writeJson(files.store, MANIFEST_FILE, manifest);
     await this.#source.recordBackup(backup.untilMs);
     return backup;
   }
@@ -92,15 +105,15 @@ export class Target {
   }
 
   /**
-   * Deletes what is older than the newest `keep` complete backups, and returns the locations. Spares a backup whose archive covers
-   * later times than these, and one that cannot be read.
+   * Deletes what is older than the newest `keep` backups that have all their files, and returns the locations. Spares a backup whose
+   * archive may cover later times than these, and one that cannot be read.
    */
   async prune(keep: number): Promise<readonly string[]> {
     const deleted: string[] = [];
     const kept: Backup[] = [];
     for (const { backup, directory } of await this.#entries()) {
       if (kept.length < keep) {
-        if (typeof backup !== "string") kept.push(backup);
+        if (typeof backup !== "string" && (await missingFileOf(backup)) === undefined) kept.push(backup);
       } else if (backup === "incomplete" || (backup !== "unreadable" && isSuperseded(backup, kept))) {
         await remove(directory);
         deleted.push(directory.location);
@@ -111,13 +124,8 @@ export class Target {
 
   async #entries(): Promise<readonly Entry[]> {
     const entries: Entry[] = [];
-    for (const directory of await backupDirectories(this.#store)) {
-      const backup = await openBackup(directory).catch((error: unknown) => {
-        if (!(error instanceof JobError) || error.code === "STORE_FAILED") throw error;
-        return "unreadable" as const;
-      });
-      entries.push({ directory, backup: backup ?? "incomplete" });
-    }
+    for (const directory of await backupDirectories(this.#store))
+      entries.push({ directory, backup: await openIfReadable(directory) });
     return entries;
   }
 }
@@ -126,7 +134,7 @@ export class Target {
 function isSuperseded({ archive, untilMs }: Backup, kept: readonly Backup[]): boolean {
   return (
     archive === undefined ||
-    untilMs <= kept.at(-1)!.fromMs ||
+    untilMs + ARCHIVE_LAG_MS <= kept.at(-1)!.fromMs ||
     kept.some((other) => other.archive !== undefined)
   );
 }
