@@ -5,6 +5,7 @@ import { findBackup, formatTime } from "../../src/backup/format/backups.ts";
 import { verifyBackup } from "../../src/backup/format/verify.ts";
 import { restore } from "../../src/backup/restore/restore.ts";
 import { type Client, connect } from "../../src/client/client.ts";
+import { systemClock } from "../../src/env/system-clock.ts";
 import { fromUtf8 } from "../../src/lib/bytes.ts";
 import { TestStore, takeBackup } from "../support/backups.ts";
 import { cli } from "../support/cli.ts";
@@ -12,7 +13,7 @@ import { eventually } from "../support/eventually.ts";
 import { followBackup, untilCurrent } from "../support/followed-backup.ts";
 import { interrupt, restoreJobThat } from "../support/restore-job.ts";
 import { keyPerShard } from "../support/server/groups.ts";
-import { startMemoryNodes } from "../support/server/memory-node.ts";
+import { type MemoryNodeOptions, startMemoryNodes } from "../support/server/memory-node.ts";
 import { storedData } from "../support/stored-data.ts";
 import { testJob } from "../support/test-job.ts";
 
@@ -24,8 +25,17 @@ afterEach(async () => {
   for (const stop of stops.splice(0)) await stop();
 });
 
-async function startCluster(count: number, groups: number, shards = SHARDS): Promise<[Client, string]> {
-  const nodes = await startMemoryNodes(count, { shards, groups, timings: { tickMs: 20 } });
+async function startCluster(
+  count: number,
+  groups: number,
+  options: MemoryNodeOptions = {},
+): Promise<[Client, string]> {
+  const nodes = await startMemoryNodes(count, {
+    shards: SHARDS,
+    groups,
+    timings: { tickMs: 20 },
+    ...options,
+  });
   const address = `127.0.0.1:${nodes[0]!.port}`;
   const client = await connect(address);
   stops.push(async () => {
@@ -141,7 +151,7 @@ test(
     using store = new TestStore();
     const { files, manifest } = await takeBackup(original, store);
     const [copy, address] = await startCluster(1, 1);
-    const [, otherAddress] = await startCluster(1, 1, 2);
+    const [, otherAddress] = await startCluster(1, 1, { shards: 2 });
     const expectRefusal = async (at: string, message: string, ...flags: string[]): Promise<void> => {
       const { code, errors } = await cli([at], "restore", store.location, ...flags);
       expect({ failed: code !== 0, errors }).toEqual({
@@ -218,6 +228,50 @@ test(
     await restore(store, copy, job);
     expect(await dataOf(copy)).toEqual(await dataOf(original));
     expect(job.warnings).toEqual([expect.stringContaining(`--until ${formatTime(events[1]!.timeMs)}`)]);
+  },
+  TIMEOUT_MS,
+);
+
+test(
+  "the advice after a FLUSHALL names a time before the flush of every database",
+  async () => {
+    const [original, address] = await startCluster(1, SHARDS);
+    const names = ["1", "2", "3"];
+    for (const name of names) await original.createKeyspace(name, { colocated: true });
+    using store = new TestStore();
+    await using _following = followBackup([address], store);
+    await untilCurrent(store);
+    for (const name of names) {
+      await (await original.keyspace(name)).command(["FLUSHDB"]);
+      const flushedMs = Date.now();
+      await eventually("the clock advances", 1000, () => Date.now() > flushedMs);
+    }
+    await untilCurrent(store);
+    const { events } = await verifyBackup(await findBackup(store));
+    const job = testJob();
+    await restore(store, (await startCluster(1, 1))[0], job);
+    expect(job.warnings).toEqual([expect.stringContaining(`--until ${formatTime(events[0]!.timeMs)}`)]);
+  },
+  TIMEOUT_MS,
+);
+
+test(
+  "keys expire on time although the original's log is ahead of its clock",
+  async () => {
+    let aheadMs = 30 * 86_400_000;
+    const clock = Object.assign(systemClock(), { wallMs: () => Date.now() + aheadMs });
+    const [original] = await startCluster(1, 1, { clock });
+    await original.put("lasting", "x");
+    aheadMs = 0;
+    await original.put("lease", "x", { ttlMs: 600_000 });
+    using store = new TestStore();
+    await takeBackup(original, store);
+    const [copy] = await startCluster(1, 1);
+    await restore(store, copy, testJob());
+    for (const each of [original, copy]) {
+      expect(Number(await each.command(["PTTL", "lease"]))).toBeWithin(540_000, 601_000);
+      expect(Number(await each.command(["PTTL", "lasting"]))).toBe(-1);
+    }
   },
   TIMEOUT_MS,
 );

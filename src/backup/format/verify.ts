@@ -25,7 +25,7 @@ export interface DeletionEvent {
 }
 
 /** A flush reaches the shards one by one. The same shard again, or a longer pause, means another flush. */
-const FLUSH_SPAN_MS = 10_000;
+export const FLUSH_SPAN_MS = 10_000;
 
 /** Reads and decodes all files of a backup. Throws `JobError` if one is missing or damaged. */
 export async function verifyBackup(backup: Backup, onBytes?: OnBytes): Promise<BackupReport> {

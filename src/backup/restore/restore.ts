@@ -4,7 +4,7 @@ import type { RestoreCatalog } from "../../../protocol/messages.ts";
 import { Client } from "../../client/cluster-client.ts";
 import { type Backup, findBackup, formatTime } from "../format/backups.ts";
 import type { Catalog } from "../format/catalog.ts";
-import { type BackupReport, verifyBackup } from "../format/verify.ts";
+import { type BackupReport, FLUSH_SPAN_MS, verifyBackup } from "../format/verify.ts";
 import { type Job, JobError, pause } from "../job.ts";
 import type { BackupStore } from "../store/store.ts";
 import { MutationSender } from "./mutation-sender.ts";
@@ -123,9 +123,12 @@ async function warningsAbout(
   untilMs: number,
 ): Promise<readonly string[]> {
   const warnings: string[] = [];
-  const deletion = events.findLast(({ timeMs }) => timeMs < untilMs);
-  if (deletion !== undefined) {
-    const { kind, keyspace, timeMs } = deletion;
+  const last = events.findLast(({ timeMs }) => timeMs < untilMs);
+  if (last !== undefined) {
+    // FLUSHALL reaches the databases one by one.
+    const { kind, keyspace, timeMs } = events.find(
+      (event) => event.kind === last.kind && event.timeMs >= last.timeMs - FLUSH_SPAN_MS,
+    )!;
     warnings.push(
       `this includes the ${kind} of keyspace ${keyspace}; to leave it out, use --until ${formatTime(timeMs)}`,
     );

@@ -3,9 +3,11 @@ import type { SnapshotRow } from "../../../protocol/backup-rows.ts";
 import { ByteWriter } from "../../../protocol/cbor.ts";
 import type { KeyspaceId } from "../../../protocol/ids.ts";
 import { isKeyMutation, type Mutation } from "../../../protocol/mutations.ts";
+import { shardsIn } from "../../../protocol/shard-range.ts";
+import { deadlineOnWall } from "../../data/deadlines.ts";
 import { NO_EVENT } from "../../data/transaction.ts";
 import type { Backup } from "../format/backups.ts";
-import type { SavedRecords } from "../format/manifest.ts";
+import type { GroupHead, SavedRecords } from "../format/manifest.ts";
 import { archivedChanges, leaderlessRecords, type OnBytes, snapshotRows } from "../format/reader.ts";
 import type { MutationSender } from "./mutation-sender.ts";
 import { SendWindow } from "./send-window.ts";
@@ -34,7 +36,7 @@ export async function sendSnapshots(
       for (const row of rows) {
         if (!live.has(row.keyspace)) continue;
         if (row.kind === "value") keys++;
-        sender.add(mutationOf(row));
+        sender.add(onWallClock(mutationOf(row), group));
       }
       await sender.room();
     }
@@ -50,6 +52,7 @@ export async function sendChanges(
 ): Promise<number> {
   let writes = 0;
   let lastMs = untilMs;
+  const groups = backup.manifest.groups.flatMap((group) => shardsIn(group.shards).map(() => group));
   sender.beginReplay();
   for await (const changes of archivedChanges(backup, onBytes)) {
     for (const change of changes) {
@@ -62,7 +65,8 @@ export async function sendChanges(
       for (const mutation of change.mutations) {
         if (mutation.kind === "notify" || !live.has(mutation.keyspace)) continue;
         if (sender.spansGroups(mutation)) await sender.copyBetweenGroups(mutation);
-        else sender.add(isKeyMutation(mutation) ? { ...mutation, event: NO_EVENT } : mutation);
+        else if (!isKeyMutation(mutation)) sender.add(mutation);
+        else sender.add(onWallClock({ ...mutation, event: NO_EVENT }, groups[mutation.shard]!));
       }
     }
     await sender.room();
@@ -93,6 +97,12 @@ export async function sendRecords(
   }
   await window.drain();
   return count;
+}
+
+/** Deadlines are in the time of the original's log, which is ahead after its clock was set back. */
+function onWallClock(mutation: Mutation, { clockMs, wallMs }: GroupHead): Mutation {
+  if (!("deadline" in mutation) || clockMs <= wallMs) return mutation;
+  return { ...mutation, deadline: deadlineOnWall(mutation.deadline, clockMs, wallMs) };
 }
 
 function mutationOf(row: SnapshotRow): Mutation {
