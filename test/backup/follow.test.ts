@@ -225,3 +225,17 @@ test("a restore without a time takes the archive, not a later snapshot that cove
   const { manifest } = await following.stop();
   expect((await findBackup(store)).manifest.id).toBe(manifest.id);
 });
+
+test("the time of a drop brings the keyspace back, although its name was used again before the drop was noticed", async () => {
+  await using cluster = await startCluster();
+  const { client, store } = cluster;
+  await client.createKeyspace("orders");
+  const { manifest } = await (await startFollowing(client, store)).stop();
+  await client.dropKeyspace("orders");
+  await client.createKeyspace("orders");
+  await (await client.keyspace("orders")).put("k", "new");
+  await moment();
+  await client.createKeyspace("carts");
+  const { events, catalogAt } = await verifyBackup(await (await startFollowing(client, store)).stop());
+  expect(catalogAt(events[0]!.timeMs - 1).keyspaces.live).toEqual(manifest.catalog.keyspaces.live);
+});

@@ -103,7 +103,12 @@ class History {
     return this.catalogs.slice(1).flatMap(({ keyspaces, timeMs }, previous) => {
       const kept = new Set(keyspaces.live.map(({ id }) => id));
       const dropped = this.catalogs[previous]!.keyspaces.live.filter(({ id }) => !kept.has(id));
-      return dropped.map(({ name }) => ({ kind: "drop", keyspace: name, timeMs }) as const);
+      return dropped.map(({ name }): DeletionEvent => {
+        // The first write to a new keyspace of that name proves the drop, and `catalogAt` has the new one from then on.
+        const successor = keyspaces.live.find((keyspace) => keyspace.name === name);
+        const replacedMs = (successor && this.#firstWriteMs.get(successor.id)) ?? timeMs;
+        return { kind: "drop", keyspace: name, timeMs: Math.min(timeMs, replacedMs) };
+      });
     });
   }
 
