@@ -6,12 +6,13 @@ export interface SampleKey {
   readonly keyspace: string;
   readonly key: Uint8Array;
   readonly type: string;
-  /** Of a string. */
+  /** Only of a short string. */
   readonly value: Uint8Array | undefined;
   readonly expiresAtMs: number | undefined;
 }
 
 const SAMPLE_KEYS = 10;
+const SAMPLE_BYTES_MAX = 1024;
 
 /** What an import has done, or would do. */
 export class ImportTally {
@@ -39,7 +40,7 @@ export class ImportTally {
         keyspace,
         key,
         type,
-        value: value.type === "string" ? value.bytes : undefined,
+        value: value.type === "string" && value.bytes.length <= SAMPLE_BYTES_MAX ? value.bytes : undefined,
         expiresAtMs,
       });
     let types = this.keyspaces.get(keyspace);

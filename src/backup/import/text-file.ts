@@ -1,6 +1,6 @@
 /** Reads a text file of any size in the encoding in which it was saved. */
 import { isAscii, isUtf8 } from "node:buffer";
-import type { FileHandle } from "../../env/env.ts";
+import { FileError, type FileHandle } from "../../env/env.ts";
 import { encodingOf } from "../../lib/text-encoding.ts";
 import { checkpoints, type Job, JobError } from "../job.ts";
 
@@ -45,6 +45,9 @@ export async function* readText(path: string, job: Job, encoding?: string): Asyn
       job.progress.advance(block.length);
     }
     yield decode();
+  } catch (error) {
+    if (!(error instanceof FileError && ["ESPIPE", "EISDIR"].includes(error.code))) throw error;
+    throw new JobError("BAD_INPUT", `${path} is a directory or a pipe; the import needs a regular file`);
   } finally {
     file.close();
   }

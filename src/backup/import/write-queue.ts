@@ -51,6 +51,8 @@ export class WriteQueue {
     this.#openBytes += item.key.length + (value instanceof Uint8Array ? value : value.payload).length;
     this.#openKeys += weightOf(write);
     if (this.#openKeys < ROUND_KEYS && this.#openBytes < ROUND_BYTES) return undefined;
+    // A large value is in memory several times.
+    if (this.#openBytes > 2 * ROUND_BYTES) return this.flush();
     this.#send();
     return this.#wait(ROUNDS_IN_FLIGHT - 1);
   }

@@ -16,7 +16,6 @@ import { chosenFormat, chosenKeyspace, formatOption } from "./file-formats.ts";
 import { SERVER_OPTIONS, serverSource } from "./import-server.ts";
 
 const SAMPLE_COLUMNS = 36;
-const SAMPLE_BYTES_MAX = 1024;
 
 export const IMPORT_COMMAND: Command<JobAction> = {
   name: "import",
@@ -129,7 +128,7 @@ function importReply(tally: ImportTally, isDryRun: boolean): Reply {
         ? sample.map((one) => ({
             ...one,
             key: bytesAsJson(one.key),
-            value: one.value && bytesAsJson(one.value.subarray(0, SAMPLE_BYTES_MAX)),
+            value: one.value && bytesAsJson(one.value),
           }))
         : undefined,
     }),
