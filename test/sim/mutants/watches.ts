@@ -88,7 +88,10 @@ const MUTANTS: readonly Mutant[] = [
     "else this.#askOthers(replica.members, request, response, sink, id);",
     "else sink.reply(id, response);",
   ),
-  mutant("silent-replicas-count-as-compacted", ROUTER, "isGone ? compacted : NO_RESPONSE", "compacted"),
+  {
+    ...mutant("silent-replicas-count-as-compacted", ROUTER, "isGone ? compacted : NO_RESPONSE", "compacted"),
+    test: ["src/routing/feed-router.test.ts", "only if a majority"],
+  },
   // The page goes on with the parent's entries after the split, and the child continues after those.
   {
     name: "parent-reports-progress-for-its-child",
