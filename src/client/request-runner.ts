@@ -675,7 +675,8 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
   #error(call: Call, code: ErrorName): FlotillaError {
     // NOT_AN_INTEGER is the result of the execution, and the shard answers all attempts with it: so nothing was written.
     const outcome: Outcome = call.mayHaveHappened && code !== "NOT_AN_INTEGER" ? "unknown" : "notDone";
-    const consequence = call.isWrite ? `; ${outcomeInWords(outcome)}` : "";
+    const words = outcomeInWords(outcome);
+    const consequence = call.isWrite && !call.problem.endsWith(words) ? `; ${words}` : "";
     return new FlotillaError(code, `${failureOf(call, call.problem)}${consequence}`, outcome);
   }
 }

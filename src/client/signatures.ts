@@ -9,6 +9,7 @@ import {
   listOf,
   nullable,
   oneOf,
+  onlyOptionsOf,
   optional,
   optionsOf,
   type Parser,
@@ -61,11 +62,13 @@ const levels = { read: quorumLevel, write: quorumLevel };
 const read = { key, options: ignoringIndex(optionsOf<ReadOptions>({ consistency }, SYNONYMS)) };
 const command = { args: listOf(commandArgument), options: optionsOf<CommandOptions>({ signal }) };
 const replicaChange = { node, options: optionsOf({ shard }) };
-const writeOptions = optionsOf<WriteOptions>(quorumWrite, SYNONYMS);
+const writeOptions = withoutFence(optionsOf<WriteOptions>(quorumWrite, SYNONYMS));
 const expiryOptions = optionsOf<ExpiryOptions>(expiry, SYNONYMS);
-const putOptions = optionsOf<PutOptions & WriteOptions>(
-  { condition: nullable(oneOf("always", "ifAbsent", "ifPresent")), ...expiry, ...quorumWrite },
-  SYNONYMS,
+const putOptions = withoutFence(
+  optionsOf<PutOptions & WriteOptions>(
+    { condition: nullable(oneOf("always", "ifAbsent", "ifPresent")), ...expiry, ...quorumWrite },
+    SYNONYMS,
+  ),
 );
 const snapshotOptions = optionsOf<SnapshotOptions>({
   leaseMs: nullable(integer(1, SNAPSHOT_LEASE_MS_MAX)),
@@ -112,7 +115,7 @@ export const SIGNATURES = {
   compareAndRun: { request: conditionalOperations },
   transaction: {
     body: callback,
-    options: optionsOf<TransactionOptions>({ attemptsMax: integer(1), fence: comparison }),
+    options: onlyOptionsOf<TransactionOptions>({ attemptsMax: integer(1), fence: comparison }),
   },
   lock: {
     name: text,
@@ -190,3 +193,12 @@ export const SIGNATURES = {
   transferLeader: { to: node, options: optionsOf({ shard, address }) },
   recover: { address, lost: listOf(node), groups: listOf(integer(0, SHARDS_MAX)) },
 } satisfies Record<string, Record<string, Parser>>;
+
+/** A write that only warned about its fence would succeed after the lock is lost. */
+function withoutFence<T>(parse: Parser<T>): Parser<T> {
+  return (given, name, method) => {
+    const fence = (given as { readonly fence?: { readonly key?: unknown } } | undefined)?.fence;
+    if (fence?.key === undefined) return parse(given, name, method);
+    throw new ArgumentError(name, "without a fence, which only transaction and compareAndRun check", "one");
+  };
+}

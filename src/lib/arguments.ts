@@ -125,6 +125,27 @@ export function optionsOf<Options>(
   };
 }
 
+/** As `optionsOf`, but an unknown option is an error. For options whose absence would go unnoticed and cause harm. */
+export function onlyOptionsOf<Options>(
+  parsers: OptionParsers<Options>,
+  synonyms: Synonyms = {},
+): Parser<Options | undefined> {
+  const known = Object.keys(parsers);
+  const parse = optionsOf(parsers, synonyms);
+  return (value, name, method) => {
+    const given = value ? record(value, name, method) : {};
+    const unknown = Object.keys(given).find(
+      (option) => !known.includes(option) && given[option] !== undefined,
+    );
+    if (unknown === undefined) return parse(value, name, method);
+    throw new ArgumentError(
+      name,
+      "an object of known options",
+      `${quoted(unknown)}; ${adviceOn(unknown, known, synonyms)}`,
+    );
+  };
+}
+
 /** For methods that can be callbacks, as in `keys.map(store.get, store)`: an index or a falsy value means no options. */
 export function ignoringIndex<T>(parse: Parser<T>): Parser<T | undefined> {
   return (value, name, method) =>

@@ -17,6 +17,8 @@ const REFUSALS = [
   "BAD_REQUEST",
   "TOO_LARGE",
   "NOT_AN_INTEGER",
+  // The samples of commands use the same key as those of strings.
+  "WRONG_TYPE",
   "CROSS_SHARD",
   "CONFLICT",
   "NO_KEYSPACE",

@@ -194,6 +194,33 @@ test("a grant that arrives after the time to live is not used", async () => {
   expect(lock.signal.aborted).toBe(false);
 });
 
+test("the signal aborts when the lock's key is deleted, long before the next renewal", async () => {
+  const lock = await store.lock("deleted", LONG);
+  await store.delete(lock.fence.key);
+  expect(await aborted(lock)).toMatchObject(LOST);
+});
+
+test("a fence in the wrong place is an error, and not an unfenced write", async () => {
+  await using lock = await store.lock("misplaced", LONG);
+  const { fence } = lock;
+  for (const call of [
+    () => store.put("misplaced", "1", { fence } as object),
+    () => store.increment("misplaced", 1, { fence } as object),
+    () => store.transaction((tx) => tx.put("misplaced", "1"), fence as object),
+  ])
+    await expect(call()).rejects.toMatchObject({ code: "BAD_REQUEST" });
+  expect(await store.exists("misplaced")).toBe(false);
+});
+
+test("a transaction does not commit what it has concluded from a failed read", async () => {
+  await store.command(["SADD", "{failed}set", "a"]);
+  const committed = store.transaction(async (tx) => {
+    tx.put("{failed}copy", (await tx.getText("{failed}set").catch(() => "a collection"))!);
+  });
+  await expect(committed).rejects.toMatchObject({ code: "WRONG_TYPE" });
+  expect(await store.exists("{failed}copy")).toBe(false);
+});
+
 test.each(["", "a{b", "{}a", "a}"])("the name %j is refused", async (name) => {
   await expect(store.lock(name)).rejects.toMatchObject({ code: "BAD_REQUEST" });
 });

@@ -35,15 +35,8 @@ export async function untilReplaced(
   signal: AbortSignal | undefined,
 ): Promise<void> {
   const watcher = store.watch({ key, signal });
-  // While the cluster is down, a watcher keeps trying to start.
-  let abort = (): void => undefined;
-  const aborted = new Promise<void>((resolve) => {
-    abort = resolve;
-  });
-  signal?.addEventListener("abort", abort);
-  if (signal?.aborted) abort();
   try {
-    await Promise.race([watcher.ready, aborted]);
+    await untilAborted(watcher.ready, signal);
     if (signal?.aborted || (await store.getText(key)) !== value) return;
     // A renewal writes the same value again.
     for await (const event of watcher) if (event.valueText !== value) return;
@@ -51,7 +44,15 @@ export async function untilReplaced(
     // The caller reads the key again, so it needs no history.
     if (!signal?.aborted && (error as FlotillaError).code !== "COMPACTED") throw error;
   } finally {
-    signal?.removeEventListener("abort", abort);
     watcher.close();
   }
+}
+
+/** Settles like `work`, or resolves when the signal aborts. */
+export function untilAborted(work: Promise<unknown>, signal: AbortSignal | undefined): Promise<unknown> {
+  return new Promise((resolve, reject) => {
+    signal?.addEventListener("abort", resolve);
+    if (signal?.aborted) resolve(undefined);
+    work.then(resolve, reject).finally(() => signal?.removeEventListener("abort", resolve));
+  });
 }

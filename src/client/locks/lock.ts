@@ -10,7 +10,7 @@ import { FlotillaError } from "../errors.ts";
 import type { RequestRunner } from "../request-runner.ts";
 import type { Comparison, Operation } from "../transactions/compare-and-run.ts";
 import { Lease, type LeaseRunner } from "./lease.ts";
-import { type LockStore, lockKeyOf, untilReplaced } from "./lock-keys.ts";
+import { type LockStore, lockKeyOf, untilAborted, untilReplaced } from "./lock-keys.ts";
 
 export interface Lock extends AsyncDisposable {
   /** Higher than that of every earlier holder of this lock. */
@@ -33,6 +33,8 @@ export interface LockOptions {
 type Runner = LeaseRunner & Pick<RequestRunner, "drawToken">;
 
 const TTL_MS = 10_000;
+/** A caller that gives up may close its client next, so it first gets this long to leave the queue. */
+const CLEANUP_MS = 500;
 /** The value of a waiter's key while it waits. */
 const WAITING = "";
 /** How often a lock may arrive with less than half of its time left. */
@@ -63,8 +65,24 @@ export class LockRequest {
     this.#ownKey = this.#keyOfWaiter(this.#id);
   }
 
+  /** The signal ends the wait, also while the cluster does not respond. The keys are then cleaned up in the background. */
   async acquire(): Promise<Lock> {
-    this.#throwIfAborted();
+    const signal = this.#signal;
+    throwIfAborted(signal);
+    const acquiring = this.#acquire();
+    await untilAborted(acquiring, signal);
+    if (signal?.aborted) {
+      await new Promise<void>((resolve) => {
+        const timer = this.#runner.timer(CLEANUP_MS, resolve);
+        const cleanup = acquiring.then((lock) => lock.release()).catch(() => undefined);
+        void cleanup.then(() => timer.cancel()).then(resolve);
+      });
+    }
+    throwIfAborted(signal);
+    return acquiring;
+  }
+
+  async #acquire(): Promise<Lock> {
     try {
       return (await this.#takeOrEnqueue()) ?? (await this.#wait());
     } catch (error) {
@@ -142,6 +160,11 @@ export class LockRequest {
 
   #hold(fencingToken: number, sentMs: number): Lock {
     const lease = new Lease(this.#runner, this.#ttlMs, sentMs, () => this.#renew(this.#key, this.#id));
+    // A deletion would otherwise go unnoticed until the next renewal. If this watch fails, the lease still holds.
+    this.#until(this.#key, (value) => value !== this.#id, lease.signal).then(
+      () => lease.end("the lock has expired or was deleted"),
+      () => undefined,
+    );
     const release = (): Promise<void> => {
       lease.end("the lock was released");
       return this.#deleteIfOwn(this.#key);
@@ -168,12 +191,16 @@ export class LockRequest {
   }
 
   /** Waits until the key is missing or its value `isAwaited`, and returns the value. */
-  async #until(key: string, isAwaited: (value: string) => boolean): Promise<string | undefined> {
+  async #until(
+    key: string,
+    isAwaited: (value: string) => boolean,
+    signal = this.#signal,
+  ): Promise<string | undefined> {
     for (;;) {
-      this.#throwIfAborted();
+      throwIfAborted(signal);
       const value = await this.#store.getText(key);
       if (value === undefined || isAwaited(value)) return value;
-      await untilReplaced(this.#store, key, value, this.#signal);
+      await untilReplaced(this.#store, key, value, signal);
     }
   }
 
@@ -193,11 +220,11 @@ export class LockRequest {
   #keyOfWaiter(id: string): string {
     return `${this.#key}:${id}`;
   }
+}
 
-  #throwIfAborted(): void {
-    if (this.#signal?.aborted)
-      throw new FlotillaError("TIMEOUT", "lock: the signal ended the wait", "notDone", {
-        cause: this.#signal.reason,
-      });
-  }
+function throwIfAborted(signal: AbortSignal | undefined): void {
+  if (signal?.aborted)
+    throw new FlotillaError("TIMEOUT", "lock: the signal ended the wait", "notDone", {
+      cause: signal.reason,
+    });
 }

@@ -77,7 +77,8 @@ export async function runTransaction<T>(
       throw outcome.error;
     }
     if (fence !== undefined && !(await holds(keys, fence))) {
-      const message = "transaction: the lock of its fence is no longer held; nothing was changed";
+      const message =
+        "transaction: the lock of its fence is no longer held, or belongs to another keyspace; nothing was changed";
       throw atCaller(new FlotillaError("LOCK_LOST", message, "notDone"), undefined);
     }
     if (number >= attemptsMax) {
@@ -104,6 +105,8 @@ class Attempt implements Transaction {
   readonly #comparisons: KeyComparison[] = [];
   /** By key: the last write. */
   readonly #writes = new Map<string, KeyOperation>();
+  /** No comparison can validate what the function has concluded from this error. */
+  #failedRead: unknown;
   #isOver = false;
 
   constructor(keys: KeyRunner, snapshot: Snapshot) {
@@ -147,6 +150,7 @@ class Attempt implements Transaction {
   /** Validates the reads, and with `commits` applies the writes. After a conflict, returns the snapshot for the next attempt. */
   async finish(commits: boolean, fence: KeyComparison | undefined): Promise<Snapshot | undefined> {
     this.#isOver = true;
+    if (commits && this.#failedRead !== undefined) throw this.#failedRead;
     const compare = this.#comparisons.concat(fence ?? []);
     const success = commits ? [...this.#writes.values()] : [];
     if (success.length === 0 && fence === undefined) {
@@ -192,11 +196,16 @@ class Attempt implements Transaction {
 
   async #read(key: Uint8Array, name: string): Promise<Uint8Array | undefined> {
     const request = { kind: "getWithRevision", key, consistency: "linearizable" } as const;
-    const found =
-      this.#snapshot.get(name) ??
-      (await this.#keys.run(request, REVISED_VALUE, { slot: this.#keys.slotOf(key) }));
-    this.#comparisons.push(unchanged(key, found));
-    return found.value;
+    try {
+      const found =
+        this.#snapshot.get(name) ??
+        (await this.#keys.run(request, REVISED_VALUE, { slot: this.#keys.slotOf(key) }));
+      this.#comparisons.push(unchanged(key, found));
+      return found.value;
+    } catch (error) {
+      this.#failedRead ??= error;
+      throw error;
+    }
   }
 
   #parse<T>(method: string, parse: (method: string) => T): T {
