@@ -1,5 +1,6 @@
 import { encodeObject } from "../../protocol/cbor-object.ts";
 import { featuresAt } from "../../protocol/features.ts";
+import { historyOf } from "../../protocol/feed-history.ts";
 import type { NodeId } from "../../protocol/ids.ts";
 import { requiredIn } from "../../protocol/requirements.ts";
 import { Administrators } from "../cluster/access/administrators.ts";
@@ -30,7 +31,6 @@ import {
 } from "../settings/config.ts";
 import { ChangeFeed } from "../shard/feed/change-feed.ts";
 import { DEFAULT_FEED_SIZES } from "../shard/feed/feed-sizes.ts";
-import { historyOf } from "../shard/feed/history.ts";
 import { leaderAgeMs } from "../shard/feed/leader-age.ts";
 import { LogStore } from "../shard/log/log-store.ts";
 import { PauseDetector } from "../shard/read/pause-detector.ts";

@@ -17,7 +17,6 @@ import { RaftMode } from "../routing/raft-mode.ts";
 import { Router } from "../routing/router.ts";
 import { DEFAULT_LIMITS } from "../settings/config.ts";
 import type { ChangeFeed } from "../shard/feed/change-feed.ts";
-import { historyOf } from "../shard/feed/history.ts";
 import type { Components } from "./components.ts";
 import { createQuorumMode } from "./leaderless.ts";
 import type { Services } from "./services.ts";
@@ -127,7 +126,6 @@ export function buildRouter(
       self: id,
       host,
       feed: dependencies.feed,
-      history: () => historyOf(membership.metadata),
       mode: raftMode,
       network: services.peers,
     }),

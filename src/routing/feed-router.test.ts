@@ -39,7 +39,6 @@ function responseWith(...others: readonly ClientResponse[]): string | undefined 
     self: nodes[0]!,
     host: { group: () => ({ isLeader: true, members }) as unknown as Replica },
     feed: { read: (_replica, _request, sink, id) => sink.reply(id, COMPACTED) },
-    history: () => "",
     mode: { nodeFor: unused, relayFor: unused, refused: unused, redirect: unused },
     network: { forward: (node, _request, sink, id) => sink.reply(id, others[nodes.indexOf(node) - 1]!) },
   });

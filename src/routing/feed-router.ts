@@ -7,7 +7,6 @@ import type { PeerNetwork } from "../../protocol/peer-network.ts";
 import type { ReplySink, Routing } from "../../protocol/request-handler.ts";
 import { majority } from "../raft/quorum.ts";
 import type { ChangeFeed } from "../shard/feed/change-feed.ts";
-import { validateHistory } from "../shard/feed/history.ts";
 import type { Replica } from "../shard/replica.ts";
 import type { ReplicaHost } from "../shard/replica-host.ts";
 import type { RaftMode } from "./raft-mode.ts";
@@ -16,7 +15,6 @@ export interface FeedRouterDependencies {
   readonly self: NodeId;
   readonly host: Pick<ReplicaHost, "group">;
   readonly feed: Pick<ChangeFeed, "read">;
-  readonly history: () => string;
   readonly mode: Pick<RaftMode, "nodeFor" | "relayFor" | "refused" | "redirect">;
   readonly network: Pick<PeerNetwork, "forward">;
 }
@@ -39,11 +37,9 @@ export class FeedRouter {
   }
 
   execute(request: Changes, sink: ReplySink, requestId: number, routing: Routing): void {
-    const { host, feed, history } = this.#deps;
-    const error = validateHistory(request.history, history());
+    const { host, feed } = this.#deps;
     const replica = host.group(groupOfShard(request.from.shards.first));
-    if (error !== undefined) sink.reply(requestId, error);
-    else if (request.isFallback) {
+    if (request.isFallback) {
       if (replica === undefined) sink.reply(requestId, NO_REPLICA);
       else feed.read(replica, request, sink, requestId);
     } else if (replica?.isLeader) {

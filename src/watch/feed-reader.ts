@@ -4,7 +4,9 @@
  *
  * A page that ends with a split names the parent's smaller range. The other shards continue at the same index, in the child's log.
  */
+
 import { ERRORS } from "../../protocol/errors.ts";
+import { validateHistory } from "../../protocol/feed-history.ts";
 import type { ChangePage, FeedPosition, KeyFilter } from "../../protocol/feed-messages.ts";
 import type { ShardId } from "../../protocol/ids.ts";
 import { hasShard, shardRange } from "../../protocol/shard-range.ts";
@@ -56,6 +58,7 @@ export class FeedReader implements TokenContent {
   readonly #selection: FeedSelection;
   readonly #streams: Stream[];
   readonly #arrivals: Arrival[] = [];
+  #listing: Stream | undefined;
   #queuedBytes = 0;
   /** Its last page has ended inside a transaction, so the pages of other groups must wait. */
   #unfinished: Stream | undefined;
@@ -85,7 +88,7 @@ export class FeedReader implements TokenContent {
 
   /** Yields the pages of each group in order. Yields `undefined` after each page, when `positions` includes it. */
   async *pages(): AsyncGenerator<Delivery | undefined, void> {
-    for (const stream of this.#streams) void this.#fetch(stream);
+    this.#continue(this.#streams);
     try {
       while (!this.#isClosed) {
         const arrival = this.#takeArrival();
@@ -100,10 +103,10 @@ export class FeedReader implements TokenContent {
         if (page === undefined) void this.#fetch(stream);
         else {
           this.#queuedBytes -= page.body.length;
-          this.history = page.history;
+          this.history ||= page.history;
           this.#unfinished = page.isCut ? stream : undefined;
           yield { at: this.#streams.indexOf(stream), page, isReset: stream.isReset };
-          for (const next of this.#advance(stream, page)) void this.#fetch(next);
+          this.#continue(this.#advance(stream, page));
           yield undefined;
         }
       }
@@ -117,6 +120,14 @@ export class FeedReader implements TokenContent {
     if (unfinished === undefined) return this.#arrivals.shift();
     const at = this.#arrivals.findIndex((arrival) => "error" in arrival || arrival.stream === unfinished);
     return at < 0 ? undefined : this.#arrivals.splice(at, 1)[0];
+  }
+
+  /** Requests the next pages. Groups are listed one at a time, so that no snapshot waits for the keys of all others. */
+  #continue(streams: readonly Stream[]): void {
+    for (const stream of streams) if (stream.position.index !== UNLISTED) void this.#fetch(stream);
+    if (this.#listing !== undefined && !streams.includes(this.#listing)) return;
+    this.#listing = this.#streams.find(({ position }) => position.index === UNLISTED);
+    if (this.#listing !== undefined) void this.#fetch(this.#listing);
   }
 
   /** Moves a stream past its page. Returns the streams that continue it. */
@@ -146,9 +157,9 @@ export class FeedReader implements TokenContent {
   async #fetch(stream: Stream): Promise<void> {
     try {
       let page = await this.#request(stream);
-      // A later page of a list is kept, because its snapshot may end before its turn.
+      // A page of a list is kept, because its snapshot may end before its turn.
       const mayDrop =
-        this.#queuedBytes >= QUEUED_BYTES_MAX && stream.cursor.length === 0 && stream !== this.#unfinished;
+        this.#queuedBytes >= QUEUED_BYTES_MAX && stream !== this.#listing && stream !== this.#unfinished;
       if (mayDrop && page?.body.length !== 0) page = undefined;
       this.#queuedBytes += page?.body.length ?? 0;
       this.#arrivals.push({ stream, page });
@@ -178,8 +189,9 @@ export class FeedReader implements TokenContent {
   async #list({ position, cursor }: Stream): Promise<ChangePage> {
     const { filter, shard = position.shards.first } = this.#selection;
     const page = await this.#source.start({ kind: "watchStart", shard, ...filter!, cursor });
-    if (page.history === this.history) return page;
-    throw this.#source.errorOf("COMPACTED", "the cluster was recovered or restored; watch again");
+    const error = validateHistory(this.history, page.history);
+    if (error === undefined) return page;
+    throw this.#source.errorOf(error.error, error.message);
   }
 
   #changes({ position, isFirst }: Stream): Promise<ChangePage> {

@@ -34,10 +34,14 @@ export class Watch {
     const { filter, after, initial } = request;
     const slot = source.keyspaceSlot ?? slotOfFilter(filter);
     const shard = slot === undefined ? undefined : shardOfSlot(slot, shardCountOf(source));
-    if (after !== undefined) return new Watch(source, request, shard, parseToken(source, after, shard));
+    const resumed = after === undefined ? undefined : parseToken(source, after, shard);
     const { history, positions } = await currentPositions(source, filter, shard);
+    if (resumed?.history === history && isAhead(resumed.positions, positions)) {
+      const message = "the token is ahead of the cluster, whose data may have been replaced by an older copy";
+      throw source.errorOf("COMPACTED", `${message}; watch again with the current keys`);
+    }
     const start = initial ? positions.map((position) => ({ ...position, index: UNLISTED })) : positions;
-    return new Watch(source, request, shard, { history, positions: start });
+    return new Watch(source, request, shard, resumed ?? { history, positions: start });
   }
 
   private constructor(
@@ -127,6 +131,12 @@ function parseToken(source: FeedSource, token: string, shard: ShardId | undefine
   const coversAll = covered.first === 0 && covered.end === shardCountOf(source);
   if (shard === undefined ? coversAll : hasShard(covered, shard)) return content;
   throw source.errorOf("BAD_REQUEST", "the token belongs to a watch of other keys, or to another cluster");
+}
+
+function isAhead(positions: readonly FeedPosition[], current: readonly FeedPosition[]): boolean {
+  return current.some(({ shards, index }) =>
+    positions.some((position) => hasShard(position.shards, shards.first) && position.index > index),
+  );
 }
 
 async function currentPositions(

@@ -127,6 +127,16 @@ test("watchers that never read cost the node bounded memory, and lose nothing", 
   for (const raw of [binary.raw, ...streams]) raw.close();
 }, 60_000);
 
+test("an EventSource gets a retryable error as an event, so that it reconnects", async () => {
+  using watcher = store.watch({ key: "k" });
+  await watcher.ready;
+  // The node takes a later epoch for one that it has not learned of yet, and gives up after five seconds.
+  await using events = await stream(`key=k&after=${watcher.token!.replace(/\.0-(?=\w+$)/, ".1-")}`, {
+    accept: "text/event-stream",
+  });
+  expect(await events.next()).toMatchObject({ event: "problem", data: { code: "UNAVAILABLE" } });
+}, 20_000);
+
 test("a node stops although a stream is open", async () => {
   await using _open = await stream("");
   expect(await node.kill("SIGTERM")).toMatchObject({ code: 0 });

@@ -1,10 +1,15 @@
 import { afterAll, describe, expect, test } from "bun:test";
+import { keyspaceId } from "../../protocol/ids.ts";
 import { VALUE_BYTES_MAX } from "../../protocol/limits.ts";
-import { type Client, connect, type WatchEvent, type Watcher } from "../../src/client/client.ts";
+import { RestoreTarget } from "../../src/backup/restore/target.ts";
+import { connect, type WatchEvent, type Watcher } from "../../src/client/client.ts";
+import { Client } from "../../src/client/cluster-client.ts";
+import { decodeToken } from "../../src/watch/token.ts";
 import { eventually } from "../support/eventually.ts";
 import { keyPerShard } from "../support/server/groups.ts";
-import { type MemoryNodeOptions, startMemoryNodes } from "../support/server/memory-node.ts";
+import { type MemoryNode, type MemoryNodeOptions, startMemoryNodes } from "../support/server/memory-node.ts";
 import { RespClient } from "../support/server/resp-client.ts";
+import { testJob } from "../support/test-job.ts";
 
 async function startCluster(count: number, options: MemoryNodeOptions) {
   const nodes = await startMemoryNodes(count, options);
@@ -158,15 +163,105 @@ describe("the current keys", () => {
   });
 });
 
+test("groups are listed one at a time, and other groups wait for the rest of a transaction", async () => {
+  await using own = await startCluster(1, { shards: 2, groups: 2 });
+  const keys = keyPerShard(2).flatMap((tag) => Array.from({ length: 3000 }, (_, n) => `{${tag}}${n}`));
+  await own.store.putMany(keys.map((key) => [key, "1"]));
+  using watcher = own.store.watch({ initial: true });
+  const tags = (await take(watcher, 6001)).map(({ keyText }) => keyText.split("}")[0]);
+  expect(tags.filter((tag, i) => tag !== tags[i - 1])).toHaveLength(3);
+
+  await own.store.batch([
+    [keys[0]!, new Uint8Array(5 * 1024 * 1024)],
+    [keys[1]!, "2"],
+  ]);
+  const events = await take(watcher, 1);
+  await own.store.put(keys.at(-1)!, "2");
+  events.push(...(await take(watcher, 2)));
+  expect(events.map(({ keyText }) => keyText)).toEqual([keys[0]!, keys[1]!, keys.at(-1)!]);
+}, 20_000);
+
+test("a quiet key resumes from a follower if the leader has compacted its log", async () => {
+  let started = 0;
+  await using own = await startCluster(3, {
+    // Only n1 has a short history.
+    get logBytesMax() {
+      return started++ === 0 ? 1024 : 1e8;
+    },
+    engine: { memtableBytes: 16 * 1024 },
+  });
+  await own.store.transferLeader("n1", { shard: 0 });
+  using first = own.store.watch({ key: "quiet" });
+  await first.ready;
+  const { history, positions } = decodeToken(first.token!)!;
+  const filters = [{ key: Buffer.from("quiet"), isPrefix: false }];
+  const request = { kind: "changes", history, from: positions[0]!, filters, waitMs: 0 } as const;
+  const { handler } = own.nodes[0]!;
+  await eventually(
+    "n1 has compacted the position",
+    10_000,
+    async () => {
+      await own.store.put("busy", new Uint8Array(4096));
+      return handler.send({ ...request, isFallback: true }, "changes").then(
+        () => false,
+        (error) => /too old/.test(error.message),
+      );
+    },
+    100,
+  );
+  const { next } = await handler.send({ ...request, isFallback: false }, "changes");
+  expect(next.index).toBeGreaterThan(request.from.index);
+}, 20_000);
+
 describe("errors", () => {
   test.each([
     [{ key: "a", prefix: "a" }, "BAD_REQUEST", "either key or prefix"],
+    [{ revision: 3 } as object, "BAD_REQUEST", "did you mean after?"],
+    [{ after: "0.8-0-0.0-0123456789ab" }, "COMPACTED", "belongs to another cluster"],
     [{ after: "17" }, "BAD_REQUEST", "is not the token of a watch"],
     [{ after: "0.4-2-0.0-0123456789ab" }, "BAD_REQUEST", "a watch of other keys"],
     [{ after: "0.8-2-0.0-0123456789ab" }, "COMPACTED", "belongs to another cluster"],
   ])("%j", async (options, code, message) => {
     const failure = { code, message: expect.stringContaining(message) };
     await expect(take(store.watch(options), 1)).rejects.toMatchObject(failure);
+  });
+
+  test("a token that is ahead of the cluster is refused", async () => {
+    using watcher = await started(store, { key: "k" });
+    const after = watcher.token!.replace(/-\d+-/, "-99999999-");
+    await expect(store.watch({ key: "k", after }).ready).rejects.toThrow("ahead of the cluster");
+  });
+
+  test("a new epoch ends a watch that waits", async () => {
+    await using own = await startCluster(1, { shards: 4, groups: 1 });
+    using watcher = await started(own.store, {});
+    const { requests } = own.store.counts;
+    const next = take(watcher, 1).catch(({ code }) => code);
+    await eventually("the watcher waits", 5000, () => own.store.counts.requests >= requests + 2);
+    const catalog = {
+      shards: 4,
+      isPinned: false,
+      nextKeyspace: keyspaceId(1),
+      keyspaces: [],
+      users: [],
+      libraries: [],
+    };
+    await new RestoreTarget(Client.runnerOf(own.store), testJob()).begin(catalog, 10);
+    expect(await next).toBe("COMPACTED");
+  });
+
+  test("a signal ends a loop and the wait for a lock while the cluster is down", async () => {
+    const [{ node, port }] = (await startMemoryNodes(1)) as [MemoryNode];
+    using patient = await connect(`127.0.0.1:${port}`, { requestTimeoutMs: 600_000 });
+    await node.stop();
+    const stop = new AbortController();
+    const { signal } = stop;
+    const results = Promise.allSettled([
+      Array.fromAsync(patient.watch({ signal })),
+      patient.lock("a", { signal }),
+    ]);
+    stop.abort();
+    expect(await results).toMatchObject([{ value: [] }, { reason: { code: "TIMEOUT" } }]);
   });
 
   test("a signal or a closed client ends the loop", async () => {
@@ -212,7 +307,9 @@ describe("errors", () => {
     const [a, b] = [app.watch({ prefix: "a:" }), app.watch({ prefix: "b:" })];
     await Promise.all([a.ready, b.ready]);
     const results = Promise.allSettled([take(a, 1), take(b, 1)]);
-    await eventually("both watchers wait", 5000, async () => (await app.get("a:")) === undefined);
+    // Their first request does not wait, and their second one does.
+    const { requests } = app.counts;
+    await eventually("both watchers wait", 5000, () => app.counts.requests >= requests + 2);
     await admin.call(..."ACL SETUSER app resetkeys ~a:*".split(" "));
     await admin.call("MSET", "b:1", "secret", "a:1", "1");
     expect(await results).toMatchObject([{ value: [{ keyText: "a:1" }] }, { reason: { code: "DENIED" } }]);

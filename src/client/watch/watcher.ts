@@ -1,4 +1,4 @@
-import { ArgumentError, flag, optionsOf, text } from "../../lib/arguments.ts";
+import { ArgumentError, flag, onlyOptionsOf, text } from "../../lib/arguments.ts";
 import type { FeedSource } from "../../watch/feed-source.ts";
 import { Watch } from "../../watch/watch.ts";
 import type { WatchEvent } from "../../watch/watch-event.ts";
@@ -19,7 +19,7 @@ export interface WatchOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-const OPTIONS = optionsOf<WatchOptions>(
+const OPTIONS = onlyOptionsOf<WatchOptions>(
   {
     key: types.key,
     prefix: types.key,
@@ -42,6 +42,10 @@ export class Watcher implements AsyncIterable<WatchEvent> {
   #eventToken: string | undefined;
   #events: AsyncGenerator<WatchEvent, void> | undefined;
   #isClosed = false;
+  #noteClosed = (): void => undefined;
+  readonly #closing = new Promise<undefined>((resolve) => {
+    this.#noteClosed = () => resolve(undefined);
+  });
 
   constructor(source: FeedSource, options: WatchOptions | undefined) {
     this.#opening = this.#open(source, options);
@@ -78,8 +82,8 @@ export class Watcher implements AsyncIterable<WatchEvent> {
   async #open(source: FeedSource, options: WatchOptions | undefined): Promise<Watch> {
     const { key, prefix, after, initial = false, signal } = parseOptions(options);
     this.#signal = signal;
-    this.#isClosed = signal?.aborted === true;
     signal?.addEventListener("abort", this.#close);
+    if (signal?.aborted) this.#close();
     const filter = { key: new Uint8Array(toBytes(key ?? prefix ?? "")), isPrefix: key === undefined };
     this.#watch = await Watch.open(source, { filter, after, initial });
     if (this.#isClosed) this.#watch.close();
@@ -88,7 +92,8 @@ export class Watcher implements AsyncIterable<WatchEvent> {
 
   async *#iterate(): AsyncGenerator<WatchEvent, void> {
     try {
-      for await (const events of (await this.#opening).batches()) {
+      const watch = await Promise.race([this.#opening, this.#closing]);
+      for await (const events of watch?.batches() ?? []) {
         if (events.length === 0) this.#eventToken = undefined;
         for (const event of events) {
           if (this.#isClosed) return;
@@ -107,6 +112,7 @@ export class Watcher implements AsyncIterable<WatchEvent> {
 
   readonly #close = (): void => {
     this.#isClosed = true;
+    this.#noteClosed();
     this.#watch?.close();
     this.#release();
   };

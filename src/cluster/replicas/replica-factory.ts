@@ -1,5 +1,6 @@
 import type { Program } from "../../../protocol/features.ts";
 import { featuresAt } from "../../../protocol/features.ts";
+import { historyOf } from "../../../protocol/feed-history.ts";
 import type { GroupId, KeyspaceId, NodeId, ShardId } from "../../../protocol/ids.ts";
 import type { GroupMessage } from "../../../protocol/peer-messages.ts";
 import { type ShardRange, shardsIn, widthOf } from "../../../protocol/shard-range.ts";
@@ -15,7 +16,6 @@ import type { ChangeFeed } from "../../shard/feed/change-feed.ts";
 import { keyEventReader } from "../../shard/feed/effects-reader.ts";
 import { ExpiringKeys } from "../../shard/feed/expiring-keys.ts";
 import type { FeedSizes } from "../../shard/feed/feed-sizes.ts";
-import { historyOf } from "../../shard/feed/history.ts";
 import type { GroupMeta } from "../../shard/group-meta.ts";
 import { EntryBuffers } from "../../shard/log/entry-buffers.ts";
 import type { LogStore } from "../../shard/log/log-store.ts";

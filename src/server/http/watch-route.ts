@@ -1,5 +1,6 @@
 /** Streams a watch as server-sent events. The node follows the groups for the client, and reads on only when the client has. */
 
+import { ERRORS, type ErrorName } from "../../../protocol/errors.ts";
 import { ASK_TOPOLOGY } from "../../../protocol/messages.ts";
 import { groupRanges } from "../../../protocol/slot-location.ts";
 import { slotOfKeyspace } from "../../../protocol/slots.ts";
@@ -44,7 +45,13 @@ export const WATCH_ROUTE: Route = {
     },
   },
   problems: [404, 410],
-  serve: watchKeys,
+  serve: (exchange) =>
+    watchKeys(exchange).catch((error: unknown) => {
+      // An `EventSource` reconnects after a stream has ended, but gives up after an error status.
+      const isEventSource = exchange.request.headers.get("accept") === EVENT_STREAM;
+      if (!(isEventSource && error instanceof Problem && isTransient(error))) throw error;
+      return { status: 200, headers: contentHeaders(EVENT_STREAM), body: problemEvent(error) };
+    }),
 };
 
 async function watchKeys(exchange: Exchange): Promise<HttpResponse> {
@@ -70,11 +77,9 @@ async function watchKeys(exchange: Exchange): Promise<HttpResponse> {
     }
   };
   const nextPartOrProblem = (): Promise<Part | undefined> =>
-    nextPart().catch((error: unknown) => {
-      const { code, message } = error instanceof Problem ? error : internalProblem(error, exchange);
-      const json = problemResponse(code, message).body as Uint8Array;
-      return concatBytes([utf8("event: problem\ndata: "), json, NEWLINE]);
-    });
+    nextPart().catch((error: unknown) =>
+      problemEvent(error instanceof Problem ? error : internalProblem(error, exchange)),
+    );
   // The first page decides the status.
   const first = (await nextPart()) ?? NEWLINE;
   // nginx would otherwise hold events back.
@@ -85,6 +90,15 @@ async function watchKeys(exchange: Exchange): Promise<HttpResponse> {
     body.release();
   };
   return { status: 200, headers, body: { ...body, release } };
+}
+
+function isTransient({ code }: Problem): boolean {
+  return code in ERRORS && ERRORS[code as ErrorName].retryable;
+}
+
+function problemEvent({ code, message }: Problem): Uint8Array {
+  const json = problemResponse(code, message).body as Uint8Array;
+  return concatBytes([utf8("event: problem\ndata: "), json, NEWLINE]);
 }
 
 function internalProblem(error: unknown, { node }: Exchange): Problem {

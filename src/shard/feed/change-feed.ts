@@ -6,7 +6,9 @@
  *
  * The feed does not find the leader (`src/routing/feed-router.ts`), and does not decide how long entries are kept (`log/log-history.ts`).
  */
+
 import { errorResponse } from "../../../protocol/errors.ts";
+import { validateHistory } from "../../../protocol/feed-history.ts";
 import type { Changes } from "../../../protocol/feed-messages.ts";
 import type { ShardId } from "../../../protocol/ids.ts";
 import type { ClientResponse, ErrorResponse } from "../../../protocol/messages.ts";
@@ -124,7 +126,8 @@ export class ChangeFeed {
       const page = this.#pages.read(logStore.group(replica.group), replica.appliedIndex, request, from);
       const { next, isCut, body } = page;
       const isAtEnd = next.index > replica.appliedIndex;
-      const hasNews = body.length > 0 || next.shards.end < from.shards.end || !isAtEnd;
+      const hasHelpedLeader = request.isFallback && next.index > from.index;
+      const hasNews = body.length > 0 || next.shards.end < from.shards.end || !isAtEnd || hasHelpedLeader;
       cost = page.cost + body.length;
       read.from = next;
       if (isAtEnd && next.shards.end !== replica.shards.end) response = unrelated(request);
@@ -144,6 +147,8 @@ export class ChangeFeed {
   }
 
   #validate({ request, replica, from }: FeedRead): ErrorResponse | undefined {
+    const error = validateHistory(request.history, this.#deps.history());
+    if (error !== undefined) return error;
     const mayServe = replica.isLeader || request.isFallback;
     if (!mayServe || replica.isInstalling) return NOT_CURRENT;
     const log = this.#deps.logStore.group(replica.group);

@@ -1,7 +1,9 @@
 import type { KeyFilter } from "../../../protocol/feed-messages.ts";
+import type { KeyspaceId } from "../../../protocol/ids.ts";
 import { filterMatches } from "../../../protocol/key-filter.ts";
 
 export interface IndexedFilter<Owner> {
+  readonly keyspace: KeyspaceId | undefined;
   readonly filter: KeyFilter;
   readonly owner: Owner;
   readonly hash: number;
@@ -9,6 +11,8 @@ export interface IndexedFilter<Owner> {
 
 /** Longer filters are hashed by their beginning. */
 const HASHED_BYTES_MAX = 256;
+/** Follows the bytes of a filter for one key, so that it does not share the hash of the same prefix. */
+const END_OF_KEY = 256;
 const FNV_PRIME = 16_777_619;
 /** Small integers are cheaper keys of a map. */
 const HASH_MASK = 0x3fff_ffff;
@@ -19,14 +23,15 @@ export class FilterIndex<Owner> {
   /** By length: whether a filter has had it. */
   readonly #hasLength: boolean[] = [];
 
-  add(filter: KeyFilter, owner: Owner): IndexedFilter<Owner> {
-    const { key } = filter;
+  add(keyspace: KeyspaceId | undefined, filter: KeyFilter, owner: Owner): IndexedFilter<Owner> {
+    const { key, isPrefix } = filter;
     const length = Math.min(key.length, HASHED_BYTES_MAX);
-    let hash = 0;
+    let hash = nextHash(0, keyspace ?? 0);
     for (let at = 0; at < length; at++) hash = nextHash(hash, key[at]!);
+    if (!isPrefix && length === key.length) hash = nextHash(hash, END_OF_KEY);
     while (this.#hasLength.length <= length) this.#hasLength.push(false);
     this.#hasLength[length] = true;
-    const indexed = { filter, owner, hash };
+    const indexed = { keyspace, filter, owner, hash };
     const bucket = this.#buckets.get(hash);
     if (bucket === undefined) this.#buckets.set(hash, new Set<IndexedFilter<Owner>>().add(indexed));
     else bucket.add(indexed);
@@ -40,20 +45,33 @@ export class FilterIndex<Owner> {
   }
 
   /** Whether a filter matches. Calls `visit` with the owner of each one; it may delete filters. */
-  match(key: Uint8Array, visit?: (owner: Owner) => void): boolean {
+  match(keyspace: KeyspaceId | undefined, key: Uint8Array, visit?: (owner: Owner) => void): boolean {
     const hasLength = this.#hasLength;
     const last = Math.min(key.length, hasLength.length - 1);
     let isMatch = false;
-    let hash = 0;
+    let hash = nextHash(0, keyspace ?? 0);
     for (let length = 0; length <= last; length++) {
       if (length > 0) hash = nextHash(hash, key[length - 1]!);
-      const bucket = hasLength[length] ? this.#buckets.get(hash) : undefined;
-      if (bucket === undefined) continue;
-      for (const { filter, owner } of bucket) {
-        if (!filterMatches(filter, key)) continue;
-        isMatch = true;
-        visit?.(owner);
-      }
+      if (hasLength[length] && this.#matchBucket(hash, keyspace, key, visit)) isMatch = true;
+    }
+    const mayBeExact = last === key.length && hasLength[last] === true;
+    return (mayBeExact && this.#matchBucket(nextHash(hash, END_OF_KEY), keyspace, key, visit)) || isMatch;
+  }
+
+  #matchBucket(
+    hash: number,
+    keyspace: KeyspaceId | undefined,
+    key: Uint8Array,
+    visit: ((owner: Owner) => void) | undefined,
+  ): boolean {
+    const bucket = this.#buckets.get(hash);
+    if (bucket === undefined) return false;
+    let isMatch = false;
+    for (const indexed of bucket) {
+      if (indexed.keyspace !== keyspace || !filterMatches(indexed.filter, key)) continue;
+      if (visit === undefined) return true;
+      isMatch = true;
+      visit(indexed.owner);
     }
     return isMatch;
   }

@@ -1,17 +1,20 @@
 /** The start of a watch: a group's current position, and optionally its keys at exactly that position. */
+
 import { ByteWriter, CborReader } from "../../../protocol/cbor.ts";
-import { errorResponse } from "../../../protocol/errors.ts";
+import { errorResponse, ProtocolError } from "../../../protocol/errors.ts";
 import { encodeChange } from "../../../protocol/feed-codec.ts";
 import type { WatchStart } from "../../../protocol/feed-messages.ts";
 import { shardId } from "../../../protocol/ids.ts";
+import { keyAfter } from "../../../protocol/key-after.ts";
 import { slotOfFilter } from "../../../protocol/key-filter.ts";
 import type { ClientResponse } from "../../../protocol/messages.ts";
+import { decodeKey } from "../../../protocol/request-fields.ts";
 import { hasShard, type ShardRange, shardRange } from "../../../protocol/shard-range.ts";
 import { shardOfSlot } from "../../../protocol/slots.ts";
 import { typeOf } from "../../data/collection-header.ts";
 import { hasExpired } from "../../data/deadlines.ts";
 import { NO_EVENT } from "../../data/transaction.ts";
-import { compareBytes, concatBytes, prefixEnd } from "../../lib/bytes.ts";
+import { compareBytes, prefixEnd } from "../../lib/bytes.ts";
 import type { EngineIterator, Snapshot } from "../../storage/engine.ts";
 import type { KeyLayout } from "../group-scope.ts";
 import { SKIPPED_KEYS_PER_TURN } from "../read/scan-page.ts";
@@ -77,6 +80,8 @@ export function startWatch(
     return page(cursor.index, writer.view(), encodeCursor(cursor));
   }
   const cursor = decodeCursor(request.cursor);
+  if (cursor === undefined)
+    return errorResponse("BAD_REQUEST", "the cursor is not one that a node has returned");
   const leased = snapshots.renew(cursor.snapshot, shards.first, request.keyspace);
   if (leased === undefined || cursor.end !== shards.end || cursor.generation !== generation) return GONE;
   const rest = list(deps, request, cursor, leased, writer);
@@ -96,12 +101,13 @@ function list(
   writer: ByteWriter,
 ): Place | undefined {
   const { key: first, isPrefix, keyspace } = request;
-  const end = isPrefix ? prefixEnd(first) : concatBytes([first, Uint8Array.of(0)]);
+  const end = isPrefix ? prefixEnd(first) : keyAfter(first);
   const shards = shardsToList(deps, request);
   let keys = 0;
   for (let shard = Math.max(from.shard, shards.first); shard < shards.end; shard++) {
     // A cursor must not reach keys outside of the filter, which is what permissions are checked for.
-    let start = shard === from.shard && compareBytes(from.key, first) > 0 ? from.key : first;
+    let last: Uint8Array | undefined;
+    const start = shard === from.shard && compareBytes(from.key, first) > 0 ? from.key : first;
     using iterator = deps.data.iterate(
       shardId(shard),
       keyspace,
@@ -115,9 +121,10 @@ function list(
       const key = iterator.keyBytes.slice(iterator.keyStart + prefixBytesOf(keyspace), iterator.keyEnd);
       if (keys++ === PAGE_KEYS_MAX || writer.length >= deps.feedSizes.pageBytes) return { shard, key };
       if (!hasExpired(iterator.expiresAt, logMs)) encodeKey(writer, key, iterator);
-      start = concatBytes([key, Uint8Array.of(0)]);
+      last = key;
     }
-    if (iterator.isInterrupted) return { shard, key: start };
+    const rest = last === undefined ? start : keyAfter(last);
+    if (iterator.isInterrupted && rest !== undefined) return { shard, key: rest };
   }
   return undefined;
 }
@@ -151,14 +158,19 @@ function encodeCursor({ snapshot, index, end, generation, shard, key }: Cursor):
   return writer.copy();
 }
 
-function decodeCursor(bytes: Uint8Array): Cursor {
+function decodeCursor(bytes: Uint8Array): Cursor | undefined {
   const reader = new CborReader(bytes);
-  return {
-    snapshot: reader.uint(),
-    index: reader.uint(),
-    end: reader.uint(),
-    generation: reader.uint(),
-    shard: reader.uint(),
-    key: reader.bytes(),
-  };
+  try {
+    return {
+      snapshot: reader.uint(),
+      index: reader.uint(),
+      end: reader.uint(),
+      generation: reader.uint(),
+      shard: reader.uint(),
+      key: decodeKey(reader),
+    };
+  } catch (error) {
+    if (error instanceof ProtocolError) return undefined;
+    throw error;
+  }
 }

@@ -129,14 +129,14 @@ const addMutations: RecordAdder = (writer, { revision, mutations }, first, { ind
 
 function changeAdder({ filters = [], keyspace }: Changes): RecordAdder {
   const selected = new FilterIndex<undefined>();
-  for (const filter of filters) selected.add(filter, undefined);
+  for (const filter of filters) selected.add(keyspace, filter, undefined);
   return (writer, { revision, mutations }, first, { index, offset }, cutBytes) => {
     for (let at = first; at < mutations.length; at++) {
       const mutation = mutations[at]!;
       if (mutation.keyspace !== keyspace) continue;
       const after = offset + at + 1;
       const change = isKeyMutation(mutation)
-        ? selected.match(mutation.key) && keyChangeOf(mutations, at, index, after, revision)
+        ? selected.match(keyspace, mutation.key) && keyChangeOf(mutations, at, index, after, revision)
         : flushOf(mutations, at, index, after, revision);
       if (!change) continue;
       if (writer.length >= cutBytes) return at;

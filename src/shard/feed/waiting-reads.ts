@@ -31,7 +31,6 @@ export class WaitingReads {
   readonly #reads = new Map<FeedRead, readonly IndexedFilter<FeedRead>[]>();
   /** The reads of all mutations. */
   readonly #unfiltered = new Set<FeedRead>();
-  #keyspace: Mutation["keyspace"];
 
   /** `resume` is called with each read that stops waiting. */
   constructor(replica: Replica, resume: (read: FeedRead) => void) {
@@ -49,9 +48,9 @@ export class WaitingReads {
 
   /** The read must have seen all applied entries. */
   add(read: FeedRead, nowMs: number): void {
-    const { filters } = read.request;
+    const { filters, keyspace } = read.request;
     if (filters === undefined) this.#unfiltered.add(read);
-    this.#reads.set(read, filters?.map((filter) => this.#index.add(filter, read)) ?? []);
+    this.#reads.set(read, filters?.map((filter) => this.#index.add(keyspace, filter, read)) ?? []);
     this.deadlineMs = Math.min(this.deadlineMs, nowMs + read.waitMs);
   }
 
@@ -61,8 +60,7 @@ export class WaitingReads {
     if (this.#unfiltered.size > 0) for (const read of this.#unfiltered) this.#wake(read);
     let isCleared = false;
     for (const mutation of mutations) {
-      this.#keyspace = mutation.keyspace;
-      if (isKeyMutation(mutation)) this.#index.match(mutation.key, this.#wakeInKeyspace);
+      if (isKeyMutation(mutation)) this.#index.match(mutation.keyspace, mutation.key, this.#wake);
       else isCleared ||= mutation.kind === "clear";
     }
     if (isCleared) for (const read of this.#reads.keys()) this.#wake(read);
@@ -77,17 +75,13 @@ export class WaitingReads {
     }
   }
 
-  readonly #wakeInKeyspace = (read: FeedRead): void => {
-    if (read.request.keyspace === this.#keyspace) this.#wake(read);
-  };
-
-  #wake(read: FeedRead): void {
+  readonly #wake = (read: FeedRead): void => {
     for (const indexed of this.#reads.get(read)!) this.#index.delete(indexed);
     this.#reads.delete(read);
     this.#unfiltered.delete(read);
     this.#skipApplied(read);
     this.#resume(read);
-  }
+  };
 
   #skipApplied(read: FeedRead): void {
     const index = this.#replica.appliedIndex + 1;

@@ -1,6 +1,5 @@
 /** A history names the logs to which positions refer. A recovery or a restore can reuse log indexes, so each begins a new epoch. */
-import { errorResponse } from "../../../protocol/errors.ts";
-import type { ErrorResponse } from "../../../protocol/messages.ts";
+import { type ErrorResponse, errorResponse } from "./errors.ts";
 
 const CLUSTER_ID_CHARACTERS = 12;
 const RADIX = 36;
