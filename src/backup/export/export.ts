@@ -5,7 +5,7 @@ import { SCAN_ENTRIES_MAX } from "../../../protocol/limits.ts";
 import type { Keyspace } from "../../../protocol/messages.ts";
 import type { Client } from "../../client/cluster-client.ts";
 import type { KeyspaceOptions } from "../../client/options.ts";
-import { checkpoints, type Job } from "../job.ts";
+import { checkpoints, type Job, JobError } from "../job.ts";
 import { Refusals } from "../refusals.ts";
 import { isRejection, retrying } from "../retries.ts";
 import type { Output, OutputFormat } from "./output.ts";
@@ -38,12 +38,16 @@ interface Selected {
   readonly settings: Keyspace | undefined;
 }
 
+const NEEDS_PREFIX =
+  "the user may read only some keys; name them with --prefix, such as app: for the pattern ~app:*";
+
 /** The file gets its name only when it is complete and durable. */
 export async function exportFile(job: Job, client: Client, options: ExportOptions): Promise<ExportResult> {
   const { fs, random } = job.env;
   const { path } = options;
   const result: ExportResult = { keys: 0, libraries: 0, bytes: 0, omitted: [], refusals: new Refusals(job) };
   const temporary = `${path}.${random.below(2 ** 30).toString(36)}.partial`;
+  const isNew = !fs.exists(path);
   const file = fs.open(temporary, "create");
   try {
     const output = options.format(file, job);
@@ -52,6 +56,8 @@ export async function exportFile(job: Job, client: Client, options: ExportOption
     await file.sync();
     result.bytes = file.size();
     job.signal.throwIfAborted();
+    if (isNew && fs.exists(path))
+      throw new JobError("EEXIST", `another program created ${path} during the export; choose another name`);
     fs.rename(temporary, path);
     await fs.syncDirectory(dirname(path));
     return result;
@@ -76,10 +82,14 @@ async function writeAll(
   try {
     if (options.keyspace === undefined && options.prefix === undefined)
       await writeLibraries(job, client, output, result);
+    let unread = 0;
     for (const keyspace of selected) {
       await writeKeyspace(job, keyspace, prefix, output, result).catch((error) => {
-        if (selected.length === 1) throw error;
-        result.refusals.addError({ keyspace: keyspace.name }, error);
+        if (!isRejection(error)) throw error;
+        const reason = error.message.includes("may scan only") ? NEEDS_PREFIX : error.message;
+        // A file without any keyspace must not replace an earlier export.
+        if (++unread === selected.length) throw new JobError(error.code, reason);
+        result.refusals.add({ keyspace: keyspace.name }, reason);
       });
     }
   } finally {

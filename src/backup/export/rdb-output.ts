@@ -12,7 +12,7 @@ import { checksumOfFile } from "../../redis/rdb/file-source.ts";
 import { writeCount, writeLittleEndian, writeString, writeWideCount } from "../../redis/rdb/primitives.ts";
 import { RDB_TYPE } from "../../redis/rdb/value.ts";
 import { CollectionWriter, typeByteOf } from "../../redis/rdb/value-writer.ts";
-import type { Collection, KeyItem, KeyspaceItem, LibraryItem } from "../items.ts";
+import { type Collection, type KeyItem, type KeyspaceItem, type LibraryItem, Refusal } from "../items.ts";
 import { checkpoints, type Job } from "../job.ts";
 import type { Output } from "./output.ts";
 
@@ -45,6 +45,8 @@ export class RdbOutput implements Output {
       writeString(buffer, item.code);
       return;
     }
+    if (item.siblings !== undefined)
+      throw new Refusal("the key has concurrent values, which only JSON Lines can hold");
     this.#select(item.keyspace ?? "default");
     const { value } = item;
     if (value.type === "string") {

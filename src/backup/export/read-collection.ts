@@ -1,8 +1,9 @@
 /** Reads a collection: at once with DUMP, or in pages if it is large. */
 import type { KeyValue } from "../../../protocol/messages.ts";
+import { quoteKey } from "../../../protocol/quote-key.ts";
 import type { CommandArgument } from "../../client/bytes.ts";
 import type { Client } from "../../client/cluster-client.ts";
-import { fromUtf8 } from "../../lib/bytes.ts";
+import { equalBytes, fromUtf8 } from "../../lib/bytes.ts";
 import { parseDouble } from "../../redis/arguments.ts";
 import type { Collection, Value } from "../items.ts";
 import type { Job } from "../job.ts";
@@ -65,8 +66,18 @@ async function* pagesOf(
   const count = pageLength(bytes, length);
   if (type === "stream") yield* streamParts(job, client, key, count);
   else if (type === "list") {
-    for (let at = 0; at < length; at += count)
-      yield { type, elements: await run<Uint8Array[]>("LRANGE", key, at, at + count - 1) };
+    // Each page repeats the last element of the one before it, which shows whether the indexes have shifted.
+    let previous: Uint8Array | undefined;
+    let hasShifted = false;
+    for (let at = 0; at < length; at += count) {
+      const elements = await run<Uint8Array[]>("LRANGE", key, Math.max(0, at - 1), at + count - 1);
+      const repeated = at === 0 ? undefined : elements.shift();
+      hasShifted ||= previous !== undefined && (repeated === undefined || !equalBytes(repeated, previous));
+      previous = elements.at(-1);
+      yield { type, elements };
+    }
+    if (hasShifted)
+      job.warn(`the list ${quoteKey(key)} changed while it was read, so elements may be missing or repeated`);
   } else {
     let cursor = "0";
     do {

@@ -66,7 +66,8 @@ function findHeader(
         number,
       ];
       if (keyAt < 0 || valueAt < 0) continue;
-      const isPadded = text.includes(`${candidate} `) || text.includes(` ${candidate}`);
+      const unquoted = text.replaceAll(/"[^"]*"/g, '""');
+      const isPadded = unquoted.includes(`${candidate} `) || unquoted.includes(` ${candidate}`);
       return { names, keyAt, valueAt, delimiter: candidate, isPadded, line, end: index + text.length };
     }
   }

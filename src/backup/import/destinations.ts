@@ -1,5 +1,5 @@
 import { isDatabase } from "../../../protocol/databases.ts";
-import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
+import { DEFAULT_KEYSPACE, isKeyspaceName } from "../../../protocol/ids.ts";
 import type { QuorumSettings } from "../../../protocol/messages.ts";
 import type { Client } from "../../client/cluster-client.ts";
 import type { KeyRunner } from "../../client/keyspace-runner.ts";
@@ -62,6 +62,7 @@ export class Destinations {
   }
 
   async #open(name: string, options: KeyspaceOptions | undefined): Promise<Destination | string> {
+    if (!isKeyspaceName(name)) return `${JSON.stringify(name)} is not a valid name for a keyspace`;
     let keyspace = (await this.#client.listKeyspaces()).find((other) => other.name === name);
     if (keyspace === undefined) {
       if (options === undefined)

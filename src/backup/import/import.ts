@@ -102,6 +102,9 @@ class Importer {
 
   #takeKey(item: KeyItem): Promise<unknown> | undefined {
     const { key, expiresAtMs } = item;
+    // Redis has deadlines of 63 bits. The nodes shorten those of PEXPIREAT in the same way.
+    if (expiresAtMs !== undefined && expiresAtMs > Number.MAX_SAFE_INTEGER)
+      return this.#takeKey({ ...item, expiresAtMs: Number.MAX_SAFE_INTEGER });
     const keyspace =
       (item.keyspace ?? DEFAULT_KEYSPACE) === DEFAULT_KEYSPACE ? this.#options.keyspace : item.keyspace!;
     const destination = this.#destinations.known(keyspace);

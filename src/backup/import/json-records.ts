@@ -19,6 +19,7 @@ export interface JsonRecord {
 
 const KNOWN_FIELDS = ["keyspace", "type", "expiresAtMs", "siblings", "stream", "more"];
 const UNUSED_FIELDS_MAX = 20;
+const CONTINUED = /"more"\s*:\s*true/i;
 
 export class RecordReader {
   readonly #job: Job;
@@ -78,8 +79,9 @@ export class RecordReader {
         item = this.#itemOf(this.#nextFields());
       } catch (error) {
         if (!(error instanceof Refusal)) throw error;
-        // The damaged line of an export may be the first part of a collection, whose other parts would pass for all of it.
-        if (this.#expectsEnd) throw badInput(this.#line, error.message);
+        // The damaged line may be the first part of a collection, whose other parts would pass for all of it.
+        const isPart = !this.#isForeign && CONTINUED.test(this.#page[this.#at - 1]!.json);
+        if (this.#expectsEnd || isPart) throw badInput(this.#line, error.message);
         item = { kind: "refused", line: this.#line, reason: error.message };
       }
       if (item !== undefined) yield item;

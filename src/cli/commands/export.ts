@@ -1,3 +1,4 @@
+import { statSync } from "node:fs";
 import { exportFile } from "../../backup/export/export.ts";
 import { EXPORT_FORMATS } from "../../backup/export/formats.ts";
 import { JobError } from "../../backup/job.ts";
@@ -33,8 +34,12 @@ export const EXPORT_COMMAND: Command<JobAction> = {
     return {
       job: async (job) => {
         const path = expandHome(location);
-        if (options.replace !== true && job.env.fs.exists(path))
-          throw new JobError("EEXIST", `${path} exists; --replace overwrites it`);
+        if (job.env.fs.exists(path)) {
+          // The final rename would put a file in the place of a device or a pipe.
+          if (!statSync(path).isFile()) throw new JobError("EEXIST", `${path} is not a regular file`);
+          if (options.replace !== true)
+            throw new JobError("EEXIST", `${path} exists; --replace overwrites it`);
+        }
         const settings = { path, format, keyspace: chosenKeyspace(job), prefix: bytesOf(options.prefix) };
         const { refusals, ...result } = await exportFile(job, await job.connect(), settings);
         const libraries =

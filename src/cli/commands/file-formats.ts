@@ -21,6 +21,8 @@ export function chosenFormat<Chosen extends Format>(
   options: Options,
 ): Chosen {
   if (location === "-") throw new UsageError("standard input and output are not supported; name a file.");
+  if (/^[a-z][\w+.-]*:\/\//i.test(location))
+    throw new UsageError("this URL is not supported; name a local file, and copy it with another tool.");
   const wanted = textOf(bytesOf(options.format))?.toLowerCase();
   const format = formats.find(({ name, pattern }) =>
     wanted === undefined ? pattern.test(location) : name === wanted,
