@@ -1,4 +1,5 @@
 /** What the long commands `backup`, `restore`, `import` and `export` get from the command line tool. */
+import type { Outcome } from "../client/errors.ts";
 import type { Clock, Env, Transport } from "../env/env.ts";
 
 export interface Job {
@@ -36,10 +37,13 @@ export class JobError extends Error {
   override readonly name = "JobError";
   /** For `--json`, such as BAD_INPUT. */
   readonly code: string;
+  /** `notDone`: the job is known to have changed nothing. */
+  readonly outcome: Outcome;
 
-  constructor(code: string, message: string, options?: ErrorOptions) {
+  constructor(code: string, message: string, options?: ErrorOptions & { readonly outcome?: Outcome }) {
     super(message, options);
     this.code = code;
+    this.outcome = options?.outcome ?? "unknown";
   }
 }
 

@@ -3,7 +3,12 @@ import type { ErrorName } from "../../protocol/errors.ts";
 import { FlotillaError } from "../client/errors.ts";
 import { type Job, pause } from "./job.ts";
 
-const PATIENCE_MS = 30_000;
+export interface RetryPolicy {
+  /** Counts from the first failure. */
+  readonly patienceMs: number;
+  shouldRetry(error: FlotillaError): boolean;
+}
+
 const RETRY_DELAY_MS = 200;
 
 const TRANSIENT: readonly ErrorName[] = [
@@ -13,6 +18,10 @@ const TRANSIENT: readonly ErrorName[] = [
   "SHUTTING_DOWN",
   "SESSION_EXPIRED",
 ];
+const ACROSS_FAILOVER: RetryPolicy = {
+  patienceMs: 30_000,
+  shouldRetry: ({ code }) => TRANSIENT.includes(code),
+};
 /** Errors that concern one key, and say nothing about the others. */
 const OF_ONE_KEY: readonly ErrorName[] = [
   "DENIED",
@@ -26,6 +35,7 @@ const OF_ONE_KEY: readonly ErrorName[] = [
 export async function retrying<Result>(
   job: Job,
   attempt: (isRepeated: boolean) => Promise<Result>,
+  { patienceMs, shouldRetry } = ACROSS_FAILOVER,
 ): Promise<Result> {
   const { clock } = job.env;
   let deadlineMs: number | undefined;
@@ -33,9 +43,9 @@ export async function retrying<Result>(
     try {
       return await attempt(deadlineMs !== undefined);
     } catch (error) {
-      if (!(error instanceof FlotillaError && TRANSIENT.includes(error.code))) throw error;
+      if (!(error instanceof FlotillaError && shouldRetry(error))) throw error;
       job.signal.throwIfAborted();
-      deadlineMs ??= clock.nowMs() + PATIENCE_MS;
+      deadlineMs ??= clock.nowMs() + patienceMs;
       if (clock.nowMs() >= deadlineMs) throw error;
       await pause(clock, RETRY_DELAY_MS);
     }

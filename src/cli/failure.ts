@@ -50,8 +50,10 @@ function adviceOn(error: FlotillaError): string {
 
 /** The same as JSON. `line` is the position of the command in a script. */
 export function failureJson(error: unknown, line?: number): unknown {
-  if (isJobFailure(error))
-    return { error: { code: error.code, message: error.message, outcome: "unknown", retryable: false } };
+  if (isJobFailure(error)) {
+    const outcome = error instanceof JobError ? error.outcome : "unknown";
+    return { error: { code: error.code, message: error.message, outcome, retryable: false } };
+  }
   if (!(error instanceof FlotillaError)) throw error;
   const { code, message, outcome, retryable } = error;
   return { error: { code, message, outcome, retryable, line } };

@@ -26,7 +26,7 @@ export async function runJob(action: JobAction, host: JobHost, parts: JobParts):
   const { env, errorColumns } = host;
   const progress = new ProgressReporter(env.clock, { asJson, columns: errorColumns, write: writeError });
   const stop = new AbortController();
-  host.onStop(() => stop.abort(new JobError("INTERRUPTED", "interrupted; run the command again to finish")));
+  host.onStop(() => stop.abort(new JobError("INTERRUPTED", "interrupted; run the command again")));
   const clients: Client[] = [];
   try {
     return await action.job({

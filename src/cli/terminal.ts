@@ -7,11 +7,12 @@ export function lookOf(output: NodeJS.WriteStream): Look {
   return {
     tables: isTerminal,
     colors: isTerminal && pc.isColorSupported,
+    // A terminal without a size reports 0.
     get columns() {
-      return isTerminal ? output.columns : undefined;
+      return (isTerminal && output.columns) || undefined;
     },
     get rows() {
-      return isTerminal ? output.rows : undefined;
+      return (isTerminal && output.rows) || undefined;
     },
   };
 }

@@ -126,8 +126,8 @@ test("an idle cluster is covered, and flushes, drops and new keyspaces have thei
   await client.createKeyspace("last");
   const { events, catalogAt } = await verifyBackup(await following.stop());
   expect(events).toMatchObject([
-    { kind: "flush", keyspace: "default" },
-    { kind: "drop", keyspace: "orders" },
+    { kind: "flush", keyspaces: ["default"] },
+    { kind: "drop", keyspaces: ["orders"] },
   ]);
   expect(events[0]!.timeMs).toBeWithin(idleMs + 1, flushedMs);
   const namesAt = (timeMs?: number): string[] => catalogAt(timeMs).keyspaces.live.map(({ name }) => name);

@@ -66,7 +66,7 @@ test(
         expect(await resumed.exitCode()).toBe(0);
         const { backups } = JSON.parse(await run("flotilla backup archive --verify --json"));
         expect(backups).toMatchObject([
-          { state: "ok", keys: 1, events: [{ kind: "flush", keyspace: "default" }] },
+          { state: "ok", keys: 1, events: [{ kind: "flush", keyspaces: ["default"] }] },
         ]);
         await node.kill();
         expect(await run(verify)).toContain(": ok");

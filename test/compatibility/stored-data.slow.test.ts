@@ -1,12 +1,18 @@
 /** Today's code opens everything that released versions stored, changes it, and opens it again. */
 import { expect, test } from "bun:test";
 import { join } from "node:path";
+import { findBackup } from "../../src/backup/format/backups.ts";
+import { restore } from "../../src/backup/restore/restore.ts";
 import { connect } from "../../src/client/client.ts";
 import { fromUtf8, utf8 } from "../../src/lib/bytes.ts";
 import { open, type Store } from "../../src/storage/open.ts";
+import { TestStore, takeBackup } from "../support/backups.ts";
+import { eventually } from "../support/eventually.ts";
 import { freePorts } from "../support/free-port.ts";
 import { NodeProcess } from "../support/node-process.ts";
+import { startMemoryNodes } from "../support/server/memory-node.ts";
 import { RespClient } from "../support/server/resp-client.ts";
+import { testJob } from "../support/test-job.ts";
 import { RELEASES } from "./earlier-release.ts";
 import { ReleasedCluster } from "./released-cluster.ts";
 import { checkClusterData, engineEntries, LATER_MS, unpackReleased } from "./released-data.ts";
@@ -48,6 +54,24 @@ test.each(COMMITS)("a single node of %s, at another port", async (release) => {
     await node.kill("SIGTERM");
   }
 });
+
+test("a backup of what 0.2.0 stored can be restored", async () => {
+  using data = await unpackReleased("1c71804");
+  using store = new TestStore();
+  await using cleanup = new AsyncDisposableStack();
+  const original = new NodeProcess("n1", freePorts(1)[0]!, ["--data", join(data.directory, "one/n1")]);
+  cleanup.defer(async () => void (await original.kill()));
+  await original.start();
+  const client = cleanup.adopt(await connect(original.address), (each) => each.close());
+  await eventually("the feature level allows a backup", 20_000, () => takeBackup(client, store));
+
+  const { shards } = (await findBackup(store)).manifest;
+  const { node, port } = (await startMemoryNodes(1, { shards, groups: 1 }))[0]!;
+  cleanup.defer(() => node.stop());
+  const copy = cleanup.adopt(await connect(`127.0.0.1:${port}`), (each) => each.close());
+  await restore(store, copy, testJob());
+  await checkClusterData(copy);
+}, 60_000);
 
 test.each(COMMITS)("a cluster of %s", async (release) => {
   using data = await unpackReleased(release);

@@ -233,29 +233,6 @@ test(
 );
 
 test(
-  "the advice after a FLUSHALL names a time before the flush of every database",
-  async () => {
-    const [original, address] = await startCluster(1, SHARDS);
-    const names = ["1", "2", "3"];
-    for (const name of names) await original.createKeyspace(name, { colocated: true });
-    using store = new TestStore();
-    await using _following = followBackup([address], store);
-    await untilCurrent(store);
-    for (const name of names) {
-      await (await original.keyspace(name)).command(["FLUSHDB"]);
-      const flushedMs = Date.now();
-      await eventually("the clock advances", 1000, () => Date.now() > flushedMs);
-    }
-    await untilCurrent(store);
-    const { events } = await verifyBackup(await findBackup(store));
-    const job = testJob();
-    await restore(store, (await startCluster(1, 1))[0], job);
-    expect(job.warnings).toEqual([expect.stringContaining(`--until ${formatTime(events[0]!.timeMs)}`)]);
-  },
-  TIMEOUT_MS,
-);
-
-test(
   "keys expire on time although the original's log is ahead of its clock",
   async () => {
     let aheadMs = 30 * 86_400_000;

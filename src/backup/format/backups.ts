@@ -67,12 +67,12 @@ export async function findBackup(source: BackupStore, untilMs?: number): Promise
     if (backup === undefined) continue;
     if (untilMs === undefined) return latestOf(backup, directories.slice(at + 1));
     if (backup.fromMs <= untilMs && untilMs <= backup.untilMs) return backup;
-    covered.unshift(`\n  ${backup.manifest.id}: ${formatCoverage(backup)}`);
+    covered.unshift(`${formatCoverage(backup)} (${backup.manifest.id})`);
   }
-  if (covered.length === 0) throw noBackupIn(source);
+  if (covered.length === 0) throw await noBackupIn(source);
   throw new JobError(
     "NO_BACKUP",
-    `no backup in ${source.location} covers ${formatTime(untilMs!)}; it has${covered.join("")}`,
+    `no backup in ${source.location} covers ${formatTime(untilMs!)}; it has ${covered.join(", ")}`,
   );
 }
 
@@ -87,11 +87,10 @@ async function latestOf(newest: Backup, older: readonly BackupStore[]): Promise<
   return newest;
 }
 
-export function noBackupIn(source: BackupStore): JobError {
-  return new JobError(
-    "NO_BACKUP",
-    `${source.location} has no complete backup: no ${MANIFEST_FILE} was found`,
-  );
+export async function noBackupIn(source: BackupStore): Promise<JobError> {
+  const isEmpty = (await source.list()).length === 0;
+  const finding = isEmpty ? "it does not exist or is empty" : `no ${MANIFEST_FILE} was found`;
+  return new JobError("NO_BACKUP", `${source.location} has no complete backup: ${finding}`);
 }
 
 export function formatCoverage({ fromMs, untilMs }: Pick<Backup, "fromMs" | "untilMs">): string {

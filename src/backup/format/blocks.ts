@@ -39,6 +39,7 @@ export function encodeChange(writer: ByteWriter, change: Change): void {
 
 /** Byte strings may be views of `block`. Throws `ProtocolError`. */
 export function decodeChanges(block: Uint8Array): Change[] {
+  if (decodeCompletion(block) !== undefined) return [];
   const reader = new CborReader(block);
   const changes: Change[] = [];
   while (reader.remaining > 0) {
@@ -52,6 +53,21 @@ export function decodeChanges(block: Uint8Array): Change[] {
     changes.push({ kind: "effects", index, timeMs, revision, mutations });
   }
   return changes;
+}
+
+/** The last block of a file of changes: this file and the earlier ones hold every change up to the log time `untilMs`. */
+export function encodeCompletion(untilMs: number): Uint8Array {
+  const writer = new ByteWriter();
+  writer.uint(untilMs);
+  return writer.copy();
+}
+
+/** `undefined`: the block holds changes. Throws `ProtocolError`. */
+export function decodeCompletion(block: Uint8Array): number | undefined {
+  const reader = new CborReader(block);
+  if (reader.isBytes()) return undefined;
+  const first = reader.uint();
+  return reader.remaining === 0 ? first : undefined;
 }
 
 export function encodeRecords({ shard, records }: RecordBlock): Uint8Array {

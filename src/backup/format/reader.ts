@@ -2,9 +2,9 @@
 
 import { decodeRows, type SnapshotRow } from "../../../protocol/backup-rows.ts";
 import { shardsIn } from "../../../protocol/shard-range.ts";
-import { damaged } from "../store/store.ts";
-import type { Backup } from "./backups.ts";
-import { type Change, decodeChanges, decodeRecords, type RecordBlock } from "./blocks.ts";
+import { damaged, isDamage } from "../store/store.ts";
+import { type Backup, backupOf } from "./backups.ts";
+import { type Change, decodeChanges, decodeCompletion, decodeRecords, type RecordBlock } from "./blocks.ts";
 import { ARCHIVE_FILE, chained, type SavedGroup, type SavedRecords, segmentName } from "./manifest.ts";
 
 /** Receives the number of stored bytes that were just read. They add up to `Backup.bytes`. */
@@ -45,4 +45,31 @@ export async function* archivedChanges(
     checksum = chained(checksum, yield* files.read({ name: segmentName(number) }, decode, onBytes));
   if (checksum !== archive.checksum)
     throw damaged(files.store, ARCHIVE_FILE, "does not match the files of changes");
+}
+
+/** The backup without its first missing or damaged file of changes, and the later ones. */
+export async function beforeDamage({ archive, files, manifest }: Backup, onBytes: OnBytes): Promise<Backup> {
+  const none = archive && { ...archive, segments: 0, bytes: 0, checksum: "", untilMs: 0 };
+  let intact = none;
+  try {
+    while (intact !== undefined && intact.segments < archive!.segments) {
+      const next = { ...intact, segments: intact.segments + 1 };
+      const blocks = files.read(
+        { name: segmentName(next.segments) },
+        (block) => decodeCompletion(block) ?? next.untilMs,
+        (bytes) => {
+          next.bytes += bytes;
+          onBytes(bytes);
+        },
+      );
+      let step = await blocks.next();
+      for (; !step.done; step = await blocks.next()) next.untilMs = step.value;
+      intact = { ...next, checksum: chained(intact.checksum, step.value) };
+    }
+    // Each file is intact by itself, so any of them may be the wrong one.
+    return backupOf(files, manifest, none);
+  } catch (error) {
+    if (!isDamage(error)) throw error;
+    return backupOf(files, manifest, intact);
+  }
 }

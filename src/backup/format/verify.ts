@@ -17,15 +17,23 @@ export interface BackupReport {
   catalogAt(untilMs?: number): Catalog;
 }
 
-/** All keys of a keyspace were deleted. A restore to an earlier time brings them back. */
+/** All keys of some keyspaces were deleted. A restore to `timeMs` or earlier brings them back. */
 export interface DeletionEvent {
   readonly kind: "flush" | "drop";
-  readonly keyspace: string;
+  readonly keyspaces: readonly string[];
+  /** When the first and the last shard lost their keys. */
   readonly timeMs: number;
+  readonly endMs: number;
 }
 
-/** A flush reaches the shards one by one. The same shard again, or a longer pause, means another flush. */
-export const FLUSH_SPAN_MS = 10_000;
+/** A flush reaches the shards and databases one by one. The same one again, or a longer pause, means another flush. */
+const FLUSH_SPAN_MS = 10_000;
+/** Flushes that are this close count as one: a FLUSHDB just before or after a FLUSHALL must not divide that. */
+const FLUSH_GAP_MS = 1000;
+
+export function formatEvent({ kind, keyspaces }: DeletionEvent): string {
+  return `${kind} of ${keyspaces.length === 1 ? "keyspace" : "keyspaces"} ${keyspaces.join(", ")}`;
+}
 
 /** Reads and decodes all files of a backup. Throws `JobError` if one is missing or damaged. */
 export async function verifyBackup(backup: Backup, onBytes?: OnBytes): Promise<BackupReport> {
@@ -60,6 +68,7 @@ export async function verifyBackup(backup: Backup, onBytes?: OnBytes): Promise<B
 interface Flush {
   readonly keyspace: KeyspaceId | undefined;
   timeMs: number;
+  endMs: number;
   readonly shards: Set<number>;
 }
 
@@ -92,11 +101,21 @@ class History {
     const names = new Map(
       this.catalogs.flatMap(({ keyspaces }) => keyspaces.live.map(({ id, name }) => [id, name])),
     );
-    return this.#flushes.map(({ keyspace, timeMs }) => ({
-      kind: "flush",
-      keyspace: keyspace === undefined ? DEFAULT_KEYSPACE : (names.get(keyspace) ?? `#${keyspace}`),
-      timeMs,
-    }));
+    const events: DeletionEvent[] = [];
+    for (const { keyspace, timeMs, endMs } of this.#flushes.toSorted((a, b) => a.timeMs - b.timeMs)) {
+      const name = keyspace === undefined ? DEFAULT_KEYSPACE : (names.get(keyspace) ?? `#${keyspace}`);
+      const last = events.at(-1);
+      if (
+        last === undefined ||
+        timeMs - last.endMs > (last.keyspaces.includes(name) ? FLUSH_GAP_MS : FLUSH_SPAN_MS)
+      ) {
+        events.push({ kind: "flush", keyspaces: [name], timeMs, endMs });
+        continue;
+      }
+      const keyspaces = [...new Set([...last.keyspaces, name])];
+      events[events.length - 1] = { ...last, keyspaces, endMs: Math.max(last.endMs, endMs) };
+    }
+    return events;
   }
 
   drops(): DeletionEvent[] {
@@ -107,7 +126,8 @@ class History {
         // The first write to a new keyspace of that name proves the drop, and `catalogAt` has the new one from then on.
         const successor = keyspaces.live.find((keyspace) => keyspace.name === name);
         const replacedMs = (successor && this.#firstWriteMs.get(successor.id)) ?? timeMs;
-        return { kind: "drop", keyspace: name, timeMs: Math.min(timeMs, replacedMs) };
+        const droppedMs = Math.min(timeMs, replacedMs);
+        return { kind: "drop", keyspaces: [name], timeMs: droppedMs, endMs: droppedMs };
       });
     });
   }
@@ -136,11 +156,12 @@ class History {
   #cleared(keyspace: KeyspaceId | undefined, shard: number, timeMs: number): void {
     let flush = this.#lastFlushes.get(keyspace);
     if (flush === undefined || flush.shards.has(shard) || Math.abs(timeMs - flush.timeMs) > FLUSH_SPAN_MS) {
-      flush = { keyspace, timeMs, shards: new Set() };
+      flush = { keyspace, timeMs, endMs: timeMs, shards: new Set() };
       this.#flushes.push(flush);
       this.#lastFlushes.set(keyspace, flush);
     }
     flush.shards.add(shard);
     flush.timeMs = Math.min(flush.timeMs, timeMs);
+    flush.endMs = Math.max(flush.endMs, timeMs);
   }
 }

@@ -2,11 +2,13 @@
 import { FUNCTION_LEASE_MS } from "../../../protocol/function-libraries.ts";
 import type { RestoreCatalog } from "../../../protocol/messages.ts";
 import { Client } from "../../client/cluster-client.ts";
-import { type Backup, findBackup, formatTime } from "../format/backups.ts";
+import { DEFAULT_USER, DEFAULT_USER_NAME } from "../../security/user.ts";
+import { type Backup, formatTime } from "../format/backups.ts";
 import type { Catalog } from "../format/catalog.ts";
-import { type BackupReport, FLUSH_SPAN_MS, verifyBackup } from "../format/verify.ts";
+import { type BackupReport, formatEvent } from "../format/verify.ts";
 import { type Job, JobError, pause } from "../job.ts";
 import type { BackupStore } from "../store/store.ts";
+import { beginReading, findVerified, type Verified } from "../verify-all.ts";
 import { MutationSender } from "./mutation-sender.ts";
 import { sendChanges, sendRecords, sendSnapshots, type Transfer } from "./send-data.ts";
 import { RestoreTarget } from "./target.ts";
@@ -15,6 +17,8 @@ export interface RestoreOptions {
   /** A log time. A flush or a drop at exactly this time is left out. Default: everything that the newest backup has. */
   readonly untilMs?: number | undefined;
   readonly skipsUsers?: boolean;
+  /** Asked after warnings, before anything is written. */
+  readonly confirm?: (() => Promise<boolean>) | undefined;
 }
 
 export interface RestoreResult {
@@ -30,7 +34,7 @@ export interface RestoreResult {
   readonly libraries: number;
 }
 
-/** Throws `JobError` or `FlotillaError`. Changes nothing unless the whole backup is intact and the cluster is empty. */
+/** Throws `JobError` or `FlotillaError`. Changes nothing unless the restored part of the backup is intact and the cluster is empty. */
 export async function restore(
   source: BackupStore,
   client: Client,
@@ -38,22 +42,15 @@ export async function restore(
   options: RestoreOptions = {},
 ): Promise<RestoreResult> {
   const { untilMs = Number.POSITIVE_INFINITY } = options;
-  const backup = await findBackup(source, options.untilMs);
   const target = new RestoreTarget(Client.runnerOf(client), job);
-  await target.check(catalogFor(backup, backup.manifest.catalog, options));
+  const { backup, report, catalog, locksOut } = await prepare(source, client, target, job, options).catch(
+    (cause: unknown) => {
+      if (!(cause instanceof JobError)) throw cause;
+      throw new JobError(cause.code, cause.message, { cause, outcome: "notDone" });
+    },
+  );
 
-  const onBytes = (bytes: number): void => {
-    job.signal.throwIfAborted();
-    job.progress.advance(bytes);
-  };
-  job.progress.begin("verifying", "bytes", backup.bytes);
-  const report = await verifyBackup(backup, onBytes);
-  const dropsAtEnd = report.events.some(({ kind, timeMs }) => kind === "drop" && timeMs === untilMs);
-  const saved = report.catalogAt(dropsAtEnd ? untilMs - 1 : untilMs);
-  const catalog = catalogFor(backup, saved, options);
-  for (const warning of await warningsAbout(client, backup, report, saved, untilMs)) job.warn(warning);
-
-  job.progress.begin("restoring", "bytes", backup.bytes);
+  const onBytes = beginReading(job, backup, "restoring");
   const sender = new MutationSender(target, await target.begin(catalog, report.revisionMax));
   const live = new Set([undefined, ...catalog.keyspaces.map(({ id }) => id)]);
   const counts = await fill({ backup, live, onBytes }, target, sender, catalog, untilMs).catch(
@@ -62,7 +59,9 @@ export async function restore(
       throw unfinished(error);
     },
   );
-  await target.finish(catalog);
+  await target.finish(catalog, locksOut).catch((error: unknown) => {
+    throw unfinished(error);
+  });
   // A node may use its former list of libraries until its lease ends.
   if (catalog.libraries.length > 0) await pause(job.env.clock, FUNCTION_LEASE_MS);
   return {
@@ -80,6 +79,41 @@ export function abandonRestore(client: Client, job: Job): Promise<boolean> {
   return new RestoreTarget(Client.runnerOf(client), job).abandonAny();
 }
 
+/** Everything that comes before the first write. */
+async function prepare(
+  source: BackupStore,
+  client: Client,
+  target: RestoreTarget,
+  job: Job,
+  options: RestoreOptions,
+): Promise<Verified & { readonly catalog: RestoreCatalog; readonly locksOut: boolean }> {
+  const { untilMs = Number.POSITIVE_INFINITY, confirm } = options;
+  const { backup, report } = await findVerified(job, source, options.untilMs, (found) =>
+    target.check(catalogFor(found, found.manifest.catalog, options)),
+  );
+  job.progress.end();
+  const dropsAtEnd = report.events.some(({ kind, timeMs }) => kind === "drop" && timeMs === untilMs);
+  const saved = report.catalogAt(dropsAtEnd ? untilMs - 1 : untilMs);
+  const warnings = await warningsAbout(client, backup, report, saved, untilMs);
+  const closes = !options.skipsUsers && (await restrictsDefaultUser(client, saved));
+  if (closes) {
+    warnings.push(
+      "the original's user default is off or restricted, and will be so here unless this cluster has changed its own; clients must then log in as a restored user. To avoid that, add --skip-users",
+    );
+  }
+  for (const warning of warnings) job.warn(warning);
+  if (warnings.length > 0 && (await confirm?.()) === false)
+    throw new JobError("DECLINED", "nothing was changed");
+  const locksOut = closes && (await client.command(["ACL", "WHOAMI"])) === DEFAULT_USER_NAME;
+  return { backup, report, catalog: catalogFor(backup, saved, options), locksOut };
+}
+
+async function restrictsDefaultUser(client: Client, { users }: Catalog): Promise<boolean> {
+  const saved = users.find(({ name }) => name === DEFAULT_USER_NAME);
+  if (saved === undefined || Bun.deepEquals(saved, DEFAULT_USER)) return false;
+  return (await client.listUsers()).some((line) => line.startsWith(`user ${DEFAULT_USER_NAME} on nopass`));
+}
+
 async function fill(
   transfer: Transfer,
   target: RestoreTarget,
@@ -95,7 +129,7 @@ async function fill(
     const name = catalog.keyspaces.find(({ id }) => id === saved.keyspace)?.name;
     const id = name === undefined ? undefined : ids.get(name);
     if (id === undefined) transfer.onBytes(saved.file.bytes);
-    else keys += await sendRecords(transfer, target, saved, id);
+    else keys += await sendRecords(transfer, target, saved, { id, name: name! });
   }
   return { keys, writes };
 }
@@ -121,16 +155,12 @@ async function warningsAbout(
   { events }: BackupReport,
   saved: Catalog,
   untilMs: number,
-): Promise<readonly string[]> {
+): Promise<string[]> {
   const warnings: string[] = [];
   const last = events.findLast(({ timeMs }) => timeMs < untilMs);
   if (last !== undefined) {
-    // FLUSHALL reaches the databases one by one.
-    const { kind, keyspace, timeMs } = events.find(
-      (event) => event.kind === last.kind && event.timeMs >= last.timeMs - FLUSH_SPAN_MS,
-    )!;
     warnings.push(
-      `this includes the ${kind} of keyspace ${keyspace}; to leave it out, use --until ${formatTime(timeMs)}`,
+      `this includes ${untilMs <= last.endMs ? "a part of " : ""}the ${formatEvent(last)}; to leave it out, use --until ${formatTime(last.timeMs)}. After this restore, another attempt needs a new cluster`,
     );
   }
   if (backup.archive !== undefined && saved.keyspaces.live.some(({ mode }) => mode === "quorum"))

@@ -2,6 +2,7 @@
 import type { SnapshotRow } from "../../../protocol/backup-rows.ts";
 import { ByteWriter } from "../../../protocol/cbor.ts";
 import type { KeyspaceId } from "../../../protocol/ids.ts";
+import type { Keyspace } from "../../../protocol/messages.ts";
 import { isKeyMutation, type Mutation } from "../../../protocol/mutations.ts";
 import { shardsIn } from "../../../protocol/shard-range.ts";
 import { deadlineOnWall } from "../../data/deadlines.ts";
@@ -74,12 +75,12 @@ export async function sendChanges(
   return writes;
 }
 
-/** Sends the records of a leaderless keyspace, which has the id `keyspace` in the target. Returns their number. */
+/** Sends the records of a leaderless keyspace, which is `keyspace` in the target. Returns their number. */
 export async function sendRecords(
   { backup, onBytes }: Transfer,
   target: RestoreTarget,
   saved: SavedRecords,
-  keyspace: KeyspaceId,
+  keyspace: Pick<Keyspace, "id" | "name">,
 ): Promise<number> {
   const window = new SendWindow(RECORD_REQUESTS_MAX - 1);
   let count = 0;

@@ -1,8 +1,8 @@
-import { ERRORS } from "../../../protocol/errors.ts";
 import { type KeyspaceId, type ShardId, shardId } from "../../../protocol/ids.ts";
 import { SLOTS } from "../../../protocol/limits.ts";
 import {
   type ChangeRestore,
+  type Keyspace,
   NO_SESSION,
   type RestoreCatalog,
   type RestoreData,
@@ -12,7 +12,8 @@ import { BOOLEAN, CLUSTER_STATUS, INTEGER, KEYSPACES, VALUE } from "../../client
 import type { Answer, Outgoing, Route } from "../../client/call.ts";
 import { FlotillaError } from "../../client/errors.ts";
 import type { RequestRunner } from "../../client/request-runner.ts";
-import { type Job, pause } from "../job.ts";
+import { type Job, JobError, pause } from "../job.ts";
+import { retrying } from "../retries.ts";
 
 /** How long a request is repeated while nodes fail over or catch up. */
 const PATIENCE_MS = 60_000;
@@ -26,7 +27,8 @@ export class RestoreTarget {
   readonly #token: number;
   #epoch = 0;
   #isStopped = false;
-  #hasWarned = false;
+  /** The subjects of the failures that were reported. */
+  readonly #warned = new Set<string | undefined>();
 
   constructor(runner: RequestRunner, job: Job) {
     this.#runner = runner;
@@ -34,10 +36,19 @@ export class RestoreTarget {
     this.#token = runner.drawToken() || 1;
   }
 
-  /** Rejects if `begin` would. Changes nothing. */
+  /** Rejects if `begin` would, or if a leaderless keyspace lacks a replica. Changes nothing. */
   async check(catalog: RestoreCatalog): Promise<void> {
-    await this.#change("check", catalog, BOOLEAN);
+    try {
+      await this.#change("check", catalog, BOOLEAN);
+    } catch (cause) {
+      if (!hasCode(cause, "DENIED")) throw cause;
+      const need = "a restore needs a user with all commands, keys, channels and keyspaces";
+      throw new JobError("DENIED", `${need}: ${(cause as Error).message}`, { cause });
+    }
     await this.#onEachGroup("check", 0);
+    const leaderless = catalog.keyspaces.find(({ mode }) => mode === "quorum");
+    const fault = leaderless && (await this.#faultOfReplicas(leaderless.name));
+    if (fault !== undefined) throw new JobError("UNAVAILABLE", fault);
   }
 
   /** Closes the cluster to clients, and returns its groups. They do not split until the restore ends. */
@@ -70,20 +81,23 @@ export class RestoreTarget {
     );
   }
 
-  async merge(shard: ShardId, keyspace: KeyspaceId, data: Uint8Array): Promise<void> {
-    await this.#step(shard, { step: "merge", position: 0, data, keyspace }, BOOLEAN);
+  async merge(shard: ShardId, { id, name }: Pick<Keyspace, "id" | "name">, data: Uint8Array): Promise<void> {
+    await this.#step(shard, { step: "merge", position: 0, data, keyspace: id }, BOOLEAN, name);
   }
 
-  /** Resolves when all nodes that respond serve clients again. */
-  async finish(catalog: RestoreCatalog): Promise<void> {
+  /** Resolves when all nodes that respond serve clients again. `locksOut`: the restored users take this client's permissions away. */
+  async finish(catalog: RestoreCatalog, locksOut = false): Promise<void> {
     let isFinished = false;
     try {
       isFinished = await this.#change("finish", catalog, BOOLEAN);
       await this.#untilOpen();
     } catch (error) {
-      // The restored rules of the user `default` may lock this client out, which proves that the restore has finished.
-      const isLockedOut = hasCode(error, "UNAUTHENTICATED") || hasCode(error, "DENIED");
-      if (!isFinished && !(isLockedOut && catalog.users.length > 0)) throw error;
+      if (!isFinished) {
+        if (!locksOut || !hasCode(error, "UNAUTHENTICATED", "DENIED")) throw error;
+        this.#job.warn(
+          "the user default has lost its access, as expected; run status as a restored user to confirm that the restore has finished",
+        );
+      }
       await pause(this.#job.env.clock, 10 * POLL_MS);
     }
   }
@@ -131,39 +145,51 @@ export class RestoreTarget {
     shard: ShardId,
     fields: Pick<RestoreData, "step" | "position" | "data" | "keyspace">,
     answer: Answer<T>,
+    leaderless?: string,
   ): Promise<T> {
     const route = {
       slot: Math.ceil((shard * SLOTS) / this.#runner.shards),
-      isLeaderless: fields.step === "merge",
+      isLeaderless: leaderless !== undefined,
     };
     return this.#run(
       { kind: "restoreData", stamp: NO_SESSION, shard, epoch: this.#epoch, ...fields },
       answer,
       route,
+      leaderless,
     );
   }
 
-  async #run<T>(request: Outgoing, answer: Answer<T>, route: Route): Promise<T> {
-    const { env, signal } = this.#job;
-    for (const endMs = env.clock.nowMs() + PATIENCE_MS; ; await pause(env.clock, POLL_MS)) {
-      signal.throwIfAborted();
+  /** `leaderless`: the name of the leaderless keyspace that the request writes to. */
+  #run<T>(request: Outgoing, answer: Answer<T>, route: Route, leaderless?: string): Promise<T> {
+    const attempt = async (): Promise<T> => {
+      this.#job.signal.throwIfAborted();
       try {
         // The runner stamps the request that it gets.
         return await this.#runner.run({ ...request }, answer, route);
-      } catch (error) {
-        if (!isPassing(error) || this.#isStopped || this.#epoch === 0 || env.clock.nowMs() > endMs)
-          throw error;
-        if (!this.#hasWarned) this.#job.warn(`${error.message}; trying again for up to a minute`);
-        this.#hasWarned = true;
+      } catch (cause) {
+        if (leaderless === undefined || !hasCode(cause, "TIMEOUT", "UNAVAILABLE")) throw cause;
+        const fault = await this.#faultOfReplicas(leaderless);
+        throw fault === undefined ? cause : new FlotillaError("UNAVAILABLE", fault, "unknown", { cause });
       }
-    }
+    };
+    const shouldRetry = ({ code, message, retryable }: FlotillaError): boolean => {
+      if (!(retryable || code === "SESSION_EXPIRED") || this.#isStopped || this.#epoch === 0) return false;
+      if (!this.#warned.has(leaderless)) this.#job.warn(`${message}; trying again for up to a minute`);
+      this.#warned.add(leaderless);
+      return true;
+    };
+    return retrying(this.#job, attempt, { patienceMs: PATIENCE_MS, shouldRetry });
+  }
+
+  async #faultOfReplicas(keyspace: string): Promise<string | undefined> {
+    const { nodes, shards } = await this.#run({ kind: "status", scope: "cluster" }, CLUSTER_STATUS, "any");
+    const replicas = new Set(shards.flatMap(({ lag }) => lag.map(({ node }) => node)));
+    const down = nodes.filter(({ id, status }) => status === null && replicas.has(id)).map(({ id }) => id);
+    if (down.length === 0) return undefined;
+    return `a restore of the leaderless keyspace ${keyspace} needs all its replicas: start ${down.join(", ")}`;
   }
 }
 
-function isPassing(error: unknown): error is FlotillaError {
-  return error instanceof FlotillaError && (ERRORS[error.code].retryable || error.code === "SESSION_EXPIRED");
-}
-
-function hasCode(error: unknown, code: FlotillaError["code"]): boolean {
-  return error instanceof FlotillaError && error.code === code;
+function hasCode(error: unknown, ...codes: FlotillaError["code"][]): boolean {
+  return error instanceof FlotillaError && codes.includes(error.code);
 }

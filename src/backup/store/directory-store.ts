@@ -1,5 +1,6 @@
 import { type FileHandle, mkdir, open, readdir, rename, rm, stat } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
+import { JobError } from "../job.ts";
 import { attempt, type BackupStore, type FileSink, PIECE_BYTES } from "./store.ts";
 
 /** A backup holds all data and the hashes of passwords, so only its owner may read it. */
@@ -19,7 +20,13 @@ export class DirectoryStore implements BackupStore {
     return new DirectoryStore(join(this.location, name));
   }
 
-  list(): Promise<readonly string[]> {
+  async list(): Promise<readonly string[]> {
+    if ((await stat(this.location).catch(() => undefined))?.isFile()) {
+      throw new JobError(
+        "BAD_LOCATION",
+        `${this.location} is a file, and a backup is a directory; for RDB, JSON and CSV files, use flotilla import or export`,
+      );
+    }
     return attempt("list", this.location, async () => (await readdir(this.location).catch(ifMissing)) ?? []);
   }
 

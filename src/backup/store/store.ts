@@ -34,6 +34,10 @@ export function damaged(store: BackupStore, name: string, finding: string): JobE
   return new JobError("DAMAGED", `the backup ${store.location} is damaged: ${name} ${finding}`);
 }
 
+export function isDamage(error: unknown): error is JobError {
+  return error instanceof JobError && error.code === "DAMAGED";
+}
+
 /** Runs a call of the file system or of S3, and names the action and the file if it fails. */
 export async function attempt<T>(action: string, location: string, call: () => Promise<T>): Promise<T> {
   try {

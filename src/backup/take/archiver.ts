@@ -2,6 +2,7 @@ import { feedSources } from "../../client/watch/feed-source.ts";
 import { readLog } from "../../watch/log-reader.ts";
 import { formatTime } from "../format/backups.ts";
 import type { BlockFiles } from "../format/block-file.ts";
+import { encodeCompletion } from "../format/blocks.ts";
 import { readJson, writeJson } from "../format/json-file.ts";
 import { ARCHIVE_FILE, type Archive, archiveSchema, chained, segmentName } from "../format/manifest.ts";
 import { type Job, JobError, pause } from "../job.ts";
@@ -133,14 +134,19 @@ export class Archiver {
   #write(): Promise<void> {
     this.#writing = this.#writing.then(async () => {
       const { store } = this.#files;
+      const { lastMs } = this.#pending;
       const { blocks, positions } = this.#pending.take();
       let archive = { ...this.archive, history: this.#history, positions, untilMs: this.#untilMs };
       if (blocks.length === 0 && archive.untilMs === this.archive.untilMs) return;
       if ((await readJson(store, ARCHIVE_FILE, archiveSchema))?.writer !== archive.writer)
         throw new JobError("REPLACED", `another process has taken over or deleted ${store.location}`);
-      if (blocks.length > 0) {
+      // One file without changes completes the last ones, so that they stay usable if the next file is lost.
+      if (blocks.length > 0 || (this.archive.untilMs < lastMs && lastMs <= archive.untilMs)) {
         const segments = archive.segments + 1;
-        const { bytes, checksum } = await this.#files.write(segmentName(segments), blocks);
+        const { bytes, checksum } = await this.#files.write(segmentName(segments), [
+          ...blocks,
+          encodeCompletion(archive.untilMs),
+        ]);
         archive = {
           ...archive,
           segments,

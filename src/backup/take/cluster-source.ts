@@ -10,12 +10,15 @@ import type { RequestRunner } from "../../client/request-runner.ts";
 import type { RecordBlock } from "../format/blocks.ts";
 import { type Catalog, catalogSchema, count } from "../format/catalog.ts";
 import { GROUP_HEAD_FIELDS, type GroupHead } from "../format/manifest.ts";
-import { type Job, JobError, pause } from "../job.ts";
+import { type Job, JobError } from "../job.ts";
+import { retrying } from "../retries.ts";
 
 export interface CatalogVersion {
   /** The version of the cluster metadata. */
   readonly version: number;
   readonly clusterId: string;
+  /** The cluster and its epoch, as the change feed names them. */
+  readonly history: string;
   readonly catalog: Catalog;
 }
 
@@ -28,9 +31,13 @@ export interface OpenSnapshot extends AsyncDisposable {
 
 /** A backup waits this long for a cluster that has no leader or is overloaded. */
 const PATIENCE_MS = 60_000;
-const RETRY_MS = 200;
 
-const versionSchema = record<CatalogVersion>({ version: count, clusterId: text, catalog: catalogSchema });
+const versionSchema = record<CatalogVersion>({
+  version: count,
+  clusterId: text,
+  history: text,
+  catalog: catalogSchema,
+});
 const openedSchema = record<GroupHead & { readonly node: NodeId }>({ ...GROUP_HEAD_FIELDS, node });
 
 /** The cluster that is being backed up. */
@@ -65,8 +72,8 @@ export class ClusterSource {
     return this.runner.shards;
   }
 
-  async catalog(): Promise<Catalog> {
-    return (await this.persist(() => this.changedCatalog(undefined)))!.catalog;
+  async current(): Promise<CatalogVersion> {
+    return (await this.#persist(() => this.changedCatalog(undefined)))!;
   }
 
   /** `undefined`: the version is still `known`. */
@@ -83,7 +90,7 @@ export class ClusterSource {
   async openSnapshot(shard: ShardId): Promise<OpenSnapshot> {
     const { runner } = this;
     const [route, stream] = [this.#routeTo(shard), runner.drawToken()];
-    const opened = await this.persist(() =>
+    const opened = await this.#persist(() =>
       runner.run({ kind: "openBackup", shard, stream, forwarded: false }, VALUE, route),
     );
     const { node, ...head } = openedSchema(decodeObject(opened!), "snapshot");
@@ -119,7 +126,7 @@ export class ClusterSource {
   async *records(id: KeyspaceId): AsyncGenerator<RecordBlock> {
     for (let shard = shardId(0); shard < this.shards; shard = shardId(shard + 1)) {
       for (let after: Uint8Array | undefined, more = true; more; ) {
-        const page = await this.persist(() =>
+        const page = await this.#persist(() =>
           this.runner.run(
             { kind: "readRecords", shard, id, after, forwarded: false },
             ENTRIES,
@@ -142,17 +149,9 @@ export class ClusterSource {
     }
   }
 
-  /** Repeats a call for as long as it may succeed later. */
-  async persist<T>(call: () => Promise<T>): Promise<T> {
-    const { env, signal } = this.#job;
-    for (const giveUpMs = env.clock.nowMs() + PATIENCE_MS; ; await pause(env.clock, RETRY_MS)) {
-      signal.throwIfAborted();
-      try {
-        return await call();
-      } catch (error) {
-        if (!isTransient(error) || env.clock.nowMs() > giveUpMs) throw error;
-      }
-    }
+  #persist<T>(call: () => Promise<T>): Promise<T> {
+    this.#job.signal.throwIfAborted();
+    return retrying(this.#job, call, { patienceMs: PATIENCE_MS, shouldRetry: isTransient });
   }
 
   #routeTo(shard: ShardId): Route {

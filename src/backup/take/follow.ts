@@ -34,11 +34,12 @@ export async function follow(
 ): Promise<Backup> {
   const { clock } = job.env;
   let current = (await resume(job, source, target, options)) ?? (await begin(job, source, target, options));
+  let failure: unknown;
   try {
     await prune(job, target, options);
     for (let recordAtMs = 0; await waited(job, CHECK_MS, job.signal); ) {
       const { archiver, backup } = current;
-      if (archiver.failure !== undefined && !isGap(archiver.failure)) throw archiver.failure;
+      if (archiver.failure !== undefined && !isGap(archiver.failure)) break;
       if (archiver.failure !== undefined || clock.wallMs() >= backup.fromMs + options.snapshotEveryMs) {
         current = await replace(job, source, target, options, current);
       } else if (clock.nowMs() >= recordAtMs && archiver.archive.untilMs > backup.untilMs) {
@@ -47,12 +48,18 @@ export async function follow(
       }
     }
   } catch (error) {
-    if (!job.signal.aborted || error !== job.signal.reason) throw error;
-  } finally {
-    await current.archiver.stop(Math.floor(clock.wallMs()));
+    if (!job.signal.aborted || error !== job.signal.reason) failure = error;
   }
-  if (current.archiver.failure !== undefined) throw current.archiver.failure;
-  return latest(current);
+  await current.archiver.stop(Math.floor(clock.wallMs()));
+  failure ??= current.archiver.failure;
+  const backup = latest(current);
+  if (failure === undefined) return backup;
+  if (!(failure instanceof JobError && failure.code === "STORE_FAILED")) throw failure;
+  throw new JobError(
+    failure.code,
+    `${failure.message}. The backup ${backup.manifest.id} covers ${formatCoverage(backup)}; when the target can be written, run the command again to continue it`,
+    { cause: failure },
+  );
 }
 
 /** Continues the newest backup that has an archive. */
@@ -84,6 +91,7 @@ async function begin(
   const files = await target.newFiles();
   let archiver: Archiver | undefined;
   try {
+    const { history } = await source.current();
     const empty = {
       id: files.backupId,
       writer: 0,
@@ -91,12 +99,20 @@ async function begin(
       bytes: 0,
       checksum: "",
       untilMs: 0,
-      history: "",
+      history,
     };
     const positions = await currentPositions(source);
     const started = await Archiver.start(job, source, files, { ...empty, positions }, intervalMs);
     archiver = started;
-    const backup = await target.save(files, () => started.archive);
+    const backup = await target.save(files, async () => {
+      // A recovery reuses log indexes, so the archived changes would not fit the snapshots.
+      if ((await source.current()).history === history) return started.archive;
+      throw new FlotillaError(
+        "UNAVAILABLE",
+        "the cluster was recovered or restored during the snapshot",
+        "notDone",
+      );
+    });
     job.warn(
       `following into ${files.store.location}, which covers the times from ${formatTime(backup.fromMs)} on`,
     );

@@ -16,6 +16,8 @@ const BLOCK_BYTES = 1024 * 1024;
 
 /** The changes that wait for the archive's next file. They are whole log entries, so a file never ends inside a transaction. */
 export class PendingChanges {
+  /** The time of the latest change that was added. */
+  lastMs = 0;
   /** By first shard. */
   readonly #groups = new Map<number, Group>();
   readonly #writer = new ByteWriter();
@@ -59,6 +61,7 @@ export class PendingChanges {
 
   add(change: Change): void {
     encodeChange(this.#writer, change);
+    this.lastMs = Math.max(this.lastMs, change.kind === "catalog" ? change.catalog.timeMs : change.timeMs);
     if (this.#writer.length >= BLOCK_BYTES) this.#endBlock();
   }
 

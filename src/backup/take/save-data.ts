@@ -56,7 +56,7 @@ class GroupSaver {
     for (let attempt = 1; ; attempt++) {
       await using snapshot = await this.#source.openSnapshot(first);
       const { head } = snapshot;
-      if (head.shards.end === this.#source.shards) this.catalog = await this.#source.catalog();
+      if (head.shards.end === this.#source.shards) this.catalog = (await this.#source.current()).catalog;
       try {
         const name = `group-${String(first).padStart(4, "0")}`;
         return { ...head, file: await this.#files.write(name, this.#counted(snapshot.parts())) };

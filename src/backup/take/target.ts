@@ -77,10 +77,10 @@ export class Target {
   }
 
   /** Saves the cluster. `archive`: the state of the backup's archive, if it has one. After a failure, call `discard`. */
-  async save(files: BlockFiles, archive?: () => Archive): Promise<Backup> {
+  async save(files: BlockFiles, archive?: () => Promise<Archive>): Promise<Backup> {
     const { clusterId, shards } = this.#source;
     const data = await saveData(this.#job, this.#source, files);
-    const archived = archive?.();
+    const archived = await archive?.();
     const hasArchive = archived !== undefined;
     const manifest: Manifest = {
       id: files.backupId,

@@ -7,6 +7,7 @@ import { counted } from "../../lib/counted.ts";
 import { type Command, type JobAction, type Options, UsageError } from "../command.ts";
 import { quote } from "../quoting.ts";
 import { type Reply, textReply } from "../reply.ts";
+import { isConfirmed } from "./consent.ts";
 
 export const RESTORE_COMMAND: Command<JobAction> = {
   name: "restore",
@@ -14,6 +15,7 @@ export const RESTORE_COMMAND: Command<JobAction> = {
   options: [
     { flags: "--until <time>", summary: "restore this moment; needs a backup with --follow" },
     { flags: "--skip-users", summary: "do not restore users" },
+    { flags: "--yes", summary: "do not ask after a warning" },
     { flags: "--abandon", summary: "delete what an interrupted restore wrote" },
   ],
   summary: "fill an empty cluster from a backup",
@@ -39,7 +41,11 @@ function planRestore(source: Uint8Array | undefined, options: Options): JobActio
       if (context.keyspace !== undefined)
         context.warn("--keyspace has no effect: a restore fills all keyspaces");
       const store = openStore(fromUtf8(source), context.variables);
-      return restoredReply(await restore(store, await context.connect(), context, { untilMs, skipsUsers }));
+      const ask = options.yes === undefined ? context.ask : undefined;
+      const confirm = ask && (() => isConfirmed(ask, "Continue?"));
+      return restoredReply(
+        await restore(store, await context.connect(), context, { untilMs, skipsUsers, confirm }),
+      );
     },
   };
 }
@@ -69,7 +75,7 @@ function untilOf(text: Uint8Array): number {
 function restoredReply({ untilMs, ...result }: RestoreResult): Reply {
   const until = formatTime(untilMs);
   const parts = [
-    counted(result.keys, "key"),
+    `${counted(result.keys, "key")} in the snapshot`,
     ...(
       [
         [result.writes, "later write", "later writes"],

@@ -1,5 +1,6 @@
 import { type Backup, formatCoverage, formatTime } from "../../backup/format/backups.ts";
-import type { Verdict } from "../../backup/verify-all.ts";
+import { formatEvent } from "../../backup/format/verify.ts";
+import { adviceAfterDamage, type Verdict } from "../../backup/verify-all.ts";
 import { counted } from "../../lib/counted.ts";
 import { escapeControls } from "../../lib/printable-text.ts";
 import { type Reply, textReply } from "../reply.ts";
@@ -20,36 +21,39 @@ export function backupJson({ bytes: size, files, fromMs, manifest, untilMs }: Ba
 /** An incomplete backup may still be running, so only damage fails the check. */
 export function verifyReply(verdicts: readonly Verdict[]): Reply {
   const ok = verdicts.every(({ state }) => state !== "damaged");
-  return textReply(ok, verdicts.flatMap(linesOf).map(escapeControls).join("\n"), {
+  const latest = verdicts
+    .flatMap(({ intact }) => intact?.backup ?? [])
+    .sort((a, b) => b.untilMs - a.untilMs)[0];
+  const advice = ok || latest === undefined ? [] : [adviceAfterDamage(latest)];
+  return textReply(ok, [...verdicts.flatMap(linesOf), ...advice].map(escapeControls).join("\n"), {
     ok,
     backups: verdicts.map(jsonOf),
   });
 }
 
 function linesOf(verdict: Verdict): string[] {
-  if (verdict.state === "damaged") return [verdict.problem];
   if (verdict.state === "incomplete")
     return [`${verdict.location}: incomplete; it was interrupted, or is still running`];
-  const { backup, location, report } = verdict;
+  const heading = verdict.state === "ok" ? `${verdict.location}: ok` : verdict.problem;
+  if (verdict.intact === undefined) return [heading];
+  const { backup, report } = verdict.intact;
   const writes = backup.archive === undefined ? "" : ` and ${counted(report.writes, "later write")}`;
   return [
-    `${location}: ok`,
+    verdict.state === "ok" ? heading : `${heading}; the part before it is intact:`,
     `  ${counted(report.keys, "key")}${writes} in ${counted(backup.manifest.shards, "shard")}, ${bytes(backup.bytes)}`,
     `  covers ${formatCoverage(backup)}`,
-    ...report.events.map(
-      ({ keyspace, kind, timeMs }) => `  ${kind} of keyspace ${keyspace} at ${formatTime(timeMs)}`,
-    ),
+    ...report.events.map((event) => `  ${formatEvent(event)} at ${formatTime(event.timeMs)}`),
   ];
 }
 
-function jsonOf(verdict: Verdict): object {
-  if (verdict.state !== "ok") return verdict;
-  const { keys, writes, events } = verdict.report;
+function jsonOf({ intact, ...verdict }: Verdict): object {
+  if (intact === undefined) return verdict;
+  const { keys, writes, events } = intact.report;
   return {
-    state: verdict.state,
-    ...backupJson(verdict.backup),
+    ...verdict,
+    ...backupJson(intact.backup),
     keys,
     writes,
-    events: events.map(({ timeMs, ...event }) => ({ ...event, time: formatTime(timeMs) })),
+    events: events.map(({ kind, keyspaces, timeMs }) => ({ kind, keyspaces, time: formatTime(timeMs) })),
   };
 }

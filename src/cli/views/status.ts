@@ -62,9 +62,12 @@ function summary(status: ClusterStatus, look: Look): string {
     alive === nodes.length && led === status.shards.length && status.available === 1 && full === 0;
   const paint = whole ? colors.green : status.available === 1 ? colors.yellow : colors.red;
   const name = `${clusterName(status.clusterId)} (feature level ${levelOf(status)}):`;
+  const service = isRestoring(status)
+    ? colors.red("closed for a restore")
+    : paint(`${percent(status.available)} available`);
   const state =
     `${alive} of ${nodes.length} nodes alive, ` +
-    `${led} of ${status.shards.length} shards led, ${paint(`${percent(status.available)} available`)}` +
+    `${led} of ${status.shards.length} shards led, ${service}` +
     (moving === 0 ? "" : `, ${moving} moving`) +
     (full === 0 ? "" : `, ${colors.yellow(`${full} read-only (disk full)`)}`);
   return name.length + 1 + Bun.stringWidth(state) > (look.columns ?? Number.POSITIVE_INFINITY)

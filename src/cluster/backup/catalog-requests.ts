@@ -2,6 +2,7 @@
 
 import type { ReadCatalog, RecordBackup } from "../../../protocol/backup-messages.ts";
 import { encodeObject } from "../../../protocol/cbor-object.ts";
+import { historyOf } from "../../../protocol/feed-history.ts";
 import type { ClientResponse } from "../../../protocol/messages.ts";
 import { RESTORING } from "../../../protocol/restore-messages.ts";
 import type { Catalog } from "../../backup/format/catalog.ts";
@@ -39,7 +40,9 @@ export function catalogHandlers({ clock, host, membership }: Dependencies): {
         };
         return {
           kind: "value",
-          value: new Uint8Array(encodeObject({ version, clusterId, catalog })),
+          value: new Uint8Array(
+            encodeObject({ version, clusterId, history: historyOf(membership.metadata), catalog }),
+          ),
           ageMs: 0,
         };
       },

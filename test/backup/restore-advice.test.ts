@@ -1,0 +1,196 @@
+/** The warnings and refusals of `backup` and `restore`, and the next steps that they name. */
+import { expect, setDefaultTimeout, test } from "bun:test";
+import { rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { findBackup, formatTime } from "../../src/backup/format/backups.ts";
+import { segmentName } from "../../src/backup/format/manifest.ts";
+import { verifyBackup } from "../../src/backup/format/verify.ts";
+import { JobError } from "../../src/backup/job.ts";
+import { restore } from "../../src/backup/restore/restore.ts";
+import { ClusterSource } from "../../src/backup/take/cluster-source.ts";
+import { follow } from "../../src/backup/take/follow.ts";
+import { lookOf } from "../../src/cli/terminal.ts";
+import { connect } from "../../src/client/client.ts";
+import { Client } from "../../src/client/cluster-client.ts";
+import { openTarget, TestStore, takeBackup } from "../support/backups.ts";
+import { cli } from "../support/cli.ts";
+import { withCluster } from "../support/cluster.ts";
+import { eventually } from "../support/eventually.ts";
+import { untilCurrent } from "../support/followed-backup.ts";
+import { interrupt, restoreJobThat } from "../support/restore-job.ts";
+import { startMemoryNodes } from "../support/server/memory-node.ts";
+import { testJob } from "../support/test-job.ts";
+
+const SHARDS = 2;
+setDefaultTimeout(30_000);
+
+async function startCluster(count = 1) {
+  const options = { shards: SHARDS, groups: SHARDS, timings: { tickMs: 20 } };
+  const nodes = await startMemoryNodes(count, options);
+  const address = `127.0.0.1:${nodes[0]!.port}`;
+  const client = await connect(address);
+  const stop = async (): Promise<void> => {
+    client.close();
+    for (const { node } of nodes) await node.stop();
+  };
+  return { address, client, nodes, [Symbol.asyncDispose]: stop };
+}
+
+async function startFollowing(client: Client, store: TestStore) {
+  const job = testJob();
+  const source = await ClusterSource.open(job, Client.runnerOf(client));
+  const options = { intervalMs: 20, snapshotEveryMs: 1e9, keep: undefined };
+  const ended = follow(job, source, await openTarget(client, store, job), options);
+  ended.catch(() => {});
+  const stop = () => {
+    job.stop.abort();
+    return ended;
+  };
+  return { ended, stop };
+}
+
+test("the flushes of several databases are one event, and a restore asks before it includes a part of it", async () => {
+  await using original = await startCluster();
+  await using copy = await startCluster();
+  using store = new TestStore();
+  await original.client.createKeyspace("1", { colocated: true });
+  await original.client.put("key", "value");
+  const following = await startFollowing(original.client, store);
+  await untilCurrent(store);
+  await original.client.command(["FLUSHDB"]);
+  await untilCurrent(store);
+  await (await original.client.keyspace("1")).command(["FLUSHDB"]);
+  const { events } = await verifyBackup(await following.stop());
+  expect(events).toMatchObject([{ kind: "flush", keyspaces: ["default", "1"] }]);
+
+  const { timeMs } = events[0]!;
+  const confirm = () => Promise.resolve(false);
+  for (const [untilMs, finding] of [
+    [timeMs + 1, "a part of the flush"],
+    [undefined, "includes the flush"],
+  ] as const) {
+    const job = testJob();
+    await expect(restore(store, copy.client, job, { untilMs, confirm })).rejects.toThrow(
+      "nothing was changed",
+    );
+    expect(job.warnings).toEqual([
+      expect.stringMatching(new RegExp(`${finding}.*${formatTime(timeMs)}.*new cluster`)),
+    ]);
+  }
+  const until = ["--until", formatTime(timeMs), "--yes"];
+  const { output } = await cli([copy.address], "restore", store.location, ...until);
+  expect(output).toContain("1 key in the snapshot");
+  expect(await copy.client.getText("key")).toBe("value");
+});
+
+test("a lost file of changes leaves the times before it, and a damaged snapshot leaves the older backup", async () => {
+  await using original = await startCluster();
+  await using copy = await startCluster();
+  using store = new TestStore();
+  const older = await takeBackup(original.client, store);
+  const following = await startFollowing(original.client, store);
+  await eventually("an archive exists", 10_000, async () => (await findBackup(store)).archive !== undefined);
+  await original.client.put("key", "early");
+  await untilCurrent(store);
+  const { segments } = (await findBackup(store)).archive!;
+  await original.client.put("key", "late");
+  const { files, manifest } = await following.stop();
+  await files.store.remove(segmentName(segments + 1));
+
+  const { error } = JSON.parse((await cli([copy.address], "--json", "restore", store.location)).output);
+  expect(error).toMatchObject({ code: "DAMAGED", outcome: "notDone" });
+  const [advice, time] = /--until (\S+Z)/.exec(error.message)!;
+  expect((await cli([copy.address], "backup", store.location, "--verify")).output).toContain(advice);
+  await restore(store, copy.client, testJob(), { untilMs: Date.parse(time!) });
+  expect(await copy.client.getText("key")).toBe("early");
+
+  await copy.client.delete("key");
+  writeFileSync(join(files.store.location, manifest.groups[0]!.file.name), "");
+  await expect(restore(store, copy.client, testJob())).rejects.toThrow(`--until ${formatTime(older.fromMs)}`);
+  rmSync(join(files.store.location, "archive.json"));
+  const restored = await restore(store, copy.client, testJob(), { untilMs: older.fromMs });
+  expect(restored.backup).toBe(older.manifest.id);
+});
+
+test("a wrong source or time gets one line that says what is wrong", async () => {
+  await using cluster = await startCluster();
+  using store = new TestStore();
+  await takeBackup(cluster.client, store);
+  const refusal = (source: TestStore, untilMs?: number) =>
+    expect(restore(source, cluster.client, testJob(), { untilMs })).rejects;
+  await refusal(store, 0).toThrow(/^[^\n]*covers[^\n]*$/);
+  await refusal(new TestStore(join(store.location, "nope"))).toThrow("does not exist");
+  await refusal(new TestStore(import.meta.path)).toThrow("flotilla import");
+});
+
+test("a terminal without a size does not wrap the result", () => {
+  expect(lookOf({ isTTY: true, columns: 0, rows: 0 } as NodeJS.WriteStream).columns).toBeUndefined();
+});
+
+test("a restore names the node that a leaderless keyspace needs, and status shows a closed cluster", async () => {
+  await using original = await startCluster();
+  await using copy = await startCluster(3);
+  using store = new TestStore();
+  await original.client.createKeyspace("carts", { mode: "quorum" });
+  await (await original.client.keyspace("carts")).put("key", "value");
+  await takeBackup(original.client, store);
+  await expect(restore(store, copy.client, restoreJobThat(interrupt, 0))).rejects.toThrow("interrupted");
+  expect((await cli([copy.address], "status")).output).not.toContain("% available");
+  await copy.nodes.pop()!.node.stop();
+  await expect(restore(store, copy.client, testJob())).rejects.toThrow(/carts.*start n3/);
+});
+
+test("--follow says which times it has saved when the target is full", async () => {
+  await using cluster = await startCluster();
+  using store = new TestStore();
+  const { ended } = await startFollowing(cluster.client, store);
+  await untilCurrent(store);
+  store.beforeWrite(() => Promise.reject(new JobError("STORE_FAILED", "ENOSPC")));
+  await expect(ended).rejects.toThrow(/ENOSPC.*covers \S+Z/);
+});
+
+test("--follow discards a snapshot during which the cluster has begun a new history", async () => {
+  await using cluster = await startCluster();
+  using empty = new TestStore();
+  using store = new TestStore();
+  await takeBackup(cluster.client, empty);
+  // A restore raises the epoch as a recovery does.
+  store.beforeWrite(async (name, writes) => {
+    if (name === "group-0000" && writes === 0) await restore(empty, cluster.client, testJob());
+  });
+  const following = await startFollowing(cluster.client, store);
+  await expect(following.ended).rejects.toThrow("recovered or restored");
+  expect(await store.list()).toEqual([]);
+}, 10_000);
+
+test("a restore warns of the user default, and fails if its own user loses permission", async () => {
+  using store = new TestStore();
+  using secrets = new TestStore();
+  const secretFile = join(secrets.location, "secret");
+  writeFileSync(secretFile, "5eed".repeat(16), { mode: 0o600 });
+  const options = { nodes: 1, shards: SHARDS, flags: ["--cluster-secret-file", secretFile] };
+  const rules = ["on", ">secret", "allkeys", "allchannels", "+@all"];
+  const admin = { user: "admin", password: "secret" };
+  await withCluster(options, async (cluster) => {
+    const client = await cluster.connect();
+    await client.setUser("admin", rules);
+    await client.setUser("default", ["off"]);
+    await takeBackup(await cluster.connect(admin), store);
+  });
+  await withCluster(options, async (cluster) => {
+    const open = await cluster.connect();
+    await open.setUser("admin", rules);
+    const client = await cluster.connect(admin);
+    const runner = Client.runnerOf(client);
+    const run = runner.run.bind(runner);
+    runner.run = (async (...args: Parameters<typeof run>) => {
+      if ("action" in args[0] && args[0].action === "finish") await open.setUser("admin", ["-@all"]);
+      return run(...args);
+    }) as typeof run;
+    await expect(restore(store, client, testJob())).rejects.toMatchObject({ code: "DENIED" });
+    await expect(restore(store, client, testJob())).rejects.toThrow("all commands, keys");
+    const job = testJob();
+    await restore(store, open, job);
+    expect(job.warnings[0]).toMatch(/user default.*--skip-users/);
+  });
+});
