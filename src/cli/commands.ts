@@ -14,7 +14,6 @@ import { REQUIRE_COMMAND } from "./commands/require.ts";
 import { SPLIT_COMMAND } from "./commands/split.ts";
 import { STATUS_COMMANDS } from "./commands/status.ts";
 import { USER_COMMANDS } from "./commands/users.ts";
-import { WATCH_COMMAND } from "./commands/watch.ts";
 import { DOCTOR_COMMAND } from "./doctor/doctor.ts";
 import { REDIS_COMMAND } from "./redis/redis-command.ts";
 
@@ -26,7 +25,7 @@ export interface CommandGroup {
 export const COMMAND_GROUPS: readonly CommandGroup[] = [
   {
     heading: "Keys",
-    commands: [...KEY_COMMANDS, WATCH_COMMAND, ...EXPIRY_COMMANDS, ...KEYSPACE_COMMANDS, REDIS_COMMAND],
+    commands: [...KEY_COMMANDS, ...EXPIRY_COMMANDS, ...KEYSPACE_COMMANDS, REDIS_COMMAND],
   },
   { heading: "Looking at the cluster", commands: [...STATUS_COMMANDS, DOCTOR_COMMAND, ...PLACE_COMMANDS] },
   {

@@ -52,7 +52,11 @@ export function usageOf({ name, alias, arguments: args }: CommandSyntax): string
 /** Fits a terminal of 80 by 24: only the key commands have a line each. */
 export function promptHelp(): string {
   const groups = COMMAND_GROUPS.filter(({ commands }) => commands !== JOB_COMMANDS);
-  const [keys, ...others] = [...groups, { heading: "Prompt", commands: PROMPT_COMMANDS }];
+  const [keys, ...others] = [
+    ...groups,
+    { heading: "Prompt", commands: PROMPT_COMMANDS },
+    { heading: "Only in a shell", commands: JOB_COMMANDS },
+  ];
   const width = Math.max(...keys!.commands.map((command) => usageOf(command).length));
   return [
     `${keys!.heading}:`,

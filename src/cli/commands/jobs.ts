@@ -5,10 +5,12 @@ import { BACKUP_COMMAND } from "./backup.ts";
 import { EXPORT_COMMAND } from "./export.ts";
 import { IMPORT_COMMAND } from "./import.ts";
 import { RESTORE_COMMAND } from "./restore.ts";
+import { WATCH_COMMAND } from "./watch.ts";
 
 export const JOB_COMMANDS: readonly Command<JobAction>[] = [
   BACKUP_COMMAND,
   RESTORE_COMMAND,
   IMPORT_COMMAND,
   EXPORT_COMMAND,
+  WATCH_COMMAND,
 ];

@@ -319,6 +319,7 @@ test("every error of the node has its code", async () => {
     TIMEOUT: "TIMEOUT why",
     OVERLOADED: "TRYAGAIN why",
     READ_ONLY: "MISCONF why",
+    RESTORING: "LOADING why",
     UNAUTHENTICATED: "NOAUTH why",
     DENIED: "NOPERM why",
     CROSS_SHARD:
