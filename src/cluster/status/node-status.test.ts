@@ -33,6 +33,7 @@ const host = (readOnlyReason?: string) =>
   ({
     replicas: [shard(0, n1), shard(1, n2), shard(2, undefined)],
     readOnlyReason,
+    history: { spanMs: 1500.5 },
     diskHealth: { isSlow: true, spells: 3, syncMs: null },
   }) as unknown as ReplicaHost;
 
@@ -91,6 +92,7 @@ test("the status of a node combines those of its parts", () => {
       tableBytes: 22,
       cacheHitRate: 0.75,
       logBytes: 77,
+      historyMs: 1500,
       compactions: 5,
       syncMs: null,
       slowDisk: true,
