@@ -6,7 +6,7 @@ import { shardRange } from "../../protocol/shard-range.ts";
 import { GROUPS, Hosts, type Member, TIMINGS } from "../../test/support/shard/hosts.ts";
 import { FileError } from "../env/env.ts";
 import { utf8 } from "../lib/bytes.ts";
-import { type CommittedMembers, NO_MEMBERS } from "../raft/configuration.ts";
+import { type CommittedMembers, initialConfiguration, NO_MEMBERS } from "../raft/configuration.ts";
 import { emptyMeta, encodeMeta } from "./group-meta.ts";
 import { metaKey, spanOfShards } from "./state/engine-keys.ts";
 
@@ -33,6 +33,21 @@ test("every member leads the groups that prefer it, and an acknowledged write is
   for (const member of hosts.members.values()) {
     expect(member.readStale(1, "k")).toMatchObject({ kind: "value", value: utf8("v") });
   }
+});
+
+test("a group that every node creates just before a flush of its log elects a leader", async () => {
+  const hosts = new Hosts(3);
+  await hosts.pass(5000);
+  const members = initialConfiguration([...hosts.members.keys()]);
+  const base = { index: logIndex(1), term: term(1) };
+  for (const member of hosts.members.values()) {
+    member.onMaintenance = () => {
+      member.onMaintenance = () => {};
+      member.host.add(member.build(GROUPS, members, { ...emptyMeta(members), applied: base.index, base }));
+    };
+  }
+  await hosts.pass(5000);
+  expect(hosts.of("n1").host.group(groupId(GROUPS))!.leader).toBeDefined();
 });
 
 test("a stopped host lists no led shards, so that timers do not read its closed engine", async () => {

@@ -181,6 +181,8 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     this.#replicas.splice(at, 0, replica);
     this.#active.activate(replica);
     this.#deps.seals.attach(replica);
+    // A flush may take the start of its log before its first turn. It must learn of that, or it would hold its votes until the next flush.
+    this.#flusher.advanced(replica);
     // The new replica's log time may be earlier than the other groups': the engine must not drop its keys as expired.
     if (replica.group !== SYSTEM_GROUP) this.#deps.engine.rewindTime(replica.logTimeMs);
     this.#balancer.added(replica, this.#deps.env.clock.nowMs());

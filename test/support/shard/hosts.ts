@@ -11,7 +11,7 @@ import { utf8 } from "../../../src/lib/bytes.ts";
 import { seededRandom } from "../../../src/lib/prng.ts";
 import { initialConfiguration, type Members } from "../../../src/raft/configuration.ts";
 import { createRaft } from "../../../src/raft/raft.ts";
-import { emptyMeta } from "../../../src/shard/group-meta.ts";
+import { emptyMeta, type GroupMeta } from "../../../src/shard/group-meta.ts";
 import { EntryBuffers } from "../../../src/shard/log/entry-buffers.ts";
 import { LogStore } from "../../../src/shard/log/log-store.ts";
 import { Replica } from "../../../src/shard/replica.ts";
@@ -138,8 +138,9 @@ export class Member {
   readonly fatal: Error[] = [];
   /** The duration of a sync of its disk. */
   syncMs = 0;
+  onMaintenance = (): void => {};
   /** Builds a replica of a group from this member's disk. `members`: the initial members of a new group. */
-  readonly build: (group: number, members: Configuration) => Replica;
+  readonly build: (group: number, members: Configuration, meta?: GroupMeta) => Replica;
 
   constructor(id: NodeId, ids: readonly NodeId[], hosts: Hosts) {
     this.id = id;
@@ -187,13 +188,13 @@ export class Member {
       },
       onFatal: (error) => void this.fatal.push(error),
       onTick: silent,
-      onMaintenance: silent,
+      onMaintenance: () => this.onMaintenance(),
     });
     this.host = host;
     const keys = new EngineKeys();
     const buffers = new EntryBuffers(1024);
     const streams = plentiful(2);
-    this.build = (number, members) => {
+    this.build = (number, members, meta = emptyMeta(members)) => {
       const group = groupId(number);
       const isSystem = number === 0;
       const membership = { index: logIndex(0), configuration: members };
@@ -234,7 +235,7 @@ export class Member {
           send: (of, message) => hosts.send(of, message),
           wake: (shard) => host.wake(shard),
         },
-        emptyMeta(members),
+        meta,
         (log, hardState, applied) =>
           createRaft(
             {
