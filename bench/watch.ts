@@ -5,7 +5,7 @@
  * - the time from the start of a write until a watcher on another connection has its event;
  * - the rate of puts while 10,000 watchers wait for other keys, beside the rate without them.
  *
- * It takes about a minute. The exit code is 1 if a measurement failed, and 2 for invalid arguments. Linux only.
+ * It takes about two minutes. The exit code is 1 if a measurement failed, and 2 for invalid arguments. Linux only.
  */
 import { Command, CommanderError, InvalidArgumentError } from "commander";
 import { createProgress } from "../src/bench/progress.ts";
@@ -19,6 +19,8 @@ import { connectFlotilla } from "./watch/store.ts";
 import { measureTransactions } from "./watch/transactions.ts";
 
 const SECONDS = 1.5;
+/** Two of the periods in which idle watchers repeat their requests. */
+const IDLE_SECONDS = 5;
 const WARM_UP_SECONDS = 2;
 /** Bun compiles the functions of a node during its first 150,000 transactions or so. */
 const COMPILE_SECONDS = 8;
@@ -94,8 +96,8 @@ async function measure(rounds: number, tell: (progress: string) => void): Promis
   await compare(
     "puts beside 10,000 idle watchers",
     "no watchers",
-    () => measurePuts(flotilla, true, SECONDS),
-    () => measurePuts(flotilla, false, SECONDS),
+    () => measurePuts(flotilla, true, IDLE_SECONDS),
+    () => measurePuts(flotilla, false, IDLE_SECONDS),
   );
   return `${textTable(comparisons.map(resultOf))}\n\n${latencyTable(delays.ours, delays.theirs)}`;
 }

@@ -7,7 +7,7 @@ import { addressesOf } from "./store.ts";
 const CONNECTIONS = 100;
 const WATCHERS_PER_CONNECTION = 100;
 /** Watchers send their first requests, and nodes drop those of closed connections, before the load begins. */
-const SETTLE_MS = 500;
+const SETTLE_MS = 3000;
 
 /** Measures puts of 64 clients, optionally while watchers wait for prefixes that no put has. */
 export async function measurePuts(servers: Servers, withWatchers: boolean, seconds: number): Promise<Sample> {

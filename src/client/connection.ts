@@ -67,6 +67,7 @@ const RECONNECT_AFTER_MS = 40;
 const REDIAL_MS = 250;
 /** The weight of the latest measurement in the average round trip time. */
 const ROUND_TRIP_WEIGHT = 0.2;
+const REST_MS = 1000;
 const REQUEST_IDS = 2 ** 32;
 /** Checking a password may take this many times as long as connecting. */
 const LOGIN_TIMES = 5;
@@ -103,6 +104,8 @@ export class NodeConnection implements ConnectionHandler {
   #silenceTimer: Timer | undefined;
   /** How long the node has been silent while calls wait. */
   #silentMs = 0;
+  /** The next check for silence is later than usual. */
+  #isResting = false;
   #quiet = false;
   #wasReady = false;
   #queuedBytes = 0;
@@ -342,7 +345,8 @@ export class NodeConnection implements ConnectionHandler {
     }
     if (call.request.kind === "topology" && call.request.subscribe) this.#subscriptionId = requestId;
     this.#flushSoon();
-    if (this.#silenceTimer === undefined) {
+    if (this.#silenceTimer === undefined || (this.#isResting && call.request.kind !== "changes")) {
+      this.#silenceTimer?.cancel();
       this.#silentMs = 0;
       this.#watchForSilence();
     }
@@ -409,9 +413,15 @@ export class NodeConnection implements ConnectionHandler {
   #watchForSilence(): void {
     const { quietMs, silenceMs } = this.#options;
     const intervalMs = Math.min(quietMs, silenceMs) / 2;
-    this.#silenceTimer = this.#env.clock.timer(intervalMs, () => {
+    // Watchers wait all the time, so a node that has only their calls gets fewer pings, as long as it answers them.
+    this.#isResting = this.#silentMs === 0 && !this.#quiet && this.#hasOnlyWatchers();
+    this.#silenceTimer = this.#env.clock.timer(this.#isResting ? REST_MS : intervalMs, () => {
       this.#silenceTimer = undefined;
       if (this.#pending.size === 0 && !this.#quiet) return;
+      if (!this.#isResting && this.#silentMs === 0 && this.#hasOnlyWatchers()) {
+        this.#watchForSilence();
+        return;
+      }
       const queuedBytes = this.#connection!.queuedBytes;
       // Silence is counted in intervals and not by the clock, since this process can't receive answers while it is paused. A
       // node that accepts bytes of a large request is not silent.
@@ -427,6 +437,11 @@ export class NodeConnection implements ConnectionHandler {
       this.#watchForSilence();
       if (this.#silentMs >= quietMs) this.#becomeQuiet();
     });
+  }
+
+  #hasOnlyWatchers(): boolean {
+    for (const { request } of this.#pending.values()) if (request.kind !== "changes") return false;
+    return this.#pending.size > 0;
   }
 
   #becomeQuiet(): void {

@@ -75,7 +75,7 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
   readonly #identity: ClientIdentity;
   #routing: Routing = "redirect";
   #inFlight = 0;
-  /** The requests for changes among them. They may wait for a second, so they must not keep other requests from being read. */
+  /** The requests for changes among them. They may wait for seconds, so they must not keep other requests from being read. */
   #watching = 0;
   /** By slot of a request in flight: the client's id for it, and the request if it may be sent again. */
   readonly #ids: number[] = [];

@@ -96,6 +96,7 @@ export class FeedReader implements TokenContent {
           await new Promise<void>((resolve) => {
             this.#wake = resolve;
           });
+          this.#wake = undefined;
           continue;
         }
         if ("error" in arrival) throw arrival.error;
@@ -157,6 +158,11 @@ export class FeedReader implements TokenContent {
   async #fetch(stream: Stream): Promise<void> {
     try {
       let page = await this.#request(stream);
+      while (page !== undefined && this.#isOnlyProgress(stream, page)) {
+        stream.position = page.next;
+        this.isBusy = false;
+        page = await this.#request(stream);
+      }
       // A page of a list is kept, because its snapshot may end before its turn.
       const mayDrop =
         this.#queuedBytes >= QUEUED_BYTES_MAX && stream !== this.#listing && stream !== this.#unfinished;
@@ -167,6 +173,15 @@ export class FeedReader implements TokenContent {
       this.#arrivals.push({ error });
     }
     this.#wake?.();
+  }
+
+  /** Thousands of idle watchers must not resume their consumers for nothing. A consumer that does not wait stops the requests. */
+  #isOnlyProgress(stream: Stream, { body, next }: ChangePage): boolean {
+    const isWaiting =
+      this.#wake !== undefined && this.#arrivals.length === 0 && this.#unfinished === undefined;
+    const isPlain =
+      !stream.isFirst && stream !== this.#listing && next.shards.end === stream.position.shards.end;
+    return !this.#source.wantsProgress && isWaiting && isPlain && body.length === 0;
   }
 
   /** `undefined`: the reader was closed. */

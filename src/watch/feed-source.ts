@@ -10,6 +10,8 @@ export interface FeedSource {
   readonly keyspaceSlot: number | undefined;
   /** How long a request may wait for changes. */
   readonly waitMs: number;
+  /** Whether the consumer also gets the pages without changes. */
+  readonly wantsProgress: boolean;
   /** The requests reject with a `CodedError`. The caller owns the bytes of a page. */
   start(request: WatchStart): Promise<ChangePage>;
   /** The page may also hold changes for the filters of other watchers. `isBusy`: the last page had changes. */

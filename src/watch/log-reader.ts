@@ -16,6 +16,9 @@ export interface LogPage {
   readonly records: readonly LoggedRecord[];
 }
 
+/** An archive is complete only up to the last page. */
+const WAIT_MS = 1000;
+
 /**
  * The committed mutations of all keyspaces after `start`, whose history may be empty. Each group yields a page at least once a second, and
  * a parent yields its pages before its child. Ends when `signal` aborts. Throws COMPACTED instead of leaving a gap.
@@ -25,7 +28,12 @@ export async function* readLog(
   start: TokenContent,
   signal: AbortSignal,
 ): AsyncGenerator<LogPage, void> {
-  const reader = new FeedReader(source, { filter: undefined, shard: undefined }, start, false);
+  const reader = new FeedReader(
+    { ...source, waitMs: Math.min(source.waitMs, WAIT_MS), wantsProgress: true },
+    { filter: undefined, shard: undefined },
+    start,
+    false,
+  );
   const close = (): void => reader.close();
   signal.addEventListener("abort", close);
   if (signal.aborted) close();

@@ -70,7 +70,7 @@ export class Watch {
     this.#reader.close();
   }
 
-  /** The events in batches. An empty batch says that `token` may have advanced; each group causes one at least once a second. */
+  /** The events in batches. An empty batch says that `token` may have advanced. */
   async *batches(): AsyncGenerator<readonly WatchEvent[], void> {
     const reader = this.#reader;
     let owesReady = this.#request.initial;

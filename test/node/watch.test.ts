@@ -317,6 +317,16 @@ describe("errors", () => {
   });
 });
 
+test("the token of a waiting watcher advances past the writes of other keys", async () => {
+  using watcher = await started(store, { key: "rare" });
+  void take(watcher, 1);
+  for (let round = 0; round < 2; round++) {
+    const { token } = watcher;
+    await store.put("frequent", "1");
+    await eventually("the token advances", 10_000, () => watcher.token !== token);
+  }
+}, 20_000);
+
 test("idle watchers share their requests", async () => {
   const watchers = Array.from({ length: 1000 }, (_, n) => store.watch({ prefix: `idle:${n}:` }));
   await Promise.all(watchers.map(({ ready }) => ready));

@@ -27,6 +27,7 @@ export function feedSources(runner: RequestRunner): FeedSources {
     },
     keyspaceSlot: keyspace?.colocated ? slotOfKeyspace(keyspace.id) : undefined,
     waitMs: Math.ceil(Math.min(runner.requestTimeoutMs / 2, Number.MAX_SAFE_INTEGER)),
+    wantsProgress: false,
     start: (request) => run({ ...request, keyspace: keyspace?.id }, request.shard),
     changes: (request, isBusy) => merger.run({ ...request, keyspace: keyspace?.id }, isBusy),
     backOff: async () => {

@@ -115,6 +115,7 @@ async function sourceOf(exchange: Exchange): Promise<FeedSource> {
     groups: groupRanges(topology),
     keyspaceSlot: found?.colocated ? slotOfKeyspace(found.id) : undefined,
     waitMs: WAIT_MS,
+    wantsProgress: true,
     start: (request) => exchange.execute({ ...request, keyspace }, "changes"),
     changes: (request) => exchange.execute({ ...request, keyspace }, "changes"),
     backOff: async (error, failures) => {

@@ -37,7 +37,7 @@ export interface ChangeFeedDependencies {
 }
 
 /** Idle watchers get a new position this often. It bounds how much of the log they must read again after a failover. */
-const WAIT_MS_MAX = 1000;
+const WAIT_MS_MAX = 2500;
 /** All requests of a group share the earliest deadline, so one client must not make it arbitrarily short. */
 const WAIT_MS_MIN = 100;
 /** A leader that has not heard a majority for this long may have been replaced. */

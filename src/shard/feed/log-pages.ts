@@ -60,7 +60,7 @@ export class LogPages {
     const { pageBytes, cutBytes } = this.#sizes;
     const end = Math.min(applied + 1, from.index + PAGE_ENTRIES_MAX);
     const entries = log.entries(logIndex(from.index), logIndex(end), READ_BYTES);
-    const addRecord = request.filters === undefined ? addMutations : changeAdder(request);
+    let addRecord = request.filters === undefined ? addMutations : undefined;
     let timeMs = 0;
     let cost = 0;
     const page = (next: FeedPosition, isCut = false): LogPage => ({
@@ -85,6 +85,7 @@ export class LogPages {
         if (offset + length > skipped) {
           if (writer.length >= pageBytes) return page({ shards, index, offset });
           const first = Math.max(0, skipped - offset);
+          addRecord ??= changeAdder(request);
           const added = addRecord(writer, record, first, { index, offset, timeMs: decoded.timeMs }, cutBytes);
           if (added < length) return page({ shards, index, offset: offset + added }, true);
         }
