@@ -56,7 +56,7 @@ export function isRejection(error: unknown): error is FlotillaError {
   return error instanceof FlotillaError && OF_ONE_KEY.includes(error.code);
 }
 
-/** Like `Promise.all`, but no request is still under way when it rejects. */
+/** Like `Promise.all`, but no request is still in flight when it rejects. */
 export async function settled<Result>(promises: readonly (Result | Promise<Result>)[]): Promise<Result[]> {
   await Promise.allSettled(promises);
   return Promise.all(promises);
