@@ -70,6 +70,7 @@ export const USER_RULES_MAX = 4096;
 
 /** What all of them have in common. */
 const ADMIN = { access: "admin", retry: "always", byteFields: {} } as const;
+const CHANGE = { ...ADMIN, changesCluster: () => true } as const;
 
 export const ADMIN_REQUESTS = {
   ...BACKUP_REQUESTS,
@@ -141,7 +142,7 @@ export const ADMIN_REQUESTS = {
   },
   changeMember: {
     type: 35,
-    ...ADMIN,
+    ...CHANGE,
     target: "administration",
     needsShards: false,
     encode(writer, request) {
@@ -164,7 +165,7 @@ export const ADMIN_REQUESTS = {
   },
   transferLeader: {
     type: 36,
-    ...ADMIN,
+    ...CHANGE,
     target: "administration",
     needsShards: true,
     encode(writer, request) {
@@ -200,7 +201,7 @@ export const ADMIN_REQUESTS = {
   },
   join: {
     type: 38,
-    ...ADMIN,
+    ...CHANGE,
     target: "administration",
     needsShards: false,
     encode(writer, { node, incarnation, address, labels, forwarded, program }) {
@@ -247,6 +248,7 @@ export const ADMIN_REQUESTS = {
   rebalance: {
     type: 39,
     ...ADMIN,
+    changesCluster: ({ dryRun }) => !dryRun,
     target: "administration",
     needsShards: false,
     encode(writer, { dryRun, forwarded }) {
@@ -263,7 +265,7 @@ export const ADMIN_REQUESTS = {
   },
   changeReplica: {
     type: 40,
-    ...ADMIN,
+    ...CHANGE,
     target: "administration",
     needsShards: false,
     encode(writer, request) {
@@ -286,7 +288,7 @@ export const ADMIN_REQUESTS = {
   },
   recover: {
     type: 41,
-    ...ADMIN,
+    ...CHANGE,
     target: "administration",
     needsShards: false,
     encode(writer, { lost, groups }) {
@@ -315,7 +317,7 @@ export const ADMIN_REQUESTS = {
   },
   createKeyspace: {
     type: 48,
-    ...ADMIN,
+    ...CHANGE,
     featureFor: ({ mode, colocated }) =>
       mode === "quorum" ? "leaderless" : colocated ? "colocated" : undefined,
     target: "keyspaces",
@@ -361,7 +363,7 @@ export const ADMIN_REQUESTS = {
   },
   changeKeyspace: {
     type: 53,
-    ...ADMIN,
+    ...CHANGE,
     feature: "leaderless",
     target: "keyspaces",
     needsShards: true,
@@ -401,7 +403,7 @@ export const ADMIN_REQUESTS = {
   },
   dropKeyspace: {
     type: 49,
-    ...ADMIN,
+    ...CHANGE,
     target: "keyspaces",
     needsShards: true,
     encode(writer, { id, forwarded }) {
@@ -477,7 +479,7 @@ export const ADMIN_REQUESTS = {
   },
   changeUser: {
     type: 57,
-    ...ADMIN,
+    ...CHANGE,
     feature: "users",
     target: "administration",
     needsShards: false,
@@ -519,7 +521,7 @@ export const ADMIN_REQUESTS = {
   },
   createToken: {
     type: 59,
-    ...ADMIN,
+    ...CHANGE,
     feature: "users",
     target: "administration",
     needsShards: false,
@@ -535,7 +537,7 @@ export const ADMIN_REQUESTS = {
   },
   changeRequirement: {
     type: 60,
-    ...ADMIN,
+    ...CHANGE,
     feature: "requirements",
     target: "administration",
     needsShards: false,
@@ -555,7 +557,7 @@ export const ADMIN_REQUESTS = {
   },
   splitGroup: {
     type: 61,
-    ...ADMIN,
+    ...CHANGE,
     feature: "groups",
     target: "administration",
     needsShards: true,
@@ -579,7 +581,7 @@ export const ADMIN_REQUESTS = {
   changeRestore: CHANGE_RESTORE,
   changeFunctions: {
     type: 62,
-    ...ADMIN,
+    ...CHANGE,
     feature: "functions",
     target: "administration",
     needsShards: false,

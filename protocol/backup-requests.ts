@@ -105,6 +105,7 @@ export const BACKUP_REQUESTS = {
   recordBackup: {
     type: 84,
     ...BACKUP,
+    changesCluster: () => true,
     target: "administration",
     encode(writer, { timeMs, forwarded }) {
       writer.arrayHeader(2);

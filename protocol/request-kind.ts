@@ -30,6 +30,8 @@ export interface RequestKind<Request extends ClientRequest = ClientRequest> {
     | "backup";
   /** Whether a client may send it again when no answer came: always, or only with the same session stamp. */
   readonly retry: Request extends { readonly stamp: SessionStamp } ? "withSession" : "always";
+  /** Whether an administrative request changes the cluster. Like that of a write, its outcome is unknown when no answer comes. */
+  changesCluster?(request: Request): boolean;
   /** `false`: a node serves it before it knows of any shards. */
   readonly needsShards: boolean;
   /**

@@ -48,6 +48,11 @@ export function isWrite(request: ClientRequest): request is WriteRequest {
   return REQUEST_KINDS[request.kind].access === "write";
 }
 
+/** Whether the request is an administrative change, such as that of a user, a keyspace or a member. */
+export function changesCluster(request: ClientRequest): boolean {
+  return REQUEST_KINDS[request.kind].changesCluster?.(request) === true;
+}
+
 export function isRead(request: ClientRequest): request is ReadRequest {
   return REQUEST_KINDS[request.kind].access === "read";
 }

@@ -37,6 +37,7 @@ export const CHANGE_RESTORE = {
   access: "admin",
   target: "administration",
   retry: "always",
+  changesCluster: ({ action }) => action !== "check",
   needsShards: true,
   feature: "restore",
   byteFields: {},

@@ -5,13 +5,14 @@ import { FileError } from "../env/env.ts";
 import { ownCommand } from "../lib/own-command.ts";
 import { escapeControls } from "../lib/printable-text.ts";
 
-const READ_FIRST = "Read the key before you write it again.";
+const CHECK_FIRST = "Check whether the change was applied before you repeat it.";
+const LOG_IN = "Give --user, and its password.";
 /** What to do about an error, where the user can do something. */
 const ADVICE: Partial<Record<ErrorName, string>> = {
   UNAVAILABLE: "Run status to see which nodes are up and which shards have a leader.",
   OVERLOADED: "Try again in a moment.",
   NOT_AN_INTEGER: "incr needs a value that is a whole number of 64 bits.",
-  SESSION_EXPIRED: READ_FIRST,
+  TIMEOUT: "Try again; status shows whether nodes are down.",
   CROSS_SHARD: "To write the keys separately, omit --atomic.",
   WRONG_TYPE: "get shows a key of any type.",
   READ_ONLY: "Free space on the node's disk; reads still work.",
@@ -30,10 +31,13 @@ const isJobFailure = (error: unknown): error is JobError | FileError =>
 function adviceOn(error: FlotillaError): string {
   // This error of a Redis command has its own advice.
   if (error.message.startsWith("CROSSSLOT")) return "";
+  if (error.outcome === "unknown") {
+    if (error.code === "UNAVAILABLE") return `${ADVICE.UNAVAILABLE} ${CHECK_FIRST}`;
+    if (error.code === "UNAUTHENTICATED") return `${LOG_IN} ${CHECK_FIRST}`;
+    if (error.retryable || error.code === "SESSION_EXPIRED") return CHECK_FIRST;
+  }
   if (error.code === "UNAUTHENTICATED") {
-    return error.message.includes("use TLS")
-      ? "Name its certificate authority with --tls-ca."
-      : "Give --user, and its password.";
+    return error.message.includes("use TLS") ? "Name its certificate authority with --tls-ca." : LOG_IN;
   }
   if (error.message.includes("with TLS: ")) {
     return "Check that the node uses TLS, and that --tls-ca names the authority that signed its certificate.";
@@ -41,9 +45,6 @@ function adviceOn(error: FlotillaError): string {
   if (error.message.startsWith("cannot connect")) {
     const start = ownCommand("start", [], process.env);
     return `Is a node running there? ${start} runs a local cluster; --addr selects another one.`;
-  }
-  if (error.code === "TIMEOUT") {
-    return error.outcome === "unknown" ? READ_FIRST : "Try again; status shows whether nodes are down.";
   }
   return ADVICE[error.code] ?? "";
 }

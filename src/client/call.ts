@@ -1,6 +1,6 @@
 import type { ErrorName } from "../../protocol/errors.ts";
 import type { ClientRequest, ClientResponse } from "../../protocol/messages.ts";
-import { REQUEST_KINDS } from "../../protocol/request-kinds.ts";
+import { changesCluster, REQUEST_KINDS } from "../../protocol/request-kinds.ts";
 import type { Timer } from "../env/env.ts";
 import type { Deadlined } from "./deadlines.ts";
 
@@ -99,5 +99,10 @@ export class Call implements Deadlined {
     this.canRepeat = !this.isWrite || (this.isLeaderless && request.kind !== "increment");
     this.resolve = resolve;
     this.reject = reject;
+  }
+
+  /** Whether it changes data or the cluster, so that an attempt without an answer has an unknown outcome. */
+  get isChange(): boolean {
+    return this.isWrite || changesCluster(this.request);
   }
 }

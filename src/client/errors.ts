@@ -5,8 +5,8 @@ export type Outcome = "notDone" | "unknown";
 
 /**
  * A failed request. `code` is one of the protocol's errors. `retryable`: the same request may succeed later. `outcome`: whether a
- * write may have happened nevertheless; for reads always `notDone`. The client has already retried the request as often as was
- * safe.
+ * write or an administrative change may have happened nevertheless; for reads always `notDone`. The client has already retried the
+ * request as often as was safe.
  */
 export class FlotillaError extends Error {
   override readonly name = "FlotillaError";

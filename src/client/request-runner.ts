@@ -1,7 +1,7 @@
 /**
  * Runs requests: chooses the node, handles the answer, and retries until the deadline if that is safe. It is safe to retry
  *
- * - reads, and the opening of a session;
+ * - reads, administrative requests, and the opening of a session;
  * - a write that was never sent, or whose error says that nothing was done;
  * - a write with an unknown outcome (the connection broke, or the node timed out), if it has a session stamp: the retry has the
  *   same stamp, so the shard executes it once;
@@ -287,7 +287,7 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     const isSent = call.connection!.has(call);
     // The change may revoke the caller's own permission, as creating the first user does. A second attempt would then be denied.
     if (isSent && call.request.kind === "changeUser") return;
-    const mayHaveHappened = call.isWrite && isSent;
+    const mayHaveHappened = call.isChange && isSent;
     if (mayHaveHappened && call.session === undefined && !call.canRepeat) return;
     const others = this.#topology.addresses.some((other) => other !== address && this.#isUsable(other));
     if (!others) return;
@@ -424,7 +424,7 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
 
   /** The last attempt may have been executed, or may still be: then all that follows has to win over it. */
   #doubt(call: Call): void {
-    if (!call.isWrite) return;
+    if (!call.isChange) return;
     call.mayHaveHappened = true;
     if (call.isLeaderless) this.#time.passed(limitOf(call.request)!);
   }
@@ -518,7 +518,8 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
       else this.#retryLater(call, this.#admitAgain);
       return;
     }
-    if (facts.outcome === "unknown") this.#doubt(call);
+    // Nodes before version 0.4.0 also say UNAVAILABLE if they have forwarded an administrative change and got no answer.
+    if (facts.outcome === "unknown" || (error === "UNAVAILABLE" && !call.isWrite)) this.#doubt(call);
     if (!facts.retryable || !this.#mayRetry(call)) {
       this.#fail(call, error);
       return;
@@ -651,7 +652,9 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
       this.#doubt(call);
     }
     this.#finish(call);
-    call.reject(this.#error(call, call.mayHaveHappened ? "TIMEOUT" : call.problemCode));
+    // An administrative change that a node has refused keeps that error, which says more than TIMEOUT.
+    const isTimeout = call.mayHaveHappened && (call.isWrite || call.refusedBy === undefined);
+    call.reject(this.#error(call, isTimeout ? "TIMEOUT" : call.problemCode));
   }
 
   #fail(call: Call, code: ErrorName): void {
@@ -676,7 +679,7 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     // NOT_AN_INTEGER is the result of the execution, and the shard answers all attempts with it: so nothing was written.
     const outcome: Outcome = call.mayHaveHappened && code !== "NOT_AN_INTEGER" ? "unknown" : "notDone";
     const words = outcomeInWords(outcome);
-    const consequence = call.isWrite && !call.problem.endsWith(words) ? `; ${words}` : "";
+    const consequence = call.isChange && !call.problem.endsWith(words) ? `; ${words}` : "";
     return new FlotillaError(code, `${failureOf(call, call.problem)}${consequence}`, outcome);
   }
 }

@@ -1,13 +1,13 @@
 import type { NodeId } from "../../protocol/ids.ts";
 import type { ClientRequest, ClientResponse } from "../../protocol/messages.ts";
 import type { ReplySink } from "../../protocol/request-handler.ts";
-import { isWrite } from "../../protocol/request-kinds.ts";
+import { changesCluster, isWrite } from "../../protocol/request-kinds.ts";
 import type { ServerLimits } from "../server/limits.ts";
 
 interface Forwarded {
   readonly sink: ReplySink;
   readonly requestId: number;
-  /** Without an answer, the outcome of a write is unknown. */
+  /** Without an answer, the outcome of a write or an administrative change is unknown. */
   readonly write: boolean;
   readonly startedMs: number;
 }
@@ -44,7 +44,8 @@ export class ForwardTable {
   }
 
   add(id: number, request: ClientRequest, sink: ReplySink, requestId: number, nowMs: number): void {
-    this.#waiting.set(id, { sink, requestId, write: isWrite(request), startedMs: nowMs });
+    const write = isWrite(request) || changesCluster(request);
+    this.#waiting.set(id, { sink, requestId, write, startedMs: nowMs });
   }
 
   /** Passes on an answer. One that comes after the deadline is ignored. */
