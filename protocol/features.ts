@@ -62,6 +62,7 @@ export const LEVELS = [
       "backups",
     ],
   },
+  { level: 4, since: "0.4.0", features: [] },
 ] as const satisfies readonly {
   readonly level: number;
   readonly since: string;
