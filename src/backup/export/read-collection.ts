@@ -5,14 +5,17 @@ import type { CommandArgument } from "../../client/bytes.ts";
 import type { Client } from "../../client/cluster-client.ts";
 import { equalBytes, fromUtf8 } from "../../lib/bytes.ts";
 import { parseDouble } from "../../redis/arguments.ts";
-import type { Collection, Value } from "../items.ts";
+import { type Collection, Refusal, type Value } from "../items.ts";
 import type { Job } from "../job.ts";
 import { isRejection, retrying } from "../retries.ts";
 import { pageLength } from "../stream-entries.ts";
 import { LENGTH_COMMANDS, unpack } from "../values.ts";
-import { streamParts, withActiveTimes } from "./read-stream.ts";
+import { isReply, NO_STREAM, streamParts, withActiveTimes } from "./read-stream.ts";
+import { SeenMembers } from "./seen-members.ts";
 
 type CollectionType = NonNullable<KeyValue["type"]>;
+type Page = Collection & { readonly elements: readonly unknown[] };
+type Run = <Reply>(...command: CommandArgument[]) => Promise<Reply>;
 
 /** A larger collection is read in pages, when the output gets to it. */
 export const DUMPED_BYTES_MAX = 4 * 1024 * 1024;
@@ -49,6 +52,7 @@ export async function readCollection(
   return value.type === "string" ? value : dumped;
 }
 
+/** Clients may change the key between any two requests. The parts are still a valid value, or the iteration throws. */
 async function* pagesOf(
   job: Job,
   client: Client,
@@ -56,49 +60,79 @@ async function* pagesOf(
   type: CollectionType,
   bytes: number,
 ): AsyncGenerator<Collection, void> {
-  const run = <Reply>(...command: CommandArgument[]): Promise<Reply> => {
+  const run: Run = (...command) => {
     job.signal.throwIfAborted();
-    return retrying(job, () => client.commandBytes<Reply>(command));
+    return retrying(job, () => client.commandBytes(command));
   };
   const exists = async (): Promise<boolean> => (await run<number>("EXISTS", key)) === 1;
-  const length = await run<number>(LENGTH_COMMANDS[type], key);
-  if (length === 0 && !(type === "stream" && (await exists()))) throw new Vanished();
-  const count = pageLength(bytes, length);
-  if (type === "stream") yield* streamParts(job, client, key, count);
-  else if (type === "list") {
-    // Each page repeats the last element of the one before it, which shows whether the indexes have shifted.
-    let previous: Uint8Array | undefined;
-    let hasShifted = false;
-    for (let at = 0; at < length; at += count) {
-      const elements = await run<Uint8Array[]>("LRANGE", key, Math.max(0, at - 1), at + count - 1);
-      const repeated = at === 0 ? undefined : elements.shift();
-      hasShifted ||= previous !== undefined && (repeated === undefined || !equalBytes(repeated, previous));
-      previous = elements.at(-1);
-      yield { type, elements };
+  try {
+    const length = await run<number>(LENGTH_COMMANDS[type], key);
+    const count = pageLength(bytes, length);
+    if (type === "stream") yield* streamParts(job, client, key, count);
+    else {
+      let isEmpty = true;
+      const pages =
+        type === "list" ? listPages(job, run, key, length, count) : scanned(run, key, type, count);
+      for await (const page of pages) {
+        isEmpty &&= page.elements.length === 0;
+        yield page;
+      }
+      if (isEmpty) throw new Vanished();
     }
-    if (hasShifted)
-      job.warn(`the list ${quoteKey(key)} changed while it was read, so elements may be missing or repeated`);
-  } else {
-    let cursor = "0";
-    do {
-      const [next, items] = await run<[Uint8Array, Uint8Array[]]>(
-        SCAN_COMMANDS[type],
-        key,
-        cursor,
-        "COUNT",
-        count,
-      );
-      cursor = fromUtf8(next);
-      if (type === "set") yield { type, elements: items };
-      else if (type === "hash") yield { type, elements: pairsOf(items) };
-      else
-        yield {
-          type,
-          elements: pairsOf(items).map(([member, score]) => ({ member, score: parseDouble(score)! })),
-        };
-    } while (cursor !== "0");
+  } catch (error) {
+    if (isReply(error, "WRONGTYPE")) throw new Refusal("the key changed its type while it was read");
+    throw isReply(error, NO_STREAM) ? new Vanished() : error;
   }
   if (!(await exists())) throw new Vanished();
+}
+
+async function* listPages(
+  job: Job,
+  run: Run,
+  key: Uint8Array,
+  length: number,
+  count: number,
+): AsyncGenerator<Page, void> {
+  // Each page repeats the last element of the one before it, which shows whether the indexes have shifted.
+  let previous: Uint8Array | undefined;
+  let hasShifted = false;
+  for (let at = 0; at < length; at += count) {
+    const elements = await run<Uint8Array[]>("LRANGE", key, Math.max(0, at - 1), at + count - 1);
+    const repeated = at === 0 ? undefined : elements.shift();
+    hasShifted ||= previous !== undefined && (repeated === undefined || !equalBytes(repeated, previous));
+    previous = elements.at(-1);
+    yield { type: "list", elements };
+  }
+  if (hasShifted)
+    job.warn(`the list ${quoteKey(key)} changed while it was read, so elements may be missing or repeated`);
+}
+
+/** Yields each member once, with the value or score that it had when the scan first returned it. */
+async function* scanned(
+  run: Run,
+  key: Uint8Array,
+  type: keyof typeof SCAN_COMMANDS,
+  count: number,
+): AsyncGenerator<Page, void> {
+  const seen = new SeenMembers();
+  let cursor = "0";
+  do {
+    const [next, items] = await run<[Uint8Array, Uint8Array[]]>(
+      SCAN_COMMANDS[type],
+      key,
+      cursor,
+      "COUNT",
+      count,
+    );
+    cursor = fromUtf8(next);
+    if (type === "set") {
+      yield { type, elements: items.filter((member) => seen.add(member)) };
+      continue;
+    }
+    const pairs = pairsOf(items).filter(([member]) => seen.add(member));
+    if (type === "hash") yield { type, elements: pairs };
+    else yield { type, elements: pairs.map(([member, score]) => ({ member, score: parseDouble(score)! })) };
+  } while (cursor !== "0");
 }
 
 function pairsOf(items: readonly Uint8Array[]): [Uint8Array, Uint8Array][] {

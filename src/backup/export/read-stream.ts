@@ -5,12 +5,15 @@ import { equalBytes, fromUtf8, nameOfBytes } from "../../lib/bytes.ts";
 import type { RdbGroup, RdbPending, RdbStream, RdbStreamState } from "../../redis/rdb/value.ts";
 import type { Collection, Value } from "../items.ts";
 import type { Job } from "../job.ts";
-import { retrying } from "../retries.ts";
+import { isRejection, retrying } from "../retries.ts";
 import { streamEntries } from "../stream-entries.ts";
 
 /** A map of XINFO. */
 type Info = Map<Uint8Array, unknown>;
 type PendingRow = [id: Uint8Array, owner: Uint8Array, ms: number, deliveries: number];
+
+/** The error of XINFO for a missing key. */
+export const NO_STREAM = "ERR no such key";
 
 const PENDING_PAGE = 5000;
 const CLOCK_ERROR_MS_MAX = 5000;
@@ -26,7 +29,8 @@ export async function withActiveTimes(
   let state = stream.state();
   if (state.groups.some(({ consumers }) => consumers.length > 0)) {
     const times = new Map<string, Map<string, number>>();
-    for (const group of field<Info[]>(await describe(job, client, key), "groups")) {
+    const info = await describe(job, client, key).catch(ignoring(NO_STREAM, "WRONGTYPE"));
+    for (const group of info === undefined ? [] : field<Info[]>(info, "groups")) {
       const consumers = field<Info[]>(group, "consumers").map(consumerOf);
       times.set(
         nameOfBytes(field(group, "name")),
@@ -57,16 +61,37 @@ export async function* streamParts(
 ): AsyncGenerator<Collection, void> {
   const info = await describe(job, client, key);
   const groups: RdbGroup[] = [];
-  for (const group of field<Info[]>(info, "groups")) groups.push(await readGroup(job, client, key, group));
+  for (const described of field<Info[]>(info, "groups")) {
+    const group = await readGroup(job, client, key, described).catch(ignoring("NOGROUP"));
+    if (group !== undefined) groups.push(group);
+  }
   const state: RdbStreamState = {
     lastId: parseId(field(info, "last-generated-id"))!,
     maxDeletedId: parseId(field(info, "max-deleted-entry-id"))!,
     entriesAdded: Number(field(info, "entries-added")),
     groups,
   };
-  for await (const elements of streamEntries(job, client, key, state.lastId, count))
+  let length = 0;
+  for await (const elements of streamEntries(job, client, key, state.lastId, count)) {
+    length += elements.length;
     yield { type: "stream", elements, state: () => state };
-  yield { type: "stream", elements: [], state: () => state };
+  }
+  // If a client has replaced the stream, the counter of the former one may be too low for the entries.
+  const entriesAdded = Math.max(state.entriesAdded, length);
+  yield { type: "stream", elements: [], state: () => ({ ...state, entriesAdded }) };
+}
+
+/** Whether `error` is a Redis error that begins with this text. */
+export function isReply(error: unknown, start: string): boolean {
+  return isRejection(error) && error.message.startsWith(start);
+}
+
+/** For requests about something that a client may have removed meanwhile. */
+function ignoring(...starts: readonly string[]): (error: unknown) => undefined {
+  return (error) => {
+    if (!starts.some((start) => isReply(error, start))) throw error;
+    return undefined;
+  };
 }
 
 function describe(job: Job, client: Client, key: Uint8Array): Promise<Info> {
