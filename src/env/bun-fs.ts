@@ -10,12 +10,12 @@ import { lockFile, lockHolder } from "./file-lock.ts";
 /** The calls that may transfer less than requested. */
 export type ShortCalls = Pick<typeof nodeFs, "readSync" | "writeSync">;
 
-/** `calls` lets tests shorten reads and writes. */
-export function bunFileSystem(calls: ShortCalls = nodeFs): FileSystem {
+/** `calls` lets tests shorten reads and writes. `permissions`: the mode of new files, which the umask may reduce. */
+export function bunFileSystem(calls: ShortCalls = nodeFs, permissions = 0o666): FileSystem {
   const held = new HeldDirectories();
   return {
     open: (path, mode) => {
-      const fd = attempt(`cannot open ${path}`, () => nodeFs.openSync(path, FLAGS[mode]));
+      const fd = attempt(`cannot open ${path}`, () => nodeFs.openSync(path, FLAGS[mode], permissions));
       if (mode === "write") {
         try {
           refuseOtherNames(path, nodeFs.fstatSync(fd).nlink);
