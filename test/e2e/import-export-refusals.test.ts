@@ -2,6 +2,7 @@ import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { ByteWriter } from "../../protocol/cbor.ts";
 import { exportFile } from "../../src/backup/export/export.ts";
 import { jsonLinesOutput } from "../../src/backup/export/json-lines.ts";
 import type { OutputFormat } from "../../src/backup/export/output.ts";
@@ -9,7 +10,12 @@ import { importItems } from "../../src/backup/import/import.ts";
 import { ImportTally } from "../../src/backup/import/import-tally.ts";
 import type { KeyItem, Value } from "../../src/backup/items.ts";
 import { partsOf } from "../../src/backup/values.ts";
+import { idAt } from "../../src/data/stream/id.ts";
 import { utf8 } from "../../src/lib/bytes.ts";
+import { resultOf, withFooter } from "../../src/redis/rdb/dump-payload.ts";
+import { writeCount } from "../../src/redis/rdb/primitives.ts";
+import { RDB_TYPE } from "../../src/redis/rdb/value.ts";
+import { CollectionWriter } from "../../src/redis/rdb/value-writer.ts";
 import { cli } from "../support/cli.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
 import { testJob } from "../support/test-job.ts";
@@ -46,6 +52,60 @@ test("an export does not replace a pipe or a device", async () => {
   const { code, errors } = await run("export", path, "--replace");
   expect([code, errors, statSync(path).isFIFO()]).toEqual([1, expect.stringContaining("regular file"), true]);
 });
+
+test("only its owner can read an export, also if it replaces a file", async () => {
+  const path = file("mode.jsonl", "old");
+  expect((await run("export", path, "--replace")).code).toBe(0);
+  expect(statSync(path).mode & 0o777).toBe(0o600);
+});
+
+test.each([1, 2000, 6000])(
+  "a stream of %d entries with a wrong length is imported with a warning",
+  async (length) => {
+    const key = `miscounted ${length}`;
+    const elements = Array.from({ length }, (_, at) => ({
+      id: idAt(at + 1),
+      fields: [utf8("f"), utf8("v".repeat(200))],
+    }));
+    const state = () => ({
+      lastId: idAt(length),
+      maxDeletedId: idAt(0),
+      entriesAdded: length + 5,
+      groups: [],
+    });
+    const stream = { type: "stream", elements, state } as const;
+    const payload = withFooter((writer) => {
+      const collection = new CollectionWriter();
+      const body = new ByteWriter();
+      resultOf(collection.writeElements(body, stream));
+      writer.u8(RDB_TYPE.streamWithCounters);
+      writeCount(writer, collection.count);
+      writer.append(body.view());
+      // The length, the last id, the first id, the highest deleted id, the added entries and the groups.
+      for (const number of [length + 5, length, 0, 1, 0, 0, 0, length + 5, 0]) writeCount(writer, number);
+    });
+    const client = await cluster().connect();
+    await expect(client.command(["RESTORE", key, 0, payload])).rejects.toThrow("Bad data format");
+    const job = testJob();
+    const item: KeyItem = {
+      kind: "key",
+      keyspace: undefined,
+      key: utf8(key),
+      value: { type: "payload", payload },
+      expiresAtMs: undefined,
+    };
+    await importItems(
+      job,
+      client,
+      [[item]],
+      { keyspace: "default", replaces: false, isDryRun: false },
+      new ImportTally(job),
+    );
+    expect(job.warnings).toEqual([expect.stringContaining(`has the stored length ${length + 5}`)]);
+    expect(await client.command<number>(["XLEN", key])).toBe(length);
+    expect(await client.command(["XRANGE", key, "-", "+"])).toHaveLength(length);
+  },
+);
 
 test("an export that may read nothing keeps the old file, and suggests a prefix", async () => {
   const client = await cluster().connect();

@@ -14,7 +14,7 @@ import { isRejection, retrying } from "../retries.ts";
 import { type Chunk, checkedSize, chunksOf, typeOfPayload, unpack } from "../values.ts";
 import { type Destination, Destinations } from "./destinations.ts";
 import type { ImportTally } from "./import-tally.ts";
-import { writeInChunks } from "./large-collection.ts";
+import { warnOfWrongLength, writeInChunks } from "./large-collection.ts";
 import { isKept, type WriteSettings } from "./small-writes.ts";
 import type { Batch } from "./source.ts";
 import { WriteQueue } from "./write-queue.ts";
@@ -139,6 +139,7 @@ class Importer {
     try {
       const first = (await chunks.next()).value as Chunk;
       if (!first.isLast) return await this.#takeLarge(destination, item, first, chunks);
+      if (first.type === "stream") warnOfWrongLength(this.#job, item.key, first.state());
       const payload = resultOf(encodePayload(first, 11));
       await this.#queue.add(destination, { item, type: first.type, value: { type: "payload", payload } });
     } finally {

@@ -1,4 +1,5 @@
 /** Writes a collection with ordinary commands, in any number of requests. */
+import { quoteKey } from "../../../protocol/quote-key.ts";
 import type { Client } from "../../client/cluster-client.ts";
 import { formatId, MAX_ID, MIN_ID } from "../../data/stream/id.ts";
 import { encodePayload, resultOf } from "../../redis/rdb/dump-payload.ts";
@@ -33,6 +34,7 @@ export async function writeInChunks(
     }
     if (last?.type === "stream") {
       const state = last.state();
+      warnOfWrongLength(job, key, state);
       const second = new StagingKey(job, client, first.key);
       if (state.groups.length > 0 && (await restoreGroups(second, state))) {
         leftovers.add(second);
@@ -51,6 +53,13 @@ export async function writeInChunks(
   } finally {
     for (const leftover of leftovers) await leftover.discard();
   }
+}
+
+export function warnOfWrongLength(job: Job, key: Uint8Array, { wrongLength }: RdbStreamState): void {
+  if (wrongLength === undefined) return;
+  job.warn(
+    `the stream ${quoteKey(key)} has the stored length ${wrongLength}, which is not the number of its entries; all entries are imported, and the length is corrected`,
+  );
 }
 
 /**

@@ -31,12 +31,24 @@ export function decodePayload<Result>(payload: Uint8Array, take: (value: RdbValu
   const source = bodyOf(payload);
   if (source === undefined) throw new CommandError(BAD_FOOTER);
   try {
-    const result = take(readValue(new RdbInput(source, CALL_BYTES_MAX), source.byte()));
+    const result = take(withExactLength(readValue(new RdbInput(source, CALL_BYTES_MAX), source.byte())));
     return source.remaining === 0 ? result : malformed("bytes follow the value");
   } catch (error) {
     if (!(error instanceof RdbError)) throw error;
     throw new CommandError(error.kind === "malformed" ? "ERR Bad data format" : `ERR ${error.message}`);
   }
+}
+
+/** Only an import corrects the length of a stream, because it can warn. */
+function withExactLength(value: RdbValue): RdbValue {
+  if (value.type !== "stream") return value;
+  return {
+    ...value,
+    state: () => {
+      const state = value.state();
+      return state.wrongLength === undefined ? state : malformed("the stream declares a wrong length");
+    },
+  };
 }
 
 /** Makes a payload in one step. */

@@ -46,7 +46,7 @@ function* readEntries(input: RdbInput, extent: Extent): Generator<RdbEntry, void
 }
 
 function readState(input: RdbInput, type: number, { length, firstId, topId }: Extent): RdbStreamState {
-  if (input.count() !== length) malformed("the stream declares a wrong length");
+  const storedLength = input.count();
   const lastId = readId(input);
   if (compareIds(lastId, topId) < 0) malformed("the stream has an entry after its last id");
   const hasCounters = type >= RDB_TYPE.streamWithCounters;
@@ -70,7 +70,8 @@ function readState(input: RdbInput, type: number, { length, firstId, topId }: Ex
   }
   expectDistinctNames(groups);
   if (type >= RDB_TYPE.streamWithProducers) skipProducers(input);
-  return { lastId, maxDeletedId, entriesAdded, groups };
+  const wrongLength = storedLength === length ? undefined : storedLength;
+  return { lastId, maxDeletedId, entriesAdded, groups, wrongLength };
 }
 
 /** The pending entries of a group come first. Each consumer then lists the ids of its own. */

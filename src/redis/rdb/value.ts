@@ -33,6 +33,8 @@ export interface RdbStreamState {
   readonly maxDeletedId: StreamId;
   readonly entriesAdded: number;
   readonly groups: readonly RdbGroup[];
+  /** The stored length, if it is not the number of entries. Redis up to 7.2 loads and saves such a stream. */
+  readonly wrongLength?: number | undefined;
 }
 
 export interface RdbGroup {
