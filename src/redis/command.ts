@@ -7,13 +7,14 @@
 import type { FeatureName } from "../../protocol/features.ts";
 import type { Transaction } from "../data/transaction.ts";
 import type { KeyUse } from "../security/permissions.ts";
-import { type Arguments, hasArity, optionName, shownText } from "./arguments.ts";
+import { type Arguments, hasArity, optionName } from "./arguments.ts";
 import type { Environment } from "./environment.ts";
 import { wrongArity } from "./errors.ts";
 import type { KeySpec } from "./key-specs.ts";
 import { findKeys, isMovable, useOf } from "./key-specs.ts";
 import type { Reply } from "./reply.ts";
 import type { Translate } from "./translation.ts";
+import { quotedArgument } from "./without-secrets.ts";
 
 /** A row of the command table. */
 export interface CommandRow {
@@ -254,5 +255,5 @@ export function subcommandError(
     return hasArity(args, subcommand.arity) ? undefined : wrongArity(subcommand.name);
   }
   if (optionName(args[1]!) === "HELP") return args.length === 2 ? undefined : wrongArity(`${name}|help`);
-  return `ERR unknown subcommand '${shownText(args[1]!)}'. Try ${name.toUpperCase()} HELP.`;
+  return `ERR unknown subcommand '${quotedArgument(args, 1)}'. Try ${name.toUpperCase()} HELP.`;
 }

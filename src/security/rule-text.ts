@@ -21,5 +21,5 @@ export function passwordOf(rule: string): Uint8Array {
 
 /** Truncates an invalid rule where a password might begin. A client may have joined several rules into one argument. */
 export function redactRule(rule: string, replacement: string): string {
-  return rule.replace(/([<>#!\s]).*/s, `$1${replacement}`);
+  return rule.replace(/([<>#!\s]|pass(?:word)?[=:]).*/is, `$1${replacement}`);
 }

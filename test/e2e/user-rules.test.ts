@@ -144,6 +144,42 @@ test.each([
   expect(line).not.toContain("hunter2");
 });
 
+test.each([
+  "SENTINEL,SET,mymaster,auth-pass,hunter2",
+  "SENTINEL,CONFIG,SET,sentinel-pass,hunter2",
+  "SENTINEL,STE,mymaster,auth-pass,hunter2",
+  "SENTINEL,SET mymaster auth-pass hunter2",
+  "MIGRATE,h,1,k,0,1,AUTH,hunter2",
+  "MIGRATE,h,1,k,0,1,auth2,app,hunter2,KEYS,a",
+  "COMMAND,GETKEYS,MIGRATE,h,1,k,0,1,AUTH,hunter2",
+  "AUHT,hunter2",
+  "AUTH hunter2",
+  "HELO,3,AUTH,app,hunter2",
+  "HELLO,3,app,hunter2",
+  "HELLO,3,AUTH,app,two,hunter2",
+  "HELLO,3,AUTH app hunter2",
+  "ALC,SETUSER,app,>hunter2",
+  "ACL,SETUSER app >hunter2",
+  "ACL,SETUSER,u,password=hunter2",
+  "ACL,DRYRUN,default,AUTH hunter2",
+  "CONFIG,SET,requirepass=hunter2,x",
+  "CONFIG,SET,hz,10,cluster-secret,hunter2",
+  "MODULE,LOAD,module.so,hunter2",
+  "REPLICAOF,redis://app:hunter2@h,1",
+  "CONNECT,redis://app:hunter2@h",
+])("%s shows its password in no reply, slow log, monitor or log", async (command) => {
+  using monitor = await connect();
+  await monitor.call("MONITOR");
+  await admin.call("CONFIG", "SET", "slowlog-log-slower-than", "0");
+  await admin.call("SLOWLOG", "RESET");
+  const before = auditLog().length;
+  const shown = [await admin.call(...command.split(",")), await admin.call("SLOWLOG", "GET")];
+  await admin.call("ECHO", "end");
+  while (!shown.at(-1)!.endsWith('"end"')) shown.push(await monitor.next());
+  shown.push(auditLog().slice(before), ...cluster().node("n1").lines);
+  expect(shown.filter((text) => text.includes("hunter2"))).toEqual([]);
+});
+
 test("long names are shortened in the logs", async () => {
   using client = await connectWith("+publish");
   const before = auditLog().length;

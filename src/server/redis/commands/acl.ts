@@ -7,6 +7,7 @@ import { authorize, permissionError } from "../../../redis/admission.ts";
 import { type Arguments, hasArity, optionName, parseCount } from "../../../redis/arguments.ts";
 import { CATEGORIES, type Command, commandIn } from "../../../redis/command.ts";
 import { errorText, NOT_AN_INTEGER, wrongArity } from "../../../redis/errors.ts";
+import { quotedArgument } from "../../../redis/without-secrets.ts";
 import type { NamedCommand } from "../../../security/permissions.ts";
 import { OPERATIONS } from "../../../security/request-rules.ts";
 import { decodeRule } from "../../../security/rule-text.ts";
@@ -313,7 +314,8 @@ function dryRun(
   const command = find(wanted[0]!);
   if (!access.users.some((user) => user.name === name))
     context.error(position, `ERR User '${name}' not found`);
-  else if (command === undefined) context.error(position, `ERR Command '${fromUtf8(wanted[0]!)}' not found`);
+  else if (command === undefined)
+    context.error(position, `ERR Command '${quotedArgument(wanted, 0)}' not found`);
   else if (!hasArity(wanted, command.arity)) context.error(position, wrongArity(command.name));
   else {
     const missing = authorize(access.permissionsOf(name), commandIn(command, wanted), wanted);

@@ -15,6 +15,7 @@ import { OBJECT_COMMANDS } from "../../../redis/commands/object.ts";
 import { SCAN_COMMANDS } from "../../../redis/commands/scans.ts";
 import { STRING_COMMANDS } from "../../../redis/commands/strings.ts";
 import { SUBSTRING_COMMANDS } from "../../../redis/commands/substrings.ts";
+import { withoutMarkedSecrets } from "../../../redis/without-secrets.ts";
 import type { NamedCommand } from "../../../security/permissions.ts";
 import { CLUSTER_COMMANDS } from "../cluster/cluster-commands.ts";
 import { CLIENT_COMMAND } from "../connection/client-commands.ts";
@@ -98,7 +99,9 @@ export function findCommand(name: Uint8Array): Command | undefined {
 }
 
 /** The error for an unknown command. The blank at its end is Redis' own. */
-export function unknownCommand(args: Arguments): string {
+export function unknownCommand(sent: Arguments): string {
+  // Each argument takes at least three of the 128 characters.
+  const args = withoutMarkedSecrets(sent.slice(0, 64));
   const name = shownText(args[0]!);
   let shown = "";
   for (let i = 1; i < args.length && shown.length < 128; i++) {

@@ -3,10 +3,11 @@
 import type { RespWriter } from "../../../../protocol/resp.ts";
 import { parseInt64 } from "../../../data/integer.ts";
 import { fromUtf8 } from "../../../lib/bytes.ts";
-import { type Arguments, optionName, shownText } from "../../../redis/arguments.ts";
+import { type Arguments, optionName } from "../../../redis/arguments.ts";
 import { CommandError, SYNTAX_ERROR, wrongArity } from "../../../redis/errors.ts";
 import type { Translation } from "../../../redis/translation.ts";
 import { REDIS_VERSION } from "../../../redis/version.ts";
+import { quotedArgument } from "../../../redis/without-secrets.ts";
 import { DEFAULT_USER_NAME } from "../../../security/user.ts";
 import { sendTranslation } from "../commands/dispatch.ts";
 import type { CommandRow } from "../commands/server-command.ts";
@@ -211,7 +212,7 @@ function greetingOf({ protocolVersion }: CommandContext, args: Arguments): Greet
       const error = clientNameError(name);
       if (error !== undefined) return error;
     } else {
-      return `ERR Syntax error in HELLO option '${shownText(args[i]!)}'`;
+      return `ERR Syntax error in HELLO option '${quotedArgument(args, i)}'`;
     }
   }
   return { version, name, login };

@@ -2,8 +2,9 @@ import type { Clock } from "../../../env/env.ts";
 import { concatBytes, utf8 } from "../../../lib/bytes.ts";
 import { TurnClock } from "../../../lib/turn-clock.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
+import type { Command } from "../../../redis/command.ts";
+import { withoutSecrets } from "../../../redis/without-secrets.ts";
 import type { Settings } from "./settings.ts";
-import { withoutSecrets } from "./without-secrets.ts";
 
 /** What is counted of a command. */
 export interface CommandCount {
@@ -106,7 +107,7 @@ export class CommandTimes {
 
   /** A command was answered that started at `startedMs`. */
   answered(
-    command: TimedCommand,
+    command: Command,
     args: Arguments,
     client: TimedClient,
     startedMs: number,
@@ -119,7 +120,7 @@ export class CommandTimes {
     this.count(command.name, microseconds, hasFailed);
     const { slowerThanUs, latencyThresholdMs } = this.#settings;
     if (slowerThanUs >= 0 && microseconds >= slowerThanUs)
-      this.#keep(withoutSecrets(command.name, args), client, microseconds);
+      this.#keep(withoutSecrets(command, args), client, microseconds);
     if (latencyThresholdMs > 0 && ms >= latencyThresholdMs) {
       this.#sample(command.row.flags.includes("fast") ? "fast-command" : "command", Math.round(ms));
     }
@@ -203,11 +204,6 @@ export class CommandTimes {
     else if (ms > last.ms) event.samples[event.samples.length - 1] = { seconds, ms };
     if (event.samples.length > SAMPLES_MAX) event.samples.shift();
   }
-}
-
-interface TimedCommand {
-  readonly name: string;
-  readonly row: { readonly flags: readonly string[] };
 }
 
 interface TimedClient {

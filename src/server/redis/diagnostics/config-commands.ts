@@ -3,6 +3,7 @@ import { fromUtf8, utf8 } from "../../../lib/bytes.ts";
 import { globMatches } from "../../../lib/glob.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
 import { SYNTAX_ERROR } from "../../../redis/errors.ts";
+import { quotedArgument } from "../../../redis/without-secrets.ts";
 import type { CommandRow } from "../commands/server-command.ts";
 import type { CommandContext } from "../context.ts";
 
@@ -82,7 +83,7 @@ function set(context: CommandContext, args: Arguments, position: number): void {
     i % 2 === 0 ? [[word.toLowerCase(), words[i + 1]!] as const] : [],
   );
   const { access, keyNotifications, settings, tracking } = context.server;
-  const refusal = settings.change(changes);
+  const refusal = settings.change(changes, (index) => quotedArgument(args, 2 + 2 * index).toLowerCase());
   // Any refused value or unknown name may be a password, as in `CONFIG SET requirepass two words`.
   const names = new Set(settings.all().map(([name]) => name));
   const redacted = changes.map(([name]) => [names.has(name) ? name : "(unknown)", "(redacted)"] as const);

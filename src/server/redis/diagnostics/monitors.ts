@@ -8,11 +8,11 @@ import { globMatches } from "../../../lib/glob.ts";
 import { type Arguments, optionName } from "../../../redis/arguments.ts";
 import type { Command } from "../../../redis/command.ts";
 import { keysIn } from "../../../redis/command.ts";
+import { withoutSecrets } from "../../../redis/without-secrets.ts";
 import type { Access } from "../../access.ts";
 import type { RedirectMode } from "../cluster/cluster-map.ts";
 import { FeedReader, type FeedServer, OtherFeeds } from "../cluster/node-feeds.ts";
 import type { Subscriber } from "../pubsub/subscriptions.ts";
-import { withoutSecrets } from "./without-secrets.ts";
 
 export interface MonitoredClient {
   readonly remote: string;
@@ -132,7 +132,7 @@ function isShown(filter: Filter, command: Command, args: Arguments, client: Moni
 /** `+1700000000.123456 [0 127.0.0.1:50000] "set" "a" "1"`, as Redis writes it. */
 function lineOf(wallMs: number, command: Command, args: Arguments, client: MonitoredClient): Uint8Array {
   const micros = String(Math.floor((wallMs % 1000) * 1000)).padStart(6, "0");
-  const words = withoutSecrets(command.name, args)
+  const words = withoutSecrets(command, args)
     .map((word) => `"${Array.from(word, escapeByte).join("")}"`)
     .join(" ");
   const source = `[${client.database?.name ?? 0} ${client.remote}]`;

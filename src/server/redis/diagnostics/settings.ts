@@ -50,14 +50,17 @@ export class Settings {
       .sort(([a], [b]) => (a < b ? -1 : 1));
   }
 
-  /** Changes settings, all or none. Returns the error if one of them can't be changed so. */
-  change(changes: readonly (readonly [name: string, value: string])[]): string | undefined {
+  /** Changes settings, all or none. Returns the error if one of them can't be changed so. `quote` shows the unknown name of a change. */
+  change(
+    changes: readonly (readonly [name: string, value: string])[],
+    quote: (index: number) => string,
+  ): string | undefined {
     const settings = this.#settings();
     const values = new Map<string, string>();
-    for (const [name, wanted] of changes) {
+    for (const [index, [name, wanted]] of changes.entries()) {
       const setting = settings.get(name);
       if (setting === undefined)
-        return `ERR Unknown option or number of arguments for CONFIG SET - '${name}'`;
+        return `ERR Unknown option or number of arguments for CONFIG SET - '${quote(index)}'`;
       const value = storedForm(setting, wanted);
       const fault = values.has(name)
         ? "duplicate parameter"
