@@ -169,6 +169,18 @@ describe("connections", () => {
     expect(await converse(`PUT ${target} HTTP/1.1\r\nHost: localhost\r\n\r\n`)).toStartWith("HTTP/1.1 204");
     expect(await client.delete(key)).toBe(true);
   });
+
+  test.each([
+    ["/v1/keyspaces HTTP/1.1", "no Host header"],
+    ["http://app:pw@other.test/v1/keyspaces HTTP/1.1\r\nHost: localhost", "differs from the Host header"],
+    ["/v1/keyspaces HTTP/1.0", undefined],
+    ["http://LOCALHOST:80/v1/keyspaces HTTP/1.1\r\nHost: localhost", undefined],
+  ])("GET %j is served with the warning %p", async (head, warning) => {
+    const output = await converse(`GET ${head}\r\n\r\n`);
+    expect(output).toStartWith("HTTP/1.1 200");
+    if (warning === undefined) expect(output).not.toContain("warning:");
+    else expect(output).toMatch(new RegExp(`^warning: 299 - ".*${warning}`, "m"));
+  });
 });
 
 describe("entity tags", () => {
@@ -181,6 +193,10 @@ describe("entity tags", () => {
   test.each([
     ["GET", "if-none-match", "old, W/new", 304],
     ["GET", "if-none-match", "old", 200],
+    ["GET", "if-none-match", ", old,,new,", 304],
+    ["PUT", "if-match", ", ,new", 204],
+    ["PUT", "if-match", ",", 400],
+    ["PUT", "if-match", "old new", 400],
     ["GET", "if-match", "old", 412],
     ["PUT", "if-match", 'old, "other", new', 204],
     ["PUT", "if-match", "old", 412],
@@ -197,6 +213,23 @@ describe("entity tags", () => {
     const header = tags.replace("old", old).replace("new", await write());
     expect(await http.with({ [name]: header }).status(`${method} ${PATH}`)).toBe(status);
     expect((await client.getText("tagged")) === "same").toBe(status !== 204);
+  });
+
+  test("a 304 repeats the caching headers of a 200", async () => {
+    const { status, headers } = await http.with({ "if-none-match": await write() }).send(`GET ${PATH}`);
+    expect([status, headers.get("cache-control"), headers.has("etag")]).toEqual([304, "no-cache", true]);
+  });
+
+  test.each([
+    ["/v1/command", '["SET","tagged","changed"]', "If-Match", '"1"'],
+    ["/v1/transaction", '{"success":[{"put":"tagged","value":"changed"}]}', "If-None-Match", "*"],
+  ])("POST %s %s runs in spite of %s, with a warning", async (path, body, name, tags) => {
+    await write();
+    const { status, headers } = await http.with({ [name]: tags }).send(`POST ${path}`, body);
+    expect([status, await client.getText("tagged")]).toEqual([200, "changed"]);
+    expect(headers.get("warning")).toStartWith(`299 - "POST ${path} ignores ${name}`);
+    await eventually("the warning is logged", 1_000, () => node.lines.join().includes(`ignores ${name}`));
+    expect((await http.send(`POST ${path}`, body)).headers.has("warning")).toBe(false);
   });
 
   test("of concurrent writes with one tag, exactly one succeeds", async () => {

@@ -20,6 +20,7 @@ import type { Route } from "./route.ts";
 import { matchRoutes } from "./routes.ts";
 import { requireSameOrigin } from "./same-origin.ts";
 import { parseTarget } from "./target.ts";
+import { Warnings } from "./warnings.ts";
 
 const TOO_MANY_CLIENTS = problemResponse("OVERLOADED", "this node has too many clients; try again");
 const ONLY_HTTPS = problemResponse("BAD_REQUEST", "this node requires TLS: use https://");
@@ -27,9 +28,15 @@ const ONLY_HTTPS = problemResponse("BAD_REQUEST", "this node requires TLS: use h
 export function httpProtocol(node: HttpDependencies): ClientProtocol {
   const { clock, limits } = node;
   const bodies = new Bodies(limits.unfinishedBytesMax);
+  const warnings = new Warnings(node.log);
   return {
     accept: (connection, isOverLimit) =>
-      new HttpConnection(connection, new Session(node, bodies, connection, isOverLimit), clock, limits),
+      new HttpConnection(
+        connection,
+        new Session(node, bodies, warnings, connection, isOverLimit),
+        clock,
+        limits,
+      ),
     refusal: () => encodeResponse(TOO_MANY_CLIENTS, clock.wallMs(), { keepsAlive: false }),
   };
 }
@@ -37,6 +44,7 @@ export function httpProtocol(node: HttpDependencies): ClientProtocol {
 class Session implements HttpSession {
   readonly #node: HttpDependencies;
   readonly #bodies: Bodies;
+  readonly #warnings: Warnings;
   readonly #connection: Connection;
   /** Such a connection gets one request, and only for monitoring: an orchestrator must not kill a node because it is full. */
   readonly #isOverLimit: boolean;
@@ -44,9 +52,16 @@ class Session implements HttpSession {
   /** `undefined`: the client has logged in, or needs no login. */
   #loginDeadlineMs: number | undefined;
 
-  constructor(node: HttpDependencies, bodies: Bodies, connection: Connection, isOverLimit: boolean) {
+  constructor(
+    node: HttpDependencies,
+    bodies: Bodies,
+    warnings: Warnings,
+    connection: Connection,
+    isOverLimit: boolean,
+  ) {
     this.#node = node;
     this.#bodies = bodies;
+    this.#warnings = warnings;
     this.#connection = connection;
     this.#isOverLimit = isOverLimit;
     this.#login = new Login(node.access, connection);
@@ -82,7 +97,8 @@ class Session implements HttpSession {
         this.#loginDeadlineMs = undefined;
       }
       const query = parseQuery(parameters, route.parameters);
-      return await route.serve(new Exchange(node, this.#bodies, request, query, caller, this.#connection));
+      const exchange = new Exchange(node, this.#bodies, request, query, caller, this.#connection);
+      return this.#warnings.add(await route.serve(exchange), request, route, this.#connection.remote);
     } catch (error) {
       if (error instanceof Problem) {
         const response = problemResponse(error.code, error.message);

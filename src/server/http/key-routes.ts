@@ -17,7 +17,7 @@ import type { HttpResponse } from "./connection/response.ts";
 import type { Exchange } from "./exchange.ts";
 import type { Query } from "./parameters.ts";
 import { entityTag, matches, parseTags, type Tags } from "./preconditions.ts";
-import { contentHeaders, Problem, problemResponse } from "./problem.ts";
+import { CACHE_HEADERS, contentHeaders, Problem, problemResponse } from "./problem.ts";
 import { BYTES_SCHEMA, REDIRECTED, type Route } from "./route.ts";
 
 /** When a write takes effect; a list holds the revisions that the key may have. */
@@ -107,7 +107,7 @@ async function getKey(exchange: Exchange): Promise<HttpResponse> {
   if (value === undefined) return noKey();
   if (ifMatch !== undefined && !matches(ifMatch, revision)) return preconditionFailed();
   const isUnchanged = matches(ifNoneMatch, revision);
-  const headers = isUnchanged ? {} : contentHeaders(VALUE.type);
+  const headers: Record<string, string> = isUnchanged ? { ...CACHE_HEADERS } : contentHeaders(VALUE.type);
   if (revision !== 0) headers.etag = entityTag(revision);
   if (isUnchanged) return { status: 304, headers };
   return { status: 200, headers, body: bodies.send(value) };

@@ -7,7 +7,8 @@ import { Problem } from "./problem.ts";
 /** `*` matches any existing key. `undefined`: the request lacks the header. */
 export type Tags = "*" | readonly number[] | undefined;
 
-const TAG_LIST = /^(W\/)?"[^"]*"(\s*,\s*(W\/)?"[^"]*")*$/;
+/** A list may have empty elements (RFC 9110 §5.6.1.2). */
+const TAG_LIST = /^[\s,]*(W\/)?"[^"]*"(\s*,[\s,]*(W\/)?"[^"]*")*[\s,]*$/;
 
 export function entityTag(revision: number): string {
   return `"${revision}"`;

@@ -45,9 +45,12 @@ export function problemResponse(code: ProblemCode, detail: string, mayBeApplied 
   return { status, headers, body: utf8(`${JSON.stringify(problem)}\n`) };
 }
 
+/** A 304 must repeat these (RFC 9110 §15.4.5). */
+export const CACHE_HEADERS = { "cache-control": "no-cache" } as const;
+
 /** A browser must not interpret content as another type, and a cache must not reuse it without asking. */
 export function contentHeaders(type: string): Record<string, string> {
-  return { "content-type": type, "x-content-type-options": "nosniff", "cache-control": "no-cache" };
+  return { "content-type": type, "x-content-type-options": "nosniff", ...CACHE_HEADERS };
 }
 
 /** Ends a request with an error response. */
