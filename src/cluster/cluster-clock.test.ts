@@ -136,6 +136,21 @@ test("of two clocks, the one that did not jump decides", () => {
   expect(world.errorMs).toBe(3_000);
 });
 
+test.each([
+  [[], false],
+  [[0], false],
+  [[DAY_MS], true],
+  [[0, DAY_MS], false],
+  [[DAY_MS, DAY_MS], false],
+  [[DAY_MS, -DAY_MS], true],
+  [[0, DAY_MS, DAY_MS], true],
+])("with other clocks that are wrong by %j ms, the time is disputed: %p", (errorsMs, isDisputed) => {
+  const world = new World();
+  for (const [at, errorMs] of errorsMs.entries()) world.errorsMs.set(nodeId(`n${at}`), errorMs);
+  world.answer();
+  expect(world.clock.isDisputed).toBe(isDisputed);
+});
+
 test("after a suspension, the time is unsettled until another node has answered a later ping", () => {
   const world = new World("b", "c");
   world.answer();

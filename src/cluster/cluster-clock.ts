@@ -105,6 +105,14 @@ export class ClusterClock implements Clock {
     return this.#isConfirmed || isAlone || this.nowMs() > this.#doubtedMs + UNSETTLED_MS_MAX;
   }
 
+  /** Whether no majority of the known clocks agrees with this node's `wallMs`. Other nodes may then have a very different time. */
+  get isDisputed(): boolean {
+    const agreedMs = this.#agreedOffsetMs;
+    if (agreedMs === undefined || this.#offsetsMs.size === 0) return false;
+    const known = [this.#ownOffsetMs, ...this.#offsetsMs.values()];
+    return 2 * countAgreeing(known, agreedMs) <= known.length;
+  }
+
   /** Notices jumps. To be called often. */
   check(): void {
     const { ask, clock, log, others } = this.#deps;
@@ -154,7 +162,7 @@ export class ClusterClock implements Clock {
     this.#agreedOffsetMs = agreedMs;
     if (this.#isConfirmed) return;
     if (this.#formerOffsetMs !== undefined) known.push(this.#formerOffsetMs);
-    this.#isConfirmed = known.filter((offsetMs) => Math.abs(offsetMs - agreedMs) <= TRUSTED_MS).length > 1;
+    this.#isConfirmed = countAgreeing(known, agreedMs) > 1;
   }
 
   #report(): void {
@@ -169,4 +177,8 @@ export class ClusterClock implements Clock {
       });
     } else log.info("this node's clock agrees with the others' again", { aheadMs });
   }
+}
+
+function countAgreeing(offsetsMs: readonly number[], agreedMs: number): number {
+  return offsetsMs.filter((offsetMs) => Math.abs(offsetMs - agreedMs) <= TRUSTED_MS).length;
 }

@@ -15,7 +15,13 @@ import type { ScanSnapshots } from "../../shard/read/scan-snapshots.ts";
 import type { Replica } from "../../shard/replica.ts";
 import type { KeyValueMachine } from "../../shard/state/key-value-machine.ts";
 import { firstVoters } from "../membership/membership.ts";
-import { groupsOf, initialRangeOf, isReplicaNode, type ReplicaSet } from "../system/cluster-metadata.ts";
+import {
+  groupsOf,
+  initialRangeOf,
+  isReplicaNode,
+  type ReplicaSet,
+  type RequestedSplit,
+} from "../system/cluster-metadata.ts";
 import { compactFirstEntry } from "./first-entry.ts";
 import { GroupReports } from "./group-reports.ts";
 import { ReplicaFactory, type ReplicasDependencies } from "./replica-factory.ts";
@@ -113,8 +119,7 @@ export class Replicas {
       const isOurs = isReplicaNode(set, self);
       if (replica !== undefined) {
         if (widthOf(initialRangeOf(metadata, set.shards.first)) > 1) compactFirstEntry(this.#deps, replica);
-        if (set.split !== undefined && this.#deps.clock.wallMs() < set.split.deadlineMs)
-          replica.requestSplit(set.split);
+        if (set.split !== undefined && !this.#hasExpired(set.split)) replica.requestSplit(set.split);
         if (!isOurs && replica.canBeRemoved(set.current) && this.#areSplitsFlushed())
           this.#destroy(replica, set);
       } else if (host.canTake(set.shards)) {
@@ -123,6 +128,15 @@ export class Replicas {
         else if (!isOurs && !this.#isInitialRange(set.shards)) this.#eraseLeaderless(set.shards);
       }
     }
+  }
+
+  /**
+   * The leader of the system group sets the deadline by its own time, and withdraws the request afterwards. This check covers the case that
+   * it cannot. While the clocks disagree, this node's time says nothing about that deadline, so only the withdrawal counts.
+   */
+  #hasExpired({ deadlineMs }: RequestedSplit): boolean {
+    const { clock } = this.#deps;
+    return clock.wallMs() >= deadlineMs && !clock.isDisputed;
   }
 
   /** Until the engine has stored a split, a restart replays it from the parent's log. So neither replica may be removed before. */
