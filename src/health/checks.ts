@@ -279,7 +279,16 @@ function* checkCertificate({ id, tls }: NodeStatus, nowMs: number): Iterable<Fin
 function* checkAccess(status: NodeStatus): Iterable<Finding> {
   const { access, id, tls } = status;
   if (access === undefined) yield unreported(status, "its access control");
-  else if (access.isExposed && access.isOpen) {
+  // An open node counts the user `default` too.
+  else if (access.isOpen && access.users > 1) {
+    const clients = access.isExposed ? "open to the network: clients" : "clients on this machine";
+    yield finding(
+      "warning",
+      id,
+      `${clients} have full access without a password, although the cluster has users`,
+      "Restart the node with --require-auth, or restrict the user default: flotilla user set default off",
+    );
+  } else if (access.isExposed && access.isOpen) {
     yield finding(
       "warning",
       id,
