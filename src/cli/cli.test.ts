@@ -68,6 +68,15 @@ describe("replies and exit codes", () => {
     expect(await run("--help")).toMatchObject({ code: 0, errors: "" });
   });
 
+  test("--keyspace creates the databases 1 to 15 as SELECT does, and 0 is the default keyspace", async () => {
+    const { run } = commandLine();
+    expect(await run("--keyspace", "15", "put", "a", "15")).toMatchObject({ code: 0 });
+    expect(await run("--keyspace", "0", "put", "a", "0")).toMatchObject({ code: 0 });
+    expect(await run("--keyspace", "16", "put", "a", "16")).toMatchObject({ code: 1 });
+    expect((await run("--keyspace", "15", "get", "a")).out).toBe('"15"\n');
+    expect((await run("get", "a")).out).toBe('"0"\n');
+  });
+
   test("--keyspace selects a keyspace, and keyspace creates, lists and drops them", async () => {
     const { run } = commandLine();
     expect(await run("keyspace", "create", "orders")).toMatchObject({ code: 0 });

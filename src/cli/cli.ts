@@ -1,5 +1,6 @@
 import { JobError } from "../backup/job.ts";
 import type { Client, ClientOptions } from "../client/client.ts";
+import { selectDatabase } from "../client/select-database.ts";
 import { assert } from "../lib/assert.ts";
 import { utf8 } from "../lib/bytes.ts";
 import { commandPrefix } from "../lib/own-command.ts";
@@ -85,7 +86,7 @@ export async function runOnce(args: readonly string[], around: Surroundings): Pr
     }
     const client = await connect();
     try {
-      const inKeyspace = keyspace === undefined ? client : await client.keyspace(keyspace);
+      const inKeyspace = keyspace === undefined ? client : await selectDatabase(client, keyspace);
       let reply = await parsed.action({
         client: inKeyspace,
         readInput: around.readInput,

@@ -6,6 +6,7 @@ import { nodeId } from "../../protocol/ids.ts";
 import type { ClusterStatus } from "../../protocol/messages.ts";
 import { FakeCluster } from "../../test/support/client/fake-cluster.ts";
 import { FakeWorld } from "../../test/support/client/fake-world.ts";
+import { kinds } from "../../test/support/client/test-client.ts";
 import { Client } from "../client/cluster-client.ts";
 import { readHistory, writeHistory } from "./history.ts";
 import { Repl } from "./repl.ts";
@@ -95,6 +96,22 @@ test("use switches to another keyspace, also for later connections, and the prom
   expect((await say("keyspace drop orders")).said).toContain("dropped orders");
   expect((await say("use orders")).result).toBe("failed");
   expect((await say("use")).result).toBe("failed");
+});
+
+test("use creates the databases 1 to 15 as SELECT does, and 0 is the default keyspace", async () => {
+  const { cluster, say, repl } = session();
+  expect((await say("put a 0")).said).toBe("OK");
+  expect(await say("use 1")).toEqual({ result: "done", said: "keyspace 1" });
+  expect((await say("put a 1")).said).toBe("OK");
+  expect((await say("use 16")).result).toBe("failed");
+  expect((await say("use 01")).result).toBe("failed");
+  expect((await say("use 0")).result).toBe("done");
+  expect(repl.prompt).toBe("127.0.0.1:7001> ");
+  expect((await say("get a")).said).toBe('"0"');
+  expect((await say("use 1")).result).toBe("done");
+  expect((await say("get a")).said).toBe('"1"');
+  const creations = cluster.nodes.flatMap((node) => kinds(node, "createKeyspace"));
+  expect(creations).toMatchObject([{ name: "1", colocated: true }]);
 });
 
 test("help also covers the commands that only the REPL has", async () => {

@@ -4,6 +4,7 @@
  */
 import { DEFAULT_KEYSPACE } from "../../protocol/ids.ts";
 import type { Client } from "../client/client.ts";
+import { selectDatabase } from "../client/select-database.ts";
 import { fromUtf8 } from "../lib/bytes.ts";
 import { type Action, UsageError } from "./command.ts";
 import { parseLine } from "./command-parser.ts";
@@ -135,7 +136,7 @@ export class Repl {
     this.#isUnreachable = false;
     if (this.#keyspace === undefined) return client;
     try {
-      return await client.keyspace(this.#keyspace);
+      return await selectDatabase(client, this.#keyspace);
     } catch (error) {
       client.close();
       throw error;
@@ -150,12 +151,12 @@ export class Repl {
     try {
       client ??= await this.#parts.connect();
       this.#isUnreachable = false;
-      this.#client = await client.keyspace(name);
+      this.#client = await selectDatabase(client, name);
     } catch (error) {
       if (before === undefined) client?.close();
       return this.#wrong(failureText(error));
     }
-    this.#keyspace = name === DEFAULT_KEYSPACE ? undefined : name;
+    this.#keyspace = this.#client.keyspaceName === DEFAULT_KEYSPACE ? undefined : name;
     this.#parts.print(`keyspace ${name}`);
     return "done";
   }

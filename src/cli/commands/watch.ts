@@ -1,4 +1,5 @@
 import type { WatchEvent } from "../../client/client.ts";
+import { selectDatabase } from "../../client/select-database.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
 import { type Command, type JobAction, UsageError } from "../command.ts";
 import { quote } from "../quoting.ts";
@@ -26,7 +27,7 @@ export const WATCH_COMMAND: Command<JobAction> = {
     return {
       job: async ({ connect, keyspace, show, signal, warn }) => {
         const client = await connect();
-        const store = keyspace === undefined ? client : await client.keyspace(keyspace);
+        const store = keyspace === undefined ? client : await selectDatabase(client, keyspace);
         const watcher = store.watch({ key, prefix, after, initial: options.initial === true, signal });
         await watcher.ready;
         warn("watching; press Ctrl-C to stop");
