@@ -80,7 +80,7 @@ export async function runNode(argv: readonly string[], requests: StopRequests): 
     log.info("sized to the limits of this process", sizes);
     const { id, dataDirectory: data } = config;
     log.print(servingLine(config), { event: "serves", id, address: addressOf(config), data });
-    const explaining = explainWaiting(node, log, config);
+    const explaining = explainWaiting(node, log, config, parsed.stopWithStdin);
     // Rejects if the cluster refuses this node.
     await node.ready().finally(() => clearInterval(explaining));
     log.print("ready: every shard has a leader", { event: "ready", id });
@@ -158,11 +158,12 @@ async function build(
   return { node, sizes: describeSizes(machine, sizes) };
 }
 
-/** Says which nodes are missing, and again when others are. */
+/** Says which nodes are missing, and again when others are. `isChild`: a parent process starts the nodes, so the user need not. */
 function explainWaiting(
   node: FlotillaNode,
   log: NodeOutput,
   { id, dataDirectory }: NodeConfig,
+  isChild: boolean,
 ): NodeJS.Timeout {
   let explained = "";
   return setInterval(() => {
@@ -170,8 +171,9 @@ function explainWaiting(
     const names = missing?.replace(/ since .*/, "") ?? "";
     if (names === explained) return;
     explained = names;
-    if (missing !== undefined)
-      log.complain(`${id} ${missing} in ${dataDirectory}. ${howToStartOthers(dataDirectory)}`, "warn");
+    if (missing === undefined) return;
+    const advice = isChild ? "" : ` ${howToStartOthers(dataDirectory)}`;
+    log.complain(`${id} ${missing} in ${dataDirectory}.${advice}`, "warn");
   }, EXPLAIN_EVERY_MS);
 }
 

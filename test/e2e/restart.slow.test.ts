@@ -7,6 +7,7 @@ import { cli } from "../support/cli.ts";
 import { CommandProcess } from "../support/command-process.ts";
 import { eventually } from "../support/eventually.ts";
 import { freePorts } from "../support/free-port.ts";
+import { NodeProcess } from "../support/node-process.ts";
 
 const SOURCES = join(import.meta.dir, "../../src/bin");
 const WAIT_MS = 20_000;
@@ -132,4 +133,16 @@ test("a node without the others says what it waits for, shows its shards and ser
   expect(status.output).not.toContain("no shards");
   expect((await ask("info", addressOf(port))).code).toBe(0);
   await stop(alone);
+
+  // The command that runs a local cluster starts its nodes like this, and must not advise to run itself.
+  const child = new NodeProcess("n1", port, ["--data", join(directory, "waiting/n1")]);
+  try {
+    await child.start();
+    const explanation = await eventually("n1 says what it waits for", WAIT_MS, () =>
+      child.lines.find((line) => line.includes("its own data is intact")),
+    );
+    expect(explanation).toEndWith("waiting/n1.");
+  } finally {
+    await child.kill();
+  }
 }, 60_000);

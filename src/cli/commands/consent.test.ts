@@ -70,6 +70,16 @@ test("a node that is down can't be kept running, and shards without a majority c
   expect(costOfLeaving(unserved, "n3")).toContain("without n3, 2 nodes are left");
 });
 
+test("shards that only lack a leader can move", () => {
+  const status = statusOf({ n1: "member", n2: "member", n3: "dead", n4: "member" }, 0);
+  const lag = ["n1", "n2", "n3"].map((id) => ({ node: nodeId(id), entries: null }));
+  const shard = { shard: 4, leader: null, term: 1, commitIndex: 1, appliedIndex: 1, copies: [], lag };
+  expect(costOfLeaving({ ...status, shards: [shard] }, "n3")).toBeUndefined();
+  // A learner has no vote.
+  const withLearner = { ...shard, copies: [nodeId("n2")] };
+  expect(costOfLeaving({ ...status, shards: [withLearner] }, "n3")).toContain("no majority");
+});
+
 test("a learner may be one of the last replicas", () => {
   const lag = (entries: (number | null)[]) =>
     entries.map((count, at) => ({ node: nodeId(`n${at + 1}`), entries: count }));

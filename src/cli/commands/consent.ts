@@ -50,7 +50,12 @@ export function costOfLeaving(status: ClusterStatus, node: string): string | und
   const down = present
     .filter(({ state }) => state === "dead" || state === "left")
     .map(({ id }) => String(id));
-  const stuck = shards.filter(({ leader, lag }) => leader === null && lag.some((row) => row.node === node));
+  const stuck = shards.filter(({ copies, lag, leader }) => {
+    if (leader !== null || !lag.some((row) => row.node === node)) return false;
+    // A shard without a leader elects one if a majority of its voters is up.
+    const voters = lag.filter((row) => !copies.includes(row.node));
+    return 2 * voters.filter((row) => down.includes(row.node)).length >= voters.length;
+  });
   if (stuck.length > 0 && down.length > 0) {
     const what = stuck.length === 1 ? "1 shard has" : `${stuck.length} shards have`;
     return `${what} no majority, and can't leave ${node} until ${down.join(", ")} ${down.length === 1 ? "is" : "are"} started again. If the disks are lost, see recover --help.`;

@@ -207,6 +207,14 @@ describe("status", () => {
     expect(statusReply(status).text(PLAIN).split("\n")[1]).toBe(`redundancy: ${expected}`);
   });
 
+  test("does not say that all replicas work during an election", () => {
+    const redundancy = { replicas: 3, missing: 0, toleratedFailures: 0, toleratedLosses: 1 };
+    const nodes = clusterStatus.nodes.filter(({ status }) => status !== null);
+    const shards = clusterStatus.shards.map((shard) => ({ ...shard, leader: null }));
+    const text = statusReply({ ...clusterStatus, nodes, shards, redundancy, available: 0 }).text(PLAIN);
+    expect(text.split("\n")[1]).toBe("redundancy: all 6 replicas respond; no leader for 2 shards yet");
+  });
+
   test("says what to do if nodes are down and a shard has no leader", () => {
     const redundancy = { replicas: 3, missing: 4, toleratedFailures: 0, toleratedLosses: 0 };
     expect(

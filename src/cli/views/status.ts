@@ -91,22 +91,26 @@ function redundancyText({ nodes, redundancy, shards }: ClusterStatus, look: Look
   const missing = redundancy.missingInGroups ?? redundancy.missing;
   const colors = pc.createColors(look.colors);
   const all = replicas * onePerGroup(shards).length;
+  const unled = shards.filter(({ leader }) => leader === null).length;
+  // Without a leader, a replica counts if its node responds.
+  const verb = unled > 0 ? "respond" : "work";
   const held =
     missing === 0
       ? all === 1
-        ? "the only replica works"
-        : `all ${all} replicas work`
+        ? `the only replica ${verb}s`
+        : `all ${all} replicas ${verb}`
       : `${missing} of ${counted(all, "replica")} missing`;
   const text = `redundancy: ${held}; `;
   const down = nodes.filter(({ state }) => state === "dead" || state === "left").map(({ id }) => id);
   const silent = nodes.filter(({ status }) => status === null).map(({ id }) => id);
-  if (silent.length > 0 && shards.some(({ leader }) => leader === null)) {
+  if (silent.length > 0 && unled > 0) {
     const advice =
       down.length > 0
         ? `start ${down.join(", ")} again, or see recover --help if the disks are lost`
         : `no response from ${silent.join(", ")}`;
     return [colors.red(`${text}${advice}`)];
   }
+  if (unled > 0) return [colors.red(`${text}no leader for ${counted(unled, "shard")} yet`)];
   if (nodes.length === 1) return [colors.yellow("one node, no redundancy")];
   if (toleratedFailures > 0) {
     const may = `${text}${toleratedFailures} more ${toleratedFailures === 1 ? "node" : "nodes"} may fail`;
