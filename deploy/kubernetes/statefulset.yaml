@@ -9,8 +9,9 @@ spec:
   replicas: 3
   serviceName: flotilla-peers
   # No pod becomes ready without a majority, so an ordered start would never finish.
+  # With this policy, a rollout does not wait for other pods that are down: begin one only when all pods are ready.
   podManagementPolicy: Parallel
-  # Lets cached DNS records of a restarted pod expire before the next pod stops.
+  # Lets cached DNS records of a restarted pod expire before the next pod stops. Needs Kubernetes 1.34.
   minReadySeconds: 30
   selector:
     matchLabels:
