@@ -31,6 +31,28 @@ async function logsIn(user: string, password: Word): Promise<boolean> {
   return (await client.call("AUTH", user, password)) === "+OK";
 }
 
+test("the application user of the security guide may send ROLE, and cannot change functions", async () => {
+  const guide = readFileSync(join(import.meta.dir, "../../docs/security.md"), "utf8");
+  using client = await connectWith(
+    /user set shop --new-password -- (.*)/.exec(guide)![1]!.replaceAll("'", ""),
+  );
+  const library = "#!lua name=guide\nredis.register_function('one', function() return 1 end)";
+  await admin.call("FUNCTION", "LOAD", library);
+  expect(await client.call("ROLE")).toContain("master");
+  expect(await client.call("FCALL", "one", "0")).toBe(":1");
+  expect(await client.call("FUNCTION", "LIST")).toContain("guide");
+  for (const args of [["LOAD", "REPLACE", library], ["RESTORE", ""], ["DELETE", "guide"], ["FLUSH"]])
+    expect(await client.call("FUNCTION", ...args)).toStartWith("-NOPERM");
+});
+
+test("a user with scan and write-only patterns lists names, but no values", async () => {
+  await admin.call("SET", "listed", "hidden");
+  using client = await connectWith("%W~* +scan");
+  expect(await client.call("SCAN", "0", "MATCH", "listed", "COUNT", "1000")).toContain("listed");
+  const library = await cluster().connect({ user: "app", password: "any" });
+  await expect(Array.fromAsync(library.scan({ prefix: "listed" }))).rejects.toMatchObject({ code: "DENIED" });
+});
+
 test("passwords are compared as bytes", async () => {
   expect(await setUser("latin", "on", Buffer.from(">p\xe4ss", "latin1"))).toBe("+OK");
   expect(await logsIn("latin", Buffer.from("p\xe4ss", "latin1"))).toBe(true);

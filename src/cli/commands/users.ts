@@ -27,7 +27,7 @@ export const USER_COMMANDS: readonly Command[] = [
     ],
     examples: [
       "user set admin --new-password allkeys allchannels +@all",
-      "user set app --new-password -- ~app:* +@all -@dangerous",
+      "user set app --new-password -- ~app:* +@all -@dangerous -function",
       "user list",
       "user delete app",
     ],

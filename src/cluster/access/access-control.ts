@@ -26,6 +26,7 @@ import {
 } from "../../server/access.ts";
 import { FailedLogins } from "./failed-logins.ts";
 import { PasswordChecks } from "./password-checks.ts";
+import { RiskyUsers } from "./risky-users.ts";
 
 export interface AccessControlDependencies {
   readonly clock: Clock;
@@ -76,6 +77,7 @@ export class AccessControl implements Access {
   readonly #deps: AccessControlDependencies;
   readonly #known: readonly NamedCommand[];
   readonly passwords: PasswordChecks;
+  readonly riskyUsers: RiskyUsers;
   readonly #failedLogins: FailedLogins;
   /** By user; made when they are first needed. */
   readonly #permissions = new Map<string, Permissions>();
@@ -91,6 +93,7 @@ export class AccessControl implements Access {
     this.audit = deps.audit;
     this.#known = [...deps.commands, ...OPERATIONS];
     this.passwords = deps.passwords ?? new PasswordChecks();
+    this.riskyUsers = new RiskyUsers(deps.log);
     this.#failedLogins = new FailedLogins(deps.clock);
     this.#requiresAuth = deps.requiresAuth;
     this.isOpen = !deps.requiresAuth && deps.expectsUsers !== true;
@@ -118,6 +121,7 @@ export class AccessControl implements Access {
     if (users === this.#users) return false;
     this.#users = users;
     this.#permissions.clear();
+    this.riskyUsers.review(users, (name) => this.permissionsOf(name));
     return true;
   }
 
