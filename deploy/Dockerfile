@@ -2,11 +2,11 @@
 FROM oven/bun:1.4.4 AS build
 WORKDIR /source
 COPY package.json bun.lock bunfig.toml tsconfig.json ./
-RUN bun install --frozen-lockfile --production --ignore-scripts
+RUN bun install --frozen-lockfile --ignore-scripts
 COPY scripts scripts
 COPY protocol protocol
 COPY src src
-RUN bun run build
+RUN bun scripts/build.ts
 
 FROM debian:12-slim
 # The health check needs curl, and `flotilla certs` needs openssl.

@@ -81,6 +81,9 @@ function newProject(path: string): void {
   writeFileSync(join(path, "package.json"), "{}");
 }
 
+const packagesOf = (path: string): string[] =>
+  readdirSync(join(path, "node_modules")).filter((name) => !name.startsWith("."));
+
 const filesIn = (path: string): string[] =>
   readdirSync(path, { recursive: true, encoding: "utf8" }).filter((name) =>
     statSync(join(path, name)).isFile(),
@@ -115,9 +118,7 @@ afterAll(async () => {
 });
 
 test("the package is small, and has neither data nor dependencies", () => {
-  expect(readdirSync(join(project, "node_modules")).filter((name) => !name.startsWith("."))).toEqual([
-    "flotilla",
-  ]);
+  expect(packagesOf(project)).toEqual(["flotilla"]);
   const installed = join(project, "node_modules/flotilla");
   expect(readdirSync(installed).sort()).toEqual([
     "CONTRIBUTING.md",
@@ -244,6 +245,7 @@ test(
     run(source, "git", "add", "--all");
     run(source, "git", ...author, "commit", "--quiet", "--message=all");
     run(other, process.execPath, "add", "--trust", `git+file://${source}`);
+    expect(packagesOf(other)).toEqual(["flotilla"]);
     // The other names contain hashes, which depend on the paths of libraries.
     const builtFrom = (path: string): string[] =>
       filesIn(join(path, "node_modules/flotilla/dist"))
