@@ -162,6 +162,47 @@ test.each(["the same", "another"])(
   },
 );
 
+test("REDIRECT reaches another user only with permission for the channel, on any node", async () => {
+  const pair = await startMemoryNodes(2, { secrets: () => ["s".repeat(32)] });
+  try {
+    const admin = await connect("PING", pair[0]);
+    const setRules = async (rules: string): Promise<void> => {
+      expect(await run(admin, `ACL SETUSER shop reset on nopass +@all ~shop:* ${rules}`)).toEqual(["+OK"]);
+      for (const node of pair) {
+        using client = await connect("PING", node);
+        await eventually("the node has the rules", 1_000, async () =>
+          (await client.call("ACL", "LIST")).includes(rules),
+        );
+      }
+    };
+    for (const node of pair) {
+      const redirect = async (login: string): Promise<[RespClient, RespClient, string]> => {
+        const receiver = await connect(login, node);
+        const id = (await receiver.call("CLIENT", "ID")).slice(1);
+        await receiver.call("SUBSCRIBE", "shop:news");
+        const client = await connect("HELLO 3 AUTH shop any", pair[0]);
+        return [receiver, client, await client.call("CLIENT", "TRACKING", "ON", "BCAST", "REDIRECT", id)];
+      };
+      await setRules("&shop:*");
+      expect((await redirect("PING"))[2]).toStartWith("-NOPERM");
+      const [own] = await redirect("AUTH shop any");
+      await admin.call("SET", "shop:1", "1");
+      expect(await own.next()).toEndWith("shop:1");
+
+      await setRules("&shop:* &__redis__:invalidate");
+      const [foreign, client] = await redirect("PING");
+      await admin.call("SET", "shop:2", "1");
+      expect(await foreign.next()).toEndWith("shop:2");
+      await setRules("&shop:* &other");
+      await admin.call("SET", "shop:3", "1");
+      expect(await client.next()).toContain("tracking-redir-broken");
+      expect(await foreign.call("PING")).toContain("pong");
+    }
+  } finally {
+    await Promise.all(pair.map(({ node }) => node.stop()));
+  }
+});
+
 test("below feature level 3, REDIRECT sends nothing to a node that may not understand it", async () => {
   const pair = await startMemoryNodes(2, { program: { version: "0.2.0", featureLevel: 2 } });
   try {

@@ -27,7 +27,7 @@ export interface MemoryNode {
 
 export interface MemoryNodeOptions
   extends Partial<Pick<NodeConfig, "shards" | "groups" | "redirect" | "timings">>,
-    Pick<NodeOptions, "server" | "program" | "waiting" | "logBytesMax" | "engine"> {
+    Pick<NodeOptions, "server" | "program" | "waiting" | "logBytesMax" | "engine" | "secrets"> {
   readonly clock?: Clock;
   readonly transport?: Transport;
 }

@@ -1,16 +1,25 @@
 /** Sends the invalidations of a tracking connection to it, or to the connection that REDIRECT names, which may be on another node. */
+import { callerOf, withCaller } from "../../../../protocol/caller.ts";
 import { ByteWriter, CborReader } from "../../../../protocol/cbor.ts";
 import { appendCommand, nextCommand } from "../../../../protocol/command-list.ts";
+import { errorResponse } from "../../../../protocol/errors.ts";
 import type { ClientResponse, RedisClients } from "../../../../protocol/messages.ts";
 import { RespWriter } from "../../../../protocol/resp.ts";
 import { bytesOfName, fromUtf8, utf8 } from "../../../lib/bytes.ts";
+import { DEFAULT_USER_NAME } from "../../../security/user.ts";
 import { mayOwn } from "../cluster/client-ids.ts";
 import type { Receiver, ReceiverServer, TrackedClient } from "./tracked-client.ts";
 
-const CHANNEL = "__redis__:invalidate";
+export const CHANNEL = "__redis__:invalidate";
+const CHANNEL_BYTES = utf8(CHANNEL);
+const OTHER_USER = errorResponse("DENIED", "the connection belongs to another user");
+
+/** `denied`: the receiver belongs to another user, and the sender lacks the permission for `CHANNEL`. */
+type Delivery = "sent" | "closed" | "denied" | "unknown";
+type Sender = Pick<TrackedClient, "server" | "identity">;
 
 export class InvalidationSender {
-  /** The connection that REDIRECT names has closed. */
+  /** The connection that REDIRECT names has closed, or may not get the messages any more. */
   isBroken = false;
   readonly #client: TrackedClient;
   #redirect = 0;
@@ -31,7 +40,8 @@ export class InvalidationSender {
     const { server } = this.#client;
     const keys = names?.map(bytesOfName) ?? [];
     const receiver = this.#redirect === 0 ? this.#client : server.connection(this.#redirect);
-    if (receiver !== undefined) pushInvalidation(receiver, keys);
+    if (receiver !== undefined && mayReceive(receiver, onlyUserOf(this.#client)))
+      pushInvalidation(receiver, keys);
     else if (this.isBroken || mayOwn(server.cluster.self, this.#redirect)) this.#reportBroken();
     else {
       if (this.#batch === undefined) server.later(() => this.#forward());
@@ -43,8 +53,8 @@ export class InvalidationSender {
   #forward(): void {
     const content = this.#batch!.view();
     this.#batch = undefined;
-    sendToConnection(this.#client.server, this.#redirect, content, (result) => {
-      if (result === "closed") this.#reportBroken();
+    sendToConnection(this.#client, this.#redirect, content, (result) => {
+      if (result === "closed" || result === "denied") this.#reportBroken();
       // The receiver may be alive and lack an invalidation. A client empties its cache when it loses a connection.
       else if (result === "unknown") this.#client.quit();
     });
@@ -61,36 +71,58 @@ export class InvalidationSender {
   }
 }
 
-/** Sends invalidations to a connection of another node. Without any, this only checks that the connection exists. */
-export function sendToConnection(
-  { cluster, handler }: ReceiverServer,
+/** Checks that the connection `id` exists on some node, and may get the invalidations of `sender`. */
+export function checkReceiver(sender: Sender, id: number, done: (result: Delivery) => void): void {
+  const receiver = sender.server.connection(id);
+  if (receiver === undefined) sendToConnection(sender, id, new Uint8Array(0), done);
+  else done(mayReceive(receiver, onlyUserOf(sender)) ? "sent" : "denied");
+}
+
+/** Sends invalidations to a connection of another node. A caller in the request limits it to the connections of that user. */
+function sendToConnection(
+  sender: Sender,
   id: number,
   content: Uint8Array,
-  done: (result: "sent" | "closed" | "unknown") => void,
+  done: (result: Delivery) => void,
 ): void {
+  const { cluster, handler } = sender.server;
   const node = cluster.topology()?.nodes.find((node) => mayOwn(node.id, id))?.id;
   if (node === undefined || node === cluster.self) {
     done("closed");
     return;
   }
-  const reply = (_requestId: number, response: ClientResponse): void =>
-    done(response.kind !== "boolean" ? "unknown" : response.value ? "sent" : "closed");
-  const name = utf8(String(id));
-  handler.execute(
-    { kind: "redisClients", node, subject: "invalidate", name, content },
-    { reply },
-    0,
-    "forward",
-  );
+  const reply = (_requestId: number, response: ClientResponse): void => {
+    if (response.kind === "boolean") done(response.value ? "sent" : "closed");
+    else done(response.kind === "error" && response.error === "DENIED" ? "denied" : "unknown");
+  };
+  const user = onlyUserOf(sender);
+  const request = {
+    kind: "redisClients",
+    node,
+    subject: "invalidate",
+    name: utf8(String(id)),
+    content,
+  } as const;
+  const caller = user === undefined ? undefined : { user, isCommand: true };
+  handler.execute(withCaller(request, caller), { reply }, 0, "forward");
+}
+
+/** An invalidation for another user counts as a message on `CHANNEL`. `undefined`: the sender may reach every user. */
+function onlyUserOf({ server: { access }, identity }: Sender): string | undefined {
+  const user = identity.user ?? DEFAULT_USER_NAME;
+  return access.isOpen || access.permissionsOf(user).mayUseChannel(CHANNEL_BYTES, false) ? undefined : user;
+}
+
+function mayReceive({ identity }: Receiver, onlyUser: string | undefined): boolean {
+  return onlyUser === undefined || onlyUser === (identity.user ?? DEFAULT_USER_NAME);
 }
 
 /** Answers `sendToConnection` of another node. */
-export function receiveInvalidations(
-  server: ReceiverServer,
-  { name, content }: RedisClients,
-): ClientResponse {
+export function receiveInvalidations(server: ReceiverServer, request: RedisClients): ClientResponse {
+  const { name, content } = request;
   const receiver = server.connection(Number(fromUtf8(name)));
   if (receiver === undefined) return { kind: "boolean", value: false };
+  if (!mayReceive(receiver, callerOf(request)?.user)) return OTHER_USER;
   const reader = new CborReader(content);
   for (let keys = nextCommand(reader); keys !== undefined; keys = nextCommand(reader))
     pushInvalidation(receiver, keys);

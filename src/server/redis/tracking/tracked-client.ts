@@ -4,6 +4,7 @@ import type { RequestHandler } from "../../../../protocol/request-handler.ts";
 import type { Clock } from "../../../env/env.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
 import type { Command } from "../../../redis/command.ts";
+import type { Access } from "../../access.ts";
 import type { ClusterMap } from "../cluster/cluster-map.ts";
 import type { Subscriber } from "../pubsub/subscriptions.ts";
 
@@ -23,6 +24,7 @@ export interface TrackedClient extends Receiver {
 
 export interface ReceiverServer {
   readonly cluster: Pick<ClusterMap, "self" | "topology">;
+  readonly access: Pick<Access, "isOpen" | "permissionsOf">;
   readonly handler: RequestHandler;
   readonly later: Clock["endOfTurn"];
   connection(id: number): Receiver | undefined;

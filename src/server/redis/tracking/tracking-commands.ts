@@ -4,7 +4,7 @@ import { type Arguments, optionName, parseCount, shownText } from "../../../redi
 import { NOT_AN_INTEGER, SYNTAX_ERROR } from "../../../redis/errors.ts";
 import type { CommandRow } from "../commands/server-command.ts";
 import type { CommandContext } from "../context.ts";
-import { sendToConnection } from "./invalidation-sender.ts";
+import { CHANNEL, checkReceiver } from "./invalidation-sender.ts";
 import type { Tracker, TrackingOptions } from "./tracker.ts";
 
 const COMMON = {
@@ -53,6 +53,7 @@ export const TRACKING_COMMANDS: readonly CommandRow[] = [
 const PREFIXES_MAX = 1024;
 const PREFIX_BYTES_MAX = 1024;
 const NO_TARGET = "ERR The client ID you want redirect to does not exist";
+const OTHER_USER = `NOPERM REDIRECT to a connection of another user needs permission for the channel ${CHANNEL}`;
 const NEEDS_LEVEL = "ERR CLIENT TRACKING needs feature level 3; upgrade all nodes of the cluster";
 const BEFORE_SWITCH =
   "before disabling tracking for this client, and then re-enabling it with a different mode.";
@@ -84,13 +85,14 @@ function setTracking(context: CommandContext, args: Arguments, position: number)
       server.tracking.enable(context, { ...options, prefixes }, () => context.simple(position, "OK"));
     }
   };
-  if (options.redirect === 0 || server.connection(options.redirect) !== undefined) apply();
+  const isLocal = server.connection(options.redirect) !== undefined;
+  if (options.redirect === 0) apply();
   // Nodes of earlier versions cannot decode the question.
-  else if (!server.features.isActive("effects")) context.error(position, NEEDS_LEVEL);
+  else if (!isLocal && !server.features.isActive("effects")) context.error(position, NEEDS_LEVEL);
   else
-    sendToConnection(server, options.redirect, new Uint8Array(0), (result) => {
-      if (result === "sent" && server.connection(context.id) !== undefined) apply();
-      else context.error(position, NO_TARGET);
+    checkReceiver(context, options.redirect, (result) => {
+      if (result === "sent" && (isLocal || server.connection(context.id) !== undefined)) apply();
+      else context.error(position, result === "denied" ? OTHER_USER : NO_TARGET);
     });
 }
 
