@@ -31,7 +31,7 @@ async function converse(client: RawClient, ...cases: readonly (readonly [string,
 }
 
 /** Redis has no more to say about these than whether they are fast, and neither about commands that only have subcommands. */
-const WITHOUT_CATEGORY = /^(time|acl\|(cat|genpass|whoami)|cluster\|[\w-]+|command)$/;
+const WITHOUT_CATEGORY = /^(time|memory\|stats|acl\|(cat|genpass|whoami)|cluster\|[\w-]+|command)$/;
 
 test.each(NAMED_COMMANDS)(
   "the command $name has a category, and needs a permission",

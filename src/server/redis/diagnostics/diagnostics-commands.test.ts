@@ -4,6 +4,7 @@ import type { HeldRequest } from "../../../../test/support/server/interceptor.ts
 import { pushableClock } from "../../../../test/support/server/pushable-clock.ts";
 import { RawClient } from "../../../../test/support/server/raw-client.ts";
 import { startRedisServer } from "../../../../test/support/server/redis-server.ts";
+import { RespClient } from "../../../../test/support/server/resp-client.ts";
 import { serverPerTest } from "../../../../test/support/server/test-server.ts";
 import { waitFor } from "../../../../test/support/server/wait-for.ts";
 import { topologyNode } from "../../../../test/support/topology-node.ts";
@@ -170,4 +171,33 @@ test("CLIENT PAUSE holds back writes, or all commands, until it ends", async () 
   client.write("get a\r\n");
   // It ends by itself.
   expect(await client.expect("$1\r\n1\r\n")).toBe("$1\r\n1\r\n");
+});
+
+test("CONFIG SET logs a warning once for each setting that has no effect", async () => {
+  const { port, log } = await start();
+  using client = await RespClient.connect(port);
+  for (const settings of [
+    "maxmemory 0 appendonly yes slowlog-max-len 5",
+    "maxmemory 1mb maxmemory-policy allkeys-lru",
+    "maxmemory 2mb timeout 10",
+  ])
+    expect(await client.call("CONFIG", "SET", ...settings.split(" "))).toBe("+OK");
+  expect(await client.call("CONFIG", "SET", "hz", "20", "port", "1")).toStartWith("-ERR");
+  expect(log.lines).toEqual([
+    expect.stringContaining("CONFIG SET maxmemory has no effect: Flotilla never evicts keys"),
+    expect.stringContaining("CONFIG SET maxmemory-policy has no effect: Flotilla never evicts keys"),
+    expect.stringContaining("CONFIG SET timeout has no effect"),
+  ]);
+  expect(await client.call("CONFIG", "GET", "maxmemory")).toEndWith("2097152");
+});
+
+test("MEMORY STATS reports the memory and the keys of the node", async () => {
+  using client = await RespClient.connect((await start()).port);
+  await client.pipeline(["SET a 1", "SELECT 1", "SET b 1", "HELLO 3"].map((line) => line.split(" ")));
+  const reply = await client.call("MEMORY", "STATS");
+  const field = (name: string): number => Number(new RegExp(`\n${name}\r\n[:,](.*)`).exec(reply)![1]);
+  expect(reply).toStartWith("%");
+  expect(field("keys.count")).toBe(2);
+  expect(field("total.allocated")).toBeWithin(1_000_000, field("peak.allocated") + 1);
+  expect(field("fragmentation")).toBeGreaterThan(0);
 });

@@ -10,6 +10,7 @@ import { fanOut, type Translation } from "../../../redis/translation.ts";
 import { REDIS_VERSION } from "../../../redis/version.ts";
 import type { CommandRow } from "../commands/server-command.ts";
 import type { CommandContext } from "../context.ts";
+import { MEMORY_STATS } from "./memory-stats.ts";
 import { filterOf } from "./monitors.ts";
 
 const ALL_NODES = "request_policy:all_nodes";
@@ -141,6 +142,7 @@ export const DIAGNOSTIC_COMMANDS: readonly CommandRow[] = [
         },
         translate: stringUsage,
       },
+      MEMORY_STATS,
     ],
   },
   {

@@ -64,6 +64,17 @@ function versionFields(server: ServerContext): readonly Field[] {
   ];
 }
 
+/** Updates and returns the peak of the node's memory. */
+export function memoryPeakBytes({ times }: ServerContext, { memory }: NodeStatus): number {
+  // The heap may be larger than what was ever resident.
+  times.memoryPeakBytes = Math.max(
+    times.memoryPeakBytes,
+    memory.heapBytes,
+    process.resourceUsage().maxRSS * 1024,
+  );
+  return times.memoryPeakBytes;
+}
+
 function allSections(
   status: NodeStatus,
   server: ServerContext,
@@ -71,9 +82,7 @@ function allSections(
 ): readonly Section[] {
   const { requests, memory, storage, shards, peers } = status;
   const { subscriptions, times, traffic, trafficPerSecond: rates } = server;
-  // The heap may be larger than what was ever resident.
-  const peak = Math.max(times.memoryPeakBytes, memory.heapBytes, process.resourceUsage().maxRSS * 1024);
-  times.memoryPeakBytes = peak;
+  const peak = memoryPeakBytes(server, status);
   const processor = process.cpuUsage();
   const held = shards.filter(({ shard }) => shard >= 0);
   const led = held.filter(({ role }) => role === "leader");

@@ -3,6 +3,7 @@
  * keep what was set until the node stops. Those that depend on how the node was started can't be changed.
  */
 import { VALUE_BYTES_MAX } from "../../../../protocol/limits.ts";
+import type { Log } from "../../../env/env.ts";
 import type { ServerLimits } from "../../limits.ts";
 import type { RedirectMode } from "../cluster/cluster-map.ts";
 import { DATABASES } from "../databases/databases.ts";
@@ -12,10 +13,13 @@ interface Setting {
   readonly form: Form;
   value: string;
   readonly isFixed?: true;
+  /** The log has said that the setting has no effect. */
+  hasWarned?: true;
 }
 
 export interface SettingsDependencies {
   readonly limits: ServerLimits;
+  readonly log: Pick<Log, "warn">;
   readonly port: number;
   readonly redirect: RedirectMode;
 }
@@ -78,7 +82,7 @@ export class Settings {
 
   #set(name: string, value: string): void {
     const setting = this.#free.get(name);
-    if (setting !== undefined) setting.value = value;
+    if (setting !== undefined) this.#setIgnored(name, setting, value);
     else if (name === "slowlog-log-slower-than") this.slowerThanUs = Number(value);
     else if (name === "slowlog-max-len") this.slowCommandsMax = Number(value);
     else if (name === "latency-monitor-threshold") this.latencyThresholdMs = Number(value);
@@ -87,6 +91,18 @@ export class Settings {
       this.keyEvents = value;
       this.areKeyEventsSet = true;
     }
+  }
+
+  /** A program that changes such a setting may rely on its effect, but an error would break the many that do not. */
+  #setIgnored(name: string, setting: Setting, value: string): void {
+    if (value !== setting.value && !setting.hasWarned) {
+      setting.hasWarned = true;
+      const reason = name.startsWith("maxmemory")
+        ? "Flotilla never evicts keys, so give cached keys an expiry time"
+        : "it is accepted only for compatibility with Redis";
+      this.#server.log.warn(`CONFIG SET ${name} has no effect: ${reason}`);
+    }
+    setting.value = value;
   }
 
   #settings(): ReadonlyMap<string, Setting> {
