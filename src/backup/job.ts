@@ -67,3 +67,17 @@ export function checkpoints({ env: { clock }, signal }: Job): () => Promise<void
 export function pause(clock: Clock, delayMs: number): Promise<void> {
   return new Promise((resolve) => void clock.timer(delayMs, resolve));
 }
+
+/** `false`: the signal came first. */
+export function waited({ env }: Job, delayMs: number, signal: AbortSignal): Promise<boolean> {
+  return new Promise((resolve) => {
+    const end = (): void => {
+      timer.cancel();
+      signal.removeEventListener("abort", end);
+      resolve(!signal.aborted);
+    };
+    const timer = env.clock.timer(delayMs, end);
+    signal.addEventListener("abort", end);
+    if (signal.aborted) end();
+  });
+}

@@ -19,7 +19,7 @@ describe.skipIf(WEED === null)("S3", () => {
     server = await startS3Server();
   }, TEST_MS);
   afterAll(() => server[Symbol.asyncDispose]());
-  const storeAt = (prefix: string) => openStore(`s3://${BUCKET}/${prefix}`, server.variables);
+  const storeAt = (prefix: string) => openStore(`s3://${BUCKET}/${prefix}`, server.variables, testJob());
 
   test.each([1, PIECE_BYTES, 9 * PIECE_BYTES + 1])(
     "a file of %d bytes appears when it is finished, and not when it is aborted",
@@ -63,8 +63,24 @@ describe.skipIf(WEED === null)("S3", () => {
     TEST_MS,
   );
 
+  test("a contested file is not written over that of another process", async () => {
+    const store = storeAt("contested");
+    for (const round of ["new", "existing"]) {
+      const [slow, fast] = [await store.create("file", true), await store.create("file", true)];
+      await fast.write(Buffer.from(round));
+      await fast.finish();
+      await slow.write(Buffer.from("stale"));
+      await expect(slow.finish()).rejects.toThrow("another process");
+      expect(`${Buffer.concat(await Array.fromAsync((await store.read("file"))!))}`).toBe(round);
+    }
+  });
+
   test("a wrong key is an error, and not an empty target", async () => {
-    const store = openStore(`s3://${BUCKET}`, { ...server.variables, AWS_SECRET_ACCESS_KEY: "wrong" });
+    const store = openStore(
+      `s3://${BUCKET}`,
+      { ...server.variables, AWS_SECRET_ACCESS_KEY: "wrong" },
+      testJob(),
+    );
     await expect(store.list()).rejects.toThrow(`cannot list s3://${BUCKET}: `);
     await expect(store.read("manifest.json")).rejects.toMatchObject({ code: "STORE_FAILED" });
     const sink = await store.create("file");

@@ -49,8 +49,8 @@ export class TestStore extends DirectoryStore implements Disposable {
     return new TestStore(join(this.location, name), this.#hooks);
   }
 
-  override async create(name: string): Promise<FileSink> {
-    const sink = await super.create(name);
+  override async create(name: string, isContested?: boolean): Promise<FileSink> {
+    const sink = await super.create(name, isContested);
     let writes = 0;
     const write = async (bytes: Uint8Array): Promise<void> => {
       await this.#hooks.beforeWrite?.(name, writes++);

@@ -1,6 +1,6 @@
 /** Finds the backups in a target. Each has its own subdirectory, so that a new backup never touches an earlier one. */
 import { JobError } from "../job.ts";
-import { type BackupStore, damaged } from "../store/store.ts";
+import { type BackupStore, damaged, isStoreFailure } from "../store/store.ts";
 import { BlockFiles } from "./block-file.ts";
 import { readJson } from "./json-file.ts";
 import {
@@ -33,10 +33,14 @@ const BACKUP_NAME = /^\d{8}T\d{6}\.\d{3}Z-[0-9a-f]{4}$/;
  * that begin at the same time.
  */
 export async function nextBackupName(target: BackupStore, wallMs: number, random: number): Promise<string> {
-  const newest = backupNames(await target.list())[0] ?? "";
-  const newestMs = Date.parse(newest.replace(/^(....)(..)(..T..)(..)(.*Z).*/, "$1-$2-$3:$4:$5")) || 0;
+  const newestMs = timeOfName(backupNames(await target.list())[0] ?? "");
   const time = formatTime(Math.max(wallMs, newestMs + 1));
   return `${time.replaceAll(/[-:]/g, "")}-${random.toString(16).padStart(4, "0")}`;
+}
+
+/** When the backup with this name began; 0 for any other text. */
+export function timeOfName(name: string): number {
+  return Date.parse(name.replace(/^(....)(..)(..T..)(..)(.*Z).*/, "$1-$2-$3:$4:$5")) || 0;
 }
 
 /** The form in which `--until` takes a time. */
@@ -51,7 +55,8 @@ export async function backupDirectories(source: BackupStore): Promise<readonly B
   return backupNames(names).map((name) => source.child(name));
 }
 
-function backupNames(names: readonly string[]): readonly string[] {
+/** The newest first. */
+export function backupNames(names: readonly string[]): readonly string[] {
   return names
     .filter((name) => BACKUP_NAME.test(name))
     .sort()
@@ -76,15 +81,15 @@ export async function findBackup(source: BackupStore, untilMs?: number): Promise
   );
 }
 
-/** The archive of an older backup may have continued beyond the newest snapshot. */
+/** The archive of an older backup may have continued beyond all that the newer ones cover. */
 async function latestOf(newest: Backup, older: readonly BackupStore[]): Promise<Backup> {
-  if (newest.archive !== undefined) return newest;
+  let latest = newest;
   for (const directory of older) {
     const backup = await openIfReadable(directory);
-    if (typeof backup === "string" || backup.archive === undefined) continue;
-    return backup.untilMs > newest.untilMs ? backup : newest;
+    if (typeof backup !== "string" && backup.archive !== undefined && backup.untilMs > latest.untilMs)
+      latest = backup;
   }
-  return newest;
+  return latest;
 }
 
 export async function noBackupIn(source: BackupStore): Promise<JobError> {
@@ -120,7 +125,7 @@ export async function openIfReadable(directory: BackupStore): Promise<Backup | "
   try {
     return (await openBackup(directory)) ?? "incomplete";
   } catch (error) {
-    if (!(error instanceof JobError) || error.code === "STORE_FAILED") throw error;
+    if (!(error instanceof JobError) || isStoreFailure(error)) throw error;
     return "unreadable";
   }
 }

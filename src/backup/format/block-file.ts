@@ -3,7 +3,7 @@ import xxhash from "xxhash-wasm";
 import { compareBytes, utf8 } from "../../lib/bytes.ts";
 import { xxh64 } from "../../lib/hash.ts";
 import { zstdCompress, zstdDecompress } from "../../lib/zstd.ts";
-import { type BackupStore, damaged } from "../store/store.ts";
+import { type BackupStore, damaged, type FileSink, writeFile } from "../store/store.ts";
 import { type FileSummary, hexOf } from "./manifest.ts";
 
 const MAGIC = utf8("FLOTBAK1");
@@ -12,6 +12,7 @@ const CHECKSUM_BYTES = 8;
 /** A block ends with the item that fills it, and no log entry or response comes near this size. */
 const BLOCK_BYTES_MAX = 64 * 1024 * 1024;
 
+type Blocks = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
 type Hashers = Awaited<ReturnType<typeof xxhash>>;
 
 /** One instance for all backups: creating one takes longer than verifying a small backup. */
@@ -28,27 +29,16 @@ export class BlockFiles {
   }
 
   /** Writes a file durably, or leaves none. */
-  async write(name: string, blocks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>): Promise<FileSummary> {
-    const hasher = await this.#hasherFor(name);
-    const sink = await this.store.create(name);
-    let bytes = CHECKSUM_BYTES;
-    const append = (piece: Uint8Array): Promise<void> => {
-      hasher.update(piece);
-      bytes += piece.length;
-      return sink.write(piece);
-    };
-    try {
-      await append(MAGIC);
-      for await (const block of blocks) await append(withLength(zstdCompress(block)));
-      await append(new Uint8Array(LENGTH_BYTES));
-      const checksum = hexOf(hasher.digest());
-      await sink.write(Buffer.from(checksum, "hex"));
-      await sink.finish();
-      return { name, bytes, checksum };
-    } catch (error) {
-      await sink.abort();
-      throw error;
-    }
+  write(name: string, blocks: Blocks): Promise<FileSummary> {
+    return writeFile(this.store, name, false, (sink) => this.#fill(sink, name, blocks));
+  }
+
+  /** Like `write`, for a file that another process may write too. `check` throws if this one must not; see `writeFile`. */
+  writeIf(name: string, blocks: readonly Uint8Array[], check: () => Promise<void>): Promise<FileSummary> {
+    return writeFile(this.store, name, true, async (sink) => {
+      await check();
+      return this.#fill(sink, name, blocks);
+    });
   }
 
   /**
@@ -89,6 +79,22 @@ export class BlockFiles {
       refuse(`has the checksum ${found}, expected ${found === stored ? expected : stored}`);
     if ((await input.take(1)) !== undefined) refuse("has bytes after its end");
     return found;
+  }
+
+  async #fill(sink: Pick<FileSink, "write">, name: string, blocks: Blocks): Promise<FileSummary> {
+    const hasher = await this.#hasherFor(name);
+    let bytes = CHECKSUM_BYTES;
+    const append = (piece: Uint8Array): Promise<void> => {
+      hasher.update(piece);
+      bytes += piece.length;
+      return sink.write(piece);
+    };
+    await append(MAGIC);
+    for await (const block of blocks) await append(withLength(zstdCompress(block)));
+    await append(new Uint8Array(LENGTH_BYTES));
+    const checksum = hexOf(hasher.digest());
+    await sink.write(Buffer.from(checksum, "hex"));
+    return { name, bytes, checksum };
   }
 
   /** The seed binds a file to its name and its backup. */

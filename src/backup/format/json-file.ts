@@ -4,7 +4,7 @@ import { record, type Schema, text } from "../../../protocol/schema.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import { xxh64 } from "../../lib/hash.ts";
 import { JobError } from "../job.ts";
-import { type BackupStore, damaged } from "../store/store.ts";
+import { type BackupStore, damaged, writeFile } from "../store/store.ts";
 import { count } from "./catalog.ts";
 import { hexOf } from "./manifest.ts";
 
@@ -16,17 +16,22 @@ const envelopeSchema = record<{ format: number; checksum: string; content: unkno
   content: (value) => value,
 });
 
-export async function writeJson(store: BackupStore, name: string, content: unknown): Promise<void> {
-  const sink = await store.create(name);
-  try {
-    await sink.write(
-      utf8(`${JSON.stringify({ format: FORMAT, checksum: checksumOf(content), content }, null, 1)}\n`),
-    );
-    await sink.finish();
-  } catch (error) {
-    await sink.abort();
-    throw error;
-  }
+export function writeJson(store: BackupStore, name: string, content: unknown): Promise<void> {
+  return writeFile(store, name, false, (sink) => sink.write(encodeJson(content)));
+}
+
+/** Replaces a file that other processes may write too, and returns the new content. `change` gets the content that its result replaces. */
+export function updateJson<T>(
+  store: BackupStore,
+  name: string,
+  schema: Schema<T>,
+  change: (stored: T | undefined) => T,
+): Promise<T> {
+  return writeFile(store, name, true, async (sink) => {
+    const content = change(await readJson(store, name, schema));
+    await sink.write(encodeJson(content));
+    return content;
+  });
 }
 
 /** `undefined`: there is no such file. Throws `JobError`. */
@@ -52,6 +57,10 @@ export async function readJson<T>(
   } catch (error) {
     throw error instanceof JobError ? error : damaged(store, name, `is invalid: ${(error as Error).message}`);
   }
+}
+
+function encodeJson(content: unknown): Uint8Array {
+  return utf8(`${JSON.stringify({ format: FORMAT, checksum: checksumOf(content), content }, null, 1)}\n`);
 }
 
 function checksumOf(content: unknown): string {

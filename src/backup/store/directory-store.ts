@@ -1,7 +1,8 @@
-import { type FileHandle, mkdir, open, readdir, rename, rm, stat } from "node:fs/promises";
+import { randomBytes } from "node:crypto";
+import { type FileHandle, mkdir, open, readdir, rename, rm, rmdir, stat } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { JobError } from "../job.ts";
-import { attempt, type BackupStore, type FileSink, PIECE_BYTES } from "./store.ts";
+import { attempt, type BackupStore, type FileSink, Overtaken, PIECE_BYTES } from "./store.ts";
 
 /** A backup holds all data and the hashes of passwords, so only its owner may read it. */
 const DIRECTORY_MODE = 0o700;
@@ -36,15 +37,16 @@ export class DirectoryStore implements BackupStore {
     return found === undefined ? undefined : piecesOf(path);
   }
 
-  async create(name: string): Promise<FileSink> {
+  async create(name: string, isContested = false): Promise<FileSink> {
     const path = join(this.location, name);
-    const temporary = `${path}.tmp`;
+    const temporary = `${path}.${randomBytes(6).toString("hex")}.tmp`;
+    let isDirectoryNew = false;
     const file = await attempt("create", path, async () => {
-      await createDirectory(resolve(this.location));
+      isDirectoryNew = await createDirectory(resolve(this.location));
       return open(temporary, "w", FILE_MODE);
     });
     let unsyncedBytes = 0;
-    return {
+    const sink: FileSink = {
       write: (bytes) =>
         attempt("write", path, async () => {
           for (let at = 0; at < bytes.length; ) at += (await file.write(bytes, at)).bytesWritten;
@@ -57,14 +59,24 @@ export class DirectoryStore implements BackupStore {
         attempt("write", path, async () => {
           await file.sync();
           await file.close();
-          await rename(temporary, path);
+          await rename(temporary, path).catch((error: NodeJS.ErrnoException) => {
+            throw isContested && error.code === "ENOENT" ? new Overtaken() : error;
+          });
           await syncDirectory(this.location);
         }),
       abort: async () => {
         await file.close().catch(() => {});
         await rm(temporary, { force: true }).catch(() => {});
+        if (isDirectoryNew) await rmdir(this.location).catch(() => {});
       },
     };
+    try {
+      if (isContested) await this.#cancelOtherWrites(name, temporary);
+    } catch (error) {
+      await sink.abort();
+      throw error;
+    }
+    return sink;
   }
 
   remove(name: string): Promise<void> {
@@ -74,6 +86,14 @@ export class DirectoryStore implements BackupStore {
 
   removeAll(): Promise<void> {
     return attempt("delete", this.location, () => rm(this.location, { recursive: true, force: true }));
+  }
+
+  /** Deletes the temporary files of other processes, so that they cannot rename them later. */
+  async #cancelOtherWrites(name: string, own: string): Promise<void> {
+    for (const other of await this.list()) {
+      if (other.startsWith(`${name}.`) && other.endsWith(".tmp") && join(this.location, other) !== own)
+        await this.remove(other);
+    }
   }
 }
 
@@ -88,12 +108,13 @@ async function* piecesOf(path: string): AsyncGenerator<Uint8Array> {
   }
 }
 
-/** Creates the directory and its missing parents durably. */
-async function createDirectory(path: string): Promise<void> {
+/** Creates the directory and its missing parents durably. `false`: it exists already. */
+async function createDirectory(path: string): Promise<boolean> {
   const first = await mkdir(path, { recursive: true, mode: DIRECTORY_MODE });
-  if (first === undefined) return;
+  if (first === undefined) return false;
   for (let created = path; created.length >= first.length; created = dirname(created))
     await syncDirectory(dirname(created));
+  return true;
 }
 
 async function syncDirectory(path: string): Promise<void> {

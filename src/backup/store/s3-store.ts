@@ -1,94 +1,78 @@
+import { fromUtf8 } from "../../lib/bytes.ts";
+import { elementsOf, type S3Bucket, S3Error } from "./s3-bucket.ts";
+import { S3Upload } from "./s3-upload.ts";
 import { attempt, type BackupStore, type FileSink, PIECE_BYTES } from "./store.ts";
-
-/** S3 allows 10,000 parts in an object, so a group's compressed snapshot may have 156 GiB. */
-const PART_BYTES = 16 * 1024 * 1024;
 
 export class S3Store implements BackupStore {
   readonly location: string;
-  readonly #client: Bun.S3Client;
+  readonly #bucket: S3Bucket;
   /** Empty, or ends with a slash. */
   readonly #prefix: string;
 
-  constructor(client: Bun.S3Client, location: string, prefix: string) {
-    this.#client = client;
+  constructor(bucket: S3Bucket, location: string, prefix: string) {
+    this.#bucket = bucket;
     this.location = location;
     this.#prefix = prefix;
   }
 
   child(name: string): BackupStore {
-    return new S3Store(this.#client, this.#locationOf(name), `${this.#prefix}${name}/`);
+    return new S3Store(this.#bucket, this.#locationOf(name), `${this.#prefix}${name}/`);
   }
 
   list(): Promise<readonly string[]> {
     return attempt("list", this.location, async () => {
       const paths: string[] = [];
-      let continuationToken: string | undefined;
+      let token: string | undefined;
       do {
-        const page = await this.#client.list({
+        const query = {
+          "list-type": "2",
           prefix: this.#prefix,
           delimiter: "/",
-          ...(continuationToken === undefined ? {} : { continuationToken }),
-        });
-        for (const { key } of page.contents ?? []) paths.push(key);
-        for (const { prefix } of page.commonPrefixes ?? []) paths.push(prefix.slice(0, -1));
-        continuationToken = page.isTruncated ? page.nextContinuationToken : undefined;
-      } while (continuationToken !== undefined);
+          ...(token === undefined ? {} : { "continuation-token": token }),
+        };
+        const xml = fromUtf8((await this.#bucket.send({ method: "GET", key: "", query })).body);
+        if (!xml.includes("</ListBucketResult>"))
+          throw new Error("the response is not a list of objects; check the endpoint");
+        paths.push(...elementsOf(xml, "Key"), ...elementsOf(xml, "Prefix").map((path) => path.slice(0, -1)));
+        token =
+          elementsOf(xml, "IsTruncated")[0] === "true"
+            ? elementsOf(xml, "NextContinuationToken")[0]
+            : undefined;
+      } while (token !== undefined);
+      // The response also repeats the prefix itself.
       return paths.map((path) => path.slice(this.#prefix.length)).filter((name) => name !== "");
     });
   }
 
   async read(name: string): Promise<AsyncIterable<Uint8Array> | undefined> {
-    const file = this.#client.file(this.#prefix + name);
     const range = (at: number): Promise<Uint8Array | undefined> =>
-      attempt("read", this.#locationOf(name), () =>
-        file
-          .slice(at, at + PIECE_BYTES)
-          .bytes()
-          .catch((error: NodeJS.ErrnoException) => {
-            if (error.code === "NoSuchKey") return undefined;
-            if (error.code === "InvalidRange") return new Uint8Array(0);
-            throw error;
-          }),
-      );
+      attempt("read", this.#locationOf(name), async () => {
+        const headers = { range: `bytes=${at}-${at + PIECE_BYTES - 1}` };
+        try {
+          return (await this.#bucket.send({ method: "GET", key: this.#prefix + name, headers })).body;
+        } catch (error) {
+          if (error instanceof S3Error && error.code === "NoSuchKey") return undefined;
+          if (error instanceof S3Error && error.status === 416) return new Uint8Array(0);
+          throw error;
+        }
+      });
     const first = await range(0);
     return first === undefined ? undefined : piecesFrom(first, range);
   }
 
-  async create(name: string): Promise<FileSink> {
-    const location = this.#locationOf(name);
-    const file = this.#client.file(this.#prefix + name);
-    const held: Uint8Array[] = [];
-    let heldBytes = 0;
-    let upload: Bun.NetworkSink | undefined;
-    const send = async (): Promise<Bun.NetworkSink> => {
-      upload ??= file.writer({ partSize: PART_BYTES, queueSize: 1 });
-      for (const bytes of held.splice(0)) await upload.write(bytes);
-      heldBytes %= PART_BYTES;
-      await upload.flush();
-      return upload;
-    };
-    return {
-      write: async (bytes) => {
-        held.push(bytes);
-        heldBytes += bytes.length;
-        if (heldBytes >= PART_BYTES) await attempt("write", location, send);
-      },
-      finish: () =>
-        attempt("write", location, async () => {
-          if (upload === undefined) await file.write(Buffer.concat(held));
-          else await (await send()).end();
-        }),
-      abort: async () => {
-        if (upload === undefined) return;
-        // Bun cannot abort a multipart upload: even an end with an error stores the object.
-        await attempt("write", location, async () => upload!.end()).catch(() => {});
-        await this.remove(name).catch(() => {});
-      },
-    };
+  create(name: string, isContested = false): Promise<FileSink> {
+    return S3Upload.begin(this.#bucket, this.#prefix + name, this.#locationOf(name), isContested);
   }
 
   remove(name: string): Promise<void> {
-    return attempt("delete", this.#locationOf(name), () => this.#client.delete(this.#prefix + name));
+    return attempt("delete", this.#locationOf(name), async () => {
+      try {
+        await this.#bucket.send({ method: "DELETE", key: this.#prefix + name });
+      } catch (error) {
+        // Amazon deletes a missing object without an error, but other services do not.
+        if (!(error instanceof S3Error && error.code === "NoSuchKey")) throw error;
+      }
+    });
   }
 
   async removeAll(): Promise<void> {

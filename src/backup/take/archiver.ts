@@ -3,9 +3,9 @@ import { readLog } from "../../watch/log-reader.ts";
 import { formatTime } from "../format/backups.ts";
 import type { BlockFiles } from "../format/block-file.ts";
 import { encodeCompletion } from "../format/blocks.ts";
-import { readJson, writeJson } from "../format/json-file.ts";
+import { readJson, updateJson } from "../format/json-file.ts";
 import { ARCHIVE_FILE, type Archive, archiveSchema, chained, segmentName } from "../format/manifest.ts";
-import { type Job, JobError, pause } from "../job.ts";
+import { type Job, JobError, pause, waited } from "../job.ts";
 import { type ClusterSource, isTransient } from "./cluster-source.ts";
 import { PendingChanges } from "./pending-changes.ts";
 
@@ -37,16 +37,23 @@ export class Archiver {
   #polling = Promise.resolve();
   #writing = Promise.resolve();
 
-  /** Takes the archive over: another process that follows it stops before its next file. */
+  /**
+   * Takes the archive over: another process that follows it stops, and changes nothing from now on. `empty`: the first state of a new
+   * archive. An existing one continues from its stored state.
+   */
   static async start(
     job: Job,
     source: ClusterSource,
     files: BlockFiles,
-    from: Archive,
+    empty: Archive | undefined,
     intervalMs: number,
   ): Promise<Archiver> {
-    const archive = { ...from, writer: source.runner.drawToken() };
-    await writeJson(files.store, ARCHIVE_FILE, archive);
+    const writer = source.runner.drawToken();
+    const archive = await updateJson(files.store, ARCHIVE_FILE, archiveSchema, (stored) => {
+      const from = stored ?? empty;
+      if (from === undefined) throw replaced(files);
+      return { ...from, writer };
+    });
     return new Archiver(job, source, files, archive, intervalMs);
   }
 
@@ -138,15 +145,17 @@ export class Archiver {
       const { blocks, positions } = this.#pending.take();
       let archive = { ...this.archive, history: this.#history, positions, untilMs: this.#untilMs };
       if (blocks.length === 0 && archive.untilMs === this.archive.untilMs) return;
-      if ((await readJson(store, ARCHIVE_FILE, archiveSchema))?.writer !== archive.writer)
-        throw new JobError("REPLACED", `another process has taken over or deleted ${store.location}`);
+      const requireOwn = (stored: Archive | undefined): void => {
+        if (stored?.writer !== archive.writer) throw replaced(this.#files);
+      };
       // One file without changes completes the last ones, so that they stay usable if the next file is lost.
       if (blocks.length > 0 || (this.archive.untilMs < lastMs && lastMs <= archive.untilMs)) {
         const segments = archive.segments + 1;
-        const { bytes, checksum } = await this.#files.write(segmentName(segments), [
-          ...blocks,
-          encodeCompletion(archive.untilMs),
-        ]);
+        const { bytes, checksum } = await this.#files.writeIf(
+          segmentName(segments),
+          [...blocks, encodeCompletion(archive.untilMs)],
+          async () => requireOwn(await readJson(store, ARCHIVE_FILE, archiveSchema)),
+        );
         archive = {
           ...archive,
           segments,
@@ -154,8 +163,10 @@ export class Archiver {
           checksum: chained(archive.checksum, checksum),
         };
       }
-      await writeJson(store, ARCHIVE_FILE, archive);
-      this.archive = archive;
+      this.archive = await updateJson(store, ARCHIVE_FILE, archiveSchema, (stored) => {
+        requireOwn(stored);
+        return archive;
+      });
     });
     return this.#writing;
   }
@@ -182,16 +193,6 @@ export class Archiver {
   }
 }
 
-/** `false`: the signal came first. */
-export function waited({ env }: Job, delayMs: number, signal: AbortSignal): Promise<boolean> {
-  return new Promise((resolve) => {
-    const end = (): void => {
-      timer.cancel();
-      signal.removeEventListener("abort", end);
-      resolve(!signal.aborted);
-    };
-    const timer = env.clock.timer(delayMs, end);
-    signal.addEventListener("abort", end);
-    if (signal.aborted) end();
-  });
+function replaced({ store }: BlockFiles): JobError {
+  return new JobError("REPLACED", `another process has taken over or deleted ${store.location}`);
 }

@@ -3,8 +3,9 @@ import { logIndex, shardId } from "../../../protocol/ids.ts";
 import { FlotillaError } from "../../client/errors.ts";
 import { type Backup, backupOf, formatCoverage, formatTime, missingFileOf } from "../format/backups.ts";
 import type { ArchivePosition } from "../format/manifest.ts";
-import { type Job, JobError } from "../job.ts";
-import { Archiver, waited } from "./archiver.ts";
+import { type Job, JobError, waited } from "../job.ts";
+import { isStoreFailure } from "../store/store.ts";
+import { Archiver } from "./archiver.ts";
 import { type ClusterSource, isTransient } from "./cluster-source.ts";
 import type { Target } from "./target.ts";
 
@@ -36,8 +37,9 @@ export async function follow(
   let current = (await resume(job, source, target, options)) ?? (await begin(job, source, target, options));
   let failure: unknown;
   try {
-    await prune(job, target, options);
-    for (let recordAtMs = 0; await waited(job, CHECK_MS, job.signal); ) {
+    await prune(job, target, options, current);
+    const successors = new Map<string, number>();
+    for (let recordAtMs = 0, lookAtMs = 0; await waited(job, CHECK_MS, job.signal); ) {
       const { archiver, backup } = current;
       if (archiver.failure !== undefined && !isGap(archiver.failure)) break;
       if (archiver.failure !== undefined || clock.wallMs() >= backup.fromMs + options.snapshotEveryMs) {
@@ -45,6 +47,9 @@ export async function follow(
       } else if (clock.nowMs() >= recordAtMs && archiver.archive.untilMs > backup.untilMs) {
         recordAtMs = clock.nowMs() + RECORD_EVERY_MS;
         await source.recordBackup(archiver.archive.untilMs);
+      } else if (clock.nowMs() >= lookAtMs) {
+        await yieldToSuccessor(target, backup, successors);
+        lookAtMs = clock.nowMs() + options.intervalMs;
       }
     }
   } catch (error) {
@@ -54,7 +59,7 @@ export async function follow(
   failure ??= current.archiver.failure;
   const backup = latest(current);
   if (failure === undefined) return backup;
-  if (!(failure instanceof JobError && failure.code === "STORE_FAILED")) throw failure;
+  if (!isStoreFailure(failure)) throw failure;
   throw new JobError(
     failure.code,
     `${failure.message}. The backup ${backup.manifest.id} covers ${formatCoverage(backup)}; when the target can be written, run the command again to continue it`,
@@ -62,21 +67,38 @@ export async function follow(
   );
 }
 
-/** Continues the newest backup that has an archive. */
+/**
+ * Throws if another process is following into a newer backup. That happens if it began before this backup was complete, and so could not
+ * take it over. `seen`: how far the newer archives reached at the last call; only one that has grown since is known to be running.
+ */
+async function yieldToSuccessor(target: Target, own: Backup, seen: Map<string, number>): Promise<void> {
+  for (const { files, untilMs } of await target.archivesAfter(own.files.backupId)) {
+    if (untilMs > (seen.get(files.backupId) ?? untilMs))
+      throw new JobError(
+        "REPLACED",
+        `another process has taken over, and follows into ${files.store.location}`,
+      );
+    seen.set(files.backupId, untilMs);
+  }
+}
+
+/** Continues the archive that covers the latest time. */
 async function resume(
   job: Job,
   source: ClusterSource,
   target: Target,
   { intervalMs }: FollowOptions,
 ): Promise<Followed | undefined> {
-  const backup = (await target.backups()).find(({ archive }) => archive !== undefined);
+  const [backup] = (await target.backups())
+    .filter(({ archive }) => archive !== undefined)
+    .sort((a, b) => b.untilMs - a.untilMs);
   if (backup === undefined) return undefined;
   const missing = await missingFileOf(backup);
   if (missing !== undefined) {
     job.warn(`warning: taking a new snapshot, because ${backup.files.store.location} lacks ${missing}`);
     return undefined;
   }
-  const archiver = await Archiver.start(job, source, backup.files, backup.archive!, intervalMs);
+  const archiver = await Archiver.start(job, source, backup.files, undefined, intervalMs);
   job.warn(`following into ${backup.files.store.location}, which covers ${formatCoverage(backup)}`);
   return { backup, archiver };
 }
@@ -87,6 +109,7 @@ async function begin(
   source: ClusterSource,
   target: Target,
   { intervalMs }: FollowOptions,
+  old?: Followed,
 ): Promise<Followed> {
   const files = await target.newFiles();
   let archiver: Archiver | undefined;
@@ -105,6 +128,9 @@ async function begin(
     const started = await Archiver.start(job, source, files, { ...empty, positions }, intervalMs);
     archiver = started;
     const backup = await target.save(files, async () => {
+      // The process that has taken over the old backup must not be displaced by this new one.
+      const failure = old?.archiver.failure;
+      if (failure instanceof JobError && failure.code === "REPLACED") throw failure;
       // A recovery reuses log indexes, so the archived changes would not fit the snapshots.
       if ((await source.current()).history === history) return started.archive;
       throw new FlotillaError(
@@ -138,7 +164,7 @@ async function replace(
     );
   let next: Followed;
   try {
-    next = await begin(job, source, target, options);
+    next = await begin(job, source, target, options, old);
   } catch (error) {
     if (!isTransient(error)) throw error;
     job.warn(`warning: cannot take a new snapshot yet: ${error.message}`);
@@ -150,15 +176,15 @@ async function replace(
     job.warn(
       `warning: no backup covers the times between ${formatTime(untilMs)} and ${formatTime(next.backup.fromMs)}`,
     );
-  await prune(job, target, options);
+  await prune(job, target, options, next);
   return next;
 }
 
 /** A failure must not end the archive. */
-async function prune(job: Job, target: Target, { keep }: FollowOptions): Promise<void> {
+async function prune(job: Job, target: Target, { keep }: FollowOptions, { backup }: Followed): Promise<void> {
   if (keep === undefined) return;
   try {
-    for (const location of await target.prune(keep)) job.warn(`deleted ${location}`);
+    for (const location of await target.prune(keep, backup.manifest.id)) job.warn(`deleted ${location}`);
   } catch (error) {
     if (!(error instanceof JobError)) throw error;
     job.warn(`warning: ${error.message}`);

@@ -2,16 +2,24 @@ import { THIS_PROGRAM } from "../../../protocol/features.ts";
 import {
   type Backup,
   backupDirectories,
+  backupNames,
   backupOf,
   missingFileOf,
   nextBackupName,
   openIfReadable,
+  timeOfName,
 } from "../format/backups.ts";
 import { BlockFiles } from "../format/block-file.ts";
-import { writeJson } from "../format/json-file.ts";
-import { type Archive, MANIFEST_FILE, type Manifest } from "../format/manifest.ts";
+import { readJson, writeJson } from "../format/json-file.ts";
+import {
+  ARCHIVE_FILE,
+  type Archive,
+  archiveSchema,
+  MANIFEST_FILE,
+  type Manifest,
+} from "../format/manifest.ts";
 import { type Job, JobError } from "../job.ts";
-import { type BackupStore, damaged } from "../store/store.ts";
+import { type BackupStore, damaged, isDamage } from "../store/store.ts";
 import type { ClusterSource } from "./cluster-source.ts";
 import { saveData } from "./save-data.ts";
 
@@ -28,6 +36,8 @@ export class Target {
   readonly #job: Job;
   readonly #store: BackupStore;
   readonly #source: ClusterSource;
+  /** The ids of complete backups that are known to have no archive. */
+  readonly #withoutArchive = new Set<string>();
 
   private constructor(job: Job, store: BackupStore, source: ClusterSource) {
     this.#job = job;
@@ -56,6 +66,19 @@ export class Target {
   /** The complete backups, the newest first. */
   async backups(): Promise<readonly Backup[]> {
     return (await this.#entries()).flatMap(({ backup }) => (typeof backup === "string" ? [] : [backup]));
+  }
+
+  /** The complete backups with an archive that began after the one with this id. */
+  async archivesAfter(id: string): Promise<readonly Backup[]> {
+    const found: Backup[] = [];
+    for (const name of backupNames(await this.#store.list())) {
+      if (name <= id || this.#withoutArchive.has(name)) continue;
+      const backup = await openIfReadable(this.#store.child(name));
+      if (typeof backup === "string") continue;
+      if (backup.archive === undefined) this.#withoutArchive.add(name);
+      else found.push(backup);
+    }
+    return found;
   }
 
   /** Takes a backup without an archive. A failure leaves nothing of it. */
@@ -106,18 +129,27 @@ export class Target {
 
   /**
    * Deletes what is older than the newest `keep` backups that have all their files, and returns the locations. Spares a backup whose
-   * archive may cover later times than these, and one that cannot be read.
+   * archive may cover later times than these, and one that cannot be read. `followed`: the id of the backup that this process is
+   * continuing, which will cover later times than all older ones.
    */
-  async prune(keep: number): Promise<readonly string[]> {
+  async prune(keep: number, followed?: string): Promise<readonly string[]> {
     const deleted: string[] = [];
     const kept: Backup[] = [];
-    for (const { backup, directory } of await this.#entries()) {
+    let isBeforeFollowed = false;
+    for (const entry of await this.#entries()) {
+      const { backup, directory } = entry;
+      const isFollowed = typeof backup !== "string" && backup.manifest.id === followed;
       if (kept.length < keep) {
         if (typeof backup !== "string" && (await missingFileOf(backup)) === undefined) kept.push(backup);
-      } else if (backup === "incomplete" || (backup !== "unreadable" && isSuperseded(backup, kept))) {
+      } else if (
+        backup !== "unreadable" &&
+        !isFollowed &&
+        (isBeforeFollowed || (await isSuperseded(entry, kept)))
+      ) {
         await remove(directory);
         deleted.push(directory.location);
       }
+      isBeforeFollowed ||= isFollowed;
     }
     return deleted;
   }
@@ -130,13 +162,27 @@ export class Target {
   }
 }
 
-/** An archive ends shortly after the next followed backup begins. */
-function isSuperseded({ archive, untilMs }: Backup, kept: readonly Backup[]): boolean {
-  return (
-    archive === undefined ||
-    untilMs + ARCHIVE_LAG_MS <= kept.at(-1)!.fromMs ||
-    kept.some((other) => other.archive !== undefined)
+/** An incomplete backup with an archive may be that of a `--follow` that is still saving its snapshot. */
+async function isSuperseded({ backup, directory }: Entry, kept: readonly Backup[]): Promise<boolean> {
+  const archive = typeof backup === "string" ? await archiveIn(directory) : backup.archive;
+  if (archive === undefined) return true;
+  const activeMs = Math.max(
+    archive.untilMs,
+    typeof backup === "string" ? timeOfName(archive.id) : backup.untilMs,
   );
+  return (
+    activeMs + ARCHIVE_LAG_MS <= kept.at(-1)!.fromMs ||
+    kept.some((other) => other.archive !== undefined && other.untilMs >= activeMs)
+  );
+}
+
+async function archiveIn(directory: BackupStore): Promise<Archive | undefined> {
+  try {
+    return await readJson(directory, ARCHIVE_FILE, archiveSchema);
+  } catch (error) {
+    if (!isDamage(error)) throw error;
+    return undefined;
+  }
 }
 
 /** The manifest goes first, so that an interruption leaves an incomplete backup and not a damaged one. */

@@ -56,7 +56,8 @@ export const BACKUP_COMMAND: Command<JobAction> = {
       )
         throw new UsageError("--verify changes nothing, and takes no other options.");
       return {
-        job: async (context) => verifyReply(await verifyAll(context, openStore(location, context.variables))),
+        job: async (context) =>
+          verifyReply(await verifyAll(context, openStore(location, context.variables, context))),
       };
     }
     const count = bytesOf(options.keep);
@@ -90,7 +91,7 @@ async function backUp(
 ): Promise<Reply> {
   if (context.keyspace !== undefined)
     throw new UsageError("a backup has all keyspaces; to save one, use export with --keyspace.");
-  const store = openStore(location, context.variables);
+  const store = openStore(location, context.variables, context);
   const source = await ClusterSource.open(context, Client.runnerOf(await context.connect()));
   const target = await Target.open(context, store, source);
   if (periods !== undefined)

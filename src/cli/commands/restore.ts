@@ -40,7 +40,7 @@ function planRestore(source: Uint8Array | undefined, options: Options): JobActio
     job: async (context) => {
       if (context.keyspace !== undefined)
         context.warn("--keyspace has no effect: a restore fills all keyspaces");
-      const store = openStore(fromUtf8(source), context.variables);
+      const store = openStore(fromUtf8(source), context.variables, context);
       const ask = options.yes === undefined ? context.ask : undefined;
       const confirm = ask && (() => isConfirmed(ask, "Continue?"));
       return restoredReply(

@@ -1,0 +1,195 @@
+/**
+ * Sends requests to one bucket. Each attempt has a deadline, and passing failures are retried with exponential backoff. Bun's own S3 client
+ * has neither, and cannot cancel a request.
+ */
+import type { Timer } from "../../env/env.ts";
+import { fromUtf8 } from "../../lib/bytes.ts";
+import { shorten } from "../../lib/printable-text.ts";
+import { type Job, JobError, waited } from "../job.ts";
+import { type S3Credentials, sha256, signatureHeaders, uriEncode } from "./s3-signature.ts";
+
+export interface S3Request {
+  readonly method: "GET" | "HEAD" | "PUT" | "POST" | "DELETE";
+  /** Empty for the bucket itself. */
+  readonly key: string;
+  readonly query?: Readonly<Record<string, string>>;
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly body?: Uint8Array;
+}
+
+export interface S3Response {
+  readonly headers: Headers;
+  readonly body: Uint8Array;
+}
+
+/** The service has answered with an error. */
+export class S3Error extends Error {
+  override readonly name = "S3Error";
+  readonly status: number;
+  /** Such as `NoSuchKey`; empty if the response has none. */
+  readonly code: string;
+
+  constructor(status: number, xml: string) {
+    const [code = ""] = elementsOf(xml, "Code");
+    const [message] = elementsOf(xml, "Message");
+    const answer = `S3 answered ${status} ${shorten(code)}`.trim();
+    super(message === undefined ? answer : `${answer}: ${shorten(message, 300)}`);
+    this.status = status;
+    this.code = code;
+  }
+}
+
+/** An attempt fails if it receives nothing for this long. */
+const SILENCE_MS = 30_000;
+/** The progress of an upload is not visible, so its deadline allows for this rate: 64 kB/s. */
+const UPLOAD_BYTES_PER_MS = 64;
+/** How long a request is repeated after its first failure. A service that has never answered probably has a wrong address. */
+const PATIENCE_MS = 120_000;
+const FIRST_PATIENCE_MS = 5000;
+const BACKOFF_MS_MIN = 100;
+const BACKOFF_MS_MAX = 4000;
+/** After Ctrl-C, a job still writes its last changes or deletes its files. Each request then has this much time. */
+const GRACE_MS = 5000;
+/** Single failures are normal. */
+const FAILURES_BEFORE_WARNING = 3;
+
+const TRANSIENT_STATUSES = [408, 429, 500, 502, 503, 504];
+const TRANSIENT_CODES = [
+  "RequestTimeout",
+  "InternalError",
+  "SlowDown",
+  "ConditionalRequestConflict",
+  "OperationAborted",
+];
+const ENTITIES: Readonly<Record<string, string>> = { amp: "&", lt: "<", gt: ">", quot: '"', apos: "'" };
+
+export class S3Bucket {
+  /** `false` once the service has shown that it lacks conditional writes. */
+  hasConditions = true;
+  readonly #job: Job;
+  readonly #url: string;
+  readonly #credentials: S3Credentials;
+  #hasAnswered = false;
+
+  /** `url`: that of the bucket, without a slash at its end. */
+  constructor(job: Job, url: string, credentials: S3Credentials) {
+    this.#job = job;
+    this.#url = url;
+    this.#credentials = credentials;
+  }
+
+  /** The request must be safe to repeat. Throws `S3Error`, an error of the connection, or `JobError` with the code INTERRUPTED. */
+  async send(request: S3Request): Promise<S3Response> {
+    const { env, signal } = this.#job;
+    const interrupted = new AbortController();
+    let grace: Timer | undefined;
+    const beginGrace = (): void => {
+      grace = env.clock.timer(GRACE_MS, () =>
+        interrupted.abort(new JobError("INTERRUPTED", "interrupted while waiting for S3")),
+      );
+    };
+    if (signal.aborted) beginGrace();
+    else signal.addEventListener("abort", beginGrace);
+    try {
+      return await this.#persist(request, interrupted.signal);
+    } finally {
+      signal.removeEventListener("abort", beginGrace);
+      grace?.cancel();
+    }
+  }
+
+  async #persist(request: S3Request, interrupted: AbortSignal): Promise<S3Response> {
+    const { clock, random } = this.#job.env;
+    const bodyHash = sha256(request.body ?? "");
+    let firstFailureMs: number | undefined;
+    for (let attempts = 1; ; attempts++) {
+      try {
+        return await this.#attempt(request, bodyHash, interrupted);
+      } catch (error) {
+        interrupted.throwIfAborted();
+        if (!isTransient(error)) throw error;
+        const { message } = error as Error;
+        firstFailureMs ??= clock.nowMs();
+        if (clock.nowMs() - firstFailureMs >= (this.#hasAnswered ? PATIENCE_MS : FIRST_PATIENCE_MS))
+          throw new Error(`${message} (${attempts} attempts)`, { cause: error });
+        if (attempts === FAILURES_BEFORE_WARNING && this.#hasAnswered)
+          this.#job.warn(`warning: ${message}; trying again for up to ${PATIENCE_MS / 60_000} minutes`);
+      }
+      const backoffMs = Math.min(BACKOFF_MS_MAX, BACKOFF_MS_MIN * 2 ** (attempts - 1));
+      await waited(this.#job, backoffMs - random.below(backoffMs / 2), interrupted);
+      interrupted.throwIfAborted();
+    }
+  }
+
+  async #attempt(request: S3Request, bodyHash: string, interrupted: AbortSignal): Promise<S3Response> {
+    const { clock } = this.#job.env;
+    const { method, body } = request;
+    const url = this.#urlOf(request);
+    const timedOut = new AbortController();
+    let hasProgress = false;
+    const watch = (delayMs: number): Timer =>
+      clock.timer(delayMs, () => {
+        if (hasProgress) deadline = watch(SILENCE_MS);
+        else
+          timedOut.abort(new Error(`timed out: S3 sent nothing for ${Math.round(delayMs / 1000)} seconds`));
+        hasProgress = false;
+      });
+    let deadline = watch(SILENCE_MS + (body?.length ?? 0) / UPLOAD_BYTES_PER_MS);
+    try {
+      const response = await fetch(url, {
+        method,
+        headers: {
+          ...request.headers,
+          ...signatureHeaders(this.#credentials, method, url, bodyHash, clock.wallMs()),
+        },
+        body,
+        redirect: "manual",
+        signal: AbortSignal.any([interrupted, timedOut.signal]),
+      });
+      this.#hasAnswered = true;
+      const pieces: Uint8Array[] = [];
+      for await (const piece of response.body ?? []) {
+        hasProgress = true;
+        pieces.push(piece);
+      }
+      const content = Buffer.concat(pieces);
+      // The completion of a multipart upload reports a late failure with the status 200.
+      if (!response.ok || (method === "POST" && content.includes("<Error>")))
+        throw new S3Error(response.status, fromUtf8(content));
+      return { headers: response.headers, body: content };
+    } catch (error) {
+      throw timedOut.signal.reason ?? error;
+    } finally {
+      deadline.cancel();
+    }
+  }
+
+  #urlOf({ key, query = {} }: S3Request): URL {
+    const parameters = Object.keys(query)
+      .sort()
+      .map((name) => `${name}=${uriEncode(query[name]!)}`);
+    const url = new URL(`${this.#url}/${key.split("/").map(uriEncode).join("/")}`);
+    url.search = parameters.join("&");
+    return url;
+  }
+}
+
+/** Any failure without an answer may pass. */
+function isTransient(error: unknown): boolean {
+  return (
+    !(error instanceof S3Error) ||
+    TRANSIENT_STATUSES.includes(error.status) ||
+    TRANSIENT_CODES.includes(error.code)
+  );
+}
+
+/** The texts of the XML elements with this name that have no children. */
+export function elementsOf(xml: string, name: string): string[] {
+  return Array.from(xml.matchAll(new RegExp(`<${name}>([^<]*)</${name}>`, "g")), ([, text]) =>
+    text!.replaceAll(
+      /&(?:#(x[\da-f]{1,5}|\d{1,6})|(amp|lt|gt|quot|apos));/gi,
+      (entity, number?: string, word?: string) =>
+        number === undefined ? (ENTITIES[word!] ?? entity) : String.fromCodePoint(Number(`0${number}`)),
+    ),
+  );
+}

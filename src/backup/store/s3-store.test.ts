@@ -1,0 +1,168 @@
+import { expect, test } from "bun:test";
+import { randomBytes } from "node:crypto";
+import { type Fault, MockS3, s3Error } from "../../../test/support/mock-s3.ts";
+import { BUCKET } from "../../../test/support/s3-server.ts";
+import { testJob } from "../../../test/support/test-job.ts";
+import { VirtualClock } from "../../../test/support/virtual-clock.ts";
+import { utf8 } from "../../lib/bytes.ts";
+import { openStore } from "./open-store.ts";
+import { sha256, signatureHeaders } from "./s3-signature.ts";
+import type { BackupStore } from "./store.ts";
+
+/** Pauses between attempts are shorter, and deadlines are not. */
+const PAUSE_MS_END = 5000;
+const TWO_PARTS = randomBytes(16 * 1024 * 1024 + 1);
+
+/** A store whose pauses pass at once. Its deadlines pass only in `stall`. */
+function openMock() {
+  const s3 = new MockS3();
+  const clock = new VirtualClock();
+  const pauses: number[] = [];
+  const timer = clock.timer.bind(clock);
+  clock.timer = (delayMs, callback) => {
+    if (delayMs < PAUSE_MS_END) {
+      pauses.push(delayMs);
+      setImmediate(() => clock.advance(delayMs));
+    }
+    return timer(delayMs, callback);
+  };
+  const real = testJob();
+  const job = { ...real, env: { ...real.env, clock } };
+  const stall = (forMs: number): Promise<never> => {
+    clock.advance(forMs);
+    return new Promise(() => {});
+  };
+  const store = openStore(`s3://${BUCKET}/a & <b>`, s3.variables, job);
+  return { s3, job, store, pauses, stall, [Symbol.dispose]: () => s3[Symbol.dispose]() };
+}
+
+async function put(
+  store: BackupStore,
+  name: string,
+  content: Uint8Array,
+  isContested = false,
+): Promise<void> {
+  const sink = await store.create(name, isContested);
+  await sink.write(content);
+  await sink.finish();
+}
+
+async function get(store: BackupStore, name: string): Promise<Buffer> {
+  return Buffer.concat(await Array.fromAsync((await store.read(name))!));
+}
+
+/** Applies the fault to every other request. */
+function alternating(fault: Fault): Fault {
+  let requests = 0;
+  return (request, serve) => (requests++ % 2 === 0 ? fault(request, serve) : undefined);
+}
+
+test.each<[string, (mock: ReturnType<typeof openMock>) => Fault]>([
+  ["throttling", () => () => s3Error(503, "SlowDown")],
+  ["a proxy's error page", () => () => new Response("<html>Bad Gateway</html>", { status: 502 })],
+  [
+    "a stall",
+    ({ stall }) =>
+      () =>
+        stall(300_000),
+  ],
+  ["an error after the request was executed", () => (_, serve) => serve() && s3Error(500, "InternalError")],
+  [
+    "an error with the status 200",
+    () =>
+      ({ method }) =>
+        s3Error(method === "POST" ? 200 : 400, "InternalError"),
+  ],
+])("every kind of request is repeated after %s", async (_, faultOf) => {
+  using mock = openMock();
+  const { s3, store, job } = mock;
+  s3.fault = alternating(faultOf(mock));
+  await put(store, "large", TWO_PARTS);
+  for (const name of ["one", "two"]) await put(store, name, utf8(name));
+  await put(store.child("folder"), "empty", utf8(""));
+  expect((await get(store, "large")).equals(TWO_PARTS)).toBe(true);
+  expect(await get(store.child("folder"), "empty")).toHaveLength(0);
+  await store.remove("one");
+  expect(await store.read("one")).toBeUndefined();
+  expect((await store.list()).toSorted()).toEqual(["folder", "large", "two"]);
+  expect(job.warnings).toEqual([]);
+});
+
+test("the pauses grow, and a lasting failure is reported after two minutes", async () => {
+  using mock = openMock();
+  const { s3, store, job, pauses } = mock;
+  s3.fault = () => s3Error(503, "SlowDown");
+  await expect(store.list()).rejects.toMatchObject({
+    code: "STORE_FAILED",
+    message: expect.stringMatching(/^cannot list s3:.*503 SlowDown.*attempts/),
+  });
+  expect(pauses[0]).toBeWithin(50, 101);
+  expect(pauses[5]).toBeWithin(1600, 3201);
+  expect(pauses.reduce((sum, ms) => sum + ms)).toBeWithin(120_000, 124_001);
+  expect(job.warnings).toEqual([expect.stringContaining("trying again")]);
+});
+
+test("a refusal is not repeated, and a page that is no list is not an empty target", async () => {
+  using mock = openMock();
+  mock.s3.fault = () => s3Error(403, "AccessDenied");
+  await expect(mock.store.read("file")).rejects.toThrow("403 AccessDenied");
+  mock.s3.fault = () => new Response("<html>Welcome</html>");
+  await expect(mock.store.list()).rejects.toThrow("not a list");
+  expect(mock.pauses).toEqual([]);
+});
+
+test("a service that has never answered is given up after a few seconds", async () => {
+  using mock = openMock();
+  mock.s3[Symbol.dispose]();
+  await expect(mock.store.list()).rejects.toMatchObject({ code: "STORE_FAILED" });
+  expect(mock.pauses.reduce((sum, ms) => sum + ms)).toBeWithin(5000, 9001);
+});
+
+test("a timeout is named as one", async () => {
+  using mock = openMock();
+  await mock.store.list();
+  mock.s3.fault = () => mock.stall(31_000);
+  await expect(put(mock.store, "file", utf8("a"))).rejects.toThrow(
+    "timed out: S3 sent nothing for 30 seconds",
+  );
+});
+
+test("after the job's signal, a stalled request ends within five seconds, and others still succeed", async () => {
+  using mock = openMock();
+  const { s3, store, job } = mock;
+  s3.fault = ({ method }) => {
+    if (method !== "PUT") return undefined;
+    job.stop.abort();
+    return mock.stall(5000);
+  };
+  const sink = await store.create("large");
+  await expect(sink.write(TWO_PARTS)).rejects.toMatchObject({ code: "INTERRUPTED" });
+  expect(s3.uploads.size).toBe(1);
+  await sink.abort();
+  expect([s3.uploads.size, s3.objects.size]).toEqual([0, 0]);
+});
+
+test("a service without conditional writes gets plain ones", async () => {
+  using mock = openMock();
+  let refusals = 0;
+  mock.s3.fault = ({ headers }) => {
+    if (!headers.has("if-match") && !headers.has("if-none-match")) return undefined;
+    refusals++;
+    return s3Error(501, "NotImplemented");
+  };
+  for (const content of ["old", "new"]) await put(mock.store, "file", utf8(content), true);
+  expect([`${await get(mock.store, "file")}`, refusals]).toEqual(["new", 1]);
+});
+
+test("the signature is that of the example in Amazon's documentation", () => {
+  const credentials = {
+    accessKeyId: "AKIAIOSFODNN7EXAMPLE",
+    secretAccessKey: "wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY",
+    sessionToken: undefined,
+    region: "us-east-1",
+  };
+  const url = new URL("https://examplebucket.s3.amazonaws.com/?max-keys=2&prefix=J");
+  expect(
+    signatureHeaders(credentials, "GET", url, sha256(""), Date.UTC(2013, 4, 24)).authorization,
+  ).toEndWith("Signature=34b48302e7b5fa45bde8084f4b7868a86f0a534bc59db6670ed5711ef69dc6f7");
+});
