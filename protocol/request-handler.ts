@@ -9,6 +9,11 @@ export interface ReplySink {
   reply(requestId: number, response: ClientResponse): void;
   /** The sender awaits each write's response before it sends a write that must follow it. So a retry cannot reorder its writes. */
   readonly ordersWrites?: boolean;
+  /**
+   * Asked before a waiting request is sent. `true`: its client has left, and the request fails instead. `isDelayed`: it has waited for a
+   * leader. Other requests may come from a client that does not wait for responses, but expects its writes to be applied.
+   */
+  withdraws?(requestId: number, isDelayed: boolean): boolean;
 }
 
 /**

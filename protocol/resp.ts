@@ -52,6 +52,9 @@ const INCOMPLETE = Number.NEGATIVE_INFINITY;
 /** The beginning of a command is moved out of a buffer that is larger than this and mostly unused. */
 const PINNED_BYTES_MAX = 16 * 1024;
 
+/** Waiting chunks are joined up to this size, so that many small ones take little more memory than their bytes. */
+const JOINED_BYTES_MAX = 4 * 1024;
+
 /** A buffer for a command that began in another one has at least this much room for the rest. */
 const ROOM_BYTES = 16 * 1024;
 /**
@@ -94,10 +97,19 @@ export class RespReader {
   push(chunk: Uint8Array): void {
     if (this.#end === this.#start && this.#following.length === 0) {
       this.#read(asUint8Array(chunk));
-    } else if (chunk.length > 0) {
-      this.#following.push(asUint8Array(chunk));
-      this.#followingBytes += chunk.length;
+      return;
     }
+    if (chunk.length === 0) return;
+    this.#followingBytes += chunk.length;
+    const last = this.#following.at(-1);
+    if (last === undefined || last.length + chunk.length > JOINED_BYTES_MAX) {
+      this.#following.push(asUint8Array(chunk));
+      return;
+    }
+    const joined = new Uint8Array(last.length + chunk.length);
+    joined.set(last);
+    joined.set(chunk, last.length);
+    this.#following[this.#following.length - 1] = joined;
   }
 
   /**

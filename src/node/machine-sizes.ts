@@ -29,7 +29,7 @@ export interface MachineSizes {
   readonly engine: Pick<LsmOptions, "openTables" | "blockCacheBytes" | "memtableBytes">;
   readonly server: Pick<
     ServerLimits,
-    "connectionsMax" | "handshakesMax" | "refusalsMax" | "unfinishedBytesMax"
+    "connectionsMax" | "handshakesMax" | "refusalsMax" | "unfinishedBytesMax" | "nodeReadAheadBytesMax"
   >;
   readonly log: LogStoreOptions;
   readonly waiting: WaitingLimits;
@@ -38,7 +38,8 @@ export interface MachineSizes {
 export function machineSizes(machine: MachineLimits): MachineSizes {
   const { openFilesMax, memoryBytes } = machine;
   const engine = sizesFor(machine);
-  const { connectionsMax, handshakesMax, refusalsMax, unfinishedBytesMax } = DEFAULT_SERVER_LIMITS;
+  const { connectionsMax, handshakesMax, refusalsMax, unfinishedBytesMax, nodeReadAheadBytesMax } =
+    DEFAULT_SERVER_LIMITS;
   const handshakes = Math.min(handshakesMax, Math.floor(openFilesMax / 8));
   const refusals = Math.min(refusalsMax, Math.floor(openFilesMax / 32));
   // The connections that this node opens to its peers. Those that peers open count as handshakes.
@@ -53,6 +54,7 @@ export function machineSizes(machine: MachineLimits): MachineSizes {
       handshakesMax: handshakes,
       refusalsMax: refusals,
       unfinishedBytesMax: Math.min(unfinishedBytesMax, queueBytes),
+      nodeReadAheadBytesMax: Math.min(nodeReadAheadBytesMax, Math.floor(memoryBytes / 3)),
     },
     log: {
       ...DEFAULT_LOG_STORE_OPTIONS,

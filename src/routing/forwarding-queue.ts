@@ -10,7 +10,7 @@ import { type ShardRange, shardsIn, widthOf } from "../../protocol/shard-range.t
 import type { Clock } from "../env/env.ts";
 import type { Mode } from "./mode.ts";
 import { insertInOrder, PendingRequest, RequestsInFlight } from "./pending-requests.ts";
-import { isOvertaken, isRejection, OVERTAKEN, UNKNOWN_OUTCOME } from "./write-outcomes.ts";
+import { isOvertaken, isRejection, OVERTAKEN, UNKNOWN_OUTCOME, WITHDRAWN } from "./write-outcomes.ts";
 import type { WriteSession } from "./write-session.ts";
 
 export interface QueueLimits {
@@ -39,6 +39,8 @@ export interface QueueDependencies {
 
 /** After a leader change, the former leader has this long to answer the requests in flight. */
 const FORMER_LEADER_MS = 50;
+/** A request that cannot be sent after this long waits for a leader. A redirect or a new session takes less. */
+const DELAYED_MS = 100;
 
 /**
  * Sends the requests for one group in arrival order, and retries them. A write first waits for a sequence number in this node's session
@@ -123,6 +125,7 @@ export class ForwardingQueue {
     }
     if (this.#waiting.length === 0) return;
     this.#expire();
+    if (!this.#hasSplit && this.#nextTarget() === undefined) this.#withdrawDelayed();
     if (this.#inFlight.count === 0) this.#isSuspended = false;
     if (this.#hasSplit || this.#nextTarget() !== undefined) this.#sendWaiting();
     else this.#tryRelay();
@@ -191,6 +194,10 @@ export class ForwardingQueue {
 
   /** Returns `false` if the first request has to wait for the session. */
   #sendFirst(target: NodeId): boolean {
+    if (this.#waiting[0]!.isWithdrawn) {
+      this.#finish(this.#waiting.shift()!, WITHDRAWN);
+      return true;
+    }
     const isReady = this.#assignSequence(this.#waiting[0]!);
     if (isReady) this.#send(target, this.#waiting.shift()!);
     else this.#openSessions(target, this.#waiting[0]!.shard);
@@ -358,6 +365,13 @@ export class ForwardingQueue {
       this.#failsFast = this.#isCutOff;
       this.#finish(this.#waiting.shift()!, this.#mode.unavailable(this.#shards.first));
     }
+  }
+
+  #withdrawDelayed(): void {
+    const startedBeforeMs = this.#deps.clock.nowMs() - DELAYED_MS;
+    for (const pending of this.#waiting) pending.isDelayed ||= pending.startedMs <= startedBeforeMs;
+    if (this.#waiting.some(({ isWithdrawn }) => isWithdrawn))
+      this.#failWaiting(({ isWithdrawn }) => isWithdrawn, WITHDRAWN);
   }
 
   /** Whether the target is silent, or has lost its leadership and has not answered in time. */

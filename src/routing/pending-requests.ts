@@ -25,6 +25,8 @@ export class PendingRequest {
   /** The request is a write, and an earlier attempt has an unknown outcome. */
   mayHaveHappened = false;
   hasFailedBefore = false;
+  /** The request has waited for a node that accepts it. */
+  isDelayed = false;
 
   constructor(
     shard: ShardId,
@@ -40,6 +42,11 @@ export class PendingRequest {
     this.requestId = requestId;
     this.bytes = bytes;
     this.startedMs = startedMs;
+  }
+
+  /** See `ReplySink.withdraws`. */
+  get isWithdrawn(): boolean {
+    return this.sink.withdraws?.(this.requestId, this.isDelayed) === true;
   }
 
   /** Whether the request may be sent again after an attempt with an unknown outcome. */

@@ -10,6 +10,10 @@ export const UNKNOWN_OUTCOME = errorResponse(
   "TIMEOUT",
   "the shard's leader was lost before it responded; the write may have happened or may still happen",
 );
+export const WITHDRAWN = errorResponse(
+  "UNAVAILABLE",
+  "the client closed the connection while the request waited for a leader; nothing was done",
+);
 export const OVERTAKEN = errorResponse(
   "UNAVAILABLE",
   "the shard's leader refused this write and then took a later one of the same key; nothing was done",

@@ -13,6 +13,8 @@ export class Backpressure {
   #takenBytes = 0;
   /** When the other side last took something, or had nothing to take. */
   #progressMs: number;
+  /** The other side took nothing between the last two calls of `verdict`, although bytes were waiting. */
+  isStalled = false;
 
   constructor(connection: Connection, clock: Clock, limits: ServerLimits) {
     this.#connection = connection;
@@ -32,6 +34,11 @@ export class Backpressure {
     return this.#connection.queuedBytes > this.#limits.replyBytesPause;
   }
 
+  /** Restarts the time for which the other side may take nothing. */
+  extendDeadline(): void {
+    this.#progressMs = this.#clock.nowMs();
+  }
+
   /** Why the connection must be closed; `undefined` if it may stay. */
   verdict(): string | undefined {
     const queued = this.#connection.queuedBytes;
@@ -40,7 +47,8 @@ export class Backpressure {
     }
     const nowMs = this.#clock.nowMs();
     const taken = this.sentBytes - queued;
-    if (queued === 0 || taken !== this.#takenBytes) {
+    this.isStalled = queued > 0 && taken === this.#takenBytes;
+    if (!this.isStalled) {
       this.#takenBytes = taken;
       this.#progressMs = nowMs;
       return undefined;

@@ -19,6 +19,10 @@ export interface ConnectionProtocol {
   readonly isIdle: boolean;
   /** A request was read, and waits for earlier ones. */
   readonly isBlocked: boolean;
+  /** Whether this client may use the node's memory for reading ahead. */
+  readonly mayReadAhead?: boolean;
+  /** A request waits without a time limit, and must end when the client leaves. */
+  readonly isWaiting?: boolean;
   /** Whether further requests have to wait: too many are in flight, or too many bytes of replies are unread. */
   isBusy(): boolean;
   /** Throws `ProtocolError` if the client may not send as much as the input holds. */
@@ -55,13 +59,16 @@ const REQUESTS_IN_A_ROW = 128;
 /**
  * What all client connections have in common, whatever their protocol. Requests are handled as they arrive, and the replies
  * of one turn of the event loop leave in one system call. While too much is in flight or unread, the connection stops
- * reading. A client that does not read its replies, or stops in the middle of a request, is disconnected.
+ * reading, unless it has to read ahead (`ReadAhead`). A client that does not read its replies, or stops in the middle of a
+ * request, is disconnected.
  */
 export class BufferedConnection implements ServerConnection, Flushable, HeldInput {
   /** Replies that were not sent yet. Call `written` after writing to it. */
   readonly output = new ByteWriter();
-  /** When the first request must have arrived, on the monotonic clock. The protocol clears it. */
+  /** When the first request must have arrived, on the monotonic clock. */
   firstRequestDeadlineMs: number | undefined;
+  /** The client has closed its side, or the connection is gone. In the first case the client may still read. */
+  hasLeft = false;
   receivedBytes = 0;
   /** When bytes last arrived, on the monotonic clock. */
   lastReceivedMs: number;
@@ -84,6 +91,10 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
   #hasMore = false;
   /** Reads nothing until `release`. */
   #isHeld = false;
+  /** The input holds no complete request. */
+  #needsBytes = true;
+  /** The input that is charged to `ReadAhead`. */
+  #aheadBytes = 0;
 
   constructor(
     connection: Connection,
@@ -136,9 +147,7 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
   }
 
   get unfinishedBytes(): number {
-    // While requests have to wait, complete ones are among the buffered bytes.
-    const areSomeWaiting = this.#hasMore || this.#protocol.isBlocked || this.#protocol.isBusy();
-    return areSomeWaiting ? 0 : this.#protocol.input.bufferedBytes;
+    return this.#needsBytes ? this.#protocol.input.bufferedBytes : 0;
   }
 
   received(bytes: Uint8Array): void {
@@ -147,6 +156,9 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
     this.receivedBytes += bytes.length;
     if (this.#flushQueue.largeInputs.mustHold(this, bytes.length)) this.#isHeld = true;
     this.#protocol.input.push(bytes);
+    // The client is still writing its pipeline.
+    if (this.#backpressure.isStalled && !this.#needsBytes && this.#mayReadAhead())
+      this.#backpressure.extendDeadline();
     this.#handleRequests();
   }
 
@@ -156,32 +168,47 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
   }
 
   drained(): void {
+    this.#backpressure.isStalled = false;
     this.#handleRequests();
   }
 
   ended(): void {
+    this.hasLeft = true;
+    this.stop();
+  }
+
+  stop(): void {
     if (this.#phase === "open") this.#phase = "ending";
     this.#handleRequests();
   }
 
-  stop(): void {
-    this.ended();
-  }
-
   closed(): void {
-    this.#phase = "closed";
+    this.#close();
     this.output.reset();
     this.#protocol.closed();
   }
 
   sweep(nowMs: number): void {
     if (this.#phase === "closed") return;
+    if (this.#isPaused) this.#reviewPause();
     const reason =
       this.firstRequestDeadlineMs !== undefined && nowMs > this.firstRequestDeadlineMs
         ? "no complete request came in time"
         : (this.#backpressure.verdict() ?? this.#unfinished.verdict(nowMs, this.unfinishedBytes));
     if (reason !== undefined) this.disconnect(reason);
     else if (this.#phase !== "quitting") this.#dismiss(this.#protocol.verdict(nowMs));
+  }
+
+  /** No event tells a paused connection that its client has stalled, or that another connection has released memory. */
+  #reviewPause(): void {
+    this.#pauseOrResume();
+    if (!this.#isPaused) this.#backpressure.extendDeadline();
+    else if (!this.#isHeld && this.#protocol.isWaiting && !this.#mayReadAhead()) {
+      // The node would not notice that the client leaves.
+      this.hasLeft = true;
+      this.#logEnd(`${this.#protocol.input.bufferedBytes} bytes of commands wait behind a blocked one`);
+      this.#protocol.quit();
+    }
   }
 
   #dismiss(reason: string | undefined): void {
@@ -225,15 +252,21 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
     this.#send();
     // Sending may have found that too much is unread, and closed the connection.
     if (this.isClosed) return;
-    this.#phase = "closed";
+    this.#close();
     this.#connection.finish();
   }
 
   /** Closes at once; what the client has not read is lost. */
   disconnect(reason: string): void {
     this.#logEnd(reason);
-    this.#phase = "closed";
+    this.#close();
     this.#connection.destroy();
+  }
+
+  #close(): void {
+    this.#phase = "closed";
+    this.hasLeft = true;
+    this.#chargeInput();
   }
 
   #logEnd(reason: string): void {
@@ -247,17 +280,23 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
     if (this.#isHandling || this.#phase === "closed") return;
     this.#isHandling = true;
     this.#hasMore = false;
+    this.#needsBytes = false;
     const protocol = this.#protocol;
     try {
       protocol.retryReads();
-      for (let handled = 0; this.#phase === "open" || this.#phase === "ending"; handled++) {
+      let handled = 0;
+      for (; this.#phase === "open" || this.#phase === "ending"; handled++) {
         if (handled === REQUESTS_IN_A_ROW) {
           this.#hasMore = true;
           this.queueFlush();
           break;
         }
-        if (protocol.isBusy() || !protocol.handleNext()) break;
+        if (protocol.isBusy()) break;
+        if (protocol.handleNext()) continue;
+        this.#needsBytes = !protocol.isBlocked;
+        break;
       }
+      if (handled > 0 || this.unfinishedBytes === 0) this.firstRequestDeadlineMs = undefined;
       protocol.checkInput();
     } catch (error) {
       if (error instanceof ProtocolError) protocol.refuse(error);
@@ -278,6 +317,7 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
   }
 
   #pauseOrResume(): void {
+    this.#chargeInput();
     const pause = this.#phase === "open" && this.#mustPause();
     if (pause === this.#isPaused) return;
     this.#isPaused = pause;
@@ -287,12 +327,26 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
 
   #mustPause(): boolean {
     const { isBlocked, input } = this.#protocol;
-    const areSomeWaiting = this.#hasMore || isBlocked;
+    if (this.#isHeld) return true;
+    const isFull = (this.#hasMore || isBlocked) && input.bufferedBytes > this.#limits.replyBytesPause;
+    if (!isFull && !this.#protocol.isBusy()) return false;
+    return !((this.#backpressure.isStalled || this.#protocol.isWaiting) && this.#mayReadAhead());
+  }
+
+  #mayReadAhead(): boolean {
     return (
-      this.#isHeld ||
-      (areSomeWaiting && input.bufferedBytes > this.#limits.replyBytesPause) ||
-      this.#protocol.isBusy()
+      this.#protocol.mayReadAhead === true &&
+      this.#flushQueue.readAhead.hasRoom(this.#aheadBytes, this.#limits)
     );
+  }
+
+  #chargeInput(): void {
+    const bytes = this.isClosed ? 0 : this.#protocol.input.bufferedBytes - this.#limits.replyBytesPause;
+    if (bytes <= 0 && this.#aheadBytes === 0) return;
+    // The server limits unfinished requests separately.
+    const aheadBytes = this.#needsBytes ? 0 : Math.max(0, bytes);
+    this.#flushQueue.readAhead.update(this.#aheadBytes, aheadBytes);
+    this.#aheadBytes = aheadBytes;
   }
 
   #send(): void {

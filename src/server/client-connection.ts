@@ -144,6 +144,12 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
     this.#answer(slot, response);
   }
 
+  withdraws(_slot: number, isDelayed: boolean): boolean {
+    if (!isDelayed || !this.connection.hasLeft) return false;
+    this.quit();
+    return true;
+  }
+
   #answer(slot: number, response: ClientResponse): void {
     const requestId = this.#ids[slot]!;
     this.#ids[slot] = ANSWERED;
@@ -219,7 +225,10 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
       this.#inFlight++;
       const { requestId } = frame;
       void this.#authenticate(request)
-        .catch((error: unknown) => failureResponse(error, this.#parts.env.log))
+        .catch((error: unknown) => {
+          this.quit();
+          return failureResponse(error, this.#parts.env.log);
+        })
         .then((response) => {
           this.#inFlight--;
           this.#respond(requestId, response);
@@ -261,12 +270,18 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
   }
 
   async #authenticate({ user, password }: Authenticate): Promise<ClientResponse> {
+    const { areUsersKnown } = this.#parts.access;
     const result = await this.#identity.logIn(user, password);
+    if (result !== "done" && !areUsersKnown) {
+      this.connection.quit();
+      return UNKNOWN_USERS;
+    }
     if (result !== "done") {
       const client = this.connection.remote;
       this.#parts.access.note({ reason: "auth", object: "authenticate", user, client });
     }
-    if (this.#identity.hasFailed) this.connection.quit();
+    // After a temporary failure, later requests must not run as the former user.
+    if (this.#identity.hasFailed || result === "busy") this.connection.quit();
     if (result === "done") return { kind: "boolean", value: true };
     return result === "busy" ? LATER : WRONG;
   }

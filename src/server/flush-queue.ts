@@ -1,5 +1,6 @@
 import type { Clock } from "../env/env.ts";
 import { LargeInputs } from "./large-inputs.ts";
+import { ReadAhead } from "./read-ahead.ts";
 
 /** A connection whose output is written at the end of a turn of the event loop. */
 export interface Flushable {
@@ -14,6 +15,7 @@ export interface Flushable {
 export class FlushQueue {
   /** Which of the connections may read on. */
   readonly largeInputs: LargeInputs;
+  readonly readAhead = new ReadAhead();
   readonly #clock: Clock;
   #queued: Flushable[] = [];
   /** Empty between flushes: the two arrays are used in alternation. */

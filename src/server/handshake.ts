@@ -6,7 +6,7 @@ import {
   PROTOCOL_VERSION,
   parsePreamble,
 } from "../../protocol/preamble.ts";
-import type { Connection, Log } from "../env/env.ts";
+import type { Connection, Env, Log } from "../env/env.ts";
 import { concatBytes, utf8 } from "../lib/bytes.ts";
 import { isHttpRequest, WRONG_PORT_RESPONSE } from "./http/wrong-port.ts";
 import type { ServerConnection } from "./server-connection.ts";
@@ -24,26 +24,32 @@ export interface ProtocolAcceptor {
 
 export const ONLY_TLS = "this node takes only encrypted connections: use TLS";
 
-/** A new connection whose protocol is not known yet. It has until a deadline to send its preamble or first command. */
+/**
+ * A new connection whose protocol is not known yet. It may be silent for any time, as the idle connections of a pool are. From its
+ * first byte, it has `handshakeMsMax` to complete its preamble or first command.
+ */
 export class Handshake implements ServerConnection {
   readonly enforcesTls = true;
   readonly #connection: Connection;
   readonly #log: Log;
-  readonly #deadlineMs: number;
+  readonly #clock: Env["clock"];
+  readonly #handshakeMsMax: number;
+  #deadlineMs = Number.POSITIVE_INFINITY;
   readonly #acceptor: ProtocolAcceptor;
   readonly #requiresTls: boolean;
   #bytes: Uint8Array = new Uint8Array(0);
 
   constructor(
     connection: Connection,
-    log: Log,
-    deadlineMs: number,
+    { clock, log }: Pick<Env, "clock" | "log">,
+    handshakeMsMax: number,
     acceptor: ProtocolAcceptor,
     requiresTls: boolean,
   ) {
     this.#connection = connection;
     this.#log = log;
-    this.#deadlineMs = deadlineMs;
+    this.#clock = clock;
+    this.#handshakeMsMax = handshakeMsMax;
     this.#acceptor = acceptor;
     this.#requiresTls = requiresTls;
   }
@@ -54,6 +60,7 @@ export class Handshake implements ServerConnection {
 
   received(bytes: Uint8Array): void {
     if (bytes.length === 0) return;
+    if (this.#bytes.length === 0) this.#deadlineMs = this.#clock.nowMs() + this.#handshakeMsMax;
     const all = this.#bytes.length === 0 ? bytes : concatBytes([this.#bytes, bytes]);
     if (isHttpRequest(all)) {
       this.#connection.send(WRONG_PORT_RESPONSE);

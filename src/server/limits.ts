@@ -11,8 +11,10 @@ export interface ServerLimits {
    * because each takes a file descriptor.
    */
   readonly refusalsMax: number;
-  /** How long a new connection may take to send its preamble (binary) or its first complete command (Redis). */
+  /** How long the preamble (binary) or the first command (Redis) may take from its first byte. */
   readonly handshakeMsMax: number;
+  /** Redis protocol: how long a command such as SELECT or AUTH waits for a node that is starting. */
+  readonly startWaitMsMax: number;
   /** How long a client may take to authenticate, if the cluster demands it. */
   readonly loginMsMax: number;
   /** Most bytes of requests that wait on a connection whose client has not authenticated. */
@@ -25,8 +27,12 @@ export interface ServerLimits {
   readonly unfinishedBytesMax: number;
   /** Requests in flight on one client connection. Beyond it, the node stops reading from the connection. */
   readonly requestsInFlightMax: number;
-  /** Unread bytes of replies on one client connection. Beyond it, the node stops reading from the connection. */
+  /** Unread bytes of replies on one client connection. Beyond it, the node handles no further request of the connection. */
   readonly replyBytesPause: number;
+  /** Redis protocol: bytes of commands that the node reads ahead on one connection; see `ReadAhead`. */
+  readonly readAheadBytesMax: number;
+  /** The same for all connections together. */
+  readonly nodeReadAheadBytesMax: number;
   /** Unread bytes of replies on one client connection. Beyond it, the connection is closed. */
   readonly replyBytesMax: number;
   /** Unread bytes on a connection that gets messages of a subscription. Beyond it, the connection is closed. */
@@ -76,6 +82,7 @@ export const DEFAULT_SERVER_LIMITS: ServerLimits = {
   handshakesMax: 256,
   refusalsMax: 64,
   handshakeMsMax: 10_000,
+  startWaitMsMax: 10_000,
   loginMsMax: 60_000,
   unknownClientBytesMax: 16 * KIB,
   failedLoginsMax: 5,
@@ -83,6 +90,8 @@ export const DEFAULT_SERVER_LIMITS: ServerLimits = {
   unfinishedBytesMax: 256 * MIB,
   requestsInFlightMax: 1024,
   replyBytesPause: 1 * MIB,
+  readAheadBytesMax: 512 * MIB,
+  nodeReadAheadBytesMax: 1024 * MIB,
   replyBytesMax: 128 * MIB,
   pushBytesMax: 32 * MIB,
   unreadReplyMsMax: 30_000,

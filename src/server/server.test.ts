@@ -54,27 +54,53 @@ test.each([
   },
 );
 
-test("a connection without a complete preamble or command is closed at its deadline", async () => {
+test("an incomplete preamble or first command has a deadline, but a silent connection has none", async () => {
   const clock = pushableClock();
   const { port, server, log } = await start({ handshakeMsMax: 1_000 }, { clock });
   const half = await RawClient.connect(port);
   half.write(encodePreamble("client").subarray(0, 4));
   const silent = await RawClient.connect(port);
+  const mistyped = await RawClient.connect(port);
+  mistyped.write("nope\r\n");
+  await mistyped.expect("-ERR unknown command 'nope', with args beginning with: \r\n");
   const slowText = await RawClient.connect(port);
   slowText.write("*2\r\n$4\r\nECHO\r\n");
   const wholeText = await RawClient.connect(port);
   wholeText.write("PING\r\n");
   await wholeText.expect("+PONG\r\n");
-  await waitFor(() => server.connections === 4);
+  await waitFor(() => server.connections === 5 && server.queues[0]!.used === 18);
   clock.push(2_000);
   await half.end();
-  await silent.end();
   await slowText.end();
-  expect(server.connections).toBe(1);
+  expect(server.connections).toBe(3);
   expect(log.lines.join("\n")).toContain("no preamble or command came in time");
   expect(log.lines.join("\n")).toContain("no complete request came in time");
-  wholeText.write("PING\r\n");
-  expect(await wholeText.expect("+PONG\r\n")).toBe("+PONG\r\n");
+  // The deadline counts from the first byte.
+  silent.write("PI");
+  await waitFor(() => server.queues[0]!.used === 2);
+  server.sweep();
+  for (const client of [silent, mistyped, wholeText]) {
+    client.write(client === silent ? "NG\r\n" : "PING\r\n");
+    expect(await client.expect("+PONG\r\n")).toBe("+PONG\r\n");
+  }
+});
+
+test("at the limit of connections, the oldest silent one makes room for a new one", async () => {
+  const { port, server } = await start({ connectionsMax: 3, handshakesMax: 1 });
+  const open: RawClient[] = [];
+  for (let i = 0; i < 4; i++) {
+    open.push(await RawClient.connect(port));
+    await waitFor(() => server.connections === open.length);
+  }
+  const [active, oldest, younger] = open as [RawClient, RawClient, RawClient];
+  active.write("PING\r\n");
+  await active.expect("+PONG\r\n");
+  const late = await RawClient.connect(port);
+  expect(await oldest.end()).toBe("");
+  for (const client of [late, active, younger]) {
+    client.write("PING\r\n");
+    expect(await client.expect("+PONG\r\n")).toBe("+PONG\r\n");
+  }
 });
 
 test("thousands of connections that never finish their first request use little memory, and are closed", async () => {
@@ -84,7 +110,6 @@ test("thousands of connections that never finish their first request use little 
   witness.write("PING\r\n");
   await witness.expect("+PONG\r\n");
   const beginnings = [
-    new Uint8Array(0),
     encodePreamble("client").subarray(0, 5),
     utf8("*2\r\n$4\r\nECHO\r\n$8000000\r\n"),
     concatBytes([encodePreamble("client"), Uint8Array.of(0, 0xff, 0xff, 0xff, 1)]),
@@ -197,17 +222,19 @@ test("peers are accepted beyond the limit of clients, up to a limit of their own
   const peer = await RawClient.connect(port);
   peer.write(encodePreamble("peer"));
   expect(parsePreambleReply(await peer.take(8), 0)).toMatchObject({ kind: "reply", error: undefined });
-  const pending = await RawClient.connect(port);
-  await waitFor(() => server.connections === 3);
+  const other = await RawClient.connect(port);
+  other.write(encodePreamble("peer"));
+  await other.take(8);
+  expect(server.connections).toBe(3);
   const beyond = await RawClient.connect(port);
   expect(await beyond.end()).toBe("-ERR max number of clients reached\r\n");
-  pending.close();
 });
 
 test("refused clients that stay connected take a bounded number of connections", async () => {
-  const { port, server } = await start({ connectionsMax: 1, handshakesMax: 0, refusalsMax: 2 });
+  const { port } = await start({ connectionsMax: 1, handshakesMax: 0, refusalsMax: 2 });
   const client = await RawClient.connect(port);
-  await waitFor(() => server.connections === 1);
+  client.write("PING\r\n");
+  await client.expect("+PONG\r\n");
   const answers: string[] = [];
   const open: Bun.Socket<undefined>[] = [];
   for (let n = 1; n <= 4; n++) {

@@ -96,6 +96,8 @@ class PortServer implements Server, ConnectionHandler, ProtocolAcceptor {
   readonly #connections = new Map<Connection, ServerConnection>();
   /** The connections that belong to clients. */
   readonly #clients = new Set<Connection>();
+  /** The connections whose protocol is not known yet, oldest first. */
+  readonly #handshakes = new Set<Connection>();
   /** Refused connections that are still open. */
   readonly #refused = new Set<Connection>();
   /** Connections refused since the last log line about them, and when the next line may follow. */
@@ -215,21 +217,27 @@ class PortServer implements Server, ConnectionHandler, ProtocolAcceptor {
       connection.finish();
       return;
     }
-    if (this.#connections.size >= limits.connectionsMax + limits.handshakesMax) {
+    if (!this.#makeRoom()) {
       // The caller's protocol is unknown. Redis clients understand this error, and people can read it.
       this.#refuse(connection, utf8(TOO_MANY_CLIENTS));
       return;
     }
-    this.#add(
-      connection,
-      new Handshake(
-        connection,
-        env.log,
-        env.clock.nowMs() + limits.handshakeMsMax,
-        this,
-        this.#parts.requiresTls?.() === true,
-      ),
-    );
+    const requiresTls = this.#parts.requiresTls?.() === true;
+    this.#add(connection, new Handshake(connection, env, limits.handshakeMsMax, this, requiresTls));
+    this.#handshakes.add(connection);
+  }
+
+  /** Whether another connection may be opened. At the limit, this closes the oldest connection whose protocol is not known yet. */
+  #makeRoom(): boolean {
+    const { env, limits } = this.#parts;
+    if (this.#connections.size < limits.connectionsMax + limits.handshakesMax) return true;
+    const [oldest] = this.#handshakes;
+    if (oldest === undefined) return false;
+    env.log.debug("closed a silent connection: too many are open", { remote: oldest.remote });
+    this.#handshakes.delete(oldest);
+    this.#connections.delete(oldest);
+    oldest.destroy();
+    return true;
   }
 
   received(connection: Connection, bytes: Uint8Array): void {
@@ -248,6 +256,7 @@ class PortServer implements Server, ConnectionHandler, ProtocolAcceptor {
 
   closed(connection: Connection, error: Error | undefined): void {
     this.#refused.delete(connection);
+    this.#handshakes.delete(connection);
     const owner = this.#connections.get(connection);
     if (owner === undefined) return;
     this.#connections.delete(connection);
@@ -284,10 +293,7 @@ class PortServer implements Server, ConnectionHandler, ProtocolAcceptor {
     const { connectionsMax, handshakesMax } = this.#parts.limits;
     if (this.#phase !== "serving") connection.finish();
     // The other half of the reserve is left for peers.
-    else if (
-      this.#clients.size >= connectionsMax + handshakesMax / 2 ||
-      this.#connections.size >= connectionsMax + handshakesMax
-    ) {
+    else if (this.#clients.size >= connectionsMax + handshakesMax / 2 || !this.#makeRoom()) {
       this.#refuse(connection, protocol.refusal());
     } else {
       if (this.#isFull()) this.#logRefusal(connection);
@@ -330,6 +336,7 @@ class PortServer implements Server, ConnectionHandler, ProtocolAcceptor {
   /** From now on `owner` handles what happens on `connection`. */
   #add(connection: Connection, owner: ServerConnection): ServerConnection {
     connection.state = owner;
+    this.#handshakes.delete(connection);
     this.#connections.set(connection, owner);
     return owner;
   }

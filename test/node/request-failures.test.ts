@@ -90,7 +90,6 @@ test.each<[string, string[], Parameters<typeof plantBug>]>([
   ["while a response is written", ["INCR", "n"], [RespWriter, "integer", true]],
   ["in a callback", ["MGET", "a"], [ScatterGather, "reply"]],
   ["in the promise of INFO", ["INFO"], [KeyCounts, "latest"]],
-  ["in the promise of AUTH", ["AUTH", "user", "password"], [AccessControl, "authenticate"]],
   ["in the promise of a user change", ["ACL", "SETUSER", "user", ">password"], [PasswordChecks, "hash"]],
   ["in a read on the leader", ["KEYS", "*"], [GroupReader, "read"]],
 ])("an exception %s fails one Redis command", async (_where, command, bug) => {
@@ -149,11 +148,6 @@ test.each<[string, ClientRequest, Parameters<typeof plantBug>]>([
     { kind: "get", key: utf8("k"), consistency: "linearizable" },
     [GroupReader, "read"],
   ],
-  [
-    "in a promise",
-    { kind: "authenticate", user: "user", password: utf8("password") },
-    [AccessControl, "authenticate"],
-  ],
 ])("an exception %s fails one binary request", async (_where, request, bug) => {
   const client = await BinaryClient.connect(port);
   client.send(request, 1);
@@ -162,6 +156,20 @@ test.each<[string, ClientRequest, Parameters<typeof plantBug>]>([
   client.send(PUT, 2);
   expect(await client.next()).toEqual({ id: 2, response: { kind: "boolean", value: true } });
   client.raw.close();
+});
+
+test("an exception during a login closes the connection, so that nothing runs as the former user", async () => {
+  using redis = await RespClient.connect(port);
+  plantBug(AccessControl, "authenticate");
+  redis.raw.write("AUTH user password\r\nPING\r\n");
+  expect(await redis.raw.end()).toBe(`${INTERNAL}\r\n`);
+
+  const binary = await BinaryClient.connect(port);
+  plantBug(AccessControl, "authenticate");
+  binary.send({ kind: "authenticate", user: "user", password: utf8("password") }, 1);
+  binary.send(PUT, 2);
+  expect(await binary.next()).toMatchObject({ id: 1, response: { error: "INTERNAL" } });
+  await expect(binary.next()).rejects.toThrow("the connection ended");
 });
 
 test("a broken invariant and a failing disk are not caught", () => {

@@ -3,6 +3,8 @@ import type { NodeId } from "../../../../protocol/ids.ts";
 import type { Clock, Timer } from "../../../env/env.ts";
 import { WAIT_RENEWAL_MS } from "../../../redis/blocking.ts";
 
+const SLOW_ATTEMPT_MS = 100;
+
 export interface BlockedCommandDependencies {
   readonly clock: Pick<Clock, "nowMs" | "timer">;
   readonly node: NodeId;
@@ -17,7 +19,7 @@ export interface BlockedCommandDependencies {
 
 /**
  * A blocking command on the client's node, from its first attempt to its reply. Between attempts nothing is in flight, so a timeout needs no
- * message. An attempt in flight is never abandoned, because it may have taken an element.
+ * message. The result of an attempt in flight is always awaited, because it may have taken an element.
  */
 export class BlockedCommand {
   readonly #deps: BlockedCommandDependencies;
@@ -41,6 +43,11 @@ export class BlockedCommand {
   /** Whether an attempt has found nothing. */
   get hasBlocked(): boolean {
     return this.#timeoutReply !== undefined;
+  }
+
+  /** Whether the command waits for an element, or for the leader. */
+  get isWaiting(): boolean {
+    return this.hasBlocked || this.#deps.clock.nowMs() - this.#startedMs >= SLOW_ATTEMPT_MS;
   }
 
   get isInFlight(): boolean {

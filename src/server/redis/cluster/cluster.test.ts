@@ -198,7 +198,7 @@ test.each(["forward", "moved"] as const)(
     const { port, handler } = await start({}, { redirect });
     const known = await handler.ownTopology();
     const loading = "-LOADING Redis is loading the dataset in memory\r\n";
-    const commands = ["set a 1", "get a", "cluster slots", "cluster info", "select 1", "dbsize", "nope"];
+    const commands = ["set a 1", "get a", "cluster slots", "cluster info", "dbsize", "nope"];
     // A node that has joined has a topology without shards. An empty cluster would make clients forget all nodes.
     handler.topology = { ...known, view: 0, shards: [] };
     const replies = await transcript(port, commands);

@@ -8,6 +8,8 @@ import type { Permissions } from "../../../security/permissions.ts";
 import type { Command } from "../commands/server-command.ts";
 import { TOPICS } from "../pubsub/subscriptions.ts";
 import type { Client } from "./client.ts";
+import { guardState } from "./connection-state.ts";
+import { isLocalInMulti } from "./local-commands.ts";
 import { PendingCommand } from "./pending-command.ts";
 import type { QueuedCommands } from "./queued-commands.ts";
 import type { ReplyQueue } from "./reply-queue.ts";
@@ -43,6 +45,12 @@ export class Admission {
     return undefined;
   }
 
+  /** Rejects a command that has waited in vain for the node to start. */
+  giveUp(container: Command, args: Arguments): void {
+    this.reject(LOADING);
+    guardState(this.#client, { command: commandIn(container, args), args }, LOADING);
+  }
+
   /** Replies with an error to the next command. After MULTI, that makes EXEC fail. */
   reject(error: string): void {
     const { transaction } = this.#client;
@@ -69,8 +77,7 @@ export class Admission {
 
   #validateState({ name, row }: Command): string | undefined {
     const client = this.#client;
-    // SELECT works while Redis loads, but here it has to look up the keyspace.
-    if (client.server.isLoading && (name === "select" || !row.flags.includes("loading"))) return LOADING;
+    if (client.server.isLoading && !row.flags.includes("loading")) return LOADING;
     if (row.feature === "collections" && !client.server.features.isActive(row.feature))
       return `ERR ${NEEDS_COLLECTIONS}`;
     if (!client.isSubscribed || client.protocolVersion === 3 || WHILE_SUBSCRIBED.test(name)) return undefined;
@@ -107,7 +114,8 @@ export class Admission {
 
   #queue(transaction: QueuedCommands, command: Command, args: Arguments): void {
     const { database, server } = this.#client;
-    const isAllowed = isAllowedInMulti(command, args, database?.name ?? "0", server.features);
+    const isAllowed =
+      isLocalInMulti(command) || isAllowedInMulti(command, args, database?.name ?? "0", server.features);
     const error =
       subcommandError(command, args) ??
       (isAllowed ? transaction.add(command, args) : "ERR Command not allowed inside a transaction");
@@ -121,10 +129,14 @@ export class Admission {
     const pending = new PendingCommand(command, args);
     if (command.isScript) pending.homeKey = pending.key ?? NO_KEY;
     else if (transaction !== undefined && command.name === "exec") {
-      pending.homeKey = transaction.keys[0] ?? watched[0]?.key ?? NO_KEY;
+      const { commands, localCount } = transaction;
+      if (localCount > 0) pending.mixedBlock = commands;
+      const needsLeader = localCount === 0 || localCount < commands.length || watched.length > 0;
+      if (needsLeader) pending.homeKey = transaction.keys[0] ?? watched[0]?.key ?? NO_KEY;
       pending.isReadOnly = transaction.isReadOnly;
     } else return pending;
-    pending.access = transaction?.followsWrites ? "barrier" : pending.isReadOnly ? "readKeys" : "writeKeys";
+    const isBarrier = transaction?.followsWrites || pending.mixedBlock !== undefined;
+    pending.access = isBarrier ? "barrier" : pending.isReadOnly ? "readKeys" : "writeKeys";
     return pending;
   }
 }

@@ -39,6 +39,11 @@ export class ConflictTracker {
     return this.#writers > 0;
   }
 
+  /** Whether a command may use keys that it does not name. */
+  get hasUnnamed(): boolean {
+    return this.#unnamed > 0;
+  }
+
   add(pending: PendingCommand): void {
     pending.route = this.#route;
     if (namesKeys(pending)) pending.bucket = bucketOf(pending.key!);

@@ -11,16 +11,22 @@ import { SHAPE, writeResponse } from "../../../redis/reply-shapes.ts";
 import { failureResponse } from "../../request-failure.ts";
 import { BlockedCommand } from "../blocking/blocked-command.ts";
 import { publishToAll } from "../cluster/other-nodes.ts";
+import { findCommand } from "../commands/command-table.ts";
 import { sendTranslation } from "../commands/dispatch.ts";
 import type { ReplyFormat } from "../context.ts";
 import { shardOfDatabase } from "../databases/databases.ts";
 import type { Client } from "./client.ts";
+import { guardState } from "./connection-state.ts";
+import { MixedBlock } from "./local-commands.ts";
 import type { PendingCommand } from "./pending-command.ts";
+import type { QueuedCommand } from "./queued-commands.ts";
 import { ReadOrder } from "./read-order.ts";
 import type { ReplyQueue } from "./reply-queue.ts";
 import { callOf, scoped } from "./requests.ts";
 import type { Scheduler } from "./scheduler.ts";
 import { StreamedReply } from "./streamed-reply.ts";
+
+const WITHDRAWN = "CLUSTERDOWN an earlier command was withdrawn, because the client closed the connection";
 
 /** Runs the admitted commands of a connection: sends their requests, and turns the responses into replies. */
 export class Dispatcher implements ReplySink {
@@ -31,6 +37,8 @@ export class Dispatcher implements ReplySink {
     this.#client.server.guard.later(() => this.send(request, position)),
   );
   #isFlushScheduled = false;
+  /** A command of a client that has left was withdrawn, so later ones must not run either. */
+  #hasWithdrawn = false;
 
   constructor(client: Client, replies: ReplyQueue, scheduler: Scheduler) {
     this.#client = client;
@@ -49,6 +57,7 @@ export class Dispatcher implements ReplySink {
   start(pending: PendingCommand, route: "direct" | "queued"): void {
     pending.position = this.#replies.add(pending);
     pending.startedMs = this.#client.server.times.startMs();
+    if (pending.mixedBlock !== undefined) this.#mix(pending, pending.mixedBlock);
     // Scripts and EXEC prepare their step now, because later commands change the script cache and the MULTI state.
     if (pending.homeKey !== undefined) this.#run(pending);
     if (pending.isDone) return;
@@ -66,19 +75,31 @@ export class Dispatcher implements ReplySink {
     this.#isFlushScheduled = false;
     while (this.#scheduler.hasBatch) {
       const batch = this.#scheduler.takeBatch();
-      if (batch.length > 1 && batch[0]!.writes) this.#sendCall(batch, false);
+      if (this.#hasWithdrawn) for (const { position } of batch) this.#replies.error(position, WITHDRAWN);
+      else if (batch.length > 1 && batch[0]!.writes) this.#sendCall(batch, false);
       else for (const pending of batch) this.#sendAlone(pending);
     }
   };
 
+  /** A blocking command is withdrawn even without a delay, because the element that it takes would be lost. */
+  withdraws(position: number, isDelayed: boolean): boolean {
+    if (!this.#client.connection.hasLeft) return false;
+    const isBlocking = this.#replies.pendingAt(position)?.blocking !== undefined;
+    if (!isDelayed && !isBlocking && !this.#hasWithdrawn) return false;
+    this.#hasWithdrawn = true;
+    this.#client.quit();
+    return true;
+  }
+
   /** Called when a command has written its reply. */
-  replied(pending: PendingCommand, hasFailed: boolean): void {
+  replied(pending: PendingCommand, error: string | undefined): void {
     const { times, guard } = this.#client.server;
     pending.isDone = true;
+    if (error !== undefined) guardState(this.#client, pending, error);
     if (pending.blocking !== undefined) this.#client.server.blocked.remove(this.#client.id);
     this.#scheduler.replied(pending);
     if (pending.orderedRead !== undefined) this.#readOrder.remove(pending.orderedRead);
-    times.answered(pending.command, pending.args, this.#client, pending.startedMs, hasFailed);
+    times.answered(pending.command, pending.args, this.#client, pending.startedMs, error !== undefined);
     if (!this.#scheduler.hasBatch || this.#isFlushScheduled) return;
     // A shard must not get a request from within its own response.
     this.#isFlushScheduled = true;
@@ -136,7 +157,17 @@ export class Dispatcher implements ReplySink {
     for (const failed of batch) this.#replies.error(failed.position, text);
   }
 
-  #run({ command, args, position }: PendingCommand): void {
+  #mix(exec: PendingCommand, commands: readonly QueuedCommand[]): void {
+    const { position } = exec;
+    new MixedBlock(this.#client, this.#replies, commands, position, ({ args }) => {
+      // The command may send a request of its own at this position.
+      exec.call = undefined;
+      exec.read = undefined;
+      this.#run({ command: findCommand(args[0]!)!, args, position });
+    });
+  }
+
+  #run({ command, args, position }: Pick<PendingCommand, "command" | "args" | "position">): void {
     const client = this.#client;
     client.server.guard.run({ client: this, position }, () => command.run(client, args, position));
   }
@@ -238,12 +269,13 @@ export class Dispatcher implements ReplySink {
   }
 
   #startBlocking(pending: PendingCommand): BlockedCommand {
-    const { id, server, database } = this.#client;
+    const { id, server, database, connection } = this.#client;
     const { cluster, clock, guard, times, shards } = server;
     const shard = shardOfDatabase(database, shards) ?? shardOfSlot(slotOf(pending.key ?? NO_KEY), shards);
     const send = (): void => {
       pending.startedMs = times.startMs();
-      this.#sendCall([pending], false);
+      if (connection.hasLeft) connection.finish();
+      else this.#sendCall([pending], false);
     };
     const command = new BlockedCommand({
       clock,

@@ -8,6 +8,7 @@ import { type GroupMap, SEVERAL_GROUPS } from "../cluster/group-map.ts";
 import type { Command } from "../commands/server-command.ts";
 import type { ReplyFormat } from "../context.ts";
 import type { TrackedCommand } from "../tracking/tracker.ts";
+import type { QueuedCommand } from "./queued-commands.ts";
 import type { OrderedRead } from "./read-order.ts";
 
 const NO_SCRIPTS: readonly Script[] = [];
@@ -37,6 +38,10 @@ export class PendingCommand {
   route: "direct" | "queued" | undefined = undefined;
   /** The hash of the first key. The key itself has left the CPU's cache when the command ends. */
   bucket = 0;
+  /** The hashes of all keys, once `WrittenKeys` needed them. */
+  hashes: readonly number[] | undefined = undefined;
+  /** Set for the EXEC of a block with local commands: all commands of the block. */
+  mixedBlock: readonly QueuedCommand[] | undefined = undefined;
 
   /** What a leader executes for this command, its encoded size, and the scripts that it names by hash. */
   step: Step;

@@ -7,7 +7,7 @@ import { sizeOfStep } from "./step-size.ts";
 
 /** The commands that a connection has queued since MULTI. */
 export class QueuedCommands {
-  readonly commands: { readonly command: Command; readonly args: Arguments }[] = [];
+  readonly commands: QueuedCommand[] = [];
   readonly keys: Uint8Array[] = [];
   /** A command was rejected, so EXEC must fail. */
   isAborted = false;
@@ -15,6 +15,8 @@ export class QueuedCommands {
   /** A command such as PUBLISH must follow the connection's earlier writes to all groups. */
   followsWrites = false;
   readsFunctions = false;
+  /** How many of the commands run on the client's node; see `local-commands.ts`. */
+  localCount = 0;
   #bytes = 0;
 
   /** Returns the error if the command does not fit. */
@@ -23,6 +25,7 @@ export class QueuedCommands {
     if (bytes > CALL_BYTES_MAX) return `ERR a transaction may have at most ${CALL_BYTES_MAX} bytes`;
     this.#bytes = bytes;
     this.commands.push({ command, args });
+    if (!command.isTransactional) this.localCount++;
     this.isReadOnly &&= !command.isWrite;
     this.readsFunctions ||= readsFunctions(command);
     this.followsWrites ||= command.access === "afterWrites";
@@ -31,10 +34,15 @@ export class QueuedCommands {
   }
 }
 
+export interface QueuedCommand {
+  readonly command: Command;
+  readonly args: Arguments;
+}
+
 export interface WatchedKey {
   /** `undefined`: the default keyspace. */
   readonly database: Keyspace | undefined;
   readonly key: Uint8Array;
-  /** The watch token from the key's shard. */
-  readonly token: Uint8Array;
+  /** The watch token from the key's shard. `undefined`: WATCH failed, so the key counts as changed unless it is watched again. */
+  readonly token: Uint8Array | undefined;
 }

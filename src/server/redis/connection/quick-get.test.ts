@@ -96,10 +96,11 @@ test("a GET is a complete first request", async () => {
   const client = await RawClient.connect(port);
   client.write(written("GET a"));
   await client.expect("$1\r\n1\r\n");
-  const silent = await RawClient.connect(port);
-  await waitFor(() => server.connections === 2);
+  const slow = await RawClient.connect(port);
+  slow.write("GET");
+  await waitFor(() => server.queues[0]!.used === 3);
   clock.push(2_000);
-  await silent.end();
+  await slow.end();
   expect(server.connections).toBe(1);
   client.write(written("GET a"));
   expect(await client.expect("$1\r\n1\r\n")).toBe("$1\r\n1\r\n");

@@ -35,7 +35,6 @@ export function answerGet(client: QuickClient, writer: RespWriter): boolean {
   const response = server.handler.answerAtOnce?.(request);
   if (response?.kind !== "value") return false;
   input.skip(found);
-  connection.firstRequestDeadlineMs = undefined;
   const { value } = response;
   if (value === undefined) writer.nullBulk();
   else writer.bulk(value);

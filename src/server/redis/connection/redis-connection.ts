@@ -3,7 +3,7 @@ import type { ProtocolError } from "../../../../protocol/errors.ts";
 import type { ClientRequest, Keyspace } from "../../../../protocol/messages.ts";
 import type { ReplySink } from "../../../../protocol/request-handler.ts";
 import { RespReader, type RespWriter } from "../../../../protocol/resp.ts";
-import type { Connection } from "../../../env/env.ts";
+import type { Connection, Timer } from "../../../env/env.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
 import type { Command } from "../../../redis/command.ts";
 import { errorText } from "../../../redis/errors.ts";
@@ -21,6 +21,7 @@ import { readsFunctions } from "../functions/function-cache.ts";
 import type { Tracker } from "../tracking/tracker.ts";
 import { Admission } from "./admission.ts";
 import type { Client, ClientServer } from "./client.ts";
+import { awaitsStart } from "./connection-state.ts";
 import { Dispatcher } from "./dispatcher.ts";
 import { ListReply } from "./list-reply.ts";
 import type { PendingCommand } from "./pending-command.ts";
@@ -30,6 +31,9 @@ import type { RedisPreset } from "./redis-preset.ts";
 import { ReplyQueue } from "./reply-queue.ts";
 import { scoped } from "./requests.ts";
 import { Scheduler } from "./scheduler.ts";
+
+/** How often a command that waits for the node to start is tried again. */
+const START_CHECK_MS = 20;
 
 export interface RedisConnectionServer extends ClientServer {
   closed(connection: RedisConnection): void;
@@ -65,6 +69,8 @@ export class RedisConnection implements ConnectionProtocol, Client {
   readonly #connectedMs: number;
   /** A command that was read and has to wait. It is admitted again at each attempt, because permissions may change meanwhile. */
   #blocked: Arguments | undefined;
+  /** While a command waits for the node to start: until when, and the timer of the next attempt. */
+  #startWait: { readonly untilMs: number; readonly timer: Timer } | undefined;
   #lastCommand: Command | undefined;
 
   constructor(
@@ -82,8 +88,8 @@ export class RedisConnection implements ConnectionProtocol, Client {
     this.connection.firstRequestDeadlineMs = deadlineMs;
     this.identity = new ClientIdentity(server.access, connection, clock, limits, true);
     this.#connectedMs = clock.nowMs();
-    this.#replies = new ReplyQueue(this.connection, server, (pending, hasFailed) =>
-      this.#dispatcher.replied(pending, hasFailed),
+    this.#replies = new ReplyQueue(this.connection, server, (pending, error) =>
+      this.#dispatcher.replied(pending, error),
     );
     this.#admission = new Admission(this, this.#replies);
     this.#scheduler = new Scheduler(this, this.#replies);
@@ -106,6 +112,14 @@ export class RedisConnection implements ConnectionProtocol, Client {
 
   get isIdle(): boolean {
     return this.#replies.isEmpty && this.#blocked === undefined;
+  }
+
+  get mayReadAhead(): boolean {
+    return this.server.access.isOpen || this.identity.user !== undefined;
+  }
+
+  get isWaiting(): boolean {
+    return this.server.blocked.get(this.id)?.isWaiting === true;
   }
 
   isBusy(): boolean {
@@ -154,12 +168,23 @@ export class RedisConnection implements ConnectionProtocol, Client {
       else this.connection.disconnect("it sent an HTTP request to the port for Flotilla and Redis clients");
       return true;
     }
-    this.connection.firstRequestDeadlineMs = undefined;
+    if (awaitsStart(this.server, container, args)) {
+      if (this.#waitsForStart()) return false;
+      this.#admission.giveUp(container, args);
+      return true;
+    }
+    this.#startWait = undefined;
     const pending = this.#admission.admit(container, args);
     if (pending === undefined) return true;
     const { monitors, pause } = this.server;
-    if (pause.isActive && pause.holds(pending.command, pending.homeKey !== undefined && !pending.isReadOnly))
-      return false;
+    if (
+      pause.isActive &&
+      pause.holds(pending.command, pending.homeKey !== undefined && !pending.isReadOnly)
+    ) {
+      if (!this.connection.hasLeft) return false;
+      this.quit();
+      return true;
+    }
     const route = this.#scheduler.routeOf(pending);
     if (route === undefined || this.#waitsForFunctions(pending)) return false;
     this.#lastCommand = pending.command;
@@ -167,6 +192,16 @@ export class RedisConnection implements ConnectionProtocol, Client {
     pending.tracking = this.tracker?.starting(pending.command, args);
     this.#dispatcher.start(pending, route);
     return true;
+  }
+
+  /** Returns `false` if the command has waited long enough, the client has left or the node stops. */
+  #waitsForStart(): boolean {
+    const { clock, limits } = this.server;
+    const untilMs = this.#startWait?.untilMs ?? clock.nowMs() + limits.startWaitMsMax;
+    this.#startWait?.timer.cancel();
+    const waits = this.connection.isOpen && clock.nowMs() < untilMs;
+    this.#startWait = waits ? { untilMs, timer: clock.timer(START_CHECK_MS, this.#resume) } : undefined;
+    return waits;
   }
 
   #waitsForFunctions({ command, args }: PendingCommand): boolean {

@@ -40,7 +40,7 @@ export class ReplyQueue {
   readonly writer: RespWriter;
   readonly #connection: BufferedConnection;
   readonly #deps: ReplyQueueDependencies;
-  readonly #ended: (pending: PendingCommand, hasFailed: boolean) => void;
+  readonly #ended: (pending: PendingCommand, error: string | undefined) => void;
   readonly #deferred = new DeferredReads();
   /** A ring that doubles when it is full. Its entries are reused. */
   #ring: Entry[] = [newEntry()];
@@ -61,6 +61,9 @@ export class ReplyQueue {
   #errorsBefore = 0;
   #lengthBefore = 0;
 
+  /** Set by `capture`. */
+  #captured: { readonly position: number; readonly take: (reply: Uint8Array) => void } | undefined;
+
   /** A list is partly written, so pushed messages wait in `#pushes`. */
   #isListOpen = false;
   #pushes: Uint8Array[] = [];
@@ -70,7 +73,7 @@ export class ReplyQueue {
   constructor(
     connection: BufferedConnection,
     deps: ReplyQueueDependencies,
-    ended: (pending: PendingCommand, hasFailed: boolean) => void,
+    ended: (pending: PendingCommand, error: string | undefined) => void,
   ) {
     this.#connection = connection;
     this.#deps = deps;
@@ -132,9 +135,14 @@ export class ReplyQueue {
     this.#entry(position).isSuppressed = mode !== "on";
   }
 
+  /** Passes the next reply at `position` to `take` instead of the client. The position then awaits another reply. */
+  capture(position: number, take: (reply: Uint8Array) => void): void {
+    this.#captured = { position, take };
+  }
+
   begin(position: number): RespWriter {
     if (this.#current !== undefined) assert(false, "a reply is begun while another one is being written");
-    const isNext = position === this.#head && this.#isWanted(position);
+    const isNext = position === this.#head && this.#isWanted(position) && this.#captured === undefined;
     const writer = isNext ? this.writer : this.#deps.scratchWriter(this.writer.protocolVersion);
     this.#current = writer;
     this.#errorsBefore = writer.errors;
@@ -151,6 +159,14 @@ export class ReplyQueue {
       return;
     }
     this.#current = undefined;
+    if (this.#captured?.position === position) {
+      const { take } = this.#captured;
+      const reply = this.#deps.scratch.copy();
+      this.#deps.scratch.reset();
+      this.#captured = undefined;
+      take(reply);
+      return;
+    }
     const entry = this.#entry(position);
     const { pending } = entry;
     const hasFailed = writer.errors > this.#errorsBefore;
@@ -168,7 +184,7 @@ export class ReplyQueue {
     }
     entry.onWritten = pending?.tracking?.replied.bind(undefined, hasFailed);
     if (position === this.#head) this.#advance();
-    if (pending !== undefined) this.#ended(pending, hasFailed);
+    if (pending !== undefined) this.#ended(pending, hasFailed ? writer.lastError : undefined);
     if (!this.#connection.isClosed) this.#connection.written();
   }
 
@@ -186,10 +202,11 @@ export class ReplyQueue {
 
   /** Replies with a list. A long one is written in steps, by `continueList`. */
   list(position: number, list: LongReply): void {
-    if (list.isShort || !this.#awaitsReply(position) || !this.#isWanted(position)) {
+    const isWhole = list.isShort || this.#captured?.position === position;
+    if (isWhole || !this.#awaitsReply(position) || !this.#isWanted(position)) {
       this.reserve(-list.reservedBytes);
       const writer = this.begin(position);
-      if (list.isShort) list.write(writer);
+      if (isWhole) while (!list.write(writer));
       this.end(position);
     } else {
       this.#entry(position).list = list;

@@ -74,6 +74,19 @@ test.each([
 });
 
 describe.each([THIS_PROGRAM, LEVEL_2])("at feature level $featureLevel", (program) => {
+  test("writes that span groups keep their order on a common key, however their requests are reordered", async () => {
+    const { port, handler } = await start({}, { shards: 2, program });
+    using client = await RespClient.connect(port);
+    handler.held = [];
+    const replies = client.pipeline(parse("MSET a 1 b 1; MSET c 1 d 1; MSET a 2 b 2"));
+    await waitFor(() => handler.held!.length >= 4);
+    const held = handler.held;
+    handler.held = undefined;
+    for (const request of held.reverse()) handler.release(request);
+    expect(await replies).toEqual(["+OK", "+OK", "+OK"]);
+    expect(await client.pipeline(parse("GET a; GET b"))).toEqual([bulk("2"), bulk("2")]);
+  });
+
   test("a random pipeline has the replies of its commands sent one by one", async () => {
     const random = seededRandom(testSeed("pipelines"));
     const pick = <Item>(items: readonly Item[]): Item => items[random.below(items.length)]!;

@@ -5,6 +5,7 @@ import { GroupQueue } from "./group-queue.ts";
 import type { PendingCommand } from "./pending-command.ts";
 import type { ReplyQueue } from "./reply-queue.ts";
 import { sizeOfStep } from "./step-size.ts";
+import { WrittenKeys } from "./written-keys.ts";
 
 /** A connection reads no further command while this many bytes wait in its queues. */
 const WAITING_BYTES_MAX = 2 * 1024 * 1024;
@@ -25,6 +26,8 @@ export class Scheduler {
   readonly #replies: ReplyQueue;
   readonly #direct: ConflictTracker;
   readonly #queued: ConflictTracker;
+  /** Of the direct writes to Raft groups. */
+  readonly #written = new WrittenKeys();
   /** By group. A queue exists while it has commands. */
   readonly #queues: (GroupQueue | undefined)[] = [];
   readonly #ready: GroupQueue[] = [];
@@ -81,7 +84,10 @@ export class Scheduler {
   /** Tracks a command that was sent directly and has not replied yet. */
   track(pending: PendingCommand): void {
     if (pending.access === "barrier") this.#barrier = pending;
-    else if (pending.access !== "none" && pending.access !== "afterWrites") this.#direct.add(pending);
+    else if (pending.access !== "none" && pending.access !== "afterWrites") {
+      this.#direct.add(pending);
+      if (this.#mayBeRetried(pending)) this.#written.add(pending);
+    }
   }
 
   enqueue(pending: PendingCommand): void {
@@ -114,8 +120,10 @@ export class Scheduler {
 
   replied(pending: PendingCommand): void {
     if (pending === this.#barrier) this.#barrier = undefined;
-    else if (pending.route === "direct") this.#direct.remove(pending);
-    else if (pending.route === "queued") {
+    else if (pending.route === "direct") {
+      this.#direct.remove(pending);
+      if (this.#mayBeRetried(pending)) this.#written.remove(pending);
+    } else if (pending.route === "queued") {
       this.#queued.remove(pending);
       const queue = this.#queues[pending.group!]!;
       queue.replied();
@@ -124,13 +132,16 @@ export class Scheduler {
     }
   }
 
-  /**
-   * A leader may reject one request and accept the next. If the responses are lost, the forwarder's retries reverse the two writes.
-   * Writes to several groups do not wait, because comparing their keys takes quadratic time in a bulk load.
-   */
+  /** A leader may reject one request and accept the next. If the responses are lost, the forwarder's retries reverse the two writes. */
   #mayOvertakeWrite(next: PendingCommand): boolean {
-    if (!next.writes || !this.#direct.hasWrites || this.#client.database?.mode === "quorum") return false;
-    return this.groupOf(next) !== SEVERAL_GROUPS && this.#direct.sharesKeyWith(next);
+    if (!this.#direct.hasWrites || !this.#mayBeRetried(next)) return false;
+    const areNamed = next.homeKey === undefined && next.key !== undefined && !this.#direct.hasUnnamed;
+    return areNamed ? this.#written.hasKeyOf(next) : this.#direct.sharesKeyWith(next);
+  }
+
+  /** The database changes only while no command is pending. */
+  #mayBeRetried(pending: PendingCommand): boolean {
+    return pending.writes && this.#client.database?.mode !== "quorum";
   }
 
   canQueue(pending: PendingCommand): boolean {

@@ -3,7 +3,7 @@
 import { encodeStep } from "../../../../protocol/call-codec.ts";
 import { ByteWriter } from "../../../../protocol/cbor.ts";
 import type { ClientResponse } from "../../../../protocol/messages.ts";
-import { fromUtf8, utf8 } from "../../../lib/bytes.ts";
+import { fromUtf8, nameOfBytes, utf8 } from "../../../lib/bytes.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
 import { errorText } from "../../../redis/errors.ts";
 import { keysFrom } from "../../../redis/key-specs.ts";
@@ -13,7 +13,7 @@ import { validateAtomicKeys } from "../commands/dispatch.ts";
 import { prepareCall } from "../commands/scripts.ts";
 import type { CommandRow } from "../commands/server-command.ts";
 import type { CommandContext } from "../context.ts";
-import { QueuedCommands } from "./queued-commands.ts";
+import { QueuedCommands, type WatchedKey } from "./queued-commands.ts";
 
 export const TRANSACTION_COMMANDS: readonly CommandRow[] = [
   {
@@ -108,14 +108,16 @@ function watch(context: CommandContext, args: Arguments, position: number): void
     return;
   }
   const { protocolVersion } = context;
-  const { database, watched } = context;
+  const { database } = context;
   const reply = (_id: number, response: ClientResponse): void => {
     if (response.kind !== "value" || response.value === undefined) {
       context.error(position, errorText(response));
       return;
     }
     const tokens = fromUtf8(response.value).split("\n");
-    for (const [i, key] of args.slice(1).entries()) watched.push({ database, key, token: utf8(tokens[i]!) });
+    if (!context.watched.every(hasToken)) forgetFailures(context, args.slice(1));
+    for (const [i, key] of args.slice(1).entries())
+      context.watched.push({ database, key, token: utf8(tokens[i]!) });
     context.simple(position, "OK");
   };
   const query = { key: args[1]!, ...encodeStep(new ByteWriter(), args), protocolVersion };
@@ -123,19 +125,40 @@ function watch(context: CommandContext, args: Arguments, position: number): void
   context.execute({ kind: "query", ...query, consistency: "lease" }, { reply }, 0);
 }
 
+function hasToken(watched: WatchedKey): watched is WatchedKey & { readonly token: Uint8Array } {
+  return watched.token !== undefined;
+}
+
+/** A successful WATCH replaces a failed one of the same key. */
+function forgetFailures(context: CommandContext, keys: readonly Uint8Array[]): void {
+  const names = new Set(keys.map(nameOfBytes));
+  context.watched = context.watched.filter(
+    ({ database, key, token }) =>
+      token !== undefined || database?.id !== context.database?.id || !names.has(nameOfBytes(key)),
+  );
+}
+
 function exec(context: CommandContext, _args: Arguments, position: number): void {
-  const { transaction, watched } = context;
+  const { transaction } = context;
   context.transaction = undefined;
   if (transaction === undefined) {
     context.error(position, "ERR EXEC without MULTI");
     return;
   }
+  const watched = context.watched.filter(hasToken);
+  const isGuarded = watched.length === context.watched.length;
   context.watched = [];
   if (transaction.isAborted) {
     context.error(position, "EXECABORT Transaction discarded because of previous errors.");
     return;
   }
-  if (transaction.commands.length === 0 && watched.length === 0) {
+  if (!isGuarded) {
+    context.begin(position).nullArray();
+    context.end(position);
+    return;
+  }
+  const forLeader = transaction.commands.filter(({ command }) => command.isTransactional);
+  if (forLeader.length === 0 && watched.length === 0) {
     context.begin(position).arrayHeader(0);
     context.end(position);
     return;
@@ -150,7 +173,7 @@ function exec(context: CommandContext, _args: Arguments, position: number): void
     return;
   }
   const scripts: Script[] = [];
-  const commands = transaction.commands.map(({ command, args }) => {
+  const commands = forLeader.map(({ command, args }) => {
     const prepared = prepareCall(context.server, command, args, scripts);
     // The leader reports an error in the reply of the command.
     return typeof prepared === "string" ? args : prepared;

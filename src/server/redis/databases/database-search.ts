@@ -16,9 +16,12 @@ export function findDatabase(
   name: Uint8Array,
   done: (found: FoundDatabase) => void,
 ): void {
-  const isDefault = parseInt64(name) === 0n || fromUtf8(name) === DEFAULT_KEYSPACE;
-  if (isDefault) done({ database: undefined });
+  if (isDefaultDatabase(name)) done({ database: undefined });
   else new DatabaseSearch(context, name, done);
+}
+
+export function isDefaultDatabase(name: Uint8Array): boolean {
+  return parseInt64(name) === 0n || fromUtf8(name) === DEFAULT_KEYSPACE;
 }
 
 /**

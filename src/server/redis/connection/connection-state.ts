@@ -1,0 +1,50 @@
+/**
+ * Protects the commands that set a connection's state from temporary failures. Redis has none for them, so clients pipeline further
+ * commands or ignore the error. Those commands would then run in the wrong database, as another user, or unguarded.
+ */
+import { INTERNAL_MESSAGE } from "../../../../protocol/single-command.ts";
+import { type Arguments, optionName } from "../../../redis/arguments.ts";
+import { type Command, commandIn } from "../../../redis/command.ts";
+import type { CommandContext, ServerContext } from "../context.ts";
+import { isDefaultDatabase } from "../databases/database-search.ts";
+import type { PendingCommand } from "./pending-command.ts";
+
+const SETS_STATE =
+  /^(select|auth|hello|multi|watch|read(only|write)|monitor|[ps]?subscribe|client\|(setname|setinfo|reply|tracking|caching))$/;
+
+/** The codes with which `errorText` reports that another attempt may succeed. */
+const TEMPORARY = /^(LOADING|CLUSTERDOWN|TRYAGAIN|TIMEOUT|MISCONF) /;
+
+/** Whether the command sets the connection's state, and needs something that the starting node does not know yet. */
+export function awaitsStart(
+  { access, isLoading }: ServerContext,
+  container: Command,
+  args: Arguments,
+): boolean {
+  if (!isLoading && access.areUsersKnown) return false;
+  const { name } = commandIn(container, args);
+  if (!SETS_STATE.test(name)) return false;
+  if (!access.areUsersKnown && (!access.isOpen || logsIn(name, args))) return true;
+  if (name === "select") return args.length === 2 && !isDefaultDatabase(args[1]!);
+  return name === "watch" || name === "client|tracking";
+}
+
+function logsIn(name: string, args: Arguments): boolean {
+  return name === "auth" || (name === "hello" && args.some((argument) => optionName(argument) === "AUTH"));
+}
+
+/** To be called when a command has failed. Keeps later commands from running without the state that it should have set. */
+export function guardState(
+  context: CommandContext,
+  { command, args }: Pick<PendingCommand, "command" | "args">,
+  error: string,
+): void {
+  if (!SETS_STATE.test(command.name) || !(TEMPORARY.test(error) || error.endsWith(INTERNAL_MESSAGE))) return;
+  if (command.name !== "watch") {
+    context.quit();
+    return;
+  }
+  // After a closed connection, a client could resend the rest of its transaction without WATCH.
+  const { database, watched } = context;
+  for (const key of args.slice(1)) watched.push({ database, key, token: undefined });
+}

@@ -1,0 +1,124 @@
+/**
+ * Commands in a MULTI block that concern the client's node or connection, such as CONFIG GET and CLIENT SETNAME. The leader executes the
+ * block without them. If it succeeds, the client's node runs them in order, and inserts their replies.
+ */
+import { fromUtf8, utf8 } from "../../../lib/bytes.ts";
+import { authorize, permissionError } from "../../../redis/admission.ts";
+import type { Command } from "../commands/server-command.ts";
+import type { Client } from "./client.ts";
+import type { QueuedCommand } from "./queued-commands.ts";
+import type { ReplyQueue } from "./reply-queue.ts";
+
+/** These change how later commands of the block run, although they are no barriers. */
+const AFFECTS_BLOCK = /^(client\|(reply|caching)|script\|flush)$/;
+
+/** Whether the command can run after the rest of its block. A barrier uses the data, or changes how the connection works. */
+export function isLocalInMulti({ name, row, access, isTransactional }: Command): boolean {
+  if (isTransactional || row.flags.includes("no_multi") || AFFECTS_BLOCK.test(name)) return false;
+  return access !== "barrier" || name === "waitaof";
+}
+
+/** Builds the reply to the EXEC of a block with local commands. No other command of the connection is pending meanwhile. */
+export class MixedBlock {
+  readonly #client: Client;
+  readonly #replies: ReplyQueue;
+  readonly #commands: readonly QueuedCommand[];
+  readonly #position: number;
+  readonly #run: (command: QueuedCommand) => void;
+  /** One for each command so far. */
+  readonly #results: Uint8Array[] = [];
+  #reservedBytes = 0;
+  /** The leader's replies that are not among the results yet. */
+  #rest: Uint8Array = new Uint8Array(0);
+
+  /** Takes over the reply that EXEC writes at `position`. `run` starts a command, which replies there too. */
+  constructor(
+    client: Client,
+    replies: ReplyQueue,
+    commands: readonly QueuedCommand[],
+    position: number,
+    run: (command: QueuedCommand) => void,
+  ) {
+    this.#client = client;
+    this.#replies = replies;
+    this.#commands = commands;
+    this.#position = position;
+    this.#run = run;
+    replies.capture(position, (reply) => this.#executed(reply));
+  }
+
+  #executed(reply: Uint8Array): void {
+    if (reply[0] === ARRAY && reply[1] !== MINUS) {
+      this.#rest = reply.subarray(reply.indexOf(LF) + 1);
+      this.#client.server.later(this.#continue);
+      return;
+    }
+    this.#replies.begin(this.#position).raw(reply);
+    this.#replies.end(this.#position);
+  }
+
+  readonly #continue = (): void => {
+    while (this.#results.length < this.#commands.length) {
+      const next = this.#commands[this.#results.length]!;
+      if (!next.command.isTransactional) {
+        this.#start(next);
+        return;
+      }
+      const length = lengthOfReply(this.#rest);
+      this.#results.push(this.#rest.subarray(0, length));
+      this.#rest = this.#rest.subarray(length);
+    }
+    this.#replies.reserve(-this.#reservedBytes);
+    const writer = this.#replies.begin(this.#position);
+    writer.arrayHeader(this.#results.length);
+    for (const result of this.#results) writer.append(result);
+    this.#replies.end(this.#position);
+  };
+
+  #start(next: QueuedCommand): void {
+    const client = this.#client;
+    const { access, times } = client.server;
+    const startedMs = times.startMs();
+    this.#replies.capture(this.#position, (reply) => {
+      times.answered(next.command, next.args, client, startedMs, reply[0] === MINUS);
+      this.#keep(reply);
+    });
+    // The user may have lost the permission since the command was queued.
+    const user = client.identity.user ?? "";
+    const missing = access.isOpen
+      ? undefined
+      : authorize(access.permissionsOf(user), next.command, next.args);
+    if (missing === undefined) this.#run(next);
+    else {
+      access.note({ ...missing, user, client: client.remote, info: client.describe(), context: "multi" });
+      client.error(this.#position, permissionError(missing, user));
+    }
+  }
+
+  #keep(reply: Uint8Array): void {
+    const hasRoom = this.#replies.reserve(reply.length);
+    if (hasRoom) this.#reservedBytes += reply.length;
+    else this.#replies.reserve(-reply.length);
+    this.#results.push(hasRoom ? reply : utf8(`-${this.#client.tooManyBytes}\r\n`));
+    this.#client.server.later(this.#continue);
+  }
+}
+
+const LF = 0x0a;
+const ARRAY = 0x2a;
+const MINUS = 0x2d;
+
+/** The length of the RESP2 or RESP3 reply with which `bytes` begin. It must be complete. */
+function lengthOfReply(bytes: Uint8Array): number {
+  let at = 0;
+  for (let missing = 1; missing > 0; missing--) {
+    const type = String.fromCharCode(bytes[at]!);
+    const next = bytes.indexOf(LF, at) + 1;
+    const count = "$=!*~%".includes(type) ? Number(fromUtf8(bytes.subarray(at + 1, next - 2))) : -1;
+    at = next;
+    if (count < 0) continue;
+    if ("$=!".includes(type)) at += count + 2;
+    else missing += type === "%" ? 2 * count : count;
+  }
+  return at;
+}
