@@ -1,6 +1,7 @@
 import { afterAll, describe, expect, setDefaultTimeout, test } from "bun:test";
 import { readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { RowWriter, type SnapshotRow } from "../../protocol/backup-rows.ts";
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from "../../protocol/limits.ts";
 import { findBackup } from "../../src/backup/format/backups.ts";
 import { leaderlessRecords, snapshotRows } from "../../src/backup/format/reader.ts";
@@ -202,6 +203,35 @@ describe("a target that is used again", () => {
     await takeBackup(client, store);
     await expect(takeBackup(other.client, store)).rejects.toMatchObject({ code: "OTHER_CLUSTER" });
   });
+});
+
+test("verification finds any missing page of a collection, although the checksums are right", async () => {
+  await using own = await startNode();
+  using store = new TestStore();
+  const { client } = own;
+  const elements = Array.from({ length: 200 }, (_, n) => `${n}`.padEnd(n % 50 === 0 ? 3000 : 100));
+  await client.command(["RPUSH", "{a}list", ...elements]);
+  await client.command([
+    "ZADD",
+    "{a}zset",
+    ...elements.slice(0, 20).flatMap((text) => [1, text.padEnd(300)]),
+  ]);
+  await client.command(["HSET", "{a}hash", "field", "v".repeat(100_000)]);
+  const backup = await takeBackup(client, store);
+  const { files, manifest } = backup;
+  const group = manifest.groups.reduce((a, b) => (a.file.bytes > b.file.bytes ? a : b));
+  const rows = (await Array.fromAsync(snapshotRows(backup, group))).flat();
+  const verifyWithout = async (lost: SnapshotRow | undefined) => {
+    const writer = new RowWriter();
+    for (const row of rows) if (row !== lost) writer.add(row);
+    const file = await files.write(group.file.name, [writer.take()]);
+    return verifyBackup({ ...backup, manifest: { ...manifest, groups: [{ ...group, file }] } });
+  };
+  expect((await verifyWithout(undefined)).keys).toBe(3);
+  const pages = rows.filter(({ kind }) => kind === "page");
+  expect(pages.length).toBeGreaterThan(40);
+  for (const page of pages)
+    await expect(verifyWithout(page)).rejects.toThrow("lacks a valid page of the collection");
 });
 
 test("verification finds changed bytes, and cut, missing or swapped files", async () => {

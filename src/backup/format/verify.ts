@@ -1,7 +1,9 @@
 import { DEFAULT_KEYSPACE, type KeyspaceId, keyspaceId } from "../../../protocol/ids.ts";
+import { damaged } from "../store/store.ts";
 import type { Backup } from "./backups.ts";
 import type { ArchivedEffects } from "./blocks.ts";
 import type { Catalog } from "./catalog.ts";
+import { PageCheck } from "./page-check.ts";
 import { archivedChanges, leaderlessRecords, type OnBytes, snapshotRows } from "./reader.ts";
 
 export interface BackupReport {
@@ -41,8 +43,17 @@ export async function verifyBackup(backup: Backup, onBytes?: OnBytes): Promise<B
   const live = new Set<KeyspaceId | undefined>([undefined, ...catalog.keyspaces.live.map(({ id }) => id)]);
   let keys = 0;
   for (const group of groups) {
-    for await (const rows of snapshotRows(backup, group, onBytes))
-      for (const row of rows) if (row.kind === "value" && live.has(row.keyspace)) keys++;
+    const pages = new PageCheck((finding) => {
+      throw damaged(backup.files.store, group.file.name, finding);
+    });
+    for await (const rows of snapshotRows(backup, group, onBytes)) {
+      for (const row of rows) {
+        if (!live.has(row.keyspace)) continue;
+        if (row.kind === "value") keys++;
+        pages.add(row);
+      }
+    }
+    pages.finish();
   }
   for (const saved of leaderless)
     for await (const { records } of leaderlessRecords(backup, saved, onBytes)) keys += records.length;

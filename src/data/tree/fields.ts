@@ -40,9 +40,13 @@ export function encodeValue(pages: PageCache, value: Uint8Array): Uint8Array {
 
 /** The content of the field at the offset `at`, without its first `skip` bytes. Later edits do not change it. */
 export function readField(pages: PageCache, page: Page, at: number, skip = 0): Uint8Array {
-  const end = page.endOfField(at);
-  if (!page.isOverflow(at)) return page.copy(at + FIELD_HEADER_BYTES + skip, end);
-  return pages.loadOverflow(readUint(page.bytes, end - REFERENCE_BYTES, NUMBER_BYTES)).subarray(skip);
+  if (!page.isOverflow(at)) return page.copy(at + FIELD_HEADER_BYTES + skip, page.endOfField(at));
+  return pages.loadOverflow(overflowPageOf(page, at)).subarray(skip);
+}
+
+/** The number of the page that the overflow field at the offset `at` refers to. */
+export function overflowPageOf(page: Page, at: number): number {
+  return readUint(page.bytes, page.endOfField(at) - REFERENCE_BYTES, NUMBER_BYTES);
 }
 
 /** Receives borrowed bytes, as a reply does. */
