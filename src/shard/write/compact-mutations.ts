@@ -1,3 +1,4 @@
+import type { ShardId } from "../../../protocol/ids.ts";
 import { isKeyMutation, type Mutation } from "../../../protocol/mutations.ts";
 import { SPLICE_BYTES } from "../../data/tree/page.ts";
 import { nameOfBytes } from "../../lib/bytes.ts";
@@ -10,8 +11,11 @@ export function compactMutations(mutations: readonly Mutation[]): readonly Mutat
   const kept = [...mutations];
   /** By key: the index of its last put or delete. */
   const overwriting = new Map<string, number>();
+  /** By shard: the index of its next `clear`. */
+  const clears = new Map<ShardId, number>();
   for (let i = kept.length - 1; i >= 0; i--) {
     const mutation = kept[i]!;
+    if (mutation.kind === "clear") clears.set(mutation.shard, i);
     if (!isKeyMutation(mutation)) continue;
     const { kind, shard, keyspace, key, event } = mutation;
     const name = nameOfBytes(key);
@@ -21,7 +25,8 @@ export function compactMutations(mutations: readonly Mutation[]): readonly Mutat
       continue;
     }
     kept[i] = { kind: "notify", shard, keyspace, key, event };
-    if ("indexedDeadline" in mutation)
+    // The last mutation replaces the row of the expiry index instead, unless a `clear` in between deletes that row.
+    if ("indexedDeadline" in mutation && last < (clears.get(shard) ?? kept.length))
       kept[last] = { ...kept[last], indexedDeadline: mutation.indexedDeadline } as Mutation;
   }
   return kept;
