@@ -25,6 +25,11 @@ const DELIMITERS = [",", ";", "\t", "|"];
 const HEADER_LINES_MAX = 50;
 const HEADER_CHARACTERS_MAX = 64 * 1024;
 const ROW_BYTES_MAX = 4 * VALUE_BYTES_MAX;
+/** As many as a spreadsheet has columns. Further delimiters count as text, so that the limit of a row applies to them. */
+const EXTRA_CELLS_MAX = 16_384;
+/** The label of a row that a spreadsheet adds below the data. */
+const TOTALS =
+  /^\s*(?:(?:grand |sub-?)?totals?|sum|summe|gesamt|gesamtergebnis|totale|totaal|somme)\s*:?\s*$/i;
 const OPEN_QUOTE = "a quoted cell does not end; close it, and write a quote within it twice";
 
 /** Names match whatever their letter case, and the spaces around them. */
@@ -105,6 +110,7 @@ async function* readRows(
   const items: Item[] = [];
   let line = header.line + 1;
   let hasSpacedKey = false;
+  let last: { readonly cells: readonly string[]; readonly line: number } | undefined;
   let failure: JobError | undefined;
   const parser = new Parser({
     delimiter: header.delimiter,
@@ -114,6 +120,7 @@ async function* readRows(
     // Many programs leave a quote as it is in a cell that does not begin with one.
     relax_quotes: true,
     max_record_size: ROW_BYTES_MAX,
+    ignore_last_delimiters: header.names.length + EXTRA_CELLS_MAX,
     raw: true,
     on_record: (row) => {
       const { record, raw } = row as unknown as { record: string[]; raw: string };
@@ -121,6 +128,7 @@ async function* readRows(
       if (failure !== undefined) return null;
       const item = itemOf(record, header, line);
       if (item !== undefined) items.push(item);
+      if (item?.kind === "key") last = { cells: record, line };
       if (!hasSpacedKey && item?.kind === "key" && /^\s|\s$/.test(record[header.keyAt]!)) {
         hasSpacedKey = true;
         job.warn(`line ${line}: the key begins or ends with a space; spaces are kept, also in later keys`);
@@ -142,6 +150,10 @@ async function* readRows(
   };
   for await (const piece of pieces) yield await feed(piece);
   yield await feed();
+  if (last !== undefined && [0, header.keyAt].some((at) => TOTALS.test(last!.cells[at]!)))
+    job.warn(
+      `line ${last.line}: the last row looks like a row of totals, but is imported as the key "${shorten(last.cells[header.keyAt]!)}"`,
+    );
 }
 
 /** The lenient parser ends an unclosed cell at the next quote, which may be many rows later. It then keeps the opening quote. */

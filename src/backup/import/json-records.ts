@@ -8,6 +8,7 @@ import { type Collection, type Item, type KeyItem, Refusal, type Value } from ".
 import { type Job, JobError } from "../job.ts";
 import { plainName } from "./csv.ts";
 import { JsonFields } from "./json-fields.ts";
+import { Oversized } from "./json-size.ts";
 import { arrayOf, bytesOf, collectionOf, DEPTHS, integerOf, unexpected } from "./json-values.ts";
 import type { Batch, SourceOptions } from "./source.ts";
 import { badInput } from "./text-file.ts";
@@ -103,7 +104,15 @@ export class RecordReader {
     const type = own("type") === undefined ? "string" : typeOf(fields);
     const deadline = own("expiresatms");
     const isContinued = type !== "string" && own("more") === true;
-    const content = isContinued ? undefined : fields.exact(this.#valueField, type);
+    const keyspace = keyspaceOf(own("keyspace"));
+    const key = bytesOf(fields.exact(this.#keyField, "string"));
+    let content: unknown;
+    try {
+      if (!isContinued) content = fields.exact(this.#valueField, type);
+    } catch (error) {
+      if (!(error instanceof Oversized)) throw error;
+      return { kind: "refused", keyspace, key, line: this.#line, reason: error.message };
+    }
     let value: Value;
     if (isContinued) value = { type: "parts", parts: this.#parts(fields, type) };
     else
@@ -111,8 +120,8 @@ export class RecordReader {
         type === "string" ? { type, bytes: bytesOf(content) } : collectionOf(type, content, own("stream"));
     const item: KeyItem = {
       kind: "key",
-      keyspace: keyspaceOf(own("keyspace")),
-      key: bytesOf(fields.exact(this.#keyField, "string")),
+      keyspace,
+      key,
       value,
       expiresAtMs: deadline === undefined ? undefined : integerOf(deadline),
       siblings:

@@ -18,7 +18,7 @@ export const DEPTHS: Readonly<Record<string, number>> = {
   stream: 3,
 };
 
-const BASE64 = /^\{\s*"base64"\s*:\s*"[^"]*"\s*\}$/;
+export const BASE64 = /^\{\s*"base64"\s*:\s*"[^"]*"\s*\}$/;
 
 /** Whether a parsed value is the same as its `exactValue`, which is slower. */
 export function isExact(value: unknown, depth: number, hasScores = false): boolean {

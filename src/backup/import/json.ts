@@ -1,15 +1,17 @@
 /** JSON Lines, and JSON with an array of records or an object of keys. The content tells them apart, and all are read piece by piece. */
 import { shorten } from "../../lib/printable-text.ts";
 import { type Item, Refusal } from "../items.ts";
+import type { Job } from "../job.ts";
+import { plainName } from "./csv.ts";
 import { type JsonRecord, RecordReader } from "./json-records.ts";
+import { longValuesOf, Oversized, refuseOversized } from "./json-size.ts";
 import { fieldOf, MemberScanner } from "./json-text.ts";
 import { bytesOf, exactValue } from "./json-values.ts";
-import type { Batch, Source } from "./source.ts";
+import type { Batch, Source, SourceOptions } from "./source.ts";
 import { badInput, lineBreaksIn, peek, RECORD_CHARACTERS_MAX, readText, startingWith } from "./text-file.ts";
 
 const START_CHARACTERS = 16 * 1024 * 1024;
 const TOO_LONG = `the record has more than ${RECORD_CHARACTERS_MAX} characters`;
-const SECOND_LINE = /\S[ \t]*[\r\n]\s*\S/;
 /** A line that is a whole object, followed by another line. */
 const LINES = /^\s*\{[^\r\n]*\}[ \t]*[\r\n]\s*\{/;
 
@@ -18,17 +20,42 @@ export function jsonSource(format: "json" | "jsonl"): Source {
   return async function* (path, job, options) {
     const file = readText(path, job, options.encoding);
     try {
-      const start = await peek(file, (text) => text.length >= START_CHARACTERS || SECOND_LINE.test(text));
+      const start = await peek(file, (text) => text.length >= START_CHARACTERS || hasSecondLine(text));
       if (start.trim() === "") throw badInput(1, "the file is empty");
       const pieces = startingWith(start, file);
       if (/^\s*\[/.test(start)) yield* new RecordReader(job, membersOfFile(pieces), options).batches();
-      else if (format === "json" && !LINES.test(start))
-        for await (const page of membersOfFile(pieces)) yield keysOf(page);
+      else if (format === "json" && !LINES.test(start)) yield* keysOfObject(pieces, job, options);
       else yield* new RecordReader(job, linesOf(pieces), options).batches();
     } finally {
       await file.return();
     }
   };
+}
+
+/** The search for a line break comes first, because it is far faster on a long line. */
+function hasSecondLine(text: string): boolean {
+  return (text.includes("\n") || text.includes("\r")) && /\S[ \t]*[\r\n]\s*\S/.test(text);
+}
+
+/** Each field of the file's one object is a key. Warns if the user has probably meant something else. */
+async function* keysOfObject(
+  pieces: AsyncIterable<string>,
+  job: Job,
+  { keyColumn, valueColumn }: SourceOptions,
+): AsyncGenerator<Batch, void> {
+  const hasColumns = keyColumn !== undefined || valueColumn !== undefined;
+  if (hasColumns)
+    job.warn(
+      "the file is one object, so each of its fields becomes a key, and --key-column and --value-column are ignored; to import records, make their array the whole file",
+    );
+  const unseen = new Set(hasColumns ? [] : ["key", "value"]);
+  const noteName = (name: string): void => {
+    if (unseen.size > 0 && unseen.delete(plainName(name)) && unseen.size === 0)
+      job.warn(
+        'the file is one object, so its fields "key" and "value" become two keys; to import it as one record, put it between [ and ]',
+      );
+  };
+  for await (const page of membersOfFile(pieces)) yield keysOf(page, noteName);
 }
 
 async function* linesOf(pieces: AsyncIterable<string>): AsyncGenerator<JsonRecord[], void> {
@@ -94,19 +121,24 @@ async function* membersOfFile(pieces: AsyncIterable<string>): AsyncGenerator<Jso
     throw badInput(pass(rest), "the file ends before this value, or the outermost bracket, is closed");
 }
 
-function* keysOf(members: readonly JsonRecord[]): Batch {
+function* keysOf(members: readonly JsonRecord[], noteName: (name: string) => void): Batch {
   for (const { json, line } of members) {
+    const object = `{${json}}`;
     try {
-      JSON.parse(`{${json}}`);
+      for (const long of longValuesOf(object)) refuseOversized(long.json, 0);
+      JSON.parse(object);
     } catch (error) {
-      throw badInput(line, shorten((error as Error).message));
+      if (!(error instanceof Oversized)) throw badInput(line, shorten((error as Error).message));
+      yield { kind: "refused", line, reason: error.message };
+      continue;
     }
-    yield keyOf(json, line);
+    const [name, value] = fieldOf(json);
+    noteName(name);
+    yield keyOf(name, value, line);
   }
 }
 
-function keyOf(member: string, line: number): Item {
-  const [name, json] = fieldOf(member);
+function keyOf(name: string, json: string, line: number): Item {
   try {
     const key = bytesOf(name);
     return {

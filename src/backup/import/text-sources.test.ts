@@ -1,8 +1,9 @@
-import { afterAll, describe, expect, test } from "bun:test";
+import { afterAll, describe, expect, spyOn, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import fc from "fast-check";
+import { VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
 import { testSeed } from "../../../test/support/seed.ts";
 import { testJob } from "../../../test/support/test-job.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
@@ -83,6 +84,22 @@ describe("CSV", () => {
     ]);
   });
 
+  test("a last row of totals is imported with a notice", async () => {
+    expect(await read("csv", "key,value\na,1\nTotal,\n,\n")).toEqual({
+      found: [
+        ["a", "1"],
+        ["Total", ""],
+      ],
+      warnings: [expect.stringMatching(/^line 3: .*row of totals.*"Total"/)],
+    });
+    expect((await read("csv", "key,value\ntotal,1\na,2\n")).warnings).toEqual([]);
+  });
+
+  test("a row of very many delimiters does not become as many cells", async () => {
+    const { found } = await read("csv", `key,value\na,1${",".repeat(100_000)}x\nb,2${",".repeat(16_000)}\n`);
+    expect(found).toEqual([expect.stringMatching(/^2: the row has 16386 cells/), ["b", "2"]]);
+  });
+
   test("random cells keep their text", async () => {
     const cell = fc.oneof(
       fc.string({ unit: "binary" }),
@@ -150,6 +167,50 @@ describe("JSON", () => {
       found: [["7", "Ada"]],
       warnings: ['line 1: the field "type" is not imported'],
     });
+  });
+
+  test("one object is a map of keys, with a warning if it looks like records", async () => {
+    const users = '[{"id":"u1","name":"Ada"}]';
+    expect(await read("json", `{"users":${users}}`, { keyColumn: "id", valueColumn: "name" })).toEqual({
+      found: [["users", users]],
+      warnings: [expect.stringContaining("--key-column and --value-column are ignored")],
+    });
+    expect(await read("json", '{"Key":"greeting","value":"hello"}')).toEqual({
+      found: [
+        ["Key", "greeting"],
+        ["value", "hello"],
+      ],
+      warnings: [expect.stringContaining("as one record")],
+    });
+    expect((await read("json", '{"key":"a","other":"b"}')).warnings).toEqual([]);
+  });
+
+  const oversized = `[${"[],".repeat(VALUE_BYTES_MAX / 3 + 1)}[]]`;
+  const next = '{"key":"b","value":"1"}';
+  test.each([
+    ["jsonl", `{"key":"a","value":${oversized}}\n${next}`, "the value has more than"],
+    ["jsonl", `{"key":"a","value":{"f":${oversized}},"type":"hash"}\n${next}`, "an element has more than"],
+    ["json", `[${oversized},${next}]`, "expected an object"],
+    ["json", `{"a":${oversized},"b":1}`, "the value has more than"],
+  ])("an oversized record is refused without being parsed (%#)", async (format, content, reason) => {
+    using parse = spyOn(JSON, "parse");
+    expect((await read(format, content)).found).toEqual([
+      expect.stringContaining(`1: ${reason}`),
+      ["b", "1"],
+    ]);
+    expect(Math.max(...parse.mock.calls.map(([text]) => text.length))).toBeLessThan(1000);
+  });
+
+  test("a long record is imported if its values are not too long", async () => {
+    const half = "x".repeat(VALUE_BYTES_MAX / 2);
+    const lines = [
+      `{"key":"padded","value":[1,${" ".repeat(VALUE_BYTES_MAX)}2],"unused":${oversized}}`,
+      `{"key":"list","value":[1.0,"${half}","${half}"],"type":"list"}`,
+    ];
+    expect((await read("jsonl", lines.join("\n"))).found).toEqual([
+      ["padded", "[1,2]"],
+      ["list", ["1.0"]],
+    ]);
   });
 
   test("a bad record is refused with its line, and the next one is read", async () => {
