@@ -12,6 +12,7 @@ import { follow } from "../../src/backup/take/follow.ts";
 import { lookOf } from "../../src/cli/terminal.ts";
 import { connect } from "../../src/client/client.ts";
 import { Client } from "../../src/client/cluster-client.ts";
+import { FlotillaError } from "../../src/client/errors.ts";
 import { FileError } from "../../src/env/env.ts";
 import { openTarget, TestStore, takeBackup } from "../support/backups.ts";
 import { cli } from "../support/cli.ts";
@@ -112,6 +113,43 @@ test("a lost file of changes leaves the times before it, and a damaged snapshot 
   const restored = await restore(store, copy.client, testJob(), { untilMs: older.fromMs });
   expect(restored.backup).toBe(older.manifest.id);
 });
+
+test("a restore that replays writes says how many keys result", async () => {
+  await using original = await startCluster();
+  await using copy = await startCluster();
+  using store = new TestStore();
+  await original.client.createKeyspace("orders");
+  const following = await startFollowing(original.client, store);
+  await untilCurrent(store);
+  for (const key of ["a", "a", "b", "c"]) await original.client.put(key, "value");
+  await original.client.delete("b");
+  await (await original.client.keyspace("orders")).put("a", "value");
+  await following.stop();
+  const { output } = await cli([copy.address], "restore", store.location);
+  expect(output).toMatch(/0 keys in the snapshot, 6 later writes.*; the cluster now has 3 keys/);
+});
+
+test.each(["check", "begin"])(
+  "a cluster that refuses the step %s is unchanged, also if the request was sent twice",
+  async (step) => {
+    await using cluster = await startCluster();
+    using store = new TestStore();
+    await takeBackup(cluster.client, store);
+    const runner = Client.runnerOf(cluster.client);
+    const run = runner.run.bind(runner);
+    runner.run = ((...args: Parameters<typeof run>) =>
+      "step" in args[0] && args[0].step === step
+        ? Promise.reject(
+            new FlotillaError("BAD_REQUEST", "the cluster has keys; it may have happened", "unknown"),
+          )
+        : run(...args)) as typeof run;
+    await expect(restore(store, cluster.client, testJob())).rejects.toMatchObject({
+      message: "the cluster has keys; nothing was changed",
+      outcome: "notDone",
+    });
+    await cluster.client.put("key", "the cluster is open");
+  },
+);
 
 test("a wrong source or time gets one line that says what is wrong", async () => {
   await using cluster = await startCluster();

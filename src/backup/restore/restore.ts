@@ -2,6 +2,7 @@
 import { FUNCTION_LEASE_MS } from "../../../protocol/function-libraries.ts";
 import type { RestoreCatalog } from "../../../protocol/messages.ts";
 import { Client } from "../../client/cluster-client.ts";
+import { FlotillaError, outcomeInWords } from "../../client/errors.ts";
 import { DEFAULT_USER, DEFAULT_USER_NAME } from "../../security/user.ts";
 import { type Backup, formatTime } from "../format/backups.ts";
 import type { Catalog } from "../format/catalog.ts";
@@ -14,7 +15,7 @@ import { sendChanges, sendRecords, sendSnapshots, type Transfer } from "./send-d
 import { RestoreTarget } from "./target.ts";
 
 export interface RestoreOptions {
-  /** A log time. A flush or a drop at exactly this time is left out. Default: everything that the newest backup has. */
+  /** A log time. A flush or a drop at exactly this time is left out. Default: the latest time that a backup covers. */
   readonly untilMs?: number | undefined;
   readonly skipsUsers?: boolean;
   /** Asked after warnings, before anything is written. */
@@ -45,13 +46,15 @@ export async function restore(
   const target = new RestoreTarget(Client.runnerOf(client), job);
   const { backup, report, catalog, locksOut } = await prepare(source, client, target, job, options).catch(
     (cause: unknown) => {
-      if (!(cause instanceof JobError)) throw cause;
-      throw new JobError(cause.code, cause.message, { cause, outcome: "notDone" });
+      throw withoutEffect(cause);
     },
   );
 
   const onBytes = beginReading(job, backup, "restoring");
-  const sender = new MutationSender(target, await target.begin(catalog, report.revisionMax));
+  const groups = await target.begin(catalog, report.revisionMax).catch((cause: unknown) => {
+    throw cause instanceof FlotillaError && cause.code === "BAD_REQUEST" ? withoutEffect(cause) : cause;
+  });
+  const sender = new MutationSender(target, groups);
   const live = new Set([undefined, ...catalog.keyspaces.map(({ id }) => id)]);
   const counts = await fill({ backup, live, onBytes }, target, sender, catalog, untilMs).catch(
     (error: unknown) => {
@@ -178,6 +181,15 @@ async function warningsAbout(
       );
   }
   return warnings;
+}
+
+/** Marks the failure of a step that has changed nothing. The client reports an unknown outcome for any request that it had to send again. */
+function withoutEffect(cause: unknown): unknown {
+  if (cause instanceof JobError)
+    return new JobError(cause.code, cause.message, { cause, outcome: "notDone" });
+  if (!(cause instanceof FlotillaError)) return cause;
+  const message = cause.message.replace(outcomeInWords("unknown"), outcomeInWords("notDone"));
+  return new FlotillaError(cause.code, message, "notDone", { cause });
 }
 
 /** Adds what the operator can do now. */

@@ -1,4 +1,5 @@
 import { formatTime } from "../../backup/format/backups.ts";
+import { countKeys } from "../../backup/restore/count-keys.ts";
 import { abandonRestore, type RestoreResult, restore } from "../../backup/restore/restore.ts";
 import { parseTime } from "../../backup/restore/until.ts";
 import { openStore } from "../../backup/store/open-store.ts";
@@ -43,9 +44,9 @@ function planRestore(source: Uint8Array | undefined, options: Options): JobActio
       const store = openStore(fromUtf8(source), context.variables, context);
       const ask = options.yes === undefined ? context.ask : undefined;
       const confirm = ask && (() => isConfirmed(ask, "Continue?"));
-      return restoredReply(
-        await restore(store, await context.connect(), context, { untilMs, skipsUsers, confirm }),
-      );
+      const client = await context.connect();
+      const result = await restore(store, client, context, { untilMs, skipsUsers, confirm });
+      return restoredReply(result, result.writes === 0 ? undefined : await countKeys(context, client));
     },
   };
 }
@@ -72,7 +73,7 @@ function untilOf(text: Uint8Array): number {
   );
 }
 
-function restoredReply({ untilMs, ...result }: RestoreResult): Reply {
+function restoredReply({ untilMs, ...result }: RestoreResult, keysAfterWrites: number | undefined): Reply {
   const until = formatTime(untilMs);
   const parts = [
     `${counted(result.keys, "key")} in the snapshot`,
@@ -85,8 +86,11 @@ function restoredReply({ untilMs, ...result }: RestoreResult): Reply {
       ] as const
     ).flatMap(([count, noun, plural]) => (count === 0 ? [] : counted(count, noun, plural))),
   ];
-  return textReply(true, `restored backup ${result.backup} as of ${until}: ${parts.join(", ")}`, {
+  const total =
+    keysAfterWrites === undefined ? "" : `; the cluster now has ${counted(keysAfterWrites, "key")}`;
+  return textReply(true, `restored backup ${result.backup} as of ${until}: ${parts.join(", ")}${total}`, {
     ...result,
+    keysAfterWrites,
     until,
   });
 }
