@@ -1,18 +1,20 @@
-/** Released libraries meet collections, and today's scans with types meet released nodes. */
+/** Libraries before 0.3.0 meet collections, and today's scans with types meet the nodes of those versions. */
 import { describe, expect, test } from "bun:test";
 import { join } from "node:path";
 import type { connect } from "../../src/client/client.ts";
 import { fromUtf8 } from "../../src/lib/bytes.ts";
 import { RespClient } from "../support/server/resp-client.ts";
 import { serverPerTest } from "../support/server/test-server.ts";
-import { releasedSources } from "./earlier-release.ts";
+import { RELEASES, releasedSources } from "./earlier-release.ts";
 import { ReleasedCluster } from "./released-cluster.ts";
 import { unpackReleased } from "./released-data.ts";
 
 const startServer = serverPerTest();
 const keyOf = ({ key }: { readonly key: Uint8Array }): string => fromUtf8(key);
 
-describe.each(await releasedSources())("$version", ({ commit, root, main, featureLevel }) => {
+const sources = await releasedSources(RELEASES.filter(({ featureLevel }) => featureLevel < 3));
+
+describe.each(sources)("$version", ({ commit, root, main, featureLevel }) => {
   test("its library skips a long run of collections, and cannot read one", async () => {
     const { port } = await startServer();
     using redis = await RespClient.connect(port);

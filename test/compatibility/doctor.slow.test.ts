@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { doctorReply } from "../../src/cli/commands/doctor.ts";
+import { diagnose } from "../../src/health/health.ts";
 import { eventually } from "../support/eventually.ts";
 import { releasedSources } from "./earlier-release.ts";
 import { ReleasedCluster } from "./released-cluster.ts";
@@ -22,8 +23,33 @@ test.each(await releasedSources())(
         if (!text.includes("nodes: ok\nredundancy: ok")) throw new Error(text);
         return text;
       });
-    expect(await report()).toMatch(/n1: does not report its free space.*versions: ok/s);
+    const before = await report();
+    expect(before).toContain("versions: ok");
+    expect(before.includes("n1: does not report its free space")).toBe(featureLevel < 3);
     await nodes.upgrade(0);
     expect(await report()).toMatch(/versions: warning\n.*waits for n2 .*n3/);
   },
 );
+
+test("doctor warns about upgraded nodes that have users but require no login", async () => {
+  using data = await unpackReleased("1c71804");
+  await using nodes = new ReleasedCluster(join(data.directory, "killed"), {
+    basePort: 17431,
+    hasSecret: true,
+  });
+  await nodes.start();
+  const client = await nodes.connect();
+  const access = async () =>
+    diagnose(await client.status(), Date.now()).checks.find(({ name }) => name === "access")!;
+  const { findings } = await eventually("all nodes are reported", 30_000, async () => {
+    const check = await access();
+    return check.findings.length === 3 && check;
+  });
+  for (const finding of findings)
+    expect(finding).toMatchObject({
+      severity: "warning",
+      cause: expect.stringContaining("the cluster has users"),
+    });
+  await client.deleteUser("shop");
+  await eventually("the warning ends", 30_000, async () => (await access()).health === "ok");
+}, 60_000);

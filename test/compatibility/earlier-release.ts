@@ -20,6 +20,13 @@ export const RELEASES = [
     nodeFile: "src/bin/node.ts",
     redisCasesFile: "test/support/server/redis-cases.ts",
   },
+  {
+    version: "0.3.0",
+    commit: "f69d13a",
+    featureLevel: 3,
+    nodeFile: "src/bin/node.ts",
+    redisCasesFile: "test/support/server/redis-cases.ts",
+  },
 ] as const;
 
 export type Release = (typeof RELEASES)[number];

@@ -21,13 +21,18 @@ test.each(Object.entries(released))("the entry point %s still exports every name
   expect(names.filter((name) => !found.includes(name))).toEqual([]);
 });
 
-describe("programs for 6f59d9b", () => {
+describe("programs for released versions", () => {
   const cluster = sharedCluster({ nodes: 1, shards: 4 });
 
   test("with the client library", async () => {
     expect(
       await runProgram(project.packageDirectory, "client.ts", [cluster().nodes[0]!.address, "program-"]),
     ).toEqual(SUCCESS);
+  });
+
+  test("with the additions of 0.3.0 to the client library", async () => {
+    const args = [cluster().nodes[0]!.address, "program-"];
+    expect(await runProgram(project.packageDirectory, "client-0.3.0.ts", args)).toEqual(SUCCESS);
   });
 
   test("with the protocol", async () => {

@@ -10,7 +10,7 @@ import { unpackReleased } from "./released-data.ts";
 const KEYS = Array.from({ length: 12 }, (_, number) => `mixed:${number}`);
 const ROUNDS = 5;
 
-test.each(await releasedSources(RELEASES.filter(({ version }) => version === "0.2.0")))(
+test.each(await releasedSources(RELEASES.filter(({ featureLevel }) => featureLevel >= 2)))(
   "registers, siblings and counters stay correct during an upgrade from $version",
   async ({ commit, main }) => {
     using data = await unpackReleased(commit);

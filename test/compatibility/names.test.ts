@@ -1,4 +1,4 @@
-/** Every name that 0.2.0 offered to programs still exists. */
+/** Every name that 0.2.0 and 0.3.0 offered to programs still exists. */
 import { afterAll, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -12,8 +12,10 @@ import { cli } from "../support/cli.ts";
 import { eventually } from "../support/eventually.ts";
 import { RespClient } from "../support/server/resp-client.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
+import { metricNames, routeNames } from "./http-names.ts";
 
-const cluster = sharedCluster({});
+// Some names exist only with a peer, a group of several shards, or a missing replica.
+const cluster = sharedCluster({ nodes: 2, http: true, shards: "default" });
 const project = new Project();
 afterAll(() => project[Symbol.dispose]());
 
@@ -31,6 +33,13 @@ const CURRENT: Readonly<Record<string, (scope: string) => Promise<readonly strin
   script: async () => Object.keys(packageJson.scripts),
   redis: async () => (await redis("COMMAND", "LIST")).split("\r\n"),
   info: async () => (await redis("INFO", "everything")).match(/^\w+(?=:)/gm)!,
+  route: () => routeNames(cluster().nodes[0]!.httpPort),
+  metric: async () => {
+    // A command has series only once it has run, or failed.
+    await redis("SET", "k", "v");
+    await redis("INCR", "k");
+    return metricNames(cluster().nodes[0]!.httpPort);
+  },
   json: async (command) => {
     const client = await cluster().connect();
     await eventually("the status has the load of a node", 15_000, async () => {
@@ -66,9 +75,13 @@ function pathsOf(value: unknown, path = ""): string[] {
   return [path, ...Object.entries(value).flatMap(([name, part]) => pathsOf(part, path + step(name)))];
 }
 
-const lines = readFileSync(join(import.meta.dir, "released/names-1c71804.txt"), "utf8")
-  .trim()
-  .split("\n");
+const lines = new Set(
+  ["names-1c71804.txt", "names-f69d13a.txt", "http-f69d13a.txt"].flatMap((name) =>
+    readFileSync(join(import.meta.dir, "released", name), "utf8")
+      .trim()
+      .split("\n"),
+  ),
+);
 const groups = Map.groupBy(lines, (line) => line.slice(0, line.lastIndexOf(" ")));
 
 test.each([...groups])("%s", async (group, released) => {

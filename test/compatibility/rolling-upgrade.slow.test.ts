@@ -95,7 +95,7 @@ describe.each(await releasedSources())("$version", ({ commit, main, version, fea
             const { upgrade } = await clients[0]!.status({ address: `127.0.0.1:${17411 + node}` });
             return upgrade?.waitsFor.toSorted().join() === late;
           });
-          await checkCollections(nodes.portOf(node), false);
+          await checkCollections(nodes.portOf(node), featureLevel >= 3);
         }
         if (step === killedAfter) await nodes.crash(killed);
       }

@@ -1,8 +1,7 @@
 /** Today's code opens everything that released versions stored, changes it, and opens it again. */
 import { expect, test } from "bun:test";
 import { join } from "node:path";
-import { findBackup } from "../../src/backup/format/backups.ts";
-import { restore } from "../../src/backup/restore/restore.ts";
+import { DirectoryStore } from "../../src/backup/store/directory-store.ts";
 import { connect } from "../../src/client/client.ts";
 import { fromUtf8, utf8 } from "../../src/lib/bytes.ts";
 import { open, type Store } from "../../src/storage/open.ts";
@@ -10,12 +9,12 @@ import { TestStore, takeBackup } from "../support/backups.ts";
 import { eventually } from "../support/eventually.ts";
 import { freePorts } from "../support/free-port.ts";
 import { NodeProcess } from "../support/node-process.ts";
-import { startMemoryNodes } from "../support/server/memory-node.ts";
 import { RespClient } from "../support/server/resp-client.ts";
-import { testJob } from "../support/test-job.ts";
 import { RELEASES } from "./earlier-release.ts";
 import { ReleasedCluster } from "./released-cluster.ts";
+import { checkCollectionData, TYPES_PORT } from "./released-collections.ts";
 import { checkClusterData, engineEntries, LATER_MS, unpackReleased } from "./released-data.ts";
+import { restoredNode } from "./restored-node.ts";
 
 const COMMITS = RELEASES.map(({ commit }) => commit);
 
@@ -65,12 +64,14 @@ test("a backup of what 0.2.0 stored can be restored", async () => {
   const client = cleanup.adopt(await connect(original.address), (each) => each.close());
   await eventually("the feature level allows a backup", 20_000, () => takeBackup(client, store));
 
-  const { shards } = (await findBackup(store)).manifest;
-  const { node, port } = (await startMemoryNodes(1, { shards, groups: 1 }))[0]!;
-  cleanup.defer(() => node.stop());
-  const copy = cleanup.adopt(await connect(`127.0.0.1:${port}`), (each) => each.close());
-  await restore(store, copy, testJob());
-  await checkClusterData(copy);
+  await using copy = await restoredNode(store);
+  await checkClusterData(copy.client);
+}, 60_000);
+
+test("a backup of 0.3.0 with archived changes and a split can be restored", async () => {
+  using data = await unpackReleased("f69d13a");
+  await using copy = await restoredNode(new DirectoryStore(join(data.directory, "backup")));
+  await checkCollectionData(copy.client);
 }, 60_000);
 
 test.each(COMMITS)("a cluster of %s", async (release) => {
@@ -85,42 +86,59 @@ test.each(COMMITS)("a cluster of %s", async (release) => {
   }
 });
 
-test("a killed cluster of 0.2.0 with leaderless keyspaces, databases and a user", async () => {
-  using data = await unpackReleased("1c71804");
-  await using cluster = new ReleasedCluster(join(data.directory, "killed"), {
-    basePort: 17431,
-    hasSecret: true,
-  });
-  for (const hits of [42, 43]) {
+test.each(COMMITS.slice(1))(
+  "a killed cluster of %s with leaderless keyspaces, databases and a user",
+  async (release) => {
+    using data = await unpackReleased(release);
+    await using cluster = new ReleasedCluster(join(data.directory, "killed"), {
+      basePort: 17431,
+      hasSecret: true,
+    });
+    for (const hits of [42, 43]) {
+      await cluster.start();
+      const client = await cluster.connect();
+      const bytes = Array.from({ length: 256 }, (_, byte) => byte);
+      expect(await client.getMany(bytes.map((byte) => Uint8Array.of(byte, 1)))).toEqual(
+        bytes.map((byte) => Uint8Array.of(byte, 0, byte)),
+      );
+      expect(await (await client.keyspace("lww")).getMany(bytes.map((n) => `q:${n}`))).toEqual(
+        bytes.map((n) => (n === 7 ? undefined : utf8(`v${n}`))),
+      );
+      const { values } = await (await client.keyspace("siblings")).getSiblings("cart");
+      expect(values.map(fromUtf8).sort()).toEqual(["apple", "pear"]);
+      const counter = await client.keyspace("counter");
+      expect(await counter.getText("hits")).toBe(String(hits));
+      await counter.increment("hits");
+
+      using redis = await RespClient.connect(cluster.portOf(0));
+      for (const [command, reply] of Object.entries({
+        "SELECT 1": "+OK",
+        "MGET a b": "*2\r\n$2\r\nxy\r\n$3\r\nlua",
+        "PEXPIRETIME b": `:${LATER_MS}`,
+        "SELECT 2": "+OK",
+        DBSIZE: ":0",
+        "AUTH shop wrong": "-WRONGPASS",
+        "AUTH shop example": "+OK",
+        "GET shop:1": "$-1",
+        "GET a": "-NOPERM",
+      })) {
+        expect(await redis.call(...command.split(" ")), command).toStartWith(reply);
+      }
+      await cluster.stop();
+    }
+  },
+  60_000,
+);
+
+test("a killed cluster of 0.3.0 with collections, a function and two groups", async () => {
+  using data = await unpackReleased("f69d13a");
+  await using cluster = new ReleasedCluster(join(data.directory, "types"), { basePort: TYPES_PORT });
+  for (const start of [1, 2]) {
     await cluster.start();
     const client = await cluster.connect();
-    const bytes = Array.from({ length: 256 }, (_, byte) => byte);
-    expect(await client.getMany(bytes.map((byte) => Uint8Array.of(byte, 1)))).toEqual(
-      bytes.map((byte) => Uint8Array.of(byte, 0, byte)),
-    );
-    expect(await (await client.keyspace("lww")).getMany(bytes.map((n) => `q:${n}`))).toEqual(
-      bytes.map((n) => (n === 7 ? undefined : utf8(`v${n}`))),
-    );
-    const { values } = await (await client.keyspace("siblings")).getSiblings("cart");
-    expect(values.map(fromUtf8).sort()).toEqual(["apple", "pear"]);
-    const counter = await client.keyspace("counter");
-    expect(await counter.getText("hits")).toBe(String(hits));
-    await counter.increment("hits");
-
-    using redis = await RespClient.connect(cluster.portOf(0));
-    for (const [command, reply] of Object.entries({
-      "SELECT 1": "+OK",
-      "MGET a b": "*2\r\n$2\r\nxy\r\n$3\r\nlua",
-      "PEXPIRETIME b": `:${LATER_MS}`,
-      "SELECT 2": "+OK",
-      DBSIZE: ":0",
-      "AUTH shop wrong": "-WRONGPASS",
-      "AUTH shop example": "+OK",
-      "GET shop:1": "$-1",
-      "GET a": "-NOPERM",
-    })) {
-      expect(await redis.call(...command.split(" ")), command).toStartWith(reply);
-    }
+    await checkCollectionData(client);
+    expect((await client.topology()).groups).toHaveLength(2);
+    expect(await client.command<number>(["RPUSH", "starts", start])).toBe(start);
     await cluster.stop();
   }
 }, 60_000);

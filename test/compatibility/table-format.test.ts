@@ -1,4 +1,4 @@
-/** Released engines read today's stores, unless a table has a revision or a collection. */
+/** Released engines read today's stores. Those before 0.3.0 refuse a table that has a revision or a collection. */
 import { expect, test } from "bun:test";
 import { consoleLog } from "../../src/env/console-log.ts";
 import { systemClock } from "../../src/env/system-clock.ts";
@@ -27,7 +27,7 @@ async function writeStore(fs: MemoryFileSystem, revision: number, isCollection: 
   return env;
 }
 
-for (const { version, root } of await releasedSources()) {
+for (const { version, root, featureLevel } of await releasedSources()) {
   const released: { openLsm: typeof openLsm } = await import(`${root}/src/storage/lsm.ts`);
   const { planRepair } = await import(`${root}/src/storage/tools/repair-plan.ts`);
 
@@ -38,6 +38,15 @@ for (const { version, root } of await releasedSources()) {
     for (const key of [IN_TABLE, IN_WAL]) expect(engine.getSync(key)).toEqual(key);
     await engine.close();
   });
+
+  if (featureLevel >= 3) {
+    test(`${version} reads a table with revisions and collections`, async () => {
+      const engine = await released.openLsm(await writeStore(new MemoryFileSystem(), 7, true), "/d");
+      for (const key of [IN_TABLE, IN_WAL]) expect(engine.getSync(key)).toEqual(key);
+      await engine.close();
+    });
+    continue;
+  }
 
   test.each([
     ["a revision", 7, false],

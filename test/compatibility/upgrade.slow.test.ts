@@ -78,7 +78,7 @@ describe.each(await releasedSources())("$version", ({ commit, root, main, redisC
     using data = await unpackReleased(commit);
     await using nodes = new ReleasedCluster(join(data.directory, "three"), { hasSecret: featureLevel > 1 });
     const runClient = async (library: string, prefix: string) => {
-      for (const program of ["client.ts", "client-0.2.0.ts"].slice(0, featureLevel)) {
+      for (const program of ["client.ts", "client-0.2.0.ts", "client-0.3.0.ts"].slice(0, featureLevel)) {
         expect(await runProgram(library, program, ["127.0.0.1:17411", prefix], nodes.ports)).toEqual(SUCCESS);
       }
     };
@@ -115,9 +115,9 @@ describe.each(await releasedSources())("$version", ({ commit, root, main, redisC
     await nodes.start();
     await checkClusterData(client);
     expect(await client.getText("after-user")).toBe("Ada Lovelace");
-    // Each shard still has its own group.
+    // The groups are unchanged: one for each shard before 0.3.0, and one for all since.
     const { shards, groups } = await client.topology();
     expect(shards.length).toBeGreaterThan(1);
-    expect(groups).toBeUndefined();
+    expect(groups).toEqual(featureLevel < 3 ? undefined : [0]);
   }, 120_000);
 });
