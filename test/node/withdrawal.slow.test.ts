@@ -5,11 +5,12 @@ import { utf8 } from "../../src/lib/bytes.ts";
 import { withCluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
 import { BinaryClient } from "../support/server/binary-client.ts";
+import { RawClient } from "../support/server/raw-client.ts";
 import { RespClient } from "../support/server/resp-client.ts";
 
 test("the unsent commands of a client that has left are withdrawn", async () => {
   const flags = ["--request-timeout-ms", "60000"];
-  await withCluster({ shards: 1, flags }, async (cluster) => {
+  await withCluster({ shards: 1, http: true, flags }, async (cluster) => {
     const leader = await cluster.busiestLeader();
     const [entry, other] = cluster.others(leader);
     const connect = () => RespClient.connect(entry!.port);
@@ -32,17 +33,21 @@ test("the unsent commands of a client that has left are withdrawn", async () => 
       { kind: "put", stamp: NO_SESSION, key: utf8("third"), value: utf8("1"), condition: "always" },
       2,
     );
+    const http = await RawClient.connect(entry!.httpPort);
+    http.write("PUT /v1/keys/fourth HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: 1\r\n\r\n1");
     const kept = staying.call("SET", "kept", "1");
     breaking.raw.close();
-    const leaving = [closing.raw, writer.raw, binary.raw];
+    const leaving = [closing.raw, writer.raw, binary.raw, http];
     for (const raw of leaving) raw.shutdown();
     await eventually("the node closes the connections", 10_000, () => leaving.every(({ over }) => over));
+
+    expect(await http.end()).toStartWith("HTTP/1.1 503");
 
     await other!.start();
     expect(await kept).toBe("+OK");
     expect(await admin.call("RPUSH", "q", "job")).toBe(":1");
     expect(await admin.call("LLEN", "q")).toBe(":1");
-    expect(await admin.call("EXISTS", "first", "second", "third")).toBe(":0");
+    expect(await admin.call("EXISTS", "first", "second", "third", "fourth")).toBe(":0");
     staying.raw.close();
   });
 }, 90_000);

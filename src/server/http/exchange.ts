@@ -127,6 +127,7 @@ export class Exchange {
         request,
         {
           ordersWrites: true,
+          withdraws: (_, isDelayed) => isDelayed && this.request.hasLeft,
           reply: (_, response) => {
             if (isWrite(request)) resolve(ownedResult(response));
             else

@@ -77,6 +77,7 @@ export class HttpConnection implements ServerConnection {
   closed(): void {
     this.#phase = "closed";
     this.#parser.close();
+    for (const request of this.#requests) request.hasLeft = true;
     this.#requests[0]?.endBody("truncated");
     this.#requests[0]?.onAbort?.();
     this.drained();
@@ -98,6 +99,7 @@ export class HttpConnection implements ServerConnection {
     const [request] = this.#requests;
     if (request === undefined || !(this.#hasInputEnded || this.#isStopping)) return;
     request.isEnding = true;
+    request.hasLeft = this.#hasInputEnded;
     request.onEnding?.();
   }
 

@@ -25,6 +25,8 @@ export class HttpRequest {
   onAbort: (() => void) | undefined;
   /** The client has closed its side of the connection, or the node stops. A route must not wait any longer then. */
   isEnding = false;
+  /** The client has closed its side of the connection, or the connection is gone. */
+  hasLeft = false;
   onEnding: (() => void) | undefined;
   readonly #unread: Uint8Array[] = [];
   #reader: BodyReader | undefined;

@@ -1,10 +1,12 @@
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { type ErrorName, errorResponse } from "../../../../protocol/errors.ts";
+import { BinaryClient } from "../../../../test/support/server/binary-client.ts";
 import type { MemoryNode } from "../../../../test/support/server/memory-node.ts";
 import { pushableClock } from "../../../../test/support/server/pushable-clock.ts";
 import { RespClient } from "../../../../test/support/server/resp-client.ts";
 import { serverPerTest } from "../../../../test/support/server/test-server.ts";
 import { waitFor } from "../../../../test/support/server/wait-for.ts";
+import { AccessControl } from "../../../cluster/access/access-control.ts";
 
 const start = serverPerTest();
 const parse = (text: string): string[][] => text.split("; ").map((command) => command.split(" "));
@@ -50,6 +52,40 @@ test("SELECT closes the connection if the node does not start in time", async ()
   using client = await selectAndWrite(node.port);
   clock.push(10_000);
   expect(await client.raw.end()).toMatch(/^-LOADING [^\n]*\n$/);
+});
+
+/** Starts a node with the user `app`, and makes it forget its users, as if it had just joined. */
+async function startWithoutUsers(expectsUsers: boolean): Promise<{ port: number; learnUsers: () => void }> {
+  using learn = spyOn(AccessControl.prototype, "learn");
+  const { port } = await start();
+  const access = learn.mock.contexts[0] as AccessControl;
+  using admin = await RespClient.connect(port);
+  await admin.call("ACL", "SETUSER", "app", "on", expectsUsers ? ">x" : "nopass", "~*", "+@all");
+  const { users } = access;
+  access.learn([], false);
+  if (expectsUsers) access.requireAuth();
+  return { port, learnUsers: () => access.learn(users, true) };
+}
+
+test.each([
+  ["AUTH app x", false],
+  ["AUTH app x", true],
+  ["HELLO 2 AUTH app x", false],
+])("%s waits until the node knows its users (it expects some: %p)", async (login, expectsUsers) => {
+  const { port, learnUsers } = await startWithoutUsers(expectsUsers);
+  using client = await RespClient.connect(port);
+  client.raw.write(`PING\r\n${login}\r\nACL WHOAMI\r\n`);
+  await client.next();
+  learnUsers();
+  expect(await client.next()).not.toStartWith("-");
+  expect(await client.next()).toBe("$3\r\napp");
+});
+
+test("a binary login gets a temporary error until the node knows its users, and the connection closes", async () => {
+  const client = await BinaryClient.connect((await startWithoutUsers(false)).port);
+  client.send({ kind: "authenticate", user: "app", password: Uint8Array.of(1) }, 1);
+  expect(await client.next()).toMatchObject({ response: { error: "UNAVAILABLE" } });
+  expect(await client.raw.end()).toBe("");
 });
 
 test.each(TEMPORARY)("no command runs after a SELECT that failed with %s", async (error) => {
