@@ -5,7 +5,7 @@
 
 import { fromUtf8, utf8 } from "../src/lib/bytes.ts";
 import { type ByteWriter, CborReader } from "./cbor.ts";
-import { isNodeId, type NodeId } from "./ids.ts";
+import { isNodeId, type NodeId, type ShardId, shardId } from "./ids.ts";
 import type { Call } from "./messages.ts";
 
 /** The name of a command, then its arguments. */
@@ -23,7 +23,7 @@ export interface Pipeline {
   readonly ticket?: Ticket | undefined;
   /** Lets the only step of a query return its reply in parts. 0 requests the first one. */
   readonly cursor?: number | undefined;
-  /** Asks for `CallResult.scriptKeys`. */
+  /** Asks for `CallResult.scriptKeys` and `CallResult.record`. */
   readonly wantsScriptKeys?: boolean | undefined;
 }
 
@@ -72,6 +72,15 @@ export interface CallResult {
   readonly part?: Part | undefined;
   /** For each reply. */
   readonly scriptKeys?: readonly ScriptKeys[] | undefined;
+  /** Only together with `scriptKeys`. `undefined`: the steps have changed nothing, or the leader runs version 0.3.0. */
+  readonly record?: WrittenRecord | undefined;
+}
+
+/** Identifies the log record of a call, and so its key events: a shard uses each revision once. */
+export interface WrittenRecord {
+  readonly revision: number;
+  /** The shards that the record changes. */
+  readonly shards: readonly ShardId[];
 }
 
 /** The keys of the commands that the scripts of a step have called. */
@@ -166,7 +175,7 @@ export function decodePipeline({ commands, isTransaction, isPipeline }: EncodedP
 /** `isPipeline`: the form of the request. */
 export function encodeResult(
   writer: ByteWriter,
-  { replies, messages, blocked, part, scriptKeys }: CallResult,
+  { replies, messages, blocked, part, scriptKeys, record }: CallResult,
   isPipeline = false,
 ): void {
   if (isPipeline) {
@@ -191,6 +200,11 @@ export function encodeResult(
       writeList(writer, read);
       writeList(writer, written);
     }
+    if (record === undefined) return;
+    // Version 0.3.0 stops reading before these items.
+    writer.uint(record.revision);
+    writer.arrayHeader(record.shards.length);
+    for (const shard of record.shards) writer.uint(shard);
   }
 }
 
@@ -214,6 +228,10 @@ function readPipelineResult(reader: CborReader): CallResult {
       replies,
       messages,
       scriptKeys: replies.map(() => ({ read: readList(reader), written: readList(reader) })),
+      record:
+        reader.remaining === 0
+          ? undefined
+          : { revision: reader.uint(), shards: readArray(reader, () => shardId(reader.uint())) },
     };
   }
   if (items === 2) return { replies, messages, part: { isFirst: reader.bool(), cursor: reader.uint() } };

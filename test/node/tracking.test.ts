@@ -12,14 +12,16 @@ const invalidation = (key: string) => `>2\r\n$10\r\ninvalidate\r\n*1\r\n$${key.l
 /** Tracking connections use `entry`, which is a follower. */
 let entry: MemoryNode;
 let other: MemoryNode;
+let leader: MemoryNode;
 let nodes: MemoryNode[];
 let writer: RespClient;
 const clients: RespClient[] = [];
 
 beforeAll(async () => {
   nodes = await startMemoryNodes(3, { shards: 4, groups: 1 });
-  const { leader } = (await nodes[0]!.handler.ownTopology()).shards[0]!;
-  [entry, other] = nodes.filter((_, i) => `n${i + 1}` !== leader) as [MemoryNode, MemoryNode];
+  const { shards } = await nodes[0]!.handler.ownTopology();
+  leader = nodes.find((_, i) => `n${i + 1}` === shards[0]!.leader)!;
+  [entry, other] = nodes.filter((node) => node !== leader) as [MemoryNode, MemoryNode];
   writer = await RespClient.connect(other.port);
 });
 afterEach(() => {
@@ -120,14 +122,58 @@ test.each(["SET own 1", `${SCRIPT} SET own 1`])(
   },
 );
 
-test("with NOLOOP, a write that fails or changes nothing hides no change of another client", async () => {
-  const client = await connect("HELLO 3,SET k 1,CLIENT TRACKING ON BCAST NOLOOP");
-  for (const command of ["SET k 2 NX", "SET k 2 EX 0"]) {
-    await run(client, command);
-    expect(await client.next()).toBe(invalidation("k"));
-    await writer.call("SET", "k", "3");
-    expect(await invalidatedKeys(client)).toEqual(["k"]);
+test.each([
+  "SET k 2 NX",
+  "SET k 2 EX 0",
+  "LPUSH k 1",
+  "DEL missing",
+  `${SCRIPT} SET k 2 NX`,
+  "MULTI,SET k 2 NX,EXEC",
+])("with NOLOOP, %s changes nothing and hides no change of another client", async (commands) => {
+  await writer.call("SET", "k", "1");
+  const client = await connect("HELLO 3,CLIENT TRACKING ON NOLOOP,MGET k end");
+  await run(client, commands);
+  await writer.call("SET", "k", "3");
+  expect(await invalidatedKeys(client)).toEqual(["k"]);
+});
+
+test("with NOLOOP, writes across groups cause no invalidation and hide none", async () => {
+  const [node] = await startMemoryNodes(1, { shards: 4, groups: 4 });
+  try {
+    const client = await connect("HELLO 3,CLIENT TRACKING ON NOLOOP BCAST", node);
+    const stranger = await connect("PING", node);
+    expect(await run(client, "MSET a 1 b 1 c 1,DEL a b d,SET d 1")).toEqual(["+OK", ":2", "+OK"]);
+    for (const [command, key] of [
+      ["DEL d", "d"],
+      ["SET a 2", "a"],
+      ["SET c 2", "c"],
+    ] as const) {
+      await run(stranger, command);
+      expect(await client.next()).toBe(invalidation(key));
+    }
+  } finally {
+    await node!.node.stop();
   }
+});
+
+test.each([
+  ["", "XREAD BLOCK 0 STREAMS log $"],
+  [" NOLOOP", "BLPOP nothing 0"],
+])("with TRACKING ON%s, an invalidation arrives during %s", async (options, command) => {
+  await run(writer, "DEL log,XADD log 1 f v");
+  const client = await connect(`HELLO 3,CLIENT TRACKING ON${options},XLEN log`);
+  const id = (await client.call("CLIENT", "ID")).slice(1);
+  client.raw.write(`${command}\r\n`);
+  await eventually("the client blocks", 1_000, async () =>
+    (await writer.call("CLIENT", "LIST", "ID", id)).includes("flags=b"),
+  );
+  await writer.call("XDEL", "log", "1");
+  expect(await client.next()).toBe(invalidation("log"));
+  if (options !== "") return;
+  await writer.call("XADD", "log", "2", "f", "v");
+  while (!(await client.next()).includes("2-0"));
+  await writer.call("XDEL", "log", "2");
+  expect(await client.next()).toBe(invalidation("log"));
 });
 
 test("a full table invalidates its oldest key", async () => {

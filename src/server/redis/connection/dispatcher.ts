@@ -17,6 +17,7 @@ import type { ReplyFormat } from "../context.ts";
 import { shardOfDatabase } from "../databases/databases.ts";
 import type { Client } from "./client.ts";
 import { guardState } from "./connection-state.ts";
+import { BATCH_BYTES_MAX } from "./group-queue.ts";
 import { MixedBlock } from "./local-commands.ts";
 import type { PendingCommand } from "./pending-command.ts";
 import type { QueuedCommand } from "./queued-commands.ts";
@@ -95,6 +96,7 @@ export class Dispatcher implements ReplySink {
   replied(pending: PendingCommand, error: string | undefined): void {
     const { times, guard } = this.#client.server;
     pending.isDone = true;
+    pending.tracking?.answered(error !== undefined);
     if (error !== undefined) guardState(this.#client, pending, error);
     if (pending.blocking !== undefined) this.#client.server.blocked.remove(this.#client.id);
     this.#scheduler.replied(pending);
@@ -173,8 +175,14 @@ export class Dispatcher implements ReplySink {
   }
 
   #sendAlone(pending: PendingCommand): void {
-    if (pending.homeKey === undefined && !this.#reportsMisses(pending)) this.#run(pending);
-    else this.#sendCall([pending], false);
+    if (pending.homeKey !== undefined || this.#reportsMisses(pending) || this.#needsRecord(pending))
+      this.#sendCall([pending], false);
+    else this.#run(pending);
+  }
+
+  /** NOLOOP needs the log record, which only the result of a call names. A large write stays native, because a call has a size limit. */
+  #needsRecord({ tracking, route, bytes }: PendingCommand): boolean {
+    return tracking?.wantsKeys === true && route === "queued" && bytes <= BATCH_BYTES_MAX;
   }
 
   /** Native requests cause no `keymiss` event, so a read is sent as a query while a client wants those. */
@@ -262,7 +270,7 @@ export class Dispatcher implements ReplySink {
     }
     for (let i = 0; i < replies.length; i++) {
       const { position, tracking } = batch[i]!;
-      tracking?.scriptsUsed?.(decoded.scriptKeys?.[i]);
+      tracking?.executed(decoded.scriptKeys?.[i], decoded.record);
       this.#replies.begin(position).raw(replies[i]!);
       this.#replies.end(position);
     }
@@ -273,6 +281,7 @@ export class Dispatcher implements ReplySink {
     const { cluster, clock, guard, times, shards } = server;
     const shard = shardOfDatabase(database, shards) ?? shardOfSlot(slotOf(pending.key ?? NO_KEY), shards);
     const send = (): void => {
+      pending.tracking?.repeating();
       pending.startedMs = times.startMs();
       if (connection.hasLeft) connection.finish();
       else this.#sendCall([pending], false);
@@ -303,6 +312,7 @@ export class Dispatcher implements ReplySink {
     const { connection } = this.#client;
     if (connection.isClosed) return;
     if (blocked.args.length > 0) pending.step = blocked.args.map((argument) => new Uint8Array(argument));
+    pending.tracking?.blocked();
     pending.blocking!.blocked(blocked, timeoutReply);
     if (!connection.isOpen) connection.queueFlush();
   }

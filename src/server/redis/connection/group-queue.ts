@@ -4,7 +4,7 @@ import type { PendingCommand } from "./pending-command.ts";
 import { isBefore } from "./reply-position.ts";
 
 /** The limits of a batch. A larger command is sent alone. */
-const BATCH_BYTES_MAX = 1024 * 1024;
+export const BATCH_BYTES_MAX = 1024 * 1024;
 const BATCH_STEPS_MAX = 1024;
 /** After the leader has ended a batch early, the next one has at most this many times the executed steps. */
 const BATCH_GROWTH = 8;

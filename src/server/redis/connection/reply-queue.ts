@@ -182,7 +182,7 @@ export class ReplyQueue {
       }
       scratch.reset();
     }
-    entry.onWritten = pending?.tracking?.replied.bind(undefined, hasFailed);
+    entry.onWritten = pending?.tracking?.replied;
     if (position === this.#head) this.#advance();
     if (pending !== undefined) this.#ended(pending, hasFailed ? writer.lastError : undefined);
     if (!this.#connection.isClosed) this.#connection.written();

@@ -72,8 +72,7 @@ function buildPipeline(
   }
   return {
     database: database?.name ?? "0",
-    wantsScriptKeys:
-      tracker !== undefined && batch.some(({ tracking }) => tracking?.scriptsUsed !== undefined),
+    wantsScriptKeys: tracker !== undefined && batch.some(({ tracking }) => tracking?.wantsKeys === true),
     scripts,
     steps,
     ticket: batch[0]!.blocking?.ticket(),

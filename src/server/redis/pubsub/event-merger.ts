@@ -112,7 +112,7 @@ export class EventMerger {
     for (const { shard, revision, keyspace, key, name } of this.isStarted ? segment.events : []) {
       if (revision !== 0 && revision <= cursors[shard]!) continue;
       const database = this.#deps.databaseOf(keyspace);
-      if (database) events.push({ database, key, name, revision });
+      if (database) events.push({ database, key, name, revision, shard });
     }
     const confirmedMs = atMs - ageMs;
     const oldestMs = atMs - UNCONFIRMED_MS;

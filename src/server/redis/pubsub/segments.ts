@@ -1,7 +1,7 @@
 /** What a node tells another one about the keys of its replicas. `protocol/README.md` specifies the bytes. */
 import { ByteWriter, CborReader } from "../../../../protocol/cbor.ts";
 import { appendCommand, nextCommand } from "../../../../protocol/command-list.ts";
-import { keyspaceId } from "../../../../protocol/ids.ts";
+import { keyspaceId, shardId } from "../../../../protocol/ids.ts";
 import { decodeShard } from "../../../../protocol/request-fields.ts";
 import { type ShardRange, shardRange } from "../../../../protocol/shard-range.ts";
 import type { KeyEvent } from "../../../data/key-events.ts";
@@ -18,7 +18,7 @@ export interface Segment {
 }
 
 /** An event as clients see it. `database`: the name of the keyspace, "0" for the default one. */
-export interface NamedEvent extends Pick<KeyEvent, "key" | "name" | "revision"> {
+export interface NamedEvent extends Pick<KeyEvent, "key" | "name" | "revision" | "shard"> {
   readonly database: string;
 }
 
@@ -98,6 +98,12 @@ export function decodeLegacyEvents(bytes: Uint8Array): NamedEvent[] | undefined 
   const reader = new CborReader(bytes);
   const events: NamedEvent[] = [];
   for (let items = nextCommand(reader); items !== undefined; items = nextCommand(reader))
-    events.push({ database: fromUtf8(items[0]!), key: items[1]!, name: fromUtf8(items[2]!), revision: 0 });
+    events.push({
+      database: fromUtf8(items[0]!),
+      key: items[1]!,
+      name: fromUtf8(items[2]!),
+      revision: 0,
+      shard: shardId(0),
+    });
   return events;
 }

@@ -3,14 +3,14 @@
  *
  * A key enters the table before its read is sent, so no later change is missed. A change may then be reported while the read is in flight.
  * Its invalidation follows the reply, because the client would otherwise cache an old value for ever. The keys of a script are known only
- * from its result, so they are compared with the changes since it was sent.
+ * from its result, so they are compared with the changes since it was sent. A blocked command counts as in flight only during its attempts.
  */
-import type { ScriptKeys } from "../../../../protocol/call-codec.ts";
+import type { ScriptKeys, WrittenRecord } from "../../../../protocol/call-codec.ts";
 import { nameOfBytes } from "../../../lib/bytes.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
 import { type Command, keysIn } from "../../../redis/command.ts";
 import { InvalidationSender } from "./invalidation-sender.ts";
-import { alwaysSets, OwnWrites } from "./own-writes.ts";
+import { OwnWrites, predictedEvent } from "./own-writes.ts";
 import type { RecentChanges } from "./recent-changes.ts";
 import type { TrackedClient } from "./tracked-client.ts";
 import type { TrackingTable } from "./tracking-table.ts";
@@ -33,11 +33,20 @@ export interface TrackerHost {
   evict(): void;
 }
 
+/** The stages of a command, in their order. */
 export interface TrackedCommand {
-  /** For a command that runs scripts: to be called before the reply is written. `undefined`: the leader has not listed the keys. */
-  readonly scriptsUsed: ((keys: ScriptKeys | undefined) => void) | undefined;
+  /** Whether the command should be sent as a call whose result lists the keys of its scripts and its log record. */
+  readonly wantsKeys: boolean;
+  /** An attempt of a blocking command has found nothing. */
+  readonly blocked: () => void;
+  /** The blocking command is about to be sent again. */
+  readonly repeating: () => void;
+  /** The result of a call has arrived. `keys` is `undefined` if the leader has not listed them. */
+  readonly executed: (keys: ScriptKeys | undefined, record: WrittenRecord | undefined) => void;
+  /** The reply is complete, but may have to wait for earlier ones. */
+  readonly answered: (hasFailed: boolean) => void;
   /** To be called right after the reply has been written to the output. */
-  readonly replied: (hasFailed: boolean) => void;
+  readonly replied: () => void;
 }
 
 /** The reads of a command that has not replied yet. */
@@ -80,7 +89,8 @@ export class Tracker {
 
   configure(options: TrackingOptions): void {
     this.options = options;
-    this.ownWrites = options.skipsOwnWrites ? (this.ownWrites ?? new OwnWrites()) : undefined;
+    if (options.skipsOwnWrites) this.ownWrites ??= new OwnWrites((keys) => this.#invalidateCached(keys));
+    else this.ownWrites = undefined;
     this.sender.redirectTo(options.redirect);
     for (const prefix of options.prefixes) {
       this.prefixes.add(prefix);
@@ -107,34 +117,50 @@ export class Tracker {
         .flatMap((step) => keysIn(step.command, step.args).map(nameOfBytes));
     const read: PendingRead = { order: ++this.#commands, keys: [], stale: new Set() };
     const written = new Set(keysOf("isWrite").filter((key) => this.#mayHaveCached(key)));
-    if (caches) this.#track(read, keysOf("isRead"));
+    const readKeys = caches ? keysOf("isRead") : [];
+    this.#track(read, readKeys);
     const runsScript = steps.some((step) => step.command.isScript);
-    if (!runsScript && read.keys.length + written.size === 0) return undefined;
-    const isSkipped = this.ownWrites !== undefined && this.#getsEvents && alwaysSets(command, args);
-    if (isSkipped) for (const key of written) this.ownWrites!.expect(key);
+    const ownWrites =
+      this.#getsEvents && steps.some((step) => step.command.isWrite) ? this.ownWrites : undefined;
+    if (!runsScript && ownWrites === undefined && read.keys.length + written.size === 0) return undefined;
+    const name = ownWrites && predictedEvent(command, args);
+    const database = this.#client.database?.name ?? "0";
+    let endWrite = ownWrites?.begin(name && { name, database, keys: [...written] });
     const { recent } = this.#host;
     const mark = runsScript ? recent.begin() : 0;
     let areKeysUnknown = false;
-    const scriptsUsed = (keys: ScriptKeys | undefined): void => {
-      areKeysUnknown = keys === undefined;
-      for (const key of keys?.written ?? []) written.add(nameOfBytes(key));
-      const names = caches ? (keys?.read.map(nameOfBytes) ?? []) : [];
-      for (const key of names) if (recent.hasChanged(key, mark)) read.stale.add(key);
-      this.#track(
-        read,
-        names.filter((key) => !read.stale.has(key)),
-      );
+    return {
+      wantsKeys: runsScript || ownWrites !== undefined,
+      blocked: () => {
+        endWrite?.();
+        this.#release(read);
+      },
+      repeating: () => {
+        endWrite = ownWrites?.begin();
+        this.#track(read, readKeys);
+      },
+      executed: (keys, record) => {
+        // Without a record, the prediction holds: the write has changed nothing, or the leader runs version 0.3.0.
+        if (record !== undefined) endWrite?.(record);
+        if (!runsScript) return;
+        areKeysUnknown = keys === undefined;
+        for (const key of keys?.written ?? []) written.add(nameOfBytes(key));
+        const names = caches ? (keys?.read.map(nameOfBytes) ?? []) : [];
+        for (const key of names) if (recent.hasChanged(key, mark)) read.stale.add(key);
+        this.#track(
+          read,
+          names.filter((key) => !read.stale.has(key)),
+        );
+      },
+      answered: (hasFailed) => endWrite?.(hasFailed ? undefined : "predicted"),
+      replied: () => {
+        if (runsScript) recent.end();
+        this.#release(read);
+        if (areKeysUnknown) this.invalidateAll();
+        // The client may look into its cache as soon as it has the reply, and the event of its write can take longer.
+        if (ownWrites === undefined && this.options.redirect === 0) this.#invalidateCached(written);
+      },
     };
-    const replied = (hasFailed: boolean): void => {
-      if (runsScript) recent.end();
-      for (const key of read.keys) if (this.#reads.get(key) === read) this.#reads.delete(key);
-      this.#send([...read.stale]);
-      if (areKeysUnknown) this.invalidateAll();
-      // The client may look into its cache as soon as it has the reply, and the event of its write can take longer.
-      if (isSkipped ? hasFailed : this.options.redirect === 0)
-        this.invalidate([...written].filter((key) => isSkipped || this.#mayHaveCached(key)));
-    };
-    return { scriptsUsed: runsScript ? scriptsUsed : undefined, replied };
   }
 
   invalidate(keys: Iterable<string>): void {
@@ -151,7 +177,7 @@ export class Tracker {
 
   invalidateAll(): void {
     this.#host.table.removeKeysOf(this);
-    this.ownWrites?.clear();
+    this.ownWrites?.forget(undefined);
     for (const [key, read] of this.#reads) read.stale.add(key);
     if (!this.#isClosed) this.sender.send(undefined);
   }
@@ -159,6 +185,17 @@ export class Tracker {
   /** Leaderless keyspaces have no events. */
   get #getsEvents(): boolean {
     return this.#host.isCurrent && this.#client.database?.mode !== "quorum";
+  }
+
+  #invalidateCached(keys: Iterable<string>): void {
+    this.invalidate([...keys].filter((key) => this.#mayHaveCached(key)));
+  }
+
+  /** Sends the invalidations that have waited for a read. */
+  #release(read: PendingRead): void {
+    for (const key of read.keys.splice(0)) if (this.#reads.get(key) === read) this.#reads.delete(key);
+    this.#send([...read.stale]);
+    read.stale.clear();
   }
 
   #track(read: PendingRead, keys: readonly string[]): void {

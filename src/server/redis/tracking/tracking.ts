@@ -53,7 +53,10 @@ export class Tracking implements TrackerHost {
       deliver: (events) => this.#invalidate(events),
       missed: () => {
         this.recent.addAll();
-        for (const tracker of this.#trackers) tracker.invalidateAll();
+        for (const tracker of this.#trackers) {
+          tracker.ownWrites?.forgetRecords();
+          tracker.invalidateAll();
+        }
       },
     });
     this.#feed.whenReady(ready);
@@ -88,7 +91,7 @@ export class Tracking implements TrackerHost {
       const key = nameOfBytes(event.key);
       this.recent.add(key);
       this.table.forEachClient(key, (tracker) => {
-        if (!this.#mayKnow(tracker, event) || tracker.ownWrites?.includes(key, event)) return;
+        if (!this.#mayKnow(tracker, event) || tracker.ownWrites?.withholds(key, event)) return;
         changed.set(tracker, (changed.get(tracker) ?? new Set<string>()).add(key));
       });
     }
