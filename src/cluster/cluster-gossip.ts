@@ -72,6 +72,11 @@ export class ClusterGossip {
     this.#send(this.#gossip.receive(message, this.#nowMs));
   }
 
+  /** See `Gossip.keepAlive`. */
+  keepAlive(): void {
+    this.#send(this.#gossip.keepAlive(this.#nowMs));
+  }
+
   /** A connection to the node was opened or lost: gossip probes the node soon. */
   connectionChanged(node: NodeId): void {
     this.#gossip.probeSoon(node);

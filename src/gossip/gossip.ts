@@ -88,6 +88,7 @@ export class Gossip implements GossipView {
   #loadVersion = 0;
   #loadAnnouncedMs = Number.NEGATIVE_INFINITY;
   #hasLeft = false;
+  #keptAliveMs = Number.NEGATIVE_INFINITY;
   /** Whether it has received a full sync since it started. */
   #hasSynced = false;
   #tickedMs: number;
@@ -159,6 +160,20 @@ export class Gossip implements GossipView {
     this.#answer(message, nowMs);
     // After an absence, both nodes have missed facts. A node that has just started has missed all of them.
     if (!this.#hasSynced || (!wasPresent && this.#facts.isPresent(from))) this.#syncWith(from, nowMs);
+    return this.#take();
+  }
+
+  /**
+   * Call this from within long work that delays the ticks. This node then answers no probes, so it refutes the suspicions that they cause
+   * without having heard of them. Returns the messages to send.
+   */
+  keepAlive(nowMs: number): readonly GossipMessage[] {
+    if (this.#hasLeft || nowMs < Math.max(this.#tickedMs, this.#keptAliveMs) + this.#options.probeMs)
+      return [];
+    this.#keptAliveMs = nowMs;
+    this.#exceedIncarnation(this.#incarnation);
+    for (const node of this.#facts.nodes)
+      if (node !== this.#self) this.#ping(node, this.#probes.nextSequence(), NO_FACTS);
     return this.#take();
   }
 

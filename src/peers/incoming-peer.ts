@@ -29,6 +29,9 @@ import { isProof, newChallenge, proofOf } from "./peer-proof.ts";
 import type { PeersDependencies } from "./peers-dependencies.ts";
 import { Silence } from "./silence.ts";
 
+/** Pings are numbered from 1. */
+const NO_PING = 0;
+
 export interface IncomingPeerEvents {
   admitted(incoming: IncomingPeer, node: NodeId): void;
   heard(node: NodeId): void;
@@ -138,6 +141,13 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
     this.#gossipWriter.reset();
     encodeGossip(this.#gossipWriter, message);
     this.#backpressure.send(this.#gossipWriter.view());
+  }
+
+  /** This node is too busy to read pings. A pong that answers none of them shows the other node that the connection still works. */
+  keepAlive(): void {
+    if (this.#closed) return;
+    encodePeerPong(this.#writer, NO_PING, this.#deps.env.clock.wallMs());
+    this.#send();
   }
 
   onFlush(): void {

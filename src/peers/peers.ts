@@ -150,6 +150,7 @@ class PeerSet implements Peers {
 
   keepAlive(): void {
     for (const peer of this.#outgoing.values()) peer.keepAlive();
+    for (const incoming of this.#incoming.values()) incoming.keepAlive();
   }
 
   forward(node: NodeId, request: ClientRequest, sink: ReplySink, requestId: number, isRelayed = false): void {
