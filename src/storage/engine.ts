@@ -246,6 +246,11 @@ export interface Engine {
    * like `getSync`, for a released snapshot. Moving the iterator throws `CORRUPT` or `FileError`, which ends it.
    */
   iterate(range: ScanRange): EngineIterator;
+  /**
+   * `iterate` first sorts the entries that were written since the last scan. This does a part of that work, up to `entriesMax` entries
+   * of each memtable, and returns whether none is left.
+   */
+  prepareScan(entriesMax: number): boolean;
   snapshot(): Snapshot;
   /**
    * Advances the store's own time (milliseconds since the Unix epoch); an earlier time is ignored. All later reads

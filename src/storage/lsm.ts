@@ -348,6 +348,13 @@ class LsmEngine implements DurableEngine {
     return traceOf(steps, this.#levels.trace(key, time, steps));
   }
 
+  prepareScan(entriesMax: number): boolean {
+    return (
+      this.#flusher.sealed.every(({ memtable }) => memtable.sortSome(entriesMax)) &&
+      this.#memtable.sortSome(entriesMax)
+    );
+  }
+
   iterate(range: ScanRange): EngineIterator {
     if (this.#health.refusal !== undefined) throw this.#health.refusal;
     const bounds = boundsOf(range);

@@ -45,7 +45,7 @@ export class ApplyBuffer {
   }
 
   /** Commits the batch and returns the engine, so that a read sees all writes. */
-  reader(): Pick<Engine, "getEntry" | "iterate" | "trace" | "snapshot"> {
+  reader(): Pick<Engine, "getEntry" | "iterate" | "prepareScan" | "trace" | "snapshot"> {
     this.commit();
     return this.#engine;
   }

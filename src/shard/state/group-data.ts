@@ -163,6 +163,11 @@ export class GroupData {
     return readScanPage(this.#buffer.reader(), gte, lt, range, options, isOverdue);
   }
 
+  /** See `Engine.prepareScan`. */
+  prepareScan(entriesMax: number): boolean {
+    return this.#buffer.reader().prepareScan(entriesMax);
+  }
+
   /** Iterates over the engine keys from `start` to `end` (excluded) at the log time `now`. */
   iterate(
     shard: ShardId,

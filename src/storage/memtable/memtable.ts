@@ -290,6 +290,12 @@ export class Memtable {
     return { keys, examined };
   }
 
+  /** Sorts up to `countMax` more entries, which `cursor` would otherwise sort all at once. Returns whether none are left. */
+  sortSome(countMax: number): boolean {
+    this.#list.update(Math.min(this.#count, this.#list.linked + countMax));
+    return this.#list.linked === this.#count;
+  }
+
   /** A cursor over the current entries. */
   cursor(): Cursor {
     if (this.#sorted !== undefined) return new NodeCursor(this.#data, this.#sorted);

@@ -47,6 +47,11 @@ export class SkipList implements NodeOrder {
     return (this.#towersUsed - FIRST_TOWER) * 4 + this.#samples.byteLength;
   }
 
+  /** The number of nodes that are linked. */
+  get linked(): number {
+    return this.#linked;
+  }
+
   /** Links those of the first `count` nodes that are not linked yet. */
   update(count: number): void {
     const waiting = count - this.#linked;

@@ -147,6 +147,10 @@ export class MemoryEngine implements Engine {
     };
   }
 
+  prepareScan(): boolean {
+    return true;
+  }
+
   iterate(range: ScanRange): EngineIterator {
     const { lower, lowerIncluded, upper, upperIncluded } = boundsOf(range);
     const found = this.#at(range.snapshot).filter((entry) => {
