@@ -23,7 +23,13 @@ const NEW_STATE = new Uint8Array(STATE_BYTES);
 
 /** Approximate trimming removes whole batches, which are about as large as the nodes of a stream in Redis. */
 const BATCH_ENTRIES_MAX = 100;
-const BATCH_BYTES_MAX = 8192;
+const BATCH_BYTES_MAX = 4096;
+/** `bytes` assumes pages that are three quarters full, but appending fills them. */
+const FULL_PAGE_FACTOR = 4 / 3;
+/** An entry takes about this much more in the tree than in a node of Redis, which stores ids as differences and field names once. */
+const TREE_EXCESS_BYTES = 20;
+/** At most what an entry takes in a node of Redis besides its fields. */
+const NODE_ENTRY_BYTES_MAX = 24;
 
 /** A stream during one command. See `Collection`. */
 export class Stream {
@@ -34,12 +40,12 @@ export class Stream {
   /** The greatest id that XDEL has removed. */
   maxDeletedId: StreamId;
   entriesAdded: number;
-  readonly #collection: Collection;
+  readonly collection: Collection;
   #length: number;
   #nextNumber: number;
 
   private constructor(collection: Collection, state: Uint8Array) {
-    this.#collection = collection;
+    this.collection = collection;
     this.entries = new Section(collection.tree, ENTRIES);
     this.lastId = state.subarray(0, ID_BYTES);
     this.maxDeletedId = state.subarray(ID_BYTES, ADDED_AT);
@@ -58,12 +64,12 @@ export class Stream {
   }
 
   get tree(): Tree {
-    return this.#collection.tree;
+    return this.collection.tree;
   }
 
   /** The estimated size, including consumer groups. */
   get bytes(): number {
-    return this.#collection.bytes;
+    return this.collection.bytes;
   }
 
   get length(): number {
@@ -103,12 +109,31 @@ export class Stream {
     this.#length -= count;
   }
 
-  /** Rounds a number of the oldest entries down to the end of a batch. Batches are counted from the first entry ever added. */
-  wholeBatches(count: number): number {
+  /** How many of the `excess` oldest entries approximate trimming removes, if it may remove at most `limit`. */
+  approximateCount(excess: number, limit: number): number {
+    const count = this.#wholeBatches(Math.min(excess, limit));
+    // Batches are estimated from the average entry. If that made them longer than `limit`, the stream would never be trimmed.
+    return count === 0 && excess > limit && this.#fillsBatch(limit + 1) ? limit : count;
+  }
+
+  /** Whether the `count` oldest entries are too large for one batch. */
+  #fillsBatch(count: number): boolean {
+    const { from } = this.span;
+    let bytes = 0;
+    for (const cursor = this.tree.range(from, from + count); bytes < BATCH_BYTES_MAX && cursor.next(); )
+      bytes += NODE_ENTRY_BYTES_MAX + cursor.value().length;
+    return bytes >= BATCH_BYTES_MAX;
+  }
+
+  /** Rounds a number of the oldest entries down to the end of a batch. */
+  #wholeBatches(count: number): number {
     if (count === this.#length) return count;
-    const fitting = Math.ceil((BATCH_BYTES_MAX * this.tree.size) / this.bytes);
+    const entryBytes = (FULL_PAGE_FACTOR * this.bytes) / this.tree.size - TREE_EXCESS_BYTES;
+    const fitting = Math.ceil(BATCH_BYTES_MAX / Math.max(1, entryBytes));
+    if (fitting < BATCH_ENTRIES_MAX) return count - (count % fitting);
+    // Full batches are counted from the first entry ever added. An estimate varies, so it gives no such fixed boundaries.
     const position = this.entriesAdded - this.#length + count;
-    return Math.max(0, count - (position % Math.min(BATCH_ENTRIES_MAX, fitting)));
+    return Math.max(0, count - (position % BATCH_ENTRIES_MAX));
   }
 
   /** Six bytes that identify a new group or consumer in the keys of the tree. */
@@ -125,7 +150,7 @@ export class Stream {
     writeUint(state, ADDED_AT, 7, this.entriesAdded);
     writeUint(state, LENGTH_AT, 6, this.#length);
     writeUint(state, NUMBER_AT, 6, this.#nextNumber);
-    this.#collection.state = state;
-    this.#collection.save(event);
+    this.collection.state = state;
+    this.collection.save(event);
   }
 }

@@ -76,7 +76,7 @@ export function trim(
       ? stream.length - threshold
       : stream.entries.rankOf(threshold) - stream.span.from;
   if (excess <= 0) return 0;
-  const count = isApproximate ? stream.wholeBatches(Math.min(excess, limit || excess)) : excess;
+  const count = isApproximate ? stream.approximateCount(excess, limit || excess) : excess;
   if (count > 0) stream.trim(count);
   return count;
 }
