@@ -43,7 +43,11 @@ export class ByteWriter {
   readonly #ownBytes: Uint8Array<ArrayBuffer>;
   readonly #ownNumbers: DataView;
 
-  constructor(initialBytes = INITIAL_BYTES) {
+  readonly #beforeGrowth: ((neededBytes: number) => void) | undefined;
+
+  /** `beforeGrowth` is called before the writer takes a larger buffer. It may throw to limit the output. */
+  constructor(initialBytes = INITIAL_BYTES, beforeGrowth?: (neededBytes: number) => void) {
+    this.#beforeGrowth = beforeGrowth;
     this.#ownBytes = new Uint8Array(initialBytes);
     this.#ownNumbers = new DataView(this.#ownBytes.buffer);
     this.#bytes = this.#ownBytes;
@@ -237,6 +241,7 @@ export class ByteWriter {
   }
 
   #grow(needed: number): void {
+    this.#beforeGrowth?.(needed);
     // Something short always follows a long value, and must not cost another copy of it.
     const larger = takeBuffer(Math.max(needed + SLACK_BYTES, this.#bytes.length * 2, LARGE_BUFFER_BYTES));
     larger.set(this.#bytes.subarray(0, this.#length));

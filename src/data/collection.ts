@@ -15,6 +15,7 @@ import { NO_EVENT, type Transaction } from "./transaction.ts";
 import { NO_BYTES, Page, ROOT } from "./tree/page.ts";
 import { PageCache } from "./tree/page-cache.ts";
 import { Tree } from "./tree/tree.ts";
+import type { Work } from "./work-meter.ts";
 
 /** Metadata up to this size is logged whole, which costs less than its edits. */
 const WHOLE_BYTES_MAX = 160;
@@ -74,6 +75,15 @@ export class Collection {
   /** The estimated size of the items. */
   get bytes(): number {
     return this.tree.root.size + pageBytesOf(this.#pages.usage);
+  }
+
+  get work(): Work {
+    return this.#transaction.work;
+  }
+
+  /** Keeps at most this many unchanged pages in memory. */
+  limitCache(pagesMax: number): void {
+    this.#pages.cleanPagesMax = pagesMax;
   }
 
   /**

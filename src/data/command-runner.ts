@@ -1,15 +1,16 @@
 import type { Call, ErrorResponse, Query } from "../../protocol/messages.ts";
 import type { Mutation } from "../../protocol/mutations.ts";
 import type { Transaction } from "./transaction.ts";
+import type { WorkMeter } from "./work-meter.ts";
 
 /** Executes Redis commands for a shard, which does not know their syntax or their replies. */
 export interface CommandRunner {
   /**
    * Returns the encoded result, borrowed until the next call. If it returns an error or throws, the shard rolls back all writes.
    *
-   * The runner must call `keepAlive` every few milliseconds during long work, so that the node can send its Raft heartbeats.
+   * The runner measures each atomic step with `work`. All shards of a node pass the same meter, and their transactions charge it.
    */
-  run(request: Call | Query, transaction: Transaction, keepAlive: () => void): Uint8Array | ErrorResponse;
+  run(request: Call | Query, transaction: Transaction, work: WorkMeter): Uint8Array | ErrorResponse;
   /** The blocked clients. */
   readonly waiters: WriteListener;
 }

@@ -1,5 +1,13 @@
 import type { Collection } from "./collection.ts";
-import { HASH_BYTES, hashedKey, type ScanStep, scanHashed } from "./hashed-keys.ts";
+import {
+  HASH_BYTES,
+  hashedKey,
+  hashOf,
+  type ScanStep,
+  scanHashed,
+  scanUnsorted,
+  WHOLE_SCAN_STRING_BYTES_MAX,
+} from "./hashed-keys.ts";
 import type { Cursor } from "./tree/cursor.ts";
 
 /** Redis keeps the order of hashes and integer sets up to this size, and programs have come to rely on that. */
@@ -7,13 +15,18 @@ const COMPACT_FIELDS_MAX = 512;
 /** Sorting by hash rewrites all items, which must leave room in the size limit of the command that causes it. */
 const COMPACT_BYTES_MAX = 256 * 1024;
 const HASHED = Uint8Array.of(1);
+/** Hashing all fields costs about as much as this many linear searches. */
+const LINEAR_SEARCHES_MAX = 4;
 
 /**
- * The fields of a hash, or the members of a set. A small map is compact: its tree is positional, and a lookup is a linear search. A larger
- * one is sorted by `hashedKey`, and never becomes compact again.
+ * The fields of a hash, or the members of a set. A small map is compact: its tree is positional, and a lookup is a linear search. A
+ * command with many lookups searches an array of hashes instead. A larger map is sorted by `hashedKey`, and never becomes compact again.
  */
 export class FieldMap {
   readonly collection: Collection;
+  #searches = 0;
+  /** Of a compact map: the hash of the field at each rank, once it was needed. */
+  #hashes: number[] | undefined;
 
   constructor(collection: Collection) {
     this.collection = collection;
@@ -55,6 +68,7 @@ export class FieldMap {
   insertAt(rank: number, field: Uint8Array, value: Uint8Array): void {
     const { tree } = this.collection;
     tree.insertAt(rank, field, value);
+    this.#hashes?.splice(rank, 0, hashOf(field));
     if (tree.size > COMPACT_FIELDS_MAX) this.#sortByHash();
   }
 
@@ -63,8 +77,13 @@ export class FieldMap {
     const { tree } = this.collection;
     if (!this.isCompact) return tree.delete(hashedKey(field));
     const rank = this.#rankOf(field);
-    if (rank >= 0) tree.removeRange(rank, rank + 1);
+    if (rank >= 0) this.deleteAt(rank);
     return rank >= 0;
+  }
+
+  deleteAt(rank: number): void {
+    this.collection.tree.removeRange(rank, rank + 1);
+    this.#hashes?.splice(rank, 1);
   }
 
   /** Pass the cursor to `fieldOf`. */
@@ -80,15 +99,38 @@ export class FieldMap {
     return this.collection.tree.keyAt(rank, this.isCompact ? 0 : HASH_BYTES);
   }
 
-  /** A compact map is scanned in one step. */
+  /** A compact map of short strings is scanned in one step, and in its order. */
   scan(cursor: number, count: number): ScanStep {
     const { size } = this;
-    return this.isCompact
-      ? { from: 0, to: size, cursor: 0 }
-      : scanHashed(this.collection.tree, size, cursor, count);
+    if (!this.isCompact) return scanHashed(this.collection.tree, size, cursor, count);
+    for (const item = this.range(); item.next(); ) {
+      if (Math.max(item.key().length, item.value().length) > WHOLE_SCAN_STRING_BYTES_MAX)
+        return scanUnsorted(this.#allHashes(), cursor, count);
+    }
+    return { ranges: [{ from: 0, to: size }], cursor: 0 };
+  }
+
+  #allHashes(): readonly number[] {
+    if (this.#hashes === undefined) {
+      this.#hashes = [];
+      for (const item = this.range(); item.next(); ) this.#hashes.push(hashOf(item.key()));
+    }
+    return this.#hashes;
   }
 
   #rankOf(field: Uint8Array): number {
+    if (++this.#searches <= LINEAR_SEARCHES_MAX) return this.#searchTree(field);
+    const hashes = this.#allHashes();
+    const hash = hashOf(field);
+    this.collection.work.charge(field.length);
+    for (let rank = hashes.indexOf(hash); rank >= 0; rank = hashes.indexOf(hash, rank + 1)) {
+      const item = this.range(rank, rank + 1);
+      if (item.next() && item.hasKey(field)) return rank;
+    }
+    return -1;
+  }
+
+  #searchTree(field: Uint8Array): number {
     const cursor = this.range();
     for (let rank = 0; cursor.next(); rank++) if (cursor.hasKey(field)) return rank;
     return -1;
@@ -101,5 +143,6 @@ export class FieldMap {
     tree.removeRange(0, items.length);
     for (const [key, value] of items) tree.set(key, value);
     this.collection.state = HASHED;
+    this.#hashes = undefined;
   }
 }

@@ -9,27 +9,46 @@ import type { Tree } from "./tree/tree.ts";
 export const HASH_BYTES = 4;
 const HASH_END = 2 ** 31;
 
+/** Redis scans a small collection in one step, unless one of its strings is longer than this. */
+export const WHOLE_SCAN_STRING_BYTES_MAX = 64;
+
+export function hashOf(member: Uint8Array): number {
+  return xxh32Of(member, 0, member.length) >>> 1;
+}
+
 export function hashedKey(member: Uint8Array): Uint8Array {
   const key = new Uint8Array(HASH_BYTES + member.length);
-  writeUint(key, 0, HASH_BYTES, xxh32Of(member, 0, member.length) >>> 1);
+  writeUint(key, 0, HASH_BYTES, hashOf(member));
   key.set(member, HASH_BYTES);
   return key;
 }
 
 /** The ranks that one step of a scan covers, and the next cursor; 0 ends the scan. */
 export interface ScanStep {
-  readonly from: number;
-  readonly to: number;
+  /** Each from `from` up to `to`, which is excluded. */
+  readonly ranges: readonly { readonly from: number; readonly to: number }[];
   readonly cursor: number;
 }
 
 /** Covers `count` of the first `size` items, or more if equal hashes follow. */
 export function scanHashed(tree: Tree, size: number, cursor: number, count: number): ScanStep {
   const from = rankOfHash(tree, cursor);
-  if (from + count >= size) return { from, to: size, cursor: 0 };
+  if (from + count >= size) return { ranges: [{ from, to: size }], cursor: 0 };
   const next = readUint(tree.keyAt(from + count - 1), 0, HASH_BYTES) + 1;
   const to = rankOfHash(tree, next);
-  return { from, to, cursor: to === size ? 0 : next };
+  return { ranges: [{ from, to }], cursor: to === size ? 0 : next };
+}
+
+/** Like `scanHashed`, with the same cursors, for items that are not sorted by hash. `hashes`: the hash of each rank. */
+export function scanUnsorted(hashes: readonly number[], cursor: number, count: number): ScanStep {
+  const left = hashes.filter((hash) => hash >= cursor).sort((a, b) => a - b);
+  const end = (left[count - 1] ?? HASH_END) + 1;
+  return {
+    ranges: hashes.flatMap((hash, rank) =>
+      hash >= cursor && hash < end ? { from: rank, to: rank + 1 } : [],
+    ),
+    cursor: (left.at(-1) ?? 0) < end ? 0 : end,
+  };
 }
 
 function rankOfHash(tree: Tree, hash: number): number {

@@ -53,7 +53,6 @@ export function compareAndRun(
 }
 
 function holds(transaction: Transaction, comparison: KeyComparison): boolean {
-  transaction.step();
   if (comparison.kind === "value") {
     const entry = getStringEntry(transaction, comparison.key);
     return entry !== undefined && equalBytes(entry.value, comparison.value);
@@ -65,7 +64,6 @@ function holds(transaction: Transaction, comparison: KeyComparison): boolean {
 }
 
 function run(transaction: Transaction, operation: KeyOperation): OperationResult {
-  transaction.step();
   const { key } = operation;
   if (operation.kind === "get") {
     const entry = getStringEntry(transaction, key);

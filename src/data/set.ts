@@ -4,6 +4,7 @@ import { FieldMap } from "./field-map.ts";
 import { parseInt64 } from "./integer.ts";
 import type { Transaction } from "./transaction.ts";
 import { NO_BYTES } from "./tree/page.ts";
+import type { Work } from "./work-meter.ts";
 
 /** The state of a compact set that has only held integers. As in Redis, they are in numeric order. */
 const INTEGERS = Uint8Array.of(2);
@@ -38,6 +39,7 @@ export function addMember(set: FieldMap, member: Uint8Array): boolean {
 /** These generators yield `undefined` for each member that they skip, so that the caller can pause. `undefined` is an empty set. */
 export type SetOperation = (
   sets: readonly (FieldMap | undefined)[],
+  work: Work,
 ) => Generator<Uint8Array | undefined, void>;
 
 export const intersect: SetOperation = function* (sets) {

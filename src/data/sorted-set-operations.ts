@@ -12,6 +12,7 @@ import { HASH_BYTES, hashedKey } from "./hashed-keys.ts";
 import { openSet } from "./set.ts";
 import { openSortedSet, type ScoredMember, SortedSet, scoreAt } from "./sorted-set.ts";
 import type { Transaction } from "./transaction.ts";
+import type { Work } from "./work-meter.ts";
 
 /** A merge sorts each compact set in memory. */
 const COPIED_BYTES_MAX = 32 * 1024 * 1024;
@@ -28,6 +29,7 @@ export type Aggregate = (total: number, score: number) => number;
 export type ScoredOperation = (
   operands: readonly Operand[],
   aggregate: Aggregate,
+  work: Work,
 ) => Generator<ScoredMember | undefined, void>;
 
 interface HashedItem {
@@ -47,9 +49,9 @@ export function openMembers(transaction: Transaction, key: Uint8Array): Operand[
   return entry && (typeOf(entry) === "set" ? openSet(transaction, key) : openSortedSet(transaction, key));
 }
 
-export const uniteScored: ScoredOperation = function* (operands, aggregate) {
+export const uniteScored: ScoredOperation = function* (operands, aggregate, work) {
   const sorted = bySize(operands);
-  yield* merge(sorted, (total, index, score) => {
+  yield* merge(sorted, work, (total, index, score) => {
     const weighted = zeroIfNaN(score * sorted[index]!.weight);
     return total === undefined ? weighted : aggregate(total, weighted);
   });
@@ -70,11 +72,11 @@ export const intersectScored: ScoredOperation = function* (operands, aggregate) 
 };
 
 /** Merges the first operand with those that are no larger, and looks its remaining members up in the others. */
-export const subtractScored: ScoredOperation = function* (operands) {
+export const subtractScored: ScoredOperation = function* (operands, _aggregate, work) {
   const size = sizeOf(operands[0]!);
   const searched = operands.filter((operand) => sizeOf(operand) > size);
   const merged = operands.filter((operand) => sizeOf(operand) <= size);
-  for (const entry of merge(merged, (_, index, score) => (index === 0 ? score : Number.NaN))) {
+  for (const entry of merge(merged, work, (_, index, score) => (index === 0 ? score : Number.NaN))) {
     let isKept = entry !== undefined && !Number.isNaN(entry.score);
     for (let i = 0; i < searched.length && isKept; i++) {
       isKept = scoreIn(searched[i]!, entry!.member) === undefined;
@@ -92,6 +94,7 @@ export function zeroIfNaN(score: number): number {
 /** Yields each member once. `fold` gets its scores in the order of the operands. */
 function* merge(
   operands: readonly Operand[],
+  work: Work,
   fold: (total: number | undefined, index: number, score: number) => number,
 ): Generator<ScoredMember | undefined, void> {
   const copiedBytes = operands.reduce(
@@ -108,6 +111,7 @@ function* merge(
     const items = hashedItems(operand);
     const item = items.next().value;
     if (item) inputs.add({ index, items, item });
+    work.hold(item?.key.length ?? 0);
     yield;
   }
   let total: number | undefined;
@@ -115,6 +119,7 @@ function* merge(
     const { key, score } = input.item;
     total = fold(total, input.index, score);
     const next = input.items.next().value;
+    work.hold((next?.key.length ?? 0) - key.length);
     if (next) {
       input.item = next;
       inputs.topChanged();

@@ -8,7 +8,13 @@
  */
 import { compareBytes, prefixEnd } from "../lib/bytes.ts";
 import { Collection } from "./collection.ts";
-import { HASH_BYTES, hashedKey, type ScanStep, scanHashed } from "./hashed-keys.ts";
+import {
+  HASH_BYTES,
+  hashedKey,
+  type ScanStep,
+  scanHashed,
+  WHOLE_SCAN_STRING_BYTES_MAX,
+} from "./hashed-keys.ts";
 import type { Transaction } from "./transaction.ts";
 import type { Cursor } from "./tree/cursor.ts";
 import { NO_BYTES } from "./tree/page.ts";
@@ -140,8 +146,9 @@ export class SortedSet {
   /** Returns ranks of the tree, for `range`. */
   scan(cursor: number, count: number): ScanStep {
     const { size } = this;
-    return size <= ORDERED_SCAN_MEMBERS_MAX
-      ? { from: size, to: 2 * size, cursor: 0 }
+    return size <= ORDERED_SCAN_MEMBERS_MAX &&
+      this.entries().every(({ member }) => member.length <= WHOLE_SCAN_STRING_BYTES_MAX)
+      ? { ranges: [{ from: size, to: 2 * size }], cursor: 0 }
       : scanHashed(this.collection.tree, size, cursor, count);
   }
 

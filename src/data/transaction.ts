@@ -7,12 +7,13 @@ import type { KeyspaceId, ShardId } from "../../protocol/ids.ts";
 import type { KeyValue, Scan } from "../../protocol/messages.ts";
 import type { Splice } from "../../protocol/mutations.ts";
 import type { BufferPool } from "./buffer-pool.ts";
+import type { Work } from "./work-meter.ts";
 
 /**
  * The keys of one keyspace in one group. A transaction sees its own writes, and its time does not advance.
  *
  * Methods throw `DataError` before they change anything: for a key outside of the scope, for a key or value beyond its limit, and for a write
- * in a read-only transaction. They throw `TransactionAborted` if the transaction exceeds its size limit.
+ * in a read-only transaction. They throw `TransactionAborted` if the transaction exceeds its limit of size or of work.
  *
  * Writes keep the bytes that they are given, so the caller must not modify or reuse them. `event` is the name under which Redis reports
  * the write in keyspace notifications, or `NO_EVENT`.
@@ -77,8 +78,8 @@ export interface Transaction extends PageStore {
 export interface PageStore {
   /** Its buffers are valid until the current command ends. */
   readonly buffers: BufferPool;
-  /** Called for each search in a tree, so that the node can send heartbeats during a command with many elements. */
-  step(): void;
+  /** Charged with each key and page that is read. A command charges other long work itself. */
+  readonly work: Work;
   /** An id that the shards of this group have never used. */
   newCollectionId(): number;
   /** Borrowed until the next call of any method. */

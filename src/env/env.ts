@@ -48,6 +48,8 @@ export interface Clock {
   nowMs(): number;
   /** Milliseconds since the Unix epoch. May jump. */
   wallMs(): number;
+  /** The CPU time of this thread in milliseconds. It stands still while the process is paused or waits. Simulated clocks do not have this. */
+  cpuMs?(): number;
   /** Calls `callback` once, after `delayMs` or a little more. */
   timer(delayMs: number, callback: () => void): Timer;
   /**

@@ -20,6 +20,11 @@ class SystemClock implements Clock {
     return Date.now();
   }
 
+  cpuMs(): number {
+    const { user, system } = process.threadCpuUsage();
+    return (user + system) / 1000;
+  }
+
   timer(delayMs: number, callback: () => void): Timer {
     const handle = setTimeout(callback, delayMs);
     return { cancel: () => clearTimeout(handle), unref: () => void handle.unref() };

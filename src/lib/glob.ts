@@ -8,11 +8,18 @@ const CARET = 0x5e;
 const DASH = 0x2d;
 const BACKSLASH = 0x5c;
 
+/** A match reports its steps after this many, and at its end. */
+const STEPS_PER_CHARGE = 64 * 1024;
+
 /** A pattern that matches `text` alone. */
 export function escapeGlob(text: Uint8Array): Uint8Array {
-  return Uint8Array.from(
-    text.some(isSpecial) ? [...text].flatMap((byte) => (isSpecial(byte) ? [BACKSLASH, byte] : [byte])) : text,
-  );
+  const pattern = new Uint8Array(2 * text.length);
+  let length = 0;
+  for (const byte of text) {
+    if (isSpecial(byte)) pattern[length++] = BACKSLASH;
+    pattern[length++] = byte;
+  }
+  return pattern.slice(0, length);
 }
 
 function isSpecial(byte: number): boolean {
@@ -21,14 +28,25 @@ function isSpecial(byte: number): boolean {
 
 /**
  * Whether `pattern` matches all of `text`. After a mismatch only the last star is tried again, one byte further on, so the number
- * of steps is at most the product of the two lengths.
+ * of steps is at most the product of the two lengths. `work` is told of the steps, and may end a long match with an exception.
  */
-export function globMatches(pattern: Uint8Array, text: Uint8Array): boolean {
+export function globMatches(
+  pattern: Uint8Array,
+  text: Uint8Array,
+  work?: { charge(steps: number): void },
+): boolean {
+  let steps = 0;
   let at = 0;
   let p = 0;
   let afterStar = -1;
   let starAt = 0;
   while (at < text.length) {
+    // A class may be as long as the rest of the pattern.
+    steps += pattern[p] === OPEN ? pattern.length - p : 1;
+    if (steps >= STEPS_PER_CHARGE) {
+      work?.charge(steps);
+      steps = 0;
+    }
     if (pattern[p] === STAR) {
       afterStar = ++p;
       starAt = at;
@@ -42,23 +60,25 @@ export function globMatches(pattern: Uint8Array, text: Uint8Array): boolean {
       p = afterStar;
       at = ++starAt;
     } else {
-      return false;
+      break;
     }
   }
   while (pattern[p] === STAR) p++;
-  return p === pattern.length;
+  work?.charge(steps + p);
+  return at === text.length && p === pattern.length;
 }
 
 /** The bytes with which every match begins. The caller owns them. */
 export function globPrefix(pattern: Uint8Array): Uint8Array {
-  const prefix: number[] = [];
+  const prefix = new Uint8Array(pattern.length);
+  let length = 0;
   for (let p = 0; p < pattern.length; p++) {
     const byte = pattern[p]!;
     if (byte === STAR || byte === QUESTION || byte === OPEN) break;
     if (byte === BACKSLASH && p + 1 < pattern.length) p++;
-    prefix.push(pattern[p]!);
+    prefix[length++] = pattern[p]!;
   }
-  return Uint8Array.from(prefix);
+  return prefix.slice(0, length);
 }
 
 /** Matches `byte` with the element of the pattern at `p`, which is not a star. Returns the index of the next element, or 0. */

@@ -113,6 +113,7 @@ export async function buildComponents(
     mayTakePart: () => membership.mayTakePart,
     isTimeSettled: () => services.clock.isSettled,
     timings: services.timings,
+    workLimits: services.workLimits,
     engine,
     buffer,
     logStore,
@@ -124,6 +125,7 @@ export async function buildComponents(
     waitingRequestsMax: services.waiting.requestsMax,
     network: services.peers,
     onFatal,
+    onKeepAlive: () => services.gossip.keepAlive(),
     onTick: () => {
       eventLoop.tick(env.clock.nowMs());
       services.clock.check();

@@ -29,7 +29,12 @@ export interface MachineSizes {
   readonly engine: Pick<LsmOptions, "openTables" | "blockCacheBytes" | "memtableBytes">;
   readonly server: Pick<
     ServerLimits,
-    "connectionsMax" | "handshakesMax" | "refusalsMax" | "unfinishedBytesMax" | "nodeReadAheadBytesMax"
+    | "connectionsMax"
+    | "handshakesMax"
+    | "refusalsMax"
+    | "unfinishedBytesMax"
+    | "nodeReadAheadBytesMax"
+    | "heldBytesMax"
   >;
   readonly log: LogStoreOptions;
   readonly waiting: WaitingLimits;
@@ -55,6 +60,7 @@ export function machineSizes(machine: MachineLimits): MachineSizes {
       refusalsMax: refusals,
       unfinishedBytesMax: Math.min(unfinishedBytesMax, queueBytes),
       nodeReadAheadBytesMax: Math.min(nodeReadAheadBytesMax, Math.floor(memoryBytes / 3)),
+      heldBytesMax: Math.min(DEFAULT_SERVER_LIMITS.heldBytesMax, Math.floor(memoryBytes / 4)),
     },
     log: {
       ...DEFAULT_LOG_STORE_OPTIONS,

@@ -10,6 +10,7 @@ import { type LastStart, lastStartOf, randomId } from "../cluster/membership/ide
 import { PeerDirectory } from "../cluster/membership/peer-directory.ts";
 import { nodeLoad } from "../cluster/status/node-status.ts";
 import { waitingText } from "../cluster/waiting.ts";
+import { type WorkLimits, WorkMeter } from "../data/work-meter.ts";
 import type { Env } from "../env/env.ts";
 import { isLoopback, parseAddress } from "../lib/address.ts";
 import { createPeers, type Peers } from "../peers/peers.ts";
@@ -50,6 +51,7 @@ export class Services {
   readonly startedMs: number;
   readonly startedAtMs: number;
   readonly waiting: WaitingLimits;
+  readonly workLimits: WorkLimits;
   readonly peerEvents: PeerEvents = new PeerEvents(this);
   /** Set when the node has recovered its data. */
   components: Components | undefined;
@@ -59,10 +61,14 @@ export class Services {
     this.config = config;
     this.options = options;
     this.waiting = options.waiting ?? DEFAULT_LIMITS.waiting;
-    const serverLimits = { ...DEFAULT_SERVER_LIMITS, ...options.server };
     this.program = options.program ?? THIS_PROGRAM;
     const { version } = this.program;
-    this.timings = timingsOf({ ...DEFAULT_TIMING_OPTIONS, ...config.timings });
+    const timingOptions = { ...DEFAULT_TIMING_OPTIONS, ...config.timings };
+    const { commandCpuMs, scriptCpuMs, requestTimeoutMs } = timingOptions;
+    const forwardMsMax = Math.max(DEFAULT_SERVER_LIMITS.forwardMsMax, requestTimeoutMs);
+    const serverLimits = { ...DEFAULT_SERVER_LIMITS, forwardMsMax, ...options.server };
+    this.timings = timingsOf(timingOptions);
+    this.workLimits = { commandCpuMs, scriptCpuMs, heldBytesMax: serverLimits.heldBytesMax };
     this.runId = randomId(env.random);
     this.startedMs = env.clock.nowMs();
     this.startedAtMs = Math.max(0, Math.round(env.clock.wallMs()));
@@ -161,7 +167,7 @@ export class Services {
         isSilent: (node) =>
           node !== config.id && this.peers.silentMs(node) >= this.timings.electionTicks * this.timings.tickMs,
       },
-      keepAlive: () => this.components?.host.keepAlive(),
+      work: new WorkMeter(env.clock, this.workLimits, () => this.components?.host.keepAlive()),
       requiresTls: () => this.enforcement.has("tls"),
       limits: serverLimits,
     });

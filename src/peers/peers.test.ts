@@ -29,6 +29,7 @@ import { OPEN_ACCESS } from "../../test/support/server/open-access.ts";
 import { pushableClock } from "../../test/support/server/pushable-clock.ts";
 import { RawClient } from "../../test/support/server/raw-client.ts";
 import { waitFor } from "../../test/support/server/wait-for.ts";
+import { workMeter } from "../../test/support/work-meters.ts";
 import { bunTransport } from "../env/bun-transport.ts";
 import type { Listener } from "../env/env.ts";
 import { CertificateFiles, type TlsSource } from "../env/system-certificates.ts";
@@ -118,6 +119,7 @@ class Node {
       limits: all,
     });
     this.server = createServer({
+      work: workMeter(),
       sentinel: { names: [], isUp: () => true, isSilent: () => false },
       env,
       handler: this.handler,

@@ -17,8 +17,6 @@ export interface Environment extends Scope, Blocking {
   readonly isPipeline: boolean;
   /** The reply of a command that scripts cannot call. */
   readonly output: RespWriter;
-  /** Sends the heartbeats that are due. A long command calls it. */
-  readonly keepAlive: () => void;
   /** Whether the user may read every key, which a command needs for keys that it derives from data. */
   mayReadAllKeys(): boolean;
   /** Publishes a message after the commit. Returns how many clients of this node will receive it. */

@@ -5,6 +5,7 @@
 import type { ShardId } from "../../protocol/ids.ts";
 import type { ClientResponse } from "../../protocol/messages.ts";
 import type { DataRead, DataWrite } from "../data/requests.ts";
+import type { Work } from "../data/work-meter.ts";
 import type { Clock, Random } from "../env/env.ts";
 import type { Arguments } from "./arguments.ts";
 import type { ListItems, Reply } from "./reply.ts";
@@ -44,6 +45,8 @@ export interface Scope {
     readonly random: Random;
     readonly cursors: ScanCursors;
   };
+  /** The meter of the node that runs the translation. */
+  readonly work: Work;
   /** In ascending order. */
   shards(): readonly ShardId[];
   /** The shards that SCAN, KEYS and DBSIZE cover. A cluster client asks every node, so it gets those that this node leads. */

@@ -48,6 +48,8 @@ export interface ServerLimits {
    * together with its unread replies.
    */
   readonly gatherBytesMax: number;
+  /** Redis protocol: most memory that a command such as SORT or ZUNION may hold. Paused reads share half as much; see `PausedReads`. */
+  readonly heldBytesMax: number;
   /** Redis protocol: how many SCAN cursors a node remembers. */
   readonly scanCursorsMax: number;
 
@@ -98,6 +100,7 @@ export const DEFAULT_SERVER_LIMITS: ServerLimits = {
   stopMsMax: 3_000,
   sweepMs: 100,
   gatherBytesMax: 64 * MIB,
+  heldBytesMax: 256 * MIB,
   scanCursorsMax: 16_384,
 
   peerQueuedBytesMax: 64 * MIB,

@@ -2,6 +2,7 @@
 import { errorResponse } from "../../protocol/errors.ts";
 import type { ErrorResponse } from "../../protocol/messages.ts";
 import { INTERNAL_MESSAGE } from "../../protocol/single-command.ts";
+import { TransactionAborted } from "../data/errors.ts";
 import type { Log } from "../env/env.ts";
 
 /** By name, because most of these classes belong to folders that the server may not import. */
@@ -17,8 +18,9 @@ const FATAL_ERRORS = [
 /** The text of an exception may hold the data of other users, so only the log gets it. */
 export const INTERNAL = errorResponse("INTERNAL", INTERNAL_MESSAGE);
 
-/** Logs an exception and returns the response to its request. Throws the exception again if the node must stop. */
+/** Returns the response to a request that threw. Logs an unexpected exception, and throws it again if the node must stop. */
 export function failureResponse(error: unknown, log: Pick<Log, "error">): ErrorResponse {
+  if (error instanceof TransactionAborted) return error.response;
   if (isFatal(error)) throw error;
   log.error("a request failed because of a bug in Flotilla", {
     error,

@@ -10,6 +10,7 @@ import type { QueueStatus, RedisClients } from "../../protocol/messages.ts";
 import type { ReplySink, RequestHandler } from "../../protocol/request-handler.ts";
 import { encodeResponse } from "../../protocol/response-codec.ts";
 import type { CommandRunner } from "../data/command-runner.ts";
+import type { WorkMeter } from "../data/work-meter.ts";
 import type { Connection, ConnectionHandler, Env, Listener, Timer } from "../env/env.ts";
 import { utf8 } from "../lib/bytes.ts";
 import type { Access } from "./access.ts";
@@ -72,8 +73,8 @@ export interface ServerParts {
   readonly sentinel: SentinelOptions;
   /** Whether to refuse connections without TLS. When this becomes true, the next sweep closes the open ones. */
   readonly requiresTls?: () => boolean;
-  /** Sends the node's overdue heartbeats. Called while compiling a script blocks the event loop. */
-  readonly keepAlive?: () => void;
+  /** Limits the commands that connections execute themselves, and sends the node's heartbeats from within them. */
+  readonly work: WorkMeter;
 }
 
 /** Takes over the connections of peers. */

@@ -32,6 +32,14 @@ export const TIMING_SETTINGS = {
     ...milliseconds(300_000),
     help: "re-replicate a node's shards after it has been down this long",
   },
+  commandCpuMs: {
+    ...milliseconds(900),
+    help: "CPU time after which a command that cannot pause is refused; the node serves no other client meanwhile",
+  },
+  scriptCpuMs: {
+    ...milliseconds(2_000),
+    help: "the same for a Lua script or function",
+  },
   leaseDriftPercent: {
     placeholder: "percent",
     help: "most that a clock of the cluster runs faster or slower than real time; allows reads by lease (0: no leases)",

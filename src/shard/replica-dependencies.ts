@@ -28,7 +28,7 @@ export interface ReplicaDependencies {
   /** Shared by all replicas. */
   readonly budget: TurnBudget;
   /** Answers reads. */
-  readonly reader: Pick<GroupReader, "read" | "takePin">;
+  readonly reader: Pick<GroupReader, "read" | "takePin" | "prepareScan">;
   /** The replica's data in the engine; `undefined` for the system group. */
   readonly space: GroupSpace | undefined;
   /** The budget for sending snapshots. Shared by all replicas. */

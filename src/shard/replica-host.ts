@@ -24,6 +24,7 @@ import type { QueueStatus } from "../../protocol/messages.ts";
 import type { GroupMessage } from "../../protocol/peer-messages.ts";
 import type { PeerListener, PeerNetwork } from "../../protocol/peer-network.ts";
 import { type ShardRange, shardsIn } from "../../protocol/shard-range.ts";
+import { type WorkLimits, WorkMeter } from "../data/work-meter.ts";
 import type { Env, Timer } from "../env/env.ts";
 import { assert } from "../lib/assert.ts";
 import type { Members } from "../raft/configuration.ts";
@@ -65,6 +66,9 @@ export interface HostDependencies {
   /** Whether new entries get the right time. If not, writes wait; it changes within a second. */
   readonly isTimeSettled: () => boolean;
   readonly timings: HostTimings;
+  readonly workLimits: WorkLimits;
+  /** Called from within long work, after the heartbeats were sent. */
+  readonly onKeepAlive?: () => void;
   readonly engine: Engine;
   readonly buffer: ApplyBuffer;
   readonly logStore: LogStore;
@@ -140,7 +144,10 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
   constructor(deps: HostDependencies) {
     this.#deps = deps;
     const { engine, env, logStore, self, timings } = deps;
-    this.budget = new TurnBudget(env.clock, () => this.keepAlive());
+    this.budget = new TurnBudget(
+      env.clock,
+      new WorkMeter(env.clock, deps.workLimits, () => this.keepAlive()),
+    );
     this.history = new LogHistory({ ms: deps.historyMs, bytes: deps.logBytesMax });
     this.#balancer = new LeaderBalancer(self, timings.settleMs, deps.leaderPreference);
     this.#removals = new ReplicaRemovals({ engine, logStore, fail: (error) => this.#fail(error) });
@@ -454,6 +461,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     const wakes = nowMs - this.#tickedAtMs >= timings.silentLeaderMs * WAKE_AT_SILENCE;
     for (const replica of this.#replicas) replica.keepAlive(wakes);
     network.keepAlive();
+    this.#deps.onKeepAlive?.();
   }
 
   /** Answers short reads at once. Long ones share the turn's bytes, so that they do not delay other clients for long. */

@@ -21,12 +21,12 @@ async function setUp(blockMs: number) {
   /** For each request: its shard, and the times within it at which each group sent a message. */
   const runs: { shard: number; sentAtMs: number[][] }[] = [];
   const send = spyOn(hosts, "send");
-  hosts.run = (_request, { scope: { home: shard } }, keepAlive) => {
+  hosts.run = (_request, { scope: { home: shard } }, work) => {
     const sentAtMs = Array.from({ length: GROUPS }, (): number[] => []);
     for (let ms = 10; ms <= blockMs; ms += 10) {
       blockedMs += 10;
       send.mockClear();
-      keepAlive();
+      work.check();
       for (const [group] of send.mock.calls) sentAtMs[group]!.push(ms);
     }
     runs.push({ shard, sentAtMs });

@@ -52,7 +52,7 @@ describe.each(["n1", "n2"])("through %s", (node) => {
     ["redis.call('set', '{k}' .. ('x'):rep(65533), 1)", "a key has 65536 bytes"],
     ["redis.call('mset', 'k', 1, '{k}' .. ('x'):rep(65533), 1)", "a key has 65536 bytes"],
     ["redis.call('set', 'k', ('x'):rep(2^23 + 1))", "an argument has 8388609 bytes"],
-    ["redis.call('set', 'k', 1) string.find(('a'):rep(1e5), '.*b')", "ran for more than 500 ms"],
+    ["redis.call('set', 'k', 1) string.find(('a'):rep(1e5), '.*b')", "ran for more than 2000 ms"],
     ["redis.call('set', 'k', 1) string.find(('a'):rep(1e6), ('a?'):rep(1e6))", "nothing was changed"],
     [
       "for i = 1, 99 do redis.call('setrange', '{k}' .. i, 1e6, 'x') end",

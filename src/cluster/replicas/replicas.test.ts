@@ -15,6 +15,7 @@ import { inlineBackground } from "../../../test/support/inline-background.ts";
 import { MemoryFileSystem } from "../../../test/support/memory-fs.ts";
 import { NO_WAITERS } from "../../../test/support/shard/data-path.ts";
 import { MemoryEngine } from "../../../test/support/storage/memory-engine.ts";
+import { endlessBudget } from "../../../test/support/work-meters.ts";
 import { seededRandom } from "../../lib/prng.ts";
 import { type CommittedMembers, initialConfiguration } from "../../raft/configuration.ts";
 import { DEFAULT_TIMING_OPTIONS, timingsOf } from "../../settings/timings.ts";
@@ -23,7 +24,6 @@ import type { Replica } from "../../shard/replica.ts";
 import { RequestStats } from "../../shard/request-stats.ts";
 import { DEFAULT_SNAPSHOT_SIZES } from "../../shard/snapshot/snapshot-format.ts";
 import { ApplyBuffer } from "../../shard/state/apply-buffer.ts";
-import { TurnBudget } from "../../shard/turn-budget.ts";
 import type { ReplicaSet } from "../system/cluster-metadata.ts";
 import type { ReplicasDependencies } from "./replica-factory.ts";
 import { Replicas } from "./replicas.ts";
@@ -150,7 +150,7 @@ async function votesFor(dropped: boolean): Promise<boolean> {
         replica = shard;
       },
       wake: silent,
-      budget: new TurnBudget({ nowMs: () => 0 }, silent),
+      budget: endlessBudget(),
     },
     calls: { waiters: NO_WAITERS },
     send: (_group: number, message: GroupMessage) => void sent.push(message),

@@ -74,9 +74,10 @@ const LEADERSHIP_CHECK: Get = {
   keyspace: undefined,
 };
 /** Serves the reads of the system group, which are all checks of its leadership. */
-export const SYSTEM_READER: Pick<GroupReader, "read" | "takePin"> = {
+export const SYSTEM_READER: Pick<GroupReader, "read" | "takePin" | "prepareScan"> = {
   read: () => CONFIRMED,
   takePin: () => undefined,
+  prepareScan: () => true,
 };
 
 export interface SystemRequestsDependencies {

@@ -3,13 +3,16 @@ import { CALL_BYTES_MAX } from "../../../protocol/limits.ts";
 import type { PageUsage } from "../collection-header.ts";
 import { transactionTooLarge } from "../errors.ts";
 import type { PageStore } from "../transaction.ts";
+import type { Work } from "../work-meter.ts";
 import { Page, ROOT } from "./page.ts";
 
-const CLEAN_PAGES_MAX = 1024;
+export const CLEAN_PAGES_MAX = 1024;
 
 /** The pages of one collection during one command. Changes stay here until `save`, so a command that fails has written nothing. */
 export class PageCache {
   readonly usage: PageUsage;
+  /** The cache forgets its unchanged pages when it has this many. */
+  cleanPagesMax = CLEAN_PAGES_MAX;
   readonly #store: PageStore;
   readonly #shard: ShardId;
   /** Pages from this number on are not in the store yet. */
@@ -27,9 +30,8 @@ export class PageCache {
     this.#firstUnsaved = usage.nextPage;
   }
 
-  /** See `PageStore.step`. */
-  step(): void {
-    this.#store.step();
+  get work(): Work {
+    return this.#store.work;
   }
 
   load(number: number): Page {
@@ -40,7 +42,7 @@ export class PageCache {
       number,
       this.#store.getPage(this.#shard, this.usage.id, number),
     );
-    if (this.#clean === undefined || this.#clean.size === CLEAN_PAGES_MAX) this.#clean = new Map();
+    if (this.#clean === undefined || this.#clean.size >= this.cleanPagesMax) this.#clean = new Map();
     this.#clean.set(number, page);
     return page;
   }
@@ -65,8 +67,10 @@ export class PageCache {
   /** The caller owns the result. */
   loadOverflow(number: number): Uint8Array {
     const cached = this.#dirty?.get(number);
-    if (cached instanceof Uint8Array) return cached;
-    return new Uint8Array(this.#store.getPage(this.#shard, this.usage.id, number));
+    if (!(cached instanceof Uint8Array))
+      return new Uint8Array(this.#store.getPage(this.#shard, this.usage.id, number));
+    this.work.charge(cached.length);
+    return cached;
   }
 
   /** Keeps `bytes`. Returns the number of their page. */

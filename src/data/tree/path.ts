@@ -9,8 +9,8 @@ export class Path {
   readonly indexes: number[];
   readonly #cache: PageCache;
 
-  private constructor(cache: PageCache, root: Page) {
-    cache.step();
+  private constructor(cache: PageCache, root: Page, keyBytes: number) {
+    cache.work.charge(keyBytes);
     this.#cache = cache;
     this.pages = [root];
     this.indexes = [0];
@@ -22,7 +22,7 @@ export class Path {
 
   /** The position at which `key` is, or would be inserted. */
   static toKey(cache: PageCache, root: Page, key: Uint8Array): Path {
-    const path = new Path(cache, root);
+    const path = new Path(cache, root, key.length);
     for (let page = root; ; page = path.#descend(page)) {
       const isLeaf = page.height === 0;
       let low = isLeaf ? 0 : 1;
@@ -39,7 +39,7 @@ export class Path {
 
   /** `rank` may equal the number of items. */
   static toRank(cache: PageCache, root: Page, rank: number): Path {
-    const path = new Path(cache, root);
+    const path = new Path(cache, root, 0);
     let left = rank;
     for (let page = root; page.height > 0; page = path.#descend(page)) {
       let index = 0;

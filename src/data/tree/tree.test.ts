@@ -6,6 +6,7 @@ import { type Random, seededRandom } from "../../lib/prng.ts";
 import { BufferPool } from "../buffer-pool.ts";
 import { emptyHeader } from "../collection-header.ts";
 import type { PageStore } from "../transaction.ts";
+import { UNMETERED } from "../work-meter.ts";
 import { PAGE_LIMITS, type PageLimits } from "./balance.ts";
 import { NO_BYTES, Page, ROOT } from "./page.ts";
 import { PageCache } from "./page-cache.ts";
@@ -18,7 +19,7 @@ function storedTree(limits: PageLimits) {
   const pages = new Map<number, Uint8Array>();
   const { usage } = emptyHeader("list");
   const store: PageStore = {
-    step() {},
+    work: UNMETERED,
     buffers: new BufferPool(),
     newCollectionId: () => 1,
     getPage: (_shard, _id, page) => pages.get(page)!,

@@ -67,7 +67,7 @@ describe("flags", () => {
     const { timings } = configOf(
       ...["--id", "n1", "--tick-ms", "20", "--heartbeat-ms=40", "--election-timeout-ms", "200"],
       ...["--request-timeout-ms", "3000", "--idle-ms", "1000", "--lease-drift-percent", "5"],
-      ...["--lost-after-ms", "9000"],
+      ...["--lost-after-ms", "9000", "--command-cpu-ms", "300", "--script-cpu-ms", "700"],
     );
     expect(timings).toEqual({
       tickMs: 20,
@@ -76,6 +76,8 @@ describe("flags", () => {
       requestTimeoutMs: 3_000,
       idleMs: 1_000,
       lostAfterMs: 9_000,
+      commandCpuMs: 300,
+      scriptCpuMs: 700,
       leaseDriftPercent: 5,
     });
   });

@@ -13,8 +13,9 @@ test("a scan holds no values in memory while it pauses", () => {
   laggingLeader().run((transaction) => {
     const hash = createHash(transaction, utf8("hash"));
     for (let i = 0; i < 20; i++) hash.set(utf8(String(i)), new Uint8Array(1000));
-    const args = ["HSCAN", "hash", "0", "MATCH", "1*"].map(utf8);
+    const args = ["HSCAN", "hash", "0", "MATCH", "1*", "COUNT", "20"].map(utf8);
     const steps = scanCollection(
+      transaction.work,
       args,
       reply,
       () => hash,

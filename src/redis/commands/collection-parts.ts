@@ -1,6 +1,7 @@
 /** What the commands of several collection types share. */
 import type { ScanStep } from "../../data/hashed-keys.ts";
 import type { Cursor } from "../../data/tree/cursor.ts";
+import type { Work } from "../../data/work-meter.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
 import { globMatches } from "../../lib/glob.ts";
 import type { Random } from "../../lib/prng.ts";
@@ -111,6 +112,7 @@ export interface Scannable {
 
 /** Executes `key cursor [MATCH pattern] [COUNT count]`. `valueAt` returns what follows each field in the reply. */
 export function* scanCollection(
+  work: Work,
   args: Arguments,
   reply: Reply,
   open: () => Scannable | undefined,
@@ -121,27 +123,26 @@ export function* scanCollection(
     throw new CommandError("ERR invalid cursor");
   const collection = open();
   const { pattern, count } = parseScanOptions(collection === undefined ? [] : args);
-  const { from, to, cursor } = collection?.scan(Math.abs(Number(text)), count) ?? {
-    from: 0,
-    to: 0,
-    cursor: 0,
-  };
+  const { ranges, cursor } = collection?.scan(Math.abs(Number(text)), count) ?? { ranges: [], cursor: 0 };
+  const total = ranges.reduce((sum, { from, to }) => sum + to - from, 0);
   // The items may be long, so they are read again instead of being kept until their number is known.
   const skipped = new Set<number>();
-  if (pattern !== undefined) {
+  for (const { from, to } of pattern === undefined ? [] : ranges) {
     for (let rank = from, item = collection!.range(from, to); item.next(); rank++) {
-      if (!globMatches(pattern, collection!.fieldOf(item))) skipped.add(rank);
+      if (!globMatches(pattern!, collection!.fieldOf(item), work)) skipped.add(rank);
       yield;
     }
   }
   reply.arrayHeader(2);
   reply.text(String(cursor));
-  reply.arrayHeader((to - from - skipped.size) * (valueAt === undefined ? 1 : 2));
-  for (let rank = from, item = collection?.range(from, to); item?.next(); rank++) {
-    if (skipped.has(rank)) continue;
-    reply.bulk(collection!.fieldOf(item));
-    if (valueAt !== undefined) reply.bulk(valueAt(item));
-    yield;
+  reply.arrayHeader((total - skipped.size) * (valueAt === undefined ? 1 : 2));
+  for (const { from, to } of ranges) {
+    for (let rank = from, item = collection!.range(from, to); item.next(); rank++) {
+      if (skipped.has(rank)) continue;
+      reply.bulk(collection!.fieldOf(item));
+      if (valueAt !== undefined) reply.bulk(valueAt(item));
+      yield;
+    }
   }
 }
 

@@ -27,16 +27,12 @@ const OUT = stepOf({
 const IN = stepOf({
   ...RESTORE,
   arity: 6,
-  execute: (transaction, args, reply, environment) => {
+  execute: (transaction, args, reply) => {
     const key = args[1]!;
     const copies = integer(args[2]!) === 1 || transaction.get(key) === undefined;
     if (copies) {
       const payload = concatBytes(args.slice(4));
-      store(
-        transaction,
-        { key, payload, expiry: "at", expiryMs: integer(args[3]!), event: "copy_to" },
-        environment,
-      );
+      store(transaction, { key, payload, expiry: "at", expiryMs: integer(args[3]!), event: "copy_to" });
     }
     reply.integer(Number(copies));
   },

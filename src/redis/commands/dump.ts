@@ -2,7 +2,6 @@ import { deadlineOf, hasExpired } from "../../data/deadlines.ts";
 import type { Transaction } from "../../data/transaction.ts";
 import { type Arguments, integer, optionName } from "../arguments.ts";
 import type { CommandRow, Steps } from "../command.ts";
-import type { Environment } from "../environment.ts";
 import { CommandError, SYNTAX_ERROR } from "../errors.ts";
 import { keyAt } from "../key-specs.ts";
 import { decodePayload, encodePayload } from "../rdb/dump-payload.ts";
@@ -44,7 +43,7 @@ export function* dump(transaction: Transaction, key: Uint8Array, reply: Reply, v
   else reply.bulk(yield* encodePayload(value, version));
 }
 
-function restore(transaction: Transaction, args: Arguments, reply: Reply, environment: Environment): void {
+function restore(transaction: Transaction, args: Arguments, reply: Reply): void {
   let replaces = false;
   let isAbsolute = false;
   let evictionOption: string | undefined;
@@ -68,11 +67,13 @@ function restore(transaction: Transaction, args: Arguments, reply: Reply, enviro
     throw new CommandError("BUSYKEY Target key name already exists.");
   const ttl = integer(args[2]!);
   if (ttl < 0) throw new CommandError("ERR Invalid TTL value, must be >= 0");
-  store(
-    transaction,
-    { key, payload: args[3]!, expiry: isAbsolute ? "at" : "after", expiryMs: ttl, event: "restore" },
-    environment,
-  );
+  store(transaction, {
+    key,
+    payload: args[3]!,
+    expiry: isAbsolute ? "at" : "after",
+    expiryMs: ttl,
+    event: "restore",
+  });
   reply.simple("OK");
 }
 
@@ -89,11 +90,10 @@ interface Restoration {
 export function store(
   transaction: Transaction,
   { key, payload, expiry, expiryMs, event }: Restoration,
-  { keepAlive }: Environment,
 ): void {
   const { nowMs, wallMs } = transaction;
   const deadline = expiryMs === 0 ? 0 : deadlineOf(expiry, expiryMs, nowMs, wallMs);
-  const value = decodePayload(payload, (found) => buildValue(transaction, key, found, deadline, keepAlive));
+  const value = decodePayload(payload, (found) => buildValue(transaction, key, found, deadline));
   if (!hasExpired(deadline, nowMs)) value.save(event);
   else if (transaction.get(key) !== undefined) transaction.delete(key, "del");
 }

@@ -2,6 +2,7 @@
 import { positionOfScore } from "../../data/geo/geohash.ts";
 import { searchArea } from "../../data/geo/search.ts";
 import { createSortedSet, openSortedSet, type SortedSet } from "../../data/sorted-set.ts";
+import { HELD_ITEM_BYTES, type Work } from "../../data/work-meter.ts";
 import { bytesOfName, nameOfBytes } from "../../lib/bytes.ts";
 import { Heap } from "../../lib/heap.ts";
 import type { Execute } from "../command.ts";
@@ -93,7 +94,7 @@ function search(form: GeoForm): Execute {
   return function* (transaction, args, reply) {
     const set = openSortedSet(transaction, args[sourceIndexOf(form)]!);
     const query = parseGeoQuery(args, form, set);
-    const results = yield* collect(set, query);
+    const results = yield* collect(set, query, transaction.work);
     const count = Math.min(results.size, query.count);
     if (query.destination === undefined) {
       reply.arrayHeader(count);
@@ -114,7 +115,7 @@ function search(form: GeoForm): Execute {
   };
 }
 
-function* collect(set: SortedSet | undefined, query: GeoQuery): Generator<void, Heap<Result>> {
+function* collect(set: SortedSet | undefined, query: GeoQuery, work: Work): Generator<void, Heap<Result>> {
   const { center, shape, count, flags } = query;
   const takesAny = flags.has("ANY");
   const order = query.order || Number(Number.isFinite(count) && !takesAny);
@@ -123,6 +124,7 @@ function* collect(set: SortedSet | undefined, query: GeoQuery): Generator<void, 
   for (const match of searchArea(set, center!, shape!)) {
     if (match !== undefined) {
       const { member, score, distance } = match;
+      work.hold(HELD_ITEM_BYTES + member.length);
       results.add({ name: nameOfBytes(member), score, distance, index: results.size });
     }
     if (takesAny && results.size === count) break;

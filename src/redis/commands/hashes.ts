@@ -162,6 +162,7 @@ export const HASH_COMMANDS = collectionCommands("hash", "hash", [
     syntax: "key cursor:integer [MATCH pattern:pattern] [COUNT count:integer]",
     execute: (transaction, args, reply) =>
       scanCollection(
+        transaction.work,
         args,
         reply,
         () => openHash(transaction, args[1]!),

@@ -105,7 +105,7 @@ function scan(args: Arguments, scope: Scope): Translation {
     const found: Uint8Array[] = [];
     const visit = ({ key, type }: KeyValue): void => {
       if (wanted !== undefined && wanted !== (type ?? "string")) return;
-      if (pattern === undefined || globMatches(pattern, key)) found.push(keep(key));
+      if (pattern === undefined || globMatches(pattern, key, scope.work)) found.push(keep(key));
     };
     const range = pattern === undefined ? ALL_KEYS : rangeOfPattern(pattern);
     const next = yield* scanFrom(position, scope, range, limit, visit);
@@ -123,7 +123,7 @@ function listKeys(args: Arguments, scope: Scope): Translation {
   return scanSeries(function* (keep) {
     const found = new MergedKeys();
     yield* scanListed(scope, range, ({ key }) => {
-      if (globMatches(pattern, key)) found.add(keep(key));
+      if (globMatches(pattern, key, scope.work)) found.add(keep(key));
     });
     return found;
   });

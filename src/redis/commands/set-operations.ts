@@ -1,4 +1,5 @@
 /** Intersections, unions and differences of sets. */
+import type { FieldMap } from "../../data/field-map.ts";
 import {
   addMember,
   createSet,
@@ -8,6 +9,7 @@ import {
   subtract,
   unite,
 } from "../../data/set.ts";
+import { sharedOpener } from "../../data/shared-opener.ts";
 import { type ScoredOperation, subtractScored, uniteScored } from "../../data/sorted-set-operations.ts";
 import type { Transaction } from "../../data/transaction.ts";
 import { type Arguments, optionName } from "../arguments.ts";
@@ -40,11 +42,11 @@ export const SET_OPERATION_COMMANDS = collectionCommands("set", "set", [
 ]);
 
 function bySize(collect: SetOperation, merge: ScoredOperation): SetOperation {
-  return function* (sets) {
+  return function* (sets, work) {
     const bytes = sets.reduce((sum, set) => sum + (set?.collection.bytes ?? 0), 0);
-    if (bytes <= COLLECTED_BYTES_MAX) return yield* collect(sets);
+    if (bytes <= COLLECTED_BYTES_MAX) return yield* collect(sets, work);
     const operands = sets.map((members) => ({ members, weight: 1 }));
-    for (const entry of merge(operands, Math.min)) yield entry?.member;
+    for (const entry of merge(operands, Math.min, work)) yield entry?.member;
   };
 }
 
@@ -59,11 +61,12 @@ function operation(name: string, combine: SetOperation, result: string): Collect
       summary: `Returns ${result}.`,
       syntax: "key ...",
       execute: function* (transaction, args, reply) {
-        const sets = args.slice(1).map((key) => openSet(transaction, key));
+        const { work } = transaction;
+        const sets = openSets(transaction, args.slice(1));
         const kept: Uint8Array[] = [];
         let count = 0;
         let bytes = 0;
-        for (const member of combine(sets)) {
+        for (const member of combine(sets, work)) {
           if (member !== undefined) {
             count++;
             bytes += BYTES_PER_MEMBER + member.length;
@@ -72,7 +75,8 @@ function operation(name: string, combine: SetOperation, result: string): Collect
           yield;
         }
         reply.setHeader(count);
-        for (const member of count === kept.length ? kept : combine(sets)) yield member && reply.bulk(member);
+        for (const member of count === kept.length ? kept : combine(sets, work))
+          yield member && reply.bulk(member);
       },
     },
     {
@@ -84,14 +88,23 @@ function operation(name: string, combine: SetOperation, result: string): Collect
       summary: `Stores ${result}, and returns their number.`,
       syntax: "destination:key key ...",
       execute: function* (transaction, args, reply) {
-        const sets = args.slice(2).map((key) => openSet(transaction, key));
+        const sets = openSets(transaction, args.slice(2));
         const target = createSet(transaction, args[1]!);
-        for (const member of combine(sets)) yield void (member && addMember(target, member));
+        for (const member of combine(sets, transaction.work))
+          yield void (member && addMember(target, member));
         target.collection.save(`${name}store`);
         reply.integer(target.size);
       },
     },
   ];
+}
+
+/** Leaves out repetitions after the first key, which change no union, intersection or difference. */
+function openSets(transaction: Transaction, keys: Arguments): (FieldMap | undefined)[] {
+  const [first, ...others] = keys.map(
+    sharedOpener(transaction.work, keys.length, (key) => openSet(transaction, key)),
+  );
+  return [first, ...new Set(others)];
 }
 
 function* countCommon(transaction: Transaction, args: Arguments, reply: Reply): Steps {
@@ -103,7 +116,7 @@ function* countCommon(transaction: Transaction, args: Arguments, reply: Reply): 
     limit = integerFrom(0, args[i + 1]!, "ERR LIMIT can't be negative");
   }
   let count = 0;
-  for (const member of intersect(args.slice(2, end).map((key) => openSet(transaction, key)))) {
+  for (const member of intersect(openSets(transaction, args.slice(2, end)), transaction.work)) {
     if (member !== undefined && ++count === limit) break;
     yield;
   }

@@ -142,7 +142,8 @@ export const SET_COMMANDS = collectionCommands("set", "set", [
     tips: RANDOM,
     summary: "Returns the members of a set in steps.",
     syntax: "key cursor:integer [MATCH pattern:pattern] [COUNT count:integer]",
-    execute: (transaction, args, reply) => scanCollection(args, reply, () => openSet(transaction, args[1]!)),
+    execute: (transaction, args, reply) =>
+      scanCollection(transaction.work, args, reply, () => openSet(transaction, args[1]!)),
   },
 ]);
 
@@ -169,7 +170,7 @@ function* pop(transaction: Transaction, args: Arguments, reply: Reply, { node }:
   for (let left = size; left > size - popped; left--) {
     const rank = popped === size ? 0 : node.random.below(left);
     reply.bulk(set!.fieldAt(rank));
-    yield set!.collection.tree.removeRange(rank, rank + 1);
+    yield set!.deleteAt(rank);
   }
   if (popped > 0) set!.collection.save("spop");
 }

@@ -69,9 +69,9 @@ test("patterns need permission to read all keys, and the last destination to wri
 test("a repeated element cannot multiply a long weight beyond the limit", async () => {
   using client = await RespClient.connect((await start()).port);
   await client.call("SET", "weight:a", "w".repeat(1024 * 1024));
-  await client.call("RPUSH", "list", ...new Array<string>(128).fill("a"));
+  await client.call("RPUSH", "list", ...new Array<string>(256).fill("a"));
   const sort = ["SORT", "list", "BY", "weight:*", "ALPHA", "LIMIT", "0", "1"];
-  expect(await client.call(...sort)).toStartWith("-ERR SORT may hold at most");
+  expect(await client.call(...sort)).toStartWith("-ERR a command may hold at most");
   await client.call("LTRIM", "list", "0", "9");
   expect(await client.call(...sort)).toBe("*1\r\n$1\r\na");
 });

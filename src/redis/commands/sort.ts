@@ -7,6 +7,7 @@ import { openSortedSet } from "../../data/sorted-set.ts";
 import type { Transaction } from "../../data/transaction.ts";
 import type { Cursor } from "../../data/tree/cursor.ts";
 import { NO_BYTES } from "../../data/tree/page.ts";
+import { HELD_ITEM_BYTES } from "../../data/work-meter.ts";
 import { nameOfBytes } from "../../lib/bytes.ts";
 import { Heap } from "../../lib/heap.ts";
 import { type Arguments, integer, optionName } from "../arguments.ts";
@@ -45,8 +46,6 @@ interface Weighted {
   readonly index: number;
 }
 
-/** The elements and weights that one SORT keeps in memory. A list can repeat an element, and with it a long weight, any number of times. */
-const HELD_BYTES_MAX = 128 * 1024 * 1024;
 const ELEMENT: SortPattern = { kind: "element" };
 const SYNTAX =
   "key [BY by-pattern:pattern] [LIMIT offset:integer count:integer] [GET get-pattern:pattern] +... [ASC | DESC] [ALPHA]";
@@ -107,7 +106,7 @@ function sort(mayStore: boolean): Execute {
     }
     // A key of another group must fail the command before its reply begins.
     const { scope } = transaction;
-    for (const pattern of gets) {
+    for (const pattern of gets.filter(({ kind }) => kind === "key")) {
       for (const element of elements) {
         const key = keyFor(pattern, element);
         yield void (key && scope.use(scope.shardOf(key)));
@@ -126,11 +125,8 @@ function* select(transaction: Transaction, source: Source, options: SortOptions)
   const from = Math.min(size, Math.max(0, options.offset));
   const to = options.count < 0 ? size : Math.min(size, from + options.count);
   const elements: string[] = [];
-  let heldBytes = 0;
   const hold = (bytes: Uint8Array): string => {
-    heldBytes += bytes.length;
-    if (heldBytes > HELD_BYTES_MAX)
-      throw new CommandError(`ERR SORT may hold at most ${HELD_BYTES_MAX} bytes of elements and weights`);
+    transaction.work.hold(HELD_ITEM_BYTES + bytes.length);
     return nameOfBytes(bytes);
   };
   if (by === undefined) {

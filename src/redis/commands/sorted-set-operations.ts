@@ -1,4 +1,5 @@
 /** Intersections, unions and differences of sorted sets. */
+import { sharedOpener } from "../../data/shared-opener.ts";
 import { createSortedSet, type ScoredMember } from "../../data/sorted-set.ts";
 import {
   type Aggregate,
@@ -10,6 +11,7 @@ import {
   zeroIfNaN,
 } from "../../data/sorted-set-operations.ts";
 import type { Transaction } from "../../data/transaction.ts";
+import { HELD_ITEM_BYTES } from "../../data/work-meter.ts";
 import { bytesOfName, nameOfBytes } from "../../lib/bytes.ts";
 import { Heap } from "../../lib/heap.ts";
 import { type Arguments, integer, optionName } from "../arguments.ts";
@@ -50,7 +52,7 @@ export const SORTED_SET_OPERATION_COMMANDS = collectionCommands("sorted-set", "s
     execute: function* (transaction, args, reply) {
       const { operands, limit } = parseOperation(transaction, args, 1, ["LIMIT"]);
       let count = 0;
-      for (const entry of intersectScored(operands, SUM)) {
+      for (const entry of intersectScored(operands, SUM, transaction.work)) {
         if (entry !== undefined && ++count === limit) break;
         yield;
       }
@@ -82,8 +84,10 @@ function operation(
         ]);
         // A heap sorts in short steps, between which the command can pause.
         const heap = new Heap<NamedScore>((a, b) => a.score - b.score || (a.name < b.name ? -1 : 1));
-        for (const entry of combine(operands, aggregate))
+        for (const entry of combine(operands, aggregate, transaction.work)) {
+          if (entry !== undefined) transaction.work.hold(HELD_ITEM_BYTES + entry.member.length);
           yield entry && heap.add({ name: nameOfBytes(entry.member), score: entry.score });
+        }
         yield* writeEntries(reply, heap.size, drain(heap), layoutOf(reply, withScores));
       },
     },
@@ -98,7 +102,7 @@ function operation(
       execute: function* (transaction, args, reply) {
         const { operands, aggregate } = parseOperation(transaction, args, 2, options);
         const target = createSortedSet(transaction, args[1]!);
-        for (const entry of combine(operands, aggregate))
+        for (const entry of combine(operands, aggregate, transaction.work))
           yield entry && target.replace(entry.member, undefined, entry.score);
         target.collection.save(`${name}store`);
         reply.integer(target.size);
@@ -121,9 +125,8 @@ function parseOperation(transaction: Transaction, args: Arguments, at: number, a
     );
   const end = at + 1 + count;
   if (end > args.length) throw new CommandError(SYNTAX_ERROR);
-  const operands = args
-    .slice(at + 1, end)
-    .map((key) => ({ members: openMembers(transaction, key), weight: 1 }));
+  const open = sharedOpener(transaction.work, count, (key) => openMembers(transaction, key));
+  const operands = args.slice(at + 1, end).map((key) => ({ members: open(key), weight: 1 }));
   let aggregate: Aggregate | undefined = SUM;
   let withScores = false;
   let limit = 0;

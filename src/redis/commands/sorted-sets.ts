@@ -117,6 +117,7 @@ export const SORTED_SET_COMMANDS = collectionCommands("sorted-set", "sortedset",
     syntax: "key cursor:integer [MATCH pattern:pattern] [COUNT count:integer]",
     execute: (transaction, args, reply) =>
       scanCollection(
+        transaction.work,
         args,
         reply,
         () => openSortedSet(transaction, args[1]!),

@@ -1,6 +1,8 @@
 /** XREAD and XREADGROUP. */
-import { VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
+import { CALL_BYTES_MAX, VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
 import { typeOf } from "../../data/collection-header.ts";
+import { transactionTooLarge } from "../../data/errors.ts";
+import { sharedOpener } from "../../data/shared-opener.ts";
 import type { Consumer, Group } from "../../data/stream/group.ts";
 import { compareIds, formatId, MAX_ID, MIN_ID, type StreamId } from "../../data/stream/id.ts";
 import { advance } from "../../data/stream/lag.ts";
@@ -35,6 +37,8 @@ interface Delivery {
 
 /** Each stream delivers at least one entry, however long. Beyond this total, its new entries wait for the next call. */
 const REPLY_BYTES_MAX = DELIVERED_BYTES_MAX + VALUE_BYTES_MAX;
+/** When earlier streams have used up `DELIVERED_BYTES_MAX`, the later ones share this much, so that a busy stream does not starve them. */
+const RESERVED_BYTES = DELIVERED_BYTES_MAX / 2;
 /** What an entry costs besides its fields and the name of its consumer. */
 const DELIVERY_BYTES = 128;
 
@@ -79,9 +83,11 @@ function isInScript(reply: Reply, { output }: Environment): boolean {
 function* read(transaction: Transaction, args: Arguments, reply: Reply, environment: Environment): Steps {
   const { keys, ids, count, timeoutMs } = parseReadOptions(args, false, isInScript(reply, environment));
   const found: { key: Uint8Array; stream: Stream; span: Span }[] = [];
+  const open = sharedOpener(transaction.work, keys.length, (key) =>
+    environment.isRetry && !isStream(transaction, key) ? undefined : Stream.open(transaction, key),
+  );
   const starts = keys.map((key, i) => {
-    const stream =
-      environment.isRetry && !isStream(transaction, key) ? undefined : Stream.open(transaction, key);
+    const stream = open(key);
     if (isSymbol(ids[i]!, "$")) return stream?.lastId ?? MIN_ID;
     if (isSymbol(ids[i]!, ">"))
       throw new CommandError(
@@ -108,9 +114,13 @@ function readGroup(transaction: Transaction, args: Arguments, reply: Reply, envi
   const { keys, ids, timeoutMs } = options;
   const name = options.group!;
   // A key may be named twice, and must be changed through one object.
-  const groups = new Map<string, Group>();
+  const open = sharedOpener(transaction.work, keys.length, (key) => {
+    const group = existingGroup(transaction, key, name, " in XREADGROUP with GROUP option");
+    return { group, collection: group.stream.collection };
+  });
+  const groups: Group[] = [];
   const starts = keys.map((key, i) => {
-    groups.set(nameOfBytes(key), existingGroup(transaction, key, name, " in XREADGROUP with GROUP option"));
+    groups.push(open(key).group);
     if (!isSymbol(ids[i]!, "$")) return isSymbol(ids[i]!, ">") ? MAX_ID : exactId(ids[i]!);
     throw new CommandError(
       "ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by specifying " +
@@ -119,14 +129,19 @@ function readGroup(transaction: Transaction, args: Arguments, reply: Reply, envi
   });
   const found: { key: Uint8Array; deliveries: Delivery[] }[] = [];
   let replyBytes = 0;
+  let budgetBytes = DELIVERED_BYTES_MAX;
   for (const [i, key] of keys.entries()) {
-    const group = groups.get(nameOfBytes(key))!;
+    const group = groups[i]!;
     const start = compareIds(starts[i]!, MAX_ID) === 0 ? undefined : starts[i];
     actAsConsumer(group, options.consumer!, transaction.wallMs, (consumer) => {
-      const deliveries = select(group, consumer, start, options);
+      const bytesMax = Math.max(budgetBytes, RESERVED_BYTES / keys.length);
+      const deliveries = select(group, consumer, start, options.count, bytesMax);
       const bytes = deliveries.reduce((sum, { fields }) => sum + (fields?.length ?? 0), 0);
       if (start === undefined && replyBytes + bytes > REPLY_BYTES_MAX) return false;
       replyBytes += bytes;
+      // An empty list would tell the consumer that it has no pending entries.
+      if (replyBytes > CALL_BYTES_MAX) throw transactionTooLarge(CALL_BYTES_MAX);
+      budgetBytes -= bytes + deliveries.length * (DELIVERY_BYTES + consumer.name.length);
       if (start !== undefined) redeliver(group, consumer, deliveries, transaction.wallMs);
       else if (deliveries.length > 0) deliver(group, consumer, deliveries, transaction.wallMs, options);
       if (start !== undefined || deliveries.length > 0) found.push({ key, deliveries });
@@ -150,13 +165,14 @@ function select(
   group: Group,
   consumer: Consumer,
   start: StreamId | undefined,
-  options: ReadOptions,
+  countMax: number,
+  bytesMax: number,
 ): Delivery[] {
   const { entries } = group.stream;
   const source = start === undefined ? entries : group.pendingOf(consumer);
-  const cursor = source.range(source.after(start ?? group.lastId, options.count));
+  const cursor = source.range(source.after(start ?? group.lastId, countMax));
   const deliveries: Delivery[] = [];
-  for (let left = DELIVERED_BYTES_MAX / options.keys.length; left > 0 && cursor.next(); ) {
+  for (let left = bytesMax; left > 0 && cursor.next(); ) {
     const id = source.keyOf(cursor);
     const fields = start === undefined ? cursor.value() : entries.get(id);
     deliveries.push({ id, fields });

@@ -18,7 +18,7 @@ export class CodecOutput {
 
   /** Appends bytes, or ASCII text. */
   write(part: Uint8Array | string): void {
-    this.#stack.timer.charge(part.length);
+    this.#stack.work.charge(part.length);
     this.#stack.checkSize(this.#bytes.length + part.length);
     if (typeof part === "string") this.#bytes.ascii(part);
     else this.#bytes.append(part);
@@ -26,7 +26,7 @@ export class CodecOutput {
 
   /** Appends the low `bytes` bytes of an integer, in big-endian order and two's complement. */
   writeInteger(value: number, bytes: number): void {
-    this.#stack.timer.charge(bytes);
+    this.#stack.work.charge(bytes);
     this.#stack.checkSize(this.#bytes.length + bytes);
     const high = Math.floor(value / 2 ** 32);
     for (let i = bytes - 1; i >= 0; i--) this.#bytes.u8(((i < 4 ? value : high) >> (8 * (i & 3))) & 0xff);

@@ -9,8 +9,6 @@ import type { LuaReply } from "./lua-reply.ts";
 import type { LuaStack } from "./lua-values.ts";
 
 export interface ScriptCaller {
-  /** Called every few milliseconds while the script runs. */
-  readonly keepAlive: () => void;
   /** Runs a command, which writes its reply or returns an error. `isReadOnly`: the script may not write. */
   call(args: readonly Uint8Array[], reply: Reply, isReadOnly: boolean): string | undefined;
   /** Whether the user may run a command; `undefined`: there is no such command. */
@@ -64,7 +62,7 @@ function runCommand(stack: LuaStack, { caller, reply, isReadOnly }: RunningScrip
     reply.begin();
     reply.error(error);
   }
-  stack.timer.check();
+  stack.work.check();
   return reply.isError;
 }
 

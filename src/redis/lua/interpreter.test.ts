@@ -7,7 +7,7 @@ const bulk = (text: string): string => `$${text.length}\r\n${text}`;
 const TREE = "local t = {} for i = 1, 10 do t = {t, t, t, t, t, t, t, t, t, t, t, t, t, t, t, t} end";
 
 describe("the time limit stops", () => {
-  const run = scriptHost({ runMsMax: 30 });
+  const run = scriptHost({ scriptCpuMs: 30 });
   test.each([
     "while true do end",
     "load(function() while true do end end)",
@@ -42,7 +42,7 @@ describe("the time limit stops", () => {
 
 test("starting the interpreter sends heartbeats, and does not count towards the time limit", () => {
   let heartbeats = 0;
-  expect(scriptHost({ runMsMax: 5 })("return 1", () => heartbeats++)).toBe(":1");
+  expect(scriptHost({ scriptCpuMs: 5 })("return 1", () => heartbeats++)).toBe(":1");
   expect(heartbeats).toBeGreaterThan(5);
 });
 

@@ -2,6 +2,7 @@
 import type { RegisteredFunction } from "../../../protocol/function-libraries.ts";
 import type { RespWriter } from "../../../protocol/resp.ts";
 import { TransactionAborted } from "../../data/errors.ts";
+import type { WorkMeter } from "../../data/work-meter.ts";
 import { fromUtf8, utf8 } from "../../lib/bytes.ts";
 import type { Random } from "../../lib/prng.ts";
 import { BASE_OVERRIDES, CollectorSettings, READ_ONLY_TABLE } from "./base-library.ts";
@@ -20,7 +21,7 @@ import { REDIS_LIBRARY } from "./redis-library.ts";
 import { type CompiledFunction, readFunctions } from "./registered-functions.ts";
 import { beforeZero, writeError, writeList, writeResult } from "./results.ts";
 import type { Script } from "./script.ts";
-import { type ScriptLimits, ScriptTimer } from "./script-limits.ts";
+import type { ScriptLimits } from "./script-limits.ts";
 import { ScriptRandom } from "./script-random.ts";
 import { parseLibraryShebang, parseShebang } from "./shebang.ts";
 import { STRING_OVERRIDES } from "./string-library.ts";
@@ -68,19 +69,11 @@ export class LuaInterpreter {
   /** The interpreter must not be used again: a script was stopped in the middle, or it holds too much memory. */
   needsReset = false;
 
-  /** The first interpreter of a process takes about 100 ms of CPU time to start, so it calls `keepAlive` meanwhile. */
-  constructor(
-    nowMs: () => number,
-    random: Random,
-    limits: ScriptLimits,
-    keepAlive: (() => void) | undefined,
-  ) {
-    const timer = new ScriptTimer(nowMs, limits.runMsMax);
-    timer.start(keepAlive, Number.POSITIVE_INFINITY);
-    const instance = new LuaInstance(timer, () => this.#stack.raise(READ_ONLY_TABLE, 0));
+  constructor(work: WorkMeter, random: Random, limits: ScriptLimits) {
+    const instance = new LuaInstance(work, () => this.#stack.raise(READ_ONLY_TABLE, 0));
     this.#limits = limits;
     this.#heap = new LuaHeap(instance, limits.bytesMax);
-    this.#stack = new LuaStack(instance, timer, limits.bytesMax);
+    this.#stack = new LuaStack(instance, work, limits.bytesMax);
     this.#reply = new LuaReply(this.#stack);
     this.#random = new ScriptRandom(random);
     this.#json = new JsonLibrary(this.#stack);
@@ -89,12 +82,11 @@ export class LuaInterpreter {
     this.#loadLibrary = instance.module.luaL_ref(this.#stack.state, REGISTRY);
     this.#compile = instance.module.luaL_ref(this.#stack.state, REGISTRY);
     this.#run = instance.module.luaL_ref(this.#stack.state, REGISTRY);
-    timer.stop();
   }
 
   /** Runs a script and writes its result or its error. Throws `TransactionAborted` if it exceeds a limit. */
   run(run: ScriptRun, writer: RespWriter): void {
-    this.#withLimits(run.caller.keepAlive, () => {
+    this.#withLimits(() => {
       const script = run.functionName === undefined ? this.#compiled(run.script) : this.#function(run);
       if (script instanceof Uint8Array) writeError(writer, script);
       else if (run.isRead && script.mayWrite === true) writer.error(WRITE_FLAG);
@@ -103,28 +95,23 @@ export class LuaInterpreter {
   }
 
   /** The error reply for a script that does not compile; `undefined`: it compiles. */
-  check(script: Script, keepAlive?: () => void): string | undefined {
-    const compiled = this.#withLimits(keepAlive, () => this.#compiled(script));
+  check(script: Script): string | undefined {
+    const compiled = this.#withLimits(() => this.#compiled(script));
     return compiled instanceof Uint8Array ? fromUtf8(compiled) : undefined;
   }
 
   /** The functions that a library registers, or the error reply. */
-  checkLibrary(library: Script, keepAlive?: () => void): RegisteredFunction[] | string {
-    const functions = this.#withLimits(
-      keepAlive,
-      () => this.#libraries.get(library.sha) ?? this.#load(library),
-    );
+  checkLibrary(library: Script): RegisteredFunction[] | string {
+    const functions = this.#withLimits(() => this.#libraries.get(library.sha) ?? this.#load(library));
     if (functions instanceof Uint8Array) return fromUtf8(functions);
     return Array.from(functions.values(), ({ registered }) => registered);
   }
 
-  #withLimits<Result>(keepAlive: (() => void) | undefined, work: () => Result): Result {
-    const { module, state, timer, instance } = this.#stack;
+  #withLimits<Result>(action: () => Result): Result {
+    const { module, state, instance } = this.#stack;
     this.needsReset = true;
-    timer.start(keepAlive);
     try {
-      const result = work();
-      timer.stop();
+      const result = action();
       module.lua_settop(state, 0);
       this.needsReset =
         this.#scripts.size + this.#libraries.size > this.#limits.scriptsMax ||
@@ -204,15 +191,15 @@ export class LuaInterpreter {
     return script;
   }
 
-  #function({ script, functionName, caller }: ScriptRun): CompiledScript | Uint8Array {
-    let functions: ReadonlyMap<string, CompiledFunction> | Uint8Array | undefined = this.#libraries.get(
-      script.sha,
-    );
-    if (functions === undefined) {
-      functions = this.#load(script);
-      // Otherwise the first call of a library that loads slowly could never succeed.
-      this.#stack.timer.start(caller.keepAlive);
-    }
+  #function({ script, functionName }: ScriptRun): CompiledScript | Uint8Array {
+    const { work } = this.#stack;
+    // Loading has a limit of its own. Otherwise the first call of a library that loads slowly could never succeed.
+    const functions =
+      this.#libraries.get(script.sha) ??
+      work.measure(() => {
+        work.enterScript();
+        return this.#load(script);
+      });
     return functions instanceof Uint8Array ? functions : (functions.get(functionName!) ?? utf8(NO_FUNCTION));
   }
 

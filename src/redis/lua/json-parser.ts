@@ -115,7 +115,7 @@ class JsonParser {
   }
 
   next(): Token {
-    this.#stack.timer.charge();
+    this.#stack.work.charge();
     while (isSpace(this.#bytes[this.#at])) this.#at++;
     const at = this.#at;
     const character = this.#text[at];

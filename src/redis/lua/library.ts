@@ -16,7 +16,7 @@ export function setFunctions(stack: LuaStack, library: Library): void {
     const pointer = pointerTo(stack, implementation);
     stack.setField(name, () => stack.module.lua_pushcclosure(stack.state, pointer, 0));
   }
-  stack.timer.check();
+  stack.work.check();
 }
 
 /** Replaces functions of the table on top of the stack. */

@@ -1,31 +1,39 @@
 import { type FunctionLibrary, validateLibrarySizes } from "../../../protocol/function-libraries.ts";
 import type { RespWriter } from "../../../protocol/resp.ts";
 import { TransactionAborted } from "../../data/errors.ts";
+import { CpuLimitExceeded, type WorkMeter } from "../../data/work-meter.ts";
 import type { Random } from "../../lib/prng.ts";
 import { LuaInterpreter, type ScriptRun } from "./interpreter.ts";
 import { type Script, scriptOf } from "./script.ts";
-import { SCRIPT_LIMITS, type ScriptLimits, ScriptTimeout } from "./script-limits.ts";
+import { SCRIPT_LIMITS, type ScriptLimits } from "./script-limits.ts";
 import { parseLibraryShebang } from "./shebang.ts";
 
-/** Creates a Lua interpreter for the first script, and replaces it when it needs a reset. */
+/** Creates a Lua interpreter for the first script, and replaces it when it needs a reset. Call its methods within `WorkMeter.measure`. */
 export class LuaHost {
-  readonly #create: (keepAlive: (() => void) | undefined) => LuaInterpreter;
+  readonly #work: WorkMeter;
+  readonly #create: () => LuaInterpreter;
   #interpreter: LuaInterpreter | undefined;
 
   /** `random` seeds `math.random` for each script. */
-  constructor(nowMs: () => number, random: Random, limits: ScriptLimits = SCRIPT_LIMITS) {
-    this.#create = (keepAlive) => new LuaInterpreter(nowMs, random, limits, keepAlive);
+  constructor(work: WorkMeter, random: Random, limits: ScriptLimits = SCRIPT_LIMITS) {
+    this.#work = work;
+    // The first interpreter of a process takes about 100 ms of CPU time to start, which is not the work of its first script.
+    this.#create = () =>
+      work.measure(() => {
+        work.allow(Number.POSITIVE_INFINITY);
+        return new LuaInterpreter(work, random, limits);
+      });
   }
 
   /** See `LuaInterpreter.run`. */
   run(run: ScriptRun, writer: RespWriter): void {
-    this.#use(run.caller.keepAlive, (interpreter) => interpreter.run(run, writer));
+    this.#use((interpreter) => interpreter.run(run, writer));
   }
 
   /** The error reply for a script that does not compile within the limits; `undefined`: it does. */
-  check(script: Script, keepAlive?: () => void): string | undefined {
+  check(script: Script): string | undefined {
     try {
-      return this.#use(keepAlive, (interpreter) => interpreter.check(script, keepAlive));
+      return this.#use((interpreter) => interpreter.check(script));
     } catch (error) {
       if (error instanceof TransactionAborted) return `ERR ${error.message}`;
       throw error;
@@ -33,30 +41,29 @@ export class LuaHost {
   }
 
   /** Loads a library to find its functions. A string is the error reply. */
-  checkLibrary(text: Uint8Array, keepAlive?: () => void): FunctionLibrary | string {
+  checkLibrary(text: Uint8Array): FunctionLibrary | string {
     const source = parseLibraryShebang(text);
     if (typeof source === "string") return source;
     const library = { name: source.name, code: Buffer.from(text).toString("latin1"), functions: [] };
     const error = sizeError(library);
     if (error !== undefined) return error;
     try {
-      const functions = this.#use(keepAlive, (interpreter) =>
-        interpreter.checkLibrary(scriptOf(text), keepAlive),
-      );
+      const functions = this.#use((interpreter) => interpreter.checkLibrary(scriptOf(text)));
       return typeof functions === "string"
         ? functions
         : (sizeError({ ...library, functions }) ?? { ...library, functions });
     } catch (error) {
       if (!(error instanceof TransactionAborted)) throw error;
-      const reason = error instanceof ScriptTimeout ? "FUNCTION LOAD timeout" : error.message;
+      const reason = error instanceof CpuLimitExceeded ? "FUNCTION LOAD timeout" : error.message;
       return `ERR Error registering functions: ERR ${reason}`;
     }
   }
 
-  #use<Result>(keepAlive: (() => void) | undefined, work: (interpreter: LuaInterpreter) => Result): Result {
-    this.#interpreter ??= this.#create(keepAlive);
+  #use<Result>(action: (interpreter: LuaInterpreter) => Result): Result {
+    this.#interpreter ??= this.#create();
+    this.#work.enterScript();
     try {
-      return work(this.#interpreter);
+      return action(this.#interpreter);
     } finally {
       if (this.#interpreter.needsReset) this.#interpreter = undefined;
     }

@@ -1,10 +1,10 @@
 /** An instance of the patched Lua binary. It has its own memory, and no access to files, processes or the environment. */
 import { readFileSync } from "node:fs";
 import wasmFile from "wasmoon-lua5.1/dist/liblua5.1.wasm" with { type: "file" };
+import type { WorkMeter } from "../../data/work-meter.ts";
 import { toInt } from "./c-integers.ts";
 import type { LuaModule } from "./lua-module.ts";
 import { CALLBACKS, patchLua } from "./lua-patches.ts";
-import type { ScriptTimer } from "./script-limits.ts";
 
 const PAGE_BYTES = 64 * 1024;
 /** Thrown for C's `longjmp`, with which Lua raises errors. */
@@ -25,8 +25,8 @@ export class LuaInstance {
   readonly #functions: ((...args: number[]) => number)[] = [];
 
   /** `refuseWrite` raises the error for a write to a read-only table. */
-  constructor(timer: ScriptTimer, refuseWrite: () => void) {
-    const checkTime = (): void => timer.check();
+  constructor(work: WorkMeter, refuseWrite: () => void) {
+    const checkTime = (): void => work.check();
     // In a bundle the path is relative to this module.
     compiled ??= new WebAssembly.Module(
       patchLua(readFileSync(new URL(wasmFile, import.meta.url)), checkTime),
@@ -40,7 +40,7 @@ export class LuaInstance {
         throw LONG_JUMP;
       },
       emscripten_memcpy_js: (to: number, from: number, bytes: number) => {
-        timer.charge(bytes);
+        work.charge(bytes);
         this.heap.copyWithin(to, from, from + bytes);
       },
       emscripten_resize_heap: (bytes: number) => this.#grow(bytes),

@@ -128,7 +128,7 @@ export class LuaReply implements Reply {
     if (this.#open.length === 0) return;
     const stack = this.#stack;
     const table = this.#open.at(-1)!;
-    stack.timer.charge();
+    stack.work.charge();
     table.filled++;
     if (table.kind === "array") stack.setItem(table.filled);
     else if (table.kind === "set") {

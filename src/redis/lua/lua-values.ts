@@ -1,11 +1,12 @@
 /** Values between JavaScript and Lua, on the stack of a Lua state. */
 
 import { TransactionAborted } from "../../data/errors.ts";
+import type { WorkMeter } from "../../data/work-meter.ts";
 import { badArgument } from "./lua-error.ts";
 import type { LuaInstance } from "./lua-instance.ts";
 import { LUA_TYPE, type LuaModule } from "./lua-module.ts";
 import { READ_ONLY_FLAG } from "./lua-patches.ts";
-import { outOfMemory, type ScriptTimer } from "./script-limits.ts";
+import { outOfMemory } from "./script-limits.ts";
 
 /** By the numbers that Lua has for them. */
 const TYPE_NAMES = [
@@ -26,7 +27,7 @@ const LOOPED_BYTES_MAX = 48;
 export class LuaStack {
   readonly module: LuaModule;
   readonly instance: LuaInstance;
-  readonly timer: ScriptTimer;
+  readonly work: WorkMeter;
   readonly #bytesMax: number;
   /** Where C functions write the length of a string. */
   readonly #length: number;
@@ -36,10 +37,10 @@ export class LuaStack {
   /** The names of fields in UTF-8. */
   readonly #names = new Map<string, Uint8Array>();
 
-  constructor(instance: LuaInstance, timer: ScriptTimer, bytesMax: number) {
+  constructor(instance: LuaInstance, work: WorkMeter, bytesMax: number) {
     this.instance = instance;
     this.module = instance.module;
-    this.timer = timer;
+    this.work = work;
     this.#bytesMax = bytesMax;
     this.#length = instance.module.malloc(4);
   }
@@ -84,7 +85,7 @@ export class LuaStack {
   /** Copies `bytes` into the memory of the module; valid until the next call. */
   place(bytes: Uint8Array): number {
     const { module } = this;
-    this.timer.charge(bytes.length);
+    this.work.charge(bytes.length);
     if (bytes.length >= this.#bufferBytes) {
       module.free(this.#buffer);
       this.#bufferBytes = bytes.length + 1024;
@@ -157,7 +158,7 @@ export class LuaStack {
 
   /** Pushes an item of the table on top. `false`: it is nil, and was taken again. */
   pushItem(position: number): boolean {
-    this.timer.charge();
+    this.work.charge();
     this.module.lua_rawgeti(this.state, -1, position);
     if (this.type(-1) !== LUA_TYPE.nil) return true;
     this.pop(1);
@@ -290,7 +291,7 @@ export class LuaStack {
     const { module } = this;
     const at = module.lua_tolstring(this.state, index, this.#length);
     const length = this.instance.view.getUint32(this.#length, true);
-    this.timer.charge(length);
+    this.work.charge(length);
     const { heap } = this.instance;
     if (length > LOOPED_BYTES_MAX) return heap.slice(at, at + length);
     const copy = new Uint8Array(length);

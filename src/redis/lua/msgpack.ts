@@ -162,7 +162,7 @@ class MsgpackReader {
   pushNext(depth = 1): void {
     if (depth > UNPACKED_DEPTH_MAX) throw new LuaError("stack overflow (the input is nested too deep)");
     const stack = this.#stack;
-    stack.timer.charge();
+    stack.work.charge();
     stack.reserve(2);
     const item = this.#read(this.#uint(1));
     if (item === null) stack.pushNil();

@@ -1,11 +1,12 @@
 /** The library `struct` of scripts: numbers and strings as C lays them out in memory, on a processor with 64 bits. */
+
+import type { WorkMeter } from "../../data/work-meter.ts";
 import { toLong, toUnsignedLong } from "./c-integers.ts";
 import { CodecOutput } from "./codec-output.ts";
 import type { Library } from "./library.ts";
 import { badArgument, LuaError } from "./lua-error.ts";
 import { LUA_TYPE } from "./lua-module.ts";
 import type { LuaStack } from "./lua-values.ts";
-import type { ScriptTimer } from "./script-limits.ts";
 
 export const STRUCT_LIBRARY: Library = { pack, unpack, size };
 
@@ -26,7 +27,7 @@ interface Item {
 class Format {
   readonly #text: string;
   readonly #name: string;
-  readonly #timer: ScriptTimer;
+  readonly #work: WorkMeter;
   #at = 0;
   #isLittle = true;
   #alignment = 1;
@@ -34,13 +35,13 @@ class Format {
   constructor(stack: LuaStack, name: string) {
     this.#text = Buffer.from(stack.checkBytes(1, name)).toString("latin1").split("\0", 1)[0]!;
     this.#name = name;
-    this.#timer = stack.timer;
+    this.#work = stack.work;
   }
 
   /** `offset`: where the item would begin. */
   next(offset: number): Item | undefined {
     for (;;) {
-      this.#timer.charge();
+      this.#work.charge();
       const code = this.#text[this.#at++];
       if (code === undefined) return undefined;
       if (code === ">" || code === "<") this.#isLittle = code === "<";

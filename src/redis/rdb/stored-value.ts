@@ -56,9 +56,8 @@ export function buildValue(
   key: Uint8Array,
   value: RdbValue,
   deadline: number,
-  keepAlive: () => void,
 ): NewValue {
-  const limit = new BuildLimit(keepAlive);
+  const limit = new BuildLimit(transaction.work);
   switch (value.type) {
     case "string": {
       const bytes = new Uint8Array(value.bytes);

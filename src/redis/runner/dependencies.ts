@@ -18,6 +18,8 @@ export interface RunnerDependencies extends WaitersDependencies {
   readonly random: Random;
   readonly cursors: ScanCursors;
   readonly replyBytesMax: number;
+  /** The memory that paused reads may hold together. */
+  readonly pausedBytesMax: number;
   /** The size at which a long read pauses. */
   readonly partBytes: number;
   readonly access: {

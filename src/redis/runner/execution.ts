@@ -9,6 +9,7 @@ import { DataError, TransactionAborted } from "../../data/errors.ts";
 import { type DataRead, executeRead, executeWrite } from "../../data/requests.ts";
 import { mergeParts, partLimit } from "../../data/scan-pages.ts";
 import type { Transaction } from "../../data/transaction.ts";
+import type { WorkMeter } from "../../data/work-meter.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import type { Permissions } from "../../security/permissions.ts";
 import { authorizeKeys } from "../../security/request-rules.ts";
@@ -32,7 +33,7 @@ import type { ScriptKeyLog } from "./script-keys.ts";
 interface ExecutionInput {
   readonly request: Call | Query;
   readonly transaction: Transaction;
-  readonly keepAlive: () => void;
+  readonly work: WorkMeter;
   readonly database: string | undefined;
   readonly scripts: readonly Script[];
   readonly ticket: Ticket | undefined;
@@ -45,9 +46,12 @@ const NOT_ALLOWED = "ERR This Redis command is not allowed from script";
 const READ_ONLY = "ERR Write commands are not allowed from read-only scripts.";
 /** An upper bound of what a result needs for a message besides its channel and content. */
 const MESSAGE_HEADER_BYTES = 20;
-/** A long command reads the clock after this many elements. */
-const STEPS_PER_CHECK = 128;
 const READ_MS_MAX = 2;
+/** Each command of a transaction adds this much to its limit of CPU time, so that a long transaction of ordinary commands completes. */
+const QUEUED_COMMAND_CPU_MS = 0.1;
+const QUEUED_SCRIPT_CPU_MS = 1;
+/** What an argument counts as, so that the measurement of a command with very many begins at once. */
+const ARGUMENT_BYTES = 64;
 
 /** Checks and executes the commands of one request, including those that its scripts call. */
 export class Execution implements Environment, ScriptCaller {
@@ -55,7 +59,7 @@ export class Execution implements Environment, ScriptCaller {
   readonly output: RespWriter;
   readonly database: string | undefined;
   readonly isPipeline: boolean;
-  readonly keepAlive: () => void;
+  readonly work: WorkMeter;
   readonly messages: PublishedMessage[] = [];
   /** Whether no command since the savepoint could write or publish. */
   isRead = true;
@@ -83,7 +87,7 @@ export class Execution implements Environment, ScriptCaller {
     this.output = output;
     this.database = transaction.keyspace === undefined ? "0" : input.database;
     this.isPipeline = request.isPipeline === true;
-    this.keepAlive = input.keepAlive;
+    this.work = input.work;
     this.#lua = lua;
     this.#transaction = transaction;
     this.#scripts = input.scripts;
@@ -115,13 +119,13 @@ export class Execution implements Environment, ScriptCaller {
     if (changesState(command)) this.isRead = false;
     this.mayBlock = this.#ticket !== undefined && nesting === undefined && !command.isScript;
     this.#pauseBytes = command.isRead && !command.isScript ? pauseBytes : undefined;
+    if (nesting === "multi") this.work.allow(command.isScript ? QUEUED_SCRIPT_CPU_MS : QUEUED_COMMAND_CPU_MS);
     const start = output.length;
     const error = this.#dispatch(command, args, output, nesting);
     if (error !== undefined) {
       output.truncate(start);
       output.error(error);
     }
-    this.#checkOutput();
   }
 
   call(args: Arguments, reply: Reply, isReadOnly: boolean): string | undefined {
@@ -171,7 +175,7 @@ export class Execution implements Environment, ScriptCaller {
   }
 
   validateScript(script: Script): string | undefined {
-    return this.#lua.check(script, this.keepAlive);
+    return this.#lua.check(script);
   }
 
   runScript({ script, functionName, keys, argv, isRead }: Omit<ScriptRun, "caller">): void {
@@ -206,6 +210,7 @@ export class Execution implements Environment, ScriptCaller {
     reply: Reply,
     nesting: Nesting | undefined,
   ): string | undefined {
+    this.work.charge(ARGUMENT_BYTES * args.length);
     const invalid = validate(command, args);
     if (invalid !== undefined) return invalid;
     const missing = this.#authorize(command, args);
@@ -215,11 +220,13 @@ export class Execution implements Environment, ScriptCaller {
     }
     // The connection counts the commands that it replies to.
     if (nesting === undefined) return this.#execute(command, args, reply, nesting);
-    const { node } = this;
+    const { node, work } = this;
     if (nesting === "lua") node.monitor(command, args, this.database ?? `#${this.#transaction.keyspace}`);
     if (nesting === "lua") this.scriptKeys?.add(command, args);
     const startMs = node.clock.nowMs();
+    const { heldBytes } = work;
     const error = this.#execute(command, args, reply, nesting);
+    work.hold(heldBytes - work.heldBytes);
     node.statistics.count(
       command.name,
       Math.round((node.clock.nowMs() - startMs) * 1000),
@@ -259,21 +266,14 @@ export class Execution implements Environment, ScriptCaller {
   }
 
   #finish(steps: Steps): void {
+    const { work, output } = this;
     const pauseBytes = this.#pauseBytes;
-    let pauseAtMs: number | undefined;
-    for (let count = 1; !steps.next().done; count++) {
-      let pauses = pauseBytes !== undefined && this.output.length >= pauseBytes;
-      if (count % STEPS_PER_CHECK === 0) {
-        const nowMs = this.node.clock.nowMs();
-        pauseAtMs ??= nowMs + READ_MS_MAX;
-        pauses ||= pauseBytes !== undefined && nowMs >= pauseAtMs;
-        this.keepAlive();
-      }
-      if (pauses) {
+    while (!steps.next().done) {
+      work.charge();
+      if (pauseBytes !== undefined && (output.length >= pauseBytes || work.elapsedMs >= READ_MS_MAX)) {
         this.paused = steps;
         return;
       }
-      this.#checkOutput();
     }
   }
 
@@ -282,15 +282,6 @@ export class Execution implements Environment, ScriptCaller {
     for (const key of keysIn(command, args))
       if (transaction.get(key) === undefined)
         this.node.keyEvents.happened(transaction.keyspace, key, "keymiss");
-  }
-
-  #checkOutput(): void {
-    const { replyBytesMax } = this.node;
-    if (this.output.length <= replyBytesMax) return;
-    throw new TransactionAborted(
-      "TOO_LARGE",
-      `the replies are larger than ${replyBytesMax} bytes; nothing was changed`,
-    );
   }
 
   #runTranslation(translation: Translation, reply: Reply, nesting: Nesting | undefined): void {
@@ -312,7 +303,8 @@ export class Execution implements Environment, ScriptCaller {
       if (isAlone && bytes > Math.min(CALL_BYTES_MAX, replyBytesMax))
         throw new TransactionAborted("TOO_LARGE", "the reply is too large for one request");
       if (bytes > replyBytesMax) throw new CommandError("ERR the replies of the transaction are too large");
-      this.keepAlive();
+      // A scan reads a whole page of keys without a charge.
+      if (request.kind === "scan") this.work.check();
     }
     if (typeof series.reply === "function") series.reply(reply);
     else writeItems(reply, series.reply);

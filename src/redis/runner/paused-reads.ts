@@ -1,3 +1,4 @@
+import { TransactionAborted } from "../../data/errors.ts";
 import type { ReadSnapshot, Transaction } from "../../data/transaction.ts";
 import type { Clock, Random } from "../../env/env.ts";
 import type { Steps } from "../command.ts";
@@ -6,6 +7,8 @@ export interface PausedRead {
   readonly steps: Steps;
   readonly snapshot: ReadSnapshot;
   readonly user: string | undefined;
+  /** See `Work.hold`. */
+  readonly heldBytes: number;
 }
 
 /** With this many, further long reads run to their end without a pause. */
@@ -15,14 +18,21 @@ const IDLE_MS_MAX = 30_000;
 /** The same at `READS_MAX`. A node abandons a read whenever it drops the first part, as it does to keep a pipeline in order. */
 const CROWDED_IDLE_MS_MAX = 5_000;
 
+/** A read may hold this much memory, whatever the others hold. */
+const SMALL_READ_BYTES = 1024 * 1024;
+
 /** The long reads that wait for their client's node to request the next part. Each cursor is valid once, so a repeated request skips no part. */
 export class PausedReads {
   readonly #clock: Pick<Clock, "nowMs" | "timer">;
   readonly #random: Random;
   readonly #reads = new Map<number, PausedRead & { readonly pausedMs: number }>();
+  readonly #heldBytesMax: number;
+  #heldBytes = 0;
   #isSweepScheduled = false;
 
-  constructor(clock: Pick<Clock, "nowMs" | "timer">, random: Random) {
+  /** While the reads hold more than `heldBytesMax` together, no further large read is admitted. */
+  constructor(clock: Pick<Clock, "nowMs" | "timer">, random: Random, heldBytesMax: number) {
+    this.#heldBytesMax = heldBytesMax;
     this.#clock = clock;
     this.#random = random;
   }
@@ -33,8 +43,21 @@ export class PausedReads {
     return this.#reads.size < READS_MAX;
   }
 
+  /**
+   * Throws `TransactionAborted` if the node has no memory for a read that has grown to `heldBytes`. Reads take their memory before their
+   * reply begins, so the client gets the error.
+   */
+  admit(heldBytes: number): void {
+    if (heldBytes <= SMALL_READ_BYTES || this.#heldBytes <= this.#heldBytesMax) return;
+    throw new TransactionAborted(
+      "OVERLOADED",
+      `other long reads hold more than ${this.#heldBytesMax} bytes of this node's memory; try again when they have ended`,
+    );
+  }
+
   /** Returns the cursor. */
   add(read: PausedRead): number {
+    this.#heldBytes += read.heldBytes;
     const cursor = 1 + this.#random.below(2 ** 20) * 2 ** 32 + this.#random.below(2 ** 32);
     this.#reads.set(cursor, { ...read, pausedMs: this.#clock.nowMs() });
     this.#scheduleSweep();
@@ -46,6 +69,7 @@ export class PausedReads {
     const read = this.#reads.get(cursor);
     if (read === undefined || read.user !== user || !read.snapshot.resume(transaction)) return undefined;
     this.#reads.delete(cursor);
+    this.#heldBytes -= read.heldBytes;
     return read;
   }
 
@@ -60,9 +84,10 @@ export class PausedReads {
   }
 
   #releaseIdle(idleMsMax: number): void {
-    for (const [cursor, { pausedMs, snapshot }] of this.#reads) {
+    for (const [cursor, { pausedMs, snapshot, heldBytes }] of this.#reads) {
       if (pausedMs + idleMsMax > this.#clock.nowMs()) break;
       snapshot.release();
+      this.#heldBytes -= heldBytes;
       this.#reads.delete(cursor);
     }
   }

@@ -18,6 +18,7 @@ import { RespWriter } from "../../../protocol/resp.ts";
 import type { CommandRunner } from "../../data/command-runner.ts";
 import { DataError, TransactionAborted } from "../../data/errors.ts";
 import type { Transaction } from "../../data/transaction.ts";
+import type { WorkMeter } from "../../data/work-meter.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
 import { errorText } from "../errors.ts";
 import { LuaHost } from "../lua/lua-host.ts";
@@ -45,21 +46,21 @@ export class RedisRunner implements CommandRunner {
   readonly waiters: Waiters;
   readonly #paused: PausedReads;
   readonly #node: RunnerDependencies;
-  readonly #lua: LuaHost;
+  #lua: LuaHost | undefined;
   /** The client's node has validated these scripts. Its cache alone decides on NOSCRIPT, so SCRIPT FLUSH need not clear this one. */
   readonly #scripts = new ScriptCache(() => undefined);
-  readonly #reply = new ByteWriter();
+  readonly #reply = new ByteWriter(undefined, (bytes) => this.#checkReply(bytes));
   readonly #writer = new RespWriter(this.#reply);
   readonly #result = new ByteWriter();
 
   constructor(node: RunnerDependencies) {
     this.#node = node;
     this.waiters = new Waiters(node);
-    this.#paused = new PausedReads(node.clock, node.random);
-    this.#lua = new LuaHost(() => node.clock.nowMs(), node.random);
+    this.#paused = new PausedReads(node.clock, node.random, node.pausedBytesMax);
   }
 
-  run(request: Call | Query, transaction: Transaction, keepAlive: () => void): Uint8Array | ErrorResponse {
+  run(request: Call | Query, transaction: Transaction, work: WorkMeter): Uint8Array | ErrorResponse {
+    this.#lua ??= new LuaHost(work, this.#node.random);
     const pipeline = pipelineOf(request);
     const scripts = this.#findScripts(pipeline);
     this.#result.reset();
@@ -72,7 +73,7 @@ export class RedisRunner implements CommandRunner {
     const execution = new Execution(this.#node, this.#lua, this.#writer, {
       request,
       transaction,
-      keepAlive,
+      work,
       database,
       scripts,
       ticket,
@@ -89,6 +90,7 @@ export class RedisRunner implements CommandRunner {
     const replies: Uint8Array[] = [];
     const scriptKeys: ScriptKeys[] | undefined = pipeline.wantsScriptKeys ? [] : undefined;
     let replyBytes = 0;
+    let heldBytes = resumed?.heldBytes ?? 0;
     const { errors } = this.#writer;
     for (const step of steps) {
       this.#reply.reset();
@@ -101,13 +103,20 @@ export class RedisRunner implements CommandRunner {
           return MUST_DIVIDE;
         }
         const mayLeave = replies.length > 0 && request.kind === "call";
-        this.#runStep(step, execution, transaction, mayLeave ? LOGGED_READ_BYTES_MAX : partBytes);
+        const heldBefore = heldBytes;
+        heldBytes = work.measure(() => {
+          work.hold(heldBefore);
+          this.#runStep(step, execution, transaction, mayLeave ? LOGGED_READ_BYTES_MAX : partBytes);
+          return execution.paused === undefined ? 0 : work.heldBytes;
+        });
+        if (heldBytes > heldBefore && !mayLeave) this.#paused.admit(heldBytes);
         const isLongRead = execution.paused !== undefined || this.#reply.length > LOGGED_READ_BYTES_MAX;
         if (mayLeave && execution.isRead && isLongRead) break;
         transaction.reserve(this.#reply.length + (execution.scriptKeys?.bytes ?? 0));
       } catch (error) {
         const response = this.#responseTo(error);
         if (!request.isPipeline) return response;
+        execution.paused = undefined;
         execution.rollBack();
         execution.scriptKeys &&= new ScriptKeyLog();
         this.#reply.reset();
@@ -123,7 +132,9 @@ export class RedisRunner implements CommandRunner {
     const blocked = ticket && this.#block(execution, ticket, transaction);
     const hasFailed = this.#writer.errors > errors;
     const part =
-      request.kind === "query" ? this.#pause(execution, transaction, resumed, hasFailed) : undefined;
+      request.kind === "query"
+        ? this.#pause(execution, transaction, resumed, heldBytes, hasFailed)
+        : undefined;
     encodeResult(
       this.#result,
       { replies, messages: execution.messages, blocked, part, scriptKeys },
@@ -144,12 +155,14 @@ export class RedisRunner implements CommandRunner {
     { paused, user }: Execution,
     transaction: Transaction,
     resumed: PausedRead | undefined,
+    heldBytes: number,
     hasFailed: boolean,
   ): Part | undefined {
     if (paused !== undefined && !hasFailed) {
       const cursor = this.#paused.add({
         steps: paused,
         user,
+        heldBytes,
         snapshot: resumed?.snapshot ?? transaction.snapshot(),
       });
       return { isFirst: resumed === undefined, cursor };
@@ -162,11 +175,18 @@ export class RedisRunner implements CommandRunner {
     if (!isMultiBlock(step)) execution.run(step, undefined, pauseBytes);
     else if (step.watched.every(({ key, token }) => transaction.isUnchanged(key, fromUtf8(token)))) {
       this.#writer.arrayHeader(step.commands.length);
-      for (const args of step.commands) {
-        execution.run(args, "multi");
-        execution.keepAlive();
-      }
+      for (const args of step.commands) execution.run(args, "multi");
     } else this.#writer.nullArray();
+    this.#checkReply(this.#reply.length);
+  }
+
+  #checkReply(bytes: number): void {
+    const { replyBytesMax } = this.#node;
+    if (bytes <= replyBytesMax) return;
+    throw new TransactionAborted(
+      "TOO_LARGE",
+      `the replies are larger than ${replyBytesMax} bytes; nothing was changed`,
+    );
   }
 
   /** `undefined`: the text of a script is missing. */

@@ -6,6 +6,7 @@ import type { FunctionLibrary } from "../../../protocol/function-libraries.ts";
 import type { ClientRequest, ClientResponse, Keyspace } from "../../../protocol/messages.ts";
 import type { ReplySink, RequestHandler } from "../../../protocol/request-handler.ts";
 import type { RespWriter } from "../../../protocol/resp.ts";
+import type { Work } from "../../data/work-meter.ts";
 import type { Clock, Random } from "../../env/env.ts";
 import type { Arguments } from "../../redis/arguments.ts";
 import type { Command } from "../../redis/command.ts";
@@ -126,6 +127,8 @@ export interface ServerContext {
   readonly handler: RequestHandler;
   readonly info: NodeInfo;
   readonly limits: ServerLimits;
+  /** Limits each step of a command that the connection's node executes. */
+  readonly work: Work;
   readonly cluster: Pick<ClusterMap, keyof ClusterMap>;
   readonly cursors: ScanCursors;
   readonly scripts: ScriptCache;

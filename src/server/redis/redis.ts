@@ -3,6 +3,7 @@ import type { Features } from "../../../protocol/features.ts";
 import type { RequestHandler } from "../../../protocol/request-handler.ts";
 import { RespWriter } from "../../../protocol/resp.ts";
 import type { CommandRunner } from "../../data/command-runner.ts";
+import type { WorkMeter } from "../../data/work-meter.ts";
 import type { Clock, Connection, Env, Log, Random } from "../../env/env.ts";
 import { seededRandom } from "../../lib/prng.ts";
 import { LuaHost } from "../../redis/lua/lua-host.ts";
@@ -42,7 +43,7 @@ export interface RedisServerDependencies {
   readonly limits: ServerLimits;
   readonly redirect?: RedirectMode;
   readonly sentinel: SentinelOptions;
-  readonly keepAlive?: () => void;
+  readonly work: WorkMeter;
 }
 
 const NO_TRAFFIC: Traffic = { receivedBytes: 0, sentBytes: 0 };
@@ -50,6 +51,7 @@ const NO_TRAFFIC: Traffic = { receivedBytes: 0, sentBytes: 0 };
 /** Accepts Redis connections, and holds what they share. */
 export class RedisServer implements RedisConnectionServer {
   readonly guard: CommandGuard;
+  readonly work: WorkMeter;
   readonly clock: Clock;
   readonly random: Random;
   readonly runId: string;
@@ -94,7 +96,9 @@ export class RedisServer implements RedisConnectionServer {
   #rated: { readonly atMs: number; readonly traffic: Traffic; readonly rates: Traffic };
 
   constructor(deps: RedisServerDependencies, flushQueue: FlushQueue, port: () => number) {
-    this.guard = new CommandGuard(deps.handler, deps.env);
+    const { work } = deps;
+    this.work = work;
+    this.guard = new CommandGuard(deps.handler, deps.env, work);
     this.clock = this.guard.clock;
     this.later = this.guard.later;
     this.random = seededRandom(deps.env.clock.wallMs());
@@ -106,11 +110,11 @@ export class RedisServer implements RedisConnectionServer {
     this.limits = deps.limits;
     this.cluster = new ClusterMap(deps.info.node, deps.handler, deps.env.clock);
     this.cursors = new ScanCursors(deps.limits.scanCursorsMax);
-    const compiler = new LuaHost(() => this.clock.nowMs(), this.random);
-    this.scripts = new ScriptCache((script) => compiler.check(script, deps.keepAlive));
-    this.checkLibrary = (text) => compiler.checkLibrary(text, deps.keepAlive);
+    const compiler = new LuaHost(work, this.random);
+    this.scripts = new ScriptCache((script) => work.measure(() => compiler.check(script)));
+    this.checkLibrary = (text) => work.measure(() => compiler.checkLibrary(text));
     this.functions = new FunctionCache(this);
-    this.subscriptions = new Subscriptions();
+    this.subscriptions = new Subscriptions(work);
     this.sentinel = new Sentinel(this, deps.sentinel);
     this.redirect = deps.redirect ?? "forward";
     this.blocked = new BlockedClients(this.clock, this.cluster);

@@ -2,6 +2,7 @@ import { expect, test } from "bun:test";
 import { shardRange } from "../../../protocol/shard-range.ts";
 import { inlineBackground } from "../../../test/support/inline-background.ts";
 import { MemoryFileSystem } from "../../../test/support/memory-fs.ts";
+import { endlessBudget } from "../../../test/support/work-meters.ts";
 import { consoleLog } from "../../env/console-log.ts";
 import { systemClock } from "../../env/system-clock.ts";
 import { utf8 } from "../../lib/bytes.ts";
@@ -10,7 +11,6 @@ import { DEFAULT_FEED_SIZES } from "../feed/feed-sizes.ts";
 import { ApplyBuffer } from "../state/apply-buffer.ts";
 import { EngineKeys } from "../state/engine-keys.ts";
 import { GroupData } from "../state/group-data.ts";
-import { TurnBudget } from "../turn-budget.ts";
 import { GroupReader, type GroupReaderDependencies } from "./group-reader.ts";
 
 test("explain reports a value as expired before the leader has deleted it", async () => {
@@ -24,7 +24,7 @@ test("explain reports a value as expired before the leader has deleted it", asyn
   const reader = new GroupReader({
     feedSizes: DEFAULT_FEED_SIZES,
     machine: { data },
-    budget: new TurnBudget(env.clock, () => {}),
+    budget: endlessBudget(),
   } as GroupReaderDependencies);
   const explainAt = (logMs: number) => {
     const time = { index: 0, logMs, clockMs: logMs, wallMs: logMs, checksClockExpiry: false };

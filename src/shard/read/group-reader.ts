@@ -29,6 +29,8 @@ export interface GroupReaderDependencies {
   readonly budget: TurnBudget;
 }
 
+const SORTED_ENTRIES_PER_STEP = 4096;
+
 const SEVERAL_GROUPS = errorResponse(
   "CROSS_SHARD",
   "the shards of the scan belong to several groups; scan them separately",
@@ -48,7 +50,7 @@ export class GroupReader {
 
   constructor(deps: GroupReaderDependencies) {
     this.#deps = deps;
-    this.#transaction = new ReadTransaction(deps.machine.data, deps.budget.step);
+    this.#transaction = new ReadTransaction(deps.machine.data, deps.budget.work);
     this.#mergedScans = new MergedScans(deps.machine.data);
   }
 
@@ -100,6 +102,11 @@ export class GroupReader {
         }
     }
     return transaction.metOverdueKey ? undefined : response;
+  }
+
+  /** Does a short step of the sorting that the first scan after many writes needs. Returns whether a scan can begin without a delay. */
+  prepareScan(): boolean {
+    return this.#deps.machine.data.prepareScan(SORTED_ENTRIES_PER_STEP);
   }
 
   /** The command that the reads since the last call wait for, if any. */

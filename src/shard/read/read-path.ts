@@ -45,7 +45,12 @@ interface PostponedRead {
   /** See `ReadTime`. */
   readonly checksClockExpiry: boolean;
   readonly isStale: boolean;
+  /** How many turns a scan has waited for the engine to sort new entries. */
+  readonly preparations?: number;
 }
+
+/** After this many, a scan sorts the rest at once. Otherwise writes that arrive faster than they are sorted could starve it. */
+const PREPARATIONS_MAX = 256;
 
 /** Shorter responses are never postponed. */
 const LONG_BYTES = 64 * 1024;
@@ -258,7 +263,12 @@ export class ReadPath {
   servePostponed(nowMs: number, turn: ReadTurn, moveLogTime: () => LogIndex | undefined): void {
     const postponed = this.#postponed.shift();
     if (postponed === undefined) return;
-    const { read, checksClockExpiry, isStale } = postponed;
+    const { read, checksClockExpiry, isStale, preparations = 0 } = postponed;
+    if (isScan(read.request) && preparations < PREPARATIONS_MAX && !this.#deps.reader.prepareScan()) {
+      turn.bytesLeft = 0;
+      this.#postponed.push({ ...postponed, preparations: preparations + 1 });
+      return;
+    }
     const time = this.#timeOfRead(checksClockExpiry);
     const ageMs = isStale ? this.#statedAgeMs(nowMs) : 0;
     const response = this.#read(read.home, read.request, ageMs, time, SKIPPED_KEYS_PER_TURN);
@@ -328,8 +338,7 @@ export class ReadPath {
     let late: WaitingRead[] | undefined;
     for (const read of reads) {
       const { kind } = read.request;
-      const isLong = kind === "scan" || kind === "watchStart";
-      if (isLong || (kind === "query" && (turn.bytesLeft <= 0 || this.#deps.budget.isSpent))) {
+      if (isScan(read.request) || (kind === "query" && (turn.bytesLeft <= 0 || this.#deps.budget.isSpent))) {
         this.#postponed.push({ read, checksClockExpiry, isStale: false });
         continue;
       }
@@ -377,6 +386,10 @@ export class ReadPath {
     }
     return time;
   }
+}
+
+function isScan({ kind }: ReadRequest): boolean {
+  return kind === "scan" || kind === "watchStart";
 }
 
 /** How long the response is, as a measure for the time that it takes. */

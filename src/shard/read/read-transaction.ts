@@ -3,6 +3,7 @@ import type { BufferPool } from "../../data/buffer-pool.ts";
 import { hasExpired } from "../../data/deadlines.ts";
 import { DataError } from "../../data/errors.ts";
 import type { KeyEntry, KeyRange, ReadSnapshot, ScanPage, Transaction } from "../../data/transaction.ts";
+import type { Work } from "../../data/work-meter.ts";
 import type { Snapshot } from "../../storage/engine.ts";
 import { GroupScope, type KeyLayout } from "../group-scope.ts";
 import type { GroupData } from "../state/group-data.ts";
@@ -25,7 +26,7 @@ export interface ReadTime {
 export class ReadTransaction implements Transaction {
   readonly scope: GroupScope;
   readonly buffers: BufferPool;
-  readonly step: () => void;
+  readonly work: Work;
   readonly isFull = false;
   readonly revision = 0;
   keyspace: KeyspaceId | undefined;
@@ -39,10 +40,10 @@ export class ReadTransaction implements Transaction {
   #deletedKeysMax = 0;
   #snapshot: Snapshot | undefined;
 
-  constructor(data: GroupData, step: () => void) {
+  constructor(data: GroupData, work: Work) {
     this.scope = new GroupScope(data);
     this.buffers = data.pageBuffers;
-    this.step = step;
+    this.work = work;
     this.#data = data;
   }
 
@@ -87,6 +88,7 @@ export class ReadTransaction implements Transaction {
 
   get(key: Uint8Array): KeyEntry | undefined {
     const entry = this.#data.get(this.scope.useKey(key), this.keyspace, key, this.#snapshot);
+    this.work.charge(entry?.value.length);
     if (entry === undefined || !hasExpired(entry.expiresAt, this.#overdueMs)) return entry;
     if (entry.expiresAt > this.#logMs) this.metOverdueKey = true;
     return undefined;
@@ -102,7 +104,9 @@ export class ReadTransaction implements Transaction {
   }
 
   getPage(shard: ShardId, id: number, page: number): Uint8Array {
-    return this.#data.getPage(shard, this.keyspace, id, page, this.#snapshot);
+    const bytes = this.#data.getPage(shard, this.keyspace, id, page, this.#snapshot);
+    this.work.charge(bytes.length);
+    return bytes;
   }
 
   watch(key: Uint8Array): string {

@@ -99,7 +99,7 @@ export class Executor {
   constructor(deps: ExecutorDependencies) {
     this.#deps = deps;
     this.#overlay = new Overlay(deps.machine.data);
-    this.#transaction = new WriteTransaction(deps.machine.data, this.#overlay, deps.budget.step);
+    this.#transaction = new WriteTransaction(deps.machine.data, this.#overlay, deps.budget.work);
     this.#restore = new RestoreSteps(deps.machine, this.#overlay, deps.restore);
   }
 
@@ -313,6 +313,9 @@ export class Executor {
   }
 
   #run(request: DataWrite | Call): WriteResponse {
+    // These can read many large values. The other native writes use one key.
+    if (request.kind === "transaction" || request.kind === "batch")
+      return this.#deps.budget.work.measure(() => executeWrite(this.#transaction, request));
     if (request.kind !== "call") return executeWrite(this.#transaction, request);
     const reply = this.#runCommands(request);
     return reply instanceof Uint8Array ? copiedValue(reply) : reply;

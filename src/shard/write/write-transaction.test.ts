@@ -2,6 +2,7 @@ import { expect, test } from "bun:test";
 import { shardId } from "../../../protocol/ids.ts";
 import { testSeed } from "../../../test/support/seed.ts";
 import { laggingLeader } from "../../../test/support/shard/lagging-leader.ts";
+import { workMeter } from "../../../test/support/work-meters.ts";
 import type { FieldMap } from "../../data/field-map.ts";
 import { createHash, openHash } from "../../data/hash.ts";
 import { copyKey, renameKey } from "../../data/keys.ts";
@@ -153,7 +154,10 @@ test("a value from before feature level 3 enters the expiry index with its first
 
 test("the node sends heartbeats during a long change of a collection", () => {
   let heartbeats = 0;
-  const { run } = laggingLeader(3, () => heartbeats++);
+  const { run } = laggingLeader(
+    3,
+    workMeter({ nowMs: () => heartbeats }, () => heartbeats++),
+  );
   run((transaction) => {
     const list = createList(transaction, KEY);
     for (let i = 0; i < 10_000; i++) pushElement(list, "right", KEY);

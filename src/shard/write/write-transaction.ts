@@ -13,6 +13,7 @@ import {
   type ScanPage,
   type Transaction,
 } from "../../data/transaction.ts";
+import { UNMETERED, type Work } from "../../data/work-meter.ts";
 import { GroupScope, type KeyLayout } from "../group-scope.ts";
 import { FIRST_REVISION, type GroupData } from "../state/group-data.ts";
 import { compactMutations, loggedBytesOf } from "./compact-mutations.ts";
@@ -37,7 +38,7 @@ const NO_BYTES = new Uint8Array(0);
 export class WriteTransaction implements Transaction {
   readonly scope: GroupScope;
   readonly buffers: BufferPool;
-  readonly step: () => void;
+  readonly work: Work;
   keyspace: KeyspaceId | undefined;
   nowMs = 0;
   wallMs = 0;
@@ -59,10 +60,10 @@ export class WriteTransaction implements Transaction {
   #pageBytes = 0;
   #replyBytes = 0;
 
-  constructor(data: GroupData, overlay: Overlay, step = (): void => {}) {
+  constructor(data: GroupData, overlay: Overlay, work: Work = UNMETERED) {
     this.scope = new GroupScope(data);
     this.buffers = data.pageBuffers;
-    this.step = step;
+    this.work = work;
     this.#data = data;
     this.#overlay = overlay;
   }
@@ -124,6 +125,7 @@ export class WriteTransaction implements Transaction {
 
   get(key: Uint8Array): KeyEntry | undefined {
     const entry = this.#overlay.get(this.scope.useKey(key), this.keyspace, key);
+    this.work.charge(entry?.value.length);
     return entry === undefined || hasExpired(entry.expiresAt, this.nowMs) ? undefined : entry;
   }
 
@@ -180,7 +182,9 @@ export class WriteTransaction implements Transaction {
   }
 
   getPage(shard: ShardId, id: number, page: number): Uint8Array {
-    return this.#overlay.getPage(shard, this.keyspace, id, page);
+    const bytes = this.#overlay.getPage(shard, this.keyspace, id, page);
+    this.work.charge(bytes.length);
+    return bytes;
   }
 
   putPage(shard: ShardId, id: number, page: number, value: Uint8Array): void {
@@ -276,6 +280,7 @@ export class WriteTransaction implements Transaction {
     const { keyspace } = this;
     if (!this.#overlay.mayHaveDependents(shard, keyspace)) return 0;
     const entry = this.#overlay.get(shard, keyspace, key);
+    this.work.charge(entry?.value.length);
     if (entry === undefined) return 0;
     const deadline = indexedDeadlineOf(entry);
     const usage = entry.isCollection && keptId !== ANY_ID ? usageOf(entry.value) : undefined;

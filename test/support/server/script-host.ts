@@ -1,5 +1,6 @@
 import { ByteWriter } from "../../../protocol/cbor.ts";
 import { RespWriter } from "../../../protocol/resp.ts";
+import { WorkMeter } from "../../../src/data/work-meter.ts";
 import { utf8 } from "../../../src/lib/bytes.ts";
 import { seededRandom } from "../../../src/lib/prng.ts";
 import type { ScriptCaller } from "../../../src/redis/lua/command-library.ts";
@@ -12,20 +13,23 @@ import { SCRIPT_LIMITS, type ScriptLimits } from "../../../src/redis/lua/script-
  * millisecond each time that it is read. By default there is no time limit.
  */
 export function scriptHost(
-  limits: Partial<ScriptLimits> = {},
+  { scriptCpuMs = Number.POSITIVE_INFINITY, ...limits }: Partial<ScriptLimits & { scriptCpuMs: number }> = {},
   call: ScriptCaller["call"] = (args, reply) => void reply.bulk(args[1]!),
 ): (text: string, keepAlive?: () => void) => string {
   let nowMs = 0;
-  const host = new LuaHost(() => nowMs++, seededRandom(1), {
-    ...SCRIPT_LIMITS,
-    runMsMax: Number.POSITIVE_INFINITY,
-    ...limits,
-  });
+  let heartbeat = (): void => {};
+  const work = new WorkMeter(
+    { nowMs: () => nowMs++ },
+    { commandCpuMs: 0, scriptCpuMs, heldBytesMax: 0 },
+    () => heartbeat(),
+  );
+  const host = new LuaHost(work, seededRandom(1), { ...SCRIPT_LIMITS, ...limits });
   return (text, keepAlive = () => {}) => {
-    const caller: ScriptCaller = { call, mayRun: () => true, keepAlive };
+    heartbeat = keepAlive;
+    const caller: ScriptCaller = { call, mayRun: () => true };
     const output = new ByteWriter();
     const run = { script: scriptOf(utf8(text)), keys: [], argv: [], isRead: false, caller };
-    host.run(run, new RespWriter(output));
+    work.measure(() => host.run(run, new RespWriter(output)));
     return Buffer.from(output.view()).toString("latin1").slice(0, -2);
   };
 }

@@ -4,9 +4,9 @@ import { NO_EVENT } from "../../../src/data/transaction.ts";
 import { DEFAULT_FEED_SIZES } from "../../../src/shard/feed/feed-sizes.ts";
 import { GroupReader } from "../../../src/shard/read/group-reader.ts";
 import type { KeyValueMachine } from "../../../src/shard/state/key-value-machine.ts";
-import { TurnBudget } from "../../../src/shard/turn-budget.ts";
 import { Executor } from "../../../src/shard/write/executor.ts";
 import { MemoryLog } from "../server/memory-log.ts";
+import { endlessBudget } from "../work-meters.ts";
 import { NO_SNAPSHOTS } from "./no-snapshots.ts";
 
 export const NO_WAITERS: CommandRunner["waiters"] = { executed() {}, committed() {} };
@@ -23,12 +23,7 @@ const APPENDING: CommandRunner = {
 /** The real reader and executor of a state machine. */
 export function dataPathOf(
   machine: KeyValueMachine,
-  {
-    shards = 1,
-    level = (): number => 3,
-    runner = APPENDING,
-    budget = new TurnBudget({ nowMs: () => 0 }, () => {}),
-  } = {},
+  { shards = 1, level = (): number => 3, runner = APPENDING, budget = endlessBudget() } = {},
 ) {
   const commands = { runner, budget, layout: { shards, slotOfKeyspace: () => undefined } };
   return {

@@ -28,6 +28,7 @@ import { inlineBackground } from "../inline-background.ts";
 import { MemoryFileSystem } from "../memory-fs.ts";
 import { MemoryEngine } from "../storage/memory-engine.ts";
 import { VirtualClock } from "../virtual-clock.ts";
+import { WORK_LIMITS } from "../work-meters.ts";
 import { dataPathOf, NO_WAITERS } from "./data-path.ts";
 import { plentiful } from "./plentiful.ts";
 
@@ -165,6 +166,7 @@ export class Member {
       desiredMembers: () => hosts.desired,
       leaderPreference: () => hosts.prefers,
       timings: TIMINGS,
+      workLimits: WORK_LIMITS,
       engine,
       buffer,
       logStore,

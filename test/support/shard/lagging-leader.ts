@@ -7,12 +7,12 @@ import { ApplyBuffer } from "../../../src/shard/state/apply-buffer.ts";
 import { CommandBatch, CommandBatchReader } from "../../../src/shard/state/command-batch.ts";
 import { EngineKeys } from "../../../src/shard/state/engine-keys.ts";
 import { KeyValueMachine } from "../../../src/shard/state/key-value-machine.ts";
-import { TurnBudget } from "../../../src/shard/turn-budget.ts";
 import { MemoryEngine } from "../storage/memory-engine.ts";
+import { endlessBudget, workMeter } from "../work-meters.ts";
 import { dataPathOf, NO_WAITERS } from "./data-path.ts";
 
 /** A leader whose entries wait in `log` until the test applies them. */
-export function laggingLeader(level = 3, keepAlive: () => void = () => {}) {
+export function laggingLeader(level = 3, work = workMeter()) {
   const buffer = new ApplyBuffer(new MemoryEngine());
   const events: string[] = [];
   const machine = KeyValueMachine.create(shardRange(1), buffer, new EngineKeys(), {
@@ -28,7 +28,7 @@ export function laggingLeader(level = 3, keepAlive: () => void = () => {}) {
       return reply;
     },
   };
-  const budget = new TurnBudget({ nowMs: () => 0 }, keepAlive);
+  const budget = endlessBudget(work);
   const { executor } = dataPathOf(machine, { runner, budget, level: () => level });
   const batch = new CommandBatch(new EntryBuffers(1024));
   const log: Uint8Array[] = [];

@@ -1,5 +1,7 @@
 /** COMMAND: the table of commands, for clients that route by key positions and for the hints of redis-cli. */
-import type { RespWriter } from "../../../../protocol/resp.ts";
+import { ByteWriter } from "../../../../protocol/cbor.ts";
+import { RespWriter } from "../../../../protocol/resp.ts";
+import type { Work } from "../../../data/work-meter.ts";
 import { fromUtf8, utf8 } from "../../../lib/bytes.ts";
 import { globMatches } from "../../../lib/glob.ts";
 import { type Arguments, optionName } from "../../../redis/arguments.ts";
@@ -13,8 +15,13 @@ import type { CommandRow } from "./server-command.ts";
 
 /** `table`: all commands, this one included. */
 export function commandCommand(table: () => readonly Command[]): CommandRow {
+  let byName: ReadonlyMap<string, Command> | undefined;
+  const find = (name: Uint8Array): Command | undefined => {
+    byName ??= new Map(withSubcommands(table()).map((command) => [command.name, command]));
+    return byName.get(optionName(name).toLowerCase());
+  };
   const named = (args: Arguments): readonly (Command | undefined)[] =>
-    args.length === 2 ? table() : args.slice(2).map((name) => findIn(table(), name));
+    args.length === 2 ? table() : args.slice(2).map(find);
   return {
     name: "command",
     arity: -1,
@@ -69,15 +76,14 @@ export function commandCommand(table: () => readonly Command[]): CommandRow {
         summary: "Documents commands.",
         syntax: "[command-name ...]",
         run: (context, args, position) => {
+          const commands = named(args).filter((command) => command !== undefined);
           const writer = context.begin(position);
-          writeDocs(
-            writer,
-            named(args).filter((command) => command !== undefined),
-          );
+          writer.mapHeader(commands.length);
+          writeEach(writer, commands, writeDoc, context.server.work);
           context.end(position);
         },
       },
-      ...keyCommands((name) => findIn(table(), name)),
+      ...keyCommands(find),
     ],
   };
 }
@@ -97,10 +103,9 @@ function listNames(
   }
   const wanted = utf8(fromUtf8(args[4] ?? NOTHING).toLowerCase());
   const category = fromUtf8(wanted);
-  const names = table
-    .flatMap((command) => [command, ...command.subcommands.values()])
+  const names = withSubcommands(table)
     .filter(({ name, categories }) => {
-      if (filter === "PATTERN") return globMatches(wanted, utf8(name));
+      if (filter === "PATTERN") return globMatches(wanted, utf8(name), context.server.work);
       // No command comes from a module.
       return filter === undefined || (filter === "ACLCAT" && categories.some((one) => one === category));
     })
@@ -112,11 +117,35 @@ function listNames(
 }
 
 const NOTHING = new Uint8Array(0);
+/** A reply that is written at once takes several times its size: its buffer doubles, and is copied to the socket's queue. */
+const REPLY_COPIES = 4;
 
-function findIn(table: readonly Command[], name: Uint8Array): Command | undefined {
-  const wanted = optionName(name).toLowerCase();
-  const container = table.find((command) => command.name === wanted.split("|")[0]);
-  return [container, ...(container?.subcommands.values() ?? [])].find((command) => command?.name === wanted);
+function withSubcommands(table: readonly Command[]): readonly Command[] {
+  return table.flatMap((command) => [command, ...command.subcommands.values()]);
+}
+
+/** A client may name a command any number of times, and each costs up to several kilobytes of reply. */
+function writeEach<Item>(
+  writer: RespWriter,
+  items: readonly Item[],
+  write: (writer: RespWriter, item: Item) => void,
+  work: Work,
+): void {
+  const output = new ByteWriter();
+  const encoder = new RespWriter(output);
+  encoder.protocolVersion = writer.protocolVersion;
+  const encoded = new Map<Item, Uint8Array>();
+  for (const item of items) {
+    let bytes = encoded.get(item);
+    if (bytes === undefined) {
+      output.reset();
+      write(encoder, item);
+      bytes = output.copy();
+      encoded.set(item, bytes);
+    }
+    work.hold(REPLY_COPIES * bytes.length);
+    writer.append(bytes);
+  }
 }
 
 function writeInfos(
@@ -126,7 +155,7 @@ function writeInfos(
 ): void {
   const writer = context.begin(position);
   writer.arrayHeader(commands.length);
-  for (const command of commands) writeInfo(writer, command);
+  writeEach(writer, commands, writeInfo, context.server.work);
   context.end(position);
 }
 
@@ -197,22 +226,20 @@ function writeSearch(
   }
 }
 
-function writeDocs(writer: RespWriter, commands: readonly Command[]): void {
-  writer.mapHeader(commands.length);
-  for (const { name, row, subcommands } of commands) {
-    const syntax = parseSyntax(row.syntax ?? "", row.keys?.length);
-    writer.text(name);
-    writer.mapHeader(2 + (syntax.length > 0 ? 1 : 0) + (subcommands.size > 0 ? 1 : 0));
-    writeText(writer, "summary", row.summary);
-    writeText(writer, "group", row.group);
-    if (syntax.length > 0) {
-      writer.text("arguments");
-      writeArguments(writer, syntax);
-    }
-    if (subcommands.size > 0) {
-      writer.text("subcommands");
-      writeDocs(writer, [...subcommands.values()]);
-    }
+function writeDoc(writer: RespWriter, { name, row, subcommands }: Command): void {
+  const syntax = parseSyntax(row.syntax ?? "", row.keys?.length);
+  writer.text(name);
+  writer.mapHeader(2 + (syntax.length > 0 ? 1 : 0) + (subcommands.size > 0 ? 1 : 0));
+  writeText(writer, "summary", row.summary);
+  writeText(writer, "group", row.group);
+  if (syntax.length > 0) {
+    writer.text("arguments");
+    writeArguments(writer, syntax);
+  }
+  if (subcommands.size > 0) {
+    writer.text("subcommands");
+    writer.mapHeader(subcommands.size);
+    for (const subcommand of subcommands.values()) writeDoc(writer, subcommand);
   }
 }
 

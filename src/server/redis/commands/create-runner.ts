@@ -22,6 +22,7 @@ export function createRunner(server: ServerContext, log: Log): CommandRunner {
     // Nodes that start in the same millisecond must not share a sequence.
     random: seededRandom(Bun.hash.crc32(`${server.info.node} ${clock.wallMs()}`)),
     replyBytesMax: server.limits.gatherBytesMax,
+    pausedBytesMax: server.limits.heldBytesMax / 2,
     partBytes: server.limits.replyBytesPause / 4,
     wake: ({ node, client }, done) => {
       const reply = (_id: number, response: ClientResponse): void =>

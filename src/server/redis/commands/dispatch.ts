@@ -2,6 +2,7 @@
 import { type ShardId, shardId } from "../../../../protocol/ids.ts";
 import type { Keyspace, Topology } from "../../../../protocol/messages.ts";
 import { shardOfSlot, slotOf } from "../../../../protocol/slots.ts";
+import type { Work } from "../../../data/work-meter.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
 import { type Command, keysIn } from "../../../redis/command.ts";
 import { CommandError, LOADING, OTHER_SHARD } from "../../../redis/errors.ts";
@@ -63,6 +64,10 @@ export class DatabaseScope implements Scope {
   constructor(node: ServerContext, database: Keyspace | undefined) {
     this.node = node;
     this.#database = database;
+  }
+
+  get work(): Work {
+    return this.node.work;
   }
 
   shards(): readonly ShardId[] {

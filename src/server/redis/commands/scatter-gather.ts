@@ -3,12 +3,15 @@ import type { ClientResponse } from "../../../../protocol/messages.ts";
 import type { ReplySink } from "../../../../protocol/request-handler.ts";
 import { isWrite } from "../../../../protocol/request-kinds.ts";
 import { withoutSiblings } from "../../../../protocol/siblings.ts";
+import { TransactionAborted } from "../../../data/errors.ts";
 import { errorText, partialWriteText } from "../../../redis/errors.ts";
 import type { NativeRequest, RequestSeries } from "../../../redis/translation.ts";
 import type { CommandContext } from "../context.ts";
 
 /** How many requests a command sends in a row. Other clients are served before it sends more. */
 export const SENT_AT_ONCE = 128;
+/** The same for the keys of batches. */
+const KEYS_AT_ONCE = 10_000;
 
 /**
  * Sends the requests of a series for a connection. The command is not atomic: after an error, some of its writes may have
@@ -46,14 +49,22 @@ export class ScatterGather implements ReplySink {
     this.#mayHaveExecuted ||= response.kind !== "error" || ERRORS[response.error].outcome === "unknown";
     if (response.kind === "error") {
       if (response.error !== "WRONG_TYPE" || !this.#series.skipsCollections) this.#error ??= response;
-    } else {
+    } else if (this.#error === undefined) this.#collect(index, response);
+    if (!this.#isSending) this.#continue();
+  }
+
+  #collect(index: number, response: ClientResponse): void {
+    try {
       const bytes = this.#series.collect(index, response);
       const { advice } = this.#series;
       this.#bytes += bytes;
       if (!this.#context.reserve(bytes))
-        this.#error ??= this.#context.tooManyBytes + (advice ? `; ${advice}` : "");
+        this.#error = this.#context.tooManyBytes + (advice ? `; ${advice}` : "");
+    } catch (error) {
+      // The command must still end in `#finish`, which releases the reserved bytes.
+      if (!(error instanceof TransactionAborted)) throw error;
+      this.#error = error.response;
     }
-    if (!this.#isSending) this.#continue();
   }
 
   readonly #send = (): void => {
@@ -61,8 +72,15 @@ export class ScatterGather implements ReplySink {
     const until = this.#sent + Math.min(SENT_AT_ONCE, room);
     this.#isSending = true;
     this.#next ??= this.#series.next();
-    while (this.#next !== undefined && this.#sent < until && this.#error === undefined) {
+    let keys = 0;
+    while (
+      this.#next !== undefined &&
+      this.#sent < until &&
+      keys < KEYS_AT_ONCE &&
+      this.#error === undefined
+    ) {
       const request = this.#next;
+      if (request.kind === "batch") keys += request.entries.length;
       // Taken before the response can arrive, so a scan reads one page per turn.
       this.#next = this.#series.next();
       this.#inFlight++;

@@ -1,5 +1,6 @@
 import type { ClientResponse } from "../../../../protocol/messages.ts";
 import type { ReplySink, RequestHandler } from "../../../../protocol/request-handler.ts";
+import type { WorkMeter } from "../../../data/work-meter.ts";
 import type { Clock, Env } from "../../../env/env.ts";
 import { failureResponse } from "../../request-failure.ts";
 
@@ -18,9 +19,11 @@ export class CommandGuard {
   readonly clock: Clock;
   /** Schedules work that belongs to no command for the end of the turn. */
   readonly later: Clock["endOfTurn"];
+  readonly #work: WorkMeter;
   #current: Execution | undefined;
 
-  constructor(handler: RequestHandler, { clock, log }: Pick<Env, "clock" | "log">) {
+  constructor(handler: RequestHandler, { clock, log }: Pick<Env, "clock" | "log">, work: WorkMeter) {
+    this.#work = work;
     this.handler = {
       answerAtOnce: (request) => handler.answerAtOnce?.(request),
       countError: (error) => handler.countError?.(error),
@@ -56,12 +59,12 @@ export class CommandGuard {
     };
   }
 
-  /** Runs a step of a command. */
+  /** Runs a step of a command, within the limits of work. */
   run(execution: Execution, step: () => void | Promise<void>): void {
     const outer = this.#current;
     this.#current = execution;
     try {
-      const result = step();
+      const result = this.#work.measure(step);
       if (result instanceof Promise)
         result.catch((error: unknown) => execution.client.fail(execution.position, error));
     } catch (error) {

@@ -60,10 +60,11 @@ export const CONFIG_COMMAND: CommandRow = {
 };
 
 function get(context: CommandContext, args: Arguments, position: number): void {
-  const patterns = args.slice(2).map((pattern) => utf8(fromUtf8(pattern).toLowerCase()));
-  const found = context.server.settings
-    .all()
-    .filter(([name]) => patterns.some((pattern) => globMatches(pattern, utf8(name))));
+  const patterns = Array.from(new Set(args.slice(2).map((pattern) => fromUtf8(pattern).toLowerCase())), utf8);
+  const found = context.server.settings.all().filter(([name]) => {
+    const text = utf8(name);
+    return patterns.some((pattern) => globMatches(pattern, text, context.server.work));
+  });
   const writer = context.begin(position);
   writer.mapHeader(found.length);
   for (const [name, value] of found) {

@@ -229,10 +229,10 @@ function resetEvents(context: CommandContext, args: Arguments, position: number)
 
 /** As Redis, returns for a command with subcommands the histograms of those. */
 function histogram(context: CommandContext, args: Arguments, position: number): void {
-  const names = args.slice(2).map((name) => fromUtf8(name).toLowerCase());
+  const names = new Set(args.slice(2).map((name) => fromUtf8(name).toLowerCase()));
   const found = context.server.times.counts.filter(
     ([name, { calls }]) =>
-      calls > 0 && (names.length === 0 || names.some((one) => name === one || name.startsWith(`${one}|`))),
+      calls > 0 && (names.size === 0 || names.has(name) || names.has(name.split("|")[0]!)),
   );
   const writer = context.begin(position);
   writer.mapHeader(found.length);

@@ -99,6 +99,8 @@ export const PUBSUB_COMMANDS: readonly CommandRow[] = [
 
 const ALL = utf8("*");
 const NOTHING = new Uint8Array(0);
+/** These commands have no rollback, so the limit of CPU time cannot end them. This many names take less than a second. */
+const NAMES_MAX = 200_000;
 
 function subscribeCommand(name: string, topic: Topic, syntax: string, summary: string): CommandRow {
   return {
@@ -112,6 +114,7 @@ function subscribeCommand(name: string, topic: Topic, syntax: string, summary: s
     run: (context, args, position) => {
       const { subscriptions, keyNotifications } = context.server;
       const names = args.slice(1);
+      if (names.length > NAMES_MAX) return context.error(position, tooManyNames(name));
       const counts = names.map((one) => {
         subscriptions.add(topic, one, context);
         return countOf(context, topic);
@@ -140,6 +143,7 @@ function unsubscribeCommand(name: string, topic: Topic, syntax: string, summary:
     syntax: `[${syntax} ...]`,
     run: (context, args, position) => {
       const { subscriptions, keyNotifications } = context.server;
+      if (args.length - 1 > NAMES_MAX) return context.error(position, tooManyNames(name));
       const names = args.length > 1 ? args.slice(1) : subscriptions.namesOf(topic, context);
       const writer = context.begin(position);
       for (const one of names) {
@@ -152,6 +156,10 @@ function unsubscribeCommand(name: string, topic: Topic, syntax: string, summary:
       if (names.some((one) => keyNotifications.isAboutKeys(topic, one))) keyNotifications.review();
     },
   };
+}
+
+function tooManyNames(command: string): string {
+  return `ERR ${command.toUpperCase()} takes at most ${NAMES_MAX} names`;
 }
 
 /** Confirms a changed subscription. `count`: what the client has then. */
@@ -241,6 +249,7 @@ function countEach(context: CommandContext, args: Arguments, position: number, t
     context.end(position);
   };
   for (const [i, channel] of channels.entries()) {
+    context.server.work.charge(channel.length);
     countSubscribers(context, topic, escapeGlob(channel), (found) => {
       counts[i] = found.values().next().value ?? 0;
       arrived();

@@ -1,7 +1,8 @@
 import { ByteWriter } from "../../../../protocol/cbor.ts";
 import { RespWriter } from "../../../../protocol/resp.ts";
-import { nameOfBytes } from "../../../lib/bytes.ts";
-import { globMatches } from "../../../lib/glob.ts";
+import { CpuLimitExceeded, type WorkMeter } from "../../../data/work-meter.ts";
+import { equalBytes, nameOfBytes } from "../../../lib/bytes.ts";
+import { escapeGlob, globMatches, globPrefix } from "../../../lib/glob.ts";
 
 /** What a client can subscribe to. `patterns` are globs, which messages to `channels` are compared with. */
 export const TOPICS = ["channels", "patterns", "shardChannels"] as const;
@@ -13,6 +14,7 @@ export interface Subscriber {
   readonly protocolVersion: 2 | 3;
   /** Sends a message that is no reply. It is complete, and in the connection's version of the protocol. */
   push(message: Uint8Array): void;
+  readonly connection: { disconnect(reason: string): void };
 }
 
 /** Withholds a message from the subscribers for which it returns `false`. */
@@ -32,6 +34,11 @@ export class Subscriptions {
     shardChannels: new Map(),
   };
   readonly #ofSubscriber = new Map<Subscriber, Readonly<Record<Topic, Map<string, Subscribed>>>>();
+  readonly #work: WorkMeter;
+
+  constructor(work: WorkMeter) {
+    this.#work = work;
+  }
 
   add(topic: Topic, name: Uint8Array, subscriber: Subscriber): void {
     const text = nameOfBytes(name);
@@ -93,19 +100,26 @@ export class Subscriptions {
     return this.#ofSubscriber.get(subscriber)?.[topic].size ?? 0;
   }
 
-  /** What matches the glob `pattern`, with the number of subscribers. */
+  /** What matches the glob `pattern`, with the number of subscribers. Throws `CpuLimitExceeded`. */
   list(topic: Topic, pattern: Uint8Array): readonly (readonly [name: Uint8Array, subscribers: number])[] {
-    return Array.from(this.#topics[topic].values())
-      .filter(({ name }) => globMatches(pattern, name))
-      .map(({ name, subscribers }) => [name, subscribers.size]);
+    const literal = globPrefix(pattern);
+    if (equalBytes(escapeGlob(literal), pattern)) {
+      const count = this.#topics[topic].get(nameOfBytes(literal))?.subscribers.size;
+      return count === undefined ? [] : [[literal, count]];
+    }
+    return this.#work.measure(() =>
+      Array.from(this.#topics[topic].values())
+        .filter(({ name }) => globMatches(pattern, name, this.#work))
+        .map(({ name, subscribers }) => [name, subscribers.size]),
+    );
   }
 
   /** How many clients would get a message; one with several subscriptions counts for each. */
   receiversOf(topic: "channels" | "shardChannels", channel: Uint8Array): number {
     let count = this.#topics[topic].get(nameOfBytes(channel))?.subscribers.size ?? 0;
     if (topic === "shardChannels") return count;
-    for (const { name, subscribers } of this.#topics.patterns.values()) {
-      if (globMatches(name, channel)) count += subscribers.size;
+    for (const pattern of this.#topics.patterns.values()) {
+      if (this.#matches(pattern, channel)) count += pattern.subscribers.size;
     }
     return count;
   }
@@ -121,11 +135,25 @@ export class Subscriptions {
     const word = topic === "channels" ? MESSAGE : SHARD_MESSAGE;
     let count = direct === undefined ? 0 : send(direct.subscribers, [word, channel, content], mayReceive);
     if (topic === "shardChannels") return count;
-    for (const { name, subscribers } of this.#topics.patterns.values()) {
-      if (globMatches(name, channel))
-        count += send(subscribers, [PATTERN_MESSAGE, name, channel, content], mayReceive);
+    for (const pattern of this.#topics.patterns.values()) {
+      if (this.#matches(pattern, channel))
+        count += send(pattern.subscribers, [PATTERN_MESSAGE, pattern.name, channel, content], mayReceive);
     }
     return count;
+  }
+
+  /** A pattern that exceeds the limit of a command would delay every message, so its subscribers are disconnected. */
+  #matches({ name, subscribers }: Subscribed, channel: Uint8Array): boolean {
+    try {
+      return this.#work.measure(() => globMatches(name, channel, this.#work));
+    } catch (error) {
+      if (!(error instanceof CpuLimitExceeded)) throw error;
+      for (const subscriber of [...subscribers]) {
+        this.removeAll(subscriber);
+        subscriber.connection.disconnect("matching one of its patterns has exceeded --command-cpu-ms");
+      }
+      return false;
+    }
   }
 }
 

@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import { nodeId } from "../../../../protocol/ids.ts";
+import { workMeter } from "../../../../test/support/work-meters.ts";
 import { fromUtf8, utf8 } from "../../../lib/bytes.ts";
 import { Subscriptions, type Topic } from "../pubsub/subscriptions.ts";
 import { SentinelEvents } from "./sentinel-events.ts";
@@ -14,7 +15,7 @@ const members = [1, 2, 3].map((n) => ({
 
 function start() {
   let nowMs = 0;
-  const subscriptions = new Subscriptions();
+  const subscriptions = new Subscriptions(workMeter());
   const events = new SentinelEvents({ nowMs: () => nowMs }, subscriptions, ["jobs"]);
   const observe = (atMs: number, master: number | undefined, up = [1, 2, 3]): void => {
     nowMs = atMs;
@@ -28,7 +29,12 @@ function start() {
       const lines = fromUtf8(message).split("\r\n");
       received.push(`${lines.at(-4)} ${lines.at(-2)}`);
     };
-    subscriptions.add(topic, utf8(name), { identity: { user: undefined }, protocolVersion: 2, push });
+    subscriptions.add(topic, utf8(name), {
+      identity: { user: undefined },
+      protocolVersion: 2,
+      push,
+      connection: { disconnect() {} },
+    });
     return received;
   };
   observe(0, 1);

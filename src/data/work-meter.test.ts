@@ -1,0 +1,56 @@
+import { expect, test } from "bun:test";
+import { WorkMeter } from "./work-meter.ts";
+
+function setUp() {
+  const time = { nowMs: 0, cpuMs: 0 };
+  const clock = { nowMs: () => time.nowMs, cpuMs: () => time.cpuMs };
+  const meter = new WorkMeter(clock, { commandCpuMs: 100, scriptCpuMs: 200, heldBytesMax: 1000 }, () => {});
+  const compute = (ms: number) => {
+    meter.check();
+    time.nowMs += ms;
+    time.cpuMs += ms;
+    meter.check();
+  };
+  return { time, meter, compute };
+}
+
+test("only CPU time counts, so a paused process aborts nothing", () => {
+  const { time, meter, compute } = setUp();
+  meter.measure(() => {
+    compute(50);
+    time.nowMs += 60_000;
+    compute(50);
+    expect(() => compute(1)).toThrow("the command ran for more than 100 ms of CPU time (--command-cpu-ms)");
+  });
+});
+
+test("a script has its own limit, and an allowance raises it", () => {
+  const { meter, compute } = setUp();
+  meter.measure(() => {
+    meter.enterScript();
+    meter.allow(10);
+    compute(210);
+    expect(() => compute(1)).toThrow("the script ran for more than 200 ms of CPU time (--script-cpu-ms)");
+  });
+});
+
+test("a nested measurement does not count toward the enclosing one, and no limit applies outside of both", () => {
+  const { meter, compute } = setUp();
+  meter.measure(() => {
+    compute(90);
+    meter.measure(() => compute(100));
+    compute(10);
+    expect(() => compute(1)).toThrow("100 ms");
+  });
+  expect(() => compute(1000)).not.toThrow();
+});
+
+test("held memory is limited for each measurement", () => {
+  const { meter } = setUp();
+  for (let i = 0; i < 2; i++) {
+    meter.measure(() => {
+      for (const bytes of [1000, -400, 400]) meter.hold(bytes);
+      expect(() => meter.hold(1)).toThrow("may hold at most 1000 bytes");
+    });
+  }
+});

@@ -1,0 +1,157 @@
+/**
+ * The bound on the work of a command. A node has one event loop, so no other client is served until a command ends or pauses.
+ *
+ * Code whose running time depends on a client's input calls `charge`. The transaction does so for each key and page that it reads, the
+ * tree for each search, and the runner for each step of a command, so most commands never see the meter. After a fraction of a millisecond
+ * of charged work, the meter reads the clock: it sends the Raft heartbeats that are due, and aborts the transaction if it has used too much
+ * CPU time. The charged amounts only decide how often that happens. `docs/decisions/work-limits.md` has the reasons.
+ */
+import { TransactionAborted } from "./errors.ts";
+
+/** What a command reports. Both methods may throw `TransactionAborted`. */
+export interface Work {
+  /** Accounts for one step that processes `bytes` bytes. */
+  charge(bytes?: number): void;
+  /** Accounts for memory that the command keeps until it ends. A negative number releases it. */
+  hold(bytes: number): void;
+}
+
+/** The part of a node's clock that the meter needs. Without `cpuMs`, as in the simulator, all time counts. */
+export interface WorkClock {
+  nowMs(): number;
+  cpuMs?(): number;
+}
+
+export interface WorkLimits {
+  /** The CPU time that a command may use without a pause. */
+  readonly commandCpuMs: number;
+  /** The same for a script, including the commands that it calls. */
+  readonly scriptCpuMs: number;
+  /** The memory that a command may hold. */
+  readonly heldBytesMax: number;
+}
+
+/** For work that must not fail, such as the replay of committed entries. */
+export const UNMETERED: Work = { charge() {}, hold() {} };
+
+/** What a small object takes in a heap or an array, besides its content. */
+export const HELD_ITEM_BYTES = 64;
+/** The clock is read after this many charged bytes. Each step also counts as `STEP_BYTES`. */
+const BYTES_PER_CHECK = 256 * 1024;
+const STEP_BYTES = 1024;
+
+export class CpuLimitExceeded extends TransactionAborted {
+  constructor(subject: "command" | "script", limitMs: number) {
+    super(
+      // The client's node divides a read of several keys, such as MGET, that is refused with TOO_LARGE.
+      subject === "command" ? "TOO_LARGE" : "BAD_REQUEST",
+      `the ${subject} ran for more than ${limitMs} ms of CPU time (--${subject}-cpu-ms); nothing was changed`,
+    );
+  }
+}
+
+/** The state of one measurement. */
+class Measurement {
+  subject: "command" | "script" = "command";
+  /** Added to the limit. */
+  allowanceMs = 0;
+  /** The clocks at the first check. Most commands end before it, and so never read a clock. */
+  startMs: number | undefined;
+  startCpuMs = 0;
+  elapsedMs = 0;
+  heldBytes = 0;
+}
+
+export class WorkMeter implements Work {
+  readonly keepAlive: () => void;
+  readonly #clock: WorkClock;
+  readonly #limits: WorkLimits;
+  /** `undefined` outside of `measure`, where no limit applies. */
+  #current: Measurement | undefined;
+  #bytes = 0;
+  #keptAliveMs = Number.NEGATIVE_INFINITY;
+
+  /** `keepAlive` sends heartbeats if they are overdue. */
+  constructor(clock: WorkClock, limits: WorkLimits, keepAlive: () => void) {
+    this.#clock = clock;
+    this.#limits = limits;
+    this.keepAlive = keepAlive;
+  }
+
+  /** The time from the first check of the current measurement to its latest. A read uses it to decide when to pause. */
+  get elapsedMs(): number {
+    return this.#current?.elapsedMs ?? 0;
+  }
+
+  /** The sum of `hold` in the current measurement. */
+  get heldBytes(): number {
+    return this.#current?.heldBytes ?? 0;
+  }
+
+  /** Runs `work` under the limits of a command. Its time does not count toward an enclosing measurement. */
+  measure<Result>(work: () => Result): Result {
+    const outer = this.#current;
+    const inner = new Measurement();
+    this.#current = inner;
+    try {
+      return work();
+    } finally {
+      this.#current = outer;
+      if (outer !== undefined && inner.startMs !== undefined)
+        outer.startCpuMs += this.#cpuMs() - inner.startCpuMs;
+    }
+  }
+
+  /** Applies the limit of a script to the rest of the current measurement. */
+  enterScript(): void {
+    this.#current!.subject = "script";
+  }
+
+  /** Raises the limit of the current measurement. */
+  allow(cpuMs: number): void {
+    this.#current!.allowanceMs += cpuMs;
+  }
+
+  charge(bytes = 0): void {
+    this.#bytes += STEP_BYTES + bytes;
+    if (this.#bytes >= BYTES_PER_CHECK) this.check();
+  }
+
+  hold(bytes: number): void {
+    const current = this.#current;
+    if (current === undefined) return;
+    current.heldBytes += bytes;
+    const { heldBytesMax } = this.#limits;
+    if (current.heldBytes <= heldBytesMax) return;
+    throw new TransactionAborted(
+      "TOO_LARGE",
+      `a command may hold at most ${heldBytesMax} bytes in memory; nothing was changed`,
+    );
+  }
+
+  /** Sends overdue heartbeats, and throws `CpuLimitExceeded` if the current measurement has exceeded its limit. */
+  check(): void {
+    this.#bytes = 0;
+    const nowMs = this.#clock.nowMs();
+    if (nowMs >= this.#keptAliveMs + 1) {
+      this.#keptAliveMs = nowMs;
+      this.keepAlive();
+    }
+    const current = this.#current;
+    if (current === undefined) return;
+    if (current.startMs === undefined) {
+      current.startMs = nowMs;
+      current.startCpuMs = this.#cpuMs();
+    }
+    current.elapsedMs = nowMs - current.startMs;
+    const limitMs = current.subject === "script" ? this.#limits.scriptCpuMs : this.#limits.commandCpuMs;
+    const allowedMs = limitMs + current.allowanceMs;
+    // CPU time never exceeds elapsed time, and reading it takes a system call.
+    if (current.elapsedMs > allowedMs && this.#cpuMs() - current.startCpuMs > allowedMs)
+      throw new CpuLimitExceeded(current.subject, limitMs);
+  }
+
+  #cpuMs(): number {
+    return this.#clock.cpuMs?.() ?? this.#clock.nowMs();
+  }
+}
