@@ -1,0 +1,80 @@
+/** What depends on the size of a stream's entries: approximate trimming, and the length of a reply. */
+import { expect, test } from "bun:test";
+import { RespClient } from "../../../test/support/server/resp-client.ts";
+import { serverPerTest } from "../../../test/support/server/test-server.ts";
+
+const start = serverPerTest();
+const entriesIn = (reply: string): number => reply.match(/\r\n\d+-\d+\r\n/g)?.length ?? 0;
+
+/** Adds entries with the given options of XADD, and returns the length after each. */
+async function lengthsAfterAdding(
+  client: RespClient,
+  count: number,
+  options: string,
+  bytes: number,
+): Promise<number[]> {
+  const add = ["XADD", "s", ...options.split(" "), "f", "v".repeat(bytes)];
+  const replies = await client.pipeline(Array.from({ length: count }, () => [add, ["XLEN", "s"]]).flat());
+  return replies.filter((reply) => reply.startsWith(":")).map((reply) => Number(reply.slice(1)));
+}
+
+// The last column is the greatest length that the stream reaches in Redis 7.2.
+test.each([
+  ["MAXLEN ~ 5 LIMIT 50 *", 100, 40],
+  ["MAXLEN ~ 5 LIMIT 4 *", 1000, 8],
+  ["MAXLEN ~ 30 *", 80, 73],
+  ["MAXLEN ~ 30 *", 5, 129],
+])("%s keeps a stream of %d-byte values about as short as Redis does", async (options, bytes, longest) => {
+  using client = await RespClient.connect((await start()).port);
+  const lengths = await lengthsAfterAdding(client, 500, options, bytes);
+  expect(Math.max(...lengths)).toBeLessThanOrEqual(longest + 2 + longest / 10);
+});
+
+test.each([1, 8])("a stream of %d-byte values loses 100 entries at a time, as in Redis", async (bytes) => {
+  using client = await RespClient.connect((await start()).port);
+  const lengths = await lengthsAfterAdding(client, 400, "MAXLEN ~ 5 *", bytes);
+  expect([Math.max(...lengths), lengths.at(-1)]).toEqual([104, 100]);
+});
+
+test("LIMIT trims a stream whose small pending entries make its average item short", async () => {
+  using client = await RespClient.connect((await start()).port);
+  await lengthsAfterAdding(client, 2000, "*", 1);
+  await client.call("XGROUP", "CREATE", "s", "g", "0");
+  await client.call("XREADGROUP", "GROUP", "g", "c", "STREAMS", "s", ">");
+  await client.call("XTRIM", "s", "MAXLEN", "0");
+  expect(
+    Math.max(...(await lengthsAfterAdding(client, 200, "MAXLEN ~ 5 LIMIT 5 *", 1000))),
+  ).toBeLessThanOrEqual(12);
+});
+
+test.each([0, 1])(
+  "XREADGROUP returns COUNT entries of one stream beside 300 with %d entries",
+  async (others) => {
+    using client = await RespClient.connect((await start()).port);
+    const keys = ["s", ...Array.from({ length: 300 }, (_, i) => `{s}${i}`)];
+    await client.pipeline(keys.map((key) => ["XGROUP", "CREATE", key, "g", "0", "MKSTREAM"]));
+    await lengthsAfterAdding(client, 100, "*", 1000);
+    if (others > 0) await client.pipeline(keys.slice(1).map((key) => ["XADD", key, "*", "f", "v"]));
+    const read = [
+      "XREADGROUP",
+      "GROUP",
+      "g",
+      "c",
+      "COUNT",
+      "100",
+      "STREAMS",
+      ...keys,
+      ...keys.map(() => ">"),
+    ];
+    expect(entriesIn(await client.call(...read))).toBe(100 + 300 * others);
+  },
+);
+
+test("a stream that fills the reply of XREADGROUP does not starve the next one", async () => {
+  using client = await RespClient.connect((await start()).port);
+  for (const key of ["s", "{s}next"]) await client.call("XGROUP", "CREATE", key, "g", "0", "MKSTREAM");
+  await lengthsAfterAdding(client, 30, "*", 100_000);
+  await client.pipeline(Array(100).fill(["XADD", "{s}next", "*", "f", "v"]));
+  const reply = await client.call("XREADGROUP", "GROUP", "g", "c", "STREAMS", "s", "{s}next", ">", ">");
+  expect(reply.split("{s}next").map(entriesIn)).toEqual([21, 100]);
+});
