@@ -1,0 +1,76 @@
+/** Runs a command on a node process while a second client measures what that costs the other clients. Linux only. */
+import { readFileSync, writeFileSync } from "node:fs";
+import type { NodeProcess } from "./node-process.ts";
+import { RawClient } from "./server/raw-client.ts";
+import { RespClient, type Word } from "./server/resp-client.ts";
+
+export interface CommandCost {
+  /** The first line of the reply. `undefined`: the command was still running or waiting, and its client has left. */
+  readonly reply: string | undefined;
+  /** The most CPU time that the event loop of a node used between two replies to PING. */
+  readonly stallMs: number;
+  /** The most by which the resident memory of a node has grown meanwhile. */
+  readonly growthBytes: number;
+}
+
+/** An impatient client leaves after this many replies to PING. By then, a command that has not replied has shown that it pauses. */
+const PINGS_MAX = 150;
+/** A write is applied, and a long reply continues, after the first bytes of the reply. */
+const PINGS_AFTER_REPLY = 3;
+
+/** Sends `words` to the first of `nodes`, and watches all of them. The client reads only the beginning of the reply. */
+export async function costOf(
+  nodes: readonly NodeProcess[],
+  words: readonly Word[],
+  patience: "untilReply" | "impatient",
+): Promise<CommandCost> {
+  const request = encode(words);
+  const client = await RawClient.connect(nodes[0]!.port);
+  // Resets the peak of resident memory.
+  for (const { pid } of nodes) writeFileSync(`/proc/${pid}/clear_refs`, "5");
+  const beforeBytes = nodes.map(peakBytesOf);
+  let reply: string | undefined;
+  void client
+    .until(() => client.received.length > 0 || client.over)
+    .then(() => {
+      reply = client.received.toString("latin1", 0, 200).split("\r\n")[0];
+      client.pause();
+    });
+  const longestStallMs = async (node: NodeProcess): Promise<number> => {
+    let beforeMs = loopCpuMs(node);
+    using other = await RespClient.connect(node.port);
+    let longestMs = 0;
+    for (let left = PINGS_MAX; left > 0; ) {
+      await other.call("PING");
+      const afterMs = loopCpuMs(node);
+      longestMs = Math.max(longestMs, afterMs - beforeMs);
+      beforeMs = afterMs;
+      if (reply !== undefined) left = Math.min(left - 1, PINGS_AFTER_REPLY);
+      else if (patience === "impatient" && client.unsentBytes === 0) left--;
+    }
+    return longestMs;
+  };
+  const stalls = Promise.all(nodes.map(longestStallMs));
+  client.write(request);
+  const stallMs = Math.max(...(await stalls));
+  const growthBytes = Math.max(...nodes.map((node, i) => peakBytesOf(node) - beforeBytes[i]!));
+  client.close();
+  return { reply, stallMs, growthBytes };
+}
+
+/** The CPU time of the main thread. It does not depend on what else the machine does. */
+function loopCpuMs({ pid }: NodeProcess): number {
+  return Number(readFileSync(`/proc/${pid}/task/${pid}/schedstat`, "utf8").split(" ")[0]) / 1e6;
+}
+
+function peakBytesOf({ pid }: NodeProcess): number {
+  return 1024 * Number(/VmHWM:\s*(\d+)/.exec(readFileSync(`/proc/${pid}/status`, "utf8"))![1]);
+}
+
+function encode(words: readonly Word[]): Buffer {
+  const parts = words.map((word) => {
+    const text = typeof word === "string" ? word : Buffer.from(word).toString("latin1");
+    return `$${text.length}\r\n${text}\r\n`;
+  });
+  return Buffer.from(`*${words.length}\r\n${parts.join("")}`, "latin1");
+}
