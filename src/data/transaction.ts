@@ -3,6 +3,7 @@
  * The leader implements it over its pending writes (`src/shard/write`), and any replica over its applied state (`src/shard/read`).
  */
 
+import type { WrittenRecord } from "../../protocol/call-codec.ts";
 import type { KeyspaceId, ShardId } from "../../protocol/ids.ts";
 import type { KeyValue, Scan } from "../../protocol/messages.ts";
 import type { Splice } from "../../protocol/mutations.ts";
@@ -69,6 +70,8 @@ export interface Transaction extends PageStore {
   reserve(replyBytes: number): void;
   /** Whether the writes and replies so far are enough for one log record. A pipeline must end then. */
   readonly isFull: boolean;
+  /** The log record that the writes so far will form. `undefined`: there are none. */
+  readonly record: WrittenRecord | undefined;
 }
 
 /**

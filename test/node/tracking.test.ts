@@ -137,6 +137,52 @@ test.each([
   expect(await invalidatedKeys(client)).toEqual(["k"]);
 });
 
+test.each([
+  "INCR k,APPEND k 1,EXPIRE k 100,PERSIST k,GETDEL k",
+  "SET k 1 NX",
+  "SET k 1,DEL k",
+  "MSET k 1 l 2,RENAME k l,UNLINK k l",
+  "HSET k f 1,HDEL k f,SADD k 1,SORT k STORE l,ZUNIONSTORE k 1 k",
+  "RPUSH k 1,BLPOP k 0",
+  "XADD k 1 f v,XGROUP CREATE k g 0,XDEL k 1",
+  "MULTI,RPUSH k 1,SET l 1,EXEC",
+  `${SCRIPT} RPUSH k 1`,
+  "FCALL run 0 HSET k f 1",
+])("with NOLOOP, %s causes no invalidation", async (commands) => {
+  const library = "redis.register_function('run', function(_, args) return redis.call(unpack(args)) end)";
+  await writer.call("FUNCTION", "LOAD", "REPLACE", `#!lua name=tracking\n${library}`);
+  for (const [node, options, isPipelined] of [
+    [entry, "", false],
+    [entry, " BCAST", true],
+    [leader, "", true],
+    [leader, " BCAST", false],
+  ] as const) {
+    await writer.call("DEL", "k", "l");
+    using client = await connect(`HELLO 3,CLIENT TRACKING ON NOLOOP${options},MGET k l end`, node);
+    const replies: string[] = [];
+    for (const part of isPipelined ? [commands] : commands.split(","))
+      replies.push(...(await run(client, part)));
+    expect(replies.filter((reply) => /^[->]/.test(reply))).toEqual([]);
+    await writer.call("SET", "l", "other");
+    expect(await invalidatedKeys(client)).toEqual(["l"]);
+  }
+});
+
+test("with NOLOOP, changes that overtake the result of a write are told apart afterwards", async () => {
+  const client = await connect("HELLO 3,CLIENT TRACKING ON NOLOOP BCAST");
+  const witness = await connect("HELLO 3,CLIENT TRACKING ON BCAST");
+  entry.handler.held = [];
+  client.raw.write(`${SCRIPT} MSET mine 1 both 1\r\n`);
+  const call = await eventually("the call is sent", 1_000, () => entry.handler.held![0]);
+  entry.handler.held = undefined;
+  const response = await entry.handler.send(call.request, "value");
+  await writer.call("SET", "both", "2");
+  expect(await invalidatedKeys(witness)).toContain("mine");
+  call.sink.reply(call.requestId, response);
+  const messages = [await client.next(), await client.next()].sort();
+  expect(messages).toEqual(["+OK", ">2\r\n$10\r\ninvalidate\r\n*2\r\n$4\r\nboth\r\n$3\r\nend"]);
+});
+
 test("with NOLOOP, writes across groups cause no invalidation and hide none", async () => {
   const [node] = await startMemoryNodes(1, { shards: 4, groups: 4 });
   try {

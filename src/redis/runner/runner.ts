@@ -137,7 +137,14 @@ export class RedisRunner implements CommandRunner {
         : undefined;
     encodeResult(
       this.#result,
-      { replies, messages: execution.messages, blocked, part, scriptKeys },
+      {
+        replies,
+        messages: execution.messages,
+        blocked,
+        part,
+        scriptKeys,
+        record: scriptKeys && transaction.record,
+      },
       request.isPipeline,
     );
     this.#reply.reset();

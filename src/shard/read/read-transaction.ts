@@ -29,6 +29,7 @@ export class ReadTransaction implements Transaction {
   readonly work: Work;
   readonly isFull = false;
   readonly revision = 0;
+  readonly record = undefined;
   keyspace: KeyspaceId | undefined;
   nowMs = 0;
   wallMs = 0;

@@ -1,3 +1,4 @@
+import type { WrittenRecord } from "../../../protocol/call-codec.ts";
 import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
 import { VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
 import type { Mutation, Splice } from "../../../protocol/mutations.ts";
@@ -109,6 +110,11 @@ export class WriteTransaction implements Transaction {
   /** The revision of the record. Collection ids come from the same counter, so it skips those that the transaction has taken. */
   get finalRevision(): number {
     return this.#revision + Math.max(0, this.#newIds - 1);
+  }
+
+  get record(): WrittenRecord | undefined {
+    const shards = new Set(this.mutations().map(({ shard }) => shard));
+    return shards.size === 0 ? undefined : { revision: this.finalRevision, shards: [...shards] };
   }
 
   /** The length of the values and pages that the overlay may copy for this transaction. */
