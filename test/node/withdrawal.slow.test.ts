@@ -4,6 +4,7 @@ import { NO_SESSION } from "../../protocol/messages.ts";
 import { utf8 } from "../../src/lib/bytes.ts";
 import { withCluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
+import { keyOfEachShard } from "../support/keys.ts";
 import { BinaryClient } from "../support/server/binary-client.ts";
 import { RawClient } from "../support/server/raw-client.ts";
 import { RespClient } from "../support/server/resp-client.ts";
@@ -49,6 +50,27 @@ test("the unsent commands of a client that has left are withdrawn", async () => 
     expect(await admin.call("LLEN", "q")).toBe(":1");
     expect(await admin.call("EXISTS", "first", "second", "third", "fourth")).toBe(":0");
     staying.raw.close();
+  });
+}, 90_000);
+
+test("a write to several groups is withdrawn if none of them has a leader", async () => {
+  await withCluster({ shards: 2, flags: ["--request-timeout-ms", "60000"] }, async (cluster) => {
+    const node = cluster.nodes[0]!;
+    const others = cluster.others(node);
+    const keys = keyOfEachShard(2, "k");
+    using client = await RespClient.connect(node.port);
+    using leaving = await RespClient.connect(node.port);
+    await Promise.all(others.map((other) => other.kill()));
+    // A leader without a majority would still take the write into its log.
+    await eventually("the node knows no leader", 10_000, async () =>
+      (await cluster.status(node)).shards.every(({ leader }) => leader === null),
+    );
+    leaving.raw.write(`MSET ${keys[0]} 1 ${keys[1]} 1\r\n`);
+    leaving.raw.shutdown();
+    await eventually("the node closes the connection", 10_000, () => leaving.raw.over);
+    expect(await leaving.next()).toStartWith("-CLUSTERDOWN");
+    await others[0]!.start();
+    expect(await client.call("EXISTS", ...keys)).toBe(":0");
   });
 }, 90_000);
 

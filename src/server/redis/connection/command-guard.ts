@@ -8,6 +8,8 @@ import { failureResponse } from "../../request-failure.ts";
 interface Execution {
   readonly client: ReplySink & { fail(position: number, error: unknown): void };
   readonly position: number;
+  /** One of the command's requests has succeeded. */
+  hasResult?: boolean;
 }
 
 /**
@@ -40,10 +42,16 @@ export class CommandGuard {
           if (!isPending) return;
           isPending = false;
           if (response.kind === "error") handler.countError?.(response.error);
+          else execution.hasResult = true;
           callback(id, response);
         };
+        // Withdrawing the rest of a write would leave it applied in part. A read may also serve other clients.
+        const withdraws = (_id: number, isDelayed: boolean): boolean =>
+          "stamp" in request &&
+          !execution.hasResult &&
+          execution.client.withdraws?.(execution.position, isDelayed) === true;
         try {
-          handler.execute(request, { reply }, requestId, routing);
+          handler.execute(request, { reply, withdraws }, requestId, routing);
         } catch (error) {
           if (!isPending) throw error;
           reply(requestId, failureResponse(error, log));
