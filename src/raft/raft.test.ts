@@ -43,6 +43,12 @@ describe("terms and votes", () => {
     expect(output.messagesAfterSync).toMatchObject([{ granted: false, term: t(5) }]);
   });
 
+  test("a vote in a term that the node already has is written too", () => {
+    const { core } = new Solo({}, [], { term: t(5), votedFor: undefined, commit: INDEX_ZERO });
+    core.step(voteRequest(n2, 5));
+    expect(core.takeOutput().hardState).toMatchObject({ term: t(5), votedFor: n2 });
+  });
+
   test("a vote still counts after a restart", () => {
     const { core } = new Solo({}, [], { term: t(5), votedFor: n2, commit: INDEX_ZERO });
     core.step(voteRequest(n3, 5));

@@ -165,9 +165,10 @@ describe("a sender", () => {
     sender.tick();
     expect(sent.slice(first)).toEqual(sent.slice(0, first));
     sender.acknowledged(ack(1));
+    sent.length = 0;
     time.nowMs = 2000;
     sender.tick();
-    expect(sent.at(-first)?.part).not.toBe(0);
+    expect(sent[0]?.part).toBe(1);
     time.nowMs = 30_999;
     expect(sender.tick()).toBe(true);
     time.nowMs = 31_000;

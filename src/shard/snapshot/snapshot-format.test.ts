@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import { shardId } from "../../../protocol/ids.ts";
+import { KEY_BYTES_MAX } from "../../../protocol/limits.ts";
 import { shardRange } from "../../../protocol/shard-range.ts";
 import { MemoryEngine } from "../../../test/support/storage/memory-engine.ts";
 import { utf8 } from "../../lib/bytes.ts";
@@ -21,4 +22,17 @@ test("entries keep their deadline, revision and type from a part to the engine",
   space.fill();
   space.switchGeneration();
   for (const entry of entries) expect(engine.getEntry(keys.of(shard, undefined, entry.value))).toEqual(entry);
+});
+
+test("a part holds the longest key after the id of its keyspace", () => {
+  const part = new EntriesPart(100);
+  part.add(new Uint8Array(1 + KEY_BYTES_MAX), {
+    value: utf8("v"),
+    expiresAt: 0,
+    revision: 1,
+    isCollection: false,
+  });
+  const lengths: number[] = [];
+  new PartReader().read(part.take(), (key) => void lengths.push(key.length));
+  expect(lengths).toEqual([1 + KEY_BYTES_MAX]);
 });

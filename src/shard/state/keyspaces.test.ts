@@ -24,6 +24,7 @@ test("a name can be used again, a number cannot", () => {
   metadata = create(metadata, "a");
   expect(rows(metadata)).toEqual(["2 b", "3 a"]);
   expect(metadata.version).toBe(4);
+  expect(rows(create(drop(metadata, 3), "a"))).toEqual(["2 b", "4 a"]);
 });
 
 test("an impossible command has no effect", () => {

@@ -2,16 +2,21 @@ import { expect, test } from "bun:test";
 import { decodeObject, encodeObject } from "../../../protocol/cbor-object.ts";
 import { keyspaceId, shardId } from "../../../protocol/ids.ts";
 import { VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
+import { type Call, NO_SESSION } from "../../../protocol/messages.ts";
 import { testSeed } from "../../../test/support/seed.ts";
+import { dataPathOf, NO_WAITERS } from "../../../test/support/shard/data-path.ts";
 import { laggingLeader } from "../../../test/support/shard/lagging-leader.ts";
 import type { Transaction } from "../../data/transaction.ts";
 import { fromUtf8, utf8 } from "../../lib/bytes.ts";
 import { type Random, seededRandom } from "../../lib/prng.ts";
+import { EntryBuffers } from "../log/entry-buffers.ts";
+import { CommandBatch } from "../state/command-batch.ts";
 
 const SEED = testSeed("executor.test.ts");
 const MIB = 1024 * 1024;
 const KEY = utf8("k");
 const EMPTY = utf8("");
+const PUT = { kind: "put", stamp: NO_SESSION, key: KEY, value: KEY, condition: "always" } as const;
 
 type Model = Map<string, { value: string; deadline: number }>;
 
@@ -191,4 +196,48 @@ test("a pending write invalidates a watch token", () => {
   expect(check()).toMatchObject({ value: utf8("true") });
   run((transaction) => transaction.put(KEY, KEY, 0, "set"));
   expect(check()).toMatchObject({ value: utf8("false") });
+});
+
+test("an applied splice invalidates a watch token", () => {
+  const { run, apply, machine } = laggingLeader();
+  run((transaction) => transaction.put(KEY, KEY, 0, "set"));
+  apply();
+  const token = machine.data
+    .watched(shardId(1))
+    .watch(machine.data.engineKey(shardId(1), undefined, KEY), true);
+  const check = () => run((transaction) => utf8(String(transaction.isUnchanged(KEY, token))));
+  expect(check()).toMatchObject({ value: utf8("true") });
+  run((transaction) => transaction.splice(KEY, 1, 0, KEY, "append"));
+  apply();
+  expect(check()).toMatchObject({ value: utf8("false") });
+});
+
+test("the retry of a put logs nothing", () => {
+  const { executor, machine } = laggingLeader();
+  const stamp = { session: machine.sessions.open(shardId(1), 0), sequence: 1, acknowledgedBelow: 1 };
+  const batch = new CommandBatch(new EntryBuffers(1024));
+  executor.beginEntry([], 1, 1);
+  executor.execute(shardId(1), PUT, stamp, batch);
+  const { byteLength } = batch;
+  expect(executor.execute(shardId(1), PUT, stamp, batch)).toMatchObject({ value: true });
+  expect(batch.byteLength).toBe(byteLength);
+});
+
+test("at level 2, a command sees a native write that precedes it in its entry", () => {
+  let found: string | undefined;
+  const run = (_request: unknown, transaction: Transaction) => {
+    found = fromUtf8(transaction.get(KEY)?.value ?? EMPTY);
+    return EMPTY;
+  };
+  const runner = { waiters: NO_WAITERS, run };
+  const { executor } = dataPathOf(laggingLeader(2).machine, { runner, level: () => 2 });
+  const requests = [PUT, { kind: "call", stamp: NO_SESSION } as Call];
+  const batch = new CommandBatch(new EntryBuffers(1024));
+  executor.beginEntry(
+    requests.map((request) => ({ request })),
+    1,
+    1,
+  );
+  for (const request of requests) executor.execute(shardId(1), request, NO_SESSION, batch);
+  expect(found).toBe("k");
 });

@@ -182,6 +182,21 @@ for (const how of ["jumps while the node runs", "is wrong when the node starts"]
   );
 }
 
+test(
+  "a leader whose clock is a day ahead does not expire the keys of the next hour",
+  async () => {
+    const cluster = new Cluster(SEED, 3);
+    await cluster.serves();
+    await cluster.put("until", { expiry: "at", expiryMs: Math.floor(cluster.clock.wallMs()) + HOUR_MS });
+    cluster.machines
+      .find((machine) => machine.describe(shardId(0), 0)?.role === "leader")!
+      .setWallClock(DAY_MS);
+    await cluster.write("later");
+    expect(await cluster.count("until")).toBe(KEYS);
+  },
+  TEST_MS_MAX,
+);
+
 test.each([1, 3])(
   "after the clocks of all of %d nodes were ahead, new keys expire in time, also after a restart",
   async (nodes) => {

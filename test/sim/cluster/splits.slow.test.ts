@@ -3,6 +3,7 @@ import { expect, spyOn, test } from "bun:test";
 import { type GroupId, groupId, logIndex, nodeId, SYSTEM_GROUP, shardId } from "../../../protocol/ids.ts";
 import { type ClientRequest, NO_SESSION } from "../../../protocol/messages.ts";
 import type { SnapshotPart } from "../../../protocol/peer-messages.ts";
+import { Gossip } from "../../../src/gossip/gossip.ts";
 import { utf8 } from "../../../src/lib/bytes.ts";
 import { seededRandom } from "../../../src/lib/prng.ts";
 import { readMeta } from "../../../src/shard/group-meta.ts";
@@ -10,6 +11,7 @@ import type { Replica } from "../../../src/shard/replica.ts";
 import { splitIn } from "../../../src/shard/state/command-batch.ts";
 import { testSeed } from "../../support/seed.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
+import { RedisConnection } from "../clients/redis-connection.ts";
 import { bootFounders } from "../world/boot-founders.ts";
 import type { SimulatedMachine } from "../world/machine.ts";
 import { visitMessages } from "../world/message-frames.ts";
@@ -100,6 +102,119 @@ test("a leader changes no members between the proposal of a split and its commit
   const parent = parentOn(leader)!;
   parent.followMembers({ voters: idsOf(leader, other), learners: [] });
   expect(parent.membersIndex).toBe(logIndex(0));
+});
+
+test("a leader changes no members until the metadata has the split", async () => {
+  const { leader, other, until, propose } = await start();
+  await propose((group) => group === SYSTEM_GROUP);
+  await until(() => childOn(leader));
+  const parent = parentOn(leader)!;
+  parent.followMembers({ voters: idsOf(leader, other), learners: [] });
+  expect(parent.membersIndex).toBe(logIndex(0));
+});
+
+test("the parent keeps the entry of an unrecorded split for a member that lacks it", async () => {
+  const { leader, follower, until, wait, propose } = await start();
+  const index = await propose((group, _from, to) => group === SYSTEM_GROUP || to === follower.name);
+  await until(() => childOn(leader));
+  void leader.components!.engine.flush();
+  await wait(2500);
+  expect(leader.describeGroup(PARENT, 0)!.firstIndex).toBeLessThanOrEqual(index);
+});
+
+test("a write that arrives behind the entry of a split goes to the child", async () => {
+  const { network, leader, until, wait, propose } = await start();
+  const index = await propose((group, _from, to) => group === PARENT && to === leader.name);
+  const answer = leader.execute(PUT_UPPER, "redirect");
+  await wait(50);
+  expect(leader.describeGroup(PARENT, 0)!.lastIndex).toBe(logIndex(index));
+  network.filters.clear();
+  await until(() => leader.oldestCall === undefined);
+  expect(await answer).toMatchObject({ kind: "boolean", value: true });
+});
+
+test("a node creates no child from the metadata while its parent still has the upper shards", async () => {
+  const { follower, until, wait, propose } = await start();
+  await propose((group, _from, to) => group === PARENT && to === follower.name);
+  await until(() => !parentOn(follower)!.isRangeRecorded);
+  await wait(1500);
+  expect(childOn(follower)).toBeUndefined();
+});
+
+test("the child of a parent that was installed from a snapshot finds its data after a restart", async () => {
+  const { network, leader, follower, until, wait, propose, compactPast } = await start();
+  network.filters.add((group, _from, to) => group === PARENT && to === follower.name);
+  void leader.execute(PUT_UPPER, "redirect");
+  await until(() => leader.oldestCall === undefined);
+  await compactPast(parentOn(leader)!.appliedIndex);
+  network.filters.clear();
+  await until(() => parentOn(follower)!.appliedIndex === parentOn(leader)!.appliedIndex);
+  await wait(200);
+  await propose();
+  await until(() => childOn(follower)?.isRangeRecorded);
+  void follower.components!.engine.flush();
+  await wait(200);
+  follower.end("killed");
+  follower.boot();
+  await until(() => childOn(follower)?.appliedIndex === childOn(leader)!.appliedIndex);
+  expect(follower.digest(UPPER)).toEqual(leader.digest(UPPER)!);
+});
+
+test("the removal of a parent leaves the data of its child", async () => {
+  const { leader, follower, until, wait, propose } = await start();
+  void leader.execute(PUT_UPPER, "redirect");
+  await until(() => leader.oldestCall === undefined);
+  await propose();
+  await until(() => childOn(follower)?.isRangeRecorded);
+  follower.components!.host.remove(parentOn(follower)!);
+  await wait(500);
+  expect(follower.digest(UPPER)).toEqual(leader.digest(UPPER)!);
+});
+
+test("the child deletes the keys that got their deadline in the parent", async () => {
+  const { leader, until, wait, propose } = await start();
+  const expiring = { kind: "putWith", expiry: "after", expiryMs: 1000, answersOld: false } as const;
+  void leader.execute({ ...PUT_UPPER, ...expiring }, "redirect");
+  await until(() => leader.oldestCall === undefined);
+  await propose();
+  await until(() => childOn(leader)?.isRangeRecorded);
+  const { data } = leader.components!.replicas.machineOf(CHILD)!;
+  const { revision } = data;
+  await wait(2000);
+  expect(data.revision).toBe(revision + 1);
+});
+
+test("a leader with an unapplied split does not announce its term for the upper shards", async () => {
+  const { leader, until, wait, propose } = await start();
+  using announce = spyOn(Gossip.prototype, "noteLeader");
+  const announcesUpper = () => announce.mock.calls.some(([shard]) => shard === UPPER);
+  await until(announcesUpper);
+  await propose();
+  holdTurns(leader);
+  announce.mockClear();
+  await wait(300);
+  expect(announcesUpper()).toBe(false);
+});
+
+test("a transaction that only reads several shards pins the group before its reply", async () => {
+  const { network, leader, until } = await start();
+  const random = seededRandom(SEED);
+  const fail = (problem: string) => void leader.failures.push(problem);
+  const client = new RedisConnection({
+    network,
+    random,
+    host: "client",
+    nodes: [leader.name],
+    port: 7001,
+    fail,
+  });
+  let replies: readonly unknown[] | undefined;
+  void client.open().then(async () => {
+    replies = await client.send([["MULTI"], ["EXISTS", "a"], ["EXISTS", "b"], ["EXEC"]], 5000);
+  });
+  await until(() => replies);
+  expect(replies!.at(-1)).toEqual(["0", "0"]);
+  expect(parentOn(leader)!.isPinned).toBe(true);
 });
 
 test("a voter that skipped the split elects a leader of the child, and then gets its data", async () => {
