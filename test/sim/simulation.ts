@@ -56,6 +56,7 @@ import { IdleLearners } from "./scenarios/idle-learners.ts";
 import { returnLate } from "./scenarios/late-return.ts";
 import { LeaderLoss } from "./scenarios/leader-loss.ts";
 import { loseMajority } from "./scenarios/lost-majority.ts";
+import { PendingWrites } from "./scenarios/pending-writes.ts";
 import { QuiescedLeader } from "./scenarios/quiesced-leader.ts";
 import { RollingUpgrade } from "./scenarios/rolling-upgrade.ts";
 import { SPLITS_FROM_MS } from "./scenarios/scenarios.ts";
@@ -244,20 +245,24 @@ class Simulation {
       random: streamOf(seed, "transactions"),
       networkOf: (host) => this.#networkOf(host),
       transactionsMax: options.operationsMax,
+      flushesOften: profile.scenario === "writes",
       spanning: profile.spansShards ? { shards: profile.shards, checks: this.#checks.splits } : undefined,
       isUpgraded: this.#isUpgraded,
       observe: (transaction) => this.#observe("transaction", transaction),
       fail: (problem) => this.#problems.push(problem),
     });
-    this.#collections = new CollectionWorkload({
-      clock: this.#clock,
-      random: streamOf(seed, "collections"),
-      networkOf: (host) => this.#networkOf(host),
-      operationsMax: options.operationsMax,
-      bytesMax: profile.collectionBytes,
-      isUpgraded: this.#isUpgraded,
-      observe: (operation) => this.#observe("collection", operation),
-    });
+    this.#collections = new CollectionWorkload(
+      {
+        clock: this.#clock,
+        random: streamOf(seed, "collections"),
+        networkOf: (host) => this.#networkOf(host),
+        operationsMax: options.operationsMax,
+        bytesMax: profile.collectionBytes,
+        isUpgraded: this.#isUpgraded,
+        observe: (operation) => this.#observe("collection", operation),
+      },
+      profile.scenario === "writes",
+    );
     if (profile.groups !== undefined && options.operationsMax > 0) {
       this.#lastingKeys = new LastingKeys({
         networkOf: (host) => this.#networkOf(host),
@@ -467,7 +472,8 @@ class Simulation {
     }
     this.#compareContents();
     if (kinds.includes("members")) this.#members.start();
-    const haveFaultsEnded = () => this.#clock.nowMs() >= faultsMs && this.#upgrade?.isDone !== false;
+    const script = this.#upgrade ?? (scenario === "writes" ? this.#startPendingWrites() : undefined);
+    const haveFaultsEnded = () => this.#clock.nowMs() >= faultsMs && script?.isDone !== false;
     await this.#until(haveFaultsEnded, 4 * faultsMs, "the faults have ended");
     if (isShort) this.#stopClients();
     if (!(await this.#checkLiveness())) {
@@ -580,6 +586,18 @@ class Simulation {
       trace: this.#traceEvent,
       fail: (problem) => this.#problems.push(problem),
     }).start();
+  }
+
+  #startPendingWrites(): PendingWrites {
+    const writes = new PendingWrites({
+      clock: this.#clock,
+      random: streamOf(this.#options.seed, "pending writes"),
+      network: this.#network,
+      machines: this.#machines.slice(0, this.#profile.nodes),
+      trace: this.#traceEvent,
+    });
+    void writes.run();
+    return writes;
   }
 
   /** A node must recover whichever mix of parents, children and removed replicas the run has left on its disk. */

@@ -3,33 +3,33 @@ import type { CollectionClientOptions } from "./collection-options.ts";
 import { LastingWaiter } from "./lasting-waiter.ts";
 import { QueueClients } from "./queue-clients.ts";
 
-/** All clients of collections. A run has either a queue or versioned collections, which halves its cost. */
+/** All clients of collections. Most runs have either a queue or versioned collections, which halves their cost. */
 export class CollectionWorkload {
   /** It outlasts the other clients, so `stop` and `isDone` ignore it. */
   readonly waiter: LastingWaiter;
-  readonly #clients: QueueClients | CollectionClients;
+  readonly #clients: readonly (QueueClients | CollectionClients)[];
 
-  constructor(options: CollectionClientOptions) {
+  constructor(options: CollectionClientOptions, hasBoth: boolean) {
     this.waiter = new LastingWaiter(options);
-    this.#clients =
-      options.random.below(2) === 0 ? new QueueClients(options) : new CollectionClients(options);
+    const kinds = [QueueClients, CollectionClients];
+    this.#clients = (hasBoth ? kinds : [kinds[options.random.below(2)]!]).map((Kind) => new Kind(options));
   }
 
   get isDone(): boolean {
-    return this.#clients.isDone;
+    return this.#clients.every(({ isDone }) => isDone);
   }
 
   start(hasFewClients: boolean): void {
     this.waiter.start();
-    this.#clients.start(hasFewClients ? 1 : 2);
+    for (const clients of this.#clients) clients.start(hasFewClients ? 1 : 2);
   }
 
   stop(): void {
-    this.#clients.stop();
+    for (const clients of this.#clients) clients.stop();
   }
 
   /** Starts the final reads through one of `nodes`. */
   readAll(nodes: readonly string[]): void {
-    this.#clients.readAll(nodes);
+    for (const clients of this.#clients) clients.readAll(nodes);
   }
 }

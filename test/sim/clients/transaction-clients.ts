@@ -23,6 +23,8 @@ export interface TransactionClientsOptions {
   readonly random: Random;
   readonly networkOf: (host: string) => NetworkClientOptions;
   readonly transactionsMax: number;
+  /** Whether the clients flush their database often. Otherwise they do so rarely, and only in a third of the runs. */
+  readonly flushesOften: boolean;
   /** Whether the nodes use the newest feature level. Earlier levels may lose a long reply. */
   readonly isUpgraded: () => boolean;
   /** If present, the keys have no hash tag until a split separates them. */
@@ -51,7 +53,7 @@ export class TransactionClients {
   constructor(options: TransactionClientsOptions) {
     this.#options = options;
     this.#commands = new ListCommands(options.random, options.spanning === undefined);
-    this.#database = options.random.below(3) === 0 ? 1 : 0;
+    this.#database = options.flushesOften || options.random.below(3) === 0 ? 1 : 0;
     this.#loops = new RedisLoops(options.random, this.#database);
   }
 
@@ -120,8 +122,8 @@ export class TransactionClients {
   }
 
   #draw(): TransactionRequest {
-    const { random } = this.#options;
-    if (this.#database !== 0 && random.below(60) === 0) return FLUSH;
+    const { random, flushesOften } = this.#options;
+    if (this.#database !== 0 && random.below(flushesOften ? 20 : 60) === 0) return FLUSH;
     if (random.below(2) === 0) return single(this.#commands.readOrWrite());
     // Reads must pin a group too, which shows only as long as no write has pinned it.
     const isReadOnly = random.below(this.#options.spanning?.checks.counts.pins === 0 ? 2 : 5) === 0;

@@ -152,7 +152,7 @@ function drawScenario(random: Random, kinds: readonly FaultKind[], nodes: number
 
 /** A third of the runs of these scenarios have watchers. */
 const WITH_FEW_WATCHERS: readonly Scenario[] = ["any", "churn", "upgrade"];
-const WITH_FEW_CLIENTS: readonly Scenario[] = ["splits", "watch", "backup"];
+const WITH_FEW_CLIENTS: readonly Scenario[] = ["splits", "watch", "backup", "writes"];
 
 /** The fault kinds that a scenario needs. */
 const FAULTS_NEEDED: Readonly<Record<Scenario, readonly FaultKind[]>> = {
@@ -171,6 +171,7 @@ const FAULTS_NEEDED: Readonly<Record<Scenario, readonly FaultKind[]>> = {
   splits: [],
   watch: [],
   backup: [],
+  writes: [],
   "lost-majority": [],
 };
 
@@ -188,6 +189,31 @@ const PROFILE_CHANGES: Readonly<Record<Scenario, (random: Random, drawn: Profile
   splits: drawSplits,
   watch: drawWatch,
   backup: drawBackup,
+  writes: (random, { sizes }) => ({
+    nodes: 3,
+    joiners: 0,
+    replicas: 3,
+    shards: 1,
+    clients: 4,
+    keys: 6 + random.below(6),
+    valueBytesMax: 200,
+    faultsMs: 5000,
+    // Commits are slow enough for several entries to be pending.
+    normal: { syncMs: 24, latencyMs: 4 },
+    kinds: [],
+    leaseDriftPercent: 0,
+    lostAfterMs: DEFAULT_TIMING_OPTIONS.lostAfterMs,
+    isLeaderless: false,
+    collectionBytes: 16_384,
+    sizes: {
+      ...sizes,
+      engine: { ...sizes.engine, memtableBytes: 8192, tableBytes: 8192, level1Bytes: 32_768 },
+      log: { segmentBytes: 8192, cacheBytes: 4096 },
+      logBytesMax: 4096,
+      replication: { appendBytesMax: 8192, inflightAppendsMax: 16, inflightBytesMax: 1 << 20 },
+      snapshots: { ...DEFAULT_SNAPSHOT_SIZES, partBytes: 4096, windowBytes: 32_768 },
+    },
+  }),
   churn: (random, { sizes }) => ({
     nodes: SPARSE_NODES + random.below(2),
     joiners: 1,

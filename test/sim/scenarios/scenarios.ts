@@ -32,6 +32,8 @@ export const SCENARIOS = [
   "watch",
   /** The same writes are backed up, and restored into new clusters. */
   "backup",
+  /** With writes in flight, requests are repeated, a leader is deposed and returns, one leads from a snapshot, and all lose power. */
+  "writes",
 ] as const;
 
 /** In the scenario `splits`, the cluster has data by this time, and splits and faults begin. */
