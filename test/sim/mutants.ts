@@ -1,51 +1,35 @@
 /**
- * `bun run sim:mutants` plants known bugs, one at a time, in a copy of the source tree, and counts how many seeds the
- * simulator needs to find each. It prints a line of JSON per mutant, `{"mutant","caught","seeds"}`, with the seed that
- * found the bug and the problem that was reported. This shows that the checks of the simulator work.
- *
- * `--seeds N` is the most seeds to try for each (2000 by default), `--first S` the first seed, `--mutants a,b` selects
- * mutants by name. `--regressions` runs only the bugs in `regressions.txt`, each with its own run.
+ * `bun run sim:mutants` plants known bugs, one at a time, in a copy of the source tree, and runs the scenario or the test that aims at each
+ * (`mutants/detectors.ts`). It prints a line of JSON per bug, `{"mutant","caught","by","seeds","seed","problem"}`, and the totals on the
+ * standard error. This shows that the checks work.
  *
  * The exit code is 1 if a bug was not caught.
  */
 import { Command, CommanderError, InvalidArgumentError } from "commander";
 import { MUTANTS } from "./mutants/all.ts";
+import { detectorOf } from "./mutants/detectors.ts";
 import type { Mutant } from "./mutants/mutant.ts";
-import { MutantTree } from "./mutants/mutant-hunt.ts";
+import { DEFAULT_SEEDS_MAX, type Hunt, type HuntOptions, huntMutants } from "./mutants/mutant-hunt.ts";
 import { readRegressions } from "./regressions.ts";
-import { atLeast, EXIT_USAGE } from "./runs/arguments.ts";
+import { atLeast, EXIT_USAGE, parseSimArguments } from "./runs/arguments.ts";
 
-/** Runs of the simulator on the tree with one bug. */
-interface Task {
-  readonly mutant: Mutant;
-  readonly flags: readonly string[];
-}
-
-function parseTasks(): readonly Task[] {
+function parseOptions(): Omit<HuntOptions, "done"> {
   const command = new Command("sim:mutants")
-    .description(
-      "Plant known bugs in a copy of the source tree, and count the seeds that the simulator needs to find each.",
-    )
-    .option("--seeds <n>", "most seeds to try for each bug", atLeast(1), 2000)
-    .option("--first <seed>", "the first seed", atLeast(0), 1)
-    .option("--workers <n>", "processes that share the runs", atLeast(1), navigator.hardwareConcurrency)
+    .description("Plant known bugs in a copy of the source tree, and check that each is caught.")
+    .option("--seeds <n>", "most seeds to try for each bug", atLeast(1), DEFAULT_SEEDS_MAX)
+    .option("--first <seed>", "the first seed (default: that of the bug's detector)", atLeast(0))
+    .option("--workers <n>", "bugs to hunt at the same time", atLeast(1), navigator.hardwareConcurrency)
     .option("--mutants <list>", "names of bugs, separated by commas", mutantsOf)
-    .option("--regressions", "run only the bugs in regressions.txt, each with its own run", false);
+    .option("--regressions", "only the bugs in regressions.txt", false)
+    .option("--sim <flags>", "run the simulator with these flags instead of the bugs' detectors");
   command.exitOverride().parse();
-  const { seeds, first, workers, mutants, regressions } = command.opts();
-  const chosen: readonly Mutant[] = mutants ?? MUTANTS;
-  const many = ["--seed", `${first}`, "--runs", `${seeds}`, "--workers", `${workers}`, "--bail"];
-  if (!regressions) {
-    return chosen.map((mutant) => {
-      const flags = [...many];
-      if (mutant.scenario !== undefined) flags.push("--scenario", mutant.scenario);
-      if (mutant.isLeaderless === true) flags.push("--leaderless");
-      return { mutant, flags };
-    });
-  }
-  return readRegressions().flatMap(({ mutant: name, flags }) =>
-    chosen.filter((mutant) => mutant.name === name).map((mutant) => ({ mutant, flags })),
-  );
+  const { seeds, first, workers, mutants, regressions, sim } = command.opts();
+  if (sim !== undefined) parseSimArguments(sim.match(/\S+/g) ?? []);
+  const found = readRegressions();
+  const targets = ((mutants ?? MUTANTS) as readonly Mutant[])
+    .filter(({ name }) => !regressions || found.includes(name))
+    .map((mutant) => ({ mutant, detector: sim === undefined ? detectorOf(mutant.name) : { sim } }));
+  return { targets, seedsMax: seeds, firstSeed: first, workers };
 }
 
 function mutantsOf(list: string): readonly Mutant[] {
@@ -59,23 +43,19 @@ function mutantsOf(list: string): readonly Mutant[] {
 
 /** Resolves to whether all bugs were caught. */
 async function main(): Promise<boolean> {
-  const tasks = parseTasks();
-  const tree = new MutantTree();
-  let missed = 0;
-  try {
-    // All mutants are prepared first, so that one that does not apply is reported at once.
-    const texts = tree.textsOf(tasks.map(({ mutant }) => mutant));
-    for (const [number, { mutant, flags }] of tasks.entries()) {
-      const { caught, seeds, seed, problem } = await (mutant.test === undefined
-        ? tree.hunt(mutant.file, texts[number]!, flags)
-        : tree.test(mutant.file, texts[number]!, mutant.test));
-      if (!caught) missed++;
-      console.log(JSON.stringify({ mutant: mutant.name, caught, seeds, seed, problem }));
-    }
-  } finally {
-    tree.remove();
-  }
-  return missed === 0;
+  const hunts: Hunt[] = [];
+  const done = (hunt: Hunt): void => {
+    hunts.push(hunt);
+    console.log(JSON.stringify(hunt));
+  };
+  await huntMutants({ ...parseOptions(), done });
+  const caught = hunts.filter((hunt) => hunt.caught);
+  const seeds = caught.filter(({ by }) => by === "sim").map((hunt) => hunt.seeds);
+  console.error(
+    `caught ${caught.length} of ${hunts.length} bugs in ${Math.round(performance.now() / 1000)} s: ` +
+      `${caught.length - seeds.length} by tests, and ${seeds.length} by the simulator within ${Math.max(0, ...seeds)} seeds`,
+  );
+  return caught.length === hunts.length;
 }
 
 try {

@@ -1,12 +1,10 @@
 /**
- * Tests of the simulator, 100 random runs of it, and the runs of `regressions.txt`. `RUNS` and `SEED` in the
+ * Tests of the simulator, and 100 random runs of it. `RUNS` and `SEED` in the
  * environment select other runs. `bun run sim --runs N` uses all cores.
  */
 import { expect, test } from "bun:test";
 import { testSeed } from "../support/seed.ts";
 import { FAULT_KINDS } from "./faults/fault-kinds.ts";
-import { readRegressions } from "./regressions.ts";
-import { parseSimArguments } from "./runs/arguments.ts";
 import { runApart, runMany } from "./runs/many-runs.ts";
 import { DEFAULT_OPTIONS, flagsOf, type SimulationOptions } from "./runs/options.ts";
 import { type RunResult, simulate } from "./simulation.ts";
@@ -49,10 +47,6 @@ test(
   },
   Math.max(180_000, RUNS * 20_000),
 );
-
-test("the runs that once found bugs pass", async () => {
-  for (const { flags } of readRegressions()) await run(parseSimArguments(flags).options);
-}, 1_800_000);
 
 const SHORT: SimulationOptions = { ...DEFAULT_OPTIONS, minutes: 0.03, faults: FAULT_KINDS };
 

@@ -1,9 +1,10 @@
 /** The flags of the simulator, and its assumptions about the source. `runs.slow.test.ts` runs it. */
 import { expect, spyOn, test } from "bun:test";
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { NODE_LOGS } from "./faults/triggers.ts";
 import { MUTANTS } from "./mutants/all.ts";
+import { DETECTORS } from "./mutants/detectors.ts";
 import { plant } from "./mutants/mutant.ts";
 import { parseSimArguments } from "./runs/arguments.ts";
 import { DEFAULT_OPTIONS, flagsOf, parseFaults, type SimulationOptions } from "./runs/options.ts";
@@ -73,4 +74,12 @@ test("every mutant applies, and has its own name", () => {
     expect(plant(mutant, text)).not.toBe(text);
   }
   expect(new Set(MUTANTS.map(({ name }) => name)).size).toBe(MUTANTS.length);
+});
+
+test("every mutant has one detector, whose flags are valid or whose file exists", () => {
+  expect(DETECTORS.map(([name]) => name).sort()).toEqual(MUTANTS.map(({ name }) => name).sort());
+  for (const [, detector] of DETECTORS) {
+    if ("sim" in detector) parseSimArguments(detector.sim.split(" "));
+    else expect(existsSync(join(ROOT, detector.file)), detector.file).toBe(true);
+  }
 });

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { testSeed } from "../../support/seed.ts";
 import { FEATURE_LEVEL_MUTANTS } from "../mutants/feature-levels.ts";
-import { MutantTree } from "../mutants/mutant-hunt.ts";
+import { MutantTree } from "../mutants/mutant-tree.ts";
 import { DEFAULT_OPTIONS, flagsOf } from "../runs/options.ts";
 import { simulate } from "../simulation.ts";
 
@@ -18,15 +18,10 @@ test("a cluster keeps its promises while its nodes are upgraded one by one", asy
 }, 600_000);
 
 test("the simulator finds out when nodes use a feature that others do not have yet", async () => {
-  const tree = new MutantTree();
-  try {
-    for (const [number, text] of tree.textsOf(FEATURE_LEVEL_MUTANTS).entries()) {
-      const { file, name } = FEATURE_LEVEL_MUTANTS[number]!;
-      const hunt = await tree.hunt(file, text, ["--seed", "1", "--scenario", "upgrade", "--faults", "none"]);
-      expect({ name, ...hunt }).toMatchObject({ caught: true });
-      expect(hunt.problem).toContain("NewerVersionError");
-    }
-  } finally {
-    tree.remove();
+  using tree = new MutantTree();
+  for (const mutant of FEATURE_LEVEL_MUTANTS) {
+    using _bug = tree.plant(mutant);
+    const failure = await tree.simulate({ ...DEFAULT_OPTIONS, scenario: "upgrade", faults: [] }, 1);
+    expect(failure?.problem, mutant.name).toContain("NewerVersionError");
   }
 }, 600_000);

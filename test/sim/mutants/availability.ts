@@ -6,7 +6,6 @@ function unavailable(name: string, file: string, ...edits: readonly (readonly [s
     name,
     file,
     edits: edits.map(([find, replace]) => ({ find, replace })),
-    scenario: "availability",
   };
 }
 

@@ -1,7 +1,7 @@
 /** Bugs of backups and restores. */
 import { type Mutant, mutant } from "./mutant.ts";
 
-const MUTANTS: readonly Mutant[] = [
+export const BACKUP_MUTANTS: readonly Mutant[] = [
   mutant(
     "restore-uses-collection-ids-again",
     "src/shard/write/restore-steps.ts",
@@ -21,5 +21,3 @@ const MUTANTS: readonly Mutant[] = [
     "return Math.max(...[...this.#groups.values()]",
   ),
 ];
-
-export const BACKUP_MUTANTS = MUTANTS.map((each): Mutant => ({ ...each, scenario: "backup" }));

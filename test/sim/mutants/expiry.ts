@@ -27,13 +27,10 @@ export const EXPIRY_MUTANTS: readonly Mutant[] = [
     "lifetimeInLog(Math.ceil(ms / 2),",
   ),
   mutant("keys-expire-late", "src/data/deadlines.ts", "lifetimeInLog(ms,", "lifetimeInLog(ms + 3000,"),
-  {
-    ...mutant(
-      "leader-stamps-entries-with-its-own-clock",
-      "src/cluster/replicas/replica-factory.ts",
-      "        clock: this.#deps.clock,\n",
-      "        clock: env.clock,\n",
-    ),
-    scenario: "wrong-clock",
-  },
+  mutant(
+    "leader-stamps-entries-with-its-own-clock",
+    "src/cluster/replicas/replica-factory.ts",
+    "        clock: this.#deps.clock,\n",
+    "        clock: env.clock,\n",
+  ),
 ];

@@ -6,7 +6,7 @@ const WRITER = "src/quorum/key-writer.ts";
 const REPLICA = "src/quorum/replica.ts";
 const SERVICE = "src/quorum/quorum-service.ts";
 
-const BUGS: readonly Mutant[] = [
+export const LEADERLESS_MUTANTS: readonly Mutant[] = [
   mutant(
     "count-is-sent-before-it-is-durable",
     WRITES,
@@ -14,24 +14,18 @@ const BUGS: readonly Mutant[] = [
     "isHeldBack: false,",
   ),
   mutant("hint-counts-as-an-answer", WRITES, "if (write.goal.countsHints) {", "if (write.id >= 0) {"),
-  {
-    ...mutant(
-      "other-replicas-are-given-up-when-enough-have-answered",
-      WRITES,
-      "const isOver = (answered | failed) === sets.allBits;",
-      "const isOver = (answered | failed) === sets.allBits || sets.isEnough(level, answered);",
-    ),
-    scenario: "hints",
-  },
-  {
-    ...mutant(
-      "write-does-not-read-first",
-      WRITER,
-      "const readLevel = needsMajority ? level :",
-      'const readLevel = needsMajority && request.kind !== "expire" ? "one" :',
-    ),
-    scenario: "hints",
-  },
+  mutant(
+    "other-replicas-are-given-up-when-enough-have-answered",
+    WRITES,
+    "const isOver = (answered | failed) === sets.allBits;",
+    "const isOver = (answered | failed) === sets.allBits || sets.isEnough(level, answered);",
+  ),
+  mutant(
+    "write-does-not-read-first",
+    WRITER,
+    "const readLevel = needsMajority ? level :",
+    'const readLevel = needsMajority && request.kind !== "expire" ? "one" :',
+  ),
   {
     name: "new-value-inherits-an-earlier-deadline",
     file: "src/quorum/core/record-format.ts",
@@ -41,17 +35,13 @@ const BUGS: readonly Mutant[] = [
         replace: "stampOfRegister(record) : stampOfRegister(record);",
       },
     ],
-    scenario: "hints",
   },
-  {
-    ...mutant(
-      "pipelined-write-overtakes-an-earlier-one",
-      "src/quorum/read-rounds.ts",
-      "queue.writes.push(write);",
-      "queue.writes.unshift(write);",
-    ),
-    scenario: "hints",
-  },
+  mutant(
+    "pipelined-write-overtakes-an-earlier-one",
+    "src/quorum/read-rounds.ts",
+    "queue.writes.push(write);",
+    "queue.writes.unshift(write);",
+  ),
   mutant(
     "replica-takes-older-records",
     REPLICA,
@@ -76,15 +66,12 @@ const BUGS: readonly Mutant[] = [
     "return Math.min(through, oldEnough) as Stamp;",
     "return Math.max(through, oldEnough) as Stamp;",
   ),
-  {
-    ...mutant(
-      "read-does-not-write-back",
-      "src/quorum/read-coordinator.ts",
-      "if (!promises || !this.#disagree(read)) {",
-      "if (!promises || read.id >= 0) {",
-    ),
-    scenario: "hints",
-  },
+  mutant(
+    "read-does-not-write-back",
+    "src/quorum/read-coordinator.ts",
+    "if (!promises || !this.#disagree(read)) {",
+    "if (!promises || read.id >= 0) {",
+  ),
   mutant(
     "new-replica-votes-without-data",
     SERVICE,
@@ -103,15 +90,12 @@ const BUGS: readonly Mutant[] = [
     "return this.#opening === undefined || this.#host?.prepareShard(shard) === true;",
     "return shard >= 0;",
   ),
-  {
-    ...mutant(
-      "replica-that-missed-its-removal-keeps-its-data",
-      "src/quorum/stale-replicas.ts",
-      "served < memberSince(shard)",
-      "memberSince(shard) < 0",
-    ),
-    scenario: "late-return",
-  },
+  mutant(
+    "replica-that-missed-its-removal-keeps-its-data",
+    "src/quorum/stale-replicas.ts",
+    "served < memberSince(shard)",
+    "memberSince(shard) < 0",
+  ),
   // Found by the simulator.
   mutant(
     "sum-of-a-counter-begins-anew-with-the-same-actor",
@@ -163,5 +147,3 @@ const BUGS: readonly Mutant[] = [
     'this.isWrite = REQUEST_KINDS[request.kind].retry === "withSession" && !this.isLeaderless;',
   ),
 ];
-
-export const LEADERLESS_MUTANTS: readonly Mutant[] = BUGS.map((bug) => ({ ...bug, isLeaderless: true }));

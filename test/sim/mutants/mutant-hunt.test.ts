@@ -1,29 +1,38 @@
 import { expect, test } from "bun:test";
 import { join } from "node:path";
-import { huntOf } from "./mutant-hunt.ts";
+import { mutant } from "./mutant.ts";
+import { type Hunt, huntMutants } from "./mutant-hunt.ts";
 
-test("the output of one run and of many runs is parsed", () => {
-  const failure = "seed 7 failed: two leaders of term 3\n  an event\n";
-  expect(huntOf(`${failure}{"seed":7,"ok":false,"trace":"0"}\n`, 1)).toEqual({
-    caught: true,
-    seeds: 1,
-    seed: 7,
-    problem: "two leaders of term 3",
+const QUORUM = "src/raft/quorum.ts";
+const MAJORITY = "return (voters >> 1) + 1;";
+const DETECTOR = { file: "src/raft/quorum.test.ts", test: "any two majorities share a member" };
+/** This test fails in every copy of the tree, because the copy has no documentation. */
+const ALWAYS_FAILS = { file: "test/house/files.test.ts", test: "the files that a newcomer expects" };
+
+test("a bug counts as caught only if its detector fails because of it", async () => {
+  const wrong = mutant("wrong", QUORUM, MAJORITY, "return 1;");
+  const hunts: Hunt[] = [];
+  await huntMutants({
+    targets: [
+      { mutant: wrong, detector: DETECTOR },
+      { mutant: mutant("harmless", QUORUM, MAJORITY, "return 1 + (voters >> 1);"), detector: DETECTOR },
+      { mutant: mutant("outdated", QUORUM, MAJORITY, "return renamed;"), detector: DETECTOR },
+      { mutant: mutant("absent", QUORUM, "no such text", ""), detector: DETECTOR },
+      { mutant: wrong, detector: { ...DETECTOR, test: "no such test" } },
+      { mutant: wrong, detector: ALWAYS_FAILS },
+    ],
+    seedsMax: 1,
+    workers: 1,
+    done: (hunt) => hunts.push(hunt),
   });
-  expect(huntOf('{"seed":7,"ok":true}\n', 0)).toEqual({
-    caught: false,
-    seeds: 1,
-    seed: undefined,
-    problem: undefined,
-  });
-  expect(huntOf(`${failure}{"runs":9,"failed":1,"seeds_failed":[7]}\n`, 1)).toEqual({
-    caught: true,
-    seeds: 9,
-    seed: 7,
-    problem: "two leaders of term 3",
-  });
-  expect(huntOf('{"runs":9,"failed":0,"seeds_failed":[]}', 0).caught).toBe(false);
-  expect(() => huntOf("", 2)).toThrow("the simulator ended with 2 and without a result");
+  expect(hunts.map(({ caught, problem }) => [caught, problem])).toEqual([
+    [true, expect.stringContaining(DETECTOR.test)],
+    [false, undefined],
+    [false, "the planted bug is outdated: ReferenceError: renamed is not defined"],
+    [false, expect.stringContaining("has 0 places")],
+    [false, expect.stringContaining('no test "no such test"')],
+    [false, expect.stringContaining("it also fails without the bug")],
+  ]);
 });
 
 test("an invalid argument is reported in one line", async () => {

@@ -1,86 +1,107 @@
-import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { type Mutant, plant } from "./mutant.ts";
+/**
+ * Plants bugs one at a time, and runs the detector of each. A failure counts only if the same run or test passes without the bug, so neither
+ * a real bug nor a broken detector can pass for a success.
+ */
+import { parseSimArguments } from "../runs/arguments.ts";
+import type { Detector } from "./detectors.ts";
+import type { Mutant } from "./mutant.ts";
+import { type Failure, MutantTree } from "./mutant-tree.ts";
 
-const ROOT = join(import.meta.dir, "../../..");
+export interface HuntOptions {
+  readonly targets: readonly { readonly mutant: Mutant; readonly detector: Detector }[];
+  /** The most seeds that the simulator tries for one bug. */
+  readonly seedsMax: number;
+  /** Replaces the detectors' first seeds. */
+  readonly firstSeed?: number | undefined;
+  /** How many bugs are hunted at the same time. */
+  readonly workers: number;
+  /** Called once for each bug, in no particular order. */
+  readonly done: (hunt: Hunt) => void;
+}
 
-/** The result of running the simulator on a planted bug. */
 export interface Hunt {
+  readonly mutant: string;
   readonly caught: boolean;
+  readonly by: "sim" | "test";
   /** How many seeds were run. */
   readonly seeds: number;
-  /** The seed that found the bug. */
-  readonly seed: number | undefined;
-  /** The first words of the problem that the simulator reported. */
-  readonly problem: string | undefined;
+  /** The seed that failed. */
+  readonly seed?: number;
+  /** The first words of the failure, or the reason why it does not count. */
+  readonly problem?: string;
 }
 
-/** A copy of the source tree, in which one bug at a time is planted. */
-export class MutantTree {
-  readonly #directory = mkdtempSync(join(tmpdir(), "flotilla-mutant-"));
+export const DEFAULT_SEEDS_MAX = 40;
 
-  constructor() {
-    for (const part of ["src", "protocol", "test", "package.json", "tsconfig.json"]) {
-      cpSync(join(ROOT, part), join(this.#directory, part), { recursive: true });
+/** These errors show that the text of a planted bug no longer fits the code around it. */
+const OUTDATED = /\bReferenceError\b.*|\S+ is not (defined|a function)\b/;
+const PROBLEM_CHARACTERS_MAX = 120;
+
+/** By detector and seed: the result without a bug. Many bugs share one. */
+type Controls = Map<string, Promise<Failure | undefined>>;
+
+export async function huntMutants(options: HuntOptions): Promise<void> {
+  const targets = options.targets.values();
+  const controls: Controls = new Map();
+  const work = async (): Promise<void> => {
+    using tree = new MutantTree();
+    for (const { mutant, detector } of targets) {
+      const by = "sim" in detector ? "sim" : "test";
+      const { caught, ...rest } = await hunt(tree, mutant, detector, options, controls).catch(
+        (error: Error) => ({ caught: false, seeds: 0, problem: error.message }),
+      );
+      options.done({ mutant: mutant.name, caught, by, ...rest });
     }
-    symlinkSync(join(ROOT, "node_modules"), join(this.#directory, "node_modules"));
-  }
-
-  /** The text of each mutant's file with the bug in it. Throws if a mutant does not apply. */
-  textsOf(mutants: readonly Mutant[]): readonly string[] {
-    return mutants.map((mutant) => plant(mutant, readFileSync(join(this.#directory, mutant.file), "utf8")));
-  }
-
-  /** Runs the simulator with `flags` while `text` replaces `file`. Throws if the simulator does not run. */
-  async hunt(file: string, text: string, flags: readonly string[]): Promise<Hunt> {
-    const { output, exitCode } = await this.#run(file, text, ["test/sim/sim.ts", ...flags]);
-    return huntOf(output, exitCode);
-  }
-
-  /** Like `hunt`, with one test instead of random runs. */
-  async test(file: string, text: string, [path, name]: NonNullable<Mutant["test"]>): Promise<Hunt> {
-    const { errors } = await this.#run(file, text, ["test", "--timeout=60000", path, "-t", name], "pipe");
-    const problem = /\(fail\) (.{0,100})/.exec(errors)?.[1];
-    return { caught: problem !== undefined, seeds: 1, seed: undefined, problem };
-  }
-
-  async #run(
-    file: string,
-    text: string,
-    words: readonly string[],
-    stderr: "inherit" | "pipe" = "inherit",
-  ): Promise<{ output: string; errors: string; exitCode: number }> {
-    const path = join(this.#directory, file);
-    const sound = readFileSync(path);
-    writeFileSync(path, text);
-    try {
-      const child = Bun.spawn([process.execPath, ...words], {
-        cwd: this.#directory,
-        stdio: ["ignore", "pipe", stderr],
-      });
-      const [output, errors] = await Promise.all([
-        new Response(child.stdout).text(),
-        new Response(child.stderr).text(),
-      ]);
-      return { output, errors, exitCode: await child.exited };
-    } finally {
-      writeFileSync(path, sound);
-    }
-  }
-
-  remove(): void {
-    rmSync(this.#directory, { recursive: true, force: true });
-  }
+  };
+  await Promise.all(Array.from({ length: Math.min(options.workers, options.targets.length) }, work));
 }
 
-/** Reads the simulator's output, of one run or of many. Throws if there is no result in it. */
-export function huntOf(output: string, exitCode: number): Hunt {
-  const lines = output.trim().split("\n");
-  const problem = /failed: (.{0,100})/.exec(output)?.[1];
-  const summary = lines.at(-1)!;
-  if (!summary.startsWith("{")) throw new Error(`the simulator ended with ${exitCode} and without a result`);
-  const { seed, ok, runs, failed, seeds_failed: failing } = JSON.parse(summary);
-  if (ok !== undefined) return { caught: !ok, seeds: 1, seed: ok ? undefined : seed, problem };
-  return { caught: failed > 0, seeds: runs, seed: failing[0], problem };
+async function hunt(
+  tree: MutantTree,
+  mutant: Mutant,
+  detector: Detector,
+  options: HuntOptions,
+  controls: Controls,
+): Promise<Omit<Hunt, "mutant" | "by">> {
+  const { ownSeed, seedsMax, run } = attemptsOf(tree, detector, options.seedsMax);
+  const firstSeed = options.firstSeed ?? ownSeed;
+  let failure: Failure | undefined;
+  {
+    using _bug = tree.plant(mutant);
+    failure = await run(firstSeed, seedsMax);
+  }
+  if (failure === undefined) return { caught: false, seeds: seedsMax };
+  const { seed, problem } = failure;
+  const tried = { seeds: seed - firstSeed + 1, seed };
+  const outdated = OUTDATED.exec(problem)?.[0];
+  if (outdated !== undefined)
+    return { caught: false, ...tried, problem: `the planted bug is outdated: ${firstWordsOf(outdated)}` };
+  const key = JSON.stringify([detector, seed]);
+  if (!controls.has(key)) controls.set(key, run(seed, 1));
+  const control = await controls.get(key);
+  return control === undefined
+    ? { caught: true, ...tried, problem: firstWordsOf(problem) }
+    : { caught: false, ...tried, problem: `it also fails without the bug: ${firstWordsOf(control.problem)}` };
+}
+
+interface Attempts {
+  readonly ownSeed: number;
+  readonly seedsMax: number;
+  readonly run: (firstSeed: number, seeds: number) => Promise<Failure | undefined>;
+}
+
+/** A test gets one seed only, because it must catch its bug with any. */
+function attemptsOf(tree: MutantTree, detector: Detector, seedsMax: number): Attempts {
+  if ("test" in detector)
+    return { ownSeed: 1, seedsMax: 1, run: (seed) => tree.test(detector.file, detector.test, seed) };
+  const { options } = parseSimArguments(`--seed 1 ${detector.sim}`.trim().split(/\s+/));
+  return {
+    ownSeed: options.seed,
+    seedsMax,
+    run: (seed, seeds) => tree.simulate({ ...options, seed }, seeds),
+  };
+}
+
+function firstWordsOf(problem: string): string {
+  return problem.split("\n", 1)[0]!.slice(0, PROBLEM_CHARACTERS_MAX);
 }

@@ -1,17 +1,9 @@
-import type { Scenario } from "../scenarios/scenarios.ts";
-
-/** A bug that is planted in a copy of the source tree, to show that the simulator finds it. */
+/** A bug that is planted in a copy of the source tree, to show that its detector (`detectors.ts`) catches it. */
 export interface Mutant {
   readonly name: string;
   readonly file: string;
   /** Each `find` text must occur exactly once in the file. */
   readonly edits: readonly { readonly find: string; readonly replace: string }[];
-  /** The scenario that finds it, if no seed draws that scenario by itself. */
-  readonly scenario?: Scenario;
-  /** The test that finds it, if random runs reach its situation too rarely: a file, and a part of the test's name. */
-  readonly test?: readonly [file: string, name: string];
-  /** Whether it is a bug of leaderless keyspaces, which only half of the seeds have. */
-  readonly isLeaderless?: boolean;
 }
 
 /** A mutant with one edit. */

@@ -2,13 +2,10 @@
 import { type Mutant, mutant } from "./mutant.ts";
 
 export const RECOVERY_MUTANTS: readonly Mutant[] = [
-  {
-    ...mutant(
-      "recovery-takes-the-shortest-log",
-      "src/cli/recovery-plan.ts",
-      "other.lastIndex - one.lastIndex",
-      "one.lastIndex - other.lastIndex",
-    ),
-    scenario: "lost-majority",
-  },
+  mutant(
+    "recovery-takes-the-shortest-log",
+    "src/cli/recovery-plan.ts",
+    "other.lastIndex - one.lastIndex",
+    "one.lastIndex - other.lastIndex",
+  ),
 ];

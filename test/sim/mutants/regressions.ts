@@ -1,6 +1,6 @@
 /**
  * Bugs that the simulator found in released code. Planting them again shows that the simulator still finds them.
- * `../regressions.txt` lists a seed for each.
+ * `../regressions.txt` describes each.
  */
 import { type Mutant, mutant } from "./mutant.ts";
 
@@ -90,5 +90,11 @@ export const FOUND_MUTANTS: readonly Mutant[] = [
     "src/node/services.ts",
     "!replica.hasPendingSplit",
     "true",
+  ),
+  mutant(
+    "split-request-expires-by-a-disputed-clock",
+    "src/cluster/replicas/replicas.ts",
+    " && !clock.isDisputed",
+    "",
   ),
 ];

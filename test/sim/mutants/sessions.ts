@@ -21,7 +21,7 @@ export const SESSION_MUTANTS: readonly Mutant[] = [
     "entries-are-applied-by-the-nodes-own-clock",
     "src/shard/applied-state.ts",
     "reader.timeMs = this.#logTimeMs;",
-    "reader.timeMs = Math.floor(clock.wallMs());",
+    "reader.timeMs = Math.floor(this.#deps.clock.wallMs());",
   ),
   mutant(
     "session-numbers-by-the-nodes-memory",

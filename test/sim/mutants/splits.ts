@@ -9,7 +9,6 @@ const MACHINE = "src/shard/state/key-value-machine.ts";
 const DATA = "src/shard/state/group-data.ts";
 const READER = "src/shard/read/group-reader.ts";
 const EXECUTOR = "src/shard/write/executor.ts";
-const STEPS = "test/sim/cluster/splits.slow.test.ts";
 
 export const SPLIT_MUTANTS: readonly Mutant[] = [
   mutant(
@@ -34,39 +33,30 @@ export const SPLIT_MUTANTS: readonly Mutant[] = [
     "return new GroupSessions(at,",
     "for (const table of upper) for (const { id } of table.list()) table.evict(id);\nreturn new GroupSessions(at,",
   ),
-  {
-    ...mutant(
-      "later-leader-inherits-the-term-of-the-split",
-      REPLICA,
-      " && term === entry.term && term === child.term",
-      "",
-    ),
-    test: [STEPS, "a later term"] as const,
-  },
+  mutant(
+    "later-leader-inherits-the-term-of-the-split",
+    REPLICA,
+    " && term === entry.term && term === child.term",
+    "",
+  ),
   mutant(
     "parent-executes-writes-after-it-proposed-a-split",
     "src/shard/write/write-queue.ts",
     "if (command !== undefined) this.#barrier",
     'if (command !== undefined && command.kind !== "split") this.#barrier',
   ),
-  {
-    ...mutant(
-      "parent-refuses-a-retry-over-several-shards",
-      EXECUTOR,
-      "if (remembered !== undefined) return",
-      'if (request.kind === "batch") for (const { key } of request.entries) scope.useKey(key);\nif (remembered !== undefined) return',
-    ),
-    test: ["test/node/atomic-batch.test.ts", "a retry gets"] as const,
-  },
-  {
-    ...mutant(
-      "parent-answers-a-read-of-the-child",
-      READER,
-      "if (!hasShard(machine.data.shards, home)) return SHARD_MOVED;",
-      "",
-    ),
-    test: [STEPS, "refuses a read"] as const,
-  },
+  mutant(
+    "parent-refuses-a-retry-over-several-shards",
+    EXECUTOR,
+    "if (remembered !== undefined) return",
+    'if (request.kind === "batch") for (const { key } of request.entries) scope.useKey(key);\nif (remembered !== undefined) return',
+  ),
+  mutant(
+    "parent-answers-a-read-of-the-child",
+    READER,
+    "if (!hasShard(machine.data.shards, home)) return SHARD_MOVED;",
+    "",
+  ),
   mutant(
     "parent-compacts-before-the-split-is-recorded",
     REPLICA,
@@ -85,83 +75,49 @@ export const SPLIT_MUTANTS: readonly Mutant[] = [
     "begin(replica.group, replica.shards)",
     "begin(replica.group, { ...replica.shards, end: replica.shards.end + 1 })",
   ),
-  {
-    ...mutant("replica-is-removed-before-its-split-is-flushed", REPLICAS, " && this.#areSplitsFlushed()", ""),
-    test: [STEPS, "removes neither"] as const,
-  },
-  {
-    ...mutant(
-      "replica-is-removed-during-a-replay",
-      REPLICA,
-      "if (this.#splitter?.pending.isReplaying) return false;",
-      "",
-    ),
-    test: [STEPS, "replays a split"] as const,
-  },
-  {
-    ...mutant(
-      "snapshot-is-accepted-during-a-replay",
-      REPLICA,
-      "if (!this.#splitter?.pending.isReplaying) this",
-      "this",
-    ),
-    test: [STEPS, "replays a split"] as const,
-  },
+  mutant("replica-is-removed-before-its-split-is-flushed", REPLICAS, " && this.#areSplitsFlushed()", ""),
+  mutant(
+    "replica-is-removed-during-a-replay",
+    REPLICA,
+    "if (this.#splitter?.pending.isReplaying) return false;",
+    "",
+  ),
+  mutant(
+    "snapshot-is-accepted-during-a-replay",
+    REPLICA,
+    "if (!this.#splitter?.pending.isReplaying) this",
+    "this",
+  ),
   mutant(
     "child-is-built-while-the-parent-covers-it",
     "src/shard/replica-host.ts",
     "shard < replica.shards.end || replica.isInstalling",
     "replica.isInstalling",
   ),
-  {
-    ...mutant("wider-snapshot-is-accepted", MACHINE, "sessions.length > widthOf(shards)", "false"),
-    test: ["src/shard/state/split-machine.test.ts", "a wider one"] as const,
-  },
+  mutant("wider-snapshot-is-accepted", MACHINE, "sessions.length > widthOf(shards)", "false"),
   mutant(
     "narrower-snapshot-leaves-the-upper-shards",
     MACHINE,
     "data.splitOff(end).deleteAll()",
     "data.splitOff(end)",
   ),
-  {
-    ...mutant(
-      "group-splits-in-a-joint-configuration",
-      PROPOSER,
-      " || isJoint(core.membership.configuration)",
-      "",
-    ),
-    test: [STEPS, "joint configuration"] as const,
-  },
-  {
-    ...mutant(
-      "empty-child-refuses-to-vote",
-      REPLICAS,
-      "emptyMeta(isVoter ?",
-      "emptyMeta(isVoter && this.#isInitialRange(shards) ?",
-    ),
-    test: [STEPS, "elects a leader"] as const,
-  },
-  {
-    ...mutant("empty-child-campaigns", REPLICAS, "needsFloor ? LOG_ORIGIN : floor", "floor"),
-    test: [STEPS, "does not campaign"] as const,
-  },
-  {
-    ...mutant(
-      "later-members-of-the-parent-count-for-the-child",
-      REPLICA,
-      " && !splitter.pending.separates(shard)",
-      "",
-    ),
-    test: [STEPS, "unapplied split"] as const,
-  },
-  {
-    ...mutant("members-change-before-the-split-is-applied", REPLICA, "this.hasPendingSplit", "false"),
-    test: [STEPS, "changes no members"] as const,
-  },
-  {
-    ...mutant("pinned-group-splits", PROPOSER, "(isForced || !machine.isPinned)", "true"),
-    test: [STEPS, "still pending"] as const,
-  },
+  mutant("group-splits-in-a-joint-configuration", PROPOSER, " || isJoint(core.membership.configuration)", ""),
+  mutant(
+    "empty-child-refuses-to-vote",
+    REPLICAS,
+    "emptyMeta(isVoter ?",
+    "emptyMeta(isVoter && this.#isInitialRange(shards) ?",
+  ),
+  mutant("empty-child-campaigns", REPLICAS, "needsFloor ? LOG_ORIGIN : floor", "floor"),
+  mutant(
+    "later-members-of-the-parent-count-for-the-child",
+    REPLICA,
+    " && !splitter.pending.separates(shard)",
+    "",
+  ),
+  mutant("members-change-before-the-split-is-applied", REPLICA, "this.hasPendingSplit", "false"),
+  mutant("pinned-group-splits", PROPOSER, "(isForced || !machine.isPinned)", "true"),
+  mutant("expired-request-causes-a-split", REPLICAS, " && !this.#hasExpired(set.split)", ""),
   mutant("read-does-not-pin", READER, "transaction.scope.needsPin && !machine.isPinned", "false"),
   mutant("write-does-not-pin", EXECUTOR, "scope.needsPin && !machine.isPinned", "false"),
-].map((bug) => ({ ...bug, scenario: "splits" }));
+];

@@ -7,7 +7,7 @@ const ROUTER = "src/routing/feed-router.ts";
 const READER = "src/watch/feed-reader.ts";
 const CONDITIONS = "src/data/revisions.ts";
 
-const MUTANTS: readonly Mutant[] = [
+export const WATCH_MUTANTS: readonly Mutant[] = [
   mutant(
     "event-comes-before-its-commit",
     FEED,
@@ -88,10 +88,7 @@ const MUTANTS: readonly Mutant[] = [
     "else this.#askOthers(replica.members, request, response, sink, id);",
     "else sink.reply(id, response);",
   ),
-  {
-    ...mutant("silent-replicas-count-as-compacted", ROUTER, "isGone ? compacted : NO_RESPONSE", "compacted"),
-    test: ["src/routing/feed-router.test.ts", "only if a majority"],
-  },
+  mutant("silent-replicas-count-as-compacted", ROUTER, "isGone ? compacted : NO_RESPONSE", "compacted"),
   // The page goes on with the parent's entries after the split, and the child continues after those.
   {
     name: "parent-reports-progress-for-its-child",
@@ -117,5 +114,3 @@ const MUTANTS: readonly Mutant[] = [
     "streamAt(position, false)",
   ),
 ];
-
-export const WATCH_MUTANTS = MUTANTS.map((each): Mutant => ({ ...each, scenario: "watch" }));

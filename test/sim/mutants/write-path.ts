@@ -118,8 +118,8 @@ export const WRITE_PATH_MUTANTS: readonly Mutant[] = [
   mutant(
     "rest-of-a-batch-loses-its-place",
     "src/server/redis/connection/group-queue.ts",
-    "[...rest, ...this.#waiting]",
+    "[...rest, ...this.#waiting].sort((a, b) => (isBefore(a.position, b.position) ? -1 : 1))",
     "[...this.#waiting, ...rest]",
   ),
-  ...UPGRADE_MUTANTS.map((each): Mutant => ({ ...each, scenario: "upgrade" })),
+  ...UPGRADE_MUTANTS,
 ];

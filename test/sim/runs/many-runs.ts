@@ -12,8 +12,11 @@ export interface ManyRuns {
   readonly done: (result: RunResult) => boolean;
   /** Time limit of a run: ten minutes by default. */
   readonly runMsMax?: number;
+  /** The path of `worker.ts` in another copy of the source tree, to run that code. */
+  readonly worker?: string;
 }
 
+const WORKER = join(import.meta.dir, "worker.ts");
 /** A worker process is replaced after this many runs, to free its memory. */
 const RUNS_PER_PROCESS = 200;
 /** A run that takes longer is stuck, even on a busy machine. */
@@ -30,9 +33,9 @@ const ENGINE_OPTIONS = {
   BUN_JSC_largeHeapSize: String(256 * 1024 * 1024),
 } as const;
 
-/** Runs many seeds in worker processes. If a process ends or hangs during a run, that run has failed. */
+/** Runs many seeds in worker processes. If a process ends or hangs during a run, that run has failed. Throws if a process does not start. */
 export async function runMany(parts: ManyRuns): Promise<void> {
-  const { options, runs, workers, done, runMsMax = RUN_MS_MAX } = parts;
+  const { options, runs, workers, done } = parts;
   let next = 0;
   let goesOn = true;
   const takeSeed = (): number | undefined => (goesOn && next < runs ? options.seed + next++ : undefined);
@@ -40,7 +43,7 @@ export async function runMany(parts: ManyRuns): Promise<void> {
     if (!done(result)) goesOn = false;
   };
   const work = async (): Promise<void> => {
-    while (goesOn && next < runs) await runProcess(options, runMsMax, takeSeed, report);
+    while (goesOn && next < runs) await runProcess(parts, takeSeed, report);
   };
   await Promise.all(Array.from({ length: Math.min(workers, runs) }, work));
 }
@@ -57,8 +60,7 @@ export async function runApart(options: SimulationOptions, limitMs: number): Pro
 }
 
 async function runProcess(
-  options: SimulationOptions,
-  runMsMax: number,
+  { options, runMsMax = RUN_MS_MAX, worker = WORKER }: ManyRuns,
   takeSeed: () => number | undefined,
   report: (result: RunResult) => void,
 ): Promise<void> {
@@ -66,14 +68,16 @@ async function runProcess(
   let left = RUNS_PER_PROCESS;
   let timer: ReturnType<typeof setTimeout> | undefined;
   let isLate = false;
+  let hasStarted = false;
   const giveUp = (): void => {
     isLate = true;
     child.kill("SIGKILL");
   };
-  const child = Bun.spawn([process.execPath, join(import.meta.dir, "worker.ts")], {
+  const child = Bun.spawn([process.execPath, worker], {
     stdio: ["ignore", "inherit", "inherit"],
     env: { ...process.env, ...ENGINE_OPTIONS },
     ipc: (message: "ready" | RunResult) => {
+      hasStarted = true;
       clearTimeout(timer);
       if (message !== "ready") report(message);
       seed = left-- > 0 ? takeSeed() : undefined;
@@ -86,6 +90,8 @@ async function runProcess(
   });
   await child.exited;
   clearTimeout(timer);
+  if (!hasStarted)
+    throw new Error(`a worker process ended (${child.signalCode ?? child.exitCode}) before its first run`);
   if (seed === undefined) return;
   const end = `its process ended (${child.signalCode ?? child.exitCode}) during the run`;
   report({

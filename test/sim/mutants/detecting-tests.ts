@@ -1,0 +1,318 @@
+/** By test file and planted bug: a part of the name of the test that catches the bug. Random runs reach these situations too rarely. */
+export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
+  "src/backup/take/pending-changes.test.ts": {
+    "archive-claims-times-that-a-group-has-not-reached":
+      "the changes are complete only up to the time that the slowest group",
+  },
+  "src/cli/recovery-plan.test.ts": {
+    "recovery-takes-the-shortest-log": "the newest log wins: first the term of its last entry, then its",
+  },
+  "src/client/cluster-client.test.ts": {
+    "client-retries-writes-of-unknown-outcome":
+      "are not sent again without a session, and the error says that they",
+    "client-reports-unknown-outcomes-as-failed":
+      "are not sent again without a session, and the error says that they",
+  },
+  "src/client/pushed-topology.test.ts": {
+    "client-caches-an-empty-topology":
+      "a client of a cluster that is bootstrapping waits until it has shards",
+  },
+  "src/client/topology-cache.test.ts": {
+    "client-fails-on-an-unlisted-leader": "a leader that is not among the nodes of the topology is ignored",
+  },
+  "src/cluster/membership/bootstrap.test.ts": {
+    "founders-vote-before-all-have-met": "once every other one has admitted it",
+  },
+  "src/cluster/membership/discovery.test.ts": {
+    "unknown-peer-is-not-looked-up": "after an unknown node tried to connect, the others are asked once for",
+  },
+  "src/cluster/membership/identity.test.ts": {
+    "identity-checksum-is-ignored": "every flipped bit is detected, or harmless",
+  },
+  "src/cluster/membership/membership.test.ts": {
+    "removed-node-is-disconnected-at-once":
+      "a removed node stays a learner of the system group until it holds no",
+    "wiped-node-keeps-its-identity": "a node that lost its disk can't return under its old name, and learns",
+    "requested-learner-gets-a-vote": "a shard has its desired members, and in the system group all nodes",
+    "requested-learner-is-removed": "a shard has its desired members, and in the system group all nodes",
+    "founders-notes-are-ignored": "the first admitted hello binds a node to its data directory",
+  },
+  "src/cluster/placement/placement-driver.test.ts": {
+    "votes-wait-for-a-dead-node": "are changed again if a new voter is down",
+  },
+  "src/cluster/placement/reconciler.test.ts": {
+    "removed-node-is-never-up": "a tick follows new metadata once, connections before replicas",
+  },
+  "src/cluster/replicas/replicas.test.ts": {
+    "replica-returns-without-a-floor": "a new replica votes for no node that lacks the entries of its",
+    "replica-is-destroyed-while-needed":
+      "a replica is destroyed once the metadata no longer names its node and",
+  },
+  "src/cluster/system/system-machine.test.ts": {
+    "any-promotion-ends-a-learner-request": "end when a promoted node becomes a voter, and not before",
+  },
+  "src/cluster/topology.test.ts": {
+    "topology-misses-a-reelection": "the topology has the new term of a leader that is elected again",
+  },
+  "src/data/tree/tree.test.ts": {
+    "third-level-of-a-tree-is-not-counted": "a sorted tree equals an array",
+  },
+  "src/peers/message-dates.test.ts": {
+    "late-messages-count-as-new": "a message is dated by the last number that its sender had received",
+  },
+  "src/placement/plan.test.ts": {
+    "borrowed-vote-is-never-returned": "a vote that a requested learner holds",
+    "moves-wait-for-a-dead-node": "a move to a node that falls silent is taken back, and no other",
+    "replica-set-shrinks-while-its-new-member-waits":
+      "no replica is removed while a new one waits for its turn, and silent",
+    "only-holder-of-a-shard-is-not-waited-for":
+      "a removed node that may hold the only replica of a shard is waited for",
+  },
+  "src/quorum/core/record.test.ts": {
+    "concurrent-value-is-taken-for-a-replaced-one":
+      "siblings keep each value that no write or deletion has seen",
+  },
+  "src/quorum/key-writer.test.ts": {
+    "new-value-inherits-an-earlier-deadline": "writes a value that does not inherit the earlier deadline",
+    "pipelined-write-overtakes-an-earlier-one": "while other nodes write the key",
+  },
+  "src/quorum/quorum-host.test.ts": {
+    "count-is-sent-before-it-is-durable": "no replica gets a count that a crash of its node could still undo",
+    "hint-counts-as-an-answer": "was acknowledged by replicas that have it, not by late answers from",
+    "write-does-not-read-first": "a node that does not learn the new replicas soon refuses, so that",
+    "replica-takes-older-records": "outlives the read repair of an older value",
+    "replica-answers-before-the-record-is-durable": "although the full disk of n3 has refused the deletion",
+    "replica-serves-outdated-coordinators":
+      "a node that does not learn the new replicas soon refuses, so that",
+    "deletion-is-forgotten-before-all-replicas-have-it":
+      "deletions that all replicas have are forgotten, although nothing",
+    "sum-of-a-counter-begins-anew-with-the-same-actor":
+      "a node that has deleted its data does not begin its sum anew",
+  },
+  "src/quorum/read-repair.test.ts": {
+    "read-does-not-write-back": "a read at quorum responds only when a majority has its result",
+  },
+  "src/quorum/stale-replicas.test.ts": {
+    "replica-that-missed-its-removal-keeps-its-data":
+      "a voter that has missed its removal does not bring deleted keys back",
+  },
+  "src/raft/log.test.ts": {
+    "elects-shorter-log": "a log is up to date by its last term, then by its length (Raft §5.4.1)",
+  },
+  "src/raft/members.test.ts": {
+    "truncated-configuration-stays": "is undone when its entry is truncated",
+    "probed-learner-is-not-caught-up": "promotes a learner that is up to date, even after its connection",
+    "changes-members-before-the-terms-own-commit": "waits for the first commit of the leader's own term",
+    "silent-follower-counts-as-active": "does not count followers that have not answered a new leader",
+    "returning-replica-is-told-to-commit":
+      "tells a leader that counted on the dropped one, and commits nothing",
+  },
+  "src/raft/quorum.test.ts": {
+    "half-is-a-majority": "any two majorities share a member, and no smaller number is enough",
+    "elected-by-the-new-voters-alone":
+      "before, during and after a membership change, any two decisions share",
+  },
+  "src/raft/raft.test.ts": {
+    "vote-not-written": "a vote in a term that the node already has is written too",
+    "elects-older-log": "a candidate with an older log gets no vote, but its term is adopted",
+    "counts-entries-of-earlier-terms": "commits entries of earlier terms only with one of its own (figure 8)",
+    "late-append-shortens-the-log": "acknowledges, after its sync, the entries it was sent and not others",
+    "reads-before-the-terms-own-commit": "wait for the first commit of the leader's own term",
+    "refused-vote-resets-the-election-timer": "election timer",
+  },
+  "src/raft/transcripts.test.ts": {
+    "commits-after-a-log-mismatch": "transcript failover-without-ticks.txt",
+    "partitioned-leader-stays-quiescent": "transcript quiescent-leader-partitioned.txt",
+    "lost-append-is-not-resent": "transcript learner-catch-up.txt",
+    "commits-by-the-new-voters-alone": "transcript joint-election.txt",
+    "lease-promise-is-lost-in-a-restart": "transcript lease.txt",
+    "lease-survives-a-leadership-transfer": "transcript lease.txt",
+    "lease-is-too-long": "transcript lease.txt",
+  },
+  "src/redis/runner/execution.test.ts": {
+    "mget-sees-half-of-a-transaction": "MGET within a shard",
+  },
+  "src/routing/feed-router.test.ts": {
+    "leader-asks-no-other-replica": "a leader without the entries gets them from any other replica",
+    "silent-replicas-count-as-compacted": "only if a majority",
+  },
+  "src/routing/forwarder.test.ts": {
+    "forwarded-requests-wait-for-a-lost-leader": "leader is lost",
+    "requests-are-not-relayed": "requests for a leader that is silent, or that this node does not",
+  },
+  "src/server/redis/commands/commands.test.ts": {
+    "redis-timeout-means-not-done": "every error of the node has its code",
+  },
+  "src/server/redis/connection/group-queue.test.ts": {
+    "rest-of-a-batch-loses-its-place": "rest of a batch",
+  },
+  "src/server/redis/connection/read-order.test.ts": {
+    "pipelined-reads-go-back-in-time": "overtakes an earlier read",
+  },
+  "src/server/server.test.ts": {
+    "stopping-node-reports-too-many-clients":
+      "a connection that was accepted while the server stopped is closed",
+  },
+  "src/shard/log/log-store.test.ts": {
+    "failed-sync-is-ignored": "a failed sync is final, even if it reports a full disk",
+    "segments-are-deleted-before-their-marks-are-durable":
+      "the rest of a log that a snapshot of term 1 replaced does not count",
+    "recorded-log-end-is-ignored": "damage before the noted end is found, even in the last record",
+    "tail-of-a-replaced-log-counts-as-damage": "a snapshot replaces all entries, also later ones",
+  },
+  "src/shard/read/read-queue.test.ts": {
+    "reads-before-they-are-applied": "a read waits for its round, then until its index is applied",
+  },
+  "src/shard/read/stated-age.test.ts": {
+    "follower-trusts-a-leader-without-a-majority":
+      "a follower that only reaches a leader without a majority states the",
+  },
+  "src/shard/replica-host.test.ts": {
+    "restart-forgets-an-unfinished-removal":
+      "is deleted at the next start if the node died before its data was",
+    "node-without-room-for-tables-keeps-its-shards":
+      "a node with a full disk hands over all leaderships, as soon as others",
+  },
+  "src/shard/replica-removals.test.ts": {
+    "replica-is-deleted-before-the-note-is-durable":
+      "data is deleted after the first note is durable, and the second note",
+  },
+  "src/shard/replica.test.ts": {
+    "old-log-survives-a-snapshot-and-a-crash": "begins its log behind the snapshot",
+    "snapshot-counts-before-it-is-durable": "until an installed snapshot is durable, the log stays and only",
+    "reads-expire-by-the-leaders-clock":
+      "a read that finds a key expired only by the clock waits for the log",
+    "log-restarts-before-the-snapshot-is-durable":
+      "until an installed snapshot is durable, the log stays and only",
+    "leader-serves-expired-keys-during-transfer":
+      "a former leader does not answer with a key that has expired by the",
+    "deposed-leader-lets-its-writes-wait":
+      "a leader that hears no majority steps down, and answers the writes in",
+  },
+  "src/shard/seal-tracker.test.ts": {
+    "engine-drops-by-the-latest-log": "the time that all shards have passed is the earliest of their flushed",
+    "removed-replica-is-sealed": "the seal of a removed replica does not count for its successor",
+  },
+  "src/shard/snapshot/snapshot-exchange.test.ts": {
+    "abandoned-stream-leaves-its-data": "has all entries in the inactive generation, and the group's state",
+    "parts-lost-in-a-disconnect-are-not-resent": "still repeats parts shortly before it gives up",
+    "part-is-dropped-before-its-acknowledgement": "repeats unacknowledged parts",
+  },
+  "src/shard/snapshot/snapshot-format.test.ts": {
+    "snapshot-refuses-the-longest-key": "the longest key",
+  },
+  "src/shard/snapshot/snapshot-streams.test.ts": {
+    "new-stream-continues-an-abandoned-one":
+      "a repeated beginning of an old stream does not replace the current one",
+  },
+  "src/shard/state/keyspaces.test.ts": {
+    "keyspace-id-is-reused": "a number cannot",
+  },
+  "src/shard/state/split-machine.test.ts": {
+    "parent-refuses-a-retry-over-several-shards":
+      "the child answers a retry whose keys the split has separated, and",
+    "wider-snapshot-is-accepted": "a wider one",
+    "narrower-snapshot-leaves-the-upper-shards":
+      "a narrower snapshot deletes the upper shards, and a wider one is",
+    "write-does-not-pin": "a step over several shards pins the only group, and a snapshot keeps",
+  },
+  "src/shard/write/executor.test.ts": {
+    "watch-ignores-applied-splices": "an applied splice invalidates a watch token",
+    "watched-keys-never-change": "an applied splice invalidates",
+    "legacy-commands-run-before-the-log-is-applied":
+      "at level 2, transactions match a model while apply lags and some roll",
+    "legacy-commands-miss-native-writes": "at level 2, a command sees a native write that precedes it in its",
+    "retry-causes-an-event": "the retry of a put logs nothing",
+  },
+  "src/shard/write/proposals.test.ts": {
+    "answers-for-another-leaders-entry": "in the order of their commands",
+  },
+  "src/shard/write/write-transaction.test.ts": {
+    "long-collection-leaves-pages": "collections match a model while apply lags, and leave no page or",
+  },
+  "src/storage/compaction/compaction-job.test.ts": {
+    "tombstone-is-dropped-too-early": "a flush or a merge changes no answer, at any snapshot and any time",
+  },
+  "src/storage/compaction/garbage-timer.test.ts": {
+    "range-delete-is-forgotten": "an idle store gives its space back soon after all ranges are deleted",
+  },
+  "src/storage/recovery.test.ts": {
+    "table-is-deleted-before-its-manifest-edit-is-durable":
+      "a dropped table survives a start with a power loss while the edit",
+  },
+  "test/node/restore-state.test.ts": {
+    "restore-uses-collection-ids-again":
+      "revisions continue above the time in microseconds, and above those of",
+  },
+  "test/node/transactions.test.ts": {
+    "transaction-checks-only-one-read":
+      "a body that only reads, and returns on inconsistent values, runs again",
+  },
+  "test/node/watch.test.ts": {
+    "page-ends-inside-a-transaction": "a transaction with values of the greatest size arrives whole, also",
+    "other-groups-interrupt-a-long-transaction":
+      "groups are listed one at a time, and other groups wait for the rest",
+  },
+  "test/sim/cluster/blocked-client.test.ts": {
+    "waiter-ignores-a-new-leader": "blocked at a follower",
+  },
+  "test/sim/cluster/clocks.slow.test.ts": {
+    "leader-stamps-entries-with-its-own-clock": "a leader whose clock is a day ahead",
+  },
+  "test/sim/cluster/compacted-feed.test.ts": {
+    "compaction-leaves-a-gap-of-one-entry": "refuses the entry before it",
+  },
+  "test/sim/cluster/leaderless-replicas.slow.test.ts": {
+    "other-replicas-are-given-up-when-enough-have-answered": "gets a hint",
+    "new-replica-votes-without-data": "a learner gets its vote only after a repair has given it the records",
+    "old-replicas-leave-before-the-new-ones-have-merged":
+      "the former voters stay until the members of the joint configuration",
+    "given-up-replica-keeps-its-data": "a node deletes the records of a replica that it has given up",
+    "initial-replica-deletes-its-records-after-a-restart":
+      "an initial replica keeps its records across a restart, although its",
+    "returned-replica-trusts-outdated-members": "a replica that returns",
+    "increment-is-repeated": "does not repeat an increment",
+    "repeated-write-counts-as-not-done": "does not repeat an increment",
+    "draining-node-keeps-its-replicas": "deletes the records of a replica",
+  },
+  "test/sim/cluster/leases.test.ts": {
+    "lease-survives-a-pause": "a pause that the monotonic clock does not see ends the lease",
+  },
+  "test/sim/cluster/paused-coordinator.test.ts": {
+    "late-attempt-is-stamped-as-a-new-write": "a paused node does late",
+    "given-up-attempt-may-win": "a paused node does late",
+  },
+  "test/sim/cluster/seal.test.ts": {
+    "seals-in-the-middle-of-a-turn": "the last write of an entry that fills the memtable halfway through",
+  },
+  "test/sim/cluster/split-deadline.test.ts": {
+    "expired-request-causes-a-split": "cannot be withdrawn",
+    "split-request-expires-by-a-disputed-clock": "far ahead",
+  },
+  "test/sim/cluster/splits.slow.test.ts": {
+    "split-forgets-dependents": "the child deletes the keys that got their deadline in the parent",
+    "child-uses-generation-0": "the child of a parent that was installed from a snapshot finds its",
+    "later-leader-inherits-the-term-of-the-split": "a later term",
+    "parent-executes-writes-after-it-proposed-a-split":
+      "a write that arrives behind the entry of a split goes to the child",
+    "parent-answers-a-read-of-the-child": "refuses a read",
+    "parent-compacts-before-the-split-is-recorded":
+      "the parent keeps the entry of an unrecorded split for a member that",
+    "members-change-before-the-split-is-recorded":
+      "a leader changes no members until the metadata has the split",
+    "removed-parent-deletes-its-former-range": "the removal of a parent leaves the data of its child",
+    "replica-is-removed-before-its-split-is-flushed": "removes neither",
+    "replica-is-removed-during-a-replay": "replays a split",
+    "snapshot-is-accepted-during-a-replay": "replays a split",
+    "child-is-built-while-the-parent-covers-it":
+      "a node creates no child from the metadata while its parent still has",
+    "group-splits-in-a-joint-configuration": "joint configuration",
+    "empty-child-refuses-to-vote": "elects a leader",
+    "empty-child-campaigns": "does not campaign",
+    "later-members-of-the-parent-count-for-the-child": "unapplied split",
+    "members-change-before-the-split-is-applied": "changes no members",
+    "pinned-group-splits": "still pending",
+    "read-does-not-pin": "only reads several shards",
+    "parent-announces-its-term-for-the-child": "does not announce its term",
+  },
+};
