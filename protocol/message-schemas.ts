@@ -269,6 +269,9 @@ export const nodeStatusSchema: Schema<NodeStatus> = record<NodeStatus>({
       isOpen: boolean,
       isExposed: boolean,
       requires: optional(list(text)),
+      risks: optional(
+        list(record<NonNullable<AccessStatus["risks"]>[number]>({ cause: text, remedy: text })),
+      ),
     }),
   ),
   tls: optional(

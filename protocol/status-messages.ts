@@ -81,6 +81,14 @@ export interface AccessStatus {
   readonly isExposed: boolean;
   /** The requirements that the node enforces: `auth`, `tls`. Missing before 0.3.0. */
   readonly requires?: readonly string[];
+  /** Missing before 0.4.0. */
+  readonly risks?: readonly AccessRisk[];
+}
+
+/** A way in which the rules of some user allow more than they seem to. Both texts are for people. */
+export interface AccessRisk {
+  readonly cause: string;
+  readonly remedy: string;
 }
 
 /** The certificate of a node. Times are in milliseconds since the Unix epoch. */

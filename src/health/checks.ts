@@ -30,7 +30,7 @@ export const CHECKS: Readonly<Record<string, Check>> = {
   clocks: onEachNode(checkClock),
   versions: checkVersions,
   certificates: onEachNode(checkCertificate),
-  access: onEachNode(checkAccess),
+  access: (status, nowMs) => [...onEachNode(checkAccess)(status, nowMs), ...checkUsers(status)],
   backups: checkBackups,
 };
 
@@ -273,6 +273,15 @@ function* checkCertificate({ id, tls }: NodeStatus, nowMs: number): Iterable<Fin
     id,
     cause,
     "Renew the certificate and replace its files; see: flotilla certs --help",
+  );
+}
+
+/** Such rules may be intended, so they do not affect the exit code. */
+function checkUsers({ nodes }: ClusterStatus): Iterable<Finding> {
+  const risks = nodes.flatMap(({ status }) => status?.access?.risks ?? []);
+  const remedies = new Map(risks.map(({ cause, remedy }) => [cause, remedy]));
+  return Array.from(remedies, ([cause, remedy]) =>
+    finding("note", null, cause, `The log of each node names the user. ${remedy}`),
   );
 }
 

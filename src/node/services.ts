@@ -133,7 +133,7 @@ export class Services {
         }
       },
     });
-    const info = { node: config.id, version, processId: process.pid };
+    const info = { node: config.id, version, processId: process.pid, isStandalone: config.reportStandalone };
     const nameOf = (keyspace: number) => this.components?.keyspaces.nameOf(keyspaceId(keyspace)) ?? "";
     this.audit = new AuditLog({
       fs: env.fs,
@@ -181,6 +181,7 @@ export class Services {
       isOpen: isOpenToAll,
       isExposed: !isLoopback(host) || !isLoopback(http?.host ?? host),
       requires: this.enforcement.names,
+      risks: this.access.riskyUsers.risks,
     };
   }
 

@@ -42,6 +42,8 @@ export interface NodeConfig {
   readonly redirect?: "forward" | "moved";
   /** The master names that SENTINEL MASTERS lists, if they differ from the default. */
   readonly sentinelNames?: readonly string[] | undefined;
+  /** INFO reports `cluster_enabled:0`. */
+  readonly reportStandalone?: boolean | undefined;
   /** The paths of this node's certificate, its key, and the certificates of the authority. */
   readonly tls?: { readonly cert: string; readonly key: string; readonly ca: string } | undefined;
   /** Has the secret with which nodes without certificates prove their identity. */

@@ -139,6 +139,13 @@ export const NODE_SETTINGS = {
     isRepeatable: true,
     parse: parseSentinelNames,
   }),
+  reportStandalone: setting<boolean>({
+    placeholder: "",
+    help: "report cluster_enabled:0 in INFO, for tools that would otherwise use Redis Cluster mode",
+    default: false,
+    isSwitch: true,
+    parse: (text) => text === "true",
+  }),
   moveMibPerSecond: setting<number>({
     placeholder: "number",
     help: "bandwidth limit of the whole cluster for moving replicas to other nodes",

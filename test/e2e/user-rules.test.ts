@@ -45,6 +45,20 @@ test("the application user of the security guide may send ROLE, and cannot chang
     expect(await client.call("FUNCTION", ...args)).toStartWith("-NOPERM");
 });
 
+test.each([
+  ["~shop:* +@all -@dangerous", "may change functions"],
+  ["allkeys +scan", "has scan without get"],
+])("doctor and the log warn about a user with %s", async (rules, cause) => {
+  const doctor = async (): Promise<string> =>
+    (await cli(cluster().addresses(), "doctor")).output.replace(/\s+/g, " ");
+  await setUser("risky", "reset", ...rules.split(" "));
+  expect(await doctor()).toContain(cause);
+  expect(cluster().node("n1").lines).toContainEqual(
+    expect.stringMatching(new RegExp(`warn .*${cause}.*risky`)),
+  );
+  await admin.call("ACL", "DELUSER", "risky");
+});
+
 test("a user with scan and write-only patterns lists names, but no values", async () => {
   await admin.call("SET", "listed", "hidden");
   using client = await connectWith("%W~* +scan");

@@ -143,19 +143,21 @@ test.each([
 });
 
 test.each([
-  ["~shop:* +@all -@dangerous", ["changesFunctions"]],
-  ["%R~* +function|flush", ["changesFunctions"]],
+  ["~shop:* +@all -@dangerous", ["may change functions"]],
+  ["%R~* +function|flush", ["may change functions"]],
   ["%R~* %W~* +@all", []],
   ["~shop:* +@all -function +function|list", []],
   ["~shop:* +@all resetkeyspaces keyspace=shop", []],
-  ["allkeys +scan", ["scansValues"]],
-  ["%R~hr* +@keyspace", ["scansValues"]],
+  ["allkeys +scan", ["scan without get"]],
+  ["%R~hr* +@keyspace", ["scan without get"]],
   ["%W~* +scan", []],
   ["allkeys +scan +get", []],
 ])("the rules %s have the risks %j, which are logged once", (rules, risks) => {
   const { access, log } = start({ rules: [["app", rules.split(" ")]] });
   access.learn(afterChange(access.users, "app", ["on"]), true);
-  expect(access.riskyUsers.risks).toEqual(risks);
+  expect(access.riskyUsers.risks.map(({ cause }) => cause)).toEqual(
+    risks.map((risk) => expect.stringContaining(risk)),
+  );
   expect(log.lines).toEqual(risks.map(() => expect.stringContaining('"users":["app"]')));
   access.learn(afterChange(access.users, "app", undefined), true);
   expect(access.riskyUsers.risks).toEqual([]);

@@ -35,6 +35,12 @@ function file(text: string): string {
 const PEERS = "n2=b:7002,n1=a:7001,n3=[::1]:7003";
 
 describe("flags", () => {
+  test("a node that redirects cannot report that it is standalone", () => {
+    expect(complaint("--id", "n1", "--report-standalone", "--redirect", "moved")).toContain(
+      "exclude each other",
+    );
+  });
+
   test("a single node needs only a name", () => {
     expect(configOf("--id", "n1")).toEqual({
       id: "n1" as NodeConfig["id"],

@@ -124,6 +124,11 @@ function configOf(settings: Settings, knownIn: (directory: string) => KnownNode 
   if (seeds !== undefined && members.length > 0) {
     throw new Stop("--join and --peers exclude each other: --peers creates a cluster, --join joins one");
   }
+  if (settings.get("reportStandalone") === true && settings.get("redirect") === "moved") {
+    throw new Stop(
+      "--report-standalone and --redirect moved exclude each other: only cluster clients follow MOVED",
+    );
+  }
   return {
     id,
     host,
@@ -144,6 +149,7 @@ function configOf(settings: Settings, knownIn: (directory: string) => KnownNode 
     historyMib: settings.get("historyMib"),
     redirect: settings.getOrDefault("redirect"),
     sentinelNames: settings.get("sentinelNames"),
+    reportStandalone: settings.get("reportStandalone"),
     ...securityOf(settings, known?.security),
     logLevel: settings.getOrDefault("logLevel"),
     logFormat: settings.get("logFormat"),

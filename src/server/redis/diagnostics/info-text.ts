@@ -49,8 +49,13 @@ function sectionsWhileLoading(server: ServerContext): readonly Section[] {
       ],
     ],
     ["Replication", [["role", "master"]]],
-    ["Cluster", [["cluster_enabled", 1]]],
+    clusterSection(server),
   ];
+}
+
+/** With 0, redis-py and redis-cli refuse to treat the node as one of a cluster. */
+function clusterSection({ info }: ServerContext): Section {
+  return ["Cluster", [["cluster_enabled", info.isStandalone ? 0 : 1]]];
 }
 
 function versionFields(server: ServerContext): readonly Field[] {
@@ -237,8 +242,7 @@ function allSections(
         [50, 99, 99.9].map((percent) => `p${percent}=${percentile(count, percent).toFixed(3)}`).join(),
       ]),
     ],
-    // Without it redis-py and redis-cli refuse to treat the node as one of a cluster.
-    ["Cluster", [["cluster_enabled", 1]]],
+    clusterSection(server),
     [
       "Keyspace",
       databases.map(({ database, keys, expiring, averageTtlMs }) => [
