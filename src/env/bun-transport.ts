@@ -76,7 +76,9 @@ async function listen(
       socket: {
         ...socketEvents,
         open(socket) {
-          const connection = new BunConnection(handler, remoteOf(socket), finishStallMs, tls);
+          const remote = addressOf(socket.remoteAddress, socket.remotePort);
+          const connection = new BunConnection(handler, remote, finishStallMs, tls);
+          connection.local = addressOf(socket.localAddress, socket.localPort);
           socket.data = connection;
           connection.onOpen(socket);
         },
@@ -173,6 +175,7 @@ const TLS_HANDSHAKE = 0x16;
  */
 class BunConnection implements Connection, SocketOwner {
   readonly remote: string;
+  local: string | undefined = undefined;
   state: unknown = undefined;
   encryption: Encryption | undefined = undefined;
   readonly #handler: ConnectionHandler;
@@ -394,12 +397,9 @@ function faultOfServer(socket: BunSocket, error: Error | null, hasOwnAuthority: 
   return isMovedNode(code, socket.getPeerX509Certificate(), hasOwnAuthority) ? undefined : messageOf(error);
 }
 
-/** The address of the other side. A connection that was reset before it was accepted no longer has one. */
-function remoteOf(socket: { remoteAddress?: string; remotePort?: number }): string {
-  const { remoteAddress, remotePort } = socket;
-  return remoteAddress === undefined || remotePort === undefined
-    ? "an unknown address"
-    : formatAddress({ host: remoteAddress, port: remotePort });
+/** A connection that was reset before it was accepted no longer has an address. */
+function addressOf(host: string | undefined, port: number | undefined): string {
+  return host === undefined || port === undefined ? "an unknown address" : formatAddress({ host, port });
 }
 
 function listenFailure(code: string, error: unknown): string {

@@ -228,6 +228,8 @@ export interface Encryption {
 export interface Connection {
   /** `host:port` of the other side. */
   readonly remote: string;
+  /** `host:port` of this side of an accepted socket. */
+  readonly local?: string | undefined;
   /** `undefined`: the connection is not encrypted. Set before the first bytes arrive. */
   readonly encryption?: Encryption | undefined;
   /** Free for the handler's own use. */

@@ -109,6 +109,8 @@ export interface CommandContext extends Subscriber {
 export interface ConnectedClient extends CommandContext {
   /** `host:port` of the client. */
   readonly remote: string;
+  /** `host:port` that the client has connected to; empty for a command that came through HTTP. */
+  readonly local: string;
   /** Closes the connection at once. */
   kill(): void;
 }

@@ -46,6 +46,19 @@ test("CLIENT LIST and CLIENT KILL cover the clients of all nodes", () =>
     await first!.raw.end();
   }));
 
+test("CLIENT KILL LADDR closes the clients that are connected to one address", () =>
+  withClients({}, async ([first, second, third]) => {
+    await eventually("all clients are listed", 5_000, async () => (await listed(first!)).length === 3);
+    const addressOf = async (client: RespClient): Promise<string> =>
+      / laddr=(127\.0\.0\.1:\d+) /.exec(await client.call("CLIENT", "INFO"))![1]!;
+    const own = await addressOf(first!);
+    expect(await first!.call("CLIENT", "KILL", "LADDR", own)).toBe(":0");
+    expect(await first!.call("CLIENT", "KILL", "LADDR", await addressOf(second!))).toBe(":1");
+    await second!.raw.end();
+    expect(await first!.call("CLIENT", "KILL", "LADDR", own, "SKIPME", "no")).toBe(":1");
+    expect(await third!.call("PING")).toBe("+PONG");
+  }));
+
 test("with redirects, they cover only the asked node", () =>
   withClients({ redirect: "moved" }, async ([first, second], ids) => {
     expect(await listed(first!)).toEqual(["c0"]);

@@ -150,6 +150,8 @@ function killFilter(options: Arguments): Filter | string {
       tests.set(option, ({ isSubscribed }) => word === (isSubscribed ? "PUBSUB" : "NORMAL"));
     } else if (option === "ADDR") {
       tests.set(option, ({ remote }) => remote === value);
+    } else if (option === "LADDR") {
+      tests.set(option, ({ local }) => local === value);
     } else if (option === "USER") {
       users.push(value);
       tests.set(option, ({ identity }) => (identity.user ?? DEFAULT_USER_NAME) === value);

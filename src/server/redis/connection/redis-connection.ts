@@ -51,6 +51,7 @@ export class RedisConnection implements ConnectionProtocol, Client {
   readonly server: RedisConnectionServer;
   readonly identity: ClientIdentity;
   readonly id: number;
+  readonly local: string;
   name = "";
   libraryName = "";
   libraryVersion = "";
@@ -82,6 +83,7 @@ export class RedisConnection implements ConnectionProtocol, Client {
   ) {
     const { clock, log, limits } = server;
     this.id = id;
+    this.local = connection.local ?? "";
     this.server = server;
     this.redirects = server.redirect === "moved";
     this.connection = new BufferedConnection(connection, this, { clock, log }, limits, flushQueue);
@@ -349,6 +351,7 @@ export class RedisConnection implements ConnectionProtocol, Client {
       `psub=${subscriptions.countOf("patterns", this)}`,
       `ssub=${subscriptions.countOf("shardChannels", this)}`,
       `multi=${this.transaction?.commands.length ?? -1}`,
+      `laddr=${this.local}`,
       `qbuf=${this.input.bufferedBytes}`,
       `omem=${this.connection.queuedBytes}`,
       `cmd=${this.#lastCommand?.name ?? "NULL"}`,
