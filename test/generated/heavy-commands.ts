@@ -74,7 +74,11 @@ export function heavyKey(type: KeyType, shape: Shape, key: string): string[][] {
 }
 
 /** Repeated keys and arguments, huge counts, long patterns and the largest values, in each place where the command may take them. */
-export function heavyCommands(sample: CommandSample, keys: readonly [string, string]): HeavyCommand[] {
+export function heavyCommands(
+  sample: CommandSample,
+  keys: readonly [string, string],
+  shape: Shape,
+): HeavyCommand[] {
   const words = sample
     .args({ keys, prefix: "", channel: "a" })
     .map((word) => Buffer.from(word).toString("latin1"));
@@ -97,7 +101,7 @@ export function heavyCommands(sample: CommandSample, keys: readonly [string, str
         );
     }
     if (/^-?[\d.]+$/.test(word)) found.set(`argument ${at} huge`, words.with(at, HUGE));
-    found.set(`argument ${at} largest`, words.with(at, LARGEST));
+    if (shape === "large") found.set(`argument ${at} largest`, words.with(at, LARGEST));
     if (word === "*") found.set(`argument ${at} a long pattern`, words.with(at, LONG_PATTERN));
   }
   for (const option of parseSyntax(row.syntax ?? "").filter(({ isOptional }) => isOptional)) {

@@ -1,5 +1,6 @@
 /** Every command of the table, with arguments that make it expensive: the node keeps serving other clients, within bounded memory. */
 import { describe, expect, test } from "bun:test";
+import { eventually } from "../support/eventually.ts";
 import { RespClient } from "../support/server/resp-client.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
 import { costOf } from "../support/watched-command.ts";
@@ -27,7 +28,12 @@ describe.each([...Map.groupBy(SAMPLES, ({ type }) => type)])("keys of type %s", 
         ...(isCreated ? [] : [["FLUSHALL"], ...heavyKey(type, shape, "{k}template")]),
         ...(isChanged ? KEYS.map((key) => ["COPY", "{k}template", key, "REPLACE"]) : []),
       ];
-      expect((await client.pipeline(commands)).filter((reply) => reply.startsWith("-"))).toEqual([]);
+      // So many large writes may outrun the disk.
+      const replies = await eventually("the node accepts the keys", 60_000, async () => {
+        const replies = await client.pipeline(commands);
+        return !replies.some((reply) => reply.startsWith("-TRYAGAIN")) && replies;
+      });
+      expect(replies.filter((reply) => reply.startsWith("-"))).toEqual([]);
       [isCreated, isChanged] = [true, false];
     }
 
@@ -42,7 +48,7 @@ describe.each([...Map.groupBy(SAMPLES, ({ type }) => type)])("keys of type %s", 
         using client = await RespClient.connect(nodes[0]!.port);
         if (row.group === "scripting") await client.pipeline(LOAD_SAMPLE_CODE);
         const excesses: string[] = [];
-        for (const { change, words } of heavyCommands(sample, KEYS)) {
+        for (const { change, words } of heavyCommands(sample, KEYS, shape)) {
           await prepare(client);
           const { reply, stallMs, growthBytes } = await costOf(nodes, words, "impatient");
           isChanged = isWrite && !reply?.startsWith("-");
