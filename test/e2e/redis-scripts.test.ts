@@ -7,8 +7,8 @@ import { eventually } from "../support/eventually.ts";
 import { RespClient } from "../support/server/resp-client.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
 
-// With the default timeout, a script that reaches its time limit may cause an election.
-const cluster = sharedCluster({ nodes: 2, flags: ["--election-timeout-ms", "1250"] });
+// On a busy machine, a script that reaches its limit may cause an election with the default timeout.
+const cluster = sharedCluster({ nodes: 2, flags: ["--election-timeout-ms", "1250", "--script-cpu-ms", "500"] });
 const connect = (node: string): Promise<RespClient> => RespClient.connect(cluster().node(node).port);
 const shaOf = (script: string): string => scriptOf(utf8(script)).sha;
 
@@ -52,7 +52,7 @@ describe.each(["n1", "n2"])("through %s", (node) => {
     ["redis.call('set', '{k}' .. ('x'):rep(65533), 1)", "a key has 65536 bytes"],
     ["redis.call('mset', 'k', 1, '{k}' .. ('x'):rep(65533), 1)", "a key has 65536 bytes"],
     ["redis.call('set', 'k', ('x'):rep(2^23 + 1))", "an argument has 8388609 bytes"],
-    ["redis.call('set', 'k', 1) string.find(('a'):rep(1e5), '.*b')", "ran for more than 2000 ms"],
+    ["redis.call('set', 'k', 1) string.find(('a'):rep(1e5), '.*b')", "ran for more than 500 ms"],
     ["redis.call('set', 'k', 1) string.find(('a'):rep(1e6), ('a?'):rep(1e6))", "nothing was changed"],
     [
       "for i = 1, 99 do redis.call('setrange', '{k}' .. i, 1e6, 'x') end",
