@@ -265,10 +265,19 @@ export class Replica {
     return this.#state.logTimeMs;
   }
 
+  /** The time that a new entry would get, and the wall-clock time at that moment. */
+  currentTime(): { clockMs: number; wallMs: number } {
+    const { timeMs: clockMs, wallMs } = this.#writes;
+    return { clockMs, wallMs };
+  }
+
   /** For a backup of a data group. The data matches `appliedIndex` between turns. */
   stateForBackup(): { space: GroupSpace; revision: number; clockMs: number; wallMs: number } {
-    const { timeMs: clockMs, wallMs } = this.#writes;
-    return { space: this.#deps.space!, revision: this.#deps.splits!.machine.data.revision, clockMs, wallMs };
+    return {
+      space: this.#deps.space!,
+      revision: this.#deps.splits!.machine.data.revision,
+      ...this.currentTime(),
+    };
   }
 
   /** What the engine must store together with the data applied so far. Borrowed until the next call. */

@@ -4,6 +4,7 @@ import { VALUE_BYTES_MAX } from "../../protocol/limits.ts";
 import { RestoreTarget } from "../../src/backup/restore/target.ts";
 import { connect, type WatchEvent, type Watcher } from "../../src/client/client.ts";
 import { Client } from "../../src/client/cluster-client.ts";
+import { systemClock } from "../../src/env/system-clock.ts";
 import { decodeToken } from "../../src/watch/token.ts";
 import { eventually } from "../support/eventually.ts";
 import { keyPerShard } from "../support/server/groups.ts";
@@ -47,6 +48,20 @@ const line = ({ kind, keyText, valueText, type, operation }: WatchEvent): string
 const cluster = await startCluster(3, { shards: 8, groups: 1 });
 const { store, nodes } = cluster;
 afterAll(() => cluster[Symbol.asyncDispose]());
+
+test("events have expiry times of the wall clock while the log is ahead of it", async () => {
+  let aheadMs = 3_600_000;
+  const clock = Object.assign(systemClock(), { wallMs: () => Date.now() + aheadMs });
+  await using own = await startCluster(1, { clock });
+  await own.store.put("early", "1");
+  aheadMs = 0;
+  using watcher = await started(own.store, { key: "k" });
+  await own.store.put("k", "v", { ttlMs: 600_000 });
+  using listing = await started(own.store, { key: "k", initial: true });
+  const events = [...(await take(watcher, 1)), ...(await take(listing, 1))];
+  const trueMs = (await own.store.expiresAt("k"))!;
+  for (const { expiresAtMs } of events) expect(expiresAtMs).toBeWithin(trueMs - 1000, trueMs + 1000);
+});
 
 describe("events", () => {
   const many = Array.from({ length: 100 }, (_, n) => `member${n} ${n}`).join(" ");

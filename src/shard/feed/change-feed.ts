@@ -123,7 +123,8 @@ export class ChangeFeed {
     let response: ClientResponse | undefined;
     let cost = 0;
     try {
-      const page = this.#pages.read(logStore.group(replica.group), replica.appliedIndex, request, from);
+      const now = replica.currentTime();
+      const page = this.#pages.read(logStore.group(replica.group), replica.appliedIndex, request, from, now);
       const { next, isCut, body } = page;
       const isAtEnd = next.index > replica.appliedIndex;
       const hasHelpedLeader = request.isFallback && next.index > from.index;

@@ -3,8 +3,13 @@ import type { KeyChange } from "../../../protocol/feed-messages.ts";
 import type { KeyType } from "../../../protocol/key-types.ts";
 import type { KeyMutation, Mutation } from "../../../protocol/mutations.ts";
 import { typeOf } from "../../data/collection-header.ts";
+import { deadlineOnWall } from "../../data/deadlines.ts";
 import { NO_EVENT } from "../../data/transaction.ts";
 import { equalBytes } from "../../lib/bytes.ts";
+import type { ReadTime } from "../read/read-transaction.ts";
+
+/** Deadlines are log times, but watchers get times of the wall clock. */
+export type CurrentTime = Pick<ReadTime, "clockMs" | "wallMs">;
 
 const EXPIRED = "expired";
 const STRING_EDITS: ReadonlySet<string> = new Set(["append", "setrange", "setbit", "pfadd"]);
@@ -23,6 +28,7 @@ export function keyChangeOf(
   index: number,
   offset: number,
   revision: number,
+  { clockMs, wallMs }: CurrentTime,
 ): KeyChange | undefined {
   const kind = kindOf(mutations, at);
   if (kind === undefined) return undefined;
@@ -31,7 +37,7 @@ export function keyChangeOf(
   const isPut = mutation.kind === "put";
   const type = isPut ? typeOf(mutation) : kind === "update" ? typeOfEdit(operation) : undefined;
   const value = isPut && kind === "put" ? mutation.value : undefined;
-  const deadline = "deadline" in mutation ? mutation.deadline : undefined;
+  const deadline = "deadline" in mutation ? deadlineOnWall(mutation.deadline, clockMs, wallMs) : undefined;
   return { kind, index, offset, revision, key, operation, type, value, deadline };
 }
 

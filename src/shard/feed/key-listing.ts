@@ -12,16 +12,18 @@ import { decodeKey } from "../../../protocol/request-fields.ts";
 import { hasShard, type ShardRange, shardRange } from "../../../protocol/shard-range.ts";
 import { shardOfSlot } from "../../../protocol/slots.ts";
 import { typeOf } from "../../data/collection-header.ts";
-import { hasExpired } from "../../data/deadlines.ts";
+import { deadlineOnWall, hasExpired } from "../../data/deadlines.ts";
 import { NO_EVENT } from "../../data/transaction.ts";
 import { compareBytes, prefixEnd } from "../../lib/bytes.ts";
 import type { EngineIterator, Snapshot } from "../../storage/engine.ts";
 import type { KeyLayout } from "../group-scope.ts";
+import type { ReadTime } from "../read/read-transaction.ts";
 import { SKIPPED_KEYS_PER_TURN } from "../read/scan-page.ts";
 import type { ScanSnapshots } from "../read/scan-snapshots.ts";
 import { prefixBytesOf } from "../state/engine-keys.ts";
 import { FIRST_REVISION, type GroupData } from "../state/group-data.ts";
 import type { FeedSizes } from "./feed-sizes.ts";
+import type { CurrentTime } from "./key-change.ts";
 
 export interface KeyListingDependencies {
   readonly data: GroupData;
@@ -53,13 +55,12 @@ const GONE = errorResponse(
   `the snapshot of the current keys is gone: the group has another leader, or no page was read for ${LEASE_MS / 1000} seconds`,
 );
 
-/** `applied` and `logMs`: the index and the time of the group's last applied entry. */
 export function startWatch(
   deps: KeyListingDependencies,
   request: WatchStart,
-  applied: number,
-  logMs: number,
+  time: Readonly<ReadTime>,
 ): ClientResponse {
+  const { index: applied, logMs } = time;
   const { data, snapshots } = deps;
   // Until then the log may get commands, whose effects it does not tell.
   if (data.revision === 0) return NO_REVISIONS;
@@ -72,7 +73,7 @@ export function startWatch(
 
   const writer = new ByteWriter();
   if (request.cursor.length === 0) {
-    const rest = list(deps, request, { shard: 0, key: request.key }, { logMs }, writer);
+    const rest = list(deps, request, { shard: 0, key: request.key }, { logMs }, time, writer);
     if (rest === undefined) return page(applied + 1, writer.view());
     const opened = snapshots.open(shards.first, request.keyspace, LEASE_MS, logMs);
     if (opened.kind !== "snapshot") return opened;
@@ -84,7 +85,7 @@ export function startWatch(
     return errorResponse("BAD_REQUEST", "the cursor is not one that a node has returned");
   const leased = snapshots.renew(cursor.snapshot, shards.first, request.keyspace);
   if (leased === undefined || cursor.end !== shards.end || cursor.generation !== generation) return GONE;
-  const rest = list(deps, request, cursor, leased, writer);
+  const rest = list(deps, request, cursor, leased, time, writer);
   // The client may ask for the last page again.
   if (rest === undefined) snapshots.shortenLease(cursor.snapshot, LAST_LEASE_MS);
   return page(cursor.index, writer.view(), rest && encodeCursor({ ...cursor, ...rest }));
@@ -98,6 +99,7 @@ function list(
   request: WatchStart,
   from: Place,
   { snapshot, logMs }: { readonly snapshot?: Snapshot; readonly logMs: number },
+  now: CurrentTime,
   writer: ByteWriter,
 ): Place | undefined {
   const { key: first, isPrefix, keyspace } = request;
@@ -120,7 +122,7 @@ function list(
     while (iterator.next()) {
       const key = iterator.keyBytes.slice(iterator.keyStart + prefixBytesOf(keyspace), iterator.keyEnd);
       if (keys++ === PAGE_KEYS_MAX || writer.length >= deps.feedSizes.pageBytes) return { shard, key };
-      if (!hasExpired(iterator.expiresAt, logMs)) encodeKey(writer, key, iterator);
+      if (!hasExpired(iterator.expiresAt, logMs)) encodeKey(writer, key, iterator, now);
       last = key;
     }
     const rest = last === undefined ? start : keyAfter(last);
@@ -135,7 +137,7 @@ function shardsToList({ data, layout }: KeyListingDependencies, request: WatchSt
   return shard !== undefined && hasShard(data.shards, shard) ? shardRange(shard) : data.shards;
 }
 
-function encodeKey(writer: ByteWriter, key: Uint8Array, entry: EngineIterator): void {
+function encodeKey(writer: ByteWriter, key: Uint8Array, entry: EngineIterator, now: CurrentTime): void {
   const { isCollection } = entry;
   const value = entry.valueBytes.subarray(entry.valueStart, entry.valueEnd);
   encodeChange(writer, {
@@ -147,7 +149,7 @@ function encodeKey(writer: ByteWriter, key: Uint8Array, entry: EngineIterator): 
     operation: NO_EVENT,
     type: typeOf({ isCollection, value }),
     value: isCollection ? undefined : value,
-    deadline: entry.expiresAt,
+    deadline: deadlineOnWall(entry.expiresAt, now.clockMs, now.wallMs),
   });
 }
 

@@ -14,7 +14,7 @@ import { CommandBatchReader } from "../state/command-batch.ts";
 import { loggedBytesOf } from "../write/compact-mutations.ts";
 import type { FeedSizes } from "./feed-sizes.ts";
 import { FilterIndex } from "./filter-index.ts";
-import { keyChangeOf } from "./key-change.ts";
+import { type CurrentTime, keyChangeOf } from "./key-change.ts";
 
 export interface LogPage {
   readonly next: FeedPosition;
@@ -54,7 +54,7 @@ export class LogPages {
   }
 
   /** Reads from `from`, which the log must have, up to the entry `applied` at most. */
-  read(log: LogReader, applied: number, request: Changes, from: FeedPosition): LogPage {
+  read(log: LogReader, applied: number, request: Changes, from: FeedPosition, now: CurrentTime): LogPage {
     const writer = this.#writer;
     const { shards } = from;
     const { pageBytes, cutBytes } = this.#sizes;
@@ -85,7 +85,7 @@ export class LogPages {
         if (offset + length > skipped) {
           if (writer.length >= pageBytes) return page({ shards, index, offset });
           const first = Math.max(0, skipped - offset);
-          addRecord ??= changeAdder(request);
+          addRecord ??= changeAdder(request, now);
           const added = addRecord(writer, record, first, { index, offset, timeMs: decoded.timeMs }, cutBytes);
           if (added < length) return page({ shards, index, offset: offset + added }, true);
         }
@@ -128,7 +128,7 @@ const addMutations: RecordAdder = (writer, { revision, mutations }, first, { ind
   return end;
 };
 
-function changeAdder({ filters = [], keyspace }: Changes): RecordAdder {
+function changeAdder({ filters = [], keyspace }: Changes, now: CurrentTime): RecordAdder {
   const selected = new FilterIndex<undefined>();
   for (const filter of filters) selected.add(keyspace, filter, undefined);
   return (writer, { revision, mutations }, first, { index, offset }, cutBytes) => {
@@ -137,7 +137,7 @@ function changeAdder({ filters = [], keyspace }: Changes): RecordAdder {
       if (mutation.keyspace !== keyspace) continue;
       const after = offset + at + 1;
       const change = isKeyMutation(mutation)
-        ? selected.match(keyspace, mutation.key) && keyChangeOf(mutations, at, index, after, revision)
+        ? selected.match(keyspace, mutation.key) && keyChangeOf(mutations, at, index, after, revision, now)
         : flushOf(mutations, at, index, after, revision);
       if (!change) continue;
       if (writer.length >= cutBytes) return at;

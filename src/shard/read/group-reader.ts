@@ -78,7 +78,7 @@ export class GroupReader {
       case "explain":
         return this.#explain(home, request, time);
       case "watchStart":
-        return startWatch({ ...this.#deps, data: machine.data }, request, time.index, time.logMs);
+        return startWatch({ ...this.#deps, data: machine.data }, request, time);
       case "openSnapshot":
         // The log time must be current, so that the snapshot holds no expired keys.
         return time.checksClockExpiry

@@ -20,6 +20,8 @@ export interface WatchedKeys {
   readonly shards: readonly ShardId[];
   readonly shardCount: number;
   readonly shardOf: (key: string) => ShardId;
+  /** Whether log time may get ahead of a node's wall clock. Events then have an earlier expiry time than the log. */
+  readonly hasWrongClocks: boolean;
 }
 
 /** What the watcher has received of one shard. */
@@ -35,6 +37,14 @@ interface Cursor {
 interface CopiedKey {
   readonly revision: number;
   readonly value: string | undefined;
+}
+
+/** An event that the watcher must get. */
+interface Change {
+  readonly shard: ShardId;
+  readonly text: string;
+  /** In log time; 0: none. */
+  readonly deadline: number;
 }
 
 export class WatchProgress {
@@ -142,6 +152,7 @@ export class WatchProgress {
     const taken = write.number === cursor.from ? (cursor.taken ?? 0) : 0;
     const [found, expected] = [textOfEvent(event, shard), changes[taken]?.text ?? "no further event"];
     if (found !== expected) throw new Error(`expected ${expected}`);
+    this.#checkDeadline(event, changes[taken]!.deadline);
     if (more !== taken + 1 < changes.length)
       throw new Error(`\`more\` is ${more} for event ${taken + 1} of the transaction's ${changes.length}`);
     for (const each of shards)
@@ -149,6 +160,14 @@ export class WatchProgress {
     this.#unfinished = more ? write : undefined;
     this.last = write;
     this.#updateCopy(event, [shard]);
+  }
+
+  #checkDeadline({ kind, expiresAtMs }: WatchEvent, deadline: number): void {
+    if (kind !== "put" && kind !== "deadline") return;
+    const mayBeEarlier = this.watched.hasWrongClocks && deadline !== 0;
+    if (expiresAtMs === (deadline || Number.POSITIVE_INFINITY)) return;
+    if (mayBeEarlier && expiresAtMs! > 0 && expiresAtMs! < deadline) return;
+    throw new Error(`expected the deadline ${deadline}, found ${expiresAtMs}`);
   }
 
   /** The first write before the number `end` that has a change of `shard` for the watcher. */
@@ -184,10 +203,11 @@ export class WatchProgress {
     return shards.filter((shard) => shard >= shardAt(slots!.first) && shard <= shardAt(slots!.last));
   }
 
-  #changesOf({ mutations }: CommittedWrite): readonly { readonly shard: ShardId; readonly text: string }[] {
+  #changesOf({ mutations }: CommittedWrite): readonly Change[] {
     return mutations.flatMap((mutation) => {
       const text = this.#selects(mutation) ? textOfMutation(mutation) : undefined;
-      return text === undefined ? [] : [{ shard: mutation.shard, text }];
+      const deadline = "deadline" in mutation ? mutation.deadline : 0;
+      return text === undefined ? [] : [{ shard: mutation.shard, text, deadline }];
     });
   }
 
@@ -198,11 +218,9 @@ export class WatchProgress {
   }
 }
 
-function textOfEvent({ kind, keyText, valueText, expiresAtMs }: WatchEvent, shard: ShardId): string {
+function textOfEvent({ kind, keyText, valueText }: WatchEvent, shard: ShardId): string {
   if (kind === "flush") return `flush of shard ${shard}`;
-  const deadline = expiresAtMs === Number.POSITIVE_INFINITY ? 0 : expiresAtMs;
-  if (kind === "put") return `put ${keyText} ${valueText} ${deadline}`;
-  return kind === "deadline" ? `deadline ${keyText} ${deadline}` : `${kind} ${keyText}`;
+  return kind === "put" ? `put ${keyText} ${valueText}` : `${kind} ${keyText}`;
 }
 
 /** `undefined`: the mutation causes no event of its own. */
@@ -212,7 +230,7 @@ function textOfMutation(mutation: Mutation): string | undefined {
   if (mutation.event === "expired") return `expire ${key}`;
   if (mutation.event === "" || mutation.kind === "notify") return undefined;
   if (mutation.kind === "delete") return `delete ${key}`;
-  if (mutation.kind === "setDeadline") return `deadline ${key} ${mutation.deadline}`;
+  if (mutation.kind === "setDeadline") return `deadline ${key}`;
   if (mutation.kind === "splice" || mutation.isCollection) return `update ${key}`;
-  return `put ${key} ${nameOfBytes(mutation.value)} ${mutation.deadline}`;
+  return `put ${key} ${nameOfBytes(mutation.value)}`;
 }

@@ -118,6 +118,7 @@ export class WatchWorkload {
       writes: this.committed,
       counts: this.counts,
       keepsHistory: keepsHistory(profile),
+      hasWrongClocks: profile.kinds.includes("jump"),
       isAtLogStart: this.#isAtLogStart,
       observe,
     });

@@ -32,6 +32,8 @@ export interface WatchersOptions {
   readonly counts: WatchCounts;
   /** Whether a majority of each group keeps all entries, so that no token is too old. */
   readonly keepsHistory: boolean;
+  /** See `WatchedKeys`. */
+  readonly hasWrongClocks: boolean;
   /** Whether the log of some replica begins next to the write. */
   readonly isAtLogStart: (write: CommittedWrite) => boolean;
   readonly observe: (event: string) => void;
@@ -102,14 +104,21 @@ export class Watchers {
   }
 
   #begin({ keyspaceSlot }: Client, prefix: string, isInitial: boolean): Start {
-    const { keyspace, shards: shardCount, writes } = this.#options;
+    const { keyspace, shards: shardCount, writes, hasWrongClocks } = this.#options;
     const shardOfKey = (key: string): ShardId =>
       keyspaceSlot === undefined ? shardOf(key, shardCount) : shardOfSlot(keyspaceSlot, shardCount);
     const shards =
       keyspaceSlot === undefined && prefix === WATCHED_PREFIX
         ? Array.from({ length: shardCount }, (_, shard) => shardId(shard))
         : [shardOfKey(prefix)];
-    const watched: WatchedKeys = { keyspace, prefix, shards, shardCount, shardOf: shardOfKey };
+    const watched: WatchedKeys = {
+      keyspace,
+      prefix,
+      shards,
+      shardCount,
+      shardOf: shardOfKey,
+      hasWrongClocks,
+    };
     return { progress: new WatchProgress(writes, watched, isInitial), after: undefined };
   }
 
