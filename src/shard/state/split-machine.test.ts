@@ -84,6 +84,12 @@ test("the child answers a retry whose keys the split has separated, and continue
   expect(child.data.get(S3, undefined, keyIn(3))?.revision).toBe(3);
 });
 
+test("the child knows that its keys may have deadlines", () => {
+  const { machine } = setUp();
+  machine.data.latestDeadlineMs = 5000;
+  expect(machine.splitOff(S2).data.latestDeadlineMs).toBe(5000);
+});
+
 test("pending writes of two shards are distinct although their stamps are equal", () => {
   const { machine } = setUp();
   const session = machine.sessions.open(S0, 1);

@@ -241,3 +241,13 @@ test("at level 2, a command sees a native write that precedes it in its entry", 
   for (const request of requests) executor.execute(shardId(1), request, NO_SESSION, batch);
   expect(found).toBe("k");
 });
+
+test.each([
+  [2, 0],
+  [3, 2],
+])("at level %d, the first write gets the revision %d", (level, revision) => {
+  const { run, apply, machine } = laggingLeader(level);
+  run((transaction) => transaction.put(KEY, KEY, 0, "set"));
+  apply();
+  expect(machine.data.revision).toBe(revision);
+});

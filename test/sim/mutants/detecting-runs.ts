@@ -8,7 +8,6 @@ export const DETECTING_RUNS: Readonly<Record<string, readonly string[]>> = {
     "leader-counts-itself-before-its-sync",
     "acknowledges-before-the-sync",
     "counts-entries-in-flight",
-    "reads-without-a-quorum",
     "log-is-not-synced",
     "overwritten-tail-stays",
     "log-is-compacted-before-the-tables-are-durable",
@@ -31,7 +30,6 @@ export const DETECTING_RUNS: Readonly<Record<string, readonly string[]>> = {
     "overlay-ignores-a-pending-delete",
     "overlay-ignores-a-pending-flush",
     "watch-ignores-pending-writes",
-    "splice-edits-an-expired-value",
     "splice-overwrites-a-later-put-of-its-entry",
     "snapshot-without-revisions",
     "snapshot-without-long-replies",
@@ -60,26 +58,17 @@ export const DETECTING_RUNS: Readonly<Record<string, readonly string[]>> = {
     "start-position-is-taken-after-the-scan",
   ],
   "--scenario any --no-leaderless --faults powerloss,crash,triggered,disconnect --nodes 3 --clients 4 --minutes 0.07":
-    [
-      "segment-directory-is-not-synced",
-      "new-segment-without-votes",
-      "manifest-is-not-synced",
-      "table-directory-is-not-synced",
-      "table-is-not-synced",
-      "sessions-are-not-in-the-tables",
-    ],
+    ["segment-directory-is-not-synced", "manifest-is-not-synced"],
   "--scenario splits --no-leaderless": [
     "parent-does-not-log-the-commit-of-a-split",
     "child-starts-at-term-0",
     "child-starts-at-log-time-0",
     "child-starts-at-revision-1",
-    "child-forgets-the-latest-deadline",
     "child-loses-its-sessions",
   ],
   "--scenario leader-loss --no-leaderless": [
     "election-without-prevote",
     "leader-stays-without-a-majority",
-    "live-leader-is-not-protected",
     "cut-off-leader-reports-current-data",
   ],
   "--scenario churn --faults members --no-leaderless --clients 1 --minutes 0.1": [
@@ -88,7 +77,6 @@ export const DETECTING_RUNS: Readonly<Record<string, readonly string[]>> = {
     "uncommitted-configuration-is-reported",
   ],
   "--scenario upgrade --faults none --no-leaderless --nodes 3 --clients 3": [
-    "effects-are-logged-below-level-3",
     "new-command-is-used-too-early",
     "level-rises-with-the-first-upgraded-node",
   ],
@@ -105,7 +93,6 @@ export const DETECTING_RUNS: Readonly<Record<string, readonly string[]>> = {
     "lagging-follower-reports-current-data",
     "client-stays-with-a-node-that-is-cut-off",
   ],
-  "--scenario snapshots --faults loss --no-leaderless --clients 4": ["lost-snapshot-parts-go-unnoticed"],
   "--seed 3 --scenario watch --faults transfer --minutes 0.07": ["list-begins-again-without-a-reset"],
   "--scenario backup --faults none --minutes 0.04": ["restore-leaves-out-writes-at-its-time"],
 };

@@ -113,6 +113,8 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
       "before, during and after a membership change, any two decisions share",
   },
   "src/raft/raft.test.ts": {
+    "live-leader-is-not-protected": "ignores candidates",
+    "reads-without-a-quorum": "confirmed only by replies to later heartbeats",
     "vote-not-written": "a vote in a term that the node already has is written too",
     "elects-older-log": "a candidate with an older log gets no vote, but its term is adopted",
     "counts-entries-of-earlier-terms": "commits entries of earlier terms only with one of its own (figure 8)",
@@ -154,6 +156,7 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
       "a connection that was accepted while the server stopped is closed",
   },
   "src/shard/log/log-store.test.ts": {
+    "new-segment-without-votes": "segments are deleted when no group needs them",
     "failed-sync-is-ignored": "a failed sync is final, even if it reports a full disk",
     "segments-are-deleted-before-their-marks-are-durable":
       "the rest of a log that a snapshot of term 1 replaced does not count",
@@ -178,6 +181,7 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
       "data is deleted after the first note is durable, and the second note",
   },
   "src/shard/replica.test.ts": {
+    "sessions-are-not-in-the-tables": "the sealed meta covers the applied entries",
     "old-log-survives-a-snapshot-and-a-crash": "begins its log behind the snapshot",
     "snapshot-counts-before-it-is-durable": "until an installed snapshot is durable, the log stays and only",
     "reads-expire-by-the-leaders-clock":
@@ -194,6 +198,7 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
     "removed-replica-is-sealed": "the seal of a removed replica does not count for its successor",
   },
   "src/shard/snapshot/snapshot-exchange.test.ts": {
+    "lost-snapshot-parts-go-unnoticed": "takes each part once and in order",
     "abandoned-stream-leaves-its-data": "has all entries in the inactive generation, and the group's state",
     "parts-lost-in-a-disconnect-are-not-resent": "still repeats parts shortly before it gives up",
     "part-is-dropped-before-its-acknowledgement": "repeats unacknowledged parts",
@@ -209,6 +214,7 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
     "keyspace-id-is-reused": "a number cannot",
   },
   "src/shard/state/split-machine.test.ts": {
+    "child-forgets-the-latest-deadline": "its keys may have deadlines",
     "parent-refuses-a-retry-over-several-shards":
       "the child answers a retry whose keys the split has separated, and",
     "wider-snapshot-is-accepted": "a wider one",
@@ -217,6 +223,8 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
     "write-does-not-pin": "a step over several shards pins the only group, and a snapshot keeps",
   },
   "src/shard/write/executor.test.ts": {
+    "effects-are-logged-below-level-3": "the first write gets the revision",
+    "splice-edits-an-expired-value": "transactions match a model",
     "watch-ignores-applied-splices": "an applied splice invalidates a watch token",
     "watched-keys-never-change": "an applied splice invalidates",
     "legacy-commands-run-before-the-log-is-applied":
@@ -236,7 +244,11 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
   "src/storage/compaction/garbage-timer.test.ts": {
     "range-delete-is-forgotten": "an idle store gives its space back soon after all ranges are deleted",
   },
+  "src/storage/lsm.test.ts": {
+    "table-directory-is-not-synced": "a flush on a full disk is repeated",
+  },
   "src/storage/recovery.test.ts": {
+    "table-is-not-synced": "a crash at any operation of such a recovery",
     "table-is-deleted-before-its-manifest-edit-is-durable":
       "a dropped table survives a start with a power loss while the edit",
   },
