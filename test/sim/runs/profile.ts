@@ -211,7 +211,8 @@ const PROFILE_CHANGES: Readonly<Record<Scenario, (random: Random, drawn: Profile
       log: { segmentBytes: 8192, cacheBytes: 4096 },
       logBytesMax: 4096,
       replication: { appendBytesMax: 8192, inflightAppendsMax: 16, inflightBytesMax: 1 << 20 },
-      snapshots: { ...DEFAULT_SNAPSHOT_SIZES, partBytes: 4096, windowBytes: 32_768 },
+      // A leader keeps its log for a silent receiver of an earlier snapshot until it gives up.
+      snapshots: { partBytes: 4096, windowBytes: 32_768, giveUpMs: 1500 },
     },
   }),
   churn: (random, { sizes }) => ({
