@@ -3,6 +3,7 @@
  * `Env`, and `cluster/placement/reconciler.ts` does its periodic work.
  */
 import { type ErrorName, errorResponse } from "../../protocol/errors.ts";
+import { shardId } from "../../protocol/ids.ts";
 import type { ClientRequest, ClientResponse, Get } from "../../protocol/messages.ts";
 import type { ReplySink, RequestHandler, Routing } from "../../protocol/request-handler.ts";
 import { upgradeOf } from "../cluster/membership/feature-levels.ts";
@@ -89,6 +90,11 @@ class Node implements FlotillaNode {
       membership.appliedMetadata !== undefined &&
       membership.knowsUsers &&
       upgradeOf(membership.metadata, membership.programs)?.waitsFor.length !== 0 &&
+      // The replicas of a new cluster are created only once its metadata is saved.
+      membership.replicaSets.every(
+        ({ current }, shard) =>
+          !current.voters.includes(this.#services.config.id) || host.replicaOf(shardId(shard)) !== undefined,
+      ) &&
       host.replicas.every((shard) => shard.leader !== undefined);
     while (!isReady()) {
       if (this.#services.peerEvents.rejection !== undefined) {
