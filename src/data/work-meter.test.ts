@@ -20,17 +20,42 @@ test("only CPU time counts, so a paused process aborts nothing", () => {
     compute(50);
     time.nowMs += 60_000;
     compute(50);
-    expect(() => compute(1)).toThrow("the command ran for more than 100 ms of CPU time (--command-cpu-ms)");
+    expect(() => compute(1)).toThrow(
+      /^the command ran for more than 100 ms of CPU time; .* --command-cpu-ms$/,
+    );
   });
 });
 
-test("a script has its own limit, and an allowance raises it", () => {
+test("a script has its own limit", () => {
   const { meter, compute } = setUp();
   meter.measure(() => {
     meter.enterScript();
-    meter.allow(10);
-    compute(210);
-    expect(() => compute(1)).toThrow("the script ran for more than 200 ms of CPU time (--script-cpu-ms)");
+    compute(200);
+    expect(() => compute(1)).toThrow(/^the script ran for more than 200 ms of CPU time; .* --script-cpu-ms$/);
+  });
+});
+
+test("allowances cover many cheap commands, but are not saved for an expensive one", () => {
+  const { meter, compute } = setUp();
+  meter.measure(() => {
+    for (let i = 0; i < 1000; i++) {
+      meter.allow(10);
+      compute(1);
+    }
+    compute(99);
+    expect(() => compute(2)).toThrow("more than 100 ms");
+  });
+});
+
+test.each([
+  [2000, 110],
+  [1_000_000, 166],
+])("%d new items raise the limit of a command to %d ms", (items, limitMs) => {
+  const { meter, compute } = setUp();
+  meter.measure(() => {
+    for (let i = 0; i < items; i++) meter.addedItem();
+    compute(limitMs);
+    expect(() => compute(1)).toThrow(`more than ${limitMs} ms`);
   });
 });
 
@@ -39,6 +64,7 @@ test("a nested measurement does not count toward the enclosing one, and no limit
   meter.measure(() => {
     compute(90);
     meter.measure(() => compute(100));
+    meter.exempt(() => compute(1000));
     compute(10);
     expect(() => compute(1)).toThrow("100 ms");
   });

@@ -8,12 +8,14 @@
  */
 import { TransactionAborted } from "./errors.ts";
 
-/** What a command reports. Both methods may throw `TransactionAborted`. */
+/** What a command reports. `charge` and `hold` may throw `TransactionAborted`. */
 export interface Work {
   /** Accounts for one step that processes `bytes` bytes. */
   charge(bytes?: number): void;
   /** Accounts for memory that the command keeps until it ends. A negative number releases it. */
   hold(bytes: number): void;
+  /** Accounts for a new item of a sorted tree. Unlike repeated work, that earns a command some more time. */
+  addedItem(): void;
 }
 
 /** The part of a node's clock that the meter needs. Without `cpuMs`, as in the simulator, all time counts. */
@@ -32,20 +34,23 @@ export interface WorkLimits {
 }
 
 /** For work that must not fail, such as the replay of committed entries. */
-export const UNMETERED: Work = { charge() {}, hold() {} };
+export const UNMETERED: Work = { charge() {}, hold() {}, addedItem() {} };
 
 /** What a small object takes in a heap or an array, besides its content. */
 export const HELD_ITEM_BYTES = 64;
 /** The clock is read after this many charged bytes. Each step also counts as `STEP_BYTES`. */
 const BYTES_PER_CHECK = 256 * 1024;
 const STEP_BYTES = 1024;
+/** Each new item raises the limit of a command by this much, up to this share of it. So a bulk load that takes about a second completes. */
+const ITEM_CPU_MS = 0.005;
+const ITEMS_SHARE_MAX = 2 / 3;
 
 export class CpuLimitExceeded extends TransactionAborted {
   constructor(subject: "command" | "script", limitMs: number) {
     super(
       // The client's node divides a read of several keys, such as MGET, that is refused with TOO_LARGE.
       subject === "command" ? "TOO_LARGE" : "BAD_REQUEST",
-      `the ${subject} ran for more than ${limitMs} ms of CPU time (--${subject}-cpu-ms); nothing was changed`,
+      `the ${subject} ran for more than ${limitMs} ms of CPU time; nothing was changed. Divide the work, or raise --${subject}-cpu-ms`,
     );
   }
 }
@@ -55,6 +60,7 @@ class Measurement {
   subject: "command" | "script" = "command";
   /** Added to the limit. */
   allowanceMs = 0;
+  items = 0;
   /** The clocks at the first check. Most commands end before it, and so never read a clock. */
   startMs: number | undefined;
   startCpuMs = 0;
@@ -102,14 +108,31 @@ export class WorkMeter implements Work {
     }
   }
 
+  /** Runs `work` without a limit. Its time does not count toward the current measurement. */
+  exempt<Result>(work: () => Result): Result {
+    const outer = this.#current;
+    const startCpuMs = this.#cpuMs();
+    this.#current = undefined;
+    try {
+      return work();
+    } finally {
+      this.#current = outer;
+      if (outer !== undefined) outer.startCpuMs += this.#cpuMs() - startCpuMs;
+    }
+  }
+
   /** Applies the limit of a script to the rest of the current measurement. */
   enterScript(): void {
     this.#current!.subject = "script";
   }
 
-  /** Raises the limit of the current measurement. */
+  /** Exempts up to `cpuMs` from the limit. What the work so far has not needed lapses, so cheap commands save nothing for an expensive one. */
   allow(cpuMs: number): void {
     this.#current!.allowanceMs += cpuMs;
+  }
+
+  addedItem(): void {
+    if (this.#current !== undefined) this.#current.items++;
   }
 
   charge(bytes = 0): void {
@@ -144,11 +167,19 @@ export class WorkMeter implements Work {
       current.startCpuMs = this.#cpuMs();
     }
     current.elapsedMs = nowMs - current.startMs;
-    const limitMs = current.subject === "script" ? this.#limits.scriptCpuMs : this.#limits.commandCpuMs;
-    const allowedMs = limitMs + current.allowanceMs;
+    const limitMs = this.#limitMs(current);
     // CPU time never exceeds elapsed time, and reading it takes a system call.
-    if (current.elapsedMs > allowedMs && this.#cpuMs() - current.startCpuMs > allowedMs)
-      throw new CpuLimitExceeded(current.subject, limitMs);
+    if (current.elapsedMs <= limitMs && current.allowanceMs === 0) return;
+    const usedMs = this.#cpuMs() - current.startCpuMs;
+    current.allowanceMs = Math.min(current.allowanceMs, usedMs);
+    if (usedMs - current.allowanceMs > limitMs)
+      throw new CpuLimitExceeded(current.subject, Math.floor(limitMs));
+  }
+
+  #limitMs({ subject, items }: Measurement): number {
+    const { commandCpuMs, scriptCpuMs } = this.#limits;
+    if (subject === "script") return scriptCpuMs;
+    return commandCpuMs + Math.min(items * ITEM_CPU_MS, commandCpuMs * ITEMS_SHARE_MAX);
   }
 
   #cpuMs(): number {

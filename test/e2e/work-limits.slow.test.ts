@@ -9,7 +9,7 @@ import { costOf } from "../support/watched-command.ts";
 
 const MIB = 1024 * 1024;
 const TEST_MS = 120_000;
-const TOO_LONG = /^-ERR the command ran for more than 900 ms of CPU time/;
+const TOO_LONG = /^-ERR the command ran for more than 90\d ms of CPU time/;
 const times = (count: number, ...words: string[]): string[] => Array(count).fill(words).flat();
 const numbers = (count: number): string[] => Array.from({ length: count }, (_, i) => String(i));
 const SORTED_SET = ["ZADD", "z", ...numbers(4000).flatMap((n) => [n, n])];

@@ -52,8 +52,10 @@ export class Tree {
   set(key: Uint8Array, value: Uint8Array): boolean {
     const path = this.#toKey(key);
     const isNew = !path.hasKey(key);
-    if (isNew) this.#insert(path, key, value);
-    else this.#setValue(path, value);
+    if (isNew) {
+      this.#cache.work.addedItem();
+      this.#insert(path, key, value);
+    } else this.#setValue(path, value);
     return isNew;
   }
 

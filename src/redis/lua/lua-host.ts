@@ -18,11 +18,7 @@ export class LuaHost {
   constructor(work: WorkMeter, random: Random, limits: ScriptLimits = SCRIPT_LIMITS) {
     this.#work = work;
     // The first interpreter of a process takes about 100 ms of CPU time to start, which is not the work of its first script.
-    this.#create = () =>
-      work.measure(() => {
-        work.allow(Number.POSITIVE_INFINITY);
-        return new LuaInterpreter(work, random, limits);
-      });
+    this.#create = () => work.exempt(() => new LuaInterpreter(work, random, limits));
   }
 
   /** See `LuaInterpreter.run`. */
