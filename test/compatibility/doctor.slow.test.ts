@@ -41,9 +41,10 @@ test("doctor warns about upgraded nodes that have users but require no login", a
   const client = await nodes.connect();
   const access = async () =>
     diagnose(await client.status(), Date.now()).checks.find(({ name }) => name === "access")!;
-  const { findings } = await eventually("all nodes are reported", 30_000, async () => {
-    const check = await access();
-    return check.findings.length === 3 && check;
+  const findings = await eventually("all nodes are reported", 30_000, async () => {
+    // The user of that data may also change functions, which is a note about no particular node.
+    const ofNodes = (await access()).findings.filter(({ node }) => node !== null);
+    return ofNodes.length === 3 && ofNodes;
   });
   for (const finding of findings)
     expect(finding).toMatchObject({
