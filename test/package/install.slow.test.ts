@@ -139,9 +139,10 @@ test("the package is small, and has neither data nor dependencies", () => {
   expect(run(source, "cat", "package.json")).toBe(run(ROOT, "cat", "package.json"));
 });
 
-test("the package has the licenses of the compiled Lua interpreter and of the console's libraries", () => {
+test("the package has the licenses of the compiled Lua interpreter and of the libraries", () => {
   const licenses = readFileSync(join(project, "node_modules/flotilla/dist/licenses.txt"), "utf8");
-  for (const text of ["Lua.org, PUC-Rio", "\npreact\n", "\nuplot\n"]) expect(licenses).toContain(text);
+  for (const text of ["Lua.org, PUC-Rio", "\npreact\n", "\nuplot\n", "aws4fetch\n"])
+    expect(licenses).toContain(text);
 });
 
 test("its command runs a cluster, and its client works on it", async () => {

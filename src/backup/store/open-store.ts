@@ -42,7 +42,7 @@ function openBucket(bucket: string, variables: Variables, job: Job): S3Bucket {
   return new S3Bucket(job, sample.origin + sample.pathname.slice(0, -"/key".length), {
     accessKeyId,
     secretAccessKey,
-    sessionToken: setting("SESSION_TOKEN"),
+    sessionToken: setting("SESSION_TOKEN") ?? "",
     region: sample.searchParams.get("X-Amz-Credential")!.split("/").at(-3)!,
   });
 }

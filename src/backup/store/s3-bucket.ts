@@ -2,11 +2,19 @@
  * Sends requests to one bucket. Each attempt has a deadline, and passing failures are retried with exponential backoff. Bun's own S3 client
  * has neither, and cannot cancel a request.
  */
+import { AwsV4Signer } from "aws4fetch";
 import type { Timer } from "../../env/env.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
 import { shorten } from "../../lib/printable-text.ts";
 import { type Job, JobError, waited } from "../job.ts";
-import { type S3Credentials, sha256, signatureHeaders, uriEncode } from "./s3-signature.ts";
+
+export interface S3Credentials {
+  readonly accessKeyId: string;
+  readonly secretAccessKey: string;
+  /** Empty if there is none. */
+  readonly sessionToken: string;
+  readonly region: string;
+}
 
 export interface S3Request {
   readonly method: "GET" | "HEAD" | "PUT" | "POST" | "DELETE";
@@ -69,6 +77,7 @@ export class S3Bucket {
   readonly #job: Job;
   readonly #url: string;
   readonly #credentials: S3Credentials;
+  readonly #signingKeys = new Map<string, ArrayBuffer>();
   #hasAnswered = false;
 
   /** `url`: that of the bucket, without a slash at its end. */
@@ -100,7 +109,7 @@ export class S3Bucket {
 
   async #persist(request: S3Request, interrupted: AbortSignal): Promise<S3Response> {
     const { clock, random } = this.#job.env;
-    const bodyHash = sha256(request.body ?? "");
+    const bodyHash = Bun.SHA256.hash(request.body ?? "", "hex");
     let firstFailureMs: number | undefined;
     for (let attempts = 1; ; attempts++) {
       try {
@@ -125,6 +134,7 @@ export class S3Bucket {
     const { clock } = this.#job.env;
     const { method, body } = request;
     const url = this.#urlOf(request);
+    const headers = await this.#signedHeaders(request, url, bodyHash);
     const timedOut = new AbortController();
     let hasProgress = false;
     const watch = (delayMs: number): Timer =>
@@ -138,10 +148,7 @@ export class S3Bucket {
     try {
       const response = await fetch(url, {
         method,
-        headers: {
-          ...request.headers,
-          ...signatureHeaders(this.#credentials, method, url, bodyHash, clock.wallMs()),
-        },
+        headers,
         body,
         redirect: "manual",
         signal: AbortSignal.any([interrupted, timedOut.signal]),
@@ -164,6 +171,20 @@ export class S3Bucket {
     }
   }
 
+  /** The service compares the body with `bodyHash`, so it also detects damage in transit. */
+  async #signedHeaders({ method, headers }: S3Request, url: URL, bodyHash: string): Promise<Headers> {
+    const signed = await new AwsV4Signer({
+      ...this.#credentials,
+      service: "s3",
+      cache: this.#signingKeys,
+      method,
+      url: url.href,
+      headers: { "x-amz-content-sha256": bodyHash },
+      datetime: new Date(this.#job.env.clock.wallMs()).toISOString().replaceAll(/[-:]|\.\d+/g, ""),
+    }).sign();
+    return new Headers({ ...headers, ...signed.headers.toJSON() });
+  }
+
   #urlOf({ key, query = {} }: S3Request): URL {
     const parameters = Object.keys(query)
       .sort()
@@ -172,6 +193,14 @@ export class S3Bucket {
     url.search = parameters.join("&");
     return url;
   }
+}
+
+/** Escapes all but the unreserved characters of RFC 3986. */
+function uriEncode(text: string): string {
+  return encodeURIComponent(text).replaceAll(
+    /[!'()*]/g,
+    (mark) => `%${mark.charCodeAt(0).toString(16).toUpperCase()}`,
+  );
 }
 
 /** Any failure without an answer may pass. */

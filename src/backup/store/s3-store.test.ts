@@ -6,7 +6,6 @@ import { testJob } from "../../../test/support/test-job.ts";
 import { VirtualClock } from "../../../test/support/virtual-clock.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import { openStore } from "./open-store.ts";
-import { sha256, signatureHeaders } from "./s3-signature.ts";
 import type { BackupStore } from "./store.ts";
 
 /** Pauses between attempts are shorter, and deadlines are not. */
@@ -154,15 +153,20 @@ test("a service without conditional writes gets plain ones", async () => {
   expect([`${await get(mock.store, "file")}`, refusals]).toEqual(["new", 1]);
 });
 
-test("the signature is that of the example in Amazon's documentation", () => {
-  const credentials = {
-    accessKeyId: "AKIAIOSFODNN7EXAMPLE",
-    secretAccessKey: "wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY",
-    sessionToken: undefined,
-    region: "us-east-1",
+test("a request is signed with the region, the session token and the hash of its body", async () => {
+  using s3 = new MockS3();
+  let sent = new Headers();
+  s3.fault = ({ headers }) => {
+    sent = headers;
+    return undefined;
   };
-  const url = new URL("https://examplebucket.s3.amazonaws.com/?max-keys=2&prefix=J");
-  expect(
-    signatureHeaders(credentials, "GET", url, sha256(""), Date.UTC(2013, 4, 24)).authorization,
-  ).toEndWith("Signature=34b48302e7b5fa45bde8084f4b7868a86f0a534bc59db6670ed5711ef69dc6f7");
+  const variables = { ...s3.variables, AWS_REGION: "eu-west-1", AWS_SESSION_TOKEN: "a/b+c=" };
+  await put(openStore(`s3://${BUCKET}`, variables, testJob()), "file", utf8("abc"));
+  expect(sent.toJSON()).toMatchObject({
+    authorization: expect.stringMatching(
+      /Credential=dummy\/\d{8}\/eu-west-1\/s3\/aws4_request, SignedHeaders=host;x-amz-content-sha256;x-amz-date;x-amz-security-token,/,
+    ),
+    "x-amz-content-sha256": "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad",
+    "x-amz-security-token": "a/b+c=",
+  });
 });
