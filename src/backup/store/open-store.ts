@@ -31,8 +31,9 @@ function openBucket(bucket: string, variables: Variables, job: Job): S3Bucket {
   const region = setting("REGION") ?? setting("DEFAULT_REGION");
   const client = new Bun.S3Client({
     bucket,
-    accessKeyId,
-    secretAccessKey,
+    // Bun does not escape the key in a presigned URL, so the real one could make it unreadable.
+    accessKeyId: "unused",
+    secretAccessKey: "unused",
     ...(endpoint === undefined ? {} : { endpoint }),
     ...(region === undefined ? {} : { region }),
   });

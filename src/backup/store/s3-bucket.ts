@@ -4,9 +4,9 @@
  */
 import { AwsV4Signer } from "aws4fetch";
 import type { Timer } from "../../env/env.ts";
-import { fromUtf8 } from "../../lib/bytes.ts";
 import { shorten } from "../../lib/printable-text.ts";
 import { type Job, JobError, waited } from "../job.ts";
+import { S3Xml } from "./s3-xml.ts";
 
 export interface S3Credentials {
   readonly accessKeyId: string;
@@ -23,6 +23,8 @@ export interface S3Request {
   readonly query?: Readonly<Record<string, string>>;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: Uint8Array;
+  /** How long the service may send nothing, if it needs longer than usual. */
+  readonly silenceMs?: number;
 }
 
 export interface S3Response {
@@ -37,9 +39,10 @@ export class S3Error extends Error {
   /** Such as `NoSuchKey`; empty if the response has none. */
   readonly code: string;
 
-  constructor(status: number, xml: string) {
-    const [code = ""] = elementsOf(xml, "Code");
-    const [message] = elementsOf(xml, "Message");
+  constructor(status: number, body: Uint8Array) {
+    const xml = new S3Xml(body);
+    const [code = ""] = xml.texts("Code");
+    const [message] = xml.texts("Message");
     const answer = `S3 answered ${status} ${shorten(code)}`.trim();
     super(message === undefined ? answer : `${answer}: ${shorten(message, 300)}`);
     this.status = status;
@@ -69,7 +72,6 @@ const TRANSIENT_CODES = [
   "ConditionalRequestConflict",
   "OperationAborted",
 ];
-const ENTITIES: Readonly<Record<string, string>> = { amp: "&", lt: "<", gt: ">", quot: '"', apos: "'" };
 
 export class S3Bucket {
   /** `false` once the service has shown that it lacks conditional writes. */
@@ -132,25 +134,24 @@ export class S3Bucket {
 
   async #attempt(request: S3Request, bodyHash: string, interrupted: AbortSignal): Promise<S3Response> {
     const { clock } = this.#job.env;
-    const { method, body } = request;
+    const { method, body, silenceMs = SILENCE_MS } = request;
     const url = this.#urlOf(request);
     const headers = await this.#signedHeaders(request, url, bodyHash);
     const timedOut = new AbortController();
     let hasProgress = false;
     const watch = (delayMs: number): Timer =>
       clock.timer(delayMs, () => {
-        if (hasProgress) deadline = watch(SILENCE_MS);
+        if (hasProgress) deadline = watch(silenceMs);
         else
           timedOut.abort(new Error(`timed out: S3 sent nothing for ${Math.round(delayMs / 1000)} seconds`));
         hasProgress = false;
       });
-    let deadline = watch(SILENCE_MS + (body?.length ?? 0) / UPLOAD_BYTES_PER_MS);
+    let deadline = watch(silenceMs + (body?.length ?? 0) / UPLOAD_BYTES_PER_MS);
     try {
       const response = await fetch(url, {
         method,
         headers,
         body,
-        redirect: "manual",
         signal: AbortSignal.any([interrupted, timedOut.signal]),
       });
       this.#hasAnswered = true;
@@ -162,7 +163,7 @@ export class S3Bucket {
       const content = Buffer.concat(pieces);
       // The completion of a multipart upload reports a late failure with the status 200.
       if (!response.ok || (method === "POST" && content.includes("<Error>")))
-        throw new S3Error(response.status, fromUtf8(content));
+        throw new S3Error(response.status, content);
       return { headers: response.headers, body: content };
     } catch (error) {
       throw timedOut.signal.reason ?? error;
@@ -189,7 +190,13 @@ export class S3Bucket {
     const parameters = Object.keys(query)
       .sort()
       .map((name) => `${name}=${uriEncode(query[name]!)}`);
-    const url = new URL(`${this.#url}/${key.split("/").map(uriEncode).join("/")}`);
+    // A URL resolves the segments "." and "..", which are ordinary text in a key. An escaped slash after them prevents that.
+    const path = key
+      .split("/")
+      .map(uriEncode)
+      .join("/")
+      .replaceAll(/(?<=(?:^|\/)\.\.?)\//g, "%2F");
+    const url = new URL(`${this.#url}/${path}`);
     url.search = parameters.join("&");
     return url;
   }
@@ -209,16 +216,5 @@ function isTransient(error: unknown): boolean {
     !(error instanceof S3Error) ||
     TRANSIENT_STATUSES.includes(error.status) ||
     TRANSIENT_CODES.includes(error.code)
-  );
-}
-
-/** The texts of the XML elements with this name that have no children. */
-export function elementsOf(xml: string, name: string): string[] {
-  return Array.from(xml.matchAll(new RegExp(`<${name}>([^<]*)</${name}>`, "g")), ([, text]) =>
-    text!.replaceAll(
-      /&(?:#(x[\da-f]{1,5}|\d{1,6})|(amp|lt|gt|quot|apos));/gi,
-      (entity, number?: string, word?: string) =>
-        number === undefined ? (ENTITIES[word!] ?? entity) : String.fromCodePoint(Number(`0${number}`)),
-    ),
   );
 }

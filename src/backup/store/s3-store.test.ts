@@ -50,6 +50,11 @@ async function get(store: BackupStore, name: string): Promise<Buffer> {
   return Buffer.concat(await Array.fromAsync((await store.read(name))!));
 }
 
+/** `expect(...).rejects` waits in a nested event loop, which can sleep for up to a second after each pause. */
+function failureOf(promise: Promise<unknown>): Promise<unknown> {
+  return promise.catch((error: unknown) => error);
+}
+
 /** Applies the fault to every other request. */
 function alternating(fault: Fault): Fault {
   let requests = 0;
@@ -63,7 +68,7 @@ test.each<[string, (mock: ReturnType<typeof openMock>) => Fault]>([
     "a stall",
     ({ stall }) =>
       () =>
-        stall(300_000),
+        stall(310_000),
   ],
   ["an error after the request was executed", () => (_, serve) => serve() && s3Error(500, "InternalError")],
   [
@@ -91,7 +96,7 @@ test("the pauses grow, and a lasting failure is reported after two minutes", asy
   using mock = openMock();
   const { s3, store, job, pauses } = mock;
   s3.fault = () => s3Error(503, "SlowDown");
-  await expect(store.list()).rejects.toMatchObject({
+  expect(await failureOf(store.list())).toMatchObject({
     code: "STORE_FAILED",
     message: expect.stringMatching(/^cannot list s3:.*503 SlowDown.*attempts/),
   });
@@ -113,7 +118,7 @@ test("a refusal is not repeated, and a page that is no list is not an empty targ
 test("a service that has never answered is given up after a few seconds", async () => {
   using mock = openMock();
   mock.s3[Symbol.dispose]();
-  await expect(mock.store.list()).rejects.toMatchObject({ code: "STORE_FAILED" });
+  expect(await failureOf(mock.store.list())).toMatchObject({ code: "STORE_FAILED" });
   expect(mock.pauses.reduce((sum, ms) => sum + ms)).toBeWithin(5000, 9001);
 });
 
@@ -121,7 +126,7 @@ test("a timeout is named as one", async () => {
   using mock = openMock();
   await mock.store.list();
   mock.s3.fault = () => mock.stall(31_000);
-  await expect(put(mock.store, "file", utf8("a"))).rejects.toThrow(
+  expect(`${await failureOf(put(mock.store, "file", utf8("a")))}`).toContain(
     "timed out: S3 sent nothing for 30 seconds",
   );
 });
@@ -169,4 +174,67 @@ test("a request is signed with the region, the session token and the hash of its
     "x-amz-content-sha256": "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad",
     "x-amz-security-token": "a/b+c=",
   });
+});
+
+test.each(["a&b", "a#b", "a/b"])("the access key may be %s", async (id) => {
+  using s3 = new MockS3();
+  const variables = { ...s3.variables, S3_ACCESS_KEY_ID: id };
+  s3.fault = ({ headers }) =>
+    headers.get("authorization")!.includes(`=${id}/`) && headers.get("authorization")!.includes("/auto/s3/")
+      ? undefined
+      : s3Error(403, "SignatureDoesNotMatch");
+  expect(await openStore(`s3://${BUCKET}`, variables, testJob()).list()).toEqual([]);
+});
+
+test.each(["./a", "a/./b", "a/../b", "../..", "a//.b./..."])(
+  "the prefix %s is not resolved like a path",
+  async (prefix) => {
+    using s3 = new MockS3();
+    const store = openStore(`s3://${BUCKET}/${prefix}`, s3.variables, testJob());
+    await put(store, "file", utf8("a"));
+    expect([...s3.objects.keys()]).toEqual([`${prefix}/file`]);
+    expect([await store.list(), `${await get(store, "file")}`]).toEqual([["file"], "a"]);
+  },
+);
+
+test("a gateway may redirect requests to another address", async () => {
+  using mock = openMock();
+  using storage = new MockS3();
+  mock.s3.fault = ({ method, key, query }) =>
+    Response.redirect(
+      `${storage.variables.S3_ENDPOINT}/${BUCKET}/${encodeURIComponent(key)}?${query}`,
+      method === "GET" ? 302 : 307,
+    );
+  await put(mock.store, "file", utf8("a"), true);
+  expect([await mock.store.list(), `${await get(mock.store, "file")}`]).toEqual([["file"], "a"]);
+  expect(storage.objects.size).toBe(1);
+});
+
+test("a 404 without an error code means a missing file, unless the list has the file", async () => {
+  using mock = openMock();
+  await put(mock.store, "listed", utf8("a"));
+  mock.s3.fault = ({ key }) =>
+    key === "" ? undefined : new Response("<html>Not Found</html>", { status: 404 });
+  expect(await mock.store.read("missing")).toBeUndefined();
+  await expect(mock.store.read("listed")).rejects.toThrow("S3 answered 404");
+});
+
+test.each<[string, string[]]>([
+  ['<ListBucketResult xmlns="http://s3.amazonaws.com/doc/2006-03-01/"/>', []],
+  ["<ListBucketResult><Contents><Key><![CDATA[a & <b>/x]]></Key></Contents></ListBucketResult>", ["x"]],
+])("the list %s is understood", async (xml, names) => {
+  using mock = openMock();
+  mock.s3.fault = () => new Response(`<?xml version="1.0" encoding="UTF-8"?>\n${xml}`);
+  expect(await mock.store.list()).toEqual(names);
+});
+
+test("the service may join the parts of an upload for minutes without sending anything", async () => {
+  using mock = openMock();
+  const { s3, store, job, pauses } = mock;
+  s3.fault = ({ method, query }) => {
+    if (method === "POST" && query.has("uploadId")) job.env.clock.advance(240_000);
+    return undefined;
+  };
+  await put(store, "large", TWO_PARTS);
+  expect(pauses).toEqual([]);
 });

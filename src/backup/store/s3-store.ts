@@ -1,6 +1,6 @@
-import { fromUtf8 } from "../../lib/bytes.ts";
-import { elementsOf, type S3Bucket, S3Error } from "./s3-bucket.ts";
+import { type S3Bucket, S3Error } from "./s3-bucket.ts";
 import { S3Upload } from "./s3-upload.ts";
+import { S3Xml } from "./s3-xml.ts";
 import { attempt, type BackupStore, type FileSink, PIECE_BYTES } from "./store.ts";
 
 export class S3Store implements BackupStore {
@@ -30,16 +30,14 @@ export class S3Store implements BackupStore {
           delimiter: "/",
           ...(token === undefined ? {} : { "continuation-token": token }),
         };
-        const xml = fromUtf8((await this.#bucket.send({ method: "GET", key: "", query })).body);
-        if (!xml.includes("</ListBucketResult>"))
+        const xml = new S3Xml((await this.#bucket.send({ method: "GET", key: "", query })).body);
+        if (xml.name !== "ListBucketResult")
           throw new Error("the response is not a list of objects; check the endpoint");
-        paths.push(...elementsOf(xml, "Key"), ...elementsOf(xml, "Prefix").map((path) => path.slice(0, -1)));
-        token =
-          elementsOf(xml, "IsTruncated")[0] === "true"
-            ? elementsOf(xml, "NextContinuationToken")[0]
-            : undefined;
+        paths.push(...xml.texts("Contents", "Key"));
+        paths.push(...xml.texts("CommonPrefixes", "Prefix").map((path) => path.slice(0, -1)));
+        token = xml.texts("IsTruncated")[0] === "true" ? xml.texts("NextContinuationToken")[0] : undefined;
       } while (token !== undefined);
-      // The response also repeats the prefix itself.
+      // Some tools mark a folder with an empty object whose key is the prefix.
       return paths.map((path) => path.slice(this.#prefix.length)).filter((name) => name !== "");
     });
   }
@@ -51,8 +49,12 @@ export class S3Store implements BackupStore {
         try {
           return (await this.#bucket.send({ method: "GET", key: this.#prefix + name, headers })).body;
         } catch (error) {
-          if (error instanceof S3Error && error.code === "NoSuchKey") return undefined;
-          if (error instanceof S3Error && error.status === 416) return new Uint8Array(0);
+          if (!(error instanceof S3Error)) throw error;
+          if (error.code === "NoSuchKey") return undefined;
+          if (error.status === 416) return new Uint8Array(0);
+          // A proxy may replace the body of an error. But it may also answer 404 while it has no route to the service.
+          if (error.status === 404 && error.code === "" && !(await this.list()).includes(name))
+            return undefined;
           throw error;
         }
       });

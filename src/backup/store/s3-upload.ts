@@ -1,9 +1,12 @@
-import { fromUtf8, utf8 } from "../../lib/bytes.ts";
-import { elementsOf, type S3Bucket, S3Error, type S3Request } from "./s3-bucket.ts";
+import { utf8 } from "../../lib/bytes.ts";
+import { type S3Bucket, S3Error, type S3Request } from "./s3-bucket.ts";
+import { S3Xml } from "./s3-xml.ts";
 import { attempt, type FileSink, Overtaken } from "./store.ts";
 
 /** S3 allows 10,000 parts in an object, so a group's compressed snapshot may have 156 GiB. */
 const PART_BYTES = 16 * 1024 * 1024;
+/** Some services send nothing while they join the parts. */
+const COMPLETION_MS = 300_000;
 
 /** Writes one object: with one request, or in parts if it is large. */
 export class S3Upload implements FileSink {
@@ -57,7 +60,8 @@ export class S3Upload implements FileSink {
       );
       const body = utf8(`<CompleteMultipartUpload>${parts.join("")}</CompleteMultipartUpload>`);
       try {
-        await this.#publish({ method: "POST", key, query: { uploadId: this.#uploadId }, body });
+        const query = { uploadId: this.#uploadId };
+        await this.#publish({ method: "POST", key, query, body, silenceMs: COMPLETION_MS });
       } catch (error) {
         // An attempt whose response was lost may have completed the upload.
         const isGone = error instanceof S3Error && error.code === "NoSuchUpload";
@@ -77,7 +81,7 @@ export class S3Upload implements FileSink {
     const key = this.#key;
     if (this.#uploadId === undefined) {
       const { body } = await this.#bucket.send({ method: "POST", key, query: { uploads: "" } });
-      this.#uploadId = elementsOf(fromUtf8(body), "UploadId")[0];
+      this.#uploadId = new S3Xml(body).texts("UploadId")[0];
       if (this.#uploadId === undefined) throw new Error("the response has no UploadId");
     }
     const held = Buffer.concat(this.#held);
