@@ -126,7 +126,12 @@ async function* readRows(
       const { record, raw } = row as unknown as { record: string[]; raw: string };
       if (record.some((cell) => hasSwallowedRows(cell, raw))) failure ??= badInput(line, OPEN_QUOTE);
       if (failure !== undefined) return null;
-      const item = itemOf(record, header, line);
+      const isCut = record.length === header.names.length + EXTRA_CELLS_MAX;
+      const item = itemOf(
+        isCut && hasNoText(record.at(-1)!, header) ? record.slice(0, -1) : record,
+        header,
+        line,
+      );
       if (item !== undefined) items.push(item);
       if (item?.kind === "key") last = { cells: record, line };
       if (!hasSpacedKey && item?.kind === "key" && /^\s|\s$/.test(record[header.keyAt]!)) {
@@ -159,6 +164,12 @@ async function* readRows(
 /** The lenient parser ends an unclosed cell at the next quote, which may be many rows later. It then keeps the opening quote. */
 function hasSwallowedRows(cell: string, raw: string): boolean {
   return cell.startsWith('"') && /[\r\n]/.test(cell) && !raw.includes(`"${cell.replaceAll('"', '""')}"`);
+}
+
+/** Whether the part of a row that was not split has only empty cells. */
+function hasNoText(rest: string, { delimiter, isPadded }: Header): boolean {
+  const text = rest.replaceAll(delimiter, "").replaceAll('""', "");
+  return (isPadded ? text.trim() : text) === "";
 }
 
 function problemOf({ code }: CsvError): string {

@@ -100,6 +100,19 @@ describe("CSV", () => {
     expect(found).toEqual([expect.stringMatching(/^2: the row has 16386 cells/), ["b", "2"]]);
   });
 
+  test.each([
+    ["key,value", ","],
+    ["key,value", ',""'],
+    ["key ; value", " ; "],
+  ])("a row below %j may end with any number of %j", async (header, empty) => {
+    const [delimiter, tail] = [header.includes(";") ? ";" : ",", empty.repeat(17_000)];
+    const { found } = await read("csv", `${header}\na${delimiter}1${tail}\n${tail}\nb${delimiter}2\n`);
+    expect(found).toEqual([
+      ["a", "1"],
+      ["b", "2"],
+    ]);
+  });
+
   test("random cells keep their text", async () => {
     const cell = fc.oneof(
       fc.string({ unit: "binary" }),
