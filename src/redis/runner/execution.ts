@@ -49,7 +49,7 @@ const MESSAGE_HEADER_BYTES = 20;
 const READ_MS_MAX = 2;
 /** Each command of a transaction adds this much to its limit of CPU time, so that a long transaction of ordinary commands completes. */
 const QUEUED_COMMAND_CPU_MS = 0.1;
-const QUEUED_SCRIPT_CPU_MS = 1;
+export const QUEUED_SCRIPT_CPU_MS = 1;
 /** What an argument counts as, so that the measurement of a command with very many begins at once. */
 const ARGUMENT_BYTES = 64;
 

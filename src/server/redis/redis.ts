@@ -8,6 +8,7 @@ import type { Clock, Connection, Env, Log, Random } from "../../env/env.ts";
 import { seededRandom } from "../../lib/prng.ts";
 import { LuaHost } from "../../redis/lua/lua-host.ts";
 import { ScriptCache } from "../../redis/lua/script-cache.ts";
+import { QUEUED_SCRIPT_CPU_MS } from "../../redis/runner/execution.ts";
 import { ScanCursors } from "../../redis/scan/scan-cursors.ts";
 import type { Access } from "../access.ts";
 import type { FlushQueue } from "../flush-queue.ts";
@@ -111,7 +112,13 @@ export class RedisServer implements RedisConnectionServer {
     this.cluster = new ClusterMap(deps.info.node, deps.handler, deps.env.clock);
     this.cursors = new ScanCursors(deps.limits.scanCursorsMax);
     const compiler = new LuaHost(work, this.random);
-    this.scripts = new ScriptCache((script) => work.measure(() => compiler.check(script)));
+    this.scripts = new ScriptCache((script) => {
+      // The scripts of a transaction share the measurement of its EXEC, which must end when one of them has used up the limit.
+      work.allow(QUEUED_SCRIPT_CPU_MS);
+      const error = compiler.check(script);
+      if (error !== undefined) work.check();
+      return error;
+    });
     this.checkLibrary = (text) => work.measure(() => compiler.checkLibrary(text));
     this.functions = new FunctionCache(this);
     this.subscriptions = new Subscriptions(work);

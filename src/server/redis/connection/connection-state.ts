@@ -12,8 +12,8 @@ import type { PendingCommand } from "./pending-command.ts";
 const SETS_STATE =
   /^(select|auth|hello|multi|watch|read(only|write)|monitor|[ps]?subscribe|client\|(setname|setinfo|reply|tracking|caching))$/;
 
-/** The codes with which `errorText` reports that another attempt may succeed. */
-const TEMPORARY = /^(LOADING|CLUSTERDOWN|TRYAGAIN|TIMEOUT|MISCONF) /;
+/** The errors after which another attempt may succeed: those with a temporary code, and `CpuLimitExceeded`. */
+const TEMPORARY = /^(LOADING|CLUSTERDOWN|TRYAGAIN|TIMEOUT|MISCONF|ERR the command ran for more than) /;
 
 /** Whether the command sets the connection's state, and needs something that the starting node does not know yet. */
 export function awaitsStart(

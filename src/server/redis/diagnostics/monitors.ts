@@ -1,7 +1,9 @@
 /** MONITOR: shows the commands of clients while they are executed, on all nodes. */
 
+import { ByteWriter } from "../../../../protocol/cbor.ts";
 import type { RedisClients } from "../../../../protocol/messages.ts";
 import type { ReplySink } from "../../../../protocol/request-handler.ts";
+import { CpuLimitExceeded, type Work, type WorkMeter } from "../../../data/work-meter.ts";
 import { fromUtf8, utf8 } from "../../../lib/bytes.ts";
 import { escapeByte } from "../../../lib/escape-byte.ts";
 import { globMatches } from "../../../lib/glob.ts";
@@ -50,6 +52,7 @@ interface Monitor {
 interface MonitoredServer extends FeedServer {
   readonly redirect: RedirectMode;
   readonly access: Access;
+  readonly work: WorkMeter;
 }
 
 export class Monitors {
@@ -89,11 +92,19 @@ export class Monitors {
     this.#own.delete(subscriber);
   }
 
-  /** A client has sent a command. Only to be called if `areWatching`. */
+  /** A client has sent a command. Only to be called if `areWatching`. The filters of all monitors share the limit of a command. */
   show(command: Command, args: Arguments, client: MonitoredClient): void {
+    try {
+      this.#server.work.measure(() => this.#show(command, args, client));
+    } catch (error) {
+      if (!(error instanceof CpuLimitExceeded)) throw error;
+    }
+  }
+
+  #show(command: Command, args: Arguments, client: MonitoredClient): void {
     let line: Uint8Array | undefined;
     const lineFor = (filter: Filter): Uint8Array | undefined => {
-      if (!isShown(filter, command, args, client)) return undefined;
+      if (!isShown(filter, command, args, client, this.#server.work)) return undefined;
       line ??= lineOf(this.#server.clock.wallMs(), command, args, client);
       return line;
     };
@@ -122,19 +133,33 @@ export class Monitors {
   }
 }
 
-function isShown(filter: Filter, command: Command, args: Arguments, client: MonitoredClient): boolean {
-  if (filter.COMMAND !== undefined && !globMatches(filter.COMMAND, utf8(command.name))) return false;
-  if (filter.CLIENT !== undefined && !globMatches(filter.CLIENT, utf8(client.remote))) return false;
+function isShown(
+  filter: Filter,
+  command: Command,
+  args: Arguments,
+  client: MonitoredClient,
+  work: Work,
+): boolean {
+  if (filter.COMMAND !== undefined && !globMatches(filter.COMMAND, utf8(command.name), work)) return false;
+  if (filter.CLIENT !== undefined && !globMatches(filter.CLIENT, utf8(client.remote), work)) return false;
   const { MATCH } = filter;
-  return MATCH === undefined || keysIn(command, args).some((key) => globMatches(MATCH, key));
+  return MATCH === undefined || keysIn(command, args).some((key) => globMatches(MATCH, key, work));
 }
+
+const ESCAPES = Array.from({ length: 256 }, (_, byte) => escapeByte(byte));
 
 /** `+1700000000.123456 [0 127.0.0.1:50000] "set" "a" "1"`, as Redis writes it. */
 function lineOf(wallMs: number, command: Command, args: Arguments, client: MonitoredClient): Uint8Array {
   const micros = String(Math.floor((wallMs % 1000) * 1000)).padStart(6, "0");
-  const words = withoutSecrets(command, args)
-    .map((word) => `"${Array.from(word, escapeByte).join("")}"`)
-    .join(" ");
-  const source = `[${client.database?.name ?? 0} ${client.remote}]`;
-  return utf8(`+${Math.floor(wallMs / 1000)}.${micros} ${source} ${words}\r\n`);
+  const line = new ByteWriter(256);
+  line.append(
+    utf8(`+${Math.floor(wallMs / 1000)}.${micros} [${client.database?.name ?? 0} ${client.remote}]`),
+  );
+  for (const word of withoutSecrets(command, args)) {
+    line.ascii(' "');
+    for (let i = 0; i < word.length; i++) line.ascii(ESCAPES[word[i]!]!);
+    line.ascii('"');
+  }
+  line.ascii("\r\n");
+  return line.copy();
 }

@@ -21,7 +21,6 @@ export interface NotifyingServer extends KeyFeedServer {
 }
 
 const PREFIX = "__key";
-const ALL = utf8("*");
 const ONLY_EXPIRY = /^__keyevent@[^:]*:expired$/;
 const KEYSPACE = utf8("__keyspace@");
 const KEYEVENT = utf8("__keyevent@");
@@ -80,11 +79,11 @@ export class KeyNotifications {
     const { settings, subscriptions } = this.#server;
     const letters = settings.keyEvents;
     const names = (["channels", "patterns"] as const).flatMap((topic) =>
-      subscriptions.list(topic, ALL).filter(([name]) => this.isAboutKeys(topic, name)),
+      subscriptions.names(topic).filter((name) => this.isAboutKeys(topic, name)),
     );
     if (names.length === 0 || !/[KE]/.test(letters)) return undefined;
     const isOnlyExpiry =
-      /^x[KE]+$/.test(letters) || names.every(([name]) => ONLY_EXPIRY.test(nameOfBytes(name)));
+      /^x[KE]+$/.test(letters) || names.every((name) => ONLY_EXPIRY.test(nameOfBytes(name)));
     return { isOnlyExpiry, extras: isOnlyExpiry ? "" : letters.replace(/[^mn]/g, "") };
   }
 

@@ -1,6 +1,7 @@
 /** Publish and subscribe. A message reaches the subscribers on all nodes, whichever node it was published on. */
 
 import type { Channels } from "../../../../protocol/call-codec.ts";
+import type { ClientResponse } from "../../../../protocol/messages.ts";
 import type { RespWriter } from "../../../../protocol/resp.ts";
 import { bytesOfName, nameOfBytes, utf8 } from "../../../lib/bytes.ts";
 import { escapeGlob } from "../../../lib/glob.ts";
@@ -81,7 +82,7 @@ export const PUBSUB_COMMANDS: readonly CommandRow[] = [
         group: "pubsub",
         summary: "Returns the number of patterns that have subscribers.",
         run: (context, _args, position) =>
-          countSubscribers(context, "patterns", ALL, (counts) => {
+          countSubscribers(context, position, "patterns", ALL, (counts) => {
             context.begin(position).integer(counts.size);
             context.end(position);
           }),
@@ -213,7 +214,7 @@ function listCommand(name: string, topic: Topic, summary: string): CommandRow {
         context.error(position, wrongSubcommand("PUBSUB", shownText(args[1]!)));
         return;
       }
-      countSubscribers(context, topic, args[2] ?? ALL, (counts) => {
+      countSubscribers(context, position, topic, args[2] ?? ALL, (counts) => {
         context.list(position, Array.from(counts.keys(), bytesOfName), 0);
       });
     },
@@ -250,7 +251,7 @@ function countEach(context: CommandContext, args: Arguments, position: number, t
   };
   for (const [i, channel] of channels.entries()) {
     context.server.work.charge(channel.length);
-    countSubscribers(context, topic, escapeGlob(channel), (found) => {
+    countSubscribers(context, position, topic, escapeGlob(channel), (found) => {
       counts[i] = found.values().next().value ?? 0;
       arrived();
     });
@@ -260,10 +261,12 @@ function countEach(context: CommandContext, args: Arguments, position: number, t
 
 /**
  * Counts the subscribers of everything that matches the glob `pattern`, on all nodes. Cluster clients ask each node themselves, so they
- * get the counts of this one, as from Redis Cluster. The names have one character for each byte.
+ * get the counts of this one, as from Redis Cluster. The names have one character for each byte. If another node refuses the work, its error
+ * becomes the reply at `position`.
  */
 function countSubscribers(
   context: CommandContext,
+  position: number,
   topic: Topic,
   pattern: Uint8Array,
   done: (counts: ReadonlyMap<string, number>) => void,
@@ -275,14 +278,12 @@ function countSubscribers(
     counts.set(text, (counts.get(text) ?? 0) + count);
   };
   for (const [name, count] of server.subscriptions.list(topic, pattern)) add(name, count);
-  if (server.redirect === "moved") done(counts);
-  else
-    askOtherNodes(
-      server,
-      topic,
-      pattern,
-      NOTHING,
-      (response) => readCounts(response, add),
-      () => done(counts),
-    );
+  let refusal: string | undefined;
+  const collect = (response: ClientResponse): void => {
+    if (response.kind === "error" && response.error === "TOO_LARGE") refusal = errorText(response);
+    else readCounts(response, add);
+  };
+  const finish = (): void => (refusal === undefined ? done(counts) : context.error(position, refusal));
+  if (server.redirect === "moved") finish();
+  else askOtherNodes(server, topic, pattern, NOTHING, collect, finish);
 }

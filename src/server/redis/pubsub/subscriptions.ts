@@ -75,6 +75,11 @@ export class Subscriptions {
     }
   }
 
+  /** The names that have subscribers. */
+  names(topic: Topic): readonly Uint8Array[] {
+    return Array.from(this.#topics[topic].values(), ({ name }) => name);
+  }
+
   /** The number of names that have subscribers. */
   size(topic: Topic): number {
     return this.#topics[topic].size;
@@ -118,9 +123,7 @@ export class Subscriptions {
   receiversOf(topic: "channels" | "shardChannels", channel: Uint8Array): number {
     let count = this.#topics[topic].get(nameOfBytes(channel))?.subscribers.size ?? 0;
     if (topic === "shardChannels") return count;
-    for (const pattern of this.#topics.patterns.values()) {
-      if (this.#matches(pattern, channel)) count += pattern.subscribers.size;
-    }
+    for (const { subscribers } of this.#patternsOf(channel)) count += subscribers.size;
     return count;
   }
 
@@ -135,25 +138,36 @@ export class Subscriptions {
     const word = topic === "channels" ? MESSAGE : SHARD_MESSAGE;
     let count = direct === undefined ? 0 : send(direct.subscribers, [word, channel, content], mayReceive);
     if (topic === "shardChannels") return count;
-    for (const pattern of this.#topics.patterns.values()) {
-      if (this.#matches(pattern, channel))
-        count += send(pattern.subscribers, [PATTERN_MESSAGE, pattern.name, channel, content], mayReceive);
-    }
+    for (const { name, subscribers } of this.#patternsOf(channel))
+      count += send(subscribers, [PATTERN_MESSAGE, name, channel, content], mayReceive);
     return count;
   }
 
-  /** A pattern that exceeds the limit of a command would delay every message, so its subscribers are disconnected. */
-  #matches({ name, subscribers }: Subscribed, channel: Uint8Array): boolean {
-    try {
-      return this.#work.measure(() => globMatches(name, channel, this.#work));
-    } catch (error) {
-      if (!(error instanceof CpuLimitExceeded)) throw error;
-      for (const subscriber of [...subscribers]) {
-        this.removeAll(subscriber);
-        subscriber.connection.disconnect("matching one of its patterns has exceeded --command-cpu-ms");
+  /**
+   * The patterns that match `channel`. They share the limit of a command. If they exceed it, the pattern that is being matched is most
+   * likely a slow one, which would delay every message. Its subscribers are disconnected, and the other patterns get a new limit.
+   */
+  #patternsOf(channel: Uint8Array): readonly Subscribed[] {
+    const found: Subscribed[] = [];
+    const patterns = this.#topics.patterns.values();
+    let { value: pattern } = patterns.next();
+    const matchRest = (): void => {
+      for (; pattern !== undefined; pattern = patterns.next().value)
+        if (globMatches(pattern.name, channel, this.#work)) found.push(pattern);
+    };
+    while (pattern !== undefined) {
+      try {
+        this.#work.measure(matchRest);
+      } catch (error) {
+        if (!(error instanceof CpuLimitExceeded)) throw error;
+        for (const subscriber of [...pattern.subscribers]) {
+          this.removeAll(subscriber);
+          subscriber.connection.disconnect("matching its patterns has exceeded --command-cpu-ms");
+        }
+        pattern = patterns.next().value;
       }
-      return false;
     }
+    return found;
   }
 }
 
