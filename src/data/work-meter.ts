@@ -70,6 +70,8 @@ class Measurement {
 
 export class WorkMeter implements Work {
   readonly keepAlive: () => void;
+  /** The sum of `elapsedMs` of all finished measurements. It tells of long work without reading a clock. */
+  measuredMs = 0;
   readonly #clock: WorkClock;
   readonly #limits: WorkLimits;
   /** `undefined` outside of `measure`, where no limit applies. */
@@ -103,6 +105,7 @@ export class WorkMeter implements Work {
       return work();
     } finally {
       this.#current = outer;
+      this.measuredMs += inner.elapsedMs;
       if (outer !== undefined && inner.startMs !== undefined)
         outer.startCpuMs += this.#cpuMs() - inner.startCpuMs;
     }

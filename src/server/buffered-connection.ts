@@ -23,6 +23,8 @@ export interface ConnectionProtocol {
   readonly mayReadAhead?: boolean;
   /** A request waits without a time limit, and must end when the client leaves. */
   readonly isWaiting?: boolean;
+  /** Grows by the time that long requests take; see `WorkMeter.measuredMs`. */
+  readonly measuredMs?: number;
   /** Whether further requests have to wait: too many are in flight, or too many bytes of replies are unread. */
   isBusy(): boolean;
   /** Throws `ProtocolError` if the client may not send as much as the input holds. */
@@ -55,6 +57,8 @@ export interface InputBuffer {
 const SEND_AT_BYTES = 256 * 1024;
 /** After this many requests the connection lets others handle theirs. */
 const REQUESTS_IN_A_ROW = 128;
+/** The same for the time that they take. */
+const ROW_MS_MAX = 5;
 
 /**
  * What all client connections have in common, whatever their protocol. Requests are handled as they arrive, and the replies
@@ -285,8 +289,9 @@ export class BufferedConnection implements ServerConnection, Flushable, HeldInpu
     try {
       protocol.retryReads();
       let handled = 0;
+      const endMs = (protocol.measuredMs ?? 0) + ROW_MS_MAX;
       for (; this.#phase === "open" || this.#phase === "ending"; handled++) {
-        if (handled === REQUESTS_IN_A_ROW) {
+        if (handled === REQUESTS_IN_A_ROW || (protocol.measuredMs ?? 0) > endMs) {
           this.#hasMore = true;
           this.queueFlush();
           break;

@@ -65,6 +65,18 @@ test(
 );
 
 test(
+  "other clients are served between the expensive commands of a pipeline",
+  async () => {
+    using subscriber = await connect();
+    await subscriber.call("SUBSCRIBE", LONG_NAME);
+    const words = ["PUBSUB", "CHANNELS", slowPattern(500)];
+    const { stallMs } = await costOf(cluster().nodes.slice(0, 1), words, "untilReply", 40);
+    expect(stallMs).toBeLessThan(STALL_MS_MAX);
+  },
+  TEST_MS,
+);
+
+test(
   "keyspace notifications begin and end however long the other channels are",
   async () => {
     using listener = await connect();

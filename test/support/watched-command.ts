@@ -18,13 +18,14 @@ const PINGS_MAX = 150;
 /** A write is applied, and a long reply continues, after the first bytes of the reply. */
 const PINGS_AFTER_REPLY = 3;
 
-/** Sends `words` to the first of `nodes`, and watches all of them. The client reads only the beginning of the reply. */
+/** Sends `words` to the first of `nodes`, `times` times in a pipeline, and watches all nodes. The client reads only the beginning of the reply. */
 export async function costOf(
   nodes: readonly NodeProcess[],
   words: readonly Word[],
   patience: "untilReply" | "impatient",
+  times = 1,
 ): Promise<CommandCost> {
-  const request = encode(words);
+  const request = Buffer.concat(Array(times).fill(encode(words)));
   const client = await RawClient.connect(nodes[0]!.port);
   // Resets the peak of resident memory.
   for (const { pid } of nodes) writeFileSync(`/proc/${pid}/clear_refs`, "5");

@@ -3,6 +3,7 @@ import type { ProtocolError } from "../../../../protocol/errors.ts";
 import type { ClientRequest, Keyspace } from "../../../../protocol/messages.ts";
 import type { ReplySink } from "../../../../protocol/request-handler.ts";
 import { RespReader, type RespWriter } from "../../../../protocol/resp.ts";
+import type { WorkMeter } from "../../../data/work-meter.ts";
 import type { Connection, Timer } from "../../../env/env.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
 import type { Command } from "../../../redis/command.ts";
@@ -36,6 +37,7 @@ import { Scheduler } from "./scheduler.ts";
 const START_CHECK_MS = 20;
 
 export interface RedisConnectionServer extends ClientServer {
+  readonly work: WorkMeter;
   closed(connection: RedisConnection): void;
 }
 
@@ -122,6 +124,10 @@ export class RedisConnection implements ConnectionProtocol, Client {
 
   get isWaiting(): boolean {
     return this.server.blocked.get(this.id)?.isWaiting === true;
+  }
+
+  get measuredMs(): number {
+    return this.server.work.measuredMs;
   }
 
   isBusy(): boolean {
