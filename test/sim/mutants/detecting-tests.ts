@@ -261,7 +261,6 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
       "a body that only reads, and returns on inconsistent values, runs again",
   },
   "test/node/watch.test.ts": {
-    "page-ends-inside-a-transaction": "a transaction with values of the greatest size arrives whole, also",
     "other-groups-interrupt-a-long-transaction":
       "groups are listed one at a time, and other groups wait for the rest",
   },
@@ -271,7 +270,8 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
   "test/sim/cluster/clocks.slow.test.ts": {
     "leader-stamps-entries-with-its-own-clock": "a leader whose clock is a day ahead",
   },
-  "test/sim/cluster/compacted-feed.test.ts": {
+  "test/sim/cluster/feed-pages.test.ts": {
+    "page-ends-inside-a-transaction": "ends inside a transaction",
     "compaction-leaves-a-gap-of-one-entry": "refuses the entry before it",
   },
   "test/sim/cluster/leaderless-replicas.slow.test.ts": {
