@@ -165,6 +165,7 @@ export class Coordinator {
   }
 
   endTurn(): void {
+    this.#reads.endTurn();
     this.#writer.endTurn();
   }
 

@@ -54,12 +54,22 @@ interface PendingRead {
   observer: ReadObserver | undefined;
 }
 
+/** A client's read that has not begun. */
+type WaitingRead = Pick<PendingRead, "place" | "sets" | "level" | "startedMs"> & {
+  readonly observer: ReadObserver;
+};
+
+/** Each read keeps a copy of this node's record until it has a result. Further reads wait while those copies have this size. */
+const HELD_BYTES_MAX = 32 * 1024 * 1024;
+
 export class ReadCoordinator {
   readonly #context: QuorumContext;
   readonly #writes: WriteCoordinator;
   /** By id, in the order in which they began. */
   readonly #pending = new Map<number, PendingRead>();
   readonly #takeId: () => number;
+  readonly #waiting: WaitingRead[] = [];
+  #heldBytes = 0;
 
   constructor(context: QuorumContext, writes: WriteCoordinator, takeId: () => number) {
     this.#context = context;
@@ -68,7 +78,17 @@ export class ReadCoordinator {
   }
 
   read(place: Place, sets: ReplicaSets, level: QuorumLevel, observer: ReadObserver): void {
-    this.#start(place, sets, level, undefined, observer);
+    if (this.#waiting.length === 0 && this.#heldBytes < HELD_BYTES_MAX)
+      this.#start(place, sets, level, undefined, observer);
+    else this.#waiting.push({ place, sets, level, observer, startedMs: this.#context.clock.nowMs() });
+  }
+
+  /** Begins the waiting reads for which there is room. Call it at the end of each turn of the event loop. */
+  endTurn(): void {
+    while (this.#waiting.length > 0 && this.#heldBytes < HELD_BYTES_MAX) {
+      const { place, sets, level, observer } = this.#waiting.shift()!;
+      this.#start(place, this.#context.setsOf(place.shard) ?? sets, level, undefined, observer);
+    }
   }
 
   /**
@@ -124,6 +144,7 @@ export class ReadCoordinator {
       observer,
     };
     this.#pending.set(id, read);
+    this.#heldBytes += own?.length ?? 0;
     for (const node of sets.nodes) {
       if (node === self) continue;
       if (isReachable(node)) this.#ask(node, read);
@@ -172,6 +193,7 @@ export class ReadCoordinator {
     if (sets !== undefined && sets.version <= read.sets.version) return false;
     this.#pending.delete(read.id);
     if (observer === undefined) return true;
+    this.#detach(read);
     if (sets === undefined) observer.failed();
     else this.#start(place, sets, level, read.writeWaitMs, observer);
     return true;
@@ -221,6 +243,8 @@ export class ReadCoordinator {
   }
 
   expire(startedMs: number): void {
+    while (this.#waiting.length > 0 && this.#waiting[0]!.startedMs <= startedMs)
+      this.#waiting.shift()!.observer.failed();
     for (const read of this.#pending.values()) {
       if (read.startedMs > startedMs) return;
       for (const node of read.sets.nodes) this.#fail(read, node);
@@ -239,16 +263,22 @@ export class ReadCoordinator {
     const isOver = (answered | failed) === sets.allBits;
     const failsEarly = !Number.isFinite(read.writeWaitMs);
     if (observer !== undefined && sets.isEnough(level, answered)) {
-      read.observer = undefined;
+      this.#detach(read);
       this.#finish(read, observer);
     } else if (observer !== undefined && (isOver || (failsEarly && !sets.canBeEnough(level, failed)))) {
-      read.observer = undefined;
+      this.#detach(read);
       observer.failed();
     }
     const isForWrite = read.writeWaitMs !== undefined;
     if (isOver || (isForWrite && read.observer === undefined)) this.#pending.delete(read.id);
     // The late answers may have shown more.
     if (isOver && !isForWrite) this.#repair(read, level, NO_OBSERVER);
+  }
+
+  /** The observer of the read is about to be told. */
+  #detach(read: PendingRead): void {
+    read.observer = undefined;
+    this.#heldBytes -= read.own?.length ?? 0;
   }
 
   /** Answers at once if the replicas agree, or if the level makes no promise about the next read. */

@@ -101,6 +101,33 @@ describe("three nodes", () => {
     TEST_MS,
   );
 
+  test.each([
+    ["MGET", /^-ERR the replies .* larger/],
+    ["EXISTS", /^:500$/],
+  ])(
+    "%s of a large value in a leaderless keyspace takes bounded memory",
+    async (name, expected) => {
+      const store = await cluster().connect();
+      const keyspace = `for-${name}`;
+      await store.createKeyspace(keyspace, { mode: "quorum" });
+      const nodes = await setUp([
+        ["SELECT", keyspace],
+        ["SET", "s", "v".repeat(8 * MIB)],
+      ]);
+      const { reply, growthBytes } = await costOf(
+        nodes,
+        [name, ...times(500, "s")],
+        "untilReply",
+        1,
+        keyspace,
+      );
+      expect(reply).toMatch(expected);
+      // Each read leaves a copy of the value as garbage. On a large machine, up to 1 GiB of it gathers before a collection.
+      expect(growthBytes).toBeLessThan(1536 * MIB);
+    },
+    TEST_MS,
+  );
+
   test(
     "a refused transaction or script changes nothing, and its node keeps its leadership and its peers",
     async () => {

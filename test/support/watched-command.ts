@@ -1,7 +1,6 @@
 /** Runs a command on a node process while a second client measures what that costs the other clients. Linux only. */
 import { readFileSync, writeFileSync } from "node:fs";
 import type { NodeProcess } from "./node-process.ts";
-import { RawClient } from "./server/raw-client.ts";
 import { RespClient, type Word } from "./server/resp-client.ts";
 
 export interface CommandCost {
@@ -24,9 +23,12 @@ export async function costOf(
   words: readonly Word[],
   patience: "untilReply" | "impatient",
   times = 1,
+  database?: string,
 ): Promise<CommandCost> {
   const request = Buffer.concat(Array(times).fill(encode(words)));
-  const client = await RawClient.connect(nodes[0]!.port);
+  const sender = await RespClient.connect(nodes[0]!.port);
+  if (database !== undefined) await sender.call("SELECT", database);
+  const client = sender.raw;
   // Resets the peak of resident memory.
   for (const { pid } of nodes) writeFileSync(`/proc/${pid}/clear_refs`, "5");
   const beforeBytes = nodes.map(peakBytesOf);
