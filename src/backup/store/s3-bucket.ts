@@ -122,7 +122,7 @@ export class S3Bucket {
         const { message } = error as Error;
         firstFailureMs ??= clock.nowMs();
         if (clock.nowMs() - firstFailureMs >= (this.#hasAnswered ? PATIENCE_MS : FIRST_PATIENCE_MS))
-          throw new Error(`${message} (${attempts} attempts)`, { cause: error });
+          throw new Error(`${message} (${attempts} attempts)${this.#adviceOnAddress()}`, { cause: error });
         if (attempts === FAILURES_BEFORE_WARNING && this.#hasAnswered)
           this.#job.warn(`warning: ${message}; trying again for up to ${PATIENCE_MS / 60_000} minutes`);
       }
@@ -132,20 +132,22 @@ export class S3Bucket {
     }
   }
 
+  #adviceOnAddress(): string {
+    return this.#hasAnswered
+      ? ""
+      : `; ${new URL(this.#url).origin} has never answered, so check AWS_ENDPOINT_URL`;
+  }
+
   async #attempt(request: S3Request, bodyHash: string, interrupted: AbortSignal): Promise<S3Response> {
     const { clock } = this.#job.env;
     const { method, body, silenceMs = SILENCE_MS } = request;
     const url = this.#urlOf(request);
     const headers = await this.#signedHeaders(request, url, bodyHash);
     const timedOut = new AbortController();
-    let hasProgress = false;
     const watch = (delayMs: number): Timer =>
-      clock.timer(delayMs, () => {
-        if (hasProgress) deadline = watch(silenceMs);
-        else
-          timedOut.abort(new Error(`timed out: S3 sent nothing for ${Math.round(delayMs / 1000)} seconds`));
-        hasProgress = false;
-      });
+      clock.timer(delayMs, () =>
+        timedOut.abort(new Error(`timed out: S3 sent nothing for ${Math.round(delayMs / 1000)} seconds`)),
+      );
     let deadline = watch(silenceMs + (body?.length ?? 0) / UPLOAD_BYTES_PER_MS);
     try {
       const response = await fetch(url, {
@@ -157,7 +159,8 @@ export class S3Bucket {
       this.#hasAnswered = true;
       const pieces: Uint8Array[] = [];
       for await (const piece of response.body ?? []) {
-        hasProgress = true;
+        deadline.cancel();
+        deadline = watch(silenceMs);
         pieces.push(piece);
       }
       const content = Buffer.concat(pieces);
