@@ -148,8 +148,10 @@ describe.skipIf(program === null)("beside redis-server", () => {
   });
 });
 
+const SHORT_SCRIPTS = { timings: { tickMs: 5, scriptCpuMs: 500 } };
+
 test("libraries beyond a limit are refused, and the others remain", async () => {
-  using client = await RespClient.connect((await start()).port);
+  using client = await RespClient.connect((await start({}, SHORT_SCRIPTS)).port);
   const padded = (n: number, bytes: number) =>
     library(`${register(`return ${n}`, `f${n}`)} --`, `lib${n}`).padEnd(bytes);
   const many = (count: number) =>
@@ -174,7 +176,7 @@ test("libraries beyond a limit are refused, and the others remain", async () => 
 });
 
 test("a function that exceeds the time limit changes nothing, and its library still works", async () => {
-  using client = await RespClient.connect((await start()).port);
+  using client = await RespClient.connect((await start({}, SHORT_SCRIPTS)).port);
   await client.call(
     ...load(library(register("local n = redis.call('incr', 'k') while args[1] do end return n"))),
   );
