@@ -18,7 +18,7 @@ const LOW_PRIORITY_MS_MAX = 600_000;
  * three processes should take about equally long.
  */
 const BACKGROUND_GROUPS = [
-  /^\.\/(protocol|src\/(cli|client|cluster|data|gossip|lib|node|placement|quorum|raft|redis|routing|shard)|test\/(house|sim|generated(?!\/sizes-replication)))\//,
+  /^\.\/(protocol|src\/(cli|client|cluster|data|gossip|lib|node|placement|quorum|raft|redis|routing|shard)|test\/(house|sim|generated(?!\/(sizes-replication|connection-commands))))\//,
   /^\.\/(bench\/engine\/|src\/(backup|storage)\/|test\/(node\/power-loss|soak|(backup\/|e2e\/import-export|node\/(backup|restore)|package\/)(?!.*\.slow\.)))/,
 ];
 

@@ -103,9 +103,12 @@ async function statesAtRestart(node: NodeProcess, newDatabase: number): Promise<
 async function prepare(cluster: TestCluster): Promise<States> {
   using admin = await RespClient.connect(cluster.nodes[0]!.port);
   expect(await admin.call("ACL", "SETUSER", "app", "on", ">secret", "~*", "&*", "+@all")).toBe("+OK");
-  const healthy = await statesOn(cluster.nodes[0]!, 2);
-  expect(LINES.filter((line) => healthy[line] === undefined)).toEqual(["quit"]);
-  return healthy;
+  // The first SELECT of a database is a write to the system group, which may time out on a busy machine. That rightly closes the connection.
+  return eventually("a healthy node closes only the connection that quits", 30_000, async () => {
+    const healthy = await statesOn(cluster.nodes[0]!, 2);
+    expect(LINES.filter((line) => healthy[line] === undefined)).toEqual(["quit"]);
+    return healthy;
+  });
 }
 
 /** Runs `body` with an ioredis and a node-redis client of the user `app` in database 3, which write all the time. */
