@@ -11,11 +11,13 @@ import type { CommandContext, ServerContext } from "../context.ts";
 import { shardOfDatabase } from "../databases/databases.ts";
 import { ScatterGather } from "./scatter-gather.ts";
 
+/** `expectedBytes`: see `ScatterGather`. */
 export function sendTranslation(
   context: CommandContext,
   translate: Translate,
   args: Arguments,
   position: number,
+  expectedBytes = 0,
 ): void {
   let translation: Translation;
   try {
@@ -29,7 +31,7 @@ export function sendTranslation(
     translation(context.begin(position));
     context.end(position);
   } else if ("request" in translation) context.request(translation.request, position, translation.shape);
-  else new ScatterGather(context, position, translation);
+  else new ScatterGather(context, position, translation, expectedBytes);
 }
 
 export function callLeader(

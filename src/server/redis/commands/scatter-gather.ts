@@ -12,6 +12,8 @@ import type { CommandContext } from "../context.ts";
 export const SENT_AT_ONCE = 128;
 /** The same for the keys of batches. */
 const KEYS_AT_ONCE = 10_000;
+/** The responses in flight should have about this size, judged by the largest so far. */
+const BYTES_IN_FLIGHT_MAX = 32 * 1024 * 1024;
 
 /**
  * Sends the requests of a series for a connection. The command is not atomic: after an error, some of its writes may have
@@ -26,6 +28,9 @@ export class ScatterGather implements ReplySink {
   #sent = 0;
   #inFlight = 0;
   #bytes = 0;
+  /** What the largest response has added to the reply; `undefined` before the first. */
+  #largestBytes: number | undefined;
+  readonly #expectedBytes: number;
   /** The first failure: a response, or an error line. */
   #error: ClientResponse | string | undefined;
   #isWrite = false;
@@ -34,8 +39,9 @@ export class ScatterGather implements ReplySink {
   /** Requests are being sent, or will be at the end of the turn. */
   #isSending = false;
 
-  /** Sends the requests, and replies at `position`. */
-  constructor(context: CommandContext, position: number, series: RequestSeries) {
+  /** Sends the requests, and replies at `position`. `expectedBytes`: the size to assume for a response until one has arrived. */
+  constructor(context: CommandContext, position: number, series: RequestSeries, expectedBytes: number) {
+    this.#expectedBytes = expectedBytes;
     this.#context = context;
     this.#position = position;
     this.#series = series;
@@ -45,6 +51,7 @@ export class ScatterGather implements ReplySink {
   reply(index: number, received: ClientResponse): void {
     const response = withoutSiblings(received);
     this.#inFlight--;
+    this.#largestBytes ??= 0;
     if (response.kind === "value") this.#context.server.times.lookedUp(response.value !== undefined);
     this.#mayHaveExecuted ||= response.kind !== "error" || ERRORS[response.error].outcome === "unknown";
     if (response.kind === "error") {
@@ -58,6 +65,7 @@ export class ScatterGather implements ReplySink {
       const bytes = this.#series.collect(index, response);
       const { advice } = this.#series;
       this.#bytes += bytes;
+      this.#largestBytes = Math.max(this.#largestBytes!, bytes);
       if (!this.#context.reserve(bytes))
         this.#error = this.#context.tooManyBytes + (advice ? `; ${advice}` : "");
     } catch (error) {
@@ -68,7 +76,7 @@ export class ScatterGather implements ReplySink {
   }
 
   readonly #send = (): void => {
-    const room = this.#context.server.limits.requestsInFlightMax - this.#inFlight;
+    const room = this.#inFlightMax - this.#inFlight;
     const until = this.#sent + Math.min(SENT_AT_ONCE, room);
     this.#isSending = true;
     this.#next ??= this.#series.next();
@@ -95,7 +103,12 @@ export class ScatterGather implements ReplySink {
     this.#next ??= this.#series.next();
     if (this.#next === undefined || this.#error !== undefined) {
       if (this.#inFlight === 0) this.#finish();
-    } else if (this.#inFlight < this.#context.server.limits.requestsInFlightMax) this.#sendLater();
+    } else if (this.#inFlight < this.#inFlightMax) this.#sendLater();
+  }
+
+  get #inFlightMax(): number {
+    const fitting = Math.ceil(BYTES_IN_FLIGHT_MAX / (this.#largestBytes ?? this.#expectedBytes));
+    return Math.min(this.#context.server.limits.requestsInFlightMax, fitting);
   }
 
   /** The handler must not be called from within its own response. */

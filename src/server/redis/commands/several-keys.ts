@@ -1,6 +1,6 @@
 import { decodeResult, encodeStep } from "../../../../protocol/call-codec.ts";
 import { ByteWriter } from "../../../../protocol/cbor.ts";
-import { BATCH_KEYS_MAX, CALL_BYTES_MAX } from "../../../../protocol/limits.ts";
+import { BATCH_KEYS_MAX, CALL_BYTES_MAX, VALUE_BYTES_MAX } from "../../../../protocol/limits.ts";
 import type { ClientResponse } from "../../../../protocol/messages.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
 import { type Command, keysIn } from "../../../redis/command.ts";
@@ -21,7 +21,8 @@ export function sendForSeveralKeys(
   position: number,
 ): void {
   const { server, database, protocolVersion } = context;
-  const sendEach = (): void => sendTranslation(context, command.translate!, args, position);
+  const sendEach = (expectedBytes?: number): void =>
+    sendTranslation(context, command.translate!, args, position, expectedBytes);
   const keys = keysIn(command, args);
   const bytes = sizeOfStep(args);
   // A larger command is divided into several requests, so that other clients are served meanwhile.
@@ -47,7 +48,8 @@ export function sendForSeveralKeys(
       if (hasRoom) writer.raw(decodeResult(response.value).replies[0]!);
       else writer.error(context.tooManyBytes);
       context.end(position);
-    } else if (response.kind === "error" && response.error === "TOO_LARGE") server.clock.endOfTurn(sendEach);
+    } else if (response.kind === "error" && response.error === "TOO_LARGE")
+      server.clock.endOfTurn(() => sendEach(VALUE_BYTES_MAX));
     else context.error(position, errorText(response));
   };
   const step = encodeStep(new ByteWriter(bytes + HEADER_BYTES_MAX), args);
