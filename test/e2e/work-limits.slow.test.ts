@@ -110,10 +110,9 @@ describe("three nodes", () => {
       const store = await cluster().connect();
       const keyspace = `for-${name}`;
       await store.createKeyspace(keyspace, { mode: "quorum" });
-      const nodes = await setUp([
-        ["SELECT", keyspace],
-        ["SET", "s", "v".repeat(8 * MIB)],
-      ]);
+      // A node judges the size of a read by its own copy, so all must have one.
+      await (await store.keyspace(keyspace)).put("s", new Uint8Array(8 * MIB), { consistency: "all" });
+      const nodes = await setUp();
       const { reply, growthBytes } = await costOf(
         nodes,
         [name, ...times(500, "s")],
