@@ -71,3 +71,19 @@ test("oversized siblings that two nodes wrote in turns can all be read and delet
     await cluster.answer(n1, remove({ level: undefined, context: response.context }));
   }
 });
+
+test("many reads of a large value that their coordinator lacks transfer it only a few times", async () => {
+  const cluster = new QuorumCluster(seededRandom(SEED));
+  const valueBytes = 8 * 1024 * 1024;
+  await cluster.pass(200);
+  cluster.paused.add(n1);
+  await cluster.answer(nodeId("n2"), put("v".repeat(valueBytes)));
+  cluster.paused.clear();
+  cluster.sentBytes = 0;
+  const responses: unknown[] = [];
+  for (let i = 0; i < 60; i++)
+    void cluster.execute(n1, { ...GET, kind: "exists" }).then((response) => responses.push(response));
+  await cluster.clock.until(() => responses.length === 60);
+  expect(responses).toMatchObject(Array(60).fill({ kind: "boolean", value: true }));
+  expect(cluster.sentBytes / valueBytes).toBeLessThan(30);
+});

@@ -370,6 +370,7 @@ export class QuorumHost {
 
   #endTurn(): void {
     this.#coordinator.endTurn();
+    this.#replica.endTurn();
     this.#turnScheduled = false;
     this.stamps.endTurn();
     this.#frames.endTurn();

@@ -61,6 +61,8 @@ type WaitingRead = Pick<PendingRead, "place" | "sets" | "level" | "startedMs"> &
 
 /** Each read keeps a copy of this node's record until it has a result. Further reads wait while those copies have this size. */
 const HELD_BYTES_MAX = 32 * 1024 * 1024;
+/** See `#restartIfRepaired`. Smaller changes are ignored, so that writes to a key cannot restart its reads forever. */
+const REPAIRED_BYTES_MIN = 256 * 1024;
 
 export class ReadCoordinator {
   readonly #context: QuorumContext;
@@ -165,7 +167,7 @@ export class ReadCoordinator {
         continue;
       }
       if (read.lost !== 0 && read.observer !== undefined) this.#askReturned(read);
-      if (read.sentMs + read.patienceMs > nowMs) continue;
+      if (read.sentMs + read.patienceMs > nowMs || this.#restartIfRepaired(read)) continue;
       read.sentMs = nowMs;
       read.patienceMs = longerPatienceMs(read.patienceMs);
       for (const node of read.sets.nodes) {
@@ -173,6 +175,21 @@ export class ReadCoordinator {
         if (isOpen && isReachable(node)) this.#ask(node, read);
       }
     }
+  }
+
+  /**
+   * If this node has received a large record of the key since the read began, the read begins again with that record. The replicas then answer
+   * with a word instead of the record, and the read counts toward `HELD_BYTES_MAX` with its true size.
+   */
+  #restartIfRepaired(read: PendingRead): boolean {
+    const { level, observer, own, place, sets, startedMs } = read;
+    if (observer === undefined || read.writeWaitMs !== undefined) return false;
+    const grownBytes = (this.#context.store.durable(place)?.length ?? 0) - (own?.length ?? 0);
+    if (grownBytes < REPAIRED_BYTES_MIN) return false;
+    this.#pending.delete(read.id);
+    this.#detach(read);
+    this.#waiting.push({ place, sets, level, observer, startedMs });
+    return true;
   }
 
   /** See `WriteCoordinator`. */

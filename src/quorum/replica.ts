@@ -17,11 +17,22 @@ import type { KeyRecord, ReplicaMessage } from "./replica-messages.ts";
 
 type Message<Kind extends ReplicaMessage["kind"]> = Extract<ReplicaMessage, { readonly kind: Kind }>;
 
+/**
+ * A coordinator cannot know the size of a record that it lacks, so it may ask for gigabytes at once. After sending this many bytes of records in
+ * one turn of the event loop, a replica ignores further reads. Their coordinators send them again.
+ */
+const SENT_BYTES_MAX = 32 * 1024 * 1024;
+
 export class Replica {
   readonly #context: QuorumContext;
+  #sentBytes = 0;
 
   constructor(context: QuorumContext) {
     this.#context = context;
+  }
+
+  endTurn(): void {
+    this.#sentBytes = 0;
   }
 
   /** Merges a record. The answer goes out when the result is durable. */
@@ -49,9 +60,10 @@ export class Replica {
 
   read(from: NodeId, message: Message<"read">): void {
     const { send, store } = this.#context;
-    if (this.#refusesVersion(from, message)) return;
+    if (this.#refusesVersion(from, message) || this.#sentBytes >= SENT_BYTES_MAX) return;
     const record = store.durable(message);
     const isSame = (record === undefined ? 0 : hashOfRecord(record)) === message.known;
+    if (!isSame) this.#sentBytes += record?.length ?? 0;
     send(from, { kind: "record", id: message.id, record: isSame ? "same" : record });
   }
 

@@ -110,8 +110,7 @@ describe("three nodes", () => {
       const store = await cluster().connect();
       const keyspace = `for-${name}`;
       await store.createKeyspace(keyspace, { mode: "quorum" });
-      // A node judges the size of a read by its own copy, so all must have one.
-      await (await store.keyspace(keyspace)).put("s", new Uint8Array(8 * MIB), { consistency: "all" });
+      await (await store.keyspace(keyspace)).put("s", new Uint8Array(8 * MIB));
       const nodes = await setUp();
       const { reply, growthBytes } = await costOf(
         nodes,

@@ -59,6 +59,8 @@ export class QuorumCluster {
   latencyMsMax = 5;
   /** How many frames the nodes have sent each other. */
   frames = 0;
+  /** The size of those frames. */
+  sentBytes = 0;
   /** Nodes that hold no replica of the shard, whatever the others believe. */
   readonly withoutReplica = new Set<NodeId>();
   /** Nodes that get no messages, though their connections are open. */
@@ -193,6 +195,7 @@ export class QuorumCluster {
   #deliver(from: NodeId, to: NodeId, body: Uint8Array): void {
     assert(body.length < PEER_FRAME_BYTES_MAX, `${from} sends a frame of ${body.length} bytes`);
     this.frames++;
+    this.sentBytes += body.length;
     if (this.#random.below(100) < this.lossPercent || this.paused.has(to)) return;
     this.clock.timer(1 + this.#random.below(this.latencyMsMax), () => {
       if (this.#isConnected(from, to)) this.members.get(to)!.host.received(from, body);
