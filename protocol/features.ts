@@ -7,7 +7,9 @@
  *
  * `docs/adding-a-feature.md` says how to add a feature.
  */
+
 import { version } from "../package.json";
+import { FatalError } from "../src/lib/fatal-error.ts";
 
 /** The levels in ascending order: the first version that supports each, and the features that it allows. */
 export const LEVELS = [
@@ -116,7 +118,7 @@ export function featureLevel(number: number): FeatureLevel {
 }
 
 /** Stored data or the cluster needs a newer version than this one. The node must stop, and change nothing. */
-export class NewerVersionError extends Error {
+export class NewerVersionError extends FatalError {
   override readonly name = "NewerVersionError";
 }
 

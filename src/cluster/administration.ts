@@ -23,6 +23,7 @@ import type { RequestTo } from "../../protocol/request-kinds.ts";
 import { RESTORING } from "../../protocol/restore-messages.ts";
 import type { Clock, Log } from "../env/env.ts";
 import { parseAddress } from "../lib/address.ts";
+import { failureResponse } from "../net/request-failure.ts";
 import {
   isDesired,
   isFulfilled,
@@ -31,7 +32,6 @@ import {
   shardsOf,
 } from "../placement/replica-requests.ts";
 import type { QuorumService } from "../quorum/quorum-service.ts";
-import { failureResponse } from "../server/request-failure.ts";
 import type { ReplicaHost } from "../shard/replica-host.ts";
 import { tokenOf } from "./access/access-control.ts";
 import type { Administrators } from "./access/administrators.ts";

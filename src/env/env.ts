@@ -3,6 +3,7 @@
  * and the benchmarks build the real ones. Tests supply simulated ones, so the code that ships runs under a
  * virtual clock, on a lossy network and on disks that lose unsynced writes.
  */
+import { FatalError } from "../lib/fatal-error.ts";
 import type { Random } from "../lib/prng.ts";
 
 export type { Random };
@@ -67,7 +68,7 @@ export interface Timer {
 }
 
 /** A file system call failed. `code` is the errno name: `ENOSPC`, `EIO`, `ENOENT`, `EEXIST`, ... */
-export class FileError extends Error {
+export class FileError extends FatalError {
   override readonly name = "FileError";
   readonly code: string;
   constructor(code: string, message: string, options?: ErrorOptions) {

@@ -1,8 +1,10 @@
+import { FatalError } from "./fatal-error.ts";
+
 /**
  * A broken invariant. The process can't trust its state any more and must stop, so never catch this to
  * continue.
  */
-export class AssertionError extends Error {
+export class AssertionError extends FatalError {
   override readonly name = "AssertionError";
 }
 

@@ -2,7 +2,7 @@ import { featuresAt } from "../../protocol/features.ts";
 import type { RequestHandler } from "../../protocol/request-handler.ts";
 import { ListenError, type Listener } from "../env/env.ts";
 import { parseAddress } from "../lib/address.ts";
-import { DEFAULT_SERVER_LIMITS } from "../server/limits.ts";
+import { DEFAULT_SERVER_LIMITS } from "../net/limits.ts";
 import { addressOf, type HttpConfig } from "../settings/config.ts";
 import { StartError } from "../settings/start-error.ts";
 import { httpOriginOf } from "./http-origin.ts";

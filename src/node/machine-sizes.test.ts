@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { DEFAULT_SERVER_LIMITS } from "../server/limits.ts";
+import { DEFAULT_SERVER_LIMITS } from "../net/limits.ts";
 import { LSM_DEFAULTS, lsmOptions } from "../storage/lsm-options.ts";
 import { faultOfMachine, machineSizes, OPEN_FILES_MIN } from "./machine-sizes.ts";
 

@@ -5,7 +5,7 @@
  * Bun ends the process when it needs a file descriptor for itself and there is none. So the node never uses them all.
  */
 import type { MachineLimits } from "../env/env.ts";
-import { DEFAULT_SERVER_LIMITS, type ServerLimits } from "../server/limits.ts";
+import { DEFAULT_SERVER_LIMITS, type ServerLimits } from "../net/limits.ts";
 import { DEFAULT_LIMITS, type WaitingLimits } from "../settings/config.ts";
 import { DEFAULT_LOG_STORE_OPTIONS, type LogStoreOptions } from "../shard/log/log-store.ts";
 import { type LsmOptions, sizesFor } from "../storage/lsm-options.ts";

@@ -1,6 +1,6 @@
 import type { Program } from "../../protocol/features.ts";
+import type { ServerLimits } from "../net/limits.ts";
 import type { RepairSettings } from "../quorum/repair.ts";
-import type { ServerLimits } from "../server/limits.ts";
 import type { ReplicationLimits, WaitingLimits } from "../settings/config.ts";
 import type { FeedSizes } from "../shard/feed/feed-sizes.ts";
 import type { LogStoreOptions } from "../shard/log/log-store.ts";

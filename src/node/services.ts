@@ -13,8 +13,8 @@ import { waitingText } from "../cluster/waiting.ts";
 import { type WorkLimits, WorkMeter } from "../data/work-meter.ts";
 import type { Env } from "../env/env.ts";
 import { isLoopback, parseAddress } from "../lib/address.ts";
+import { DEFAULT_SERVER_LIMITS } from "../net/limits.ts";
 import { createPeers, type Peers } from "../peers/peers.ts";
-import { DEFAULT_SERVER_LIMITS } from "../server/limits.ts";
 import { NAMED_COMMANDS } from "../server/redis/commands/command-table.ts";
 import { createServer, type Server } from "../server/server.ts";
 import {

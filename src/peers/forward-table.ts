@@ -2,7 +2,7 @@ import type { NodeId } from "../../protocol/ids.ts";
 import type { ClientRequest, ClientResponse } from "../../protocol/messages.ts";
 import type { ReplySink } from "../../protocol/request-handler.ts";
 import { changesCluster, isWrite } from "../../protocol/request-kinds.ts";
-import type { ServerLimits } from "../server/limits.ts";
+import type { ServerLimits } from "../net/limits.ts";
 
 interface Forwarded {
   readonly sink: ReplySink;

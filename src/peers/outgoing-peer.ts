@@ -34,7 +34,7 @@ import { decodeResponse, encodeResponse, RESPONSE_TYPES } from "../../protocol/r
 import type { Connection, ConnectionHandler, Timer } from "../env/env.ts";
 import { formatAddress } from "../lib/address.ts";
 import { concatBytes } from "../lib/bytes.ts";
-import type { Flushable, FlushQueue } from "../server/flush-queue.ts";
+import type { Flushable, FlushQueue } from "../net/flush-queue.ts";
 import { ForwardTable } from "./forward-table.ts";
 import { LONG_BYTES, LongMessages, type MessageStream } from "./long-messages.ts";
 import { MessageDates } from "./message-dates.ts";

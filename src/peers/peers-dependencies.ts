@@ -7,7 +7,7 @@ import type { PeerHello } from "../../protocol/peer-messages.ts";
 import type { PeerListener } from "../../protocol/peer-network.ts";
 import type { RequestHandler } from "../../protocol/request-handler.ts";
 import type { Env } from "../env/env.ts";
-import type { ServerLimits } from "../server/limits.ts";
+import type { ServerLimits } from "../net/limits.ts";
 
 export interface PeersDependencies {
   readonly env: Pick<Env, "clock" | "random" | "transport" | "log">;

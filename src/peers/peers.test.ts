@@ -35,7 +35,7 @@ import type { Listener } from "../env/env.ts";
 import { CertificateFiles, type TlsSource } from "../env/system-certificates.ts";
 import { utf8 } from "../lib/bytes.ts";
 import { seededRandom } from "../lib/prng.ts";
-import { DEFAULT_SERVER_LIMITS, type ServerLimits } from "../server/limits.ts";
+import { DEFAULT_SERVER_LIMITS, type ServerLimits } from "../net/limits.ts";
 import { createServer, type Server } from "../server/server.ts";
 import { isProof, proofOf } from "./peer-proof.ts";
 import { createPeers, type Peers } from "./peers.ts";

@@ -14,10 +14,9 @@ import type { GossipNetwork, PeerNetwork } from "../../protocol/peer-network.ts"
 import type { ReplySink } from "../../protocol/request-handler.ts";
 import type { Connection, Timer } from "../env/env.ts";
 import { assert } from "../lib/assert.ts";
-import { FlushQueue } from "../server/flush-queue.ts";
-import { assertServerLimits } from "../server/limits.ts";
-import type { PeerAcceptor } from "../server/server.ts";
-import type { ServerConnection } from "../server/server-connection.ts";
+import { FlushQueue } from "../net/flush-queue.ts";
+import { assertServerLimits } from "../net/limits.ts";
+import type { PeerAcceptor, ServerConnection } from "../net/server-connection.ts";
 import { Duplicates } from "./duplicates.ts";
 import { IncomingPeer } from "./incoming-peer.ts";
 import { OutgoingPeer, type OutgoingStatus } from "./outgoing-peer.ts";

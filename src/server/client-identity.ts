@@ -1,8 +1,8 @@
 import type { Caller } from "../../protocol/caller.ts";
 import { ProtocolError } from "../../protocol/errors.ts";
 import type { Clock, Connection } from "../env/env.ts";
-import type { Access, Login } from "./access.ts";
-import type { ServerLimits } from "./limits.ts";
+import type { Access, Login } from "../net/access.ts";
+import type { ServerLimits } from "../net/limits.ts";
 
 /**
  * The user for which a client connection acts. Until there is one, the connection gets little: few bytes, little time and few attempts.

@@ -13,11 +13,13 @@ import type { CommandRunner } from "../data/command-runner.ts";
 import type { WorkMeter } from "../data/work-meter.ts";
 import type { Connection, ConnectionHandler, Env, Listener, Timer } from "../env/env.ts";
 import { utf8 } from "../lib/bytes.ts";
-import type { Access } from "./access.ts";
-import { type ClientConnectionParts, serveClient } from "./client-connection.ts";
-import { FlushQueue } from "./flush-queue.ts";
-import { Handshake, type ProtocolAcceptor } from "./handshake.ts";
-import { assertServerLimits, type ServerLimits } from "./limits.ts";
+import type { Access } from "../net/access.ts";
+import { FlushQueue } from "../net/flush-queue.ts";
+import { Handshake, type ProtocolAcceptor } from "../net/handshake.ts";
+import { assertServerLimits, type ServerLimits } from "../net/limits.ts";
+import type { ClientProtocol, PeerAcceptor, ServerConnection } from "../net/server-connection.ts";
+import { type ClientConnectionParts, serveClient } from "./binary/client-connection.ts";
+import { TopologyFeed } from "./binary/topology-feed.ts";
 import type { NodeInfo } from "./node-info.ts";
 import { answerClientList } from "./redis/cluster/client-list.ts";
 import type { RedirectMode } from "./redis/cluster/cluster-map.ts";
@@ -29,8 +31,6 @@ import type { EventSource } from "./redis/pubsub/event-source.ts";
 import { RedisServer } from "./redis/redis.ts";
 import type { SentinelOptions } from "./redis/sentinel/sentinel.ts";
 import { receiveInvalidations } from "./redis/tracking/invalidation-sender.ts";
-import type { ClientProtocol, ServerConnection } from "./server-connection.ts";
-import { TopologyFeed } from "./topology-feed.ts";
 
 export interface Server {
   /** Rejects with a `ListenError`. Called once. */
@@ -75,12 +75,6 @@ export interface ServerParts {
   readonly requiresTls?: () => boolean;
   /** Limits the commands that connections execute themselves, and sends the node's heartbeats from within them. */
   readonly work: WorkMeter;
-}
-
-/** Takes over the connections of peers. */
-export interface PeerAcceptor {
-  /** The preamble was accepted and answered. */
-  accept(connection: Connection): ServerConnection;
 }
 
 export function createServer(parts: ServerParts): Server {

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { nodeId } from "../../protocol/ids.ts";
 import { CLIENT_FRAME_BYTES_MAX } from "../../protocol/limits.ts";
 import { REQUEST_BYTES } from "../../protocol/request-memory.ts";
-import { DEFAULT_SERVER_LIMITS } from "../server/limits.ts";
+import { DEFAULT_SERVER_LIMITS } from "../net/limits.ts";
 import { DEFAULT_LIMITS, memberAt } from "./config.ts";
 
 test("an address with an IPv6 host has brackets", () => {

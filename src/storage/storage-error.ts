@@ -1,3 +1,5 @@
+import { FatalError } from "../lib/fatal-error.ts";
+
 /**
  * What kind of failure it was:
  *
@@ -14,7 +16,7 @@
 export type StorageErrorCode = "CORRUPT" | "NEWER" | "READ_ONLY" | "FAILED" | "CLOSED" | "LOCKED" | "INVALID";
 
 /** An expected failure of the storage engine. Callers decide by `code`. */
-export class StorageError extends Error {
+export class StorageError extends FatalError {
   override readonly name = "StorageError";
   readonly code: StorageErrorCode;
   /** Where the damage is, if `code` is `CORRUPT`. */
@@ -23,6 +25,10 @@ export class StorageError extends Error {
     super(message, options);
     this.code = code;
     this.damage = damage;
+  }
+
+  override get stopsNode(): boolean {
+    return this.code !== "INVALID";
   }
 }
 

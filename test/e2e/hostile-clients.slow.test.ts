@@ -12,7 +12,7 @@ import { encodePreamble, parsePreambleReply } from "../../protocol/preamble.ts";
 import { decodeResponse } from "../../protocol/response-codec.ts";
 import { concatBytes, fromUtf8, utf8 } from "../../src/lib/bytes.ts";
 import { type Random, seededRandom } from "../../src/lib/prng.ts";
-import { DEFAULT_SERVER_LIMITS } from "../../src/server/limits.ts";
+import { DEFAULT_SERVER_LIMITS } from "../../src/net/limits.ts";
 import { BackgroundClient } from "../support/background-client.ts";
 import { eventually } from "../support/eventually.ts";
 import { keyOfEachShard } from "../support/keys.ts";

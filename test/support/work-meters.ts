@@ -1,6 +1,6 @@
 import { WorkMeter } from "../../src/data/work-meter.ts";
 import type { Clock } from "../../src/env/env.ts";
-import { DEFAULT_SERVER_LIMITS } from "../../src/server/limits.ts";
+import { DEFAULT_SERVER_LIMITS } from "../../src/net/limits.ts";
 import { DEFAULT_TIMING_OPTIONS } from "../../src/settings/timings.ts";
 import { TurnBudget } from "../../src/shard/turn-budget.ts";
 

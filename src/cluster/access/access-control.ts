@@ -11,10 +11,6 @@ import type { Clock, Connection, Encryption, Log } from "../../env/env.ts";
 import { isLoopback, parseAddress } from "../../lib/address.ts";
 import { shorten } from "../../lib/printable-text.ts";
 import { sha256 } from "../../lib/sha256.ts";
-import { type NamedCommand, Permissions } from "../../security/permissions.ts";
-import { OPERATIONS, refusalOf } from "../../security/request-rules.ts";
-import { DEFAULT_USER_NAME, newUser, type User, withRule } from "../../security/user.ts";
-import { type JoinToken, userNamed } from "../../security/user-facts.ts";
 import {
   type Access,
   type Audit,
@@ -23,7 +19,11 @@ import {
   type Login,
   SERVER,
   UNKNOWN_USERS,
-} from "../../server/access.ts";
+} from "../../net/access.ts";
+import { type NamedCommand, Permissions } from "../../security/permissions.ts";
+import { OPERATIONS, refusalOf } from "../../security/request-rules.ts";
+import { DEFAULT_USER_NAME, newUser, type User, withRule } from "../../security/user.ts";
+import { type JoinToken, userNamed } from "../../security/user-facts.ts";
 import { FailedLogins } from "./failed-logins.ts";
 import { PasswordChecks } from "./password-checks.ts";
 import { RiskyUsers } from "./risky-users.ts";

@@ -7,7 +7,7 @@ import type { AdminRequest, ClientRequest } from "../../../protocol/messages.ts"
 import type { ReplySink } from "../../../protocol/request-handler.ts";
 import { type Clock, FileError, type FileHandle, type FileSystem, type Log } from "../../env/env.ts";
 import { utf8 } from "../../lib/bytes.ts";
-import type { Audit, AuditEvent, AuditedClient } from "../../server/access.ts";
+import type { Audit, AuditEvent, AuditedClient } from "../../net/access.ts";
 import { auditLine, resultOf, userChangeDetails } from "./audit-text.ts";
 
 export const AUDIT_FILE = "audit.log";

@@ -1,9 +1,9 @@
 /** What the audit log says about an event: no passwords, no control characters, and a line of bounded length. */
 import type { ChangeUser, ClientResponse } from "../../../protocol/messages.ts";
 import { escapeControls, shorten } from "../../lib/printable-text.ts";
+import type { AuditEvent } from "../../net/access.ts";
 import { redactRule } from "../../security/rule-text.ts";
 import { newUser, withRule } from "../../security/user.ts";
-import type { AuditEvent } from "../../server/access.ts";
 
 const REDACTED = "(redacted)";
 /** No valid rule or name is longer. */

@@ -3,7 +3,7 @@ import { RowWriter } from "../../../protocol/backup-rows.ts";
 import { errorResponse } from "../../../protocol/errors.ts";
 import type { ClientResponse } from "../../../protocol/messages.ts";
 import type { Clock, Log, Timer } from "../../env/env.ts";
-import { failureResponse } from "../../server/request-failure.ts";
+import { failureResponse } from "../../net/request-failure.ts";
 import type { RowCursor } from "../../shard/snapshot/row-cursor.ts";
 
 export interface BackupStreamsDependencies {

@@ -6,7 +6,7 @@ import { Client } from "../../client/cluster-client.ts";
 import { FlotillaError } from "../../client/errors.ts";
 import type { Env, Transport } from "../../env/env.ts";
 import { formatAddress, parseAddress } from "../../lib/address.ts";
-import { ONLY_TLS } from "../../server/handshake.ts";
+import { ONLY_TLS } from "../../net/handshake.ts";
 import { StartError } from "../../settings/start-error.ts";
 import { JOINING_USER } from "../access/access-control.ts";
 import type { NodeFact } from "../system/cluster-metadata.ts";

@@ -39,6 +39,6 @@ export interface RunnerDependencies extends WaitersDependencies {
   receiversOf(message: PublishedMessage): number;
   /** The text of INFO. */
   info(sections: Arguments): string;
-  /** Logs an unexpected exception, or throws it again if the node must stop. */
+  /** The response to an exception. Logs an unexpected one, or throws it again if the node must stop. */
   failureResponse(error: unknown): ErrorResponse;
 }

@@ -16,7 +16,7 @@ import { pipelineOf } from "../../../protocol/local-pipeline.ts";
 import type { Call, ErrorResponse, Query } from "../../../protocol/messages.ts";
 import { RespWriter } from "../../../protocol/resp.ts";
 import type { CommandRunner } from "../../data/command-runner.ts";
-import { DataError, TransactionAborted } from "../../data/errors.ts";
+import { TransactionAborted } from "../../data/errors.ts";
 import type { Transaction } from "../../data/transaction.ts";
 import type { WorkMeter } from "../../data/work-meter.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
@@ -114,7 +114,7 @@ export class RedisRunner implements CommandRunner {
         if (mayLeave && execution.isRead && isLongRead) break;
         transaction.reserve(this.#reply.length + (execution.scriptKeys?.bytes ?? 0));
       } catch (error) {
-        const response = this.#responseTo(error);
+        const response = this.#node.failureResponse(error);
         if (!request.isPipeline) return response;
         execution.paused = undefined;
         execution.rollBack();
@@ -205,10 +205,5 @@ export class RedisRunner implements CommandRunner {
       scripts.push(script);
     }
     return scripts;
-  }
-
-  #responseTo(error: unknown): ErrorResponse {
-    if (error instanceof TransactionAborted || error instanceof DataError) return error.response;
-    return this.#node.failureResponse(error);
   }
 }

@@ -3,10 +3,10 @@ import type { NodeId } from "../../../protocol/ids.ts";
 import type { ClientRequest } from "../../../protocol/messages.ts";
 import type { ReplySink, RequestHandler } from "../../../protocol/request-handler.ts";
 import type { Clock, Connection, Log } from "../../env/env.ts";
-import type { Access } from "../access.ts";
-import type { ServerLimits } from "../limits.ts";
+import type { Access } from "../../net/access.ts";
+import type { ServerLimits } from "../../net/limits.ts";
+import type { ServerConnection } from "../../net/server-connection.ts";
 import type { RedisPreset } from "../redis/connection/redis-preset.ts";
-import type { ServerConnection } from "../server-connection.ts";
 
 /** What the HTTP API needs from its node. */
 export interface HttpDependencies {

@@ -4,8 +4,8 @@
  */
 import type { Caller } from "../../../protocol/caller.ts";
 import type { Connection } from "../../env/env.ts";
-import { failureResponse } from "../request-failure.ts";
-import type { ClientProtocol } from "../server-connection.ts";
+import { failureResponse } from "../../net/request-failure.ts";
+import type { ClientProtocol } from "../../net/server-connection.ts";
 import { Bodies } from "./bodies.ts";
 import { HttpConnection, type HttpSession } from "./connection/connection.ts";
 import type { HttpRequest } from "./connection/request.ts";

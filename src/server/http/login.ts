@@ -1,8 +1,8 @@
 import type { Connection } from "../../env/env.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
+import { type Access, UNKNOWN_USERS } from "../../net/access.ts";
 import type { Permissions } from "../../security/permissions.ts";
 import { DEFAULT_USER_NAME } from "../../security/user.ts";
-import { type Access, UNKNOWN_USERS } from "../access.ts";
 import { Problem } from "./problem.ts";
 
 interface VerifiedLogin {

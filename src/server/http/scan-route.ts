@@ -6,7 +6,7 @@ import { SCAN_ENTRIES_MAX } from "../../../protocol/limits.ts";
 import type { KeyValue } from "../../../protocol/messages.ts";
 import { compareBytes, concatBytes, prefixEnd } from "../../lib/bytes.ts";
 import { bytesAsJson } from "../../lib/json-bytes.ts";
-import { failureResponse } from "../request-failure.ts";
+import { failureResponse } from "../../net/request-failure.ts";
 import type { Part } from "./bodies.ts";
 import type { HttpResponse } from "./connection/response.ts";
 import type { Exchange } from "./exchange.ts";

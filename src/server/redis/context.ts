@@ -8,6 +8,8 @@ import type { ReplySink, RequestHandler } from "../../../protocol/request-handle
 import type { RespWriter } from "../../../protocol/resp.ts";
 import type { Work } from "../../data/work-meter.ts";
 import type { Clock, Random } from "../../env/env.ts";
+import type { Access } from "../../net/access.ts";
+import type { ServerLimits } from "../../net/limits.ts";
 import type { Arguments } from "../../redis/arguments.ts";
 import type { Command } from "../../redis/command.ts";
 import type { Script } from "../../redis/lua/script.ts";
@@ -15,9 +17,7 @@ import type { ScriptCache } from "../../redis/lua/script-cache.ts";
 import type { ListItems } from "../../redis/reply.ts";
 import type { Shape } from "../../redis/reply-shapes.ts";
 import type { ScanCursors } from "../../redis/scan/scan-cursors.ts";
-import type { Access } from "../access.ts";
 import type { ClientIdentity } from "../client-identity.ts";
-import type { ServerLimits } from "../limits.ts";
 import type { NodeInfo } from "../node-info.ts";
 import type { BlockedClients } from "./blocking/blocked-clients.ts";
 import type { ClusterMap, RedirectMode } from "./cluster/cluster-map.ts";

@@ -16,7 +16,7 @@ import type { Mutation } from "../../../protocol/mutations.ts";
 import type { ReplySink } from "../../../protocol/request-handler.ts";
 import { formatRange } from "../../../protocol/shard-range.ts";
 import type { Clock, Log } from "../../env/env.ts";
-import { failureResponse } from "../../server/request-failure.ts";
+import { failureResponse } from "../../net/request-failure.ts";
 import type { LogStore } from "../log/log-store.ts";
 import type { Replica } from "../replica.ts";
 import type { FeedSizes } from "./feed-sizes.ts";

@@ -1,5 +1,7 @@
+import { FatalError } from "../../lib/fatal-error.ts";
+
 /** The Raft log holds bytes that this node cannot have written. The log is never repaired automatically. */
-export class LogDamageError extends Error {
+export class LogDamageError extends FatalError {
   override readonly name = "LogDamageError";
 }
 
@@ -7,7 +9,7 @@ export class LogDamageError extends Error {
  * The log could not be made durable. The operating system may have marked the unwritten pages as clean, so a second
  * sync could succeed and prove nothing: the node must stop.
  */
-export class LogSyncError extends Error {
+export class LogSyncError extends FatalError {
   override readonly name = "LogSyncError";
 }
 

@@ -7,7 +7,7 @@ import { hasShard } from "../../../protocol/shard-range.ts";
 import { storedBytesOf, typeOf } from "../../data/collection-header.ts";
 import type { CommandRunner } from "../../data/command-runner.ts";
 import { deadlineOnWall, hasExpired } from "../../data/deadlines.ts";
-import { DataError, TransactionAborted } from "../../data/errors.ts";
+import { DataError } from "../../data/errors.ts";
 import { executeRead } from "../../data/requests.ts";
 import type { FeedSizes } from "../feed/feed-sizes.ts";
 import { startWatch } from "../feed/key-listing.ts";
@@ -119,13 +119,8 @@ export class GroupReader {
   #runCommands(home: ShardId, request: Query, ageMs: number, time: Readonly<ReadTime>): ClientResponse {
     const { runner, layout, budget } = this.#deps;
     this.#transaction.begin(home, request.keyspace, time, layout, Number.POSITIVE_INFINITY);
-    try {
-      const reply = budget.run(runner, request, this.#transaction);
-      return reply instanceof Uint8Array ? { kind: "value", value: reply, ageMs } : reply;
-    } catch (error) {
-      if (error instanceof DataError || error instanceof TransactionAborted) return error.response;
-      throw error;
-    }
+    const reply = budget.run(runner, request, this.#transaction);
+    return reply instanceof Uint8Array ? { kind: "value", value: reply, ageMs } : reply;
   }
 
   #explain(shard: ShardId, { key, keyspace }: Explain, time: Readonly<ReadTime>): ClientResponse {

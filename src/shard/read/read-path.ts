@@ -15,9 +15,9 @@ import {
   type HeartbeatReply,
 } from "../../../protocol/peer-messages.ts";
 import type { ReplySink } from "../../../protocol/request-handler.ts";
+import { failureResponse } from "../../net/request-failure.ts";
 import { reachedByMajority } from "../../raft/quorum.ts";
 import type { Output, RaftCore } from "../../raft/types.ts";
-import { failureResponse } from "../../server/request-failure.ts";
 import type { AppliedState } from "../applied-state.ts";
 import type { ReplicaDependencies } from "../replica-dependencies.ts";
 import { notLeader, type WriteQueue } from "../write/write-queue.ts";

@@ -27,11 +27,11 @@ import type { Mutation } from "../../../protocol/mutations.ts";
 import { featureOf } from "../../../protocol/request-kinds.ts";
 import { RESTORING } from "../../../protocol/restore-messages.ts";
 import type { CommandRunner } from "../../data/command-runner.ts";
-import { DataError, TransactionAborted, transactionTooLarge } from "../../data/errors.ts";
+import { transactionTooLarge } from "../../data/errors.ts";
 import { type DataWrite, executeWrite } from "../../data/requests.ts";
 import { copiedValue, TRUE } from "../../data/responses.ts";
 import type { Log } from "../../env/env.ts";
-import { failureResponse } from "../../server/request-failure.ts";
+import { failureResponse } from "../../net/request-failure.ts";
 import type { KeyLayout } from "../group-scope.ts";
 import type { CommandBatch } from "../state/command-batch.ts";
 import type { DueKeys } from "../state/expiry-index.ts";
@@ -160,7 +160,8 @@ export class Executor {
       else if (entry.format === "effects") response = this.#execute(request, stamp, batch);
       else response = this.#executeLegacy(request, stamp, batch, entry.format);
     } catch (error) {
-      response = this.#abort(error);
+      transaction.abort();
+      response = failureResponse(error, this.#deps.log);
       if (entry.format === "effects") this.#log(stamp, response, batch);
     }
     const bytes =
@@ -325,12 +326,5 @@ export class Executor {
     const reply = this.#deps.budget.run(this.#deps.runner, request, this.#transaction);
     if (!(reply instanceof Uint8Array)) this.#transaction.abort();
     return reply;
-  }
-
-  #abort(error: unknown): ErrorResponse {
-    this.#transaction.abort();
-    return error instanceof DataError || error instanceof TransactionAborted
-      ? error.response
-      : failureResponse(error, this.#deps.log);
   }
 }

@@ -10,7 +10,7 @@ import { type GroupId, groupId, type ShardId, shardId, shardOfGroup } from "../.
 import type { GroupLogStatus } from "../../../protocol/messages.ts";
 import { utf8 } from "../../../src/lib/bytes.ts";
 import type { Random } from "../../../src/lib/prng.ts";
-import { DEFAULT_SERVER_LIMITS } from "../../../src/server/limits.ts";
+import { DEFAULT_SERVER_LIMITS } from "../../../src/net/limits.ts";
 import { DEFAULT_TIMINGS } from "../../../src/settings/timings.ts";
 import type { VirtualClock } from "../../support/virtual-clock.ts";
 import { shardOf } from "../clients/keys.ts";

@@ -21,12 +21,12 @@ import type {
 import type { Log } from "../../../src/env/env.ts";
 import { assert } from "../../../src/lib/assert.ts";
 import type { Random } from "../../../src/lib/prng.ts";
+import { failureResponse } from "../../../src/net/request-failure.ts";
 import { ReplicaSets } from "../../../src/quorum/core/replica-sets.ts";
 import { type Actor, actor } from "../../../src/quorum/core/version.ts";
 import { recordsOfShard } from "../../../src/quorum/keys.ts";
 import { QuorumHost } from "../../../src/quorum/quorum-host.ts";
 import { DEFAULT_REPAIR, type RepairSettings } from "../../../src/quorum/repair.ts";
-import { failureResponse } from "../../../src/server/request-failure.ts";
 import { MemoryEngine } from "../storage/memory-engine.ts";
 import { VirtualClock } from "../virtual-clock.ts";
 

@@ -1,6 +1,6 @@
+import type { Access, Audit } from "../../../src/net/access.ts";
 import { Permissions } from "../../../src/security/permissions.ts";
 import { DEFAULT_USER } from "../../../src/security/user.ts";
-import type { Access, Audit } from "../../../src/server/access.ts";
 
 const NO_AUDIT: Audit = { watch: (_request, _client, sink) => sink, record: () => {} };
 

@@ -1,5 +1,5 @@
 import { afterEach } from "bun:test";
-import type { ServerLimits } from "../../../src/server/limits.ts";
+import type { ServerLimits } from "../../../src/net/limits.ts";
 import { type MemoryNode, type MemoryNodeOptions, startMemoryNodes } from "./memory-node.ts";
 
 type StartServer = (limits?: Partial<ServerLimits>, options?: MemoryNodeOptions) => Promise<MemoryNode>;

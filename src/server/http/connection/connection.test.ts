@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { setImmediate } from "node:timers/promises";
 import { systemClock } from "../../../env/system-clock.ts";
 import { utf8 } from "../../../lib/bytes.ts";
-import { DEFAULT_SERVER_LIMITS } from "../../limits.ts";
+import { DEFAULT_SERVER_LIMITS } from "../../../net/limits.ts";
 import { HttpConnection, type HttpSession } from "./connection.ts";
 
 const SESSION: HttpSession = {

@@ -4,8 +4,8 @@
  */
 import type { Clock, Connection } from "../../../env/env.ts";
 import { concatBytes, utf8 } from "../../../lib/bytes.ts";
-import type { ServerLimits } from "../../limits.ts";
-import type { ServerConnection } from "../../server-connection.ts";
+import type { ServerLimits } from "../../../net/limits.ts";
+import type { ServerConnection } from "../../../net/server-connection.ts";
 import { type Problem, problemResponse } from "../problem.ts";
 import type { HttpRequest } from "./request.ts";
 import { RequestParser } from "./request-parser.ts";

@@ -3,6 +3,7 @@ import type { ClientResponse } from "../../../../protocol/messages.ts";
 import type { ReplySink } from "../../../../protocol/request-handler.ts";
 import type { RespWriter } from "../../../../protocol/resp.ts";
 import { fromUtf8 } from "../../../lib/bytes.ts";
+import type { LoggedDenial } from "../../../net/access.ts";
 import { authorize, permissionError } from "../../../redis/admission.ts";
 import { type Arguments, hasArity, optionName, parseCount } from "../../../redis/arguments.ts";
 import { CATEGORIES, type Command, commandIn } from "../../../redis/command.ts";
@@ -12,7 +13,6 @@ import type { NamedCommand } from "../../../security/permissions.ts";
 import { OPERATIONS } from "../../../security/request-rules.ts";
 import { decodeRule } from "../../../security/rule-text.ts";
 import { fingerprintOf, flagsOf, keyRulesOf, lineOf } from "../../../security/user-text.ts";
-import type { LoggedDenial } from "../../access.ts";
 import type { CommandContext } from "../context.ts";
 import type { CommandRow } from "./server-command.ts";
 

@@ -1,7 +1,7 @@
 /** What the parts of a connection need beyond what its commands may use. */
 
 import type { Log } from "../../../env/env.ts";
-import type { BufferedConnection } from "../../buffered-connection.ts";
+import type { BufferedConnection } from "../../../net/buffered-connection.ts";
 import type { ClientIdentity } from "../../client-identity.ts";
 import type { ConnectedClient, ServerContext } from "../context.ts";
 import type { CommandGuard } from "./command-guard.ts";

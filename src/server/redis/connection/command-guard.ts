@@ -2,7 +2,7 @@ import type { ClientResponse } from "../../../../protocol/messages.ts";
 import type { ReplySink, RequestHandler } from "../../../../protocol/request-handler.ts";
 import type { WorkMeter } from "../../../data/work-meter.ts";
 import type { Clock, Env } from "../../../env/env.ts";
-import { failureResponse } from "../../request-failure.ts";
+import { failureResponse } from "../../../net/request-failure.ts";
 
 /** A command in flight on a connection. */
 interface Execution {

@@ -4,11 +4,11 @@ import type { ClientRequest, ClientResponse, ReadRequest } from "../../../../pro
 import type { ReplySink } from "../../../../protocol/request-handler.ts";
 import { withoutSiblings } from "../../../../protocol/siblings.ts";
 import { shardOfSlot, slotOf } from "../../../../protocol/slots.ts";
+import { failureResponse } from "../../../net/request-failure.ts";
 import { errorText } from "../../../redis/errors.ts";
 import { NO_KEY } from "../../../redis/key-specs.ts";
 import type { Script } from "../../../redis/lua/script.ts";
 import { SHAPE, writeResponse } from "../../../redis/reply-shapes.ts";
-import { failureResponse } from "../../request-failure.ts";
 import { BlockedCommand } from "../blocking/blocked-command.ts";
 import { publishToAll } from "../cluster/other-nodes.ts";
 import { findCommand } from "../commands/command-table.ts";

@@ -5,7 +5,7 @@
 import type { Get } from "../../../../protocol/messages.ts";
 import type { RespReader, RespWriter } from "../../../../protocol/resp.ts";
 import { utf8 } from "../../../lib/bytes.ts";
-import type { BufferedConnection } from "../../buffered-connection.ts";
+import type { BufferedConnection } from "../../../net/buffered-connection.ts";
 import { findCommand } from "../commands/command-table.ts";
 import type { ConnectedClient, ServerContext } from "../context.ts";
 

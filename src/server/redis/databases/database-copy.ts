@@ -8,6 +8,7 @@ import {
   NO_SESSION,
 } from "../../../../protocol/messages.ts";
 import { equalBytes, fromUtf8, utf8 } from "../../../lib/bytes.ts";
+import { SERVER } from "../../../net/access.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
 import type { CopyOptions } from "../../../redis/commands/copies.ts";
 import { COPY, copyOptionsOf } from "../../../redis/commands/copies.ts";
@@ -17,7 +18,6 @@ import { CommandError, errorText, notSupported, SAME_OBJECTS } from "../../../re
 import { decodePayload } from "../../../redis/rdb/dump-payload.ts";
 import { RDB_TYPE, type RdbValue } from "../../../redis/rdb/value.ts";
 import { SHAPE } from "../../../redis/reply-shapes.ts";
-import { SERVER } from "../../access.ts";
 import { callLeader } from "../commands/dispatch.ts";
 import { defineServerCommand } from "../commands/server-command.ts";
 import type { CommandContext } from "../context.ts";

@@ -1,8 +1,8 @@
 /** Keyspace rules, where the router's check of each request does not apply or comes too late. */
 import { DEFAULT_KEYSPACE } from "../../../../protocol/ids.ts";
 import type { Keyspace } from "../../../../protocol/messages.ts";
+import type { Access, AuditedClient } from "../../../net/access.ts";
 import { refusalOfKeyspace } from "../../../security/request-rules.ts";
-import type { Access, AuditedClient } from "../../access.ts";
 
 export function mayUseKeyspace(access: Access, user: string | undefined, name: string): boolean {
   return access.isOpen || (user !== undefined && access.permissionsOf(user).mayUseKeyspace(name));

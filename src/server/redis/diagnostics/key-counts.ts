@@ -5,7 +5,7 @@ import { SCAN_ENTRIES_MAX } from "../../../../protocol/limits.ts";
 import type { ClientRequest, ClientResponse, Keyspace, Scan } from "../../../../protocol/messages.ts";
 import type { RequestHandler } from "../../../../protocol/request-handler.ts";
 import type { Clock, Log } from "../../../env/env.ts";
-import { type Access, SERVER } from "../../access.ts";
+import { type Access, SERVER } from "../../../net/access.ts";
 import type { ClusterMap, RedirectMode } from "../cluster/cluster-map.ts";
 import { isDatabase, shardOfDatabase } from "../databases/databases.ts";
 

@@ -7,11 +7,11 @@ import { CpuLimitExceeded, type Work, type WorkMeter } from "../../../data/work-
 import { fromUtf8, utf8 } from "../../../lib/bytes.ts";
 import { escapeByte } from "../../../lib/escape-byte.ts";
 import { globMatches } from "../../../lib/glob.ts";
+import type { Access } from "../../../net/access.ts";
 import { type Arguments, optionName } from "../../../redis/arguments.ts";
 import type { Command } from "../../../redis/command.ts";
 import { keysIn } from "../../../redis/command.ts";
 import { withoutSecrets } from "../../../redis/without-secrets.ts";
-import type { Access } from "../../access.ts";
 import type { RedirectMode } from "../cluster/cluster-map.ts";
 import { FeedReader, type FeedServer, OtherFeeds } from "../cluster/node-feeds.ts";
 import type { Subscriber } from "../pubsub/subscriptions.ts";

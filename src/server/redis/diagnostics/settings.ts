@@ -4,7 +4,7 @@
  */
 import { VALUE_BYTES_MAX } from "../../../../protocol/limits.ts";
 import type { Log } from "../../../env/env.ts";
-import type { ServerLimits } from "../../limits.ts";
+import type { ServerLimits } from "../../../net/limits.ts";
 import type { RedirectMode } from "../cluster/cluster-map.ts";
 import { DATABASES } from "../databases/databases.ts";
 import { ALIASES, type Form, IGNORED_SETTINGS, YES_NO } from "./ignored-settings.ts";

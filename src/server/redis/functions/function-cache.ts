@@ -9,11 +9,11 @@ import {
 } from "../../../../protocol/function-libraries.ts";
 import type { ClientResponse } from "../../../../protocol/messages.ts";
 import { fromUtf8 } from "../../../lib/bytes.ts";
+import { SERVER } from "../../../net/access.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
 import type { Command } from "../../../redis/command.ts";
 import { errorText } from "../../../redis/errors.ts";
 import { type Script, scriptOf } from "../../../redis/lua/script.ts";
-import { SERVER } from "../../access.ts";
 import { askSystemGroup, type SystemClient, validateFeature } from "./system-client.ts";
 
 /** This node's copy of the function libraries. It is valid during a lease from the leader of the system group. */

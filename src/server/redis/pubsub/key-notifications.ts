@@ -3,7 +3,7 @@ import { DEFAULT_KEYSPACE } from "../../../../protocol/ids.ts";
 import { FLUSH_EVENT } from "../../../data/key-events.ts";
 import { NO_EVENT } from "../../../data/transaction.ts";
 import { concatBytes, nameOfBytes, utf8 } from "../../../lib/bytes.ts";
-import type { Access } from "../../access.ts";
+import type { Access } from "../../../net/access.ts";
 import type { RedirectMode } from "../cluster/cluster-map.ts";
 import { mayUseKeyspace } from "../databases/keyspace-access.ts";
 import type { Settings } from "../diagnostics/settings.ts";

@@ -2,9 +2,9 @@
 import type { Keyspace } from "../../../../protocol/messages.ts";
 import type { RequestHandler } from "../../../../protocol/request-handler.ts";
 import type { Clock } from "../../../env/env.ts";
+import type { Access } from "../../../net/access.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
 import type { Command } from "../../../redis/command.ts";
-import type { Access } from "../../access.ts";
 import type { ClusterMap } from "../cluster/cluster-map.ts";
 import type { Subscriber } from "../pubsub/subscriptions.ts";
 

@@ -3,7 +3,7 @@
 import { DEFAULT_KEYSPACE } from "../../../../protocol/ids.ts";
 import { FLUSH_EVENT } from "../../../data/key-events.ts";
 import { nameOfBytes } from "../../../lib/bytes.ts";
-import type { Access } from "../../access.ts";
+import type { Access } from "../../../net/access.ts";
 import { mayUseKeyspace } from "../databases/keyspace-access.ts";
 import type { Settings } from "../diagnostics/settings.ts";
 import { KeyFeed, type KeyFeedServer } from "../pubsub/key-feed.ts";

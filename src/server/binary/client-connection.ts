@@ -6,25 +6,30 @@
  * because the beginning of the next frame is unknown.
  */
 
-import { setCaller } from "../../protocol/caller.ts";
-import { type ErrorName, errorResponse, ProtocolError } from "../../protocol/errors.ts";
-import { type Frame, FrameReader } from "../../protocol/frame.ts";
-import { CLIENT_FRAME_BYTES_MAX } from "../../protocol/limits.ts";
-import type { Authenticate, ClientRequest, ClientResponse, ErrorResponse } from "../../protocol/messages.ts";
-import { decodeRequest } from "../../protocol/request-codec.ts";
-import type { ReplySink, RequestHandler, Routing } from "../../protocol/request-handler.ts";
-import { REQUEST_KINDS } from "../../protocol/request-kinds.ts";
-import { encodeResponse } from "../../protocol/response-codec.ts";
-import type { Connection, Env } from "../env/env.ts";
-import { REQUEST_RULES } from "../security/request-rules.ts";
-import { type Access, UNKNOWN_USERS } from "./access.ts";
-import { BufferedConnection, type ConnectionProtocol } from "./buffered-connection.ts";
-import { ClientIdentity } from "./client-identity.ts";
-import { type DeferrableRequest, DeferredReads, isDeferrable } from "./deferred-reads.ts";
-import type { FlushQueue } from "./flush-queue.ts";
-import type { ServerLimits } from "./limits.ts";
-import { failureResponse } from "./request-failure.ts";
-import type { ServerConnection } from "./server-connection.ts";
+import { setCaller } from "../../../protocol/caller.ts";
+import { type ErrorName, errorResponse, ProtocolError } from "../../../protocol/errors.ts";
+import { type Frame, FrameReader } from "../../../protocol/frame.ts";
+import { CLIENT_FRAME_BYTES_MAX } from "../../../protocol/limits.ts";
+import type {
+  Authenticate,
+  ClientRequest,
+  ClientResponse,
+  ErrorResponse,
+} from "../../../protocol/messages.ts";
+import { decodeRequest } from "../../../protocol/request-codec.ts";
+import type { ReplySink, RequestHandler, Routing } from "../../../protocol/request-handler.ts";
+import { REQUEST_KINDS } from "../../../protocol/request-kinds.ts";
+import { encodeResponse } from "../../../protocol/response-codec.ts";
+import type { Connection, Env } from "../../env/env.ts";
+import { type Access, UNKNOWN_USERS } from "../../net/access.ts";
+import { BufferedConnection, type ConnectionProtocol } from "../../net/buffered-connection.ts";
+import type { FlushQueue } from "../../net/flush-queue.ts";
+import type { ServerLimits } from "../../net/limits.ts";
+import { failureResponse } from "../../net/request-failure.ts";
+import type { ServerConnection } from "../../net/server-connection.ts";
+import { REQUEST_RULES } from "../../security/request-rules.ts";
+import { ClientIdentity } from "../client-identity.ts";
+import { type DeferrableRequest, DeferredReads, isDeferrable } from "../deferred-reads.ts";
 import type { TopologyFeed, TopologySubscriber, TopologyUpdate } from "./topology-feed.ts";
 
 /** What a client connection needs from its node. */

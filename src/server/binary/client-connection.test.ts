@@ -1,16 +1,16 @@
 import { expect, test } from "bun:test";
-import { ByteWriter } from "../../protocol/cbor.ts";
-import { beginFrame, endFrame } from "../../protocol/frame.ts";
-import { CLIENT_FRAME_BYTES_MAX } from "../../protocol/limits.ts";
-import { NO_SESSION } from "../../protocol/messages.ts";
-import { encodeRequest } from "../../protocol/request-codec.ts";
-import { written } from "../../test/support/protocol/frames.ts";
-import { BinaryClient } from "../../test/support/server/binary-client.ts";
-import type { HeldRequest } from "../../test/support/server/interceptor.ts";
-import { pushableClock } from "../../test/support/server/pushable-clock.ts";
-import { serverPerTest } from "../../test/support/server/test-server.ts";
-import { waitFor } from "../../test/support/server/wait-for.ts";
-import { fromUtf8, utf8 } from "../lib/bytes.ts";
+import { ByteWriter } from "../../../protocol/cbor.ts";
+import { beginFrame, endFrame } from "../../../protocol/frame.ts";
+import { CLIENT_FRAME_BYTES_MAX } from "../../../protocol/limits.ts";
+import { NO_SESSION } from "../../../protocol/messages.ts";
+import { encodeRequest } from "../../../protocol/request-codec.ts";
+import { written } from "../../../test/support/protocol/frames.ts";
+import { BinaryClient } from "../../../test/support/server/binary-client.ts";
+import type { HeldRequest } from "../../../test/support/server/interceptor.ts";
+import { pushableClock } from "../../../test/support/server/pushable-clock.ts";
+import { serverPerTest } from "../../../test/support/server/test-server.ts";
+import { waitFor } from "../../../test/support/server/wait-for.ts";
+import { fromUtf8, utf8 } from "../../lib/bytes.ts";
 
 const start = serverPerTest();
 
@@ -38,7 +38,7 @@ test("requests are answered under their ids, in the order of their responses", a
 
 test("all replies of a turn of the event loop leave in one write", async () => {
   let sends = 0;
-  const { bunTransport } = await import("../env/bun-transport.ts");
+  const { bunTransport } = await import("../../env/bun-transport.ts");
   const inner = bunTransport();
   const { port } = await start(
     {},
@@ -293,8 +293,8 @@ function lengthField(length: number): Uint8Array {
 }
 
 function delegate(
-  handler: import("../env/env.ts").ConnectionHandler,
-): import("../env/env.ts").ConnectionHandler {
+  handler: import("../../env/env.ts").ConnectionHandler,
+): import("../../env/env.ts").ConnectionHandler {
   return {
     opened: (connection) => handler.opened(connection),
     received: (connection, bytes) => handler.received(connection, bytes),

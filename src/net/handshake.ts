@@ -8,8 +8,8 @@ import {
 } from "../../protocol/preamble.ts";
 import type { Connection, Env, Log } from "../env/env.ts";
 import { concatBytes, utf8 } from "../lib/bytes.ts";
-import { isHttpRequest, WRONG_PORT_RESPONSE } from "./http/wrong-port.ts";
 import type { ServerConnection } from "./server-connection.ts";
+import { isHttpRequest, WRONG_PORT_RESPONSE } from "./wrong-port.ts";
 
 /**
  * Accepts a connection once its protocol is known. Each method returns the object that serves the connection from then on, or

@@ -27,3 +27,9 @@ export interface ClientProtocol {
   /** Tells a client that too many connections are open. */
   refusal(): Uint8Array;
 }
+
+/** Takes over the connections of peers. */
+export interface PeerAcceptor {
+  /** The preamble was accepted and answered. */
+  accept(connection: Connection): ServerConnection;
+}

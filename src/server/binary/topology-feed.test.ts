@@ -1,10 +1,10 @@
 import { expect, test } from "bun:test";
-import { nodeId } from "../../protocol/ids.ts";
-import type { Topology } from "../../protocol/messages.ts";
-import { BinaryClient } from "../../test/support/server/binary-client.ts";
-import { serverPerTest } from "../../test/support/server/test-server.ts";
-import { waitFor } from "../../test/support/server/wait-for.ts";
-import { topologyNode } from "../../test/support/topology-node.ts";
+import { nodeId } from "../../../protocol/ids.ts";
+import type { Topology } from "../../../protocol/messages.ts";
+import { BinaryClient } from "../../../test/support/server/binary-client.ts";
+import { serverPerTest } from "../../../test/support/server/test-server.ts";
+import { waitFor } from "../../../test/support/server/wait-for.ts";
+import { topologyNode } from "../../../test/support/topology-node.ts";
 
 const start = serverPerTest();
 const n1 = nodeId("n1");

@@ -1,5 +1,5 @@
 /** Tells an HTTP client on the main port where the HTTP API is. */
-import { fromUtf8, utf8 } from "../../lib/bytes.ts";
+import { fromUtf8, utf8 } from "../lib/bytes.ts";
 
 /** Only with a header after it: `PUT /a HTTP/1.1` alone is a valid inline command. */
 const REQUEST_HEAD = /^[A-Z]+ \/\S* HTTP\/1\.[01]\r\n[\w-]+:/;
