@@ -6,15 +6,15 @@
 import { Encoder } from "cbor-x/encode";
 import { bench, do_not_optimize, group } from "mitata";
 import { ByteWriter } from "../protocol/cbor.ts";
+import { decodeRequest, encodeRequest } from "../protocol/client/request-codec.ts";
+import { decodeResponse, encodeResponse } from "../protocol/client/response-codec.ts";
 import { type Frame, FrameReader } from "../protocol/frame.ts";
 import { groupId, indexPlus, logIndex, nodeId, term } from "../protocol/ids.ts";
 import { PEER_FRAME_BYTES_MAX } from "../protocol/limits.ts";
 import type { ClientRequest, ClientResponse } from "../protocol/messages.ts";
-import { appendMessage, beginBundle, decodeBundle, endBundle } from "../protocol/peer-codec.ts";
-import type { RaftMessage } from "../protocol/peer-messages.ts";
-import { decodeRequest, encodeRequest } from "../protocol/request-codec.ts";
-import { RespReader } from "../protocol/resp.ts";
-import { decodeResponse, encodeResponse } from "../protocol/response-codec.ts";
+import { appendMessage, beginBundle, decodeBundle, endBundle } from "../protocol/peer/peer-codec.ts";
+import type { RaftMessage } from "../protocol/peer/peer-messages.ts";
+import { RespReader } from "../protocol/resp/resp.ts";
 
 const N1 = nodeId("n1");
 const N2 = nodeId("n2");

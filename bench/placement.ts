@@ -6,9 +6,9 @@
 import { Command, InvalidArgumentError } from "commander";
 import { ByteWriter } from "../protocol/cbor.ts";
 import { encodeObject } from "../protocol/cbor-object.ts";
+import { encodeResponse } from "../protocol/client/response-codec.ts";
 import { type NodeId, nodeId } from "../protocol/ids.ts";
 import { SHARDS_MAX } from "../protocol/limits.ts";
-import { encodeResponse } from "../protocol/response-codec.ts";
 import { preferredLeaders } from "../src/placement/leaders.ts";
 import { placeShards, VIRTUAL_NODES } from "../src/placement/place-shards.ts";
 import { neededMoves, type PlacementView, type PlanNode } from "../src/placement/plan.ts";

@@ -4,7 +4,7 @@
  */
 import { bench, do_not_optimize, group } from "mitata";
 import { indexPlus, type LogIndex, logIndex, type NodeId, nodeId, term } from "../protocol/ids.ts";
-import type { AppendReply, AppendRequest } from "../protocol/peer-messages.ts";
+import type { AppendReply, AppendRequest } from "../protocol/peer/peer-messages.ts";
 import { assert } from "../src/lib/assert.ts";
 import { initialConfiguration } from "../src/raft/configuration.ts";
 import { createRaft } from "../src/raft/raft.ts";

@@ -17,14 +17,17 @@ import {
 import { anyEffects } from "../test/support/protocol/effects.ts";
 import { frameOf, written } from "../test/support/protocol/frames.ts";
 import { anyGossip } from "../test/support/protocol/gossip.ts";
-import { withCaller } from "./caller.ts";
 import { CborReader } from "./cbor.ts";
 import { decodeObject } from "./cbor-object.ts";
+import { withCaller } from "./client/caller.ts";
+import { decodeForwarded, decodeRequest, encodeRequest } from "./client/request-codec.ts";
+import { REQUEST_TYPES } from "./client/request-kinds.ts";
+import { decodeResponse, encodeResponse, RESPONSE_TYPES } from "./client/response-codec.ts";
 import { ProtocolError } from "./errors.ts";
 import { FLAG_CALLER, FLAG_FORWARDED, type Frame, FrameReader } from "./frame.ts";
-import { decodeGossip, encodeGossip } from "./gossip-codec.ts";
 import { nodeId } from "./ids.ts";
-import { decodeLogCommand, encodeLogCommand } from "./log-command.ts";
+import { decodeLogCommand, encodeLogCommand } from "./log/log-command.ts";
+import { decodeGossip, encodeGossip } from "./peer/gossip-codec.ts";
 import {
   appendMessage,
   beginBundle,
@@ -35,12 +38,9 @@ import {
   encodeHello,
   endBundle,
   PEER_TYPES,
-} from "./peer-codec.ts";
+} from "./peer/peer-codec.ts";
 import { encodePreamble, encodePreambleReply, parsePreamble, parsePreambleReply } from "./preamble.ts";
-import { decodeForwarded, decodeRequest, encodeRequest } from "./request-codec.ts";
-import { REQUEST_TYPES } from "./request-kinds.ts";
-import { RespReader } from "./resp.ts";
-import { decodeResponse, encodeResponse, RESPONSE_TYPES } from "./response-codec.ts";
+import { RespReader } from "./resp/resp.ts";
 
 const SEED = Number(process.env.SEED ?? Math.floor(Math.random() * 2 ** 31));
 const RUNS = Number(process.env.FUZZ_RUNS ?? 20_000);

@@ -1,6 +1,5 @@
 /** Schemas of the messages that are CBOR maps: topology, status, hello and others. `messages.ts` explains the fields. */
 import type { FeatureLevel, Program } from "./features.ts";
-import { DISK_STATES, MEMBER_STATES, type NodeLoad } from "./gossip-messages.ts";
 import { type KeyspaceId, keyspaceId, type ShardId, shardId } from "./ids.ts";
 import { KEYSPACE_ID_MAX, REPLICAS_MAX, SHARDS_MAX } from "./limits.ts";
 import type {
@@ -33,7 +32,8 @@ import type {
   Topology,
   TopologyNode,
 } from "./messages.ts";
-import type { ConfigurationReport, PeerChallenge, PeerHello, Starts } from "./peer-messages.ts";
+import { DISK_STATES, MEMBER_STATES, type NodeLoad } from "./peer/gossip-messages.ts";
+import type { ConfigurationReport, PeerChallenge, PeerHello, Starts } from "./peer/peer-messages.ts";
 import { requirementsSchema } from "./requirements.ts";
 import {
   boolean,

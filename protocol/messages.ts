@@ -23,8 +23,8 @@ import type {
   Topology,
   TopologyRequest,
   TransferLeader,
-} from "./admin-messages.ts";
-import type { BackupRequest } from "./backup-messages.ts";
+} from "./client/admin-messages.ts";
+import type { BackupRequest } from "./client/backup-messages.ts";
 import type {
   Batch,
   Call,
@@ -46,25 +46,25 @@ import type {
   Query,
   Scan,
   Ttl,
-} from "./data-messages.ts";
-import type { ErrorResponse } from "./errors.ts";
-import type { ChangePage, Changes, WatchStart } from "./feed-messages.ts";
-import type { NodeId } from "./ids.ts";
-import type { ChangeRestore, RestoreData } from "./restore-messages.ts";
+} from "./client/data-messages.ts";
+import type { ChangePage, Changes, WatchStart } from "./client/feed-messages.ts";
+import type { ChangeRestore, RestoreData } from "./client/restore-messages.ts";
 import type {
   ClusterStatus,
   GroupLogStatus,
   KeyExplanation,
   NodeStatus,
   PlacementStatus,
-} from "./status-messages.ts";
-import type { TransactionRequest } from "./transaction-messages.ts";
+} from "./client/status-messages.ts";
+import type { TransactionRequest } from "./client/transaction-messages.ts";
+import type { ErrorResponse } from "./errors.ts";
+import type { NodeId } from "./ids.ts";
 
-export * from "./admin-messages.ts";
-export * from "./data-messages.ts";
+export * from "./client/admin-messages.ts";
+export * from "./client/data-messages.ts";
+export type { ChangeRestore, RestoreCatalog, RestoreData } from "./client/restore-messages.ts";
+export * from "./client/status-messages.ts";
 export type { ErrorResponse, LeaderHint } from "./errors.ts";
-export type { ChangeRestore, RestoreCatalog, RestoreData } from "./restore-messages.ts";
-export * from "./status-messages.ts";
 
 /** Requests that go through a shard's log. */
 export type WriteRequest =

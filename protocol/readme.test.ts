@@ -3,14 +3,15 @@
 import { describe, expect, test } from "bun:test";
 import { utf8 } from "../src/lib/bytes.ts";
 import { frameOf, written } from "../test/support/protocol/frames.ts";
-import { withCaller } from "./caller.ts";
-import { appendCommand } from "./command-list.ts";
+import { withCaller } from "./client/caller.ts";
+import { decodeRequest, encodeRequest } from "./client/request-codec.ts";
+import { REQUEST_TYPES } from "./client/request-kinds.ts";
+import { decodeResponse, encodeResponse, RESPONSE_TYPES } from "./client/response-codec.ts";
 import { ERRORS } from "./errors.ts";
 import { FLAG_FORWARDED, type Frame } from "./frame.ts";
-import { decodeGossip, encodeGossip } from "./gossip-codec.ts";
-import type { GossipMessage } from "./gossip-messages.ts";
 import { groupId, keyspaceId, logIndex, nodeId, shardId, term } from "./ids.ts";
 import * as limits from "./limits.ts";
+import { appendCommand } from "./log/command-list.ts";
 import {
   ANY_DEADLINE,
   ASK_TOPOLOGY,
@@ -18,6 +19,8 @@ import {
   type ClientResponse,
   NO_SESSION,
 } from "./messages.ts";
+import { decodeGossip, encodeGossip } from "./peer/gossip-codec.ts";
+import type { GossipMessage } from "./peer/gossip-messages.ts";
 import {
   appendMessage,
   beginBundle,
@@ -31,12 +34,9 @@ import {
   encodeReports,
   endBundle,
   PEER_TYPES,
-} from "./peer-codec.ts";
-import type { GroupMessage } from "./peer-messages.ts";
+} from "./peer/peer-codec.ts";
+import type { GroupMessage } from "./peer/peer-messages.ts";
 import { encodePreamble, encodePreambleReply, parsePreamble, parsePreambleReply } from "./preamble.ts";
-import { decodeRequest, encodeRequest } from "./request-codec.ts";
-import { REQUEST_TYPES } from "./request-kinds.ts";
-import { decodeResponse, encodeResponse, RESPONSE_TYPES } from "./response-codec.ts";
 import { shardRange } from "./shard-range.ts";
 import { slotOf } from "./slots.ts";
 

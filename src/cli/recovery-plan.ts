@@ -5,10 +5,10 @@
  * The plan has one row per shard, because survivors may disagree about the ranges. A child is newer than any parent that missed its split.
  */
 
+import { rangeOf, type ShardRow, shardRow } from "../../protocol/client/shard-rows.ts";
 import type { NodeId } from "../../protocol/ids.ts";
 import type { ClusterStatus, ShardStatus } from "../../protocol/messages.ts";
 import { shardsIn } from "../../protocol/shard-range.ts";
-import { rangeOf, type ShardRow, shardRow } from "../../protocol/shard-rows.ts";
 
 export interface RecoveredGroup extends ShardRow {
   /** The shard's number; -1: the system group. */

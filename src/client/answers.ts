@@ -1,5 +1,5 @@
 /** What the caller of the client library receives for each kind of response. */
-import type { ChangePage } from "../../protocol/feed-messages.ts";
+import type { ChangePage } from "../../protocol/client/feed-messages.ts";
 import type {
   ClientResponse,
   ClusterStatus,

@@ -2,7 +2,7 @@
 import { ProtocolError } from "../../protocol/errors.ts";
 import { isNodeId } from "../../protocol/ids.ts";
 import { KEY_BYTES_MAX, REPLICAS_MAX, VALUE_BYTES_MAX } from "../../protocol/limits.ts";
-import { numberText } from "../../protocol/resp-reply.ts";
+import { numberText } from "../../protocol/resp/resp-reply.ts";
 import { parseAddress } from "../lib/address.ts";
 import {
   ArgumentError,

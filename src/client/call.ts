@@ -1,6 +1,6 @@
+import { changesCluster, REQUEST_KINDS } from "../../protocol/client/request-kinds.ts";
 import type { ErrorName } from "../../protocol/errors.ts";
 import type { ClientRequest, ClientResponse } from "../../protocol/messages.ts";
-import { changesCluster, REQUEST_KINDS } from "../../protocol/request-kinds.ts";
 import type { Timer } from "../env/env.ts";
 import type { Deadlined } from "./deadlines.ts";
 

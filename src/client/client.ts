@@ -15,9 +15,10 @@
  *
  * One node sends the topology again whenever it changes. Redirects correct it where that node is behind.
  */
+
+export type { OperationResult, TransactionResult } from "../../protocol/client/transaction-messages.ts";
 export type { Keyspace, KeyspaceMode, QuorumLevel, QuorumSettings } from "../../protocol/messages.ts";
-export type { BytesReply } from "../../protocol/resp-reply.ts";
-export type { OperationResult, TransactionResult } from "../../protocol/transaction-messages.ts";
+export type { BytesReply } from "../../protocol/resp/resp-reply.ts";
 export { parseAddress } from "../lib/address.ts";
 export type { SlotRange, WatchEvent, WatchEventKind } from "../watch/watch-event.ts";
 export type { Siblings } from "./answers.ts";

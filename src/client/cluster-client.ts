@@ -1,3 +1,4 @@
+import type { TransactionLists, TransactionResult } from "../../protocol/client/transaction-messages.ts";
 import type { ErrorName } from "../../protocol/errors.ts";
 import { DEFAULT_KEYSPACE, groupId, type NodeId, nodeId, shardId } from "../../protocol/ids.ts";
 import {
@@ -21,10 +22,9 @@ import {
   type Topology,
   type Ttl,
 } from "../../protocol/messages.ts";
-import type { RespCommand } from "../../protocol/resp.ts";
-import type { BytesReply } from "../../protocol/resp-reply.ts";
+import type { RespCommand } from "../../protocol/resp/resp.ts";
+import type { BytesReply } from "../../protocol/resp/resp-reply.ts";
 import { slotOfKeyspace } from "../../protocol/slots.ts";
-import type { TransactionLists, TransactionResult } from "../../protocol/transaction-messages.ts";
 import { warnOnce } from "../lib/warn-once.ts";
 import {
   BOOLEAN,

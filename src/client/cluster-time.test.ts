@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { MOMENTS_PER_MS } from "../../protocol/causal-clock.ts";
+import { MOMENTS_PER_MS } from "../../protocol/client/causal-clock.ts";
 import { ClusterTime } from "./cluster-time.ts";
 
 const WALL_MS = 1_700_000_000_000;

@@ -1,8 +1,8 @@
 /**
- * What a client knows of the clocks of leaderless keyspaces (`protocol/causal-clock.ts`). Its own wall clock does not matter: the time comes from the
+ * What a client knows of the clocks of leaderless keyspaces (`protocol/client/causal-clock.ts`). Its own wall clock does not matter: the time comes from the
  * nodes' answers, and goes on with the monotonic clock.
  */
-import { limitAt } from "../../protocol/causal-clock.ts";
+import { limitAt } from "../../protocol/client/causal-clock.ts";
 
 /** No answer on its way makes the time later than it is, so the latest one counts; but not for longer than this, since clocks drift apart. */
 const MEMORY_MS = 60_000;

@@ -7,13 +7,13 @@
  * lost.
  */
 import { ByteWriter } from "../../protocol/cbor.ts";
+import { encodeRequest } from "../../protocol/client/request-codec.ts";
+import { decodeResponse } from "../../protocol/client/response-codec.ts";
 import { type ErrorName, ProtocolError } from "../../protocol/errors.ts";
 import { type Frame, FrameReader } from "../../protocol/frame.ts";
 import { CLIENT_FRAME_BYTES_MAX } from "../../protocol/limits.ts";
 import type { Authenticate, ClientResponse } from "../../protocol/messages.ts";
 import { encodePreamble, parsePreambleReply } from "../../protocol/preamble.ts";
-import { encodeRequest } from "../../protocol/request-codec.ts";
-import { decodeResponse } from "../../protocol/response-codec.ts";
 import {
   type Clock,
   ConnectError,

@@ -1,5 +1,5 @@
+import { REQUEST_KINDS } from "../../protocol/client/request-kinds.ts";
 import type { InKeyspace, Keyspace } from "../../protocol/messages.ts";
-import { REQUEST_KINDS } from "../../protocol/request-kinds.ts";
 import { type ShardRange, shardRange, singleShards } from "../../protocol/shard-range.ts";
 import { shardOfSlot, slotOf, slotOfKeyspace } from "../../protocol/slots.ts";
 import type { Answer, Outgoing, Route } from "./call.ts";

@@ -10,14 +10,14 @@
  * Every call is in the list of deadlines until it ends, so each promise settles, whatever the network does.
  */
 
-import { clockOf, limitOf, setClock, setLimit, timeOf } from "../../protocol/causal-clock.ts";
+import { clockOf, limitOf, setClock, setLimit, timeOf } from "../../protocol/client/causal-clock.ts";
+import { describeRequest } from "../../protocol/client/request-kinds.ts";
+import { withoutSiblings } from "../../protocol/client/siblings.ts";
 import { ERRORS, type ErrorName, type ProtocolError } from "../../protocol/errors.ts";
 import { shardId } from "../../protocol/ids.ts";
 import { SLOTS } from "../../protocol/limits.ts";
 import type { ClientResponse, ErrorResponse, Topology } from "../../protocol/messages.ts";
-import { describeRequest } from "../../protocol/request-kinds.ts";
 import type { ShardRange } from "../../protocol/shard-range.ts";
-import { withoutSiblings } from "../../protocol/siblings.ts";
 import { shardOfSlot, slotOf } from "../../protocol/slots.ts";
 import type { Timer } from "../env/env.ts";
 import type { Random } from "../lib/prng.ts";

@@ -1,7 +1,7 @@
+import { groupRanges } from "../../protocol/client/slot-location.ts";
 import { levelOf } from "../../protocol/features.ts";
 import type { Topology } from "../../protocol/messages.ts";
 import { hasShard, type ShardRange, shardsIn } from "../../protocol/shard-range.ts";
-import { groupRanges } from "../../protocol/slot-location.ts";
 
 const NONE: readonly string[] = [];
 

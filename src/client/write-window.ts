@@ -5,7 +5,7 @@ const UNDER_WAY_MAX = 256;
 
 /**
  * Bounds how many writes to a shard's leaderless keyspaces are under way. The others wait here: a node refuses what reaches it long after it was sent
- * (`protocol/causal-clock.ts`), and so would refuse the last ones of very many.
+ * (`protocol/client/causal-clock.ts`), and so would refuse the last ones of very many.
  */
 export class WriteWindow {
   readonly #send: (call: Call) => void;

@@ -1,8 +1,8 @@
 import { describe, expect, test } from "bun:test";
+import type { ReplySink } from "../../protocol/client/request-handler.ts";
 import { type NodeId, nodeId, shardId } from "../../protocol/ids.ts";
 import { REPLICAS_MAX } from "../../protocol/limits.ts";
 import type { ChangeMember, ChangeReplica, ClientResponse, Get, Join } from "../../protocol/messages.ts";
-import type { ReplySink } from "../../protocol/request-handler.ts";
 import { shardRange } from "../../protocol/shard-range.ts";
 import { VirtualClock } from "../../test/support/virtual-clock.ts";
 import { Administration, type AdministrationDependencies } from "./administration.ts";

@@ -3,6 +3,9 @@
  * one needs its message in `protocol/`, an entry here, and a command in `src/cli/`.
  */
 
+import type { ReplySink } from "../../protocol/client/request-handler.ts";
+import type { RequestTo } from "../../protocol/client/request-kinds.ts";
+import { RESTORING } from "../../protocol/client/restore-messages.ts";
 import { type ErrorName, errorResponse } from "../../protocol/errors.ts";
 import type { NodeId } from "../../protocol/ids.ts";
 import type {
@@ -17,10 +20,7 @@ import type {
   Rebalance,
   RepairRequest,
 } from "../../protocol/messages.ts";
-import type { PeerNetwork } from "../../protocol/peer-network.ts";
-import type { ReplySink } from "../../protocol/request-handler.ts";
-import type { RequestTo } from "../../protocol/request-kinds.ts";
-import { RESTORING } from "../../protocol/restore-messages.ts";
+import type { PeerNetwork } from "../../protocol/peer/peer-network.ts";
 import type { Clock, Log } from "../env/env.ts";
 import { parseAddress } from "../lib/address.ts";
 import { failureResponse } from "../net/request-failure.ts";

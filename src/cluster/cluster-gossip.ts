@@ -1,7 +1,7 @@
-import type { GossipMessage, MemberState, NodeLoad } from "../../protocol/gossip-messages.ts";
-import type { GossipView } from "../../protocol/gossip-view.ts";
 import type { NodeId, ShardId, Term } from "../../protocol/ids.ts";
-import type { GossipNetwork } from "../../protocol/peer-network.ts";
+import type { GossipMessage, MemberState, NodeLoad } from "../../protocol/peer/gossip-messages.ts";
+import type { GossipView } from "../../protocol/peer/gossip-view.ts";
+import type { GossipNetwork } from "../../protocol/peer/peer-network.ts";
 import type { Env, Timer } from "../env/env.ts";
 import { Gossip } from "../gossip/gossip.ts";
 import { DEFAULT_GOSSIP, type GossipOptions, scaledOptions } from "../gossip/options.ts";

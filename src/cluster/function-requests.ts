@@ -5,12 +5,13 @@
  * every earlier lease is revoked or has expired. So no call that starts after the acknowledgement runs the old code.
  */
 import { encodeObject } from "../../protocol/cbor-object.ts";
-import { errorResponse } from "../../protocol/errors.ts";
 import {
   FUNCTION_LEASE_MS,
   type FunctionCatalog,
   type FunctionLibrary,
-} from "../../protocol/function-libraries.ts";
+} from "../../protocol/client/function-libraries.ts";
+import type { ReplySink } from "../../protocol/client/request-handler.ts";
+import { errorResponse } from "../../protocol/errors.ts";
 import { type NodeId, nodeId } from "../../protocol/ids.ts";
 import type {
   ChangeFunctions,
@@ -18,7 +19,6 @@ import type {
   ReadFunctions,
   RedisClients,
 } from "../../protocol/messages.ts";
-import type { ReplySink } from "../../protocol/request-handler.ts";
 import type { Clock } from "../env/env.ts";
 import type { ClusterMetadata } from "./system/cluster-metadata.ts";
 import { afterFunctionChange } from "./system/stored-functions.ts";

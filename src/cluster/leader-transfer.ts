@@ -1,8 +1,8 @@
+import type { ReplySink } from "../../protocol/client/request-handler.ts";
 import { errorResponse } from "../../protocol/errors.ts";
 import { type NodeId, shardOfGroup } from "../../protocol/ids.ts";
 import type { TransferLeader } from "../../protocol/messages.ts";
-import type { PeerNetwork } from "../../protocol/peer-network.ts";
-import type { ReplySink } from "../../protocol/request-handler.ts";
+import type { PeerNetwork } from "../../protocol/peer/peer-network.ts";
 import type { Replica } from "../shard/replica.ts";
 import type { ReplicaHost } from "../shard/replica-host.ts";
 import type { LeaderHints } from "./leader-hints.ts";

@@ -1,5 +1,5 @@
+import type { ReplySink } from "../../protocol/client/request-handler.ts";
 import type { ClientResponse } from "../../protocol/messages.ts";
-import type { ReplySink } from "../../protocol/request-handler.ts";
 import type { Clock, Timer } from "../env/env.ts";
 
 const POLL_MS = 20;

@@ -4,10 +4,10 @@
  * new topology only if one differs.
  */
 import { levelOf } from "../../protocol/features.ts";
-import type { MemberState } from "../../protocol/gossip-messages.ts";
-import type { GossipView } from "../../protocol/gossip-view.ts";
 import { type ShardId, shardId } from "../../protocol/ids.ts";
 import type { ClientResponse, ShardPlace, Topology, TopologyRequest } from "../../protocol/messages.ts";
+import type { MemberState } from "../../protocol/peer/gossip-messages.ts";
+import type { GossipView } from "../../protocol/peer/gossip-view.ts";
 import { utf8 } from "../lib/bytes.ts";
 import { xxh64 } from "../lib/hash.ts";
 import type { ReplicaHost } from "../shard/replica-host.ts";

@@ -1,5 +1,5 @@
 /** Figures and sentences for the page, besides those of `health/figures.ts`. */
-import type { ShardRow } from "../../protocol/shard-rows.ts";
+import type { ShardRow } from "../../protocol/client/shard-rows.ts";
 import { NONE, percent } from "../health/figures.ts";
 
 const INTEGER = new Intl.NumberFormat("en-US", { maximumFractionDigits: 0 });

@@ -1,5 +1,5 @@
+import type { Mutation } from "../../protocol/log/mutations.ts";
 import type { Call, ErrorResponse, Query } from "../../protocol/messages.ts";
-import type { Mutation } from "../../protocol/mutations.ts";
 import type { Transaction } from "./transaction.ts";
 import type { WorkMeter } from "./work-meter.ts";
 

@@ -1,4 +1,4 @@
-import type { Edit, Splice } from "../../protocol/mutations.ts";
+import type { Edit, Splice } from "../../protocol/log/mutations.ts";
 import type { BufferPool } from "./buffer-pool.ts";
 import type { KeyEntry } from "./transaction.ts";
 

@@ -1,6 +1,6 @@
 /** Operations on keys of any type. */
 
-import type { WriteResponse } from "../../protocol/effects.ts";
+import type { WriteResponse } from "../../protocol/log/effects.ts";
 import type { ClientResponse, Delete, Expire, Ttl } from "../../protocol/messages.ts";
 import { decodeHeader, encodeMetadata, headerBytesOf, pageBytesOf } from "./collection-header.ts";
 import { deadlineAllows, deadlineOf, deadlineOnWall, hasExpired } from "./deadlines.ts";

@@ -5,7 +5,7 @@
  * those requests on a string must not change.
  */
 
-import type { WriteResponse } from "../../protocol/effects.ts";
+import type { WriteResponse } from "../../protocol/log/effects.ts";
 import type {
   Call,
   ClientResponse,

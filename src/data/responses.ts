@@ -1,4 +1,4 @@
-import type { WriteResponse } from "../../protocol/effects.ts";
+import type { WriteResponse } from "../../protocol/log/effects.ts";
 
 export const TRUE: WriteResponse = { kind: "boolean", value: true };
 export const FALSE: WriteResponse = { kind: "boolean", value: false };

@@ -1,15 +1,15 @@
 /** Optimistic concurrency: a client reads keys with their revisions, and later writes only if they are unchanged. */
 
 import { ByteWriter } from "../../protocol/cbor.ts";
-import type { WriteResponse } from "../../protocol/effects.ts";
-import { type ClientResponse, type GetWithRevision, NO_SESSION } from "../../protocol/messages.ts";
-import { encodeTransactionResult } from "../../protocol/transaction-codec.ts";
+import { encodeTransactionResult } from "../../protocol/client/transaction-codec.ts";
 import type {
   KeyComparison,
   KeyOperation,
   OperationResult,
   TransactionLists,
-} from "../../protocol/transaction-messages.ts";
+} from "../../protocol/client/transaction-messages.ts";
+import type { WriteResponse } from "../../protocol/log/effects.ts";
+import { type ClientResponse, type GetWithRevision, NO_SESSION } from "../../protocol/messages.ts";
 import { equalBytes } from "../lib/bytes.ts";
 import { getStringEntry, put } from "./string.ts";
 import type { KeyEntry, Transaction } from "./transaction.ts";

@@ -1,7 +1,7 @@
 /** Operations on strings. The engine stores a string's bytes unchanged, without a type tag. */
 
-import type { WriteResponse } from "../../protocol/effects.ts";
 import { errorResponse } from "../../protocol/errors.ts";
+import type { WriteResponse } from "../../protocol/log/effects.ts";
 import type { CompareAndSet, Increment, Put, PutWith } from "../../protocol/messages.ts";
 import { equalBytes } from "../lib/bytes.ts";
 import { deadlineOf, hasExpired } from "./deadlines.ts";

@@ -3,10 +3,10 @@
  * The leader implements it over its pending writes (`src/shard/write`), and any replica over its applied state (`src/shard/read`).
  */
 
-import type { WrittenRecord } from "../../protocol/call-codec.ts";
+import type { WrittenRecord } from "../../protocol/client/call-codec.ts";
 import type { KeyspaceId, ShardId } from "../../protocol/ids.ts";
+import type { Splice } from "../../protocol/log/mutations.ts";
 import type { KeyValue, Scan } from "../../protocol/messages.ts";
-import type { Splice } from "../../protocol/mutations.ts";
 import type { BufferPool } from "./buffer-pool.ts";
 import type { Work } from "./work-meter.ts";
 

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import type { GossipMessage } from "../../protocol/gossip-messages.ts";
 import { nodeId, shardId, term } from "../../protocol/ids.ts";
+import type { GossipMessage } from "../../protocol/peer/gossip-messages.ts";
 import { ANY_LOAD, SimulatedGossip } from "../../test/support/gossip/simulated-gossip.ts";
 import { Wire } from "../../test/support/gossip/wire.ts";
 import { seededRandom } from "../lib/prng.ts";

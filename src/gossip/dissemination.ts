@@ -1,5 +1,5 @@
-import type { GossipFacts, LeaderHint, LoadFact, MemberFact } from "../../protocol/gossip-messages.ts";
 import type { NodeId, ShardId } from "../../protocol/ids.ts";
+import type { GossipFacts, LeaderHint, LoadFact, MemberFact } from "../../protocol/peer/gossip-messages.ts";
 import { BroadcastQueue } from "./broadcast-queue.ts";
 import { hintBytes, loadBytes, memberBytes } from "./fact-sizes.ts";
 import type { KnownFacts } from "./known-facts.ts";

@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
-import { encodeGossip } from "../../protocol/gossip-codec.ts";
-import type { GossipFacts } from "../../protocol/gossip-messages.ts";
 import { nodeId } from "../../protocol/ids.ts";
+import { encodeGossip } from "../../protocol/peer/gossip-codec.ts";
+import type { GossipFacts } from "../../protocol/peer/gossip-messages.ts";
 import { frameOf, written } from "../../test/support/protocol/frames.ts";
 import { anyLeaderHint, anyLoadFact, anyMemberFact } from "../../test/support/protocol/gossip.ts";
 import { hintBytes, loadBytes, memberBytes } from "./fact-sizes.ts";

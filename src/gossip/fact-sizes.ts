@@ -1,8 +1,8 @@
 /**
- * The exact size of each fact in a message (`protocol/gossip-codec.ts`), to fill a message before it is
+ * The exact size of each fact in a message (`protocol/peer/gossip-codec.ts`), to fill a message before it is
  * encoded.
  */
-import type { LeaderHint, LoadFact, MemberFact } from "../../protocol/gossip-messages.ts";
+import type { LeaderHint, LoadFact, MemberFact } from "../../protocol/peer/gossip-messages.ts";
 
 /** The size in CBOR of a number, or of the length before a string. */
 function uintBytes(value: number): number {

@@ -27,6 +27,8 @@
  * - It does not authenticate messages: the peer connections do.
  * - It can't tell a partitioned node from a dead one.
  */
+
+import type { NodeId, ShardId, Term } from "../../protocol/ids.ts";
 import type {
   GossipFacts,
   GossipMessage,
@@ -36,9 +38,8 @@ import type {
   MemberFact,
   MemberState,
   NodeLoad,
-} from "../../protocol/gossip-messages.ts";
-import type { GossipView } from "../../protocol/gossip-view.ts";
-import type { NodeId, ShardId, Term } from "../../protocol/ids.ts";
+} from "../../protocol/peer/gossip-messages.ts";
+import type { GossipView } from "../../protocol/peer/gossip-view.ts";
 import { unreachable } from "../lib/assert.ts";
 import type { Random } from "../lib/prng.ts";
 import { Dissemination } from "./dissemination.ts";

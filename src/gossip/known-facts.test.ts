@@ -1,12 +1,12 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
+import { type NodeId, nodeId, shardId, term } from "../../protocol/ids.ts";
 import {
   type LeaderHint,
   type LoadFact,
   MEMBER_STATES,
   type MemberFact,
-} from "../../protocol/gossip-messages.ts";
-import { type NodeId, nodeId, shardId, term } from "../../protocol/ids.ts";
+} from "../../protocol/peer/gossip-messages.ts";
 import { ANY_LOAD } from "../../test/support/gossip/simulated-gossip.ts";
 import { seededRandom } from "../lib/prng.ts";
 import { KnownFacts } from "./known-facts.ts";

@@ -3,14 +3,15 @@
  * arrive in any order, repeatedly and by any route. Whether a fact replaces another depends only on the two
  * facts, never on when or from where it came. So all nodes converge to the same facts.
  */
+
+import type { NodeId, ShardId } from "../../protocol/ids.ts";
 import {
   type LeaderHint,
   type LoadFact,
   MEMBER_STATES,
   type MemberFact,
   type MemberState,
-} from "../../protocol/gossip-messages.ts";
-import type { NodeId, ShardId } from "../../protocol/ids.ts";
+} from "../../protocol/peer/gossip-messages.ts";
 
 /** What this node knows about a member. */
 interface Known {

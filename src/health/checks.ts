@@ -1,7 +1,7 @@
 /** The checks of `flotilla doctor`. Each one reads the cluster's status, in which older nodes leave some fields out. */
 
+import { onePerGroup } from "../../protocol/client/shard-rows.ts";
 import type { ClusterStatus, NodeStatus } from "../../protocol/messages.ts";
-import { onePerGroup } from "../../protocol/shard-rows.ts";
 import { counted } from "../lib/counted.ts";
 import { expiryWarning } from "./certificates.ts";
 import { ago, bytes, clockError, percent } from "./figures.ts";

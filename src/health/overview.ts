@@ -1,6 +1,6 @@
+import { onePerGroup } from "../../protocol/client/shard-rows.ts";
 import type { NodeId } from "../../protocol/ids.ts";
 import type { ClusterStatus } from "../../protocol/messages.ts";
-import { onePerGroup } from "../../protocol/shard-rows.ts";
 import { type Diagnosis, diagnose } from "./health.ts";
 
 /** What the console polls: the diagnosis, and the status that it is based on. */

@@ -1,6 +1,6 @@
+import { onePerGroup, rangeOf } from "../../protocol/client/shard-rows.ts";
 import type { ClusterStatus } from "../../protocol/messages.ts";
 import { formatRange, widthOf } from "../../protocol/shard-range.ts";
-import { onePerGroup, rangeOf } from "../../protocol/shard-rows.ts";
 import { bytes } from "./figures.ts";
 
 /**

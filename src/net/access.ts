@@ -1,8 +1,8 @@
 /** Users as the server sees them: for which one a connection acts, and what that user may do. */
-import type { Caller } from "../../protocol/caller.ts";
+import type { Caller } from "../../protocol/client/caller.ts";
+import type { ReplySink } from "../../protocol/client/request-handler.ts";
 import { errorResponse } from "../../protocol/errors.ts";
 import type { ClientRequest } from "../../protocol/messages.ts";
-import type { ReplySink } from "../../protocol/request-handler.ts";
 import type { Connection } from "../env/env.ts";
 import type { Permissions } from "../security/permissions.ts";
 import type { User } from "../security/user.ts";

@@ -1,7 +1,7 @@
 /** An unexpected exception fails the request that caused it. Only a broken invariant or a failing disk stops the node. */
 import { errorResponse } from "../../protocol/errors.ts";
 import type { ErrorResponse } from "../../protocol/messages.ts";
-import { INTERNAL_MESSAGE } from "../../protocol/single-command.ts";
+import { INTERNAL_MESSAGE } from "../../protocol/resp/single-command.ts";
 import { DataError, TransactionAborted } from "../data/errors.ts";
 import type { Log } from "../env/env.ts";
 import { FatalError } from "../lib/fatal-error.ts";

@@ -1,6 +1,6 @@
 import { encodeObject } from "../../protocol/cbor-object.ts";
+import { historyOf } from "../../protocol/client/feed-history.ts";
 import { featuresAt } from "../../protocol/features.ts";
-import { historyOf } from "../../protocol/feed-history.ts";
 import type { NodeId } from "../../protocol/ids.ts";
 import { requiredIn } from "../../protocol/requirements.ts";
 import { Administrators } from "../cluster/access/administrators.ts";

@@ -1,5 +1,5 @@
+import type { RequestHandler } from "../../protocol/client/request-handler.ts";
 import { featuresAt } from "../../protocol/features.ts";
-import type { RequestHandler } from "../../protocol/request-handler.ts";
 import { ListenError, type Listener } from "../env/env.ts";
 import { parseAddress } from "../lib/address.ts";
 import { DEFAULT_SERVER_LIMITS } from "../net/limits.ts";

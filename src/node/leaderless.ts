@@ -3,8 +3,8 @@
 import { decodeObject } from "../../protocol/cbor-object.ts";
 import type { Features } from "../../protocol/features.ts";
 import type { NodeId, ShardId } from "../../protocol/ids.ts";
-import type { Configuration } from "../../protocol/peer-messages.ts";
-import type { PeerNetwork } from "../../protocol/peer-network.ts";
+import type { Configuration } from "../../protocol/peer/peer-messages.ts";
+import type { PeerNetwork } from "../../protocol/peer/peer-network.ts";
 import type { ClusterClock } from "../cluster/cluster-clock.ts";
 import type { Keyspaces } from "../cluster/keyspaces.ts";
 import type { Clock, Env } from "../env/env.ts";

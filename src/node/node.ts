@@ -2,10 +2,11 @@
  * The life cycle of a node: start, recovery and shutdown. `services.ts` and `build-components.ts` wire the node together over an injected
  * `Env`, and `cluster/placement/reconciler.ts` does its periodic work.
  */
+
+import type { ReplySink, RequestHandler, Routing } from "../../protocol/client/request-handler.ts";
 import { type ErrorName, errorResponse } from "../../protocol/errors.ts";
 import { shardId } from "../../protocol/ids.ts";
 import type { ClientRequest, ClientResponse, Get } from "../../protocol/messages.ts";
-import type { ReplySink, RequestHandler, Routing } from "../../protocol/request-handler.ts";
 import { upgradeOf } from "../cluster/membership/feature-levels.ts";
 import { LOCK_FILE } from "../cluster/membership/identity.ts";
 import { type Env, FileError, type Listener } from "../env/env.ts";

@@ -1,7 +1,7 @@
 import { type ErrorName, errorResponse } from "../../protocol/errors.ts";
 import { type GroupId, type NodeId, SYSTEM_GROUP } from "../../protocol/ids.ts";
-import type { ConfigurationReport, GroupMessage, PeerHello } from "../../protocol/peer-messages.ts";
-import type { PeerListener } from "../../protocol/peer-network.ts";
+import type { ConfigurationReport, GroupMessage, PeerHello } from "../../protocol/peer/peer-messages.ts";
+import type { PeerListener } from "../../protocol/peer/peer-network.ts";
 import type { ClusterGossip } from "../cluster/cluster-gossip.ts";
 import type { PeerDirectory } from "../cluster/membership/peer-directory.ts";
 import type { Env } from "../env/env.ts";

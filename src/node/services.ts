@@ -1,7 +1,7 @@
+import type { RequestHandler } from "../../protocol/client/request-handler.ts";
 import { featuresAt, type Program, THIS_PROGRAM } from "../../protocol/features.ts";
 import { keyspaceId } from "../../protocol/ids.ts";
 import type { AccessStatus } from "../../protocol/messages.ts";
-import type { RequestHandler } from "../../protocol/request-handler.ts";
 import { AccessControl } from "../cluster/access/access-control.ts";
 import { AuditLog } from "../cluster/access/audit-log.ts";
 import { ClusterClock } from "../cluster/cluster-clock.ts";

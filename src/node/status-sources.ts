@@ -1,5 +1,5 @@
+import type { ReplySink } from "../../protocol/client/request-handler.ts";
 import type { NodeStatus } from "../../protocol/messages.ts";
-import type { ReplySink } from "../../protocol/request-handler.ts";
 import { upgradeOf } from "../cluster/membership/feature-levels.ts";
 import type { Membership } from "../cluster/membership/membership.ts";
 import type { Placement } from "../cluster/placement/placement.ts";

@@ -4,7 +4,7 @@
  * permanently if the first process responds to a ping that was sent after the second one appeared.
  */
 import type { ErrorName } from "../../protocol/errors.ts";
-import type { PeerHello } from "../../protocol/peer-messages.ts";
+import type { PeerHello } from "../../protocol/peer/peer-messages.ts";
 import type { Clock } from "../env/env.ts";
 
 /** This node's connections with one peer. */

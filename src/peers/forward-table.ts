@@ -1,7 +1,7 @@
+import type { ReplySink } from "../../protocol/client/request-handler.ts";
+import { changesCluster, isWrite } from "../../protocol/client/request-kinds.ts";
 import type { NodeId } from "../../protocol/ids.ts";
 import type { ClientRequest, ClientResponse } from "../../protocol/messages.ts";
-import type { ReplySink } from "../../protocol/request-handler.ts";
-import { changesCluster, isWrite } from "../../protocol/request-kinds.ts";
 import type { ServerLimits } from "../net/limits.ts";
 
 interface Forwarded {

@@ -1,11 +1,14 @@
 import { ByteWriter } from "../../protocol/cbor.ts";
+import { decodeForwarded } from "../../protocol/client/request-codec.ts";
+import type { ReplySink } from "../../protocol/client/request-handler.ts";
+import { decodeResponse, encodeResponse, RESPONSE_TYPES } from "../../protocol/client/response-codec.ts";
 import { type ErrorName, errorResponse, ProtocolError } from "../../protocol/errors.ts";
 import { FLAG_FORWARDED, FLAG_RELAY, type Frame, FrameReader } from "../../protocol/frame.ts";
-import { decodeGossip, encodeGossip } from "../../protocol/gossip-codec.ts";
-import type { GossipMessage } from "../../protocol/gossip-messages.ts";
 import type { GroupId, NodeId } from "../../protocol/ids.ts";
 import { PEER_FRAME_BYTES_MAX } from "../../protocol/limits.ts";
 import type { ClientRequest, ClientResponse } from "../../protocol/messages.ts";
+import { decodeGossip, encodeGossip } from "../../protocol/peer/gossip-codec.ts";
+import type { GossipMessage } from "../../protocol/peer/gossip-messages.ts";
 import {
   decodeBundle,
   decodeReports,
@@ -14,11 +17,8 @@ import {
   encodePeerPong,
   FLAG_DECLINES,
   PEER_TYPES,
-} from "../../protocol/peer-codec.ts";
-import type { GroupMessage, PeerHello } from "../../protocol/peer-messages.ts";
-import { decodeForwarded } from "../../protocol/request-codec.ts";
-import type { ReplySink } from "../../protocol/request-handler.ts";
-import { decodeResponse, encodeResponse, RESPONSE_TYPES } from "../../protocol/response-codec.ts";
+} from "../../protocol/peer/peer-codec.ts";
+import type { GroupMessage, PeerHello } from "../../protocol/peer/peer-messages.ts";
 import type { Connection } from "../env/env.ts";
 import { Backpressure } from "../net/backpressure.ts";
 import type { Flushable, FlushQueue } from "../net/flush-queue.ts";

@@ -1,7 +1,7 @@
 import type { ByteWriter } from "../../protocol/cbor.ts";
 import { beginFrame, endFrame } from "../../protocol/frame.ts";
 import type { GroupId } from "../../protocol/ids.ts";
-import { PEER_TYPES } from "../../protocol/peer-codec.ts";
+import { PEER_TYPES } from "../../protocol/peer/peer-codec.ts";
 import { giveBuffer, takeBuffer } from "../lib/large-buffers.ts";
 
 /** A longer message travels in parts. */

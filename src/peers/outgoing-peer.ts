@@ -1,12 +1,16 @@
 import { ByteWriter } from "../../protocol/cbor.ts";
+import { encodeRequest } from "../../protocol/client/request-codec.ts";
+import type { ReplySink } from "../../protocol/client/request-handler.ts";
+import { REQUEST_KINDS } from "../../protocol/client/request-kinds.ts";
+import { decodeResponse, encodeResponse, RESPONSE_TYPES } from "../../protocol/client/response-codec.ts";
 import { type ErrorName, ProtocolError } from "../../protocol/errors.ts";
 import { type FeatureName, FIRST_RELEASE, levelOf, nameOf, type Program } from "../../protocol/features.ts";
 import { FLAG_FORWARDED, FLAG_RELAY, type Frame, FrameReader } from "../../protocol/frame.ts";
-import { decodeGossip, encodeGossip } from "../../protocol/gossip-codec.ts";
-import type { GossipMessage } from "../../protocol/gossip-messages.ts";
 import type { GroupId, NodeId } from "../../protocol/ids.ts";
 import { PEER_FRAME_BYTES_MAX } from "../../protocol/limits.ts";
 import type { ClientRequest, PeerStatus } from "../../protocol/messages.ts";
+import { decodeGossip, encodeGossip } from "../../protocol/peer/gossip-codec.ts";
+import type { GossipMessage } from "../../protocol/peer/gossip-messages.ts";
 import {
   appendMessage,
   beginBundle,
@@ -19,18 +23,14 @@ import {
   endBundle,
   FLAG_DECLINES,
   PEER_TYPES,
-} from "../../protocol/peer-codec.ts";
+} from "../../protocol/peer/peer-codec.ts";
 import type {
   AppendRequest,
   ConfigurationReport,
   GroupMessage,
   PeerHello,
-} from "../../protocol/peer-messages.ts";
+} from "../../protocol/peer/peer-messages.ts";
 import { encodePreamble, parsePreambleReply } from "../../protocol/preamble.ts";
-import { encodeRequest } from "../../protocol/request-codec.ts";
-import type { ReplySink } from "../../protocol/request-handler.ts";
-import { REQUEST_KINDS } from "../../protocol/request-kinds.ts";
-import { decodeResponse, encodeResponse, RESPONSE_TYPES } from "../../protocol/response-codec.ts";
 import type { Connection, ConnectionHandler, Timer } from "../env/env.ts";
 import { formatAddress } from "../lib/address.ts";
 import { concatBytes } from "../lib/bytes.ts";

@@ -1,8 +1,8 @@
 import { ProtocolError } from "../../protocol/errors.ts";
 import type { Frame } from "../../protocol/frame.ts";
 import type { NodeId } from "../../protocol/ids.ts";
-import { decodeHello, PEER_TYPES } from "../../protocol/peer-codec.ts";
-import type { PeerHello } from "../../protocol/peer-messages.ts";
+import { decodeHello, PEER_TYPES } from "../../protocol/peer/peer-codec.ts";
+import type { PeerHello } from "../../protocol/peer/peer-messages.ts";
 import type { Encryption } from "../env/env.ts";
 import type { PeersDependencies, Refusal } from "./peers-dependencies.ts";
 

@@ -1,11 +1,11 @@
 /** What the connections to other nodes need from the node. */
 
+import type { RequestHandler } from "../../protocol/client/request-handler.ts";
 import type { ErrorName } from "../../protocol/errors.ts";
-import type { GossipMessage } from "../../protocol/gossip-messages.ts";
 import type { NodeId } from "../../protocol/ids.ts";
-import type { PeerHello } from "../../protocol/peer-messages.ts";
-import type { PeerListener } from "../../protocol/peer-network.ts";
-import type { RequestHandler } from "../../protocol/request-handler.ts";
+import type { GossipMessage } from "../../protocol/peer/gossip-messages.ts";
+import type { PeerHello } from "../../protocol/peer/peer-messages.ts";
+import type { PeerListener } from "../../protocol/peer/peer-network.ts";
 import type { Env } from "../env/env.ts";
 import type { ServerLimits } from "../net/limits.ts";
 

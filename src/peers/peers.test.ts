@@ -1,11 +1,14 @@
 import { afterAll, afterEach, describe, expect, test } from "bun:test";
 import { ByteWriter } from "../../protocol/cbor.ts";
+import { encodeRequest } from "../../protocol/client/request-codec.ts";
+import type { ReplySink } from "../../protocol/client/request-handler.ts";
+import { decodeResponse } from "../../protocol/client/response-codec.ts";
 import type { ErrorName } from "../../protocol/errors.ts";
 import { FIRST_RELEASE, THIS_PROGRAM } from "../../protocol/features.ts";
 import { FLAG_FORWARDED, FrameReader } from "../../protocol/frame.ts";
-import type { GossipMessage } from "../../protocol/gossip-messages.ts";
 import { groupId, INDEX_ZERO, logIndex, type NodeId, nodeId, term } from "../../protocol/ids.ts";
 import { type ClientResponse, NO_SESSION } from "../../protocol/messages.ts";
+import type { GossipMessage } from "../../protocol/peer/gossip-messages.ts";
 import {
   beginBundle,
   decodeHello,
@@ -14,12 +17,9 @@ import {
   encodePeerPong,
   endBundle,
   PEER_TYPES,
-} from "../../protocol/peer-codec.ts";
-import type { ConfigurationReport, GroupMessage, PeerHello } from "../../protocol/peer-messages.ts";
+} from "../../protocol/peer/peer-codec.ts";
+import type { ConfigurationReport, GroupMessage, PeerHello } from "../../protocol/peer/peer-messages.ts";
 import { encodePreamble } from "../../protocol/preamble.ts";
-import { encodeRequest } from "../../protocol/request-codec.ts";
-import type { ReplySink } from "../../protocol/request-handler.ts";
-import { decodeResponse } from "../../protocol/response-codec.ts";
 import { TestCertificates } from "../../test/support/certificates.ts";
 import { written } from "../../test/support/protocol/frames.ts";
 import { Interceptor } from "../../test/support/server/interceptor.ts";

@@ -5,13 +5,13 @@
  * connections. Gossip uses either.
  */
 
+import type { ReplySink } from "../../protocol/client/request-handler.ts";
 import { errorResponse } from "../../protocol/errors.ts";
-import type { GossipMessage } from "../../protocol/gossip-messages.ts";
 import type { GroupId, NodeId } from "../../protocol/ids.ts";
 import type { ClientRequest, QueueStatus } from "../../protocol/messages.ts";
-import type { ConfigurationReport, GroupMessage, PeerHello } from "../../protocol/peer-messages.ts";
-import type { GossipNetwork, PeerNetwork } from "../../protocol/peer-network.ts";
-import type { ReplySink } from "../../protocol/request-handler.ts";
+import type { GossipMessage } from "../../protocol/peer/gossip-messages.ts";
+import type { ConfigurationReport, GroupMessage, PeerHello } from "../../protocol/peer/peer-messages.ts";
+import type { GossipNetwork, PeerNetwork } from "../../protocol/peer/peer-network.ts";
 import type { Connection, Timer } from "../env/env.ts";
 import { assert } from "../lib/assert.ts";
 import { FlushQueue } from "../net/flush-queue.ts";

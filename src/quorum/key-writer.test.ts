@@ -1,8 +1,8 @@
 /** The order of leaderless writes: after all acknowledged writes, and in a pipeline. */
 import { describe, expect, test } from "bun:test";
+import { withoutSiblings } from "../../protocol/client/siblings.ts";
 import { nodeId } from "../../protocol/ids.ts";
 import type { ClientResponse, QuorumSettings, WriteRequest } from "../../protocol/messages.ts";
-import { withoutSiblings } from "../../protocol/siblings.ts";
 import { LWW, QuorumCluster } from "../../test/support/quorum/quorum-cluster.ts";
 import { expire, GET, increment, put, remove } from "../../test/support/quorum/requests.ts";
 import { testSeed } from "../../test/support/seed.ts";

@@ -1,5 +1,5 @@
 /** Executes clients' writes: reads the key from other replicas, gives the change its only timestamp, stores it and replicates it. */
-import { limitOf, setLimit } from "../../protocol/causal-clock.ts";
+import { limitOf, setLimit } from "../../protocol/client/causal-clock.ts";
 import { ERRORS, errorResponse } from "../../protocol/errors.ts";
 import type { ShardId } from "../../protocol/ids.ts";
 import type {
@@ -29,7 +29,7 @@ interface ClientWrite extends QueuedWrite {
   readonly reply: Reply;
 }
 
-/** How long a write that needs no majority waits for its read. It must get its timestamp within a second (`protocol/causal-clock.ts`). */
+/** How long a write that needs no majority waits for its read. It must get its timestamp within a second (`protocol/client/causal-clock.ts`). */
 const SHORT_READ_WAIT_MS = 400;
 
 export class KeyWriter {

@@ -1,6 +1,6 @@
-/** Attempts of writes that reach a replica late, or whose outcome their client did not wait for (`protocol/causal-clock.ts`). */
+/** Attempts of writes that reach a replica late, or whose outcome their client did not wait for (`protocol/client/causal-clock.ts`). */
 import { expect, test } from "bun:test";
-import { clockOf, limitAt, limitOf, setClock, setLimit, timeOf } from "../../protocol/causal-clock.ts";
+import { clockOf, limitAt, limitOf, setClock, setLimit, timeOf } from "../../protocol/client/causal-clock.ts";
 import { nodeId } from "../../protocol/ids.ts";
 import { NO_SESSION, type WriteRequest } from "../../protocol/messages.ts";
 import { KEYSPACE, LWW, QuorumCluster } from "../../test/support/quorum/quorum-cluster.ts";

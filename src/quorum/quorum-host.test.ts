@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { clockOf, setClock } from "../../protocol/causal-clock.ts";
+import { clockOf, setClock } from "../../protocol/client/causal-clock.ts";
 import { keyspaceId, logIndex, nodeId, shardId } from "../../protocol/ids.ts";
 import {
   type ClientResponse,

@@ -17,7 +17,9 @@
  * It does not choose the replicas: they are the voters of the shard's Raft group.
  */
 
-import { clockOf } from "../../protocol/causal-clock.ts";
+import { clockOf } from "../../protocol/client/causal-clock.ts";
+import type { ReplySink } from "../../protocol/client/request-handler.ts";
+import { isRead } from "../../protocol/client/request-kinds.ts";
 import type { Features } from "../../protocol/features.ts";
 import { type KeyspaceId, type LogIndex, logIndex, type NodeId, type ShardId } from "../../protocol/ids.ts";
 import type {
@@ -27,8 +29,6 @@ import type {
   ReadRequest,
   WriteRequest,
 } from "../../protocol/messages.ts";
-import type { ReplySink } from "../../protocol/request-handler.ts";
-import { isRead } from "../../protocol/request-kinds.ts";
 import type { Clock, Log } from "../env/env.ts";
 import type { Engine } from "../storage/engine.ts";
 import { respondToAntiEntropy } from "./anti-entropy-responses.ts";

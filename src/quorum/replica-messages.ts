@@ -4,8 +4,8 @@
  * the sender of a request counts the time.
  */
 import { type ByteWriter, CborReader } from "../../protocol/cbor.ts";
+import { decodeKey, decodeKeyspaceId, decodeShard } from "../../protocol/client/request-fields.ts";
 import { type KeyspaceId, type LogIndex, logIndex, type ShardId } from "../../protocol/ids.ts";
-import { decodeKey, decodeKeyspaceId, decodeShard } from "../../protocol/request-fields.ts";
 import type { Stamp } from "./core/version.ts";
 
 /** A key of a leaderless keyspace. */

@@ -1,7 +1,7 @@
 import { CborReader } from "../../protocol/cbor.ts";
+import { decodeKey } from "../../protocol/client/request-fields.ts";
 import { errorResponse, ProtocolError } from "../../protocol/errors.ts";
 import type { ClientResponse, QuorumSettings, RestoreData } from "../../protocol/messages.ts";
-import { decodeKey } from "../../protocol/request-fields.ts";
 import { decodeRecord, latestStampOf } from "./core/record-format.ts";
 import type { ReplicaSets } from "./core/replica-sets.ts";
 import { failureOf } from "./errors.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { clockOf, limitOf, MOMENTS_PER_MS, setClock, setLimit } from "../../protocol/causal-clock.ts";
+import { clockOf, limitOf, MOMENTS_PER_MS, setClock, setLimit } from "../../protocol/client/causal-clock.ts";
 import { errorResponse } from "../../protocol/errors.ts";
 import { type ClientResponse, NO_SESSION, type WriteRequest } from "../../protocol/messages.ts";
 import { inlineBackground } from "../../test/support/inline-background.ts";

@@ -1,8 +1,15 @@
 /**
  * The stamps of this node's changes: its hybrid clock, which is reserved on disk before it is used, and the limits of attempts
- * (`protocol/causal-clock.ts`).
+ * (`protocol/client/causal-clock.ts`).
  */
-import { clockOf, limitAt, limitOf, setClock, setLimit, setTime } from "../../protocol/causal-clock.ts";
+import {
+  clockOf,
+  limitAt,
+  limitOf,
+  setClock,
+  setLimit,
+  setTime,
+} from "../../protocol/client/causal-clock.ts";
 import { ERRORS } from "../../protocol/errors.ts";
 import type { ClientResponse, WriteRequest } from "../../protocol/messages.ts";
 import type { Clock } from "../env/env.ts";

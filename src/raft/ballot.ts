@@ -1,5 +1,5 @@
 import type { NodeId } from "../../protocol/ids.ts";
-import type { Configuration } from "../../protocol/peer-messages.ts";
+import type { Configuration } from "../../protocol/peer/peer-messages.ts";
 import { type VoteResult, voteResult } from "./quorum.ts";
 
 /** The votes of one election, or of the pre-vote before it (Raft §5.2, thesis §9.6). */

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
-import { CONFIGURATION_NODES_MAX, encodeConfiguration } from "../../protocol/configuration-codec.ts";
 import { INDEX_ZERO, logIndex, type NodeId, nodeId, term } from "../../protocol/ids.ts";
-import type { Configuration, Entry } from "../../protocol/peer-messages.ts";
+import { CONFIGURATION_NODES_MAX, encodeConfiguration } from "../../protocol/peer/configuration-codec.ts";
+import type { Configuration, Entry } from "../../protocol/peer/peer-messages.ts";
 import { AssertionError } from "../lib/assert.ts";
 import {
   ConfigurationHistory,

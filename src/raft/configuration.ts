@@ -7,9 +7,10 @@
  * A configuration applies as soon as its entry is appended, committed or not, and is undone when the entry is
  * truncated (§4.1). `ConfigurationHistory` keeps track of that.
  */
-import { CONFIGURATION_NODES_MAX, decodeConfiguration } from "../../protocol/configuration-codec.ts";
+
 import type { LogIndex, NodeId } from "../../protocol/ids.ts";
-import type { Configuration, Entry } from "../../protocol/peer-messages.ts";
+import { CONFIGURATION_NODES_MAX, decodeConfiguration } from "../../protocol/peer/configuration-codec.ts";
+import type { Configuration, Entry } from "../../protocol/peer/peer-messages.ts";
 import { assert } from "../lib/assert.ts";
 import { majority } from "./quorum.ts";
 

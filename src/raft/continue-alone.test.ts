@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { decodeConfiguration } from "../../protocol/configuration-codec.ts";
+import { decodeConfiguration } from "../../protocol/peer/configuration-codec.ts";
 import { at, BYTES, n1, n2, n3, n4, Solo, t, voteRequest } from "../../test/support/raft/solo.ts";
 import { hasLostMajority } from "./configuration.ts";
 

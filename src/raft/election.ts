@@ -1,5 +1,5 @@
 import { type LogIndex, type NodeId, nextTerm, type Term } from "../../protocol/ids.ts";
-import type { VoteReply, VoteRequest } from "../../protocol/peer-messages.ts";
+import type { VoteReply, VoteRequest } from "../../protocol/peer/peer-messages.ts";
 import { broken } from "../lib/assert.ts";
 import { Ballot } from "./ballot.ts";
 import { votersOf } from "./configuration.ts";

@@ -1,6 +1,6 @@
-import { encodeConfiguration } from "../../protocol/configuration-codec.ts";
 import { indexPlus, type LogIndex, logIndex, type NodeId, type Term } from "../../protocol/ids.ts";
-import type { AppendReply, Configuration, Entry, HeartbeatReply } from "../../protocol/peer-messages.ts";
+import { encodeConfiguration } from "../../protocol/peer/configuration-codec.ts";
+import type { AppendReply, Configuration, Entry, HeartbeatReply } from "../../protocol/peer/peer-messages.ts";
 import {
   faultOf,
   isJoint,

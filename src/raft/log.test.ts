@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { INDEX_ZERO, type LogIndex, logIndex, nodeId, type Term, term } from "../../protocol/ids.ts";
-import type { AppendRequest, Entry } from "../../protocol/peer-messages.ts";
+import type { AppendRequest, Entry } from "../../protocol/peer/peer-messages.ts";
 import { MemoryLog } from "../../test/support/raft/memory-log.ts";
 import { AssertionError } from "../lib/assert.ts";
 import { initialConfiguration } from "./configuration.ts";

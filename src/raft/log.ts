@@ -7,7 +7,7 @@ import {
   TERM_ZERO,
   type Term,
 } from "../../protocol/ids.ts";
-import type { AppendRequest, Entry } from "../../protocol/peer-messages.ts";
+import type { AppendRequest, Entry } from "../../protocol/peer/peer-messages.ts";
 import { assert, broken } from "../lib/assert.ts";
 import { ConfigurationHistory, type Membership } from "./configuration.ts";
 import { LostEntriesError } from "./lost-entries.ts";

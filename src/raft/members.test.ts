@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
-import { decodeConfiguration, encodeConfiguration } from "../../protocol/configuration-codec.ts";
 import type { NodeId } from "../../protocol/ids.ts";
-import type { Configuration } from "../../protocol/peer-messages.ts";
+import { decodeConfiguration, encodeConfiguration } from "../../protocol/peer/configuration-codec.ts";
+import type { Configuration } from "../../protocol/peer/peer-messages.ts";
 import {
   appendsTo,
   at,

@@ -1,4 +1,4 @@
-import type { RaftMessage } from "../../protocol/peer-messages.ts";
+import type { RaftMessage } from "../../protocol/peer/peer-messages.ts";
 
 /** The empty list of an Output. */
 export const NOTHING: readonly never[] = Object.freeze([]);

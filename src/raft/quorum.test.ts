@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { type NodeId, nodeId } from "../../protocol/ids.ts";
-import type { Configuration } from "../../protocol/peer-messages.ts";
+import type { Configuration } from "../../protocol/peer/peer-messages.ts";
 import { majority, reachedByMajority, voteResult } from "./quorum.ts";
 
 test("any two majorities share a member, and no smaller number is enough", () => {

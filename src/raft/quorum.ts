@@ -5,7 +5,7 @@
  * decision during the change.
  */
 import type { NodeId } from "../../protocol/ids.ts";
-import type { Configuration } from "../../protocol/peer-messages.ts";
+import type { Configuration } from "../../protocol/peer/peer-messages.ts";
 
 /** The size of a majority of `voters`. Any two majorities share a member (Raft §5.2). */
 export function majority(voters: number): number {

@@ -25,7 +25,7 @@
  *
  * This file routes each call, plays the follower and assembles the Output.
  */
-import { encodeConfiguration } from "../../protocol/configuration-codec.ts";
+
 import {
   INDEX_ZERO,
   type LogIndex,
@@ -34,13 +34,14 @@ import {
   TERM_ZERO,
   type Term,
 } from "../../protocol/ids.ts";
+import { encodeConfiguration } from "../../protocol/peer/configuration-codec.ts";
 import type {
   AppendRequest,
   Heartbeat,
   HeartbeatReply,
   RaftMessage,
   VoteRequest,
-} from "../../protocol/peer-messages.ts";
+} from "../../protocol/peer/peer-messages.ts";
 import { assert, unreachable } from "../lib/assert.ts";
 import { isMember, type Members, type Membership } from "./configuration.ts";
 import { Election } from "./election.ts";

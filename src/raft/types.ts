@@ -1,6 +1,6 @@
 /** The inputs and outputs of the Raft core. */
 import { INDEX_ZERO, type LogIndex, type NodeId, TERM_ZERO, type Term } from "../../protocol/ids.ts";
-import type { Entry, RaftMessage } from "../../protocol/peer-messages.ts";
+import type { Entry, RaftMessage } from "../../protocol/peer/peer-messages.ts";
 import type { Members, Membership } from "./configuration.ts";
 
 /**

@@ -1,6 +1,6 @@
-import type { PublishedMessage } from "../../protocol/call-codec.ts";
+import type { PublishedMessage } from "../../protocol/client/call-codec.ts";
 import { DEFAULT_KEYSPACE } from "../../protocol/ids.ts";
-import type { RespWriter } from "../../protocol/resp.ts";
+import type { RespWriter } from "../../protocol/resp/resp.ts";
 import { fromUtf8 } from "../lib/bytes.ts";
 import type { Arguments } from "./arguments.ts";
 import type { Blocking } from "./blocking.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
+import type { ChangePage, Changes } from "../../protocol/client/feed-messages.ts";
 import { errorResponse } from "../../protocol/errors.ts";
-import type { ChangePage, Changes } from "../../protocol/feed-messages.ts";
 import { nodeId } from "../../protocol/ids.ts";
 import type { ClientResponse } from "../../protocol/messages.ts";
 import { shardRange } from "../../protocol/shard-range.ts";

@@ -1,10 +1,10 @@
-import { callerOf, withCaller } from "../../protocol/caller.ts";
+import { callerOf, withCaller } from "../../protocol/client/caller.ts";
+import type { Changes } from "../../protocol/client/feed-messages.ts";
+import type { ReplySink, Routing } from "../../protocol/client/request-handler.ts";
 import { errorResponse } from "../../protocol/errors.ts";
-import type { Changes } from "../../protocol/feed-messages.ts";
 import { groupOfShard, type NodeId } from "../../protocol/ids.ts";
 import type { ClientResponse, ErrorResponse } from "../../protocol/messages.ts";
-import type { PeerNetwork } from "../../protocol/peer-network.ts";
-import type { ReplySink, Routing } from "../../protocol/request-handler.ts";
+import type { PeerNetwork } from "../../protocol/peer/peer-network.ts";
 import { majority } from "../raft/quorum.ts";
 import type { ChangeFeed } from "../shard/feed/change-feed.ts";
 import type { Replica } from "../shard/replica.ts";

@@ -1,8 +1,8 @@
 /** The order of pipelined writes while leaders change, with three nodes in one process. */
 import { expect, test } from "bun:test";
+import type { ReplySink } from "../../protocol/client/request-handler.ts";
 import { groupOfShard, type NodeId, shardId } from "../../protocol/ids.ts";
 import { type ClientResponse, NO_SESSION } from "../../protocol/messages.ts";
-import type { ReplySink } from "../../protocol/request-handler.ts";
 import { testSeed } from "../../test/support/seed.ts";
 import { GROUPS, Hosts } from "../../test/support/shard/hosts.ts";
 import { fromUtf8, utf8 } from "../lib/bytes.ts";

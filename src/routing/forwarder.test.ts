@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import type { ReplySink, Routing } from "../../protocol/client/request-handler.ts";
 import { errorResponse } from "../../protocol/errors.ts";
 import { type NodeId, nodeId, shardId } from "../../protocol/ids.ts";
 import {
@@ -8,7 +9,6 @@ import {
   NO_SESSION,
   type SessionStamp,
 } from "../../protocol/messages.ts";
-import type { ReplySink, Routing } from "../../protocol/request-handler.ts";
 import { evenRangeOf } from "../../protocol/shard-range.ts";
 import type { Clock } from "../env/env.ts";
 import { utf8 } from "../lib/bytes.ts";

@@ -1,10 +1,10 @@
+import type { ReplySink, Routing } from "../../protocol/client/request-handler.ts";
+import { isWrite } from "../../protocol/client/request-kinds.ts";
+import { bytesOfRequest } from "../../protocol/client/request-memory.ts";
 import { errorResponse } from "../../protocol/errors.ts";
 import type { KeyspaceId, NodeId, ShardId } from "../../protocol/ids.ts";
 import type { ClientResponse, InKeyspace, QueueStatus } from "../../protocol/messages.ts";
-import type { PeerNetwork } from "../../protocol/peer-network.ts";
-import type { ReplySink, Routing } from "../../protocol/request-handler.ts";
-import { isWrite } from "../../protocol/request-kinds.ts";
-import { bytesOfRequest } from "../../protocol/request-memory.ts";
+import type { PeerNetwork } from "../../protocol/peer/peer-network.ts";
 import { shardsIn } from "../../protocol/shard-range.ts";
 import type { Clock } from "../env/env.ts";
 import { TurnClock } from "../lib/turn-clock.ts";

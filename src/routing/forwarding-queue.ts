@@ -1,11 +1,11 @@
-import { clearClock } from "../../protocol/causal-clock.ts";
+import { clearClock } from "../../protocol/client/causal-clock.ts";
+import type { ReplySink } from "../../protocol/client/request-handler.ts";
+import { isWrite } from "../../protocol/client/request-kinds.ts";
+import { unpinned } from "../../protocol/client/request-memory.ts";
 import type { ErrorName } from "../../protocol/errors.ts";
 import type { NodeId, ShardId } from "../../protocol/ids.ts";
 import { type ClientResponse, NO_SESSION, type SessionStamp } from "../../protocol/messages.ts";
-import type { PeerNetwork } from "../../protocol/peer-network.ts";
-import type { ReplySink } from "../../protocol/request-handler.ts";
-import { isWrite } from "../../protocol/request-kinds.ts";
-import { unpinned } from "../../protocol/request-memory.ts";
+import type { PeerNetwork } from "../../protocol/peer/peer-network.ts";
 import { type ShardRange, shardsIn, widthOf } from "../../protocol/shard-range.ts";
 import type { Clock } from "../env/env.ts";
 import type { Mode } from "./mode.ts";

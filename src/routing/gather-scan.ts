@@ -1,5 +1,5 @@
+import type { ReplySink } from "../../protocol/client/request-handler.ts";
 import type { ClientResponse, ErrorResponse, KeyValue, Scan } from "../../protocol/messages.ts";
-import type { ReplySink } from "../../protocol/request-handler.ts";
 import { mergeParts } from "../data/scan-pages.ts";
 
 /**

@@ -1,7 +1,7 @@
+import type { ReplySink } from "../../protocol/client/request-handler.ts";
 import { errorResponse } from "../../protocol/errors.ts";
 import type { NodeId, ShardId } from "../../protocol/ids.ts";
 import type { ClientResponse, ErrorResponse, ReadRequest, WriteRequest } from "../../protocol/messages.ts";
-import type { ReplySink } from "../../protocol/request-handler.ts";
 import type { ShardRange } from "../../protocol/shard-range.ts";
 
 /** A request for the data of one shard. */
@@ -35,7 +35,7 @@ export interface Mode {
    * SHUTTING_DOWN nothing was done, so the request may be sent again.
    */
   execute(shard: ShardId, request: ShardRequest, sink: ReplySink, requestId: number): void;
-  /** Called before a request goes to another node. Returns the limit that it has given to this attempt, if any (`protocol/causal-clock.ts`). */
+  /** Called before a request goes to another node. Returns the limit that it has given to this attempt, if any (`protocol/client/causal-clock.ts`). */
   sending(request: ShardRequest): number | undefined;
   /** Called with that node's answer, or with an error in place of an answer that will not come. */
   answered(limit: number | undefined, response: ClientResponse): void;

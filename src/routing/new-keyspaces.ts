@@ -1,6 +1,6 @@
+import type { ReplySink, Routing } from "../../protocol/client/request-handler.ts";
 import type { KeyspaceId } from "../../protocol/ids.ts";
 import type { ClientRequest } from "../../protocol/messages.ts";
-import type { ReplySink, Routing } from "../../protocol/request-handler.ts";
 import type { Clock } from "../env/env.ts";
 
 interface Waiting {

@@ -1,6 +1,6 @@
+import type { ReplySink } from "../../protocol/client/request-handler.ts";
 import type { ShardId } from "../../protocol/ids.ts";
 import type { ClientResponse } from "../../protocol/messages.ts";
-import type { ReplySink } from "../../protocol/request-handler.ts";
 import type { ShardRequest } from "./mode.ts";
 
 /** A request that the forwarder has accepted and not answered yet. */

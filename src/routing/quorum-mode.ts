@@ -1,11 +1,11 @@
 /** The `quorum` mode: any replica of a shard coordinates its requests, and no node leads (`src/quorum`). */
 
+import type { ReplySink } from "../../protocol/client/request-handler.ts";
+import { isWrite } from "../../protocol/client/request-kinds.ts";
+import { RESTORING } from "../../protocol/client/restore-messages.ts";
 import { errorResponse } from "../../protocol/errors.ts";
 import type { NodeId, ShardId } from "../../protocol/ids.ts";
 import type { ClientResponse, ErrorResponse } from "../../protocol/messages.ts";
-import type { ReplySink } from "../../protocol/request-handler.ts";
-import { isWrite } from "../../protocol/request-kinds.ts";
-import { RESTORING } from "../../protocol/restore-messages.ts";
 import { type ShardRange, shardRange } from "../../protocol/shard-range.ts";
 import type { QuorumHost } from "../quorum/quorum-host.ts";
 import { type ClusterRestore, refusalOfEpoch } from "../shard/state/restore-state.ts";

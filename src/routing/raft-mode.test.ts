@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
+import type { ReplySink } from "../../protocol/client/request-handler.ts";
 import { nodeId, shardId } from "../../protocol/ids.ts";
 import { type ClientResponse, NO_SESSION } from "../../protocol/messages.ts";
-import type { ReplySink } from "../../protocol/request-handler.ts";
 import { shardRange } from "../../protocol/shard-range.ts";
 import { utf8 } from "../lib/bytes.ts";
 import { RaftMode, type RaftModeDependencies } from "./raft-mode.ts";

@@ -1,10 +1,11 @@
 /** The `raft` mode: the leader of a shard's Raft group executes the shard's requests. Any replica can answer a stale read. */
+
+import type { ReplySink } from "../../protocol/client/request-handler.ts";
+import { isRead } from "../../protocol/client/request-kinds.ts";
 import { errorResponse } from "../../protocol/errors.ts";
 import type { Features } from "../../protocol/features.ts";
 import { type NodeId, type ShardId, shardId } from "../../protocol/ids.ts";
 import type { ClientResponse, ErrorResponse, SessionStamp, WriteRequest } from "../../protocol/messages.ts";
-import type { ReplySink } from "../../protocol/request-handler.ts";
-import { isRead } from "../../protocol/request-kinds.ts";
 import { type ShardRange, shardRange, widthOf } from "../../protocol/shard-range.ts";
 import type { Clock } from "../env/env.ts";
 import { TurnClock } from "../lib/turn-clock.ts";

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
+import type { RequestHandler } from "../../protocol/client/request-handler.ts";
 import { keyspaceId } from "../../protocol/ids.ts";
 import type { ClientRequest } from "../../protocol/messages.ts";
-import type { RequestHandler } from "../../protocol/request-handler.ts";
 import { VirtualClock } from "../../test/support/virtual-clock.ts";
 import { utf8 } from "../lib/bytes.ts";
 import { Router, type RouterDependencies } from "./router.ts";

@@ -1,5 +1,7 @@
 /** Finds the part that serves a request: the shard of its key, all shards, this node itself, or the cluster's administration. */
 
+import type { ReplySink, RequestHandler, Routing } from "../../protocol/client/request-handler.ts";
+import { featureOf, REQUEST_KINDS, type RequestTo } from "../../protocol/client/request-kinds.ts";
 import { errorResponse } from "../../protocol/errors.ts";
 import { type FeatureName, type Features, levelOf } from "../../protocol/features.ts";
 import { type KeyspaceId, type ShardId, shardId } from "../../protocol/ids.ts";
@@ -14,8 +16,6 @@ import type {
   Scan,
   TopologyRequest,
 } from "../../protocol/messages.ts";
-import type { ReplySink, RequestHandler, Routing } from "../../protocol/request-handler.ts";
-import { featureOf, REQUEST_KINDS, type RequestTo } from "../../protocol/request-kinds.ts";
 import {
   type ShardRange,
   scanFieldsOf,

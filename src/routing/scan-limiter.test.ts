@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
+import type { ReplySink } from "../../protocol/client/request-handler.ts";
 import type { ClientResponse, Scan } from "../../protocol/messages.ts";
-import type { ReplySink } from "../../protocol/request-handler.ts";
 import { utf8 } from "../lib/bytes.ts";
 import { ScanLimiter } from "./scan-limiter.ts";
 

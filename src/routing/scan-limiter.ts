@@ -1,6 +1,6 @@
+import type { ReplySink, Routing } from "../../protocol/client/request-handler.ts";
 import { errorResponse } from "../../protocol/errors.ts";
 import type { ClientResponse, QueueStatus, Scan } from "../../protocol/messages.ts";
-import type { ReplySink, Routing } from "../../protocol/request-handler.ts";
 import type { Clock } from "../env/env.ts";
 
 export interface ScanLimits {

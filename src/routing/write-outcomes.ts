@@ -1,7 +1,8 @@
 /** What the forwarder can conclude about a write from a response. */
+
+import { isWrite } from "../../protocol/client/request-kinds.ts";
 import { ERRORS, type ErrorName, errorResponse } from "../../protocol/errors.ts";
 import type { ClientResponse } from "../../protocol/messages.ts";
-import { isWrite } from "../../protocol/request-kinds.ts";
 import { equalBytes } from "../lib/bytes.ts";
 import type { ShardRequest } from "./mode.ts";
 import type { PendingRequest } from "./pending-requests.ts";

@@ -3,12 +3,12 @@
  * and keyspaces are looked at here. For a new kind of request, TypeScript asks for a row.
  */
 
+import type { KeyFilter } from "../../protocol/client/feed-messages.ts";
+import { REQUEST_KINDS } from "../../protocol/client/request-kinds.ts";
+import { itemsOf, type TransactionLists, writesOf } from "../../protocol/client/transaction-messages.ts";
 import { isDatabase } from "../../protocol/databases.ts";
-import type { KeyFilter } from "../../protocol/feed-messages.ts";
 import { DEFAULT_KEYSPACE, type KeyspaceId } from "../../protocol/ids.ts";
 import type { ClientRequest, InKeyspace } from "../../protocol/messages.ts";
-import { REQUEST_KINDS } from "../../protocol/request-kinds.ts";
-import { itemsOf, type TransactionLists, writesOf } from "../../protocol/transaction-messages.ts";
 import { fromUtf8, nameOfBytes, prefixEnd, utf8 } from "../lib/bytes.ts";
 import type { KeyUse, NamedCommand, Permissions } from "./permissions.ts";
 

@@ -1,4 +1,4 @@
-import type { Changes } from "../../protocol/feed-messages.ts";
+import type { Changes } from "../../protocol/client/feed-messages.ts";
 import type { ClientRequest, ReadRequest } from "../../protocol/messages.ts";
 
 export type DeferrableRequest = ReadRequest | Changes;

@@ -5,10 +5,10 @@
  */
 
 import { ByteWriter } from "../../protocol/cbor.ts";
+import type { ReplySink, RequestHandler } from "../../protocol/client/request-handler.ts";
+import { encodeResponse } from "../../protocol/client/response-codec.ts";
 import type { Features } from "../../protocol/features.ts";
 import type { QueueStatus, RedisClients } from "../../protocol/messages.ts";
-import type { ReplySink, RequestHandler } from "../../protocol/request-handler.ts";
-import { encodeResponse } from "../../protocol/response-codec.ts";
 import type { CommandRunner } from "../data/command-runner.ts";
 import type { WorkMeter } from "../data/work-meter.ts";
 import type { Connection, ConnectionHandler, Env, Listener, Timer } from "../env/env.ts";

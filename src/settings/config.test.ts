@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
+import { REQUEST_BYTES } from "../../protocol/client/request-memory.ts";
 import { nodeId } from "../../protocol/ids.ts";
 import { CLIENT_FRAME_BYTES_MAX } from "../../protocol/limits.ts";
-import { REQUEST_BYTES } from "../../protocol/request-memory.ts";
 import { DEFAULT_SERVER_LIMITS } from "../net/limits.ts";
 import { DEFAULT_LIMITS, memberAt } from "./config.ts";
 

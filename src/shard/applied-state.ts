@@ -1,6 +1,6 @@
-import { decodeConfiguration } from "../../protocol/configuration-codec.ts";
 import type { LogIndex, Term } from "../../protocol/ids.ts";
-import type { Entry } from "../../protocol/peer-messages.ts";
+import { decodeConfiguration } from "../../protocol/peer/configuration-codec.ts";
+import type { Entry } from "../../protocol/peer/peer-messages.ts";
 import { broken } from "../lib/assert.ts";
 import type { Membership } from "../raft/configuration.ts";
 import { encodeMeta, type GroupMeta } from "./group-meta.ts";

@@ -15,7 +15,7 @@ import {
   type Term,
   term,
 } from "../../protocol/ids.ts";
-import type { Configuration } from "../../protocol/peer-messages.ts";
+import type { Configuration } from "../../protocol/peer/peer-messages.ts";
 import { type ShardRange, shardRange } from "../../protocol/shard-range.ts";
 import type { Membership } from "../raft/configuration.ts";
 import type { Engine } from "../storage/engine.ts";

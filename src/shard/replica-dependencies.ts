@@ -1,6 +1,6 @@
 /** What a replica needs from its node. */
 import type { GroupId, NodeId } from "../../protocol/ids.ts";
-import type { GroupMessage } from "../../protocol/peer-messages.ts";
+import type { GroupMessage } from "../../protocol/peer/peer-messages.ts";
 import type { Clock, Log } from "../env/env.ts";
 import type { EntryBuffers } from "./log/entry-buffers.ts";
 import type { LogStore } from "./log/log-store.ts";

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
+import type { ReplySink } from "../../protocol/client/request-handler.ts";
 import { groupId, logIndex, type NodeId, nodeId, shardId, shardOfGroup, term } from "../../protocol/ids.ts";
 import { type ClientResponse, type Get, NO_SESSION, type Scan } from "../../protocol/messages.ts";
-import type { ReplySink } from "../../protocol/request-handler.ts";
 import { shardRange } from "../../protocol/shard-range.ts";
 import { GROUPS, Hosts, type Member, TIMINGS } from "../../test/support/shard/hosts.ts";
 import { FileError } from "../env/env.ts";

@@ -21,8 +21,8 @@
 import { type GroupId, type NodeId, type ShardId, SYSTEM_GROUP, shardOfGroup } from "../../protocol/ids.ts";
 import { SHARDS_MAX } from "../../protocol/limits.ts";
 import type { QueueStatus } from "../../protocol/messages.ts";
-import type { GroupMessage } from "../../protocol/peer-messages.ts";
-import type { PeerListener, PeerNetwork } from "../../protocol/peer-network.ts";
+import type { GroupMessage } from "../../protocol/peer/peer-messages.ts";
+import type { PeerListener, PeerNetwork } from "../../protocol/peer/peer-network.ts";
 import { type ShardRange, shardsIn } from "../../protocol/shard-range.ts";
 import { type WorkLimits, WorkMeter } from "../data/work-meter.ts";
 import type { Env, Timer } from "../env/env.ts";

@@ -1,7 +1,7 @@
+import { shardRow } from "../../protocol/client/shard-rows.ts";
 import { indexPlus, type LogIndex, logIndex, type NodeId } from "../../protocol/ids.ts";
 import type { GroupLogStatus, ShardStatus } from "../../protocol/messages.ts";
 import type { ShardRange } from "../../protocol/shard-range.ts";
-import { shardRow } from "../../protocol/shard-rows.ts";
 import type { RaftCore, RaftStatus } from "../raft/types.ts";
 import type { GroupLog } from "./log/group-log.ts";
 

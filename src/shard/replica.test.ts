@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
-import { encodeConfiguration } from "../../protocol/configuration-codec.ts";
+import type { ReplySink } from "../../protocol/client/request-handler.ts";
 import { groupId, keyspaceId, logIndex, nodeId, shardId, term } from "../../protocol/ids.ts";
-import type { LogCommand, LoggedWrite } from "../../protocol/log-command.ts";
+import type { LogCommand, LoggedWrite } from "../../protocol/log/log-command.ts";
 import {
   type Call,
   type ClientResponse,
@@ -9,8 +9,8 @@ import {
   type Put,
   type WriteRequest,
 } from "../../protocol/messages.ts";
-import type { AppendRequest, GroupMessage, Heartbeat } from "../../protocol/peer-messages.ts";
-import type { ReplySink } from "../../protocol/request-handler.ts";
+import { encodeConfiguration } from "../../protocol/peer/configuration-codec.ts";
+import type { AppendRequest, GroupMessage, Heartbeat } from "../../protocol/peer/peer-messages.ts";
 import { shardRange } from "../../protocol/shard-range.ts";
 import { inlineBackground } from "../../test/support/inline-background.ts";
 import { MemoryFileSystem } from "../../test/support/memory-fs.ts";

@@ -16,6 +16,7 @@
  * the log: the host does that for all groups at once, and calls `flushStarted` and `flushEnded`.
  */
 
+import type { ReplySink } from "../../protocol/client/request-handler.ts";
 import { errorResponse } from "../../protocol/errors.ts";
 import {
   type GroupId,
@@ -27,7 +28,7 @@ import {
   TERM_ZERO,
   type Term,
 } from "../../protocol/ids.ts";
-import type { LogCommand, Split } from "../../protocol/log-command.ts";
+import type { LogCommand, Split } from "../../protocol/log/log-command.ts";
 import type {
   ClientResponse,
   GroupLogStatus,
@@ -44,8 +45,7 @@ import {
   type Heartbeat,
   type RaftMessage,
   type SnapshotAck,
-} from "../../protocol/peer-messages.ts";
-import type { ReplySink } from "../../protocol/request-handler.ts";
+} from "../../protocol/peer/peer-messages.ts";
 import { type ShardRange, widthOf } from "../../protocol/shard-range.ts";
 import {
   type CommittedMembers,

@@ -5,9 +5,9 @@
  * A page that ends with a split names the parent's smaller range. The other shards continue at the same index, in the child's log.
  */
 
+import { validateHistory } from "../../protocol/client/feed-history.ts";
+import type { ChangePage, FeedPosition, KeyFilter } from "../../protocol/client/feed-messages.ts";
 import { ERRORS } from "../../protocol/errors.ts";
-import { validateHistory } from "../../protocol/feed-history.ts";
-import type { ChangePage, FeedPosition, KeyFilter } from "../../protocol/feed-messages.ts";
 import type { ShardId } from "../../protocol/ids.ts";
 import { hasShard, shardRange } from "../../protocol/shard-range.ts";
 import type { CodedError, FeedSource } from "./feed-source.ts";

@@ -1,5 +1,5 @@
+import type { ChangePage, Changes, WatchStart } from "../../protocol/client/feed-messages.ts";
 import type { ErrorName } from "../../protocol/errors.ts";
-import type { ChangePage, Changes, WatchStart } from "../../protocol/feed-messages.ts";
 import type { ShardRange } from "../../protocol/shard-range.ts";
 
 /** What a reader of the change feed needs from the client library, or from a node that watches for an HTTP client. */

@@ -1,5 +1,5 @@
-import type { FeedPosition } from "../../protocol/feed-messages.ts";
-import { decodeLoggedRecords, type LoggedRecord } from "../../protocol/logged-record.ts";
+import type { FeedPosition } from "../../protocol/client/feed-messages.ts";
+import { decodeLoggedRecords, type LoggedRecord } from "../../protocol/log/logged-record.ts";
 import { FeedReader } from "./feed-reader.ts";
 import type { FeedSource } from "./feed-source.ts";
 import type { TokenContent } from "./token.ts";

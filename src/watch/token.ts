@@ -2,7 +2,7 @@
  * A token is one position for each group, and their history: `0.64-812-3.0-5f3a9c01d2e4`. The first number is the first shard, and each
  * position is a number of shards, a log index and an offset. The history comes last, so a truncated token is invalid.
  */
-import type { FeedPosition } from "../../protocol/feed-messages.ts";
+import type { FeedPosition } from "../../protocol/client/feed-messages.ts";
 import { SHARDS_MAX } from "../../protocol/limits.ts";
 import { shardRange, widthOf } from "../../protocol/shard-range.ts";
 

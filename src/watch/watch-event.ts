@@ -1,4 +1,4 @@
-import type { KeyChange } from "../../protocol/feed-messages.ts";
+import type { KeyChange } from "../../protocol/client/feed-messages.ts";
 import type { KeyType } from "../../protocol/key-types.ts";
 import { slotOf } from "../../protocol/slots.ts";
 import { equalBytes, fromUtf8, utf8 } from "../lib/bytes.ts";

@@ -2,10 +2,10 @@
  * A watch of a key or a prefix, for the client library and the HTTP API. It finds the positions to start from, lets `feed-reader.ts` follow
  * them, and turns the pages into events with tokens.
  */
-import { decodeChanges } from "../../protocol/feed-codec.ts";
-import type { Change, FeedPosition, KeyFilter } from "../../protocol/feed-messages.ts";
+import { decodeChanges } from "../../protocol/client/feed-codec.ts";
+import type { Change, FeedPosition, KeyFilter } from "../../protocol/client/feed-messages.ts";
+import { filterMatches, slotOfFilter } from "../../protocol/client/key-filter.ts";
 import type { ShardId } from "../../protocol/ids.ts";
-import { filterMatches, slotOfFilter } from "../../protocol/key-filter.ts";
 import { SLOTS } from "../../protocol/limits.ts";
 import { hasShard, type ShardRange, shardRange } from "../../protocol/shard-range.ts";
 import { shardOfSlot } from "../../protocol/slots.ts";

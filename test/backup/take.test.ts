@@ -1,7 +1,7 @@
 import { afterAll, describe, expect, setDefaultTimeout, test } from "bun:test";
 import { readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { RowWriter, type SnapshotRow } from "../../protocol/backup-rows.ts";
+import { RowWriter, type SnapshotRow } from "../../protocol/client/backup-rows.ts";
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from "../../protocol/limits.ts";
 import { findBackup } from "../../src/backup/format/backups.ts";
 import { leaderlessRecords, snapshotRows } from "../../src/backup/format/reader.ts";

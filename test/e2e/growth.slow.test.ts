@@ -1,7 +1,7 @@
 /** Clusters with default flags gain and replace nodes. */
 import { expect, test } from "bun:test";
+import { onePerGroup } from "../../protocol/client/shard-rows.ts";
 import type { ClusterStatus } from "../../protocol/messages.ts";
-import { onePerGroup } from "../../protocol/shard-rows.ts";
 import type { Client } from "../../src/client/client.ts";
 import { type TestCluster, withCluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";

@@ -4,12 +4,12 @@
  */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { ByteWriter } from "../../protocol/cbor.ts";
+import { decodeResponse } from "../../protocol/client/response-codec.ts";
 import type { ErrorName } from "../../protocol/errors.ts";
 import { beginFrame, endFrame, FrameReader } from "../../protocol/frame.ts";
 import { CLIENT_FRAME_BYTES_MAX } from "../../protocol/limits.ts";
 import type { Consistency } from "../../protocol/messages.ts";
 import { encodePreamble, parsePreambleReply } from "../../protocol/preamble.ts";
-import { decodeResponse } from "../../protocol/response-codec.ts";
 import { concatBytes, fromUtf8, utf8 } from "../../src/lib/bytes.ts";
 import { type Random, seededRandom } from "../../src/lib/prng.ts";
 import { DEFAULT_SERVER_LIMITS } from "../../src/net/limits.ts";

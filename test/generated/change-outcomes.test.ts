@@ -1,8 +1,8 @@
 /** A request that may have changed the cluster is never reported as not done. The cases come from the table of requests. */
 import { describe, expect, test } from "bun:test";
+import { REQUEST_KINDS } from "../../protocol/client/request-kinds.ts";
 import { keyspaceId, nodeId } from "../../protocol/ids.ts";
 import type { ClientRequest, ClientResponse } from "../../protocol/messages.ts";
-import { REQUEST_KINDS } from "../../protocol/request-kinds.ts";
 import { failureText } from "../../src/cli/failure.ts";
 import { BOOLEAN } from "../../src/client/answers.ts";
 import { Client } from "../../src/client/cluster-client.ts";

@@ -4,9 +4,9 @@
  * change nothing. No reply may contain foreign data.
  */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { REQUEST_KINDS } from "../../protocol/client/request-kinds.ts";
 import { keyspaceId } from "../../protocol/ids.ts";
 import type { Keyspace } from "../../protocol/messages.ts";
-import { REQUEST_KINDS } from "../../protocol/request-kinds.ts";
 import type { Client } from "../../src/client/client.ts";
 import { fromUtf8, utf8 } from "../../src/lib/bytes.ts";
 import { askNode, RawConnection } from "../support/raw-connection.ts";

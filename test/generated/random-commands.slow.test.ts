@@ -1,8 +1,8 @@
 /** Seeded random arguments for every Redis command and data request: the node replies, reports no internal error, and restarts. */
 import { beforeAll, expect, test } from "bun:test";
 import fc from "fast-check";
+import { REQUEST_KINDS } from "../../protocol/client/request-kinds.ts";
 import { NO_SESSION } from "../../protocol/messages.ts";
-import { REQUEST_KINDS } from "../../protocol/request-kinds.ts";
 import { type Random, seededRandom } from "../../src/lib/prng.ts";
 import { type Argument, parseSyntax } from "../../src/redis/syntax.ts";
 import { eventually, within } from "../support/eventually.ts";

@@ -1,9 +1,9 @@
 /** Valid requests of the binary protocol, with the permissions that they need. A new kind of request does not compile without a row. */
 
+import type { KeyComparison, KeyOperation } from "../../protocol/client/transaction-messages.ts";
 import { type KeyspaceId, nodeId, shardId } from "../../protocol/ids.ts";
 import { ANY_DEADLINE, ASK_TOPOLOGY, type ClientRequest, NO_SESSION } from "../../protocol/messages.ts";
 import { shardRange } from "../../protocol/shard-range.ts";
-import type { KeyComparison, KeyOperation } from "../../protocol/transaction-messages.ts";
 import { prefixEnd, utf8 } from "../../src/lib/bytes.ts";
 import type { KeyUse } from "../../src/security/permissions.ts";
 

@@ -4,7 +4,7 @@ import { afterAll, afterEach, beforeAll, expect, mock, spyOn, test } from "bun:t
 import { ByteWriter } from "../../protocol/cbor.ts";
 import { nodeId } from "../../protocol/ids.ts";
 import { type ClientRequest, NO_SESSION } from "../../protocol/messages.ts";
-import { RespWriter } from "../../protocol/resp.ts";
+import { RespWriter } from "../../protocol/resp/resp.ts";
 import { AccessControl } from "../../src/cluster/access/access-control.ts";
 import { PasswordChecks } from "../../src/cluster/access/password-checks.ts";
 import { bunTransport } from "../../src/env/bun-transport.ts";

@@ -3,8 +3,8 @@
 import { afterAll, afterEach, expect, spyOn, test } from "bun:test";
 import { ByteWriter } from "../../protocol/cbor.ts";
 import { keyspaceId, shardId } from "../../protocol/ids.ts";
+import { encodeMutation, type Mutation } from "../../protocol/log/mutations.ts";
 import type { RestoreCatalog } from "../../protocol/messages.ts";
-import { encodeMutation, type Mutation } from "../../protocol/mutations.ts";
 import { MutationSender } from "../../src/backup/restore/mutation-sender.ts";
 import { RestoreTarget } from "../../src/backup/restore/target.ts";
 import { connect } from "../../src/client/client.ts";

@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { transactionRequest } from "../../protocol/client/transaction-messages.ts";
 import { shardId } from "../../protocol/ids.ts";
 import { TRANSACTION_ITEMS_MAX, VALUE_BYTES_MAX } from "../../protocol/limits.ts";
 import type { ClientRequest, ClientResponse } from "../../protocol/messages.ts";
 import { shardOfSlot, slotOf } from "../../protocol/slots.ts";
-import { transactionRequest } from "../../protocol/transaction-messages.ts";
 import { type Client, type Comparison, connect, type Transaction } from "../../src/client/client.ts";
 import { utf8 } from "../../src/lib/bytes.ts";
 import { type MemoryNodeOptions, startMemoryNodes } from "../support/server/memory-node.ts";

@@ -1,7 +1,7 @@
 /** Cluster metadata with groups of several shards, built by the real state machine. */
 import { levelOf } from "../../protocol/features.ts";
 import { nodeId } from "../../protocol/ids.ts";
-import type { ConfigurationReport } from "../../protocol/peer-messages.ts";
+import type { ConfigurationReport } from "../../protocol/peer/peer-messages.ts";
 import { type ClusterMetadata, groupsOf, NO_METADATA } from "../../src/cluster/system/cluster-metadata.ts";
 import { applied } from "../../src/cluster/system/system-machine.ts";
 

@@ -1,11 +1,11 @@
 import type { Socket } from "bun";
 import { ByteWriter } from "../../protocol/cbor.ts";
+import { encodeRequest } from "../../protocol/client/request-codec.ts";
+import { decodeResponse } from "../../protocol/client/response-codec.ts";
 import { FrameReader } from "../../protocol/frame.ts";
 import { PEER_FRAME_BYTES_MAX } from "../../protocol/limits.ts";
 import type { ClientRequest, ClientResponse } from "../../protocol/messages.ts";
 import { encodePreamble, type PreambleReply, parsePreambleReply } from "../../protocol/preamble.ts";
-import { encodeRequest } from "../../protocol/request-codec.ts";
-import { decodeResponse } from "../../protocol/response-codec.ts";
 import { assert } from "../../src/lib/assert.ts";
 import { concatBytes, fromUtf8 } from "../../src/lib/bytes.ts";
 import { within } from "./eventually.ts";

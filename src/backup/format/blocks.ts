@@ -1,11 +1,11 @@
-/** The blocks of archived changes and of leaderless records. Those of snapshots are in `protocol/backup-rows.ts`. */
+/** The blocks of archived changes and of leaderless records. Those of snapshots are in `protocol/client/backup-rows.ts`. */
 import { ByteWriter, CborReader } from "../../../protocol/cbor.ts";
 import { decodeObject, encodeObject } from "../../../protocol/cbor-object.ts";
-import { decodeEffects, encodeEffects } from "../../../protocol/effects.ts";
+import { decodeKey, decodeShard } from "../../../protocol/client/request-fields.ts";
 import { type LogIndex, logIndex, type ShardId } from "../../../protocol/ids.ts";
+import { decodeEffects, encodeEffects } from "../../../protocol/log/effects.ts";
+import type { Mutation } from "../../../protocol/log/mutations.ts";
 import type { KeyValue } from "../../../protocol/messages.ts";
-import type { Mutation } from "../../../protocol/mutations.ts";
-import { decodeKey, decodeShard } from "../../../protocol/request-fields.ts";
 import { type Catalog, catalogSchema } from "./catalog.ts";
 
 export type Change = ArchivedEffects | { readonly kind: "catalog"; readonly catalog: Catalog };

@@ -1,4 +1,4 @@
-import { type FunctionLibrary, librariesSchema } from "../../../protocol/function-libraries.ts";
+import { type FunctionLibrary, librariesSchema } from "../../../protocol/client/function-libraries.ts";
 import type { KeyspaceId } from "../../../protocol/ids.ts";
 import { keyspaceIdSchema, keyspacesSchema } from "../../../protocol/message-schemas.ts";
 import type { Keyspace } from "../../../protocol/messages.ts";

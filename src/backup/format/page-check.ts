@@ -1,4 +1,4 @@
-import type { PageRow, SnapshotRow } from "../../../protocol/backup-rows.ts";
+import type { PageRow, SnapshotRow } from "../../../protocol/client/backup-rows.ts";
 import { quoteKey } from "../../../protocol/quote-key.ts";
 import { headerBytesOf, usageOf } from "../../data/collection-header.ts";
 import { overflowPageOf } from "../../data/tree/fields.ts";

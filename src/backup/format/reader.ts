@@ -1,6 +1,6 @@
 /** Reads the data of a backup block by block. The caller owns the bytes. All functions throw `JobError`. */
 
-import { decodeRows, type SnapshotRow } from "../../../protocol/backup-rows.ts";
+import { decodeRows, type SnapshotRow } from "../../../protocol/client/backup-rows.ts";
 import { shardsIn } from "../../../protocol/shard-range.ts";
 import { damaged, isDamage } from "../store/store.ts";
 import { type Backup, backupOf } from "./backups.ts";

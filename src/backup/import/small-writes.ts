@@ -1,7 +1,8 @@
 /** Writes strings and small collections, many at a time. */
+
+import type { KeyComparison, KeyOperation } from "../../../protocol/client/transaction-messages.ts";
 import { TRANSACTION_ITEMS_MAX } from "../../../protocol/limits.ts";
 import { shardOfSlot } from "../../../protocol/slots.ts";
-import type { KeyComparison, KeyOperation } from "../../../protocol/transaction-messages.ts";
 import { Client } from "../../client/cluster-client.ts";
 import type { KeyRunner } from "../../client/keyspace-runner.ts";
 import { compareAndRun } from "../../client/transactions/compare-and-run.ts";

@@ -1,4 +1,4 @@
-import { errorCodeOf } from "../../../protocol/single-command.ts";
+import { errorCodeOf } from "../../../protocol/resp/single-command.ts";
 import { slotOf } from "../../../protocol/slots.ts";
 import type { CommandArgument } from "../../client/bytes.ts";
 import { Client } from "../../client/cluster-client.ts";

@@ -1,5 +1,5 @@
 import { ByteWriter, CborReader } from "../../../protocol/cbor.ts";
-import { decodeMutation, encodeMutation, type Mutation } from "../../../protocol/mutations.ts";
+import { decodeMutation, encodeMutation, type Mutation } from "../../../protocol/log/mutations.ts";
 import { type ShardRange, shardsIn } from "../../../protocol/shard-range.ts";
 import { JobError } from "../job.ts";
 import { SendWindow } from "./send-window.ts";

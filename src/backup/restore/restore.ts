@@ -1,5 +1,5 @@
 /** Fills an empty cluster from a backup. `docs/decisions/restore.md` explains the steps. */
-import { FUNCTION_LEASE_MS } from "../../../protocol/function-libraries.ts";
+import { FUNCTION_LEASE_MS } from "../../../protocol/client/function-libraries.ts";
 import type { RestoreCatalog } from "../../../protocol/messages.ts";
 import { Client } from "../../client/cluster-client.ts";
 import { FlotillaError, outcomeInWords } from "../../client/errors.ts";

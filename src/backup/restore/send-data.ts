@@ -1,9 +1,10 @@
 /** Sends the files of a backup to the target. */
-import type { SnapshotRow } from "../../../protocol/backup-rows.ts";
+
 import { ByteWriter } from "../../../protocol/cbor.ts";
+import type { SnapshotRow } from "../../../protocol/client/backup-rows.ts";
 import type { KeyspaceId } from "../../../protocol/ids.ts";
+import { isKeyMutation, type Mutation } from "../../../protocol/log/mutations.ts";
 import type { Keyspace } from "../../../protocol/messages.ts";
-import { isKeyMutation, type Mutation } from "../../../protocol/mutations.ts";
 import { shardsIn } from "../../../protocol/shard-range.ts";
 import { deadlineOnWall } from "../../data/deadlines.ts";
 import { NO_EVENT } from "../../data/transaction.ts";

@@ -1,6 +1,6 @@
 import { ByteWriter } from "../../../protocol/cbor.ts";
 import { logIndex } from "../../../protocol/ids.ts";
-import type { LoggedRecord } from "../../../protocol/logged-record.ts";
+import type { LoggedRecord } from "../../../protocol/log/logged-record.ts";
 import type { LogPage } from "../../watch/log-reader.ts";
 import { type Change, encodeChange } from "../format/blocks.ts";
 import type { ArchivePosition } from "../format/manifest.ts";

@@ -1,5 +1,5 @@
 /** Writes the snapshots and leaderless records of one backup. */
-import { firstShardOf } from "../../../protocol/backup-rows.ts";
+import { firstShardOf } from "../../../protocol/client/backup-rows.ts";
 import { type ShardId, shardId } from "../../../protocol/ids.ts";
 import type { Keyspace } from "../../../protocol/messages.ts";
 import { FlotillaError } from "../../client/errors.ts";

@@ -1,7 +1,8 @@
 /** Changes that reduce redundancy: what they cost, and whether the user accepts that. */
+
+import { rangeOf } from "../../../protocol/client/shard-rows.ts";
 import type { ClusterStatus } from "../../../protocol/messages.ts";
 import { hasShard } from "../../../protocol/shard-range.ts";
-import { rangeOf } from "../../../protocol/shard-rows.ts";
 import { FlotillaError } from "../../client/client.ts";
 import { counted } from "../../lib/counted.ts";
 import type { CommandContext, CommandOption, Options } from "../command.ts";

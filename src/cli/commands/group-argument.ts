@@ -1,6 +1,7 @@
 /** An argument that names a Raft group: by its range of shards, as `status` shows it, or by any one of them. */
+
+import { rangeOf } from "../../../protocol/client/shard-rows.ts";
 import { formatRange, type ShardRange, shardRange } from "../../../protocol/shard-range.ts";
-import { rangeOf } from "../../../protocol/shard-rows.ts";
 import { type Client, FlotillaError } from "../../client/client.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
 import { shardOf } from "./arguments.ts";

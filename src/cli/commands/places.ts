@@ -1,8 +1,8 @@
 /** The commands that show where keys are: in which shard, on which nodes, and where in a node's engine. */
 
+import { locateSlot, type SlotLocation } from "../../../protocol/client/slot-location.ts";
 import type { KeyExplanation } from "../../../protocol/messages.ts";
 import { formatRange } from "../../../protocol/shard-range.ts";
-import { locateSlot, type SlotLocation } from "../../../protocol/slot-location.ts";
 import { slotOf } from "../../../protocol/slots.ts";
 import type { Client } from "../../client/client.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";

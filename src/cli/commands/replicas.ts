@@ -1,7 +1,8 @@
 /** The command that changes what a node holds of a shard: a learner, a voter, or nothing. */
+
+import { groupRanges } from "../../../protocol/client/slot-location.ts";
 import type { ClusterStatus } from "../../../protocol/messages.ts";
 import { formatRange, hasShard } from "../../../protocol/shard-range.ts";
-import { groupRanges } from "../../../protocol/slot-location.ts";
 import type { Client } from "../../client/client.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
 import { type Action, type Command, type Options, UsageError } from "../command.ts";

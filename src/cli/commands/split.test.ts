@@ -1,8 +1,8 @@
 /** The tests follow one cluster from a single group to four. */
 import { afterAll, expect, test } from "bun:test";
+import { onePerGroup, shardsLabel } from "../../../protocol/client/shard-rows.ts";
 import { shardId } from "../../../protocol/ids.ts";
 import type { ClusterStatus } from "../../../protocol/messages.ts";
-import { onePerGroup, shardsLabel } from "../../../protocol/shard-rows.ts";
 import { eventually } from "../../../test/support/eventually.ts";
 import { startMemoryNodes } from "../../../test/support/server/memory-node.ts";
 import { connect } from "../../client/client.ts";

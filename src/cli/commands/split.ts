@@ -1,7 +1,8 @@
 /** The command that splits a Raft group. Its arguments alone determine the split point, so repeating it never splits twice. */
+
+import { onePerGroup, rangeOf, shardsLabel } from "../../../protocol/client/shard-rows.ts";
 import type { ClusterStatus } from "../../../protocol/messages.ts";
 import { formatRange, type ShardRange, shardRange, widthOf } from "../../../protocol/shard-range.ts";
-import { onePerGroup, rangeOf, shardsLabel } from "../../../protocol/shard-rows.ts";
 import { FlotillaError } from "../../client/client.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
 import { type Action, type Command, type CommandContext, type Options, UsageError } from "../command.ts";

@@ -1,6 +1,6 @@
 /** `get` of a collection: its first elements, read with Redis commands. */
 import type { CollectionType, KeyType } from "../../../protocol/key-types.ts";
-import { type BytesReply, replyAsJson } from "../../../protocol/resp-reply.ts";
+import { type BytesReply, replyAsJson } from "../../../protocol/resp/resp-reply.ts";
 import type { Client, CommandArgument } from "../../client/client.ts";
 import { fromUtf8, nameOfBytes } from "../../lib/bytes.ts";
 import { counted } from "../../lib/counted.ts";

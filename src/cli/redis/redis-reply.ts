@@ -1,5 +1,5 @@
 /** Shows the reply to a Redis command, in the notation of redis-cli. */
-import { type BytesReply, numberText, replyAsJson } from "../../../protocol/resp-reply.ts";
+import { type BytesReply, numberText, replyAsJson } from "../../../protocol/resp/resp-reply.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import { counted } from "../../lib/counted.ts";
 import { escapeControls } from "../../lib/printable-text.ts";

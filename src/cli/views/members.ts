@@ -1,8 +1,9 @@
 /** The replies to `members` and `log`. */
-import type { MemberState } from "../../../protocol/gossip-messages.ts";
+
+import { onePerGroup, rangeOf } from "../../../protocol/client/shard-rows.ts";
 import type { ClusterStatus, GroupLogStatus, NodeStanding, ShardStatus } from "../../../protocol/messages.ts";
+import type { MemberState } from "../../../protocol/peer/gossip-messages.ts";
 import { formatRange } from "../../../protocol/shard-range.ts";
-import { onePerGroup, rangeOf } from "../../../protocol/shard-rows.ts";
 import { roleName } from "../../health/figures.ts";
 import { counted } from "../../lib/counted.ts";
 import type { Reply } from "../reply.ts";

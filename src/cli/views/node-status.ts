@@ -1,7 +1,7 @@
 /** The reply to `info`. */
 import pc from "picocolors";
+import { onePerGroup, shardsHeading, shardsLabel } from "../../../protocol/client/shard-rows.ts";
 import type { NodeStatus, ShardStatus } from "../../../protocol/messages.ts";
-import { onePerGroup, shardsHeading, shardsLabel } from "../../../protocol/shard-rows.ts";
 import { dayOf } from "../../health/certificates.ts";
 import {
   ago,

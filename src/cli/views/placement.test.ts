@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
+import { onePerShard, shardRow } from "../../../protocol/client/shard-rows.ts";
 import { nodeId } from "../../../protocol/ids.ts";
 import type { PlacementStatus } from "../../../protocol/messages.ts";
 import { shardRange } from "../../../protocol/shard-range.ts";
-import { onePerShard, shardRow } from "../../../protocol/shard-rows.ts";
 import { placementReply } from "./placement.ts";
 
 const PLAIN = { tables: true, colors: false };

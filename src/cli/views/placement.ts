@@ -1,7 +1,8 @@
 /** The reply to `rebalance`: the replicas that are moving, and those that will. */
+
+import { onePerGroup, rangeOf, shardsHeading, shardsLabel } from "../../../protocol/client/shard-rows.ts";
 import type { PlacementStatus } from "../../../protocol/messages.ts";
 import { widthOf } from "../../../protocol/shard-range.ts";
-import { onePerGroup, rangeOf, shardsHeading, shardsLabel } from "../../../protocol/shard-rows.ts";
 import { bytes, duration, percent } from "../../health/figures.ts";
 import type { Look } from "../look.ts";
 import type { Reply } from "../reply.ts";

@@ -1,4 +1,4 @@
-import { onePerGroup } from "../../../protocol/shard-rows.ts";
+import { onePerGroup } from "../../../protocol/client/shard-rows.ts";
 import type { Look } from "../look.ts";
 import type { RecoveryPlan } from "../recovery-plan.ts";
 import type { Reply } from "../reply.ts";

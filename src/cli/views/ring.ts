@@ -1,8 +1,9 @@
 /** The reply to `ring`. The text counts the replicas of Raft groups, and JSON counts shards. */
+
+import { shardRow, shardsLabel } from "../../../protocol/client/shard-rows.ts";
+import { groupRanges } from "../../../protocol/client/slot-location.ts";
 import { SLOTS } from "../../../protocol/limits.ts";
 import type { ShardPlace, Topology } from "../../../protocol/messages.ts";
-import { shardRow, shardsLabel } from "../../../protocol/shard-rows.ts";
-import { groupRanges } from "../../../protocol/slot-location.ts";
 import { counted } from "../../lib/counted.ts";
 import type { Look } from "../look.ts";
 import type { Reply } from "../reply.ts";

@@ -1,6 +1,6 @@
 import pc from "picocolors";
-import type { MemberState } from "../../../protocol/gossip-messages.ts";
 import type { NodeStanding } from "../../../protocol/messages.ts";
+import type { MemberState } from "../../../protocol/peer/gossip-messages.ts";
 import type { Look } from "../look.ts";
 
 /** A node's state, in green, yellow or red. */

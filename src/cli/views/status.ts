@@ -1,8 +1,6 @@
 /** The reply to `status`. */
 
 import pc from "picocolors";
-import type { ClusterStatus, NodeStatus } from "../../../protocol/messages.ts";
-import { widthOf } from "../../../protocol/shard-range.ts";
 import {
   isGrouped,
   onePerGroup,
@@ -10,7 +8,9 @@ import {
   type ShardRow,
   shardsHeading,
   shardsLabel,
-} from "../../../protocol/shard-rows.ts";
+} from "../../../protocol/client/shard-rows.ts";
+import type { ClusterStatus, NodeStatus } from "../../../protocol/messages.ts";
+import { widthOf } from "../../../protocol/shard-range.ts";
 import { expiryWarning } from "../../health/certificates.ts";
 import {
   ago,

@@ -1,6 +1,7 @@
 /** The reply to `topology`. */
+
+import { groupRanges } from "../../../protocol/client/slot-location.ts";
 import type { Topology } from "../../../protocol/messages.ts";
-import { groupRanges } from "../../../protocol/slot-location.ts";
 import { clusterName } from "../../health/figures.ts";
 import { counted } from "../../lib/counted.ts";
 import type { Look } from "../look.ts";

@@ -6,8 +6,8 @@
 import { ERRORS } from "../../../protocol/errors.ts";
 import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
 import type { Keyspace } from "../../../protocol/messages.ts";
-import type { RespCommand } from "../../../protocol/resp.ts";
-import type { BytesReply } from "../../../protocol/resp-reply.ts";
+import type { RespCommand } from "../../../protocol/resp/resp.ts";
+import type { BytesReply } from "../../../protocol/resp/resp-reply.ts";
 import {
   encodeCommand,
   encodeCommands,
@@ -15,7 +15,7 @@ import {
   errorCodeOf,
   isWritingScript,
   mayBlock,
-} from "../../../protocol/single-command.ts";
+} from "../../../protocol/resp/single-command.ts";
 import { slotOfKeyspace } from "../../../protocol/slots.ts";
 import { parseAddress } from "../../lib/address.ts";
 import { fromUtf8, utf8 } from "../../lib/bytes.ts";

@@ -1,4 +1,4 @@
-import { type BytesReply, RespReplyReader } from "../../../protocol/resp-reply.ts";
+import { type BytesReply, RespReplyReader } from "../../../protocol/resp/resp-reply.ts";
 import type { Connection, ConnectionHandler, Timer } from "../../env/env.ts";
 import { parseAddress } from "../../lib/address.ts";
 import { concatBytes } from "../../lib/bytes.ts";

@@ -1,5 +1,5 @@
 import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
-import { encodeCommand } from "../../../protocol/single-command.ts";
+import { encodeCommand } from "../../../protocol/resp/single-command.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import type { ConnectionEnv, ConnectionOptions } from "../connection.ts";
 import { RedisConnection, type RedisConnectionSetup } from "./redis-connection.ts";

@@ -1,4 +1,4 @@
-import type { BytesReply } from "../../../protocol/resp-reply.ts";
+import type { BytesReply } from "../../../protocol/resp/resp-reply.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
 
 /** A reply whose strings are text, and whose maps are objects. */

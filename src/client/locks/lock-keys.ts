@@ -1,5 +1,5 @@
 /** The keys of a lock: their names, and how a client waits for one to change. */
-import type { TransactionResult } from "../../../protocol/transaction-messages.ts";
+import type { TransactionResult } from "../../../protocol/client/transaction-messages.ts";
 import { FlotillaError } from "../errors.ts";
 import type { ConditionalOperations } from "../transactions/compare-and-run.ts";
 import type { Watcher, WatchOptions } from "../watch/watcher.ts";

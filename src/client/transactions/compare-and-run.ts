@@ -1,6 +1,6 @@
 /** The transaction request, as programs write it. */
-import { NO_SESSION } from "../../../protocol/messages.ts";
-import { decodeTransactionResult } from "../../../protocol/transaction-codec.ts";
+
+import { decodeTransactionResult } from "../../../protocol/client/transaction-codec.ts";
 import {
   type KeyComparison,
   type KeyOperation,
@@ -8,7 +8,8 @@ import {
   type TransactionResult,
   transactionRequest,
   writesOf,
-} from "../../../protocol/transaction-messages.ts";
+} from "../../../protocol/client/transaction-messages.ts";
+import { NO_SESSION } from "../../../protocol/messages.ts";
 import {
   ArgumentError,
   describeValue,

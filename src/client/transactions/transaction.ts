@@ -8,7 +8,7 @@
  * A function that only reads would starve among writers. So a failed comparison returns the current values of its keys, and an attempt that
  * uses only this snapshot and writes nothing needs no comparison.
  */
-import type { KeyComparison, KeyOperation } from "../../../protocol/transaction-messages.ts";
+import type { KeyComparison, KeyOperation } from "../../../protocol/client/transaction-messages.ts";
 import { optionsOf, unchecked } from "../../lib/arguments.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
 import { REVISED_VALUE, type RevisedValue } from "../answers.ts";

@@ -1,4 +1,4 @@
-import type { ChangePage, Changes, WatchStart } from "../../../protocol/feed-messages.ts";
+import type { ChangePage, Changes, WatchStart } from "../../../protocol/client/feed-messages.ts";
 import { SLOTS } from "../../../protocol/limits.ts";
 import type { Keyspace } from "../../../protocol/messages.ts";
 import { slotOfKeyspace } from "../../../protocol/slots.ts";

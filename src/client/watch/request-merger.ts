@@ -1,4 +1,4 @@
-import type { ChangePage, Changes } from "../../../protocol/feed-messages.ts";
+import type { ChangePage, Changes } from "../../../protocol/client/feed-messages.ts";
 import { WATCH_FILTERS_MAX } from "../../../protocol/limits.ts";
 import type { FlotillaError } from "../errors.ts";
 

@@ -2,11 +2,11 @@
  * Decides what clients may do. Each request with a caller is checked here on the node that received it and on the node that carries it
  * out, so a forwarded one is checked with the rules that hold there. Redis commands are checked as commands first (`admission.ts`).
  */
-import { callerOf } from "../../../protocol/caller.ts";
+import { callerOf } from "../../../protocol/client/caller.ts";
+import type { RequestHandler } from "../../../protocol/client/request-handler.ts";
 import { errorResponse } from "../../../protocol/errors.ts";
 import type { KeyspaceId } from "../../../protocol/ids.ts";
 import type { ClientRequest, ErrorResponse } from "../../../protocol/messages.ts";
-import type { RequestHandler } from "../../../protocol/request-handler.ts";
 import type { Clock, Connection, Encryption, Log } from "../../env/env.ts";
 import { isLoopback, parseAddress } from "../../lib/address.ts";
 import { shorten } from "../../lib/printable-text.ts";

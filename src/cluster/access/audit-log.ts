@@ -2,9 +2,10 @@
  * The audit log of a node: a line of JSON for each change that a client has asked this node for, and for refused attempts. It is a file in
  * the data directory. When it is full, it becomes `audit.log.1`, and so on.
  */
+
+import type { ReplySink } from "../../../protocol/client/request-handler.ts";
 import { ERRORS } from "../../../protocol/errors.ts";
 import type { AdminRequest, ClientRequest } from "../../../protocol/messages.ts";
-import type { ReplySink } from "../../../protocol/request-handler.ts";
 import { type Clock, FileError, type FileHandle, type FileSystem, type Log } from "../../env/env.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import type { Audit, AuditEvent, AuditedClient } from "../../net/access.ts";

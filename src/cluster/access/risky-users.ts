@@ -1,4 +1,4 @@
-import type { AccessRisk } from "../../../protocol/status-messages.ts";
+import type { AccessRisk } from "../../../protocol/client/status-messages.ts";
 import type { Log } from "../../env/env.ts";
 import type { Permissions } from "../../security/permissions.ts";
 import type { User } from "../../security/user.ts";

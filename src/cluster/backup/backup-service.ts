@@ -1,16 +1,16 @@
 /** Serves the data of a backup. Any node takes the requests and passes them on, so a client needs only one address. */
 
-import type { OpenBackup, ReadRecords } from "../../../protocol/backup-messages.ts";
 import { encodeObject } from "../../../protocol/cbor-object.ts";
+import type { OpenBackup, ReadRecords } from "../../../protocol/client/backup-messages.ts";
+import type { ReplySink } from "../../../protocol/client/request-handler.ts";
+import type { RequestTo } from "../../../protocol/client/request-kinds.ts";
 import { errorResponse } from "../../../protocol/errors.ts";
 import type { NodeId } from "../../../protocol/ids.ts";
 import { keyAfter } from "../../../protocol/key-after.ts";
 import { CLIENT_FRAME_BYTES_MAX } from "../../../protocol/limits.ts";
 import type { ClientResponse, Exists } from "../../../protocol/messages.ts";
-import type { PeerNetwork } from "../../../protocol/peer-network.ts";
+import type { PeerNetwork } from "../../../protocol/peer/peer-network.ts";
 import { quoteKey } from "../../../protocol/quote-key.ts";
-import type { ReplySink } from "../../../protocol/request-handler.ts";
-import type { RequestTo } from "../../../protocol/request-kinds.ts";
 import type { GroupHead } from "../../backup/format/manifest.ts";
 import type { QuorumService } from "../../quorum/quorum-service.ts";
 import type { RecordScan } from "../../quorum/scan-coordinator.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import { BACKUP_LEASE_MS } from "../../../protocol/backup-messages.ts";
-import { decodeRows } from "../../../protocol/backup-rows.ts";
+import { BACKUP_LEASE_MS } from "../../../protocol/client/backup-messages.ts";
+import { decodeRows } from "../../../protocol/client/backup-rows.ts";
 import type { ClientResponse } from "../../../protocol/messages.ts";
 import { shardRange } from "../../../protocol/shard-range.ts";
 import { MemoryLog } from "../../../test/support/server/memory-log.ts";

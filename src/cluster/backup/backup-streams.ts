@@ -1,5 +1,5 @@
-import { BACKUP_LEASE_MS } from "../../../protocol/backup-messages.ts";
-import { RowWriter } from "../../../protocol/backup-rows.ts";
+import { BACKUP_LEASE_MS } from "../../../protocol/client/backup-messages.ts";
+import { RowWriter } from "../../../protocol/client/backup-rows.ts";
 import { errorResponse } from "../../../protocol/errors.ts";
 import type { ClientResponse } from "../../../protocol/messages.ts";
 import type { Clock, Log, Timer } from "../../env/env.ts";

@@ -1,10 +1,10 @@
 /** The requests of a backup that the leader of the system group answers. */
 
-import type { ReadCatalog, RecordBackup } from "../../../protocol/backup-messages.ts";
 import { encodeObject } from "../../../protocol/cbor-object.ts";
-import { historyOf } from "../../../protocol/feed-history.ts";
+import type { ReadCatalog, RecordBackup } from "../../../protocol/client/backup-messages.ts";
+import { historyOf } from "../../../protocol/client/feed-history.ts";
+import { RESTORING } from "../../../protocol/client/restore-messages.ts";
 import type { ClientResponse } from "../../../protocol/messages.ts";
-import { RESTORING } from "../../../protocol/restore-messages.ts";
 import type { Catalog } from "../../backup/format/catalog.ts";
 import type { Clock } from "../../env/env.ts";
 import type { ReplicaHost } from "../../shard/replica-host.ts";

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
+import type { ReplySink } from "../../../protocol/client/request-handler.ts";
 import { type NodeId, nodeId } from "../../../protocol/ids.ts";
 import { ASK_TOPOLOGY, type PeerStatus } from "../../../protocol/messages.ts";
-import type { ReplySink } from "../../../protocol/request-handler.ts";
 import { topologyNode } from "../../../test/support/topology-node.ts";
 import { VirtualClock } from "../../../test/support/virtual-clock.ts";
 import { seededRandom } from "../../lib/prng.ts";

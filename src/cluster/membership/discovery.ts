@@ -1,7 +1,7 @@
+import type { ReplySink } from "../../../protocol/client/request-handler.ts";
 import type { NodeId } from "../../../protocol/ids.ts";
 import { ASK_TOPOLOGY } from "../../../protocol/messages.ts";
-import type { PeerNetwork } from "../../../protocol/peer-network.ts";
-import type { ReplySink } from "../../../protocol/request-handler.ts";
+import type { PeerNetwork } from "../../../protocol/peer/peer-network.ts";
 import type { Env } from "../../env/env.ts";
 import type { Peers } from "../../peers/peers.ts";
 import { findCluster } from "./joining.ts";

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { THIS_PROGRAM } from "../../../protocol/features.ts";
 import { nodeId } from "../../../protocol/ids.ts";
-import type { PeerHello } from "../../../protocol/peer-messages.ts";
+import type { PeerHello } from "../../../protocol/peer/peer-messages.ts";
 import { conflictOfGroups, initialLayout, type Offer } from "./initial-layout.ts";
 
 const SETTINGS = { shards: 64, replicas: 3, virtualNodes: 150 };

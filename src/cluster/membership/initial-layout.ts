@@ -1,7 +1,7 @@
 /** How the initial members agree on the feature level and the Raft groups of a new cluster. */
 import { FIRST_RELEASE, featureLevel, levelOf, nameOf, type Program } from "../../../protocol/features.ts";
 import type { NodeId } from "../../../protocol/ids.ts";
-import type { PeerHello } from "../../../protocol/peer-messages.ts";
+import type { PeerHello } from "../../../protocol/peer/peer-messages.ts";
 import type { ClusterSettings } from "../../settings/cluster-settings.ts";
 import type { SystemCommand } from "../system/cluster-metadata.ts";
 

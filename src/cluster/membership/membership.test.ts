@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { FIRST_RELEASE, featureLevel, THIS_PROGRAM } from "../../../protocol/features.ts";
 import { groupId, type NodeId, nodeId, SYSTEM_GROUP } from "../../../protocol/ids.ts";
 import type { ChangeMember } from "../../../protocol/messages.ts";
-import type { PeerHello } from "../../../protocol/peer-messages.ts";
+import type { PeerHello } from "../../../protocol/peer/peer-messages.ts";
 import { shardRange } from "../../../protocol/shard-range.ts";
 import { type ClusterMetadata, NO_METADATA, type NodeState } from "../system/cluster-metadata.ts";
 import { applied } from "../system/system-machine.ts";

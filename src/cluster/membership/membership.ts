@@ -9,7 +9,7 @@ import {
   shardOfGroup,
 } from "../../../protocol/ids.ts";
 import type { ChangeMember, Join, JoinedCluster } from "../../../protocol/messages.ts";
-import type { PeerHello } from "../../../protocol/peer-messages.ts";
+import type { PeerHello } from "../../../protocol/peer/peer-messages.ts";
 import type { ShardRange } from "../../../protocol/shard-range.ts";
 import type { Members } from "../../raft/configuration.ts";
 import type { ClusterSettings } from "../../settings/cluster-settings.ts";

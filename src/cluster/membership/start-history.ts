@@ -8,7 +8,7 @@
  * advances its count beyond the range that peers can check.
  */
 import type { NodeId } from "../../../protocol/ids.ts";
-import type { PeerHello, Starts } from "../../../protocol/peer-messages.ts";
+import type { PeerHello, Starts } from "../../../protocol/peer/peer-messages.ts";
 import type { Env } from "../../env/env.ts";
 import type { Refusal } from "../../peers/peers-dependencies.ts";
 import { StartError } from "../../settings/start-error.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import type { MemberState, NodeLoad } from "../../../protocol/gossip-messages.ts";
 import { type NodeId, nodeId } from "../../../protocol/ids.ts";
+import type { MemberState, NodeLoad } from "../../../protocol/peer/gossip-messages.ts";
 import { shardRange } from "../../../protocol/shard-range.ts";
 import { MOVE_LIMITS, reportOf } from "../../placement/plan.ts";
 import { faultOfLabels } from "../../settings/cluster-settings.ts";

@@ -1,12 +1,12 @@
 /** Combines the metadata of the system group with what gossip knows of the nodes: the input of placement. */
 
-import type { NodeLoad } from "../../../protocol/gossip-messages.ts";
-import type { GossipView } from "../../../protocol/gossip-view.ts";
+import { onePerShard, shardRow } from "../../../protocol/client/shard-rows.ts";
 import { type NodeId, nodeId } from "../../../protocol/ids.ts";
 import type { ClientResponse, MoveOutlook, PlacementStatus, SplitGroup } from "../../../protocol/messages.ts";
-import type { Configuration } from "../../../protocol/peer-messages.ts";
+import type { NodeLoad } from "../../../protocol/peer/gossip-messages.ts";
+import type { GossipView } from "../../../protocol/peer/gossip-view.ts";
+import type { Configuration } from "../../../protocol/peer/peer-messages.ts";
 import { evenRangeOf, widthOf } from "../../../protocol/shard-range.ts";
-import { onePerShard, shardRow } from "../../../protocol/shard-rows.ts";
 import type { Clock, Log } from "../../env/env.ts";
 import { parseAddress } from "../../lib/address.ts";
 import type { RingNode } from "../../placement/failure-domains.ts";

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { featureLevel } from "../../../protocol/features.ts";
 import { type NodeId, nodeId } from "../../../protocol/ids.ts";
-import type { ConfigurationReport } from "../../../protocol/peer-messages.ts";
+import type { ConfigurationReport } from "../../../protocol/peer/peer-messages.ts";
 import { VirtualClock } from "../../../test/support/virtual-clock.ts";
 import { seededRandom } from "../../lib/prng.ts";
 import { type ClusterMetadata, NO_METADATA, type SystemCommand } from "../system/cluster-metadata.ts";

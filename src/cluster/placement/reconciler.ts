@@ -1,6 +1,6 @@
 import { levelOf } from "../../../protocol/features.ts";
 import type { NodeId } from "../../../protocol/ids.ts";
-import type { ConfigurationReport } from "../../../protocol/peer-messages.ts";
+import type { ConfigurationReport } from "../../../protocol/peer/peer-messages.ts";
 import type { Env } from "../../env/env.ts";
 import type { Peers } from "../../peers/peers.ts";
 import type { ReplicaHost } from "../../shard/replica-host.ts";

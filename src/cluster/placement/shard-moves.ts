@@ -1,5 +1,5 @@
-import type { NodeLoad } from "../../../protocol/gossip-messages.ts";
 import type { ClusterStatus, NodeStatus } from "../../../protocol/messages.ts";
+import type { NodeLoad } from "../../../protocol/peer/gossip-messages.ts";
 import type { ShardReplicas } from "../../placement/plan.ts";
 
 /**

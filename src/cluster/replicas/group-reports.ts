@@ -1,5 +1,5 @@
 import { type ShardId, SYSTEM_GROUP, shardOfGroup } from "../../../protocol/ids.ts";
-import type { ConfigurationReport } from "../../../protocol/peer-messages.ts";
+import type { ConfigurationReport } from "../../../protocol/peer/peer-messages.ts";
 import { widthOf } from "../../../protocol/shard-range.ts";
 import type { ReplicaHost } from "../../shard/replica-host.ts";
 import type { Membership } from "../membership/membership.ts";

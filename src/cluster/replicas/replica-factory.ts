@@ -1,8 +1,8 @@
+import { historyOf } from "../../../protocol/client/feed-history.ts";
 import type { Program } from "../../../protocol/features.ts";
 import { featuresAt } from "../../../protocol/features.ts";
-import { historyOf } from "../../../protocol/feed-history.ts";
 import type { GroupId, KeyspaceId, NodeId, ShardId } from "../../../protocol/ids.ts";
-import type { GroupMessage } from "../../../protocol/peer-messages.ts";
+import type { GroupMessage } from "../../../protocol/peer/peer-messages.ts";
 import { type ShardRange, shardsIn, widthOf } from "../../../protocol/shard-range.ts";
 import type { CommandRunner } from "../../data/command-runner.ts";
 import type { KeyObserver } from "../../data/key-events.ts";

@@ -1,5 +1,4 @@
 import { expect, test } from "bun:test";
-import { encodeConfiguration } from "../../../protocol/configuration-codec.ts";
 import {
   groupId,
   INDEX_ZERO,
@@ -9,7 +8,8 @@ import {
   TERM_ZERO,
   term,
 } from "../../../protocol/ids.ts";
-import type { Entry, GroupMessage } from "../../../protocol/peer-messages.ts";
+import { encodeConfiguration } from "../../../protocol/peer/configuration-codec.ts";
+import type { Entry, GroupMessage } from "../../../protocol/peer/peer-messages.ts";
 import { shardRange } from "../../../protocol/shard-range.ts";
 import { inlineBackground } from "../../../test/support/inline-background.ts";
 import { MemoryFileSystem } from "../../../test/support/memory-fs.ts";

@@ -1,4 +1,5 @@
-import type { MemberState, NodeLoad } from "../../../protocol/gossip-messages.ts";
+import type { ReplySink } from "../../../protocol/client/request-handler.ts";
+import { shardRow } from "../../../protocol/client/shard-rows.ts";
 import type { NodeId } from "../../../protocol/ids.ts";
 import type {
   ClientResponse,
@@ -7,10 +8,9 @@ import type {
   NodeStatus,
   ShardStatus,
 } from "../../../protocol/messages.ts";
-import type { PeerNetwork } from "../../../protocol/peer-network.ts";
-import type { ReplySink } from "../../../protocol/request-handler.ts";
+import type { MemberState, NodeLoad } from "../../../protocol/peer/gossip-messages.ts";
+import type { PeerNetwork } from "../../../protocol/peer/peer-network.ts";
 import type { ClusterRequirements } from "../../../protocol/requirements.ts";
-import { shardRow } from "../../../protocol/shard-rows.ts";
 import type { Clock, Timer } from "../../env/env.ts";
 import type { ShardReplicas } from "../../placement/plan.ts";
 import type { KnownNode, Membership } from "../membership/membership.ts";

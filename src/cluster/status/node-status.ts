@@ -1,4 +1,4 @@
-import type { NodeLoad } from "../../../protocol/gossip-messages.ts";
+import { onePerShard } from "../../../protocol/client/shard-rows.ts";
 import type {
   AccessStatus,
   EngineStatus,
@@ -9,7 +9,7 @@ import type {
   Readiness,
   StorageStatus,
 } from "../../../protocol/messages.ts";
-import { onePerShard } from "../../../protocol/shard-rows.ts";
+import type { NodeLoad } from "../../../protocol/peer/gossip-messages.ts";
 import type { Env, OwnCertificate } from "../../env/env.ts";
 import type { LogStore } from "../../shard/log/log-store.ts";
 import type { ReplicaHost } from "../../shard/replica-host.ts";

@@ -6,19 +6,19 @@
  * the same commands.
  */
 
-import { CONFIGURATION_NODES_MAX } from "../../../protocol/configuration-codec.ts";
+import type { FunctionChange } from "../../../protocol/client/function-libraries.ts";
+import { RESTORING } from "../../../protocol/client/restore-messages.ts";
 import { type FeatureLevel, FIRST_LEVEL, type Program } from "../../../protocol/features.ts";
-import type { FunctionChange } from "../../../protocol/function-libraries.ts";
 import type { NodeId } from "../../../protocol/ids.ts";
 import { REPLICAS_MAX } from "../../../protocol/limits.ts";
-import type { ConfigurationReport } from "../../../protocol/peer-messages.ts";
+import { CONFIGURATION_NODES_MAX } from "../../../protocol/peer/configuration-codec.ts";
+import type { ConfigurationReport } from "../../../protocol/peer/peer-messages.ts";
 import {
   type ClusterRequirements,
   NO_REQUIREMENTS,
   type Requirement,
   type RequirementState,
 } from "../../../protocol/requirements.ts";
-import { RESTORING } from "../../../protocol/restore-messages.ts";
 import { evenRangeOf, formatRange, type ShardRange, shardRange } from "../../../protocol/shard-range.ts";
 import type { CommittedMembers } from "../../raft/configuration.ts";
 import type { User } from "../../security/user.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { decodeObject, encodeObject } from "../../../protocol/cbor-object.ts";
-import type { FunctionChange } from "../../../protocol/function-libraries.ts";
+import type { FunctionChange } from "../../../protocol/client/function-libraries.ts";
 import { NO_METADATA } from "./cluster-metadata.ts";
 import {
   decodeSystemCommand,

@@ -4,7 +4,7 @@ import {
   type FunctionLibrary,
   librariesSchema,
   validateLibrarySizes,
-} from "../../../protocol/function-libraries.ts";
+} from "../../../protocol/client/function-libraries.ts";
 import { list, record, text } from "../../../protocol/schema.ts";
 
 export interface StoredFunctions {

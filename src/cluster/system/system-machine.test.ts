@@ -1,8 +1,8 @@
 import { describe, expect, test } from "bun:test";
-import { CONFIGURATION_NODES_MAX } from "../../../protocol/configuration-codec.ts";
 import { featureLevel } from "../../../protocol/features.ts";
 import { keyspaceId, logIndex, type NodeId, nodeId } from "../../../protocol/ids.ts";
 import { REPLICAS_MAX } from "../../../protocol/limits.ts";
+import { CONFIGURATION_NODES_MAX } from "../../../protocol/peer/configuration-codec.ts";
 import { shardRange } from "../../../protocol/shard-range.ts";
 import { EntryBuffers } from "../../shard/log/entry-buffers.ts";
 import { CommandBatch, CommandBatchReader } from "../../shard/state/command-batch.ts";

@@ -1,5 +1,5 @@
 import type { NodeId } from "../../../protocol/ids.ts";
-import type { ConfigurationReport } from "../../../protocol/peer-messages.ts";
+import type { ConfigurationReport } from "../../../protocol/peer/peer-messages.ts";
 import {
   evenRangeOf,
   type ShardRange,

@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
+import type { ReplySink } from "../../../protocol/client/request-handler.ts";
 import { errorResponse } from "../../../protocol/errors.ts";
 import { type NodeId, nodeId, shardId } from "../../../protocol/ids.ts";
 import type { ChangeMember, ClientRequest, ClientResponse, Get } from "../../../protocol/messages.ts";
-import type { ReplySink } from "../../../protocol/request-handler.ts";
 import { VirtualClock } from "../../../test/support/virtual-clock.ts";
 import { PendingAnswers } from "../pending-answers.ts";
 import type { SystemCommand } from "./cluster-metadata.ts";

@@ -9,13 +9,14 @@
  *
  * `administration.ts` has the handlers.
  */
+
+import type { ReplySink } from "../../../protocol/client/request-handler.ts";
+import type { RequestTo } from "../../../protocol/client/request-kinds.ts";
 import { errorResponse } from "../../../protocol/errors.ts";
 import type { NodeId } from "../../../protocol/ids.ts";
 import { shardId } from "../../../protocol/ids.ts";
 import type { ClientResponse, ErrorResponse, Get } from "../../../protocol/messages.ts";
-import type { PeerNetwork } from "../../../protocol/peer-network.ts";
-import type { ReplySink } from "../../../protocol/request-handler.ts";
-import type { RequestTo } from "../../../protocol/request-kinds.ts";
+import type { PeerNetwork } from "../../../protocol/peer/peer-network.ts";
 import type { Clock } from "../../env/env.ts";
 import type { GroupReader } from "../../shard/read/group-reader.ts";
 import type { ReplicaHost } from "../../shard/replica-host.ts";

@@ -1,8 +1,8 @@
 /** What the page has observed since it was opened. Nodes keep no history; Prometheus does. */
 import { useEffect, useState } from "preact/hooks";
+import { rangeOf } from "../../../protocol/client/shard-rows.ts";
 import type { ClusterStatus, RequestStatus } from "../../../protocol/messages.ts";
 import { widthOf } from "../../../protocol/shard-range.ts";
-import { rangeOf } from "../../../protocol/shard-rows.ts";
 import type { Overview } from "../../health/overview.ts";
 import { counted } from "../../lib/counted.ts";
 import { groupName } from "../format.ts";

@@ -1,7 +1,7 @@
 import type { JSX } from "preact";
+import { rangeOf } from "../../../protocol/client/shard-rows.ts";
 import type { ClusterStatus } from "../../../protocol/messages.ts";
 import { widthOf } from "../../../protocol/shard-range.ts";
-import { rangeOf } from "../../../protocol/shard-rows.ts";
 import { ago, bytes, duration, NONE } from "../../health/figures.ts";
 import { Badge, Card, type Column, Table } from "../controls.tsx";
 import { count, milliseconds } from "../format.ts";

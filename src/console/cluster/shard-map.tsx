@@ -1,9 +1,9 @@
 /** A row for each node, with the shards from left to right. A row has one SVG path per role, whatever the number of groups. */
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
+import { rangeOf } from "../../../protocol/client/shard-rows.ts";
 import type { ClusterStatus } from "../../../protocol/messages.ts";
 import { hasShard } from "../../../protocol/shard-range.ts";
-import { rangeOf } from "../../../protocol/shard-rows.ts";
 import { bytes, duration } from "../../health/figures.ts";
 import { counted } from "../../lib/counted.ts";
 import { Card, Empty } from "../controls.tsx";

@@ -1,6 +1,7 @@
 /** The keys of one keyspace, through the HTTP API. */
+
+import type { SlotLocation } from "../../../protocol/client/slot-location.ts";
 import type { KeyExplanation, QuorumSettings } from "../../../protocol/messages.ts";
-import type { SlotLocation } from "../../../protocol/slot-location.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
 import { type Api, hasCode, type Query } from "../api.ts";
 import { base64Of, bytesOf, isSame, type JsonBytes } from "../bytes.ts";

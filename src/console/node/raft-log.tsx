@@ -1,7 +1,7 @@
 import type { JSX } from "preact";
 import { useCallback, useState } from "preact/hooks";
+import type { ShardRow } from "../../../protocol/client/shard-rows.ts";
 import type { GroupLogStatus } from "../../../protocol/messages.ts";
-import type { ShardRow } from "../../../protocol/shard-rows.ts";
 import { bytes, roleName } from "../../health/figures.ts";
 import type { Api } from "../api.ts";
 import { Badge, Card, Empty, Loaded, Table } from "../controls.tsx";

@@ -9,7 +9,7 @@
  * child and the child's page number, as two u48.
  */
 
-import type { Splice } from "../../../protocol/mutations.ts";
+import type { Splice } from "../../../protocol/log/mutations.ts";
 import { writeUint } from "../../lib/big-endian.ts";
 import { copyBytes } from "../../lib/copy-bytes.ts";
 import type { BufferPool, PageBuffer } from "../buffer-pool.ts";

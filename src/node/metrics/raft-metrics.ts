@@ -1,6 +1,6 @@
+import { onePerGroup } from "../../../protocol/client/shard-rows.ts";
 import type { NodeId } from "../../../protocol/ids.ts";
 import type { NodeStatus, ShardStatus } from "../../../protocol/messages.ts";
-import { onePerGroup } from "../../../protocol/shard-rows.ts";
 import type { Membership } from "../../cluster/membership/membership.ts";
 import { keepsUp } from "../../cluster/status/redundancy.ts";
 import { counter, gauge, type Metric } from "./metric.ts";

@@ -7,7 +7,7 @@
  * there. And a change is sent before it is durable only if its stamp was reserved on disk before. So a restart, also one with a clock that was set back, never
  * gives two changes of a key the same stamp.
  */
-import { MOMENTS_PER_MS } from "../../../protocol/causal-clock.ts";
+import { MOMENTS_PER_MS } from "../../../protocol/client/causal-clock.ts";
 import { assert } from "../../lib/assert.ts";
 import { msOf, NO_STAMP, type Stamp, stampAt } from "./version.ts";
 

@@ -5,7 +5,7 @@
  */
 import type { LogIndex, NodeId } from "../../../protocol/ids.ts";
 import type { QuorumLevel } from "../../../protocol/messages.ts";
-import type { Configuration } from "../../../protocol/peer-messages.ts";
+import type { Configuration } from "../../../protocol/peer/peer-messages.ts";
 import { assert } from "../../lib/assert.ts";
 
 /** Two sets of 16 voters at the most (`REPLICAS_MAX`) fit into the bits of a number. */

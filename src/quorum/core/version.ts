@@ -5,7 +5,7 @@
  * A version vector holds one dot for each actor. Since an actor makes its dots of a key one after the other, each from a state that
  * includes those before, the newest dot of an actor stands for all older ones (Preguiça et al. 2010, dotted version vectors).
  */
-import { MOMENTS_PER_MS } from "../../../protocol/causal-clock.ts";
+import { MOMENTS_PER_MS } from "../../../protocol/client/causal-clock.ts";
 import { assert } from "../../lib/assert.ts";
 
 declare const brand: unique symbol;

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { ByteWriter } from "../../../protocol/cbor.ts";
-import { RespWriter } from "../../../protocol/resp.ts";
+import { RespWriter } from "../../../protocol/resp/resp.ts";
 import { laggingLeader } from "../../../test/support/shard/lagging-leader.ts";
 import { createHash } from "../../data/hash.ts";
 import { utf8 } from "../../lib/bytes.ts";

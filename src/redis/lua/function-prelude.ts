@@ -1,4 +1,4 @@
-import { FUNCTION_NAME_BYTES_MAX, FUNCTIONS_MAX } from "../../../protocol/function-libraries.ts";
+import { FUNCTION_NAME_BYTES_MAX, FUNCTIONS_MAX } from "../../../protocol/client/function-libraries.ts";
 import { BAD_NAME, SCRIPT_FLAGS } from "./shebang.ts";
 
 /**

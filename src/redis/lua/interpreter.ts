@@ -1,6 +1,6 @@
 /** A Lua 5.1 state that runs scripts and functions as Redis does. `docs/decisions/lua-sandbox.md` describes the design. */
-import type { RegisteredFunction } from "../../../protocol/function-libraries.ts";
-import type { RespWriter } from "../../../protocol/resp.ts";
+import type { RegisteredFunction } from "../../../protocol/client/function-libraries.ts";
+import type { RespWriter } from "../../../protocol/resp/resp.ts";
 import { TransactionAborted } from "../../data/errors.ts";
 import type { WorkMeter } from "../../data/work-meter.ts";
 import { fromUtf8, utf8 } from "../../lib/bytes.ts";

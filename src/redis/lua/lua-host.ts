@@ -1,5 +1,5 @@
-import { type FunctionLibrary, validateLibrarySizes } from "../../../protocol/function-libraries.ts";
-import type { RespWriter } from "../../../protocol/resp.ts";
+import { type FunctionLibrary, validateLibrarySizes } from "../../../protocol/client/function-libraries.ts";
+import type { RespWriter } from "../../../protocol/resp/resp.ts";
 import { TransactionAborted } from "../../data/errors.ts";
 import { CpuLimitExceeded, type WorkMeter } from "../../data/work-meter.ts";
 import type { Random } from "../../lib/prng.ts";

@@ -1,4 +1,4 @@
-import type { RegisteredFunction } from "../../../protocol/function-libraries.ts";
+import type { RegisteredFunction } from "../../../protocol/client/function-libraries.ts";
 import { LUA_TYPE, REGISTRY } from "./lua-module.ts";
 import type { LuaStack } from "./lua-values.ts";
 import { SCRIPT_FLAGS } from "./shebang.ts";

@@ -1,6 +1,6 @@
 /** The result of a script as a reply, as Redis' documentation says. */
 
-import type { RespWriter } from "../../../protocol/resp.ts";
+import type { RespWriter } from "../../../protocol/resp/resp.ts";
 import { fromUtf8, utf8 } from "../../lib/bytes.ts";
 import { toLong } from "./c-integers.ts";
 import { LUA_TYPE } from "./lua-module.ts";

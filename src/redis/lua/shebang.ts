@@ -1,5 +1,5 @@
 /** The first line of a script, such as `#!lua flags=no-writes`, or of a library, such as `#!lua name=queue`. */
-import { FUNCTION_NAME_BYTES_MAX } from "../../../protocol/function-libraries.ts";
+import { FUNCTION_NAME_BYTES_MAX } from "../../../protocol/client/function-libraries.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
 
 export interface ScriptSource {

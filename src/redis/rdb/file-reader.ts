@@ -1,5 +1,5 @@
 /** Reads the records of an RDB file of Redis 6.2 to 8 or Valkey 9 in order. Its memory does not grow with the file or with a value. */
-import { LIBRARY_BYTES_MAX } from "../../../protocol/function-libraries.ts";
+import { LIBRARY_BYTES_MAX } from "../../../protocol/client/function-libraries.ts";
 import { KEY_BYTES_MAX } from "../../../protocol/limits.ts";
 import { nameOfBytes } from "../../lib/bytes.ts";
 import { ENDS_EARLY, readUnsigned, viewOf } from "./byte-source.ts";

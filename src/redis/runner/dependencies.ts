@@ -1,4 +1,4 @@
-import type { PublishedMessage } from "../../../protocol/call-codec.ts";
+import type { PublishedMessage } from "../../../protocol/client/call-codec.ts";
 import type { ErrorResponse } from "../../../protocol/messages.ts";
 import type { KeyObserver } from "../../data/key-events.ts";
 import type { Clock, Random } from "../../env/env.ts";

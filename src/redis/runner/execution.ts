@@ -1,10 +1,10 @@
-import type { PublishedMessage, Ticket } from "../../../protocol/call-codec.ts";
-import { callerOf } from "../../../protocol/caller.ts";
+import type { PublishedMessage, Ticket } from "../../../protocol/client/call-codec.ts";
+import { callerOf } from "../../../protocol/client/caller.ts";
+import { isRead } from "../../../protocol/client/request-kinds.ts";
 import type { ShardId } from "../../../protocol/ids.ts";
 import { CALL_BYTES_MAX } from "../../../protocol/limits.ts";
 import type { Call, ClientResponse, Query } from "../../../protocol/messages.ts";
-import { isRead } from "../../../protocol/request-kinds.ts";
-import type { RespWriter } from "../../../protocol/resp.ts";
+import type { RespWriter } from "../../../protocol/resp/resp.ts";
 import { DataError, TransactionAborted } from "../../data/errors.ts";
 import { type DataRead, executeRead, executeWrite } from "../../data/requests.ts";
 import { mergeParts, partLimit } from "../../data/scan-pages.ts";

@@ -1,12 +1,12 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
+import { ByteWriter } from "../../../protocol/cbor.ts";
 import {
   decodeResult,
   encodePipeline,
   encodeStep,
   type Pipeline,
   type Step,
-} from "../../../protocol/call-codec.ts";
-import { ByteWriter } from "../../../protocol/cbor.ts";
+} from "../../../protocol/client/call-codec.ts";
 import { NO_SESSION } from "../../../protocol/messages.ts";
 import { type MemoryNode, startMemoryNodes } from "../../../test/support/server/memory-node.ts";
 import { fromUtf8, utf8 } from "../../lib/bytes.ts";

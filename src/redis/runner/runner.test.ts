@@ -1,7 +1,7 @@
 /** Commands that the leader of a shard runs: those of transactions and scripts. */
 import { expect, test } from "bun:test";
 import { ByteWriter } from "../../../protocol/cbor.ts";
-import { appendCommand } from "../../../protocol/command-list.ts";
+import { appendCommand } from "../../../protocol/log/command-list.ts";
 import { NO_SESSION } from "../../../protocol/messages.ts";
 import { sendCommands } from "../../../test/support/server/random/compare.ts";
 import { RawClient } from "../../../test/support/server/raw-client.ts";

@@ -1,6 +1,7 @@
 /** Executes the steps of a `call` or `query` on a group's transaction. Each step is atomic: one that aborts leaves the others intact. */
 
-import type { ScriptKeys } from "../../../protocol/call-codec.ts";
+import { ByteWriter } from "../../../protocol/cbor.ts";
+import type { ScriptKeys } from "../../../protocol/client/call-codec.ts";
 import {
   type Blocked,
   encodeResult,
@@ -9,12 +10,11 @@ import {
   type Pipeline,
   type Step,
   type Ticket,
-} from "../../../protocol/call-codec.ts";
-import { ByteWriter } from "../../../protocol/cbor.ts";
+} from "../../../protocol/client/call-codec.ts";
+import { pipelineOf } from "../../../protocol/client/local-pipeline.ts";
 import { errorResponse } from "../../../protocol/errors.ts";
-import { pipelineOf } from "../../../protocol/local-pipeline.ts";
 import type { Call, ErrorResponse, Query } from "../../../protocol/messages.ts";
-import { RespWriter } from "../../../protocol/resp.ts";
+import { RespWriter } from "../../../protocol/resp/resp.ts";
 import type { CommandRunner } from "../../data/command-runner.ts";
 import { TransactionAborted } from "../../data/errors.ts";
 import type { Transaction } from "../../data/transaction.ts";

@@ -1,4 +1,4 @@
-import type { ScriptKeys } from "../../../protocol/call-codec.ts";
+import type { ScriptKeys } from "../../../protocol/client/call-codec.ts";
 import { CALL_BYTES_MAX } from "../../../protocol/limits.ts";
 import { TransactionAborted } from "../../data/errors.ts";
 import { bytesOfName, nameOfBytes } from "../../lib/bytes.ts";

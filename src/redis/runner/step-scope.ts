@@ -1,4 +1,4 @@
-import { isMultiBlock, type Step } from "../../../protocol/call-codec.ts";
+import { isMultiBlock, type Step } from "../../../protocol/client/call-codec.ts";
 import type { ShardScope } from "../../data/transaction.ts";
 import type { Arguments } from "../arguments.ts";
 import { type Command, keysIn } from "../command.ts";

@@ -4,9 +4,9 @@
  * The table only decides when to wake a client, whose node then repeats the command. So it is not replicated, a wrong wake-up is harmless,
  * and no element is ever taken for a client that has left (`docs/decisions/blocking-commands.md`).
  */
-import type { Ticket } from "../../../protocol/call-codec.ts";
+import type { Ticket } from "../../../protocol/client/call-codec.ts";
 import type { KeyspaceId } from "../../../protocol/ids.ts";
-import { isKeyMutation, type Mutation } from "../../../protocol/mutations.ts";
+import { isKeyMutation, type Mutation } from "../../../protocol/log/mutations.ts";
 import type { Transaction } from "../../data/transaction.ts";
 import type { Clock } from "../../env/env.ts";
 import { nameOfBytes } from "../../lib/bytes.ts";

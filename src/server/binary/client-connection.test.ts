@@ -1,9 +1,9 @@
 import { expect, test } from "bun:test";
 import { ByteWriter } from "../../../protocol/cbor.ts";
+import { encodeRequest } from "../../../protocol/client/request-codec.ts";
 import { beginFrame, endFrame } from "../../../protocol/frame.ts";
 import { CLIENT_FRAME_BYTES_MAX } from "../../../protocol/limits.ts";
 import { NO_SESSION } from "../../../protocol/messages.ts";
-import { encodeRequest } from "../../../protocol/request-codec.ts";
 import { written } from "../../../test/support/protocol/frames.ts";
 import { BinaryClient } from "../../../test/support/server/binary-client.ts";
 import type { HeldRequest } from "../../../test/support/server/interceptor.ts";

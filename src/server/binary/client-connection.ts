@@ -6,7 +6,11 @@
  * because the beginning of the next frame is unknown.
  */
 
-import { setCaller } from "../../../protocol/caller.ts";
+import { setCaller } from "../../../protocol/client/caller.ts";
+import { decodeRequest } from "../../../protocol/client/request-codec.ts";
+import type { ReplySink, RequestHandler, Routing } from "../../../protocol/client/request-handler.ts";
+import { REQUEST_KINDS } from "../../../protocol/client/request-kinds.ts";
+import { encodeResponse } from "../../../protocol/client/response-codec.ts";
 import { type ErrorName, errorResponse, ProtocolError } from "../../../protocol/errors.ts";
 import { type Frame, FrameReader } from "../../../protocol/frame.ts";
 import { CLIENT_FRAME_BYTES_MAX } from "../../../protocol/limits.ts";
@@ -16,10 +20,6 @@ import type {
   ClientResponse,
   ErrorResponse,
 } from "../../../protocol/messages.ts";
-import { decodeRequest } from "../../../protocol/request-codec.ts";
-import type { ReplySink, RequestHandler, Routing } from "../../../protocol/request-handler.ts";
-import { REQUEST_KINDS } from "../../../protocol/request-kinds.ts";
-import { encodeResponse } from "../../../protocol/response-codec.ts";
 import type { Connection, Env } from "../../env/env.ts";
 import { type Access, UNKNOWN_USERS } from "../../net/access.ts";
 import { BufferedConnection, type ConnectionProtocol } from "../../net/buffered-connection.ts";

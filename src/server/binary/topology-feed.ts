@@ -1,9 +1,9 @@
 import type { ByteWriter } from "../../../protocol/cbor.ts";
 import { encodeObject } from "../../../protocol/cbor-object.ts";
+import type { ReplySink, RequestHandler } from "../../../protocol/client/request-handler.ts";
+import { RESPONSE_TYPES } from "../../../protocol/client/response-codec.ts";
 import { beginFrame, endFrame } from "../../../protocol/frame.ts";
 import type { ClientResponse } from "../../../protocol/messages.ts";
-import type { ReplySink, RequestHandler } from "../../../protocol/request-handler.ts";
-import { RESPONSE_TYPES } from "../../../protocol/response-codec.ts";
 
 /** A connection whose client subscribed to topology changes. */
 export interface TopologySubscriber {

@@ -1,9 +1,9 @@
 /** Runs a Redis command on a real Redis connection, which exists in memory for the duration of the request. */
 
 import { ProtocolError } from "../../../protocol/errors.ts";
-import { RESP_LIMITS } from "../../../protocol/resp.ts";
-import { type RespReply, RespReplyReader, replyAsJson } from "../../../protocol/resp-reply.ts";
-import { encodeSingleCommand, errorCodeOf, isWritingScript } from "../../../protocol/single-command.ts";
+import { RESP_LIMITS } from "../../../protocol/resp/resp.ts";
+import { type RespReply, RespReplyReader, replyAsJson } from "../../../protocol/resp/resp-reply.ts";
+import { encodeSingleCommand, errorCodeOf, isWritingScript } from "../../../protocol/resp/single-command.ts";
 import type { Connection } from "../../env/env.ts";
 import { bytesAsJson } from "../../lib/json-bytes.ts";
 import { shorten } from "../../lib/printable-text.ts";

@@ -1,7 +1,7 @@
+import type { ReplySink, RequestHandler } from "../../../protocol/client/request-handler.ts";
 import type { Features } from "../../../protocol/features.ts";
 import type { NodeId } from "../../../protocol/ids.ts";
 import type { ClientRequest } from "../../../protocol/messages.ts";
-import type { ReplySink, RequestHandler } from "../../../protocol/request-handler.ts";
 import type { Clock, Connection, Log } from "../../env/env.ts";
 import type { Access } from "../../net/access.ts";
 import type { ServerLimits } from "../../net/limits.ts";

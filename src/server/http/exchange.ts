@@ -1,9 +1,9 @@
-import { type Caller, setCaller } from "../../../protocol/caller.ts";
+import { type Caller, setCaller } from "../../../protocol/client/caller.ts";
+import type { Routing } from "../../../protocol/client/request-handler.ts";
+import { isWrite, REQUEST_KINDS } from "../../../protocol/client/request-kinds.ts";
+import { withoutSiblings } from "../../../protocol/client/siblings.ts";
 import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
 import type { ClientRequest, ClientResponse, Keyspace } from "../../../protocol/messages.ts";
-import type { Routing } from "../../../protocol/request-handler.ts";
-import { isWrite, REQUEST_KINDS } from "../../../protocol/request-kinds.ts";
-import { withoutSiblings } from "../../../protocol/siblings.ts";
 import type { Connection } from "../../env/env.ts";
 import type { Permissions } from "../../security/permissions.ts";
 import { type RequestRefusal, refusalOfKeyspace } from "../../security/request-rules.ts";

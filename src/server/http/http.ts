@@ -2,7 +2,7 @@
  * The HTTP API. A request is matched to a route, checked for its origin and authenticated. The route then turns it into
  * the native requests that the binary protocol carries, so routing, permissions and sessions are those of the main port.
  */
-import type { Caller } from "../../../protocol/caller.ts";
+import type { Caller } from "../../../protocol/client/caller.ts";
 import type { Connection } from "../../env/env.ts";
 import { failureResponse } from "../../net/request-failure.ts";
 import type { ClientProtocol } from "../../net/server-connection.ts";

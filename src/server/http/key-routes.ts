@@ -1,5 +1,7 @@
 /** Reads, writes and deletes one key. */
 
+import { decodeTransactionResult } from "../../../protocol/client/transaction-codec.ts";
+import { type KeyOperation, transactionRequest } from "../../../protocol/client/transaction-messages.ts";
 import { levelOf } from "../../../protocol/features.ts";
 import { VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
 import {
@@ -10,8 +12,6 @@ import {
   type QuorumWrite,
   type WriteRequest,
 } from "../../../protocol/messages.ts";
-import { decodeTransactionResult } from "../../../protocol/transaction-codec.ts";
-import { type KeyOperation, transactionRequest } from "../../../protocol/transaction-messages.ts";
 import { bytesAsJson } from "../../lib/json-bytes.ts";
 import type { HttpResponse } from "./connection/response.ts";
 import type { Exchange } from "./exchange.ts";

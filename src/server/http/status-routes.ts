@@ -1,8 +1,8 @@
 /** The results of `flotilla status`, `keyspace list` and `explain`, as `--json` prints them, and the console's overview. */
 
+import { locateSlot } from "../../../protocol/client/slot-location.ts";
 import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
 import { ASK_TOPOLOGY } from "../../../protocol/messages.ts";
-import { locateSlot } from "../../../protocol/slot-location.ts";
 import { slotOf, slotOfKeyspace } from "../../../protocol/slots.ts";
 import { overviewOf } from "../../health/overview.ts";
 import { type Content, REDIRECTED, type Route } from "./route.ts";

@@ -1,11 +1,11 @@
 /** Transactions as JSON. An unknown field is an error, because a misspelled comparison must not let a write through. */
 
-import { KEY_BYTES_MAX, TRANSACTION_ITEMS_MAX, VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
 import type {
   KeyComparison,
   KeyOperation,
   TransactionLists,
-} from "../../../protocol/transaction-messages.ts";
+} from "../../../protocol/client/transaction-messages.ts";
+import { KEY_BYTES_MAX, TRANSACTION_ITEMS_MAX, VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
 import { bytesFromJson } from "../../lib/json-bytes.ts";
 import { parseJson } from "./json-body.ts";
 import { Problem } from "./problem.ts";

@@ -1,9 +1,9 @@
 /** Compares keys, and runs one of two lists of operations. */
 
+import { decodeTransactionResult } from "../../../protocol/client/transaction-codec.ts";
+import { type OperationResult, transactionRequest } from "../../../protocol/client/transaction-messages.ts";
 import { CLIENT_FRAME_BYTES_MAX, TRANSACTION_ITEMS_MAX } from "../../../protocol/limits.ts";
 import { NO_SESSION } from "../../../protocol/messages.ts";
-import { decodeTransactionResult } from "../../../protocol/transaction-codec.ts";
-import { type OperationResult, transactionRequest } from "../../../protocol/transaction-messages.ts";
 import { bytesAsJson } from "../../lib/json-bytes.ts";
 import type { HttpResponse } from "./connection/response.ts";
 import type { Exchange } from "./exchange.ts";

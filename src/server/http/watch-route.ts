@@ -1,8 +1,8 @@
 /** Streams a watch as server-sent events. The node follows the groups for the client, and reads on only when the client has. */
 
+import { groupRanges } from "../../../protocol/client/slot-location.ts";
 import { ERRORS, type ErrorName } from "../../../protocol/errors.ts";
 import { ASK_TOPOLOGY } from "../../../protocol/messages.ts";
-import { groupRanges } from "../../../protocol/slot-location.ts";
 import { slotOfKeyspace } from "../../../protocol/slots.ts";
 import { concatBytes, fromUtf8, utf8 } from "../../lib/bytes.ts";
 import { failureResponse } from "../../net/request-failure.ts";

@@ -1,11 +1,11 @@
 /** What a Redis command may use: the connection that it came through, and the server. */
 
-import type { Step } from "../../../protocol/call-codec.ts";
+import type { Step } from "../../../protocol/client/call-codec.ts";
+import type { FunctionLibrary } from "../../../protocol/client/function-libraries.ts";
+import type { ReplySink, RequestHandler } from "../../../protocol/client/request-handler.ts";
 import type { Features } from "../../../protocol/features.ts";
-import type { FunctionLibrary } from "../../../protocol/function-libraries.ts";
 import type { ClientRequest, ClientResponse, Keyspace } from "../../../protocol/messages.ts";
-import type { ReplySink, RequestHandler } from "../../../protocol/request-handler.ts";
-import type { RespWriter } from "../../../protocol/resp.ts";
+import type { RespWriter } from "../../../protocol/resp/resp.ts";
 import type { Work } from "../../data/work-meter.ts";
 import type { Clock, Random } from "../../env/env.ts";
 import type { Access } from "../../net/access.ts";

@@ -1,7 +1,7 @@
 import { ByteWriter } from "../../../protocol/cbor.ts";
+import type { RequestHandler } from "../../../protocol/client/request-handler.ts";
 import type { Features } from "../../../protocol/features.ts";
-import type { RequestHandler } from "../../../protocol/request-handler.ts";
-import { RespWriter } from "../../../protocol/resp.ts";
+import { RespWriter } from "../../../protocol/resp/resp.ts";
 import type { CommandRunner } from "../../data/command-runner.ts";
 import type { WorkMeter } from "../../data/work-meter.ts";
 import type { Clock, Connection, Env, Log, Random } from "../../env/env.ts";

@@ -7,13 +7,13 @@
  * The feed does not find the leader (`src/routing/feed-router.ts`), and does not decide how long entries are kept (`log/log-history.ts`).
  */
 
+import { validateHistory } from "../../../protocol/client/feed-history.ts";
+import type { Changes } from "../../../protocol/client/feed-messages.ts";
+import type { ReplySink } from "../../../protocol/client/request-handler.ts";
 import { errorResponse } from "../../../protocol/errors.ts";
-import { validateHistory } from "../../../protocol/feed-history.ts";
-import type { Changes } from "../../../protocol/feed-messages.ts";
 import type { ShardId } from "../../../protocol/ids.ts";
+import type { Mutation } from "../../../protocol/log/mutations.ts";
 import type { ClientResponse, ErrorResponse } from "../../../protocol/messages.ts";
-import type { Mutation } from "../../../protocol/mutations.ts";
-import type { ReplySink } from "../../../protocol/request-handler.ts";
 import { formatRange } from "../../../protocol/shard-range.ts";
 import type { Clock, Log } from "../../env/env.ts";
 import { failureResponse } from "../../net/request-failure.ts";

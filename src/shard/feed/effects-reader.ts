@@ -1,4 +1,4 @@
-import { isKeyMutation, type KeyMutation, type Mutation } from "../../../protocol/mutations.ts";
+import { isKeyMutation, type KeyMutation, type Mutation } from "../../../protocol/log/mutations.ts";
 import { hasExpired } from "../../data/deadlines.ts";
 import { FLUSH_EVENT, type KeyEvent, type KeyObserver } from "../../data/key-events.ts";
 import { nameOfBytes } from "../../lib/bytes.ts";

@@ -7,7 +7,7 @@
  */
 
 import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
-import { isKeyMutation, type Mutation } from "../../../protocol/mutations.ts";
+import { isKeyMutation, type Mutation } from "../../../protocol/log/mutations.ts";
 import type { Clock } from "../../env/env.ts";
 import { bytesOfName, nameOfBytes } from "../../lib/bytes.ts";
 import { Heap } from "../../lib/heap.ts";

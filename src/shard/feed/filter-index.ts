@@ -1,6 +1,6 @@
-import type { KeyFilter } from "../../../protocol/feed-messages.ts";
+import type { KeyFilter } from "../../../protocol/client/feed-messages.ts";
+import { filterMatches } from "../../../protocol/client/key-filter.ts";
 import type { KeyspaceId } from "../../../protocol/ids.ts";
-import { filterMatches } from "../../../protocol/key-filter.ts";
 
 export interface IndexedFilter<Owner> {
   readonly keyspace: KeyspaceId | undefined;

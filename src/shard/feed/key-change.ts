@@ -1,7 +1,7 @@
 /** Translates the mutations of a record into the changes that watchers see. */
-import type { KeyChange } from "../../../protocol/feed-messages.ts";
+import type { KeyChange } from "../../../protocol/client/feed-messages.ts";
 import type { KeyType } from "../../../protocol/key-types.ts";
-import type { KeyMutation, Mutation } from "../../../protocol/mutations.ts";
+import type { KeyMutation, Mutation } from "../../../protocol/log/mutations.ts";
 import { typeOf } from "../../data/collection-header.ts";
 import { deadlineOnWall } from "../../data/deadlines.ts";
 import { NO_EVENT } from "../../data/transaction.ts";

@@ -1,14 +1,14 @@
 /** The start of a watch: a group's current position, and optionally its keys at exactly that position. */
 
 import { ByteWriter, CborReader } from "../../../protocol/cbor.ts";
+import { encodeChange } from "../../../protocol/client/feed-codec.ts";
+import type { WatchStart } from "../../../protocol/client/feed-messages.ts";
+import { slotOfFilter } from "../../../protocol/client/key-filter.ts";
+import { decodeKey } from "../../../protocol/client/request-fields.ts";
 import { errorResponse, ProtocolError } from "../../../protocol/errors.ts";
-import { encodeChange } from "../../../protocol/feed-codec.ts";
-import type { WatchStart } from "../../../protocol/feed-messages.ts";
 import { shardId } from "../../../protocol/ids.ts";
 import { keyAfter } from "../../../protocol/key-after.ts";
-import { slotOfFilter } from "../../../protocol/key-filter.ts";
 import type { ClientResponse } from "../../../protocol/messages.ts";
-import { decodeKey } from "../../../protocol/request-fields.ts";
 import { hasShard, type ShardRange, shardRange } from "../../../protocol/shard-range.ts";
 import { shardOfSlot } from "../../../protocol/slots.ts";
 import { typeOf } from "../../data/collection-header.ts";

@@ -1,13 +1,13 @@
 /** Reads pages of changes from the applied entries of a group's log. */
 
 import { ByteWriter } from "../../../protocol/cbor.ts";
-import type { Effects } from "../../../protocol/effects.ts";
-import { encodeChange } from "../../../protocol/feed-codec.ts";
-import type { Changes, FeedPosition, Flush } from "../../../protocol/feed-messages.ts";
+import { encodeChange } from "../../../protocol/client/feed-codec.ts";
+import type { Changes, FeedPosition, Flush } from "../../../protocol/client/feed-messages.ts";
 import { logIndex, type ShardId } from "../../../protocol/ids.ts";
-import { encodeLoggedRecord } from "../../../protocol/logged-record.ts";
-import { isKeyMutation, type Mutation } from "../../../protocol/mutations.ts";
-import type { Entry } from "../../../protocol/peer-messages.ts";
+import type { Effects } from "../../../protocol/log/effects.ts";
+import { encodeLoggedRecord } from "../../../protocol/log/logged-record.ts";
+import { isKeyMutation, type Mutation } from "../../../protocol/log/mutations.ts";
+import type { Entry } from "../../../protocol/peer/peer-messages.ts";
 import { shardRange } from "../../../protocol/shard-range.ts";
 import type { LogReader } from "../../raft/types.ts";
 import { CommandBatchReader } from "../state/command-batch.ts";

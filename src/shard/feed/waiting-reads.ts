@@ -1,7 +1,7 @@
-import type { Changes, FeedPosition } from "../../../protocol/feed-messages.ts";
+import type { Changes, FeedPosition } from "../../../protocol/client/feed-messages.ts";
+import type { ReplySink } from "../../../protocol/client/request-handler.ts";
 import type { Term } from "../../../protocol/ids.ts";
-import { isKeyMutation, type Mutation } from "../../../protocol/mutations.ts";
-import type { ReplySink } from "../../../protocol/request-handler.ts";
+import { isKeyMutation, type Mutation } from "../../../protocol/log/mutations.ts";
 import type { Replica } from "../replica.ts";
 import { FilterIndex, type IndexedFilter } from "./filter-index.ts";
 

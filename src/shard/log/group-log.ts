@@ -1,6 +1,6 @@
 import type { LogIndex, Term } from "../../../protocol/ids.ts";
 import { INDEX_ZERO, indexPlus, TERM_ZERO } from "../../../protocol/ids.ts";
-import type { Entry } from "../../../protocol/peer-messages.ts";
+import type { Entry } from "../../../protocol/peer/peer-messages.ts";
 import { assert, broken } from "../../lib/assert.ts";
 import { xxh32 } from "../../lib/hash.ts";
 import type { HardState, LogFloor, LogReader } from "../../raft/types.ts";

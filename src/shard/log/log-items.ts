@@ -9,7 +9,7 @@ import {
   type Term,
   term,
 } from "../../../protocol/ids.ts";
-import type { Entry } from "../../../protocol/peer-messages.ts";
+import type { Entry } from "../../../protocol/peer/peer-messages.ts";
 import { assert } from "../../lib/assert.ts";
 import { fromUtf8, utf8 } from "../../lib/bytes.ts";
 import type { HardState, LogFloor } from "../../raft/types.ts";

@@ -3,7 +3,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "n
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { groupId, logIndex, nodeId, term } from "../../../protocol/ids.ts";
-import type { Entry } from "../../../protocol/peer-messages.ts";
+import type { Entry } from "../../../protocol/peer/peer-messages.ts";
 import { inlineBackground } from "../../../test/support/inline-background.ts";
 import { MemoryFileSystem } from "../../../test/support/memory-fs.ts";
 import { bunFileSystem } from "../../env/bun-fs.ts";

@@ -21,7 +21,7 @@
 
 import { ByteWriter } from "../../../protocol/cbor.ts";
 import { type GroupId, type LogIndex, TERM_ZERO, type Term } from "../../../protocol/ids.ts";
-import type { Entry } from "../../../protocol/peer-messages.ts";
+import type { Entry } from "../../../protocol/peer/peer-messages.ts";
 import type { FileHandle, FileLock } from "../../env/env.ts";
 import { xxh32 } from "../../lib/hash.ts";
 import { type HardState, type LogFloor, NO_FLOOR } from "../../raft/types.ts";

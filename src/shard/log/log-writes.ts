@@ -1,5 +1,5 @@
 import { INDEX_ZERO, type LogIndex, type Term } from "../../../protocol/ids.ts";
-import type { Entry, GroupMessage } from "../../../protocol/peer-messages.ts";
+import type { Entry, GroupMessage } from "../../../protocol/peer/peer-messages.ts";
 import { assert } from "../../lib/assert.ts";
 
 /** What one group added to a flush, and the messages that may leave once it is durable. */

@@ -1,8 +1,8 @@
+import { RESTORING } from "../../../protocol/client/restore-messages.ts";
 import { errorResponse } from "../../../protocol/errors.ts";
 import type { ShardId } from "../../../protocol/ids.ts";
-import type { Pin } from "../../../protocol/log-command.ts";
+import type { Pin } from "../../../protocol/log/log-command.ts";
 import type { ClientResponse, Explain, Query, ReadRequest } from "../../../protocol/messages.ts";
-import { RESTORING } from "../../../protocol/restore-messages.ts";
 import { hasShard } from "../../../protocol/shard-range.ts";
 import { storedBytesOf, typeOf } from "../../data/collection-header.ts";
 import type { CommandRunner } from "../../data/command-runner.ts";

@@ -5,6 +5,7 @@
  * answered at once, by any replica.
  */
 
+import type { ReplySink } from "../../../protocol/client/request-handler.ts";
 import type { LogIndex, NodeId, ShardId, Term } from "../../../protocol/ids.ts";
 import type { ClientResponse, ReadRequest } from "../../../protocol/messages.ts";
 import {
@@ -13,8 +14,7 @@ import {
   type AppendRequest,
   type Heartbeat,
   type HeartbeatReply,
-} from "../../../protocol/peer-messages.ts";
-import type { ReplySink } from "../../../protocol/request-handler.ts";
+} from "../../../protocol/peer/peer-messages.ts";
 import { failureResponse } from "../../net/request-failure.ts";
 import { reachedByMajority } from "../../raft/quorum.ts";
 import type { Output, RaftCore } from "../../raft/types.ts";

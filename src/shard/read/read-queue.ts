@@ -1,7 +1,7 @@
+import type { ReplySink } from "../../../protocol/client/request-handler.ts";
 import { errorResponse } from "../../../protocol/errors.ts";
 import type { LogIndex, ShardId } from "../../../protocol/ids.ts";
 import type { ErrorResponse, ReadRequest } from "../../../protocol/messages.ts";
-import type { ReplySink } from "../../../protocol/request-handler.ts";
 
 const NOT_IN_TIME = errorResponse("UNAVAILABLE", "no majority confirmed this read in time");
 

@@ -1,7 +1,7 @@
+import type { ReplySink } from "../../../protocol/client/request-handler.ts";
 import { errorResponse } from "../../../protocol/errors.ts";
 import type { KeyspaceId, NodeId, ShardId } from "../../../protocol/ids.ts";
 import type { ClientResponse, QueueStatus, Scan } from "../../../protocol/messages.ts";
-import type { ReplySink } from "../../../protocol/request-handler.ts";
 import type { Clock, Random, Timer } from "../../env/env.ts";
 import type { Engine, Snapshot } from "../../storage/engine.ts";
 import type { EngineKeys } from "../state/engine-keys.ts";

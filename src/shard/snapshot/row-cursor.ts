@@ -1,4 +1,4 @@
-import type { RowWriter, SnapshotRow } from "../../../protocol/backup-rows.ts";
+import type { RowWriter, SnapshotRow } from "../../../protocol/client/backup-rows.ts";
 import { type ShardId, shardId } from "../../../protocol/ids.ts";
 import type { EngineIterator, Snapshot } from "../../storage/engine.ts";
 import { DATA_PREFIX_BYTES, pagePartsOf, partsOf, SECTIONS } from "../state/engine-keys.ts";

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { ProtocolError } from "../../../protocol/errors.ts";
 import { logIndex, nodeId, shardId, term } from "../../../protocol/ids.ts";
-import type { SnapshotAck, SnapshotPart } from "../../../protocol/peer-messages.ts";
+import type { SnapshotAck, SnapshotPart } from "../../../protocol/peer/peer-messages.ts";
 import { shardRange } from "../../../protocol/shard-range.ts";
 import { plentiful } from "../../../test/support/shard/plentiful.ts";
 import { MemoryEngine } from "../../../test/support/storage/memory-engine.ts";

@@ -1,5 +1,5 @@
 import { type GroupId, type LogIndex, logIndex, type NodeId, type Term } from "../../../protocol/ids.ts";
-import type { GroupMessage, SnapshotAck, SnapshotPart } from "../../../protocol/peer-messages.ts";
+import type { GroupMessage, SnapshotAck, SnapshotPart } from "../../../protocol/peer/peer-messages.ts";
 import type { Clock, Log } from "../../env/env.ts";
 import type { RaftStatus } from "../../raft/types.ts";
 import type { StateMachine } from "../state/state-machine.ts";

@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
 import { encodeObject } from "../../../protocol/cbor-object.ts";
-import { CONFIGURATION_NODES_MAX } from "../../../protocol/configuration-codec.ts";
 import { ProtocolError } from "../../../protocol/errors.ts";
 import { logIndex, nodeId, term } from "../../../protocol/ids.ts";
+import { CONFIGURATION_NODES_MAX } from "../../../protocol/peer/configuration-codec.ts";
 import { shardRange } from "../../../protocol/shard-range.ts";
 import { testSeed } from "../../../test/support/seed.ts";
 import { MemoryEngine } from "../../../test/support/storage/memory-engine.ts";

@@ -4,9 +4,9 @@
  */
 
 import { decodeObject, encodeObject } from "../../../protocol/cbor-object.ts";
-import { CONFIGURATION_NODES_MAX } from "../../../protocol/configuration-codec.ts";
 import { ProtocolError } from "../../../protocol/errors.ts";
 import { type LogIndex, logIndex, type NodeId, type Term, term } from "../../../protocol/ids.ts";
+import { CONFIGURATION_NODES_MAX } from "../../../protocol/peer/configuration-codec.ts";
 import { list, node, type Schema, whole } from "../../../protocol/schema.ts";
 import type { Membership } from "../../raft/configuration.ts";
 import { type PlainMembership, plainMembership } from "../group-meta.ts";

@@ -1,5 +1,5 @@
 import type { ShardId } from "../../../protocol/ids.ts";
-import type { GroupMessage, SnapshotPart } from "../../../protocol/peer-messages.ts";
+import type { GroupMessage, SnapshotPart } from "../../../protocol/peer/peer-messages.ts";
 import { assert } from "../../lib/assert.ts";
 import type { Output, RaftCore } from "../../raft/types.ts";
 import type { AppliedState } from "../applied-state.ts";

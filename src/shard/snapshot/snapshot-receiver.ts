@@ -1,7 +1,7 @@
 import { ProtocolError } from "../../../protocol/errors.ts";
 import type { NodeId, Term } from "../../../protocol/ids.ts";
 import { shardId } from "../../../protocol/ids.ts";
-import type { SnapshotAck, SnapshotPart } from "../../../protocol/peer-messages.ts";
+import type { SnapshotAck, SnapshotPart } from "../../../protocol/peer/peer-messages.ts";
 import { xxh32 } from "../../lib/hash.ts";
 import type { GroupSpace } from "./group-space.ts";
 import { PartReader } from "./snapshot-format.ts";

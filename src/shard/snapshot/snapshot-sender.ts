@@ -1,5 +1,5 @@
 import type { LogIndex, NodeId, Term } from "../../../protocol/ids.ts";
-import type { SnapshotAck, SnapshotPart } from "../../../protocol/peer-messages.ts";
+import type { SnapshotAck, SnapshotPart } from "../../../protocol/peer/peer-messages.ts";
 import { assert } from "../../lib/assert.ts";
 import { xxh32 } from "../../lib/hash.ts";
 import type { EngineIterator, Snapshot } from "../../storage/engine.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { groupId, type LogIndex, logIndex, type NodeId, nodeId, term } from "../../../protocol/ids.ts";
-import type { GroupMessage, SnapshotAck, SnapshotPart } from "../../../protocol/peer-messages.ts";
+import type { GroupMessage, SnapshotAck, SnapshotPart } from "../../../protocol/peer/peer-messages.ts";
 import { shardRange } from "../../../protocol/shard-range.ts";
 import { plentiful } from "../../../test/support/shard/plentiful.ts";
 import { MemoryEngine } from "../../../test/support/storage/memory-engine.ts";

@@ -6,7 +6,7 @@ import {
   type ShardId,
   type Term,
 } from "../../../protocol/ids.ts";
-import type { Entry, GroupMessage } from "../../../protocol/peer-messages.ts";
+import type { Entry, GroupMessage } from "../../../protocol/peer/peer-messages.ts";
 import type { RaftCore } from "../../raft/types.ts";
 import type { GroupLog } from "../log/group-log.ts";
 import { SPLIT_ENTRY_BYTES_MAX, splitIn } from "../state/command-batch.ts";

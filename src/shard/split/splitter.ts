@@ -12,8 +12,8 @@
  * anything. A node that restarts before its next flush therefore replays the split without a leader, and finds the child's log.
  */
 import { logIndex } from "../../../protocol/ids.ts";
-import type { Split } from "../../../protocol/log-command.ts";
-import type { Entry } from "../../../protocol/peer-messages.ts";
+import type { Split } from "../../../protocol/log/log-command.ts";
+import type { Entry } from "../../../protocol/peer/peer-messages.ts";
 import { formatRange } from "../../../protocol/shard-range.ts";
 import type { RaftCore } from "../../raft/types.ts";
 import type { AppliedState } from "../applied-state.ts";

@@ -1,4 +1,5 @@
 import { afterEach, expect, test } from "bun:test";
+import { REQUEST_KINDS } from "../../../protocol/client/request-kinds.ts";
 import {
   type FeatureName,
   FIRST_RELEASE,
@@ -6,8 +7,7 @@ import {
   THIS_PROGRAM,
 } from "../../../protocol/features.ts";
 import { INDEX_ZERO } from "../../../protocol/ids.ts";
-import { encodeRequirement, type LogCommand } from "../../../protocol/log-command.ts";
-import { REQUEST_KINDS } from "../../../protocol/request-kinds.ts";
+import { encodeRequirement, type LogCommand } from "../../../protocol/log/log-command.ts";
 import { EntryBuffers } from "../log/entry-buffers.ts";
 import { CommandBatch, CommandBatchReader } from "./command-batch.ts";
 

@@ -17,8 +17,8 @@ import {
   type LogCommand,
   requirementOf,
   type Split,
-} from "../../../protocol/log-command.ts";
-import type { Entry } from "../../../protocol/peer-messages.ts";
+} from "../../../protocol/log/log-command.ts";
+import type { Entry } from "../../../protocol/peer/peer-messages.ts";
 import { patchU64, readU64 } from "../log/log-segment.ts";
 
 const HEADER_BYTES = 16;

@@ -5,7 +5,7 @@
  * are local, and only tell the leader where to search.
  */
 import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
-import type { KeyMutation } from "../../../protocol/mutations.ts";
+import type { KeyMutation } from "../../../protocol/log/mutations.ts";
 import { concatBytes } from "../../lib/bytes.ts";
 import type { ApplyBuffer } from "./apply-buffer.ts";
 import { type EngineKeys, parseExpiryRow, SECTIONS } from "./engine-keys.ts";

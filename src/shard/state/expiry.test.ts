@@ -6,7 +6,7 @@
  */
 import { expect, test } from "bun:test";
 import { groupOfShard, logIndex, type ShardId, shardId } from "../../../protocol/ids.ts";
-import type { LoggedWrite } from "../../../protocol/log-command.ts";
+import type { LoggedWrite } from "../../../protocol/log/log-command.ts";
 import {
   ANY_DEADLINE,
   type ClientResponse,

@@ -1,5 +1,5 @@
 import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
-import type { Edit, KeyMutation, Mutation, PageMutation } from "../../../protocol/mutations.ts";
+import type { Edit, KeyMutation, Mutation, PageMutation } from "../../../protocol/log/mutations.ts";
 import { formatRange, hasShard, type ShardRange, shardsIn, widthOf } from "../../../protocol/shard-range.ts";
 import type { BufferPool } from "../../data/buffer-pool.ts";
 import { EditedEntry } from "../../data/edited-entry.ts";

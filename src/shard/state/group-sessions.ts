@@ -1,5 +1,5 @@
-import type { Completion } from "../../../protocol/effects.ts";
 import type { ShardId } from "../../../protocol/ids.ts";
+import type { Completion } from "../../../protocol/log/effects.ts";
 import type { SessionLimits, SessionTable } from "./sessions.ts";
 
 /** The sessions of a group may weigh as much as those of this many shards, so that they fit into the head of a snapshot. */

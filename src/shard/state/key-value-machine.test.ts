@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { type KeyspaceId, keyspaceId, logIndex, shardId } from "../../../protocol/ids.ts";
-import type { LogCommand } from "../../../protocol/log-command.ts";
+import type { LogCommand } from "../../../protocol/log/log-command.ts";
 import {
   type ClientResponse,
   NO_SESSION,

@@ -12,17 +12,18 @@
  * expired: the leader logs its deletion.
  */
 
-import type { Effects } from "../../../protocol/effects.ts";
 import { ProtocolError } from "../../../protocol/errors.ts";
 import type { ShardId } from "../../../protocol/ids.ts";
 import { keyspaceId, shardId } from "../../../protocol/ids.ts";
 import { KEYSPACE_ID_MAX } from "../../../protocol/limits.ts";
-import type { KeepKeyspaces, Pin, RestoreMark } from "../../../protocol/log-command.ts";
-import type { Mutation } from "../../../protocol/mutations.ts";
+import type { Effects } from "../../../protocol/log/effects.ts";
+import type { KeepKeyspaces, Pin, RestoreMark } from "../../../protocol/log/log-command.ts";
+import type { Mutation } from "../../../protocol/log/mutations.ts";
 import { formatRange, type ShardRange, shardsIn, widthOf } from "../../../protocol/shard-range.ts";
 import type { WriteListener } from "../../data/command-runner.ts";
 import { broken } from "../../lib/assert.ts";
 import type { EffectsReader } from "../feed/effects-reader.ts";
+import { LegacyReplay } from "../legacy/legacy-replay.ts";
 import type { ApplyBuffer } from "./apply-buffer.ts";
 import type { CommandBatchReader } from "./command-batch.ts";
 import type { EngineKeys } from "./engine-keys.ts";
@@ -30,7 +31,6 @@ import { GroupData } from "./group-data.ts";
 import { GroupSessions } from "./group-sessions.ts";
 import { KeyspaceGate } from "./keyspace-gate.ts";
 import { type KeyspaceMetadata, keepCommand } from "./keyspaces.ts";
-import { LegacyReplay } from "./legacy-replay.ts";
 import { decodeDump, encodeDump } from "./machine-dump.ts";
 import type { GroupRestore } from "./restore-state.ts";
 import { DEFAULT_SESSION_LIMITS, type SessionLimits, SessionTable } from "./sessions.ts";

@@ -8,7 +8,7 @@
  */
 import { DEFAULT_KEYSPACE, isKeyspaceName, type KeyspaceId, keyspaceId } from "../../../protocol/ids.ts";
 import { KEYSPACES_MAX } from "../../../protocol/limits.ts";
-import type { KeepKeyspaces } from "../../../protocol/log-command.ts";
+import type { KeepKeyspaces } from "../../../protocol/log/log-command.ts";
 import { keyspaceIdSchema, quorumSettingsSchema } from "../../../protocol/message-schemas.ts";
 import type { Keyspace, QuorumLevel, QuorumSettings } from "../../../protocol/messages.ts";
 import {

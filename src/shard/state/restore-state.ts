@@ -1,6 +1,6 @@
 /** The state of a restore in the cluster metadata, and what follows from it for a group. */
 import { errorResponse } from "../../../protocol/errors.ts";
-import type { RestoreMark } from "../../../protocol/log-command.ts";
+import type { RestoreMark } from "../../../protocol/log/log-command.ts";
 import type { ErrorResponse } from "../../../protocol/messages.ts";
 
 /** The latest restore of the cluster. */

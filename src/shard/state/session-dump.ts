@@ -1,6 +1,7 @@
 /** The session table as plain data, in a group's meta and in snapshots. */
-import type { WriteResponse } from "../../../protocol/effects.ts";
+
 import { ERRORS, type ErrorName, errorResponse, ProtocolError } from "../../../protocol/errors.ts";
+import type { WriteResponse } from "../../../protocol/log/effects.ts";
 import { text, whole } from "../../../protocol/schema.ts";
 import { copiedValue } from "../../data/responses.ts";
 

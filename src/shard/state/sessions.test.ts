@@ -1,8 +1,8 @@
 import { describe, expect, test } from "bun:test";
 import { decodeObject, encodeObject } from "../../../protocol/cbor-object.ts";
-import type { WriteResponse } from "../../../protocol/effects.ts";
 import { ProtocolError } from "../../../protocol/errors.ts";
 import { shardId } from "../../../protocol/ids.ts";
+import type { WriteResponse } from "../../../protocol/log/effects.ts";
 import type { SessionStamp } from "../../../protocol/messages.ts";
 import { MemoryEngine } from "../../../test/support/storage/memory-engine.ts";
 import { HEAD_BYTES_MAX } from "../snapshot/snapshot-head.ts";

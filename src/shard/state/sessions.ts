@@ -5,8 +5,9 @@
  * arrives again, after a lost response or through another leader, gets the remembered response. The table is replicated state: all replicas
  * change it at the same log position, and sessions expire by log time.
  */
-import type { WriteResponse } from "../../../protocol/effects.ts";
+
 import { errorResponse } from "../../../protocol/errors.ts";
+import type { WriteResponse } from "../../../protocol/log/effects.ts";
 import type { SessionStamp } from "../../../protocol/messages.ts";
 import { copiedValue } from "../../data/responses.ts";
 import { broken } from "../../lib/assert.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { logIndex, shardId } from "../../../protocol/ids.ts";
-import type { LogCommand } from "../../../protocol/log-command.ts";
+import type { LogCommand } from "../../../protocol/log/log-command.ts";
 import { NO_SESSION } from "../../../protocol/messages.ts";
 import { shardRange } from "../../../protocol/shard-range.ts";
 import { shardOfSlot, slotOf } from "../../../protocol/slots.ts";

@@ -1,5 +1,5 @@
 import type { ShardId } from "../../../protocol/ids.ts";
-import { isKeyMutation, type Mutation } from "../../../protocol/mutations.ts";
+import { isKeyMutation, type Mutation } from "../../../protocol/log/mutations.ts";
 import { SPLICE_BYTES } from "../../data/tree/page.ts";
 import { nameOfBytes } from "../../lib/bytes.ts";
 

@@ -11,10 +11,13 @@
  * those. The overlay then lasts for one entry, and an entry with Redis commands waits until the one before it is applied.
  */
 
-import type { Effects, WriteResponse } from "../../../protocol/effects.ts";
+import { featureOf } from "../../../protocol/client/request-kinds.ts";
+import { RESTORING } from "../../../protocol/client/restore-messages.ts";
 import type { Features } from "../../../protocol/features.ts";
 import type { LogIndex, ShardId } from "../../../protocol/ids.ts";
 import { CALL_BYTES_MAX } from "../../../protocol/limits.ts";
+import type { Effects, WriteResponse } from "../../../protocol/log/effects.ts";
+import type { Mutation } from "../../../protocol/log/mutations.ts";
 import {
   type Call,
   type ErrorResponse,
@@ -23,9 +26,6 @@ import {
   type SessionStamp,
   type WriteRequest,
 } from "../../../protocol/messages.ts";
-import type { Mutation } from "../../../protocol/mutations.ts";
-import { featureOf } from "../../../protocol/request-kinds.ts";
-import { RESTORING } from "../../../protocol/restore-messages.ts";
 import type { CommandRunner } from "../../data/command-runner.ts";
 import { transactionTooLarge } from "../../data/errors.ts";
 import { type DataWrite, executeWrite } from "../../data/requests.ts";
@@ -33,13 +33,13 @@ import { copiedValue, TRUE } from "../../data/responses.ts";
 import type { Log } from "../../env/env.ts";
 import { failureResponse } from "../../net/request-failure.ts";
 import type { KeyLayout } from "../group-scope.ts";
+import { legacyEffects, legacyWrite } from "../legacy/legacy-encoding.ts";
 import type { CommandBatch } from "../state/command-batch.ts";
 import type { DueKeys } from "../state/expiry-index.ts";
 import { FIRST_REVISION } from "../state/group-data.ts";
 import type { KeyValueMachine } from "../state/key-value-machine.ts";
 import type { ClusterRestore } from "../state/restore-state.ts";
 import type { TurnBudget } from "../turn-budget.ts";
-import { legacyEffects, legacyWrite } from "./legacy-encoding.ts";
 import { Overlay } from "./overlay.ts";
 import { PendingCompletions } from "./pending-completions.ts";
 import { RestoreSteps } from "./restore-steps.ts";

@@ -1,6 +1,6 @@
 import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
+import { isKeyMutation, type KeyMutation, type Mutation } from "../../../protocol/log/mutations.ts";
 import type { KeyValue } from "../../../protocol/messages.ts";
-import { isKeyMutation, type KeyMutation, type Mutation } from "../../../protocol/mutations.ts";
 import { BufferPool } from "../../data/buffer-pool.ts";
 import { hasExpired } from "../../data/deadlines.ts";
 import { EditedEntry } from "../../data/edited-entry.ts";

@@ -1,6 +1,6 @@
-import type { Completion, WriteResponse } from "../../../protocol/effects.ts";
 import type { ShardId } from "../../../protocol/ids.ts";
 import { SHARDS_MAX } from "../../../protocol/limits.ts";
+import type { Completion, WriteResponse } from "../../../protocol/log/effects.ts";
 import type { SessionStamp } from "../../../protocol/messages.ts";
 import { SESSION_EXPIRED } from "../state/sessions.ts";
 

@@ -1,5 +1,5 @@
 import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
-import type { PageMutation } from "../../../protocol/mutations.ts";
+import type { PageMutation } from "../../../protocol/log/mutations.ts";
 import type { BufferPool } from "../../data/buffer-pool.ts";
 import { EditedEntry, plainEntry } from "../../data/edited-entry.ts";
 import type { KeyEntry } from "../../data/transaction.ts";

@@ -1,8 +1,8 @@
+import type { ReplySink } from "../../../protocol/client/request-handler.ts";
 import { errorResponse } from "../../../protocol/errors.ts";
 import type { LogIndex, Term } from "../../../protocol/ids.ts";
-import type { LogCommand } from "../../../protocol/log-command.ts";
+import type { LogCommand } from "../../../protocol/log/log-command.ts";
 import type { ClientResponse, ErrorResponse } from "../../../protocol/messages.ts";
-import type { ReplySink } from "../../../protocol/request-handler.ts";
 import type { RequestStats } from "../request-stats.ts";
 import type { ResponseReceiver } from "../state/state-machine.ts";
 

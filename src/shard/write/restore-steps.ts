@@ -1,9 +1,9 @@
 /** Executes the steps of a restore (`RestoreData`) on a group's leader. */
 import { ByteWriter, CborReader } from "../../../protocol/cbor.ts";
-import type { WriteResponse } from "../../../protocol/effects.ts";
 import { errorResponse, ProtocolError } from "../../../protocol/errors.ts";
+import type { WriteResponse } from "../../../protocol/log/effects.ts";
+import { decodeMutation, encodeMutation } from "../../../protocol/log/mutations.ts";
 import type { RestoreData } from "../../../protocol/messages.ts";
-import { decodeMutation, encodeMutation } from "../../../protocol/mutations.ts";
 import { hasShard } from "../../../protocol/shard-range.ts";
 import { DataError } from "../../data/errors.ts";
 import type { CommandBatch } from "../state/command-batch.ts";

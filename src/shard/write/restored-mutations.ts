@@ -5,7 +5,7 @@ import {
   type KeyMutation,
   type Mutation,
   type PageMutation,
-} from "../../../protocol/mutations.ts";
+} from "../../../protocol/log/mutations.ts";
 import { hasShard } from "../../../protocol/shard-range.ts";
 import { headerBytesOf, usageOf } from "../../data/collection-header.ts";
 import { EditedEntry, lengthAfterSplice, plainEntry } from "../../data/edited-entry.ts";

@@ -1,14 +1,14 @@
+import type { ReplySink } from "../../../protocol/client/request-handler.ts";
+import { bytesOfRequest } from "../../../protocol/client/request-memory.ts";
 import { errorResponse } from "../../../protocol/errors.ts";
 import { INDEX_ZERO, type LogIndex, type ShardId, type Term } from "../../../protocol/ids.ts";
-import type { LogCommand } from "../../../protocol/log-command.ts";
+import type { LogCommand } from "../../../protocol/log/log-command.ts";
 import {
   type ErrorResponse,
   NO_SESSION,
   type SessionStamp,
   type WriteRequest,
 } from "../../../protocol/messages.ts";
-import type { ReplySink } from "../../../protocol/request-handler.ts";
-import { bytesOfRequest } from "../../../protocol/request-memory.ts";
 import { broken } from "../../lib/assert.ts";
 import type { RaftCore } from "../../raft/types.ts";
 import type { AppliedState } from "../applied-state.ts";

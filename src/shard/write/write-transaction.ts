@@ -1,7 +1,7 @@
-import type { WrittenRecord } from "../../../protocol/call-codec.ts";
+import type { WrittenRecord } from "../../../protocol/client/call-codec.ts";
 import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
 import { VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
-import type { Mutation, Splice } from "../../../protocol/mutations.ts";
+import type { Mutation, Splice } from "../../../protocol/log/mutations.ts";
 import type { BufferPool } from "../../data/buffer-pool.ts";
 import { pageBytesOf, usageOf } from "../../data/collection-header.ts";
 import { hasExpired } from "../../data/deadlines.ts";

@@ -3,8 +3,8 @@
  * these, so this file uses no code of the change feed or of backups.
  */
 import { type GroupId, groupOfShard, logIndex, shardId } from "../../../protocol/ids.ts";
-import type { Mutation } from "../../../protocol/mutations.ts";
-import type { Entry } from "../../../protocol/peer-messages.ts";
+import type { Mutation } from "../../../protocol/log/mutations.ts";
+import type { Entry } from "../../../protocol/peer/peer-messages.ts";
 import { type ShardRange, shardRange } from "../../../protocol/shard-range.ts";
 import { CommandBatchReader } from "../../../src/shard/state/command-batch.ts";
 import type { SimulatedMachine } from "../world/machine.ts";

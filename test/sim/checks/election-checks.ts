@@ -14,7 +14,7 @@ import type {
   GroupMessage,
   HeartbeatReply,
   VoteRequest,
-} from "../../../protocol/peer-messages.ts";
+} from "../../../protocol/peer/peer-messages.ts";
 import { majority } from "../../../src/raft/quorum.ts";
 import type { VirtualClock } from "../../support/virtual-clock.ts";
 import type { SimulatedMachine } from "../world/machine.ts";

@@ -13,7 +13,7 @@ import type {
   Heartbeat,
   VoteReply,
   VoteRequest,
-} from "../../../protocol/peer-messages.ts";
+} from "../../../protocol/peer/peer-messages.ts";
 import type { SimulatedMachine } from "../world/machine.ts";
 import type { GroupHistory } from "./group-history.ts";
 

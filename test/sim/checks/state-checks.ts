@@ -22,7 +22,7 @@
 import { levelOf } from "../../../protocol/features.ts";
 import { type GroupId, groupOfShard, type ShardId, SYSTEM_GROUP } from "../../../protocol/ids.ts";
 import type { GroupLogStatus } from "../../../protocol/messages.ts";
-import type { ConfigurationReport, GroupMessage } from "../../../protocol/peer-messages.ts";
+import type { ConfigurationReport, GroupMessage } from "../../../protocol/peer/peer-messages.ts";
 import { widthOf } from "../../../protocol/shard-range.ts";
 import { majority } from "../../../src/raft/quorum.ts";
 import type { Replica } from "../../../src/shard/replica.ts";

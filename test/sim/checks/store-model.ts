@@ -1,6 +1,11 @@
 /** The keys of a store, built from committed writes or read from a replica's engine, so that the two can be compared. */
 import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
-import { isKeyMutation, type Mutation, type PageMutation, type Splice } from "../../../protocol/mutations.ts";
+import {
+  isKeyMutation,
+  type Mutation,
+  type PageMutation,
+  type Splice,
+} from "../../../protocol/log/mutations.ts";
 import { usageOf } from "../../../src/data/collection-header.ts";
 import { nameOfBytes } from "../../../src/lib/bytes.ts";
 import type { Components } from "../../../src/node/components.ts";

@@ -5,7 +5,7 @@
  */
 import { type KeyspaceId, type ShardId, shardId } from "../../../protocol/ids.ts";
 import { SLOTS } from "../../../protocol/limits.ts";
-import { isKeyMutation, type Mutation } from "../../../protocol/mutations.ts";
+import { isKeyMutation, type Mutation } from "../../../protocol/log/mutations.ts";
 import { hasShard } from "../../../protocol/shard-range.ts";
 import { nameOfBytes } from "../../../src/lib/bytes.ts";
 import type { WatchEvent } from "../../../src/watch/watch-event.ts";

@@ -3,6 +3,8 @@
  * has an unknown outcome if its node crashes or does not answer in time. Clients retry writes that have a session, on
  * other nodes too, until they know the outcome.
  */
+
+import type { Routing } from "../../../protocol/client/request-handler.ts";
 import { ERRORS, type ErrorName } from "../../../protocol/errors.ts";
 import { type KeyspaceId, type ShardId, shardId } from "../../../protocol/ids.ts";
 import type {
@@ -13,7 +15,6 @@ import type {
   SessionStamp,
 } from "../../../protocol/messages.ts";
 import { NO_SESSION } from "../../../protocol/messages.ts";
-import type { Routing } from "../../../protocol/request-handler.ts";
 import { fromUtf8, utf8 } from "../../../src/lib/bytes.ts";
 import type { Random } from "../../../src/lib/prng.ts";
 import type { Action, Operation } from "../../support/history.ts";

@@ -3,6 +3,7 @@
  * needed until every group has removed it: a group in which it still votes may lack a majority without it.
  */
 import { expect, test } from "bun:test";
+import type { Routing } from "../../../protocol/client/request-handler.ts";
 import { THIS_PROGRAM } from "../../../protocol/features.ts";
 import { nodeId, shardId } from "../../../protocol/ids.ts";
 import {
@@ -12,7 +13,6 @@ import {
   NO_SESSION,
   type ShardStatus,
 } from "../../../protocol/messages.ts";
-import type { Routing } from "../../../protocol/request-handler.ts";
 import { utf8 } from "../../../src/lib/bytes.ts";
 import { seededRandom } from "../../../src/lib/prng.ts";
 import { testSeed } from "../../support/seed.ts";

@@ -1,9 +1,9 @@
 /** What whole nodes learn about each other by gossip, over real connections and a virtual clock. */
 import { expect, test } from "bun:test";
 import { version } from "../../../package.json";
-import type { MemberState } from "../../../protocol/gossip-messages.ts";
 import { nodeId } from "../../../protocol/ids.ts";
 import type { ClusterStatus } from "../../../protocol/messages.ts";
+import type { MemberState } from "../../../protocol/peer/gossip-messages.ts";
 import { seededRandom } from "../../../src/lib/prng.ts";
 import { testSeed } from "../../support/seed.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";

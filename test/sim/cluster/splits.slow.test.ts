@@ -2,7 +2,7 @@
 import { expect, spyOn, test } from "bun:test";
 import { type GroupId, groupId, logIndex, nodeId, SYSTEM_GROUP, shardId } from "../../../protocol/ids.ts";
 import { type ClientRequest, NO_SESSION } from "../../../protocol/messages.ts";
-import type { SnapshotPart } from "../../../protocol/peer-messages.ts";
+import type { SnapshotPart } from "../../../protocol/peer/peer-messages.ts";
 import { Gossip } from "../../../src/gossip/gossip.ts";
 import { utf8 } from "../../../src/lib/bytes.ts";
 import { seededRandom } from "../../../src/lib/prng.ts";

@@ -7,7 +7,7 @@
  */
 import type { NodeId, ShardId } from "../../../protocol/ids.ts";
 import { nodeId, shardId } from "../../../protocol/ids.ts";
-import type { GroupMessage } from "../../../protocol/peer-messages.ts";
+import type { GroupMessage } from "../../../protocol/peer/peer-messages.ts";
 import { type Random, seededRandom } from "../../../src/lib/prng.ts";
 import type { VirtualClock } from "../../support/virtual-clock.ts";
 import type { SimulatedMachine } from "../world/machine.ts";

@@ -1,6 +1,6 @@
 /** Faults that are aimed at the steps of a split. Each step takes milliseconds, so planned faults rarely hit one. */
 import { type GroupId, groupOfShard, SYSTEM_GROUP } from "../../../protocol/ids.ts";
-import type { GroupMessage } from "../../../protocol/peer-messages.ts";
+import type { GroupMessage } from "../../../protocol/peer/peer-messages.ts";
 import type { Random } from "../../../src/lib/prng.ts";
 import { splitIn } from "../../../src/shard/state/command-batch.ts";
 import type { VirtualClock } from "../../support/virtual-clock.ts";

@@ -1,5 +1,5 @@
 /** The messages and log lines that can trigger a fault. A change of their order changes the runs of all seeds. */
-import type { GroupMessage } from "../../../protocol/peer-messages.ts";
+import type { GroupMessage } from "../../../protocol/peer/peer-messages.ts";
 
 /** Messages after which a crash of the sender or the receiver matters. */
 export const MESSAGE_TRIGGERS: Readonly<Record<string, (message: GroupMessage) => boolean>> = {

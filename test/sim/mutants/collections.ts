@@ -20,7 +20,7 @@ export const COLLECTION_MUTANTS: readonly Mutant[] = [
       {
         find: "const PENDING_BYTES_MAX =",
         replace:
-          'import { pipelineOf } from "../../../protocol/local-pipeline.ts";\nconst PENDING_BYTES_MAX =',
+          'import { pipelineOf } from "../../../protocol/client/local-pipeline.ts";\nconst PENDING_BYTES_MAX =',
       },
       {
         find: "if (remembered !== undefined) return remembered;",

@@ -1,5 +1,5 @@
 import { type GroupId, SYSTEM_GROUP } from "../../../protocol/ids.ts";
-import type { Entry, GroupMessage } from "../../../protocol/peer-messages.ts";
+import type { Entry, GroupMessage } from "../../../protocol/peer/peer-messages.ts";
 import { messageText } from "../../support/raft/message-text.ts";
 
 /** A message between replicas, as `--trace` shows it when it is sent. Groups have the names that the checks give them. */

@@ -1,5 +1,5 @@
 import { type GroupId, nodeId } from "../../../protocol/ids.ts";
-import type { GroupMessage } from "../../../protocol/peer-messages.ts";
+import type { GroupMessage } from "../../../protocol/peer/peer-messages.ts";
 import type { Random } from "../../../src/lib/prng.ts";
 import type { VirtualClock } from "../../support/virtual-clock.ts";
 import type { SimulatedFaults } from "../faults/faults.ts";

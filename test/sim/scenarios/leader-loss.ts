@@ -1,6 +1,6 @@
 import { type GroupId, groupId, shardId } from "../../../protocol/ids.ts";
 import type { GroupLogStatus } from "../../../protocol/messages.ts";
-import type { GroupMessage } from "../../../protocol/peer-messages.ts";
+import type { GroupMessage } from "../../../protocol/peer/peer-messages.ts";
 import { utf8 } from "../../../src/lib/bytes.ts";
 import type { Random } from "../../../src/lib/prng.ts";
 import type { VirtualClock } from "../../support/virtual-clock.ts";

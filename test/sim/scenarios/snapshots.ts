@@ -2,7 +2,7 @@ import type { GroupId, NodeId, ShardId } from "../../../protocol/ids.ts";
 import { nodeId, shardId } from "../../../protocol/ids.ts";
 import { KEY_BYTES_MAX } from "../../../protocol/limits.ts";
 import { NO_SESSION } from "../../../protocol/messages.ts";
-import type { GroupMessage, SnapshotPart } from "../../../protocol/peer-messages.ts";
+import type { GroupMessage, SnapshotPart } from "../../../protocol/peer/peer-messages.ts";
 import type { Random } from "../../../src/lib/prng.ts";
 import type { VirtualClock } from "../../support/virtual-clock.ts";
 import type { SimulatedFaults } from "../faults/faults.ts";

@@ -2,6 +2,8 @@
  * A machine of a simulated cluster. Its disk stays, and one process of the node after the other runs on it. The node is
  * the real one. Its clock, disk, network and threads are simulated and can fail at any operation.
  */
+
+import type { ReplySink, Routing } from "../../../protocol/client/request-handler.ts";
 import { type Program, THIS_PROGRAM } from "../../../protocol/features.ts";
 import type { GroupId, ShardId } from "../../../protocol/ids.ts";
 import {
@@ -12,7 +14,6 @@ import {
   type NodeStatus,
   type Topology,
 } from "../../../protocol/messages.ts";
-import type { ReplySink, Routing } from "../../../protocol/request-handler.ts";
 import { type Env, FileError } from "../../../src/env/env.ts";
 import { fromUtf8 } from "../../../src/lib/bytes.ts";
 import { type Random, seededRandom } from "../../../src/lib/prng.ts";

@@ -9,8 +9,8 @@ import {
   decodeReports,
   endBundle,
   PEER_TYPES,
-} from "../../../protocol/peer-codec.ts";
-import type { ConfigurationReport, GroupMessage } from "../../../protocol/peer-messages.ts";
+} from "../../../protocol/peer/peer-codec.ts";
+import type { ConfigurationReport, GroupMessage } from "../../../protocol/peer/peer-messages.ts";
 
 /** A frame in a part of a byte stream, with its length field. */
 interface Piece {

@@ -1,11 +1,11 @@
 /** A fake node for tests of the load generator. It uses the binary protocol and gives the configured answers. */
 import { ByteWriter } from "../../../protocol/cbor.ts";
+import { decodeRequest } from "../../../protocol/client/request-codec.ts";
+import { encodeResponse } from "../../../protocol/client/response-codec.ts";
 import { FrameReader } from "../../../protocol/frame.ts";
 import { CLIENT_FRAME_BYTES_MAX } from "../../../protocol/limits.ts";
 import type { ClientRequest, ClientResponse } from "../../../protocol/messages.ts";
 import { encodePreambleReply, PREAMBLE_BYTES } from "../../../protocol/preamble.ts";
-import { decodeRequest } from "../../../protocol/request-codec.ts";
-import { encodeResponse } from "../../../protocol/response-codec.ts";
 import { bunTransport } from "../../../src/env/bun-transport.ts";
 import type { Connection, Listener } from "../../../src/env/env.ts";
 

@@ -3,6 +3,8 @@
  * replicating. Tests can make a node fail in all the ways that a client must handle.
  */
 import { ByteWriter } from "../../../protocol/cbor.ts";
+import { decodeRequest } from "../../../protocol/client/request-codec.ts";
+import { encodeResponse } from "../../../protocol/client/response-codec.ts";
 import { FrameReader } from "../../../protocol/frame.ts";
 import { type KeyspaceId, keyspaceId, nodeId } from "../../../protocol/ids.ts";
 import { CLIENT_FRAME_BYTES_MAX } from "../../../protocol/limits.ts";
@@ -14,8 +16,6 @@ import type {
   KeyValue,
 } from "../../../protocol/messages.ts";
 import { encodePreambleReply, PREAMBLE_BYTES } from "../../../protocol/preamble.ts";
-import { decodeRequest } from "../../../protocol/request-codec.ts";
-import { encodeResponse } from "../../../protocol/response-codec.ts";
 import { shardOfSlot, slotOf } from "../../../protocol/slots.ts";
 import type { Connection } from "../../../src/env/env.ts";
 import { compareBytes, fromUtf8, utf8 } from "../../../src/lib/bytes.ts";

@@ -2,8 +2,9 @@
  * Nodes that gossip in virtual time, over a network with configurable loss, delays and partitions. The seed
  * determines the whole run.
  */
-import type { GossipMessage, MemberState, NodeLoad } from "../../../protocol/gossip-messages.ts";
+
 import { type NodeId, nodeId } from "../../../protocol/ids.ts";
+import type { GossipMessage, MemberState, NodeLoad } from "../../../protocol/peer/gossip-messages.ts";
 import { Gossip } from "../../../src/gossip/gossip.ts";
 import { DEFAULT_GOSSIP, type GossipOptions } from "../../../src/gossip/options.ts";
 import { Heap } from "../../../src/lib/heap.ts";

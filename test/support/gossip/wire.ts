@@ -1,6 +1,6 @@
 import { ByteWriter } from "../../../protocol/cbor.ts";
-import { decodeGossip, encodeGossip } from "../../../protocol/gossip-codec.ts";
-import type { GossipMessage } from "../../../protocol/gossip-messages.ts";
+import { decodeGossip, encodeGossip } from "../../../protocol/peer/gossip-codec.ts";
+import type { GossipMessage } from "../../../protocol/peer/gossip-messages.ts";
 import { frameOf } from "../protocol/frames.ts";
 
 /** Encodes and decodes messages, and counts the bytes of their frames. */

@@ -1,16 +1,16 @@
 /** fast-check arbitraries for all messages of the protocol. */
 
 import fc from "fast-check";
-import { encodeConfiguration } from "../../../protocol/configuration-codec.ts";
+import { transactionRequest } from "../../../protocol/client/transaction-messages.ts";
 import { ERRORS, type ErrorName } from "../../../protocol/errors.ts";
-import { DISK_STATES, MEMBER_STATES } from "../../../protocol/gossip-messages.ts";
 import { groupId, indexPlus, keyspaceId, logIndex, nodeId, shardId, term } from "../../../protocol/ids.ts";
 import { SNAPSHOT_LEASE_MS_MAX } from "../../../protocol/limits.ts";
-import type { LoggedWrite } from "../../../protocol/log-command.ts";
+import type { LoggedWrite } from "../../../protocol/log/log-command.ts";
 import type { ClientRequest, ClientResponse } from "../../../protocol/messages.ts";
-import type { GroupMessage } from "../../../protocol/peer-messages.ts";
+import { encodeConfiguration } from "../../../protocol/peer/configuration-codec.ts";
+import { DISK_STATES, MEMBER_STATES } from "../../../protocol/peer/gossip-messages.ts";
+import type { GroupMessage } from "../../../protocol/peer/peer-messages.ts";
 import { shardRange } from "../../../protocol/shard-range.ts";
-import { transactionRequest } from "../../../protocol/transaction-messages.ts";
 
 const bytes = fc.uint8Array({ maxLength: 300 });
 const key = fc.uint8Array({ maxLength: 40 });

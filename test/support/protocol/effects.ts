@@ -1,6 +1,6 @@
 import fc from "fast-check";
-import type { Effects } from "../../../protocol/effects.ts";
 import { keyspaceId, shardId } from "../../../protocol/ids.ts";
+import type { Effects } from "../../../protocol/log/effects.ts";
 import { anyResponse, wholeNumber } from "./arbitraries.ts";
 
 const bytes = fc.uint8Array({ maxLength: 30 });

@@ -1,13 +1,13 @@
 /** fast-check arbitraries for gossip messages. */
 import fc from "fast-check";
+import { nodeId, shardId, term } from "../../../protocol/ids.ts";
 import {
   type GossipMessage,
   type LeaderHint,
   type LoadFact,
   MEMBER_STATES,
   type MemberFact,
-} from "../../../protocol/gossip-messages.ts";
-import { nodeId, shardId, term } from "../../../protocol/ids.ts";
+} from "../../../protocol/peer/gossip-messages.ts";
 import { nodeLoad, wholeNumber } from "./arbitraries.ts";
 
 export const FROM = nodeId("n1");

@@ -1,6 +1,6 @@
-import { decodeConfiguration } from "../../../protocol/configuration-codec.ts";
 import { type LogIndex, logIndex, type NodeId, type Term } from "../../../protocol/ids.ts";
-import type { Configuration, Entry, RaftMessage } from "../../../protocol/peer-messages.ts";
+import { decodeConfiguration } from "../../../protocol/peer/configuration-codec.ts";
+import type { Configuration, Entry, RaftMessage } from "../../../protocol/peer/peer-messages.ts";
 import { assert } from "../../../src/lib/assert.ts";
 import { isVoter, sameNodes } from "../../../src/raft/configuration.ts";
 import { majority } from "../../../src/raft/quorum.ts";

@@ -1,6 +1,6 @@
-import { decodeConfiguration } from "../../../protocol/configuration-codec.ts";
 import { type LogIndex, logIndex, type NodeId, nodeId } from "../../../protocol/ids.ts";
-import type { RaftMessage } from "../../../protocol/peer-messages.ts";
+import { decodeConfiguration } from "../../../protocol/peer/configuration-codec.ts";
+import type { RaftMessage } from "../../../protocol/peer/peer-messages.ts";
 import { assert } from "../../../src/lib/assert.ts";
 import type { Random } from "../../../src/lib/prng.ts";
 import { initialConfiguration, isMember, type Membership } from "../../../src/raft/configuration.ts";

@@ -1,5 +1,5 @@
 import { INDEX_ZERO, TERM_ZERO } from "../../../protocol/ids.ts";
-import type { RaftMessage } from "../../../protocol/peer-messages.ts";
+import type { RaftMessage } from "../../../protocol/peer/peer-messages.ts";
 import type { HardState, Output } from "../../../src/raft/types.ts";
 import { MemoryLog } from "./memory-log.ts";
 

@@ -1,6 +1,6 @@
-import { decodeConfiguration } from "../../../protocol/configuration-codec.ts";
 import { indexPlus, type LogIndex, logIndex, TERM_ZERO, type Term } from "../../../protocol/ids.ts";
-import type { Entry } from "../../../protocol/peer-messages.ts";
+import { decodeConfiguration } from "../../../protocol/peer/configuration-codec.ts";
+import type { Entry } from "../../../protocol/peer/peer-messages.ts";
 import { assert } from "../../../src/lib/assert.ts";
 import { type Membership, NO_MEMBERS } from "../../../src/raft/configuration.ts";
 import type { LogReader } from "../../../src/raft/types.ts";

@@ -1,4 +1,4 @@
-import type { Entry, RaftMessage } from "../../../protocol/peer-messages.ts";
+import type { Entry, RaftMessage } from "../../../protocol/peer/peer-messages.ts";
 
 /** A Raft message in words, for transcripts and traces. A position in a log is `index/term`. */
 export function messageText(message: RaftMessage, listed: (entries: readonly Entry[]) => string): string {

@@ -6,7 +6,7 @@ import type {
   HeartbeatReply,
   RaftMessage,
   VoteRequest,
-} from "../../../protocol/peer-messages.ts";
+} from "../../../protocol/peer/peer-messages.ts";
 import { assert } from "../../../src/lib/assert.ts";
 import { initialConfiguration, type Membership } from "../../../src/raft/configuration.ts";
 import { createRaft } from "../../../src/raft/raft.ts";

@@ -1,6 +1,6 @@
-import { decodeConfiguration } from "../../../protocol/configuration-codec.ts";
 import { type LogIndex, logIndex, term } from "../../../protocol/ids.ts";
-import type { Configuration, Entry, RaftMessage } from "../../../protocol/peer-messages.ts";
+import { decodeConfiguration } from "../../../protocol/peer/configuration-codec.ts";
+import type { Configuration, Entry, RaftMessage } from "../../../protocol/peer/peer-messages.ts";
 import { assert } from "../../../src/lib/assert.ts";
 import { fromUtf8, utf8 } from "../../../src/lib/bytes.ts";
 import { type Members, stepTowards } from "../../../src/raft/configuration.ts";

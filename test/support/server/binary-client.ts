@@ -1,10 +1,10 @@
 import { ByteWriter } from "../../../protocol/cbor.ts";
+import { encodeRequest } from "../../../protocol/client/request-codec.ts";
+import { decodeResponse } from "../../../protocol/client/response-codec.ts";
 import { FrameReader } from "../../../protocol/frame.ts";
 import { PEER_FRAME_BYTES_MAX } from "../../../protocol/limits.ts";
 import type { ClientRequest, ClientResponse } from "../../../protocol/messages.ts";
 import { encodePreamble, parsePreambleReply } from "../../../protocol/preamble.ts";
-import { encodeRequest } from "../../../protocol/request-codec.ts";
-import { decodeResponse } from "../../../protocol/response-codec.ts";
 import { RawClient } from "./raw-client.ts";
 
 /** A client of the binary protocol. */

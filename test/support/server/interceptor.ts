@@ -1,3 +1,4 @@
+import type { ReplySink, RequestHandler, Routing } from "../../../protocol/client/request-handler.ts";
 import {
   type ClientRequest,
   type ClientResponse,
@@ -5,7 +6,6 @@ import {
   NO_SESSION,
   type Topology,
 } from "../../../protocol/messages.ts";
-import type { ReplySink, RequestHandler, Routing } from "../../../protocol/request-handler.ts";
 import { fromUtf8, utf8 } from "../../../src/lib/bytes.ts";
 import type { Server } from "../../../src/server/server.ts";
 

@@ -1,5 +1,5 @@
 import { ByteWriter } from "../../../protocol/cbor.ts";
-import { RespWriter } from "../../../protocol/resp.ts";
+import { RespWriter } from "../../../protocol/resp/resp.ts";
 import { WorkMeter } from "../../../src/data/work-meter.ts";
 import { utf8 } from "../../../src/lib/bytes.ts";
 import { seededRandom } from "../../../src/lib/prng.ts";

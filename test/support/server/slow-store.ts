@@ -1,4 +1,4 @@
-import { isWrite } from "../../../protocol/request-kinds.ts";
+import { isWrite } from "../../../protocol/client/request-kinds.ts";
 import type { Random } from "../../../src/lib/prng.ts";
 import type { HeldRequest, Interceptor } from "./interceptor.ts";
 

@@ -1,8 +1,8 @@
 import { expect } from "bun:test";
+import type { ReplySink } from "../../../protocol/client/request-handler.ts";
 import { type GroupId, groupId, logIndex, type NodeId, nodeId, shardOfGroup } from "../../../protocol/ids.ts";
 import { type ClientResponse, NO_SESSION } from "../../../protocol/messages.ts";
-import type { Configuration, GroupMessage } from "../../../protocol/peer-messages.ts";
-import type { ReplySink } from "../../../protocol/request-handler.ts";
+import type { Configuration, GroupMessage } from "../../../protocol/peer/peer-messages.ts";
 import { shardRange } from "../../../protocol/shard-range.ts";
 import { SystemMachine } from "../../../src/cluster/system/system-machine.ts";
 import { SYSTEM_READER } from "../../../src/cluster/system/system-requests.ts";

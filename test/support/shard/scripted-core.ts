@@ -8,7 +8,7 @@ import {
   type Term,
   term,
 } from "../../../protocol/ids.ts";
-import type { Entry, RaftMessage } from "../../../protocol/peer-messages.ts";
+import type { Entry, RaftMessage } from "../../../protocol/peer/peer-messages.ts";
 import { type Membership, NO_MEMBERS } from "../../../src/raft/configuration.ts";
 import type { Output, RaftCore, RaftStatus, Role } from "../../../src/raft/types.ts";
 

@@ -1,4 +1,4 @@
-import type { Blocked, Ticket } from "../../../../protocol/call-codec.ts";
+import type { Blocked, Ticket } from "../../../../protocol/client/call-codec.ts";
 import type { NodeId } from "../../../../protocol/ids.ts";
 import type { Clock, Timer } from "../../../env/env.ts";
 import { WAIT_RENEWAL_MS } from "../../../redis/blocking.ts";

@@ -1,7 +1,7 @@
 /** CLIENT LIST and CLIENT KILL. They cover the clients of all nodes; each node applies the command's filter to its own. */
 import { ByteWriter, CborReader } from "../../../../protocol/cbor.ts";
-import { appendCommand, nextCommand } from "../../../../protocol/command-list.ts";
 import { errorResponse } from "../../../../protocol/errors.ts";
+import { appendCommand, nextCommand } from "../../../../protocol/log/command-list.ts";
 import type { ClientResponse } from "../../../../protocol/messages.ts";
 import { fromUtf8, utf8 } from "../../../lib/bytes.ts";
 import { type Arguments, optionName, parseCount, shownText } from "../../../redis/arguments.ts";

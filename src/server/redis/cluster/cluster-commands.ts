@@ -1,9 +1,9 @@
 /** CLUSTER, for clients that route commands by themselves, and the commands about how a connection behaves in a cluster. */
 
+import type { ReplySink } from "../../../../protocol/client/request-handler.ts";
 import type { NodeId } from "../../../../protocol/ids.ts";
 import type { NodeStatus, Topology } from "../../../../protocol/messages.ts";
-import type { ReplySink } from "../../../../protocol/request-handler.ts";
-import type { RespWriter } from "../../../../protocol/resp.ts";
+import type { RespWriter } from "../../../../protocol/resp/resp.ts";
 import { shardOfSlot, slotOf } from "../../../../protocol/slots.ts";
 import { fromUtf8 } from "../../../lib/bytes.ts";
 import type { Arguments } from "../../../redis/arguments.ts";

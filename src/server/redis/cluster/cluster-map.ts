@@ -8,9 +8,9 @@
  * of its Raft group, which has at most one leader throughout.
  */
 import { createHash } from "node:crypto";
+import type { ReplySink, RequestHandler } from "../../../../protocol/client/request-handler.ts";
 import type { NodeId } from "../../../../protocol/ids.ts";
 import type { ClientResponse, Keyspace, ShardPlace, Topology } from "../../../../protocol/messages.ts";
-import type { ReplySink, RequestHandler } from "../../../../protocol/request-handler.ts";
 import { shardOfSlot, slotOf } from "../../../../protocol/slots.ts";
 import type { Clock } from "../../../env/env.ts";
 import { parseAddress } from "../../../lib/address.ts";

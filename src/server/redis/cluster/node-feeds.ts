@@ -3,10 +3,10 @@
  * some, so that the next question follows.
  */
 import { ByteWriter, CborReader } from "../../../../protocol/cbor.ts";
-import { appendCommand, nextCommand } from "../../../../protocol/command-list.ts";
+import type { ReplySink, RequestHandler } from "../../../../protocol/client/request-handler.ts";
 import type { NodeId } from "../../../../protocol/ids.ts";
+import { appendCommand, nextCommand } from "../../../../protocol/log/command-list.ts";
 import type { RedisClients } from "../../../../protocol/messages.ts";
-import type { ReplySink, RequestHandler } from "../../../../protocol/request-handler.ts";
 import type { Clock } from "../../../env/env.ts";
 import { concatBytes, fromUtf8, utf8 } from "../../../lib/bytes.ts";
 import type { Arguments } from "../../../redis/arguments.ts";

@@ -1,14 +1,14 @@
 /** What the nodes tell each other about their Redis clients: each node knows only its own. */
 
-import type { Channels } from "../../../../protocol/call-codec.ts";
 import { ByteWriter, CborReader } from "../../../../protocol/cbor.ts";
+import type { Channels } from "../../../../protocol/client/call-codec.ts";
+import type { ReplySink } from "../../../../protocol/client/request-handler.ts";
 import type {
   ClientResponse,
   ClientsSubject,
   ErrorResponse,
   RedisClients,
 } from "../../../../protocol/messages.ts";
-import type { ReplySink } from "../../../../protocol/request-handler.ts";
 import type { ServerContext } from "../context.ts";
 import type { Subscriptions, Topic } from "../pubsub/subscriptions.ts";
 

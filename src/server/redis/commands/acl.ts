@@ -1,7 +1,8 @@
 /** ACL: users and what they may do. */
+
+import type { ReplySink } from "../../../../protocol/client/request-handler.ts";
 import type { ClientResponse } from "../../../../protocol/messages.ts";
-import type { ReplySink } from "../../../../protocol/request-handler.ts";
-import type { RespWriter } from "../../../../protocol/resp.ts";
+import type { RespWriter } from "../../../../protocol/resp/resp.ts";
 import { fromUtf8 } from "../../../lib/bytes.ts";
 import type { LoggedDenial } from "../../../net/access.ts";
 import { authorize, permissionError } from "../../../redis/admission.ts";

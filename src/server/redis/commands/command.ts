@@ -1,6 +1,6 @@
 /** COMMAND: the table of commands, for clients that route by key positions and for the hints of redis-cli. */
 import { ByteWriter } from "../../../../protocol/cbor.ts";
-import { RespWriter } from "../../../../protocol/resp.ts";
+import { RespWriter } from "../../../../protocol/resp/resp.ts";
 import type { Work } from "../../../data/work-meter.ts";
 import { fromUtf8, utf8 } from "../../../lib/bytes.ts";
 import { globMatches } from "../../../lib/glob.ts";

@@ -1,8 +1,8 @@
+import type { ReplySink } from "../../../../protocol/client/request-handler.ts";
+import { isWrite } from "../../../../protocol/client/request-kinds.ts";
+import { withoutSiblings } from "../../../../protocol/client/siblings.ts";
 import { ERRORS } from "../../../../protocol/errors.ts";
 import type { ClientResponse } from "../../../../protocol/messages.ts";
-import type { ReplySink } from "../../../../protocol/request-handler.ts";
-import { isWrite } from "../../../../protocol/request-kinds.ts";
-import { withoutSiblings } from "../../../../protocol/siblings.ts";
 import { TransactionAborted } from "../../../data/errors.ts";
 import { errorText, partialWriteText } from "../../../redis/errors.ts";
 import type { NativeRequest, RequestSeries } from "../../../redis/translation.ts";

@@ -1,5 +1,5 @@
-import { decodeResult, encodeStep } from "../../../../protocol/call-codec.ts";
 import { ByteWriter } from "../../../../protocol/cbor.ts";
+import { decodeResult, encodeStep } from "../../../../protocol/client/call-codec.ts";
 import { BATCH_KEYS_MAX, CALL_BYTES_MAX, VALUE_BYTES_MAX } from "../../../../protocol/limits.ts";
 import type { ClientResponse } from "../../../../protocol/messages.ts";
 import type { Arguments } from "../../../redis/arguments.ts";

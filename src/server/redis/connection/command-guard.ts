@@ -1,5 +1,5 @@
+import type { ReplySink, RequestHandler } from "../../../../protocol/client/request-handler.ts";
 import type { ClientResponse } from "../../../../protocol/messages.ts";
-import type { ReplySink, RequestHandler } from "../../../../protocol/request-handler.ts";
 import type { WorkMeter } from "../../../data/work-meter.ts";
 import type { Clock, Env } from "../../../env/env.ts";
 import { failureResponse } from "../../../net/request-failure.ts";

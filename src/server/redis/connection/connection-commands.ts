@@ -1,6 +1,6 @@
 /** Commands that set up, test or end the connection. */
 
-import type { RespWriter } from "../../../../protocol/resp.ts";
+import type { RespWriter } from "../../../../protocol/resp/resp.ts";
 import { parseInt64 } from "../../../data/integer.ts";
 import { fromUtf8 } from "../../../lib/bytes.ts";
 import { type Arguments, optionName } from "../../../redis/arguments.ts";

@@ -2,7 +2,7 @@
  * Protects the commands that set a connection's state from temporary failures. Redis has none for them, so clients pipeline further
  * commands or ignore the error. Those commands would then run in the wrong database, as another user, or unguarded.
  */
-import { INTERNAL_MESSAGE } from "../../../../protocol/single-command.ts";
+import { INTERNAL_MESSAGE } from "../../../../protocol/resp/single-command.ts";
 import { type Arguments, optionName } from "../../../redis/arguments.ts";
 import { type Command, commandIn } from "../../../redis/command.ts";
 import type { CommandContext, ServerContext } from "../context.ts";

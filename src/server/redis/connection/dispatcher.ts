@@ -1,8 +1,13 @@
-import { type Blocked, type CallResult, decodeResult, type Step } from "../../../../protocol/call-codec.ts";
+import {
+  type Blocked,
+  type CallResult,
+  decodeResult,
+  type Step,
+} from "../../../../protocol/client/call-codec.ts";
+import type { ReplySink } from "../../../../protocol/client/request-handler.ts";
+import { withoutSiblings } from "../../../../protocol/client/siblings.ts";
 import { ERRORS } from "../../../../protocol/errors.ts";
 import type { ClientRequest, ClientResponse, ReadRequest } from "../../../../protocol/messages.ts";
-import type { ReplySink } from "../../../../protocol/request-handler.ts";
-import { withoutSiblings } from "../../../../protocol/siblings.ts";
 import { shardOfSlot, slotOf } from "../../../../protocol/slots.ts";
 import { failureResponse } from "../../../net/request-failure.ts";
 import { errorText } from "../../../redis/errors.ts";

@@ -1,4 +1,4 @@
-import type { RespWriter } from "../../../../protocol/resp.ts";
+import type { RespWriter } from "../../../../protocol/resp/resp.ts";
 import type { ListItems } from "../../../redis/reply.ts";
 
 /** Limits of what is written in one step. */

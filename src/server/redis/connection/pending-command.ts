@@ -1,4 +1,4 @@
-import type { Step } from "../../../../protocol/call-codec.ts";
+import type { Step } from "../../../../protocol/client/call-codec.ts";
 import type { ReadRequest } from "../../../../protocol/messages.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
 import { type Access, keysIn } from "../../../redis/command.ts";

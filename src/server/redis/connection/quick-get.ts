@@ -3,7 +3,7 @@
  * for a later reply, a place behind writes of its key. In a pipeline that saves a fifth of its processor time in the node.
  */
 import type { Get } from "../../../../protocol/messages.ts";
-import type { RespReader, RespWriter } from "../../../../protocol/resp.ts";
+import type { RespReader, RespWriter } from "../../../../protocol/resp/resp.ts";
 import { utf8 } from "../../../lib/bytes.ts";
 import type { BufferedConnection } from "../../../net/buffered-connection.ts";
 import { findCommand } from "../commands/command-table.ts";

@@ -1,8 +1,8 @@
-import type { Step } from "../../../../protocol/call-codec.ts";
+import type { Step } from "../../../../protocol/client/call-codec.ts";
+import type { ReplySink } from "../../../../protocol/client/request-handler.ts";
 import type { ProtocolError } from "../../../../protocol/errors.ts";
 import type { ClientRequest, Keyspace } from "../../../../protocol/messages.ts";
-import type { ReplySink } from "../../../../protocol/request-handler.ts";
-import { RespReader, type RespWriter } from "../../../../protocol/resp.ts";
+import { RespReader, type RespWriter } from "../../../../protocol/resp/resp.ts";
 import type { WorkMeter } from "../../../data/work-meter.ts";
 import type { Connection, Timer } from "../../../env/env.ts";
 import { BufferedConnection, type ConnectionProtocol } from "../../../net/buffered-connection.ts";

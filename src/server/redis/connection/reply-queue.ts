@@ -1,6 +1,6 @@
 import type { ByteWriter } from "../../../../protocol/cbor.ts";
 import type { ReadRequest } from "../../../../protocol/messages.ts";
-import { RespWriter } from "../../../../protocol/resp.ts";
+import { RespWriter } from "../../../../protocol/resp/resp.ts";
 import { assert } from "../../../lib/assert.ts";
 import type { BufferedConnection } from "../../../net/buffered-connection.ts";
 import type { ServerLimits } from "../../../net/limits.ts";

@@ -1,10 +1,10 @@
 /** Builds the requests of a connection. */
-import { encodeStep, isMultiBlock, type Step } from "../../../../protocol/call-codec.ts";
-import { withCaller } from "../../../../protocol/caller.ts";
+import { encodeStep, isMultiBlock, type Step } from "../../../../protocol/client/call-codec.ts";
+import { withCaller } from "../../../../protocol/client/caller.ts";
+import type { LocalCall, LocalPipeline } from "../../../../protocol/client/local-pipeline.ts";
+import { REQUEST_KINDS } from "../../../../protocol/client/request-kinds.ts";
 import { CALL_BYTES_MAX } from "../../../../protocol/limits.ts";
-import type { LocalCall, LocalPipeline } from "../../../../protocol/local-pipeline.ts";
 import { type ClientRequest, NO_SESSION } from "../../../../protocol/messages.ts";
-import { REQUEST_KINDS } from "../../../../protocol/request-kinds.ts";
 import { NO_KEY } from "../../../redis/key-specs.ts";
 import type { Client } from "./client.ts";
 import type { PendingCommand } from "./pending-command.ts";

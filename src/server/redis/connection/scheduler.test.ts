@@ -1,8 +1,8 @@
 /** Which requests a pipeline becomes, and which commands wait for which. With two shards, `a` is in one and `b`, `c` and `f` are in the other. */
 import { describe, expect, spyOn, test } from "bun:test";
+import { pipelineOf } from "../../../../protocol/client/local-pipeline.ts";
 import { errorResponse } from "../../../../protocol/errors.ts";
 import { THIS_PROGRAM } from "../../../../protocol/features.ts";
-import { pipelineOf } from "../../../../protocol/local-pipeline.ts";
 import type { ClientRequest } from "../../../../protocol/messages.ts";
 import { testSeed } from "../../../../test/support/seed.ts";
 import type { MemoryNode } from "../../../../test/support/server/memory-node.ts";

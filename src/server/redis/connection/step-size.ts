@@ -1,4 +1,4 @@
-import { isMultiBlock, type Step } from "../../../../protocol/call-codec.ts";
+import { isMultiBlock, type Step } from "../../../../protocol/client/call-codec.ts";
 
 /** The encoded size of a command, or of the commands and watched keys of a MULTI block. */
 export function sizeOfStep(step: Step): number {

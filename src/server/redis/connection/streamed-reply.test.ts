@@ -1,5 +1,5 @@
 import { afterEach, expect, test } from "bun:test";
-import { pipelineOf } from "../../../../protocol/local-pipeline.ts";
+import { pipelineOf } from "../../../../protocol/client/local-pipeline.ts";
 import { type MemoryNode, startMemoryNodes } from "../../../../test/support/server/memory-node.ts";
 import { sendCommands } from "../../../../test/support/server/random/compare.ts";
 import { RawClient } from "../../../../test/support/server/raw-client.ts";

@@ -1,7 +1,7 @@
-import { type CallResult, decodeResult } from "../../../../protocol/call-codec.ts";
+import { type CallResult, decodeResult } from "../../../../protocol/client/call-codec.ts";
+import type { ReplySink } from "../../../../protocol/client/request-handler.ts";
 import type { ClientResponse } from "../../../../protocol/messages.ts";
-import type { ReplySink } from "../../../../protocol/request-handler.ts";
-import type { RespWriter } from "../../../../protocol/resp.ts";
+import type { RespWriter } from "../../../../protocol/resp/resp.ts";
 import { errorText } from "../../../redis/errors.ts";
 import type { LongReply } from "./list-reply.ts";
 

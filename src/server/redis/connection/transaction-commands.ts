@@ -1,7 +1,7 @@
 /** MULTI and WATCH. The commands of a transaction run together on the leader of their group, as one entry of its log. */
 
-import { encodeStep } from "../../../../protocol/call-codec.ts";
 import { ByteWriter } from "../../../../protocol/cbor.ts";
+import { encodeStep } from "../../../../protocol/client/call-codec.ts";
 import type { ClientResponse } from "../../../../protocol/messages.ts";
 import { fromUtf8, nameOfBytes, utf8 } from "../../../lib/bytes.ts";
 import type { Arguments } from "../../../redis/arguments.ts";

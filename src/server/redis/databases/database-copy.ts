@@ -1,6 +1,6 @@
-import { encodeStep, type Step } from "../../../../protocol/call-codec.ts";
-import { withCaller } from "../../../../protocol/caller.ts";
 import { ByteWriter } from "../../../../protocol/cbor.ts";
+import { encodeStep, type Step } from "../../../../protocol/client/call-codec.ts";
+import { withCaller } from "../../../../protocol/client/caller.ts";
 import {
   type ClientRequest,
   type ClientResponse,

@@ -1,6 +1,6 @@
+import type { ReplySink } from "../../../../protocol/client/request-handler.ts";
 import { DEFAULT_KEYSPACE } from "../../../../protocol/ids.ts";
 import type { ClientRequest, ClientResponse, Keyspace } from "../../../../protocol/messages.ts";
-import type { ReplySink } from "../../../../protocol/request-handler.ts";
 import { parseInt64 } from "../../../data/integer.ts";
 import { fromUtf8 } from "../../../lib/bytes.ts";
 import { errorText, NO_DATABASE, NOT_AN_INTEGER } from "../../../redis/errors.ts";

@@ -1,6 +1,6 @@
 import { machine, release, totalmem, type } from "node:os";
+import { onePerGroup } from "../../../../protocol/client/shard-rows.ts";
 import type { NodeStatus } from "../../../../protocol/messages.ts";
-import { onePerGroup } from "../../../../protocol/shard-rows.ts";
 import { REDIS_VERSION } from "../../../redis/version.ts";
 import type { ServerContext } from "../context.ts";
 import { percentile } from "./command-times.ts";

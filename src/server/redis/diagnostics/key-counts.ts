@@ -1,9 +1,9 @@
-import { withCaller } from "../../../../protocol/caller.ts";
+import { withCaller } from "../../../../protocol/client/caller.ts";
+import type { RequestHandler } from "../../../../protocol/client/request-handler.ts";
 import { shardId } from "../../../../protocol/ids.ts";
 import { keyAfter } from "../../../../protocol/key-after.ts";
 import { SCAN_ENTRIES_MAX } from "../../../../protocol/limits.ts";
 import type { ClientRequest, ClientResponse, Keyspace, Scan } from "../../../../protocol/messages.ts";
-import type { RequestHandler } from "../../../../protocol/request-handler.ts";
 import type { Clock, Log } from "../../../env/env.ts";
 import { type Access, SERVER } from "../../../net/access.ts";
 import type { ClusterMap, RedirectMode } from "../cluster/cluster-map.ts";

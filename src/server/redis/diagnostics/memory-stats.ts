@@ -1,6 +1,6 @@
 /** MEMORY STATS, with those fields of Redis that have a meaning for a store on disk. They agree with INFO. */
 import type { ClientResponse, NodeStatus } from "../../../../protocol/messages.ts";
-import type { RespWriter } from "../../../../protocol/resp.ts";
+import type { RespWriter } from "../../../../protocol/resp/resp.ts";
 import { errorText } from "../../../redis/errors.ts";
 import type { CommandRow } from "../commands/server-command.ts";
 import { memoryPeakBytes } from "./info-text.ts";

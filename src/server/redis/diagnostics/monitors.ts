@@ -1,8 +1,8 @@
 /** MONITOR: shows the commands of clients while they are executed, on all nodes. */
 
 import { ByteWriter } from "../../../../protocol/cbor.ts";
+import type { ReplySink } from "../../../../protocol/client/request-handler.ts";
 import type { RedisClients } from "../../../../protocol/messages.ts";
-import type { ReplySink } from "../../../../protocol/request-handler.ts";
 import { CpuLimitExceeded, type Work, type WorkMeter } from "../../../data/work-meter.ts";
 import { fromUtf8, utf8 } from "../../../lib/bytes.ts";
 import { escapeByte } from "../../../lib/escape-byte.ts";

@@ -1,7 +1,7 @@
 /** Commands about the node and its settings. */
 
+import type { ReplySink } from "../../../../protocol/client/request-handler.ts";
 import type { ClientResponse, NodeStatus } from "../../../../protocol/messages.ts";
-import type { ReplySink } from "../../../../protocol/request-handler.ts";
 import { fromUtf8 } from "../../../lib/bytes.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
 import { errorText } from "../../../redis/errors.ts";

@@ -1,5 +1,5 @@
+import { onePerGroup, shardsHeading, shardsLabel } from "../../../../protocol/client/shard-rows.ts";
 import type { ClusterStatus } from "../../../../protocol/messages.ts";
-import { onePerGroup, shardsHeading, shardsLabel } from "../../../../protocol/shard-rows.ts";
 
 /** The reply of STATUS: the cluster's nodes and Raft groups as tables, for people who use redis-cli. */
 export function statusText(status: ClusterStatus): string {

@@ -1,12 +1,12 @@
-import { withCaller } from "../../../../protocol/caller.ts";
 import { decodeObject } from "../../../../protocol/cbor-object.ts";
+import { withCaller } from "../../../../protocol/client/caller.ts";
 import {
   FUNCTION_LEASE_MS,
   FUNCTION_NAME_BYTES_MAX,
   type FunctionCatalog,
   type FunctionLibrary,
   functionCatalogSchema,
-} from "../../../../protocol/function-libraries.ts";
+} from "../../../../protocol/client/function-libraries.ts";
 import type { ClientResponse } from "../../../../protocol/messages.ts";
 import { fromUtf8 } from "../../../lib/bytes.ts";
 import { SERVER } from "../../../net/access.ts";

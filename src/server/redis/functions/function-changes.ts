@@ -4,7 +4,7 @@ import {
   type FunctionChange,
   type FunctionLibrary,
   validateLibrarySizes,
-} from "../../../../protocol/function-libraries.ts";
+} from "../../../../protocol/client/function-libraries.ts";
 import { fromUtf8 } from "../../../lib/bytes.ts";
 import { type Arguments, optionName, shownText } from "../../../redis/arguments.ts";
 import { errorText, wrongSubcommand } from "../../../redis/errors.ts";

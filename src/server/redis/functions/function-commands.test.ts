@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { FUNCTIONS_MAX, LIBRARY_BYTES_MAX } from "../../../../protocol/function-libraries.ts";
+import { FUNCTIONS_MAX, LIBRARY_BYTES_MAX } from "../../../../protocol/client/function-libraries.ts";
 import { compressedRun, payloadOf } from "../../../../test/support/server/rdb-payloads.ts";
 import { startRedisServer } from "../../../../test/support/server/redis-server.ts";
 import { RespClient, type Word } from "../../../../test/support/server/resp-client.ts";

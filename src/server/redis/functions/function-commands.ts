@@ -1,6 +1,6 @@
 /** FUNCTION and its subcommands. `docs/functions.md` describes them. */
-import type { FunctionLibrary } from "../../../../protocol/function-libraries.ts";
-import type { RespWriter } from "../../../../protocol/resp.ts";
+import type { FunctionLibrary } from "../../../../protocol/client/function-libraries.ts";
+import type { RespWriter } from "../../../../protocol/resp/resp.ts";
 import { fromUtf8, utf8 } from "../../../lib/bytes.ts";
 import { globMatches } from "../../../lib/glob.ts";
 import { type Arguments, optionName, shownText } from "../../../redis/arguments.ts";

@@ -1,8 +1,9 @@
 /** Sends the requests of FUNCTION and FCALL to the system group. */
+
+import type { ReplySink, RequestHandler } from "../../../../protocol/client/request-handler.ts";
 import { ERRORS, errorResponse } from "../../../../protocol/errors.ts";
 import { type Features, levelOf } from "../../../../protocol/features.ts";
 import type { ClientResponse, ErrorResponse } from "../../../../protocol/messages.ts";
-import type { ReplySink, RequestHandler } from "../../../../protocol/request-handler.ts";
 import type { Clock } from "../../../env/env.ts";
 import type { NodeInfo } from "../../node-info.ts";
 

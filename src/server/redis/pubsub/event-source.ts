@@ -1,7 +1,8 @@
 /** Gathers the key events of this node's replicas for the feeds of this node and of others. Without a feed it does nothing. */
+
+import type { ReplySink } from "../../../../protocol/client/request-handler.ts";
 import { type KeyspaceId, shardId } from "../../../../protocol/ids.ts";
 import type { RedisClients } from "../../../../protocol/messages.ts";
-import type { ReplySink } from "../../../../protocol/request-handler.ts";
 import { type ShardRange, shardRange } from "../../../../protocol/shard-range.ts";
 import {
   FLUSH_EVENT,

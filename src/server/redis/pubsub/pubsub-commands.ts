@@ -1,8 +1,8 @@
 /** Publish and subscribe. A message reaches the subscribers on all nodes, whichever node it was published on. */
 
-import type { Channels } from "../../../../protocol/call-codec.ts";
+import type { Channels } from "../../../../protocol/client/call-codec.ts";
 import type { ClientResponse } from "../../../../protocol/messages.ts";
-import type { RespWriter } from "../../../../protocol/resp.ts";
+import type { RespWriter } from "../../../../protocol/resp/resp.ts";
 import { bytesOfName, nameOfBytes, utf8 } from "../../../lib/bytes.ts";
 import { escapeGlob } from "../../../lib/glob.ts";
 import { type Arguments, shownText } from "../../../redis/arguments.ts";

@@ -1,8 +1,8 @@
 /** What a node tells another one about the keys of its replicas. `protocol/README.md` specifies the bytes. */
 import { ByteWriter, CborReader } from "../../../../protocol/cbor.ts";
-import { appendCommand, nextCommand } from "../../../../protocol/command-list.ts";
+import { decodeShard } from "../../../../protocol/client/request-fields.ts";
 import { keyspaceId, shardId } from "../../../../protocol/ids.ts";
-import { decodeShard } from "../../../../protocol/request-fields.ts";
+import { appendCommand, nextCommand } from "../../../../protocol/log/command-list.ts";
 import { type ShardRange, shardRange } from "../../../../protocol/shard-range.ts";
 import type { KeyEvent } from "../../../data/key-events.ts";
 import { fromUtf8, utf8 } from "../../../lib/bytes.ts";

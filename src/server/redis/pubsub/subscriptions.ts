@@ -1,5 +1,5 @@
 import { ByteWriter } from "../../../../protocol/cbor.ts";
-import { RespWriter } from "../../../../protocol/resp.ts";
+import { RespWriter } from "../../../../protocol/resp/resp.ts";
 import { CpuLimitExceeded, type WorkMeter } from "../../../data/work-meter.ts";
 import { equalBytes, nameOfBytes } from "../../../lib/bytes.ts";
 import { escapeGlob, globMatches, globPrefix } from "../../../lib/glob.ts";

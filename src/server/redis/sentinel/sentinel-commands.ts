@@ -1,6 +1,6 @@
 /** SENTINEL: lets clients without cluster support find a node that is up. Every master name stands for the whole cluster. */
 import type { TopologyNode } from "../../../../protocol/messages.ts";
-import type { RespWriter } from "../../../../protocol/resp.ts";
+import type { RespWriter } from "../../../../protocol/resp/resp.ts";
 import { parseAddress } from "../../../lib/address.ts";
 import { fromUtf8 } from "../../../lib/bytes.ts";
 import { notSupported } from "../../../redis/errors.ts";

@@ -1,10 +1,11 @@
 /** Sends the invalidations of a tracking connection to it, or to the connection that REDIRECT names, which may be on another node. */
-import { callerOf, withCaller } from "../../../../protocol/caller.ts";
+
 import { ByteWriter, CborReader } from "../../../../protocol/cbor.ts";
-import { appendCommand, nextCommand } from "../../../../protocol/command-list.ts";
+import { callerOf, withCaller } from "../../../../protocol/client/caller.ts";
 import { errorResponse } from "../../../../protocol/errors.ts";
+import { appendCommand, nextCommand } from "../../../../protocol/log/command-list.ts";
 import type { ClientResponse, RedisClients } from "../../../../protocol/messages.ts";
-import { RespWriter } from "../../../../protocol/resp.ts";
+import { RespWriter } from "../../../../protocol/resp/resp.ts";
 import { bytesOfName, fromUtf8, utf8 } from "../../../lib/bytes.ts";
 import { DEFAULT_USER_NAME } from "../../../security/user.ts";
 import { mayOwn } from "../cluster/client-ids.ts";

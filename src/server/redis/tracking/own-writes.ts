@@ -7,7 +7,7 @@
  * connection to skip one. If it skips that of another client, it gets the invalidation for its own write. A DEL permits it to skip
  * a `del` event until the key is written again, because the client knows that the key is missing.
  */
-import type { WrittenRecord } from "../../../../protocol/call-codec.ts";
+import type { WrittenRecord } from "../../../../protocol/client/call-codec.ts";
 import { type Arguments, optionName } from "../../../redis/arguments.ts";
 import type { Command } from "../../../redis/command.ts";
 import type { NamedEvent } from "../pubsub/segments.ts";

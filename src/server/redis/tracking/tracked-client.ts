@@ -1,6 +1,7 @@
 /** What tracking needs from a connection and its server. */
+
+import type { RequestHandler } from "../../../../protocol/client/request-handler.ts";
 import type { Keyspace } from "../../../../protocol/messages.ts";
-import type { RequestHandler } from "../../../../protocol/request-handler.ts";
 import type { Clock } from "../../../env/env.ts";
 import type { Access } from "../../../net/access.ts";
 import type { Arguments } from "../../../redis/arguments.ts";

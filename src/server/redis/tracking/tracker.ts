@@ -5,7 +5,7 @@
  * Its invalidation follows the reply, because the client would otherwise cache an old value for ever. The keys of a script are known only
  * from its result, so they are compared with the changes since it was sent. A blocked command counts as in flight only during its attempts.
  */
-import type { ScriptKeys, WrittenRecord } from "../../../../protocol/call-codec.ts";
+import type { ScriptKeys, WrittenRecord } from "../../../../protocol/client/call-codec.ts";
 import { nameOfBytes } from "../../../lib/bytes.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
 import { type Command, keysIn } from "../../../redis/command.ts";

@@ -1,0 +1,314 @@
+/**
+ * The contents of `call` and `query` requests and of their results, which shards treat as opaque bytes. `README.md` specifies the two
+ * forms: the pipeline form of feature level 3, and the single-step form of version 0.2.0.
+ */
+
+import { fromUtf8, utf8 } from "../../src/lib/bytes.ts";
+import { type ByteWriter, CborReader } from "../cbor.ts";
+import { isNodeId, type NodeId, type ShardId, shardId } from "../ids.ts";
+import type { Call } from "../messages.ts";
+
+/** The name of a command, then its arguments. */
+type Arguments = readonly Uint8Array[];
+export type EncodedPipeline = Pick<Call, "commands" | "isTransaction" | "isPipeline">;
+
+/** Consecutive commands of one connection. */
+export interface Pipeline {
+  /** The name of the connection's keyspace; "0" for the default one. The single-step form omits it. */
+  readonly database: string | undefined;
+  /** The scripts that EVALSHA may name. Without a text, the receiver looks in its cache. */
+  readonly scripts: readonly { readonly sha: string; readonly text: Uint8Array | undefined }[];
+  readonly steps: readonly Step[];
+  /** Lets the only step block. */
+  readonly ticket?: Ticket | undefined;
+  /** Lets the only step of a query return its reply in parts. 0 requests the first one. */
+  readonly cursor?: number | undefined;
+  /** Asks for `CallResult.scriptKeys` and `CallResult.record`. */
+  readonly wantsScriptKeys?: boolean | undefined;
+}
+
+/** Identifies a client that may block, so that the leader can wake it. */
+export interface Ticket {
+  readonly node: NodeId;
+  readonly client: number;
+  /** `Blocked.order` of the previous attempt; 0 for the first one. */
+  readonly order: number;
+}
+
+/** The step has found nothing, and its reply is that of a timeout. The leader will tell the ticket's node when to send it again. */
+export interface Blocked {
+  readonly order: number;
+  /** 0: no limit. */
+  readonly timeoutMs: number;
+  /** What to send instead of the step, unless it is empty. */
+  readonly args: Arguments;
+}
+
+/** The reply is one of several parts. */
+export interface Part {
+  /** Also true if the leader did not know the cursor, and has started again. */
+  readonly isFirst: boolean;
+  /** Requests the next part; 0: this is the last one. */
+  readonly cursor: number;
+}
+
+/** What is atomic and has one reply: a command, or a MULTI block. */
+export type Step = Arguments | MultiBlock;
+
+export interface MultiBlock {
+  readonly watched: readonly { readonly key: Uint8Array; readonly token: Uint8Array }[];
+  readonly commands: readonly Arguments[];
+}
+
+export interface CallResult {
+  /**
+   * The RESP replies of the first steps. The other steps were not executed, and the sender must send them again. No reply at all means
+   * that the receiver needs the texts of the scripts.
+   */
+  readonly replies: readonly Uint8Array[];
+  /** The client's node publishes these, because the writes that they may announce are committed once it has the result. */
+  readonly messages: readonly PublishedMessage[];
+  readonly blocked?: Blocked | undefined;
+  readonly part?: Part | undefined;
+  /** For each reply. */
+  readonly scriptKeys?: readonly ScriptKeys[] | undefined;
+  /** Only together with `scriptKeys`. `undefined`: the steps have changed nothing, or the leader runs version 0.3.0. */
+  readonly record?: WrittenRecord | undefined;
+}
+
+/** Identifies the log record of a call, and so its key events: a shard uses each revision once. */
+export interface WrittenRecord {
+  readonly revision: number;
+  /** The shards that the record changes. */
+  readonly shards: readonly ShardId[];
+}
+
+/** The keys of the commands that the scripts of a step have called. */
+export interface ScriptKeys {
+  readonly read: readonly Uint8Array[];
+  readonly written: readonly Uint8Array[];
+}
+
+export type Channels = "channels" | "shardChannels";
+
+export interface PublishedMessage {
+  readonly topic: Channels;
+  readonly channel: Uint8Array;
+  readonly content: Uint8Array;
+}
+
+const WATCH = utf8("watch");
+const PUBLISH = { channels: utf8("publish"), shardChannels: utf8("spublish") } as const;
+/** The header of an array of three items. No reply begins with this byte. */
+const MESSAGE = 0x83;
+
+export function isMultiBlock(step: Step): step is MultiBlock {
+  return !Array.isArray(step);
+}
+
+/** Encodes the pipeline form. `scratch` must be empty, and is left empty. */
+export function encodePipeline(
+  scratch: ByteWriter,
+  { database, scripts, steps, ticket, cursor, wantsScriptKeys = false }: Pipeline,
+): EncodedPipeline {
+  scratch.text(database ?? "");
+  if (ticket === undefined) scratch.nil();
+  else {
+    scratch.arrayHeader(3);
+    scratch.text(ticket.node);
+    scratch.uint(ticket.client);
+    scratch.uint(ticket.order);
+  }
+  if (cursor === undefined) scratch.nil();
+  else scratch.uint(cursor);
+  scratch.bool(wantsScriptKeys);
+  scratch.arrayHeader(scripts.length);
+  for (const { sha, text } of scripts) {
+    scratch.arrayHeader(2);
+    scratch.text(sha);
+    if (text === undefined) scratch.nil();
+    else scratch.bytes(text);
+  }
+  for (const step of steps) {
+    if (isMultiBlock(step)) {
+      scratch.nil();
+      writeList(scratch, watchList(step));
+      scratch.arrayHeader(step.commands.length);
+      for (const args of step.commands) writeList(scratch, args);
+    } else writeList(scratch, step);
+  }
+  return { commands: take(scratch), isTransaction: false, isPipeline: true };
+}
+
+/** Encodes the single-step form, in which EVALSHA of one of `scripts` becomes EVAL. `scratch` must be empty, and is left empty. */
+export function encodeStep(
+  scratch: ByteWriter,
+  step: Step,
+  scripts: Pipeline["scripts"] = [],
+): EncodedPipeline {
+  const isTransaction = isMultiBlock(step);
+  if (isTransaction && step.watched.length > 0) writeList(scratch, [WATCH, ...watchList(step)]);
+  for (const args of isTransaction ? step.commands : [step]) writeList(scratch, withText(args, scripts));
+  return { commands: take(scratch), isTransaction };
+}
+
+/** Decodes either form. Long arguments are views of the request. Throws `ProtocolError` (BAD_REQUEST). */
+export function decodePipeline({ commands, isTransaction, isPipeline }: EncodedPipeline): Pipeline {
+  const reader = new CborReader(commands);
+  if (!isPipeline) {
+    const step = isTransaction ? readSingleBlock(reader) : readCommand(reader);
+    return { database: undefined, scripts: [], steps: [step] };
+  }
+  const database = reader.text() || undefined;
+  const ticket = reader.takeNil() ? undefined : readTicket(reader);
+  const cursor = reader.takeNil() ? undefined : reader.uint();
+  const wantsScriptKeys = reader.bool() || undefined;
+  const scripts = readArray(reader, readScript);
+  const steps: Step[] = [];
+  do {
+    if (!reader.takeNil()) steps.push(readCommand(reader));
+    else steps.push({ watched: watchedIn(readList(reader)), commands: readArray(reader, readCommand) });
+  } while (reader.remaining > 0);
+  return { database, scripts, steps, ticket, cursor, wantsScriptKeys };
+}
+
+/** `isPipeline`: the form of the request. */
+export function encodeResult(
+  writer: ByteWriter,
+  { replies, messages, blocked, part, scriptKeys, record }: CallResult,
+  isPipeline = false,
+): void {
+  if (isPipeline) {
+    writeList(writer, replies);
+    writer.arrayHeader(messages.length);
+  }
+  for (const { topic, channel, content } of messages) writeList(writer, [PUBLISH[topic], channel, content]);
+  if (!isPipeline) writer.append(replies[0]!);
+  else if (blocked !== undefined) {
+    writer.arrayHeader(3);
+    writer.uint(blocked.order);
+    writer.uint(blocked.timeoutMs);
+    writeList(writer, blocked.args);
+  } else if (part !== undefined) {
+    writer.arrayHeader(2);
+    writer.bool(part.isFirst);
+    writer.uint(part.cursor);
+  } else if (scriptKeys !== undefined) {
+    writer.arrayHeader(1);
+    writer.arrayHeader(2 * scriptKeys.length);
+    for (const { read, written } of scriptKeys) {
+      writeList(writer, read);
+      writeList(writer, written);
+    }
+    if (record === undefined) return;
+    // Version 0.3.0 stops reading before these items.
+    writer.uint(record.revision);
+    writer.arrayHeader(record.shards.length);
+    for (const shard of record.shards) writer.uint(shard);
+  }
+}
+
+/** The result may hold views of `bytes`. `isPipeline`: the form of the request. */
+export function decodeResult(bytes: Uint8Array, isPipeline = false): CallResult {
+  const reader = new CborReader(bytes);
+  if (isPipeline) return readPipelineResult(reader);
+  const messages: PublishedMessage[] = [];
+  while (bytes[reader.position] === MESSAGE) messages.push(readMessage(reader));
+  return { replies: [bytes.subarray(reader.position)], messages };
+}
+
+function readPipelineResult(reader: CborReader): CallResult {
+  const replies = readList(reader);
+  const messages = readArray(reader, readMessage);
+  if (reader.remaining === 0) return { replies, messages };
+  const items = reader.arrayHeader();
+  if (items === 1) {
+    if (reader.arrayHeader() !== 2 * replies.length) reader.refuse("keys that do not match the replies");
+    return {
+      replies,
+      messages,
+      scriptKeys: replies.map(() => ({ read: readList(reader), written: readList(reader) })),
+      record:
+        reader.remaining === 0
+          ? undefined
+          : { revision: reader.uint(), shards: readArray(reader, () => shardId(reader.uint())) },
+    };
+  }
+  if (items === 2) return { replies, messages, part: { isFirst: reader.bool(), cursor: reader.uint() } };
+  return {
+    replies,
+    messages,
+    blocked: { order: reader.uint(), timeoutMs: reader.uint(), args: readList(reader) },
+  };
+}
+
+function readTicket(reader: CborReader): Ticket {
+  const node = reader.arrayHeader() === 3 ? reader.text() : "";
+  if (!isNodeId(node)) return reader.refuse("an invalid ticket");
+  return { node, client: reader.uint(), order: reader.uint() };
+}
+
+function withText(args: Arguments, scripts: Pipeline["scripts"]): Arguments {
+  if (scripts.length === 0) return args;
+  const name = fromUtf8(args[0]!).toLowerCase();
+  if (!name.startsWith("evalsha")) return args;
+  const hash = fromUtf8(args[1]!).toLowerCase();
+  const text = scripts.find(({ sha }) => sha === hash)?.text;
+  return text === undefined ? args : [utf8(name.replace("sha", "")), text, ...args.slice(2)];
+}
+
+function readSingleBlock(reader: CborReader): MultiBlock {
+  const commands: Arguments[] = [];
+  while (reader.remaining > 0) commands.push(readCommand(reader));
+  const isWatching = commands.length > 0 && fromUtf8(commands[0]![0]!) === "watch";
+  return { watched: isWatching ? watchedIn(commands.shift()!.slice(1)) : [], commands };
+}
+
+function watchList({ watched }: MultiBlock): Uint8Array[] {
+  return watched.flatMap(({ key, token }) => [key, token]);
+}
+
+function watchedIn(list: readonly Uint8Array[]): MultiBlock["watched"] {
+  const watched = [];
+  for (let i = 1; i < list.length; i += 2) watched.push({ key: list[i - 1]!, token: list[i]! });
+  return watched;
+}
+
+function readScript(reader: CborReader): Pipeline["scripts"][number] {
+  if (reader.arrayHeader() !== 2) reader.refuse("a script that is not a pair of hash and text");
+  return { sha: reader.text(), text: reader.bytesOrNil() };
+}
+
+function readMessage(reader: CborReader): PublishedMessage {
+  const [name, channel, content] = readList(reader);
+  const topic = name!.length === PUBLISH.channels.length ? "channels" : "shardChannels";
+  return { topic, channel: channel!, content: content! };
+}
+
+function readCommand(reader: CborReader): Arguments {
+  const args = readList(reader);
+  return args.length > 0 ? args : reader.refuse("a command without a name");
+}
+
+function writeList(writer: ByteWriter, items: readonly Uint8Array[]): void {
+  writer.arrayHeader(items.length);
+  for (const item of items) writer.bytes(item);
+}
+
+function readList(reader: CborReader): Uint8Array[] {
+  const items: Uint8Array[] = [];
+  for (let left = reader.arrayHeader(); left > 0; left--) items.push(reader.bytes());
+  return items;
+}
+
+function readArray<Item>(reader: CborReader, readItem: (reader: CborReader) => Item): Item[] {
+  const items: Item[] = [];
+  for (let left = reader.arrayHeader(); left > 0; left--) items.push(readItem(reader));
+  return items;
+}
+
+function take(scratch: ByteWriter): Uint8Array {
+  const bytes = scratch.copy();
+  scratch.reset();
+  return bytes;
+}

@@ -1,0 +1,82 @@
+/** The Lua libraries of Redis' FUNCTION commands, as the system group stores them and nodes send them. */
+import { list, oneOf, optional, record, type Schema, text } from "../schema.ts";
+
+/** Limits for one library and for all together. Bytes count the code, and the names and descriptions of functions. */
+export const LIBRARY_BYTES_MAX = 1024 * 1024;
+export const LIBRARIES_BYTES_MAX = 4 * 1024 * 1024;
+export const LIBRARIES_MAX = 1000;
+export const FUNCTIONS_MAX = 10_000;
+export const FUNCTION_NAME_BYTES_MAX = 256;
+
+/** For this long after it has asked for the libraries, a node may use the response, unless the system group's leader revokes it. */
+export const FUNCTION_LEASE_MS = 500;
+
+/** In `code` and `description`, each character stands for one byte. */
+export interface FunctionLibrary {
+  readonly name: string;
+  readonly code: string;
+  readonly functions: readonly RegisteredFunction[];
+}
+
+export interface RegisteredFunction {
+  /** Unique among all libraries, regardless of case. */
+  readonly name: string;
+  readonly description?: string | undefined;
+  readonly flags: readonly string[];
+}
+
+export interface FunctionCatalog {
+  /** The token of the last change; empty before the first one. */
+  readonly version: string;
+  readonly libraries: readonly FunctionLibrary[];
+}
+
+export interface FunctionChange {
+  /** Identifies the change, so that it is applied once however often it is sent. */
+  readonly token: string;
+  /**
+   * What happens to existing libraries. `load` and `append` refuse a name that exists, with different errors. `ensure` accepts it if the
+   * code is the same. `replace` deletes the libraries of the same names, and `flush` all. `delete` deletes `name`, which must exist;
+   * `discard` deletes it if it exists.
+   */
+  readonly action: "load" | "append" | "ensure" | "replace" | "flush" | "delete" | "discard";
+  readonly name?: string | undefined;
+  /** The libraries to add. */
+  readonly libraries: readonly FunctionLibrary[];
+}
+
+export const librariesSchema: Schema<readonly FunctionLibrary[]> = list(
+  record<FunctionLibrary>({
+    name: text,
+    code: text,
+    functions: list(
+      record<RegisteredFunction>({ name: text, description: optional(text), flags: list(text) }),
+    ),
+  }),
+);
+
+export const functionCatalogSchema = record<FunctionCatalog>({ version: text, libraries: librariesSchema });
+
+export const functionChangeSchema = record<FunctionChange>({
+  token: text,
+  action: oneOf("load", "append", "ensure", "replace", "flush", "delete", "discard"),
+  name: optional(text),
+  libraries: librariesSchema,
+});
+
+/** The message for libraries that exceed a limit, or `undefined`. */
+export function validateLibrarySizes(libraries: readonly FunctionLibrary[]): string | undefined {
+  if (libraries.length > LIBRARIES_MAX) return `at most ${LIBRARIES_MAX} libraries are allowed`;
+  let [totalBytes, count] = [0, 0];
+  for (const { code, functions } of libraries) {
+    let bytes = code.length;
+    for (const { name, description = "" } of functions) bytes += name.length + description.length;
+    if (bytes > LIBRARY_BYTES_MAX) return `a library may have at most ${LIBRARY_BYTES_MAX} bytes`;
+    totalBytes += bytes;
+    count += functions.length;
+  }
+  if (count > FUNCTIONS_MAX) return `at most ${FUNCTIONS_MAX} functions are allowed`;
+  return totalBytes > LIBRARIES_BYTES_MAX
+    ? `all libraries together may have at most ${LIBRARIES_BYTES_MAX} bytes`
+    : undefined;
+}

@@ -1,0 +1,26 @@
+/**
+ * A call or query may hold its pipeline unencoded while it stays on the client's node. The pipeline is encoded only if the request is
+ * forwarded, so a leader copies and parses nothing for its own clients.
+ */
+
+import { ByteWriter } from "../cbor.ts";
+import type { Call, Query } from "../messages.ts";
+import { decodePipeline, encodePipeline, type Pipeline } from "./call-codec.ts";
+
+export interface LocalPipeline extends Pipeline {
+  /** About the encoded size. */
+  readonly bytes: number;
+}
+
+/** If `pipeline` is set, `commands` is empty. */
+export type LocalCall = (Call | Query) & { readonly pipeline?: LocalPipeline | undefined };
+
+const scratch = new ByteWriter();
+
+export function pipelineOf(request: LocalCall): Pipeline {
+  return request.pipeline ?? decodePipeline(request);
+}
+
+export function encodedCommandsOf({ pipeline, commands }: LocalCall): Uint8Array {
+  return pipeline === undefined ? commands : encodePipeline(scratch, pipeline).commands;
+}

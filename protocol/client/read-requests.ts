@@ -1,0 +1,242 @@
+/** The reads, as rows of the table of request kinds. */
+import { ProtocolError } from "../errors.ts";
+import { shardId } from "../ids.ts";
+import { SCAN_ENTRIES_MAX, SNAPSHOT_LEASE_MS_MAX } from "../limits.ts";
+import type { ReadRequest, Ttl } from "../messages.ts";
+import { quoteKey } from "../quote-key.ts";
+import {
+  beginKeyBody,
+  decodeCommands,
+  decodeConsistency,
+  decodeKey,
+  decodeKeyspace,
+  decodeShard,
+  decodeShardOrNil,
+  encodeCommands,
+  encodeConsistency,
+  encodeKey,
+  encodeShardOrNil,
+  endKeyBody,
+  expectKeyBody,
+} from "./request-fields.ts";
+import type { RequestKind } from "./request-kind.ts";
+
+const TTL_FORMS = ["left", "at"] as const satisfies readonly Ttl["form"][];
+
+/** A read of one key. */
+const KEY_READ = { access: "read", target: "key", retry: "always", needsShards: true } as const;
+
+export const READ_REQUESTS = {
+  get: {
+    type: 16,
+    ...KEY_READ,
+    byteFields: { key: true },
+    encode(writer, request) {
+      beginKeyBody(writer, 2, request);
+      encodeKey(writer, request.key);
+      encodeConsistency(writer, request.consistency);
+      endKeyBody(writer, request);
+    },
+    decode(reader) {
+      const more = expectKeyBody(reader, 2);
+      const key = decodeKey(reader);
+      const consistency = decodeConsistency(reader);
+      return { kind: "get", key, consistency, keyspace: decodeKeyspace(reader, more) };
+    },
+  },
+  getWithRevision: {
+    type: 23,
+    ...KEY_READ,
+    feature: "effects",
+    byteFields: { key: true },
+    encode(writer, request) {
+      beginKeyBody(writer, 2, request);
+      encodeKey(writer, request.key);
+      encodeConsistency(writer, request.consistency);
+      endKeyBody(writer, request);
+    },
+    decode(reader) {
+      const more = expectKeyBody(reader, 2);
+      const key = decodeKey(reader);
+      const consistency = decodeConsistency(reader);
+      return { kind: "getWithRevision", key, consistency, keyspace: decodeKeyspace(reader, more) };
+    },
+  },
+  exists: {
+    type: 17,
+    ...KEY_READ,
+    byteFields: { key: true },
+    encode(writer, request) {
+      beginKeyBody(writer, 2, request);
+      encodeKey(writer, request.key);
+      encodeConsistency(writer, request.consistency);
+      endKeyBody(writer, request);
+    },
+    decode(reader) {
+      const more = expectKeyBody(reader, 2);
+      const key = decodeKey(reader);
+      const consistency = decodeConsistency(reader);
+      return { kind: "exists", key, consistency, keyspace: decodeKeyspace(reader, more) };
+    },
+  },
+  scan: {
+    type: 18,
+    access: "read",
+    target: "scan",
+    retry: "always",
+    needsShards: true,
+    featureFor: ({ shardEnd, withTypes }) =>
+      withTypes ? "collections" : shardEnd === undefined ? undefined : "groups",
+    byteFields: { start: true, end: true },
+    encode(writer, request) {
+      checkScanLimit(request.limit);
+      beginKeyBody(writer, 7, request);
+      encodeKey(writer, request.start);
+      if (request.end === undefined) writer.nil();
+      else encodeKey(writer, request.end);
+      writer.uint(request.limit);
+      if (request.withTypes) writer.arrayHeader(2);
+      writer.bool(request.keysOnly);
+      if (request.withTypes) writer.bool(true);
+      encodeConsistency(writer, request.consistency);
+      if (request.shardEnd !== undefined) writer.arrayHeader(2);
+      encodeShardOrNil(writer, request.shard);
+      if (request.shardEnd !== undefined) writer.uint(request.shardEnd - 1);
+      if (request.snapshot === undefined) writer.nil();
+      else writer.uint(request.snapshot);
+      endKeyBody(writer, request);
+    },
+    decode(reader) {
+      const more = expectKeyBody(reader, 7);
+      const start = decodeKey(reader);
+      const end = reader.takeNil() ? undefined : decodeKey(reader);
+      const limit = reader.uint();
+      checkScanLimit(limit);
+      const hasTypesFlag = reader.takePair();
+      const keysOnly = reader.bool();
+      const withTypes = (hasTypesFlag && reader.bool()) || undefined;
+      const consistency = decodeConsistency(reader);
+      const isRange = reader.takePair();
+      const shard = isRange ? decodeShard(reader) : decodeShardOrNil(reader);
+      const shardEnd = isRange ? shardId(decodeShard(reader) + 1) : undefined;
+      if (isRange && shardEnd! <= shard!) reader.refuse("an empty range of shards");
+      const snapshot = reader.takeNil() ? undefined : reader.uint();
+      const keyspace = decodeKeyspace(reader, more);
+      return {
+        kind: "scan",
+        start,
+        end,
+        limit,
+        keysOnly,
+        withTypes,
+        consistency,
+        shard,
+        shardEnd,
+        snapshot,
+        keyspace,
+      };
+    },
+    describe: ({ start }) => `scan from ${quoteKey(start)}`,
+  },
+  ttl: {
+    type: 19,
+    ...KEY_READ,
+    byteFields: { key: true },
+    encode(writer, request) {
+      beginKeyBody(writer, 3, request);
+      encodeKey(writer, request.key);
+      writer.uint(TTL_FORMS.indexOf(request.form));
+      encodeConsistency(writer, request.consistency);
+      endKeyBody(writer, request);
+    },
+    decode(reader) {
+      const more = expectKeyBody(reader, 3);
+      const key = decodeKey(reader);
+      const number = reader.uint();
+      const form = TTL_FORMS[number] ?? reader.refuse(`the form ${number} of a time to live`);
+      const consistency = decodeConsistency(reader);
+      return { kind: "ttl", key, form, consistency, keyspace: decodeKeyspace(reader, more) };
+    },
+  },
+  explain: {
+    type: 20,
+    ...KEY_READ,
+    byteFields: { key: true },
+    encode(writer, request) {
+      beginKeyBody(writer, 2, request);
+      encodeKey(writer, request.key);
+      encodeConsistency(writer, request.consistency);
+      endKeyBody(writer, request);
+    },
+    decode(reader) {
+      const more = expectKeyBody(reader, 2);
+      const key = decodeKey(reader);
+      const consistency = decodeConsistency(reader);
+      return { kind: "explain", key, consistency, keyspace: decodeKeyspace(reader, more) };
+    },
+  },
+  query: {
+    type: 43,
+    ...KEY_READ,
+    feature: "calls",
+    featureFor: ({ isPipeline }) => (isPipeline ? "effects" : undefined),
+    byteFields: { key: true, commands: true },
+    encode(writer, request) {
+      beginKeyBody(writer, 5, request);
+      encodeCommands(writer, request);
+      encodeConsistency(writer, request.consistency);
+      endKeyBody(writer, request);
+    },
+    decode(reader) {
+      const more = expectKeyBody(reader, 5);
+      const commands = decodeCommands(reader);
+      const consistency = decodeConsistency(reader);
+      return { kind: "query", ...commands, consistency, keyspace: decodeKeyspace(reader, more) };
+    },
+  },
+  openSnapshot: {
+    type: 21,
+    access: "read",
+    target: "shard",
+    retry: "always",
+    needsShards: true,
+    byteFields: {},
+    encode(writer, request) {
+      checkLease(request.leaseMs);
+      beginKeyBody(writer, 3, request);
+      writer.uint(request.shard);
+      writer.uint(request.leaseMs);
+      encodeConsistency(writer, request.consistency);
+      endKeyBody(writer, request);
+    },
+    decode(reader) {
+      const more = expectKeyBody(reader, 3);
+      const shard = decodeShard(reader);
+      const leaseMs = reader.uint();
+      checkLease(leaseMs);
+      const consistency = decodeConsistency(reader);
+      return { kind: "openSnapshot", shard, leaseMs, consistency, keyspace: decodeKeyspace(reader, more) };
+    },
+    describe: ({ shard }) => `a snapshot of shard ${shard}`,
+  },
+} as const satisfies {
+  readonly [Kind in Exclude<ReadRequest["kind"], "watchStart">]: RequestKind<
+    Extract<ReadRequest, { readonly kind: Kind }>
+  >;
+};
+
+function checkLease(leaseMs: number): void {
+  if (leaseMs >= 1 && leaseMs <= SNAPSHOT_LEASE_MS_MAX) return;
+  throw new ProtocolError(
+    "BAD_REQUEST",
+    `a snapshot has a lease of ${leaseMs} ms, from 1 to ${SNAPSHOT_LEASE_MS_MAX} are allowed`,
+  );
+}
+
+function checkScanLimit(limit: number): void {
+  if (limit >= 1 && limit <= SCAN_ENTRIES_MAX) return;
+  throw new ProtocolError(
+    "BAD_REQUEST",
+    `a scan has a limit of ${limit}, from 1 to ${SCAN_ENTRIES_MAX} are allowed`,
+  );
+}

@@ -1,0 +1,92 @@
+/**
+ * Requests as frames. `README.md` has every body as a table, `request-kinds.ts` writes and reads the bodies.
+ *
+ * A body is one CBOR array of exactly the items that its table lists. A malformed body is answered with an error and the
+ * connection goes on: unlike a malformed frame, it leaves no doubt about where the next frame begins.
+ */
+
+import { type ByteWriter, CborReader } from "../cbor.ts";
+import { ProtocolError } from "../errors.ts";
+import {
+  beginFrame,
+  endFrame,
+  FLAG_CALLER,
+  FLAG_CLOCK,
+  FLAG_FORWARDED,
+  FLAG_LIMIT,
+  type Frame,
+} from "../frame.ts";
+import { CLIENT_FRAME_BYTES_MAX } from "../limits.ts";
+import type { ClientRequest } from "../messages.ts";
+import { callerOf, setCaller } from "./caller.ts";
+import { clockOf, limitOf, setClock, setLimit } from "./causal-clock.ts";
+import { kindOfType, REQUEST_KINDS } from "./request-kinds.ts";
+
+/**
+ * Writes a request as a frame. Throws `ProtocolError` (TOO_LARGE, BAD_REQUEST) if it is outside of the limits, and writes nothing
+ * then.
+ */
+export function encodeRequest(
+  writer: ByteWriter,
+  request: ClientRequest,
+  requestId: number,
+  flags = 0,
+): void {
+  const kind = REQUEST_KINDS[request.kind];
+  const caller = (flags & FLAG_FORWARDED) === 0 ? undefined : callerOf(request);
+  const clock = clockOf(request);
+  const limit = clock === undefined ? undefined : limitOf(request);
+  const more =
+    (caller === undefined ? 0 : FLAG_CALLER) |
+    (clock === undefined ? 0 : FLAG_CLOCK) |
+    (limit === undefined ? 0 : FLAG_LIMIT);
+  const mark = beginFrame(writer, kind.type, flags | more, requestId);
+  try {
+    kind.encode(writer, request);
+    if (caller !== undefined) {
+      writer.text(caller.user);
+      writer.bool(caller.isCommand);
+    }
+    if (clock !== undefined) writer.uint(clock);
+    if (limit !== undefined) writer.uint(limit);
+    // The frame has its length field now and no checksum yet. Both have four bytes, and the length counts only the second.
+    const length = writer.length - mark;
+    if (length > CLIENT_FRAME_BYTES_MAX) {
+      throw new ProtocolError(
+        "TOO_LARGE",
+        `a ${request.kind} takes a frame of ${length} bytes, at most ${CLIENT_FRAME_BYTES_MAX} are allowed`,
+      );
+    }
+  } catch (error) {
+    writer.truncate(mark);
+    throw error;
+  }
+  endFrame(writer, mark);
+}
+
+/** The request that a client has sent: see `decodeForwarded`. It names no caller. */
+export function decodeRequest(frame: Frame): ClientRequest {
+  return decode(frame, false);
+}
+
+/**
+ * The request that another node has forwarded, with its caller. Its byte strings may be views of the frame's body. Throws `ProtocolError` (BAD_REQUEST,
+ * TOO_LARGE): the answer to the frame's request id.
+ */
+export function decodeForwarded(frame: Frame): ClientRequest {
+  return decode(frame, (frame.flags & FLAG_CALLER) !== 0);
+}
+
+function decode(frame: Frame, hasCaller: boolean): ClientRequest {
+  const kind = kindOfType(frame.type);
+  if (kind === undefined) throw new ProtocolError("BAD_REQUEST", `there is no request of type ${frame.type}`);
+  const reader = new CborReader(frame.body);
+  const request = kind.decode(reader);
+  if (hasCaller) setCaller(request, { user: reader.text(), isCommand: reader.bool() });
+  if ((frame.flags & FLAG_CLOCK) !== 0) {
+    setClock(request, reader.uint());
+    if ((frame.flags & FLAG_LIMIT) !== 0) setLimit(request, reader.uint());
+  }
+  reader.expectEnd();
+  return request;
+}

@@ -1,0 +1,65 @@
+/**
+ * Every kind of request, described once: its number on the wire, its body, and what routers, forwarders and clients have to know
+ * about it. A new kind needs its message in `messages.ts`, a row in one of the tables here, and the code that executes it.
+ */
+
+import type { FeatureName } from "../features.ts";
+import type { ClientRequest, ReadRequest, WriteRequest } from "../messages.ts";
+import { quoteKey } from "../quote-key.ts";
+import { ADMIN_REQUESTS } from "./admin-requests.ts";
+import { FEED_REQUESTS } from "./feed-codec.ts";
+import { READ_REQUESTS } from "./read-requests.ts";
+import type { RequestKind } from "./request-kind.ts";
+import { WRITE_REQUESTS } from "./write-requests.ts";
+
+const KINDS = { ...WRITE_REQUESTS, ...READ_REQUESTS, ...FEED_REQUESTS, ...ADMIN_REQUESTS };
+
+type Name = ClientRequest["kind"];
+
+export const REQUEST_KINDS: { readonly [Kind in Name]: RequestKind } = KINDS;
+
+/** The requests whose kind has this target. */
+export type RequestTo<Target extends RequestKind["target"]> = {
+  [Kind in Name]: (typeof KINDS)[Kind]["target"] extends Target
+    ? Extract<ClientRequest, { readonly kind: Kind }>
+    : never;
+}[Name];
+
+/** The frame type of each kind. */
+export const REQUEST_TYPES = Object.fromEntries(
+  Object.entries(KINDS).map(([name, { type }]) => [name, type]),
+) as { readonly [Kind in Name]: (typeof KINDS)[Kind]["type"] };
+
+const BY_TYPE: (RequestKind | undefined)[] = [];
+for (const kind of Object.values(REQUEST_KINDS)) BY_TYPE[kind.type] = kind;
+
+/** The kind with this frame type, if there is one. */
+export function kindOfType(type: number): RequestKind | undefined {
+  return BY_TYPE[type];
+}
+
+/** The feature that a request needs, if it came after the first release. */
+export function featureOf(request: ClientRequest): FeatureName | undefined {
+  const kind = REQUEST_KINDS[request.kind];
+  return kind.featureFor?.(request) ?? kind.feature;
+}
+
+export function isWrite(request: ClientRequest): request is WriteRequest {
+  return REQUEST_KINDS[request.kind].access === "write";
+}
+
+/** Whether the request is an administrative change, such as that of a user, a keyspace or a member. */
+export function changesCluster(request: ClientRequest): boolean {
+  return REQUEST_KINDS[request.kind].changesCluster?.(request) === true;
+}
+
+export function isRead(request: ClientRequest): request is ReadRequest {
+  return REQUEST_KINDS[request.kind].access === "read";
+}
+
+/** A request in a few words, for messages: `put of "user:1"`. */
+export function describeRequest(request: ClientRequest): string {
+  const described = REQUEST_KINDS[request.kind].describe?.(request);
+  if (described !== undefined) return described;
+  return "key" in request ? `${request.kind} of ${quoteKey(request.key)}` : request.kind;
+}

@@ -1,0 +1,66 @@
+/**
+ * The log record of feature level 3: what one request did when the leader executed it. Replicas apply a record without knowing its
+ * commands, and never refuse it. `docs/formats/raft-log.md` describes the bytes.
+ */
+import type { ByteWriter, CborReader } from "../cbor.ts";
+import { decodeShard, decodeStamp, encodeStamp, expectItems } from "../client/request-fields.ts";
+import { decodeResponseBody, encodeResponseBody, RESPONSE_TYPES } from "../client/response-codec.ts";
+import type { ShardId } from "../ids.ts";
+import type { ClientResponse, SessionStamp } from "../messages.ts";
+import { decodeMutation, encodeMutation, type Mutation } from "./mutations.ts";
+
+export interface Effects {
+  readonly kind: "effects";
+  /** The revision of the keys that the record writes. A record without mutations takes no new revision. */
+  readonly revision: number;
+  /** `undefined`: the request has no session. */
+  readonly completion: Completion | undefined;
+  /** In the order of execution. They take effect together. */
+  readonly mutations: readonly Mutation[];
+}
+
+/** The response that a session must give to a retry of the request. */
+export interface Completion {
+  /** The shard of the session. */
+  readonly shard: ShardId;
+  readonly stamp: SessionStamp;
+  readonly response: WriteResponse;
+}
+
+export type WriteResponse = Extract<ClientResponse, { kind: "boolean" | "integer" | "value" | "error" }>;
+
+export function encodeEffects(writer: ByteWriter, { revision, completion, mutations }: Effects): void {
+  writer.beginArray();
+  writer.uint(revision);
+  if (completion === undefined) writer.nil();
+  else {
+    writer.arrayHeader(6);
+    writer.uint(completion.shard);
+    encodeStamp(writer, completion.stamp);
+    writer.uint(RESPONSE_TYPES[completion.response.kind]);
+    encodeResponseBody(writer, completion.response);
+  }
+  for (const mutation of mutations) encodeMutation(writer, mutation);
+  writer.endArray();
+}
+
+/** Byte strings may be views of the reader's buffer. Throws `ProtocolError`. */
+export function decodeEffects(reader: CborReader): Effects {
+  if (reader.arrayHeader() !== -1) reader.refuse("effects in an array of definite length");
+  const revision = reader.uint();
+  const completion = reader.takeNil() ? undefined : decodeCompletion(reader);
+  const mutations: Mutation[] = [];
+  while (!reader.atBreak()) mutations.push(decodeMutation(reader));
+  return { kind: "effects", revision, completion, mutations };
+}
+
+function decodeCompletion(reader: CborReader): Completion {
+  expectItems(reader, 6);
+  const shard = decodeShard(reader);
+  const stamp = decodeStamp(reader);
+  const response = decodeResponseBody(reader.uint(), reader);
+  const { kind } = response;
+  if (kind === "boolean" || kind === "integer" || kind === "value" || kind === "error")
+    return { shard, stamp, response };
+  return reader.refuse(`the response ${kind} to a write`);
+}

@@ -1,0 +1,230 @@
+/** The changes that a record of effects can hold. `docs/formats/raft-log.md` describes the bytes. */
+import { unreachable } from "../../src/lib/assert.ts";
+import type { ByteWriter, CborReader } from "../cbor.ts";
+import { decodeKey, decodeShard } from "../client/request-fields.ts";
+import { type KeyspaceId, keyspaceId, type ShardId } from "../ids.ts";
+import { KEYSPACE_ID_MAX } from "../limits.ts";
+
+/** See the methods of `Transaction` with the same names. The key or page of an edit exists. */
+export type Mutation = KeyMutation | PageMutation | (InShard & { readonly kind: "clear" });
+
+export type KeyMutation =
+  | (Replacing & {
+      readonly kind: "put";
+      readonly value: Uint8Array;
+      readonly deadline: number;
+      readonly isCollection: boolean;
+    })
+  | (OnKey & Splice & { readonly kind: "splice" })
+  | (Replacing & { readonly kind: "setDeadline"; readonly deadline: number })
+  | (Replacing & { readonly kind: "delete" })
+  | (OnKey & { readonly kind: "notify" });
+
+export type PageMutation =
+  | (OnPage & { readonly kind: "putPage"; readonly value: Uint8Array })
+  | (OnPage & { readonly kind: "editPage"; readonly splices: readonly Splice[] })
+  | (OnPage & { readonly kind: "deletePage" })
+  /** Deletes all pages of a collection. Their numbers are below `end`. */
+  | (OnCollection & { readonly kind: "deletePages"; readonly end: number })
+  | (OnCollection & { readonly kind: "copyPages"; readonly fromShard: ShardId; readonly fromId: number });
+
+/** A mutation whose result depends on the previous value. */
+export type Edit = Extract<Mutation, { kind: "splice" | "setDeadline" | "editPage" }>;
+
+/** Replaces `length` bytes at `offset`. */
+export interface Splice {
+  readonly offset: number;
+  readonly length: number;
+  readonly value: Uint8Array;
+}
+
+interface Replacing extends OnKey {
+  /** The deadline under which the expiry index has listed the key so far; 0: none. */
+  readonly indexedDeadline: number;
+}
+
+interface OnCollection extends InShard {
+  readonly id: number;
+}
+
+interface OnPage extends OnCollection {
+  readonly page: number;
+}
+
+interface InShard {
+  readonly shard: ShardId;
+  readonly keyspace: KeyspaceId | undefined;
+}
+
+interface OnKey extends InShard {
+  readonly key: Uint8Array;
+  /** The name of the keyspace event in Redis; empty for none. */
+  readonly event: string;
+}
+
+export function isKeyMutation(mutation: Mutation): mutation is KeyMutation {
+  return "key" in mutation;
+}
+
+/** The index is the number in the log. */
+const KINDS: readonly Mutation["kind"][] = [
+  "put",
+  "delete",
+  "splice",
+  "setDeadline",
+  "notify",
+  "clear",
+  "putPage",
+  "editPage",
+  "deletePage",
+  "deletePages",
+  "copyPages",
+];
+/** These events are stored as their index plus one. Any other event is stored as 0 and its name. */
+const FREQUENT_EVENTS: readonly string[] = ["set", "del", "expire", "incrby", "", "expired"];
+
+export function encodeMutation(writer: ByteWriter, mutation: Mutation): void {
+  writer.uint(KINDS.indexOf(mutation.kind));
+  writer.uint(mutation.shard);
+  writer.uint(mutation.keyspace ?? 0);
+  if (isKeyMutation(mutation)) encodeKeyMutation(writer, mutation);
+  else if (mutation.kind !== "clear") encodePageMutation(writer, mutation);
+}
+
+/** Byte strings may be views of the reader's buffer. Throws `ProtocolError`. */
+export function decodeMutation(reader: CborReader): Mutation {
+  const kind = KINDS[reader.uint()] ?? reader.refuse("an unknown kind of mutation");
+  const shard = decodeShard(reader);
+  const number = reader.uint();
+  if (number > KEYSPACE_ID_MAX) reader.refuse(`the keyspace ${number}`);
+  const keyspace = number === 0 ? undefined : keyspaceId(number);
+  switch (kind) {
+    case "clear":
+      return { kind, shard, keyspace };
+    case "putPage":
+      return { kind, shard, keyspace, id: reader.uint(), page: reader.uint(), value: reader.bytes() };
+    case "editPage":
+      return {
+        kind,
+        shard,
+        keyspace,
+        id: reader.uint(),
+        page: reader.uint(),
+        splices: decodeSplices(reader),
+      };
+    case "deletePage":
+      return { kind, shard, keyspace, id: reader.uint(), page: reader.uint() };
+    case "deletePages":
+      return { kind, shard, keyspace, id: reader.uint(), end: reader.uint() };
+    case "copyPages":
+      return {
+        kind,
+        shard,
+        keyspace,
+        id: reader.uint(),
+        fromShard: decodeShard(reader),
+        fromId: reader.uint(),
+      };
+    default:
+      return decodeKeyMutation(reader, kind, shard, keyspace);
+  }
+}
+
+function encodeKeyMutation(writer: ByteWriter, mutation: KeyMutation): void {
+  writer.bytes(mutation.key);
+  const event = FREQUENT_EVENTS.indexOf(mutation.event) + 1;
+  writer.uint(event);
+  if (event === 0) writer.text(mutation.event);
+  switch (mutation.kind) {
+    case "put":
+      writer.bytes(mutation.value);
+      writer.uint(mutation.deadline);
+      writer.bool(mutation.isCollection);
+      writer.uint(mutation.indexedDeadline);
+      return;
+    case "splice":
+      encodeSplice(writer, mutation);
+      return;
+    case "setDeadline":
+      writer.uint(mutation.deadline);
+      writer.uint(mutation.indexedDeadline);
+      return;
+    case "delete":
+      writer.uint(mutation.indexedDeadline);
+      return;
+    case "notify":
+      return;
+    default:
+      unreachable(mutation, "cannot encode a mutation");
+  }
+}
+
+function encodePageMutation(writer: ByteWriter, mutation: PageMutation): void {
+  writer.uint(mutation.id);
+  if (mutation.kind === "copyPages") {
+    writer.uint(mutation.fromShard);
+    writer.uint(mutation.fromId);
+  } else if (mutation.kind === "deletePages") writer.uint(mutation.end);
+  else writer.uint(mutation.page);
+  if (mutation.kind === "putPage") writer.bytes(mutation.value);
+  else if (mutation.kind === "editPage") {
+    writer.uint(mutation.splices.length);
+    for (const splice of mutation.splices) encodeSplice(writer, splice);
+  }
+}
+
+function encodeSplice(writer: ByteWriter, { offset, length, value }: Splice): void {
+  writer.uint(offset);
+  writer.uint(length);
+  writer.bytes(value);
+}
+
+function decodeSplices(reader: CborReader): readonly Splice[] {
+  const splices: Splice[] = [];
+  for (let left = reader.uint(); left > 0; left--)
+    splices.push({ offset: reader.uint(), length: reader.uint(), value: reader.bytes() });
+  return splices;
+}
+
+function decodeKeyMutation(
+  reader: CborReader,
+  kind: KeyMutation["kind"],
+  shard: ShardId,
+  keyspace: KeyspaceId | undefined,
+): KeyMutation {
+  const key = decodeKey(reader);
+  const number = reader.uint();
+  const event =
+    number === 0 ? reader.text() : (FREQUENT_EVENTS[number - 1] ?? reader.refuse(`the event ${number}`));
+  switch (kind) {
+    case "put":
+      return {
+        kind,
+        shard,
+        keyspace,
+        key,
+        event,
+        value: reader.bytes(),
+        deadline: reader.uint(),
+        isCollection: reader.bool(),
+        indexedDeadline: reader.uint(),
+      };
+    case "splice":
+      return {
+        kind,
+        shard,
+        keyspace,
+        key,
+        event,
+        offset: reader.uint(),
+        length: reader.uint(),
+        value: reader.bytes(),
+      };
+    case "setDeadline":
+      return { kind, shard, keyspace, key, event, deadline: reader.uint(), indexedDeadline: reader.uint() };
+    case "delete":
+      return { kind, shard, keyspace, key, event, indexedDeadline: reader.uint() };
+    default:
+      return { kind, shard, keyspace, key, event };
+  }
+}

@@ -1,0 +1,58 @@
+import type { ReplySink } from "../client/request-handler.ts";
+import type { GroupId, NodeId } from "../ids.ts";
+import type { ClientRequest } from "../messages.ts";
+import type { GossipMessage } from "./gossip-messages.ts";
+import type { ConfigurationReport, GroupMessage } from "./peer-messages.ts";
+
+/** The other nodes, as shards use them. `src/peers/peers.ts` implements it. */
+export interface PeerNetwork {
+  /** Queues a message for `message.to`. It is dropped if there is no connection, or if too much is queued. */
+  send(group: GroupId, message: GroupMessage): void;
+  /** Sends the queued messages, with one frame and one system call for each peer. Called once per turn of the event loop. */
+  flush(): void;
+  /** Sends the queued messages and a ping to every peer, so that none of them finds this node silent. */
+  keepAlive(): void;
+  /**
+   * Sends a request to `node`. If the connection breaks or the deadline passes, the answer is TIMEOUT (writes) or UNAVAILABLE.
+   * `isRelayed`: if `node` can't execute it, it passes the request on to the leader that it knows.
+   */
+  forward(
+    node: NodeId,
+    request: ClientRequest,
+    sink: ReplySink,
+    requestId: number,
+    isRelayed?: boolean,
+  ): void;
+  /** Sends messages of leaderless keyspaces to `node` at the end of the turn. They are lost if there is no connection, or too much is queued. */
+  sendToReplica(node: NodeId, body: Uint8Array): void;
+  /** Reports the members of shards to `node`. The report is lost if there is no connection. */
+  report(node: NodeId, reports: readonly ConfigurationReport[]): void;
+  /**
+   * How many milliseconds ago this node last heard from `node`. Each call makes pings to `node` more frequent for a while, so the
+   * result is accurate only if this is called several times a second.
+   */
+  silentMs(node: NodeId): number;
+}
+
+/** The other nodes, as gossip uses them. */
+export interface GossipNetwork {
+  /**
+   * Sends a message to `message.to` at once, on the one of its two connections that has little queued. If neither has, the message
+   * is dropped, since it would arrive too late to be useful.
+   */
+  gossip(message: GossipMessage): void;
+}
+
+/** Receives messages and events from the network. */
+export interface PeerListener {
+  /**
+   * Called for each message of a frame in order, in one turn of the event loop. The message was sent at `sentMs` of this node's clock
+   * or later; negative infinity: that is not known.
+   */
+  received(group: GroupId, message: GroupMessage, sentMs: number): void;
+  /** A peer reports the members of the shards that it leads. */
+  reported(reports: readonly ConfigurationReport[]): void;
+  connected(node: NodeId): void;
+  /** May be repeated without a `connected` in between. */
+  disconnected(node: NodeId): void;
+}

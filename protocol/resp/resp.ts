@@ -1,0 +1,487 @@
+/**
+ * Redis' protocol: RESP2, RESP3 and inline commands, as Redis 7 reads and writes them.
+ *
+ * A command is an array of bulk strings (`*2\r\n$3\r\nGET\r\n$1\r\nk\r\n`), or a line that does not begin with `*`. The reader
+ * remembers its position in an incomplete command, so it reads each byte once, however the stream is split. Like Redis, it does not
+ * check the byte after a CR and the two bytes after a bulk string.
+ */
+
+import { utf8 } from "../../src/lib/bytes.ts";
+import { formatDouble } from "../../src/lib/format-number.ts";
+import type { ByteWriter } from "../cbor.ts";
+import { ProtocolError } from "../errors.ts";
+import {
+  CLIENT_FRAME_BYTES_MAX,
+  RESP_ARGUMENTS_MAX,
+  RESP_INLINE_BYTES_MAX,
+  VALUE_BYTES_MAX,
+} from "../limits.ts";
+import { asUint8Array, partOf } from "../uint8-array.ts";
+import { type FoundGet, findGet } from "./resp-get.ts";
+import { splitInline } from "./resp-inline.ts";
+
+/** The command's name and its arguments. They are copies, or views of received buffers. */
+export type RespCommand = readonly Uint8Array[];
+
+export interface RespLimits {
+  readonly argumentsMax: number;
+  /** Longest argument. */
+  readonly bulkBytesMax: number;
+  /** Longest inline command, and longest line that holds a length. */
+  readonly inlineBytesMax: number;
+  /** Longest command, with everything that the client sends for it. */
+  readonly commandBytesMax: number;
+}
+
+export const RESP_LIMITS: RespLimits = {
+  argumentsMax: RESP_ARGUMENTS_MAX,
+  bulkBytesMax: VALUE_BYTES_MAX,
+  inlineBytesMax: RESP_INLINE_BYTES_MAX,
+  commandBytesMax: CLIENT_FRAME_BYTES_MAX,
+};
+
+const LF = 0x0a;
+const CR = 0x0d;
+const DOLLAR = 0x24;
+const STAR = 0x2a;
+const MINUS = 0x2d;
+const ZERO = 0x30;
+const NOTHING = new Uint8Array(0);
+/** `#readLength` returns this if the line is incomplete. */
+const INCOMPLETE = Number.NEGATIVE_INFINITY;
+/** The beginning of a command is moved out of a buffer that is larger than this and mostly unused. */
+const PINNED_BYTES_MAX = 16 * 1024;
+
+/** Waiting chunks are joined up to this size, so that many small ones take little more memory than their bytes. */
+const JOINED_BYTES_MAX = 4 * 1024;
+
+/** A buffer for a command that began in another one has at least this much room for the rest. */
+const ROOM_BYTES = 16 * 1024;
+/**
+ * A long argument gets its whole buffer as soon as this part of the command has arrived. Before that the buffer grows with the
+ * received bytes, so that a wrong length can't allocate much memory.
+ */
+const ARRIVED_PART = 1 / 20;
+
+/** Splits a byte stream into commands. */
+export class RespReader {
+  readonly #limits: RespLimits;
+  #buffer: Uint8Array = NOTHING;
+  /** In the buffer: the start of the current command, the position in it, and the end of the received bytes. */
+  #start = 0;
+  #at = 0;
+  #end = 0;
+  /** Received bytes after those in the buffer. */
+  readonly #following: Uint8Array[] = [];
+  #followingBytes = 0;
+  /** The end of an incomplete line was searched up to here. */
+  #searched = 0;
+  /** How many arguments of the current command are missing; 0 between commands. */
+  #missing = 0;
+  /** The length of the current argument; -1 if it was not read yet. */
+  #bulkLength = -1;
+  /** For each argument: its offset from the command's start, and its length. */
+  #spans: number[] = [];
+  #lastName: Uint8Array = NOTHING;
+
+  constructor(limits: RespLimits = RESP_LIMITS) {
+    this.#limits = limits;
+  }
+
+  /** Received bytes that were not returned in commands yet. */
+  get bufferedBytes(): number {
+    return this.#end - this.#start + this.#followingBytes;
+  }
+
+  /** Adds received bytes. The reader owns them from now on; commands may be views of them. */
+  push(chunk: Uint8Array): void {
+    if (this.#end === this.#start && this.#following.length === 0) {
+      this.#read(asUint8Array(chunk));
+      return;
+    }
+    if (chunk.length === 0) return;
+    this.#followingBytes += chunk.length;
+    const last = this.#following.at(-1);
+    if (last === undefined || last.length + chunk.length > JOINED_BYTES_MAX) {
+      this.#following.push(asUint8Array(chunk));
+      return;
+    }
+    const joined = new Uint8Array(last.length + chunk.length);
+    joined.set(last);
+    joined.set(chunk, last.length);
+    this.#following[this.#following.length - 1] = joined;
+  }
+
+  /**
+   * The next command, or `undefined` if it is not complete. Throws `ProtocolError`, whose message is the text that Redis sends
+   * after `-ERR ` before it closes the connection. The reader can't be used after that.
+   */
+  next(): RespCommand | undefined {
+    for (;;) {
+      const command = this.#next();
+      if (command !== undefined) return command;
+      if (this.#following.length === 0) {
+        this.#freeMemory();
+        return undefined;
+      }
+      this.#takeFollowing();
+    }
+  }
+
+  /**
+   * The next command if that is a GET, whole and with a usual key. `undefined`: only `next` can tell. Borrowed until the next call for any
+   * reader. The command stays until `skip`.
+   */
+  peekGet(): FoundGet | undefined {
+    return this.#missing > 0 ? undefined : findGet(this.#buffer, this.#at, this.#end);
+  }
+
+  /** Takes the command that `peekGet` has just found. */
+  skip({ end }: FoundGet): void {
+    this.#start = end;
+    this.#at = end;
+    this.#searched = end;
+  }
+
+  /** Replaces the buffer, of which everything was read. */
+  #read(chunk: Uint8Array): void {
+    this.#buffer = chunk;
+    this.#start = 0;
+    this.#at = 0;
+    this.#searched = 0;
+    this.#end = chunk.length;
+  }
+
+  /** Adds received bytes to the buffer, as many as it has room for. */
+  #takeFollowing(): void {
+    const chunk = this.#following[0]!;
+    if (this.#end === this.#start) {
+      this.#following.shift();
+      this.#followingBytes -= chunk.length;
+      this.#read(chunk);
+      return;
+    }
+    if (this.#end === this.#buffer.length) this.#grow();
+    const taken = Math.min(chunk.length, this.#buffer.length - this.#end);
+    this.#buffer.set(taken === chunk.length ? chunk : chunk.subarray(0, taken), this.#end);
+    this.#end += taken;
+    this.#followingBytes -= taken;
+    if (taken === chunk.length) this.#following.shift();
+    else this.#following[0] = chunk.subarray(taken);
+  }
+
+  /** Makes room behind the beginning of a command. Returned commands may be views of the old buffer, so it is not reused. */
+  #grow(): void {
+    const waiting = this.#end - this.#start;
+    const whole = this.#wholeBytes;
+    const hasPart = this.bufferedBytes >= whole * ARRIVED_PART;
+    // Doubling the buffer keeps the cost linear if a command has many long arguments or arrives in many pieces.
+    this.#move(Math.max(hasPart ? whole : 0, 2 * waiting, waiting + ROOM_BYTES));
+  }
+
+  /** The length of the current command up to the end of the current argument; 0 if that is not known. */
+  get #wholeBytes(): number {
+    return this.#bulkLength < 0 ? 0 : this.#at - this.#start + this.#bulkLength + 2;
+  }
+
+  #next(): RespCommand | undefined {
+    for (;;) {
+      if (this.#missing === 0) {
+        this.#start = this.#at;
+        if (this.#at === this.#end) return undefined;
+        if (this.#buffer[this.#at] !== STAR) {
+          const line = this.#readInline();
+          if (line === undefined) return undefined;
+          if (line.length > 0) return line;
+          continue;
+        }
+        const count = this.#readLength("multibulk");
+        if (count === INCOMPLETE) return undefined;
+        if (!(count <= this.#limits.argumentsMax)) fail("invalid multibulk length");
+        if (count <= 0) continue;
+        this.#missing = count;
+        this.#spans.length = 0;
+      }
+      while (this.#missing > 0) {
+        if (!this.#readArgument()) return undefined;
+      }
+      return this.#command();
+    }
+  }
+
+  /** Reads an argument; `false` if it is incomplete. */
+  #readArgument(): boolean {
+    if (this.#bulkLength < 0) {
+      const lineAt = this.#at;
+      const length = this.#readLength("bulk");
+      if (length === INCOMPLETE) return false;
+      if (this.#buffer[lineAt] !== DOLLAR) {
+        fail(`expected '$', got '${String.fromCharCode(this.#buffer[lineAt]!)}'`);
+      }
+      if (!(length >= 0 && length <= this.#limits.bulkBytesMax)) fail("invalid bulk length");
+      if (this.#at - this.#start + length > this.#limits.commandBytesMax) {
+        throw new ProtocolError(
+          "TOO_LARGE",
+          `Protocol error: too big command, more than ${this.#limits.commandBytesMax} bytes`,
+        );
+      }
+      this.#bulkLength = length;
+    }
+    const next = this.#at + this.#bulkLength + 2;
+    if (next > this.#end) return false;
+    this.#spans.push(this.#at - this.#start, this.#bulkLength);
+    this.#at = next;
+    this.#searched = next;
+    this.#bulkLength = -1;
+    this.#missing--;
+    return true;
+  }
+
+  #command(): RespCommand {
+    const spans = this.#spans;
+    const command: Uint8Array[] = [this.#name(this.#start + spans[0]!, spans[1]!)];
+    for (let i = 2; i < spans.length; i += 2) {
+      const from = this.#start + spans[i]!;
+      command.push(partOf(this.#buffer, from, from + spans[i + 1]!));
+    }
+    // One command with very many arguments must not cost memory until the connection closes.
+    if (spans.length > 1024) this.#spans = [];
+    this.#start = this.#at;
+    return command;
+  }
+
+  /** The name of a command is mostly that of the one before, which is returned again. */
+  #name(from: number, length: number): Uint8Array {
+    const last = this.#lastName;
+    let same = 0;
+    if (last.length === length) while (same < length && last[same] === this.#buffer[from + same]) same++;
+    if (same < length || length === 0) this.#lastName = partOf(this.#buffer, from, from + length);
+    return this.#lastName;
+  }
+
+  /** Reads the line at the current position: any byte, then a number. INCOMPLETE: the line has no end yet; NaN: it is no number. */
+  #readLength(what: "multibulk" | "bulk"): number {
+    const buffer = this.#buffer;
+    let at = Math.max(this.#at + 1, this.#searched);
+    while (at < this.#end && buffer[at] !== CR) at++;
+    this.#searched = at;
+    if (at + 1 >= this.#end) {
+      if (at >= this.#end && this.#end - this.#at > this.#limits.inlineBytesMax) {
+        fail(what === "bulk" ? "too big bulk count string" : "too big mbulk count string");
+      }
+      return INCOMPLETE;
+    }
+    const value = parseInteger(buffer, this.#at + 1, at);
+    this.#at = at + 2;
+    this.#searched = this.#at;
+    return value;
+  }
+
+  /** The words of the line at the current position, possibly none; `undefined`: the line has no end yet. */
+  #readInline(): Uint8Array[] | undefined {
+    const buffer = this.#buffer;
+    let at = Math.max(this.#at, this.#searched);
+    while (at < this.#end && buffer[at] !== LF) at++;
+    this.#searched = at;
+    if (at === this.#end) {
+      if (this.#end - this.#at > this.#limits.inlineBytesMax) fail("too big inline request");
+      return undefined;
+    }
+    const end = at > this.#at && buffer[at - 1] === CR ? at - 1 : at;
+    const parts = splitInline(buffer.subarray(this.#at, end));
+    if (parts === undefined) fail("unbalanced quotes in request");
+    this.#at = at + 1;
+    this.#searched = this.#at;
+    this.#start = this.#at;
+    return parts;
+  }
+
+  /** Frees memory that an idle connection does not need. */
+  #freeMemory(): void {
+    const waiting = this.#end - this.#start;
+    if (waiting === 0) {
+      this.#read(NOTHING);
+    } else if (this.#buffer.length > PINNED_BYTES_MAX && waiting * 4 < this.#buffer.length) {
+      if (this.#wholeBytes <= waiting) this.#move(waiting);
+    }
+  }
+
+  /** Moves the unread bytes to the beginning of a new buffer. */
+  #move(capacity: number): void {
+    const buffer = new Uint8Array(capacity);
+    buffer.set(this.#buffer.subarray(this.#start, this.#end));
+    this.#buffer = buffer;
+    this.#at -= this.#start;
+    this.#searched = Math.max(0, this.#searched - this.#start);
+    this.#end -= this.#start;
+    this.#start = 0;
+  }
+}
+
+/** A decimal integer as Redis accepts it: without `+`, leading zeros or blanks. NaN: it is no such integer. */
+function parseInteger(bytes: Uint8Array, from: number, to: number): number {
+  let at = from;
+  const negative = bytes[at] === MINUS && at < to;
+  if (negative) at++;
+  const digits = to - at;
+  if (digits <= 0 || digits > 19) return Number.NaN;
+  if (bytes[at] === ZERO) return digits === 1 && !negative ? 0 : Number.NaN;
+  let value = 0;
+  for (; at < to; at++) {
+    const digit = bytes[at]! - ZERO;
+    if (digit < 0 || digit > 9) return Number.NaN;
+    value = value * 10 + digit;
+  }
+  return negative ? -value : value;
+}
+
+function fail(message: string): never {
+  throw new ProtocolError("BAD_REQUEST", `Protocol error: ${message}`);
+}
+
+/** Writes replies. For types that RESP2 does not have, it writes what Redis writes to RESP2 clients. */
+export class RespWriter {
+  /** `HELLO 3` changes it to 3. */
+  protocolVersion: 2 | 3 = 2;
+  /** Errors written so far. */
+  errors = 0;
+  /** The last of them, or at least its code. */
+  lastError = "";
+  readonly #out: ByteWriter;
+
+  constructor(out: ByteWriter) {
+    this.#out = out;
+  }
+
+  /** Bytes written so far. */
+  get length(): number {
+    return this.#out.length;
+  }
+
+  /** Forgets what was written behind the first `length` bytes. */
+  truncate(length: number): void {
+    this.#out.truncate(length);
+  }
+
+  /** A reply that another writer of the same version has written. */
+  raw(reply: Uint8Array): void {
+    if (reply[0] === MINUS) {
+      this.errors++;
+      this.lastError = String.fromCharCode(...reply.subarray(1, 40));
+    }
+    this.#out.append(reply);
+  }
+
+  /** A part of a reply that another writer of the same version has written. */
+  append(part: Uint8Array): void {
+    this.#out.append(part);
+  }
+
+  /** `+OK`. Line breaks become spaces. */
+  simple(text: string): void {
+    this.#line("+", text);
+  }
+
+  /** `-ERR ...`. `text` begins with the error's code. Line breaks become spaces. */
+  error(text: string): void {
+    this.errors++;
+    this.lastError = text;
+    this.#line("-", text);
+  }
+
+  integer(value: number | bigint): void {
+    this.#number(":", value);
+  }
+
+  /** A byte string. `bytes` is copied. */
+  bulk(bytes: Uint8Array, start = 0, end = bytes.length): void {
+    this.#number("$", end - start);
+    this.#out.appendRange(bytes, start, end);
+    this.#out.u16(CRLF);
+  }
+
+  /** A byte string from text. */
+  text(text: string): void {
+    this.bulk(utf8(text));
+  }
+
+  /** A missing value. */
+  nullBulk(): void {
+    this.#out.ascii(this.protocolVersion === 3 ? "_\r\n" : "$-1\r\n");
+  }
+
+  /** A missing list. */
+  nullArray(): void {
+    this.#out.ascii(this.protocolVersion === 3 ? "_\r\n" : "*-1\r\n");
+  }
+
+  /** `count` items follow. */
+  arrayHeader(count: number): void {
+    this.#number("*", count);
+  }
+
+  /** `count` pairs follow. In RESP2 an array with twice as many items. */
+  mapHeader(count: number): void {
+    if (this.protocolVersion === 3) this.#number("%", count);
+    else this.#number("*", count * 2);
+  }
+
+  /** A set of `count` items follows. In RESP2 an array. */
+  setHeader(count: number): void {
+    this.#number(this.protocolVersion === 3 ? "~" : "*", count);
+  }
+
+  /** In RESP2 the integers 1 and 0. */
+  boolean(value: boolean): void {
+    if (this.protocolVersion === 3) this.#out.ascii(value ? "#t\r\n" : "#f\r\n");
+    else this.integer(value ? 1 : 0);
+  }
+
+  /** A message that is no reply. In RESP2 an array. */
+  pushHeader(items: number): void {
+    this.#number(this.protocolVersion === 3 ? ">" : "*", items);
+  }
+
+  /** In RESP2 a bulk string. */
+  double(value: number, text = formatDouble(value)): void {
+    if (this.protocolVersion === 3) this.#out.ascii(`,${text}\r\n`);
+    else this.text(text);
+  }
+
+  /** Text for people, for example of INFO. In RESP2 a bulk string. `format`: three letters. */
+  verbatim(text: string | Uint8Array, format = "txt"): void {
+    const encoded = typeof text === "string" ? utf8(text) : text;
+    if (this.protocolVersion === 2) {
+      this.bulk(encoded);
+      return;
+    }
+    this.#number("=", encoded.length + 4);
+    this.#out.ascii(`${format.slice(0, 3).padEnd(3)}:`);
+    this.#out.append(encoded);
+    this.#out.u16(CRLF);
+  }
+
+  #line(sign: string, text: string): void {
+    this.#out.ascii(sign);
+    if (isPlain(text)) this.#out.ascii(text);
+    else this.#out.append(utf8(text.replace(/[\r\n]/g, " ")));
+    this.#out.u16(CRLF);
+  }
+
+  #number(sign: string, value: number | bigint): void {
+    this.#out.ascii(sign);
+    this.#out.ascii(String(value));
+    this.#out.u16(CRLF);
+  }
+}
+
+const CRLF = 0x0d0a;
+
+/** Whether a line is ASCII without line breaks. Most are, and need no encoder. */
+function isPlain(text: string): boolean {
+  for (let i = 0; i < text.length; i++) {
+    const code = text.charCodeAt(i);
+    if (code > 0x7f || code === CR || code === LF) return false;
+  }
+  return true;
+}
