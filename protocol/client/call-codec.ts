@@ -6,7 +6,7 @@
 import { fromUtf8, utf8 } from "../../src/lib/bytes.ts";
 import { type ByteWriter, CborReader } from "../cbor.ts";
 import { isNodeId, type NodeId, type ShardId, shardId } from "../ids.ts";
-import type { Call } from "../messages.ts";
+import type { Call } from "./data-messages.ts";
 
 /** The name of a command, then its arguments. */
 type Arguments = readonly Uint8Array[];

@@ -4,8 +4,8 @@
  */
 
 import { ByteWriter } from "../cbor.ts";
-import type { Call, Query } from "../messages.ts";
 import { decodePipeline, encodePipeline, type Pipeline } from "./call-codec.ts";
+import type { Call, Query } from "./data-messages.ts";
 
 export interface LocalPipeline extends Pipeline {
   /** About the encoded size. */

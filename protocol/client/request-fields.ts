@@ -24,7 +24,7 @@ import {
   type QuorumLevel,
   type QuorumWrite,
   type SessionStamp,
-} from "../messages.ts";
+} from "./data-messages.ts";
 import { encodedCommandsOf } from "./local-pipeline.ts";
 
 const CONSISTENCIES = ["linearizable", "stale", "lease"] as const satisfies readonly Consistency[];
