@@ -5,6 +5,7 @@
  * - delay: the longest wait of one client while another reads a million elements.
  * - queue: the rate and the disk space of a list through which ten million jobs pass.
  * - memory: the peak resident memory of a node that is sized for 512 MiB and serves 2 GiB.
+ * - uncached: HSET and ZADD on collections ten times as large as such a node's cache, and its restart after `kill -9`.
  *
  * Each part starts its own node on a free loopback port. The exit code is 1 if a measurement failed, and 2 for invalid arguments. Linux
  * only.
@@ -16,12 +17,15 @@ import { measureCosts } from "./collections/cost.ts";
 import { measureDelays } from "./collections/delay.ts";
 import { measureMemory } from "./collections/memory.ts";
 import { measureQueue } from "./collections/queue.ts";
+import { measureUncached } from "./collections/uncached.ts";
+import { checkoutOf } from "./compare/baseline.ts";
 
 const PARTS: Readonly<Record<string, Part>> = {
   cost: measureCosts,
   delay: measureDelays,
   queue: measureQueue,
   memory: measureMemory,
+  uncached: measureUncached,
 };
 const NAMES = Object.keys(PARTS);
 
@@ -33,18 +37,27 @@ async function main(args: readonly string[]): Promise<number> {
     .exitOverride()
     .allowExcessArguments(false)
     .option("--parts <list>", `some of ${NAMES.join()}`, partsOf, NAMES)
-    .option("--percent <n>", "use this share of the elements, jobs and bytes", percentOf, 100);
+    .option("--percent <n>", "use this share of the elements, jobs and bytes", percentOf, 100)
+    .option(
+      "--baseline <directory>",
+      "in the part uncached, take turns with another checkout of Flotilla",
+      checkoutOf,
+    );
   try {
     command.parse([...args], { from: "user" });
   } catch (error) {
     if (error instanceof CommanderError) return error.exitCode === 0 ? 0 : 2;
     throw error;
   }
-  const { parts, percent } = command.opts<{ parts: readonly string[]; percent: number }>();
+  const { parts, percent, baseline } = command.opts<{
+    parts: readonly string[];
+    percent: number;
+    baseline?: string;
+  }>();
   for (const name of parts) {
     const progress = createProgress(process.stderr);
     try {
-      const report = await PARTS[name]!(percent / 100, (text) => progress.show(`${name}: ${text}`));
+      const report = await PARTS[name]!(percent / 100, (text) => progress.show(`${name}: ${text}`), baseline);
       progress.finish();
       console.log(`${report}\n`);
     } catch (error) {

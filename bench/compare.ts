@@ -3,33 +3,39 @@
  *
  * - redis: one node in the text protocol. Needs redis-server and redis-benchmark.
  *
+ * - redis-replicas: three nodes beside a Redis primary with two replicas, whose clients wait with WAITAOF. Needs redis-server 7.2.
+ *
  * - etcd: three nodes, under load and after `kill -9` of the leader. Needs etcd.
  *
  * - etcd-http: the same clusters through the HTTP API, beside etcd's HTTP gateway. Needs etcd.
  *
  * - engines: the embedded engine beside LevelDB and LMDB, which `bun install` brings, and RocksDB if there is db_bench.
  *
- * With `--baseline`, it measures this checkout beside another one and redis-server instead.
+ * With `--baseline`, another checkout takes turns with both sides under the loads of the first three peers, and in a few more rows.
  *
  * It starts the servers on free loopback ports and stops them. Both sides are warmed up, and take turns. Rates depend on
  * what else the machine does; processor time per operation holds on a busy machine, too.
  *
  * The exit code is 1 if a measurement failed, and 2 for invalid arguments. Linux only.
  */
-import { existsSync } from "node:fs";
-import { resolve } from "node:path";
 import { Command, CommanderError, InvalidArgumentError } from "commander";
 import { createProgress } from "../src/bench/progress.ts";
-import { besideBaseline } from "./compare/baseline.ts";
+import { besideBaseline, checkoutOf } from "./compare/baseline.ts";
 import { compareFailovers } from "./compare/failover.ts";
 import { besideEtcdGateway } from "./compare/http.ts";
 import { measureLogGrowth } from "./compare/log-growth.ts";
 import { type Comparison, failoverTable, resultOf, textTable } from "./compare/report.ts";
-import { besideEngines, besideEtcd, besideRedis, type Effort } from "./compare/subjects.ts";
+import {
+  besideEngines,
+  besideEtcd,
+  besideRedis,
+  besideReplicatedRedis,
+  type Effort,
+} from "./compare/subjects.ts";
 import type { EngineName } from "./engine/benchmarks.ts";
 import { rocksdbIsThere } from "./engine/rocksdb.ts";
 
-const PEERS = ["redis", "etcd", "etcd-http", "engines"] as const;
+const PEERS = ["redis", "redis-replicas", "etcd", "etcd-http", "engines"] as const;
 type Peer = (typeof PEERS)[number];
 
 interface Options {
@@ -56,7 +62,7 @@ async function main(args: readonly string[]): Promise<number> {
     .option("--peers <list>", `some of ${PEERS.join(",")}`, peersOf, PEERS)
     .option(
       "--baseline <directory>",
-      "compare with another checkout of Flotilla instead of the peers",
+      "also compare with another checkout of Flotilla; leaves out etcd-http, engines and kills",
       checkoutOf,
     )
     .option("--rows <regex>", "measure only the rows whose names match, such as 'put|kill'", patternOf)
@@ -99,12 +105,13 @@ async function main(args: readonly string[]): Promise<number> {
     shards,
     warmUpSeconds: warmup,
     rows,
+    baseline,
     tell: (text) => progress.show(text),
   };
   try {
     const comparisons: Comparison[] = [];
+    for (const peer of peers) comparisons.push(...(await compareWith(peer, effort)));
     if (baseline !== undefined) comparisons.push(...(await besideBaseline(baseline, effort)));
-    else for (const peer of peers) comparisons.push(...(await compareWith(peer, effort)));
     const hasEtcd = baseline === undefined && peers.includes("etcd") && Bun.which("etcd") !== null;
     const failovers = hasEtcd ? await compareFailovers(kills, effort) : [];
     progress.finish();
@@ -126,18 +133,24 @@ async function main(args: readonly string[]): Promise<number> {
 }
 
 async function compareWith(peer: Peer, effort: Effort): Promise<Comparison[]> {
+  if (effort.baseline !== undefined && (peer === "engines" || peer === "etcd-http")) return [];
   if (peer === "engines") {
     const others: EngineName[] = ["classic-level", "lmdb"];
     return await besideEngines(effort, rocksdbIsThere() ? [...others, "rocksdb"] : others);
   }
-  const programs = peer === "redis" ? ["redis-server", "redis-benchmark"] : ["etcd"];
+  const programs = peer.startsWith("redis") ? ["redis-server", "redis-benchmark"] : ["etcd"];
   const missing = programs.filter((program) => Bun.which(program) === null);
   if (missing.length > 0) {
     console.error(`bench:compare: without ${peer}, because ${missing.join(" and ")} is not on the PATH`);
-    return [];
+    // The baseline needs no etcd.
+    if (peer !== "etcd" || effort.baseline === undefined) return [];
   }
   if (peer === "etcd-http") return await besideEtcdGateway(effort);
-  return await (peer === "redis" ? besideRedis(effort) : besideEtcd(effort));
+  if (peer === "redis") return await besideRedis(effort);
+  const comparisons: Comparison[] = [];
+  for (const shards of effort.shards)
+    comparisons.push(...(await (peer === "etcd" ? besideEtcd : besideReplicatedRedis)(shards, effort)));
+  return comparisons;
 }
 
 /** Returns the number of rows printed. */
@@ -159,12 +172,6 @@ function patternOf(text: string): RegExp {
   } catch (error) {
     throw new InvalidArgumentError((error as Error).message);
   }
-}
-
-function checkoutOf(text: string): string {
-  if (["src/bin/node.ts", "node_modules"].every((path) => existsSync(resolve(text, path))))
-    return resolve(text);
-  throw new InvalidArgumentError("Expected a checkout of Flotilla in which `bun install` has run.");
 }
 
 function peersOf(text: string): readonly Peer[] {

@@ -4,19 +4,22 @@ import { join } from "node:path";
 import { RedisClient } from "bun";
 import { plainTable } from "../../src/cli/table.ts";
 import type { NodeProcess } from "../../test/support/node-process.ts";
-import { startFlotilla } from "../compare/servers.ts";
+import type { Words } from "../compare/redis-load.ts";
+import { type Servers, startFlotilla } from "../compare/servers.ts";
 
-/** Returns its report. `share` multiplies the amount of data. */
-export type Part = (share: number, tell: (progress: string) => void) => Promise<string>;
-export type Words = readonly [name: string, ...args: string[]];
+/** Returns its report. `share` multiplies the amount of data. `baseline` is another checkout. */
+export type Part = (share: number, tell: (progress: string) => void, baseline?: string) => Promise<string>;
+export type { Words };
 
 export const MIB = 1024 * 1024;
 export const TYPES = ["list", "hash", "set", "zset", "stream"] as const;
 export type CollectionType = (typeof TYPES)[number];
 
 const FILL_BATCH = 1000;
+export const SMALL_MACHINE_MIB = 512;
 
 export interface BenchNode extends AsyncDisposable {
+  readonly servers: Servers;
   readonly process: NodeProcess;
   /** Sends the commands in one pipeline. Rejects if one fails. */
   send(...commands: readonly Words[]): Promise<unknown[]>;
@@ -25,11 +28,12 @@ export interface BenchNode extends AsyncDisposable {
   diskBytes(): number;
 }
 
-export async function startNode(wrapper: readonly string[] = []): Promise<BenchNode> {
-  const servers = await startFlotilla(1, { wrapper });
+export async function startNode(wrapper: readonly string[] = [], checkout?: string): Promise<BenchNode> {
+  const servers = await startFlotilla(1, { wrapper, checkout });
   const node = servers.processes[0]!;
   const client = new RedisClient(`redis://${node.address}`, { autoReconnect: false });
   return {
+    servers,
     process: node,
     send: (...commands) => Promise.all(commands.map(([name, ...args]) => client.send(name, args))),
     mainThreadMicros: () => Number.parseInt(readFileSync(`/proc/${node.pid}/schedstat`, "utf8"), 10) / 1000,
@@ -42,6 +46,16 @@ export async function startNode(wrapper: readonly string[] = []): Promise<BenchN
       await servers[Symbol.asyncDispose]();
     },
   };
+}
+
+/** The node and its JavaScript heap size themselves as they do in a control group of `SMALL_MACHINE_MIB`. */
+export async function startSmallNode(checkout?: string): Promise<BenchNode> {
+  const preload = `BUN_OPTIONS=--preload=${join(import.meta.dir, "small-machine.ts")}`;
+  const node = await startNode(["env", `BUN_JSC_forceRAMSize=${SMALL_MACHINE_MIB * MIB}`, preload], checkout);
+  const output = node.process.lines.join("\n");
+  if (output.includes(`memoryMiB=${SMALL_MACHINE_MIB} `)) return node;
+  await node[Symbol.asyncDispose]();
+  throw new Error(`the node did not size itself for ${SMALL_MACHINE_MIB} MiB:\n${output}`);
 }
 
 export const memberAt = (index: number): string => `member:${index}`;

@@ -3,7 +3,6 @@
  * kernel does not enforce that limit, because a control group needs privileges, so the peak shows whether the node would fit.
  */
 import { readFileSync } from "node:fs";
-import { join } from "node:path";
 import { seededRandom } from "../../src/lib/prng.ts";
 import {
   type CollectionType,
@@ -13,14 +12,14 @@ import {
   memberAt,
   type Part,
   readAll,
-  startNode,
+  SMALL_MACHINE_MIB,
+  startSmallNode,
   TYPES,
   tableOf,
   type Words,
 } from "./bench-node.ts";
 import { payloadsOf } from "./payloads.ts";
 
-const LIMIT_MIB = 512;
 const COLLECTIONS = 512;
 const ELEMENTS = 1024;
 const ELEMENT_BYTES = 4096;
@@ -43,13 +42,7 @@ const LOOKUPS: Record<CollectionType, (key: string, index: number, element: stri
 };
 
 export const measureMemory: Part = async (share, tell) => {
-  await using node = await startNode([
-    "env",
-    `BUN_JSC_forceRAMSize=${LIMIT_MIB * MIB}`,
-    `BUN_OPTIONS=--preload=${join(import.meta.dir, "small-machine.ts")}`,
-  ]);
-  if (!node.process.lines.some((line) => line.includes(`memoryMiB=${LIMIT_MIB} `)))
-    throw new Error(`the node did not size itself for ${LIMIT_MIB} MiB:\n${node.process.lines.join("\n")}`);
+  await using node = await startSmallNode();
   const count = Math.round(COLLECTIONS * share);
   const payloadAt = payloadsOf(ELEMENT_BYTES);
   const typeOf = (n: number): CollectionType => TYPES[n % TYPES.length]!;
@@ -105,6 +98,6 @@ export const measureMemory: Part = async (share, tell) => {
   return [
     tableOf(["phase", "seconds", "elements a second", "peak resident so far, MiB"], rows),
     `${formatNumber(count)} collections of all types with elements of ${ELEMENT_BYTES} bytes: ${formatNumber((count * ELEMENTS * ELEMENT_BYTES) / MIB)} MiB, ${formatNumber(node.diskBytes() / MIB)} MiB on disk.`,
-    `The node is sized for ${LIMIT_MIB} MiB. The kernel does not enforce that limit. Writes repeated after TRYAGAIN: ${refusals}.`,
+    `The node is sized for ${SMALL_MACHINE_MIB} MiB. The kernel does not enforce that limit. Writes repeated after TRYAGAIN: ${refusals}.`,
   ].join("\n");
 };

@@ -3,6 +3,7 @@ import { rmSync } from "node:fs";
 import { mkdtemp } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { RedisClient } from "bun";
 import { type Client, connect } from "../../src/client/client.ts";
 import { eventually } from "../../test/support/eventually.ts";
 import { freePorts } from "../../test/support/free-port.ts";
@@ -101,16 +102,40 @@ export async function mainLeader(client: Client, nodes: readonly NodeProcess[]):
   return nodes.toSorted((a, b) => led(b) - led(a))[0]!;
 }
 
-/** A redis-server that syncs every write. */
-export async function startRedis(): Promise<Servers> {
-  const [port] = freePorts(1) as [number];
-  return await startPrograms([port], (directory) => [
-    [
+/** A redis-server at the first port, and its replicas. All of them sync every write. */
+export async function startRedis(replicas = 0): Promise<Servers> {
+  const ports = freePorts(1 + replicas);
+  const servers = await startPrograms(ports, (directory) =>
+    ports.map((port, i) => [
       "redis-server",
-      ...["--port", String(port), "--bind", "127.0.0.1", "--dir", directory],
+      ...[
+        "--port",
+        String(port),
+        "--bind",
+        "127.0.0.1",
+        "--dir",
+        directory,
+        "--repl-diskless-sync-delay",
+        "0",
+      ],
+      ...["--dbfilename", `${i}.rdb`, "--appenddirname", `aof-${i}`],
       ...["--save", "", "--appendonly", "yes", "--appendfsync", "always"],
-    ],
-  ]);
+      ...(i === 0 ? [] : ["--replicaof", "127.0.0.1", String(ports[0])]),
+    ]),
+  );
+  if (replicas === 0) return servers;
+  const client = new RedisClient(`redis://127.0.0.1:${ports[0]}`, { autoReconnect: false });
+  try {
+    await client.set("ready", "1");
+    const [, synced] = await client.send("WAITAOF", ["1", String(replicas), String(START_MS_MAX)]);
+    if (synced !== replicas) throw new Error(`only ${synced} of ${replicas} replicas of Redis have started`);
+    return servers;
+  } catch (error) {
+    await servers[Symbol.asyncDispose]();
+    throw error;
+  } finally {
+    client.close();
+  }
 }
 
 export async function startEtcd(count: number): Promise<Servers> {
