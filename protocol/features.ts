@@ -10,6 +10,7 @@
 
 import { version } from "../package.json";
 import { FatalError } from "../src/lib/fatal-error.ts";
+import { type RecordOf, record, text, whole } from "./schema.ts";
 
 /** The levels in ascending order: the first version that supports each, and the features that it allows. */
 export const LEVELS = [
@@ -83,16 +84,14 @@ export interface Features {
 }
 
 /** What runs on a node. It supports its feature level and all earlier ones. */
-export interface Program {
-  readonly version: string;
-  readonly featureLevel: number;
-}
+export interface Program extends RecordOf<typeof program> {}
+const program = { version: text, featureLevel: whole(1, 65_535) };
+export const programSchema = record<Program>(program);
 
 /** A feature level, and the first version that supports it. */
-export interface FeatureLevel {
-  readonly level: number;
-  readonly since: string;
-}
+export interface FeatureLevel extends RecordOf<typeof featureLevelFields> {}
+const featureLevelFields = { level: whole(1, 65_535), since: text };
+export const featureLevelSchema = record<FeatureLevel>(featureLevelFields);
 
 export const FIRST_LEVEL: FeatureLevel = featureLevel(1);
 

@@ -1,35 +1,10 @@
 /** Requests and responses. `request-codec.ts` and `response-codec.ts` turn them into frames and back. */
 
-import type {
-  Authenticate,
-  ChangeFunctions,
-  ChangeMember,
-  ChangeReplica,
-  ChangeRequirement,
-  ChangeUser,
-  CreateToken,
-  GroupLogRequest,
-  Join,
-  JoinedCluster,
-  Keyspace,
-  KeyspaceRequest,
-  ListUsers,
-  ReadFunctions,
-  Rebalance,
-  Recover,
-  RedisClients,
-  RepairRequest,
-  SplitGroup,
-  Topology,
-  TopologyRequest,
-  TransferLeader,
-} from "./client/admin-messages.ts";
-import type { BackupRequest } from "./client/backup-messages.ts";
+import type { AdminRequest } from "./client/admin-requests.ts";
 import type {
   Batch,
   Call,
   Clear,
-  CloseSnapshot,
   CompareAndSet,
   Delete,
   Exists,
@@ -48,7 +23,8 @@ import type {
   Ttl,
 } from "./client/data-messages.ts";
 import type { ChangePage, Changes, WatchStart } from "./client/feed-messages.ts";
-import type { ChangeRestore, RestoreData } from "./client/restore-messages.ts";
+import type { Keyspace } from "./client/keyspaces.ts";
+import type { RestoreData } from "./client/restore-messages.ts";
 import type {
   ClusterStatus,
   GroupLogStatus,
@@ -56,14 +32,73 @@ import type {
   NodeStatus,
   PlacementStatus,
 } from "./client/status-messages.ts";
+import type { JoinedCluster, Topology } from "./client/topology.ts";
 import type { TransactionRequest } from "./client/transaction-messages.ts";
 import type { ErrorResponse } from "./errors.ts";
 import type { NodeId } from "./ids.ts";
 
-export * from "./client/admin-messages.ts";
+export type {
+  Authenticate,
+  ChangeRequirement,
+  ChangeUser,
+  CreateToken,
+  ListUsers,
+} from "./client/access-requests.ts";
+export type { AdminRequest } from "./client/admin-requests.ts";
 export * from "./client/data-messages.ts";
+export type { ChangeFunctions, ReadFunctions } from "./client/function-requests.ts";
+export type {
+  ChangeKeyspace,
+  CreateKeyspace,
+  DropKeyspace,
+  KeyspaceRequest,
+  ListKeyspaces,
+  RepairRequest,
+} from "./client/keyspace-requests.ts";
+export type { Keyspace, KeyspaceMode, QuorumSettings } from "./client/keyspaces.ts";
+export type {
+  ChangeMember,
+  ChangeReplica,
+  Join,
+  Rebalance,
+  Recover,
+  SplitGroup,
+  TransferLeader,
+} from "./client/member-requests.ts";
+export type {
+  ClientsSubject,
+  CloseSnapshot,
+  GroupLogRequest,
+  RedisClients,
+  TopologyRequest,
+} from "./client/node-requests.ts";
+export { ASK_TOPOLOGY } from "./client/node-requests.ts";
 export type { ChangeRestore, RestoreCatalog, RestoreData } from "./client/restore-messages.ts";
-export * from "./client/status-messages.ts";
+export type {
+  AccessRisk,
+  AccessStatus,
+  ClockStatus,
+  ClusterStatus,
+  EngineStatus,
+  GroupLogStatus,
+  KeyExplanation,
+  LatencyStatus,
+  LeaderlessStatus,
+  MoveOutlook,
+  MoveStatus,
+  NodeStatus,
+  PeerStatus,
+  PlacementStatus,
+  QueueStatus,
+  Readiness,
+  Redundancy,
+  RequestStatus,
+  ShardStatus,
+  SplittingStatus,
+  StorageStatus,
+  TlsStatus,
+} from "./client/status-messages.ts";
+export type { JoinedCluster, NodeStanding, ShardPlace, Topology, TopologyNode } from "./client/topology.ts";
 export type { ErrorResponse, LeaderHint } from "./errors.ts";
 
 /** Requests that go through a shard's log. */
@@ -91,33 +126,6 @@ export type ReadRequest =
   | OpenSnapshot
   | Query
   | WatchStart;
-
-/** `status`: of the receiving `node`, or of the whole `cluster`. */
-export type AdminRequest =
-  | { readonly kind: "ping" }
-  | TopologyRequest
-  | CloseSnapshot
-  | { readonly kind: "status"; readonly scope: "node" | "cluster" }
-  | ChangeMember
-  | ChangeReplica
-  | Join
-  | Rebalance
-  | TransferLeader
-  | GroupLogRequest
-  | Recover
-  | KeyspaceRequest
-  | RedisClients
-  | RepairRequest
-  | Authenticate
-  | ChangeUser
-  | ListUsers
-  | CreateToken
-  | ChangeRequirement
-  | ChangeFunctions
-  | ReadFunctions
-  | ChangeRestore
-  | BackupRequest
-  | SplitGroup;
 
 export type ClientRequest = WriteRequest | ReadRequest | Changes | AdminRequest;
 

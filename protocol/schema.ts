@@ -1,13 +1,28 @@
 /**
  * Schemas check received plain data field by field, and return it with its type. The error names the path of the wrong field. The
  * result omits fields that the schema does not know, so that a newer node may send more.
+ *
+ * A message that is a CBOR map lists its fields once, and its type follows from them:
+ *
+ *     export interface Disk extends RecordOf<typeof disk> {}
+ *     const disk = { freeBytes: number, model: optional(text) };
+ *     export const diskSchema = record<Disk>(disk);
  */
 
 import { ProtocolError } from "./errors.ts";
-import { isNodeId, type NodeId } from "./ids.ts";
+import { isNodeId, type KeyspaceId, keyspaceId, type NodeId } from "./ids.ts";
+import { KEYSPACE_ID_MAX } from "./limits.ts";
 
 /** Returns `value` as a T. Throws `ProtocolError` (BAD_REQUEST) that names `path`. */
 export type Schema<T> = (value: unknown, path: string) => T;
+
+type Fields = Readonly<Record<string, Schema<unknown>>>;
+type Optional = { readonly isOptional: true };
+
+/** The type of an object with these fields. */
+export type RecordOf<F extends Fields> = {
+  readonly [Name in keyof F as F[Name] extends Optional ? never : Name]: ReturnType<F[Name]>;
+} & { readonly [Name in keyof F as F[Name] extends Optional ? Name : never]?: ReturnType<F[Name]> };
 
 export const text: Schema<string> = (value, path) =>
   typeof value === "string" ? value : refuse(value, path, "text");
@@ -24,6 +39,9 @@ export const boolean: Schema<boolean> = (value, path) =>
 
 export const node: Schema<NodeId> = (value, path) =>
   typeof value === "string" && isNodeId(value) ? value : refuse(value, path, "a node id");
+
+export const keyspaceIdSchema: Schema<KeyspaceId> = (value, path) =>
+  keyspaceId(whole(1, KEYSPACE_ID_MAX)(value, path));
 
 /** A whole number from `min` to `max`. */
 export function whole(min: number, max: number): Schema<number> {
@@ -52,8 +70,9 @@ export function list<T>(schema: Schema<T>): Schema<readonly T[]> {
 }
 
 /** A field that may be missing: nodes of earlier versions do not send it. */
-export function optional<T>(schema: Schema<T>): Schema<T> {
-  return (value, path) => (value === undefined ? (undefined as T) : schema(value, path));
+export function optional<T>(schema: Schema<T>): Schema<T> & Optional {
+  const check: Schema<T> = (value, path) => (value === undefined ? (undefined as T) : schema(value, path));
+  return Object.assign(check, { isOptional: true } as const);
 }
 
 /** An object with any number of fields. `name` checks their names, `schema` their values. */
@@ -70,7 +89,9 @@ export function dictionary<T>(name: Schema<string>, schema: Schema<T>): Schema<R
   };
 }
 
-/** An object with these fields. */
+/** An object with these fields. Its type is `T` if that is given, and otherwise follows from the fields. */
+export function record<F extends Fields>(fields: F): Schema<RecordOf<F>>;
+export function record<T>(fields: { readonly [Name in keyof T]-?: Schema<T[Name]> }): Schema<T>;
 export function record<T>(fields: { readonly [Name in keyof T]-?: Schema<T[Name]> }): Schema<T> {
   const names = Object.keys(fields) as (keyof T & string)[];
   return (value, path) => {

@@ -1,133 +1,88 @@
-/** The requests of `flotilla backup`, as rows of the table of request kinds. */
+/** The requests of `flotilla backup`. */
 
-import type { ByteWriter, CborReader } from "../cbor.ts";
-import type { BackupRequest } from "./backup-messages.ts";
-import {
-  decodeKey,
-  decodeKeyspaceId,
-  decodeNode,
-  decodeShard,
-  encodeKey,
-  expectItems,
-} from "./request-fields.ts";
-import type { RequestKind } from "./request-kind.ts";
+import { BOOL, KEY, KEYSPACE, NODE, orNil, SHARD, UINT } from "./body-items.ts";
+import { adminRequest, arrayBody, type RequestOf } from "./declare-request.ts";
 
-const BACKUP = {
-  access: "admin",
-  retry: "always",
+export const BACKUP_LEASE_MS = 60_000;
+
+/**
+ * Makes the leader of the group that begins at `shard` take a snapshot. The response is a CBOR map with the group's state and the `node`
+ * that keeps the snapshot. The node releases it when it has not been read for `BACKUP_LEASE_MS`.
+ */
+export interface OpenBackup extends RequestOf<typeof openBackup> {}
+const openBackup = adminRequest({
+  type: 80,
   feature: "backups",
   needsShards: true,
-  byteFields: {},
-} as const;
+  target: "backup",
+  body: arrayBody("openBackup", {
+    shard: SHARD,
+    /** A random number that names the snapshot. The same request, sent again, opens no second one. */
+    stream: UINT,
+    forwarded: BOOL,
+  }),
+  describe: ({ shard }) => `snapshot of the group of shard ${shard}`,
+});
 
-export const BACKUP_REQUESTS = {
-  openBackup: {
-    type: 80,
-    ...BACKUP,
-    target: "backup",
-    encode(writer, { shard, stream, forwarded }) {
-      writer.arrayHeader(3);
-      writer.uint(shard);
-      writer.uint(stream);
-      writer.bool(forwarded);
-    },
-    decode(reader) {
-      expectItems(reader, 3);
-      return {
-        kind: "openBackup",
-        shard: decodeShard(reader),
-        stream: reader.uint(),
-        forwarded: reader.bool(),
-      };
-    },
-    describe: ({ shard }) => `snapshot of the group of shard ${shard}`,
-  },
-  readBackup: {
-    type: 81,
-    ...BACKUP,
-    target: "backup",
-    encode(writer, { node, stream, part }) {
-      writer.arrayHeader(3);
-      writer.text(node);
-      writer.uint(stream);
-      encodeNumberOrNil(writer, part);
-    },
-    decode(reader) {
-      expectItems(reader, 3);
-      return {
-        kind: "readBackup",
-        node: decodeNode(reader),
-        stream: reader.uint(),
-        part: decodeNumberOrNil(reader),
-      };
-    },
-    describe: ({ node }) => `read of a snapshot on ${node}`,
-  },
-  readRecords: {
-    type: 82,
-    ...BACKUP,
-    target: "backup",
-    byteFields: { after: true },
-    encode(writer, { shard, id, after, forwarded }) {
-      writer.arrayHeader(4);
-      writer.uint(shard);
-      writer.uint(id);
-      if (after === undefined) writer.nil();
-      else encodeKey(writer, after);
-      writer.bool(forwarded);
-    },
-    decode(reader) {
-      expectItems(reader, 4);
-      return {
-        kind: "readRecords",
-        shard: decodeShard(reader),
-        id: decodeKeyspaceId(reader),
-        after: reader.takeNil() ? undefined : decodeKey(reader),
-        forwarded: reader.bool(),
-      };
-    },
-    describe: ({ shard }) => `read of the leaderless records of shard ${shard}`,
-  },
-  readCatalog: {
-    type: 83,
-    ...BACKUP,
-    target: "administration",
-    encode(writer, { known, forwarded }) {
-      writer.arrayHeader(2);
-      encodeNumberOrNil(writer, known);
-      writer.bool(forwarded);
-    },
-    decode(reader) {
-      expectItems(reader, 2);
-      return { kind: "readCatalog", known: decodeNumberOrNil(reader), forwarded: reader.bool() };
-    },
-    describe: () => "read of the keyspaces, users and functions",
-  },
-  recordBackup: {
-    type: 84,
-    ...BACKUP,
-    changesCluster: () => true,
-    target: "administration",
-    encode(writer, { timeMs, forwarded }) {
-      writer.arrayHeader(2);
-      writer.uint(timeMs);
-      writer.bool(forwarded);
-    },
-    decode(reader) {
-      expectItems(reader, 2);
-      return { kind: "recordBackup", timeMs: reader.uint(), forwarded: reader.bool() };
-    },
-    describe: () => "record of the backup's time",
-  },
-} as const satisfies {
-  readonly [Kind in BackupRequest["kind"]]: RequestKind<Extract<BackupRequest, { readonly kind: Kind }>>;
-};
+/** Reads a part of a snapshot (`backup-rows.ts`). After the last part, the response has no value. Any node passes it on to `node`. */
+export interface ReadBackup extends RequestOf<typeof readBackup> {}
+const readBackup = adminRequest({
+  type: 81,
+  feature: "backups",
+  needsShards: true,
+  target: "backup",
+  body: arrayBody("readBackup", {
+    node: NODE,
+    stream: UINT,
+    /** The next part, counted from 0, or the last one again. `undefined` releases the snapshot. */
+    part: orNil(UINT),
+  }),
+  describe: ({ node }) => `read of a snapshot on ${node}`,
+});
 
-function encodeNumberOrNil(writer: ByteWriter, number: number | undefined): void {
-  if (number === undefined) writer.nil();
-  else writer.uint(number);
-}
+/** Reads the next live records of a leaderless keyspace from a majority. The values of the entries are encoded records. */
+export interface ReadRecords extends RequestOf<typeof readRecords> {}
+const readRecords = adminRequest({
+  type: 82,
+  feature: "backups",
+  needsShards: true,
+  target: "backup",
+  body: arrayBody("readRecords", {
+    shard: SHARD,
+    /** The keyspace. */
+    id: KEYSPACE,
+    /** The last key of the previous page; `undefined`: this is the first page. */
+    after: orNil(KEY),
+    forwarded: BOOL,
+  }),
+  describe: ({ shard }) => `read of the leaderless records of shard ${shard}`,
+});
 
-function decodeNumberOrNil(reader: CborReader): number | undefined {
-  return reader.takeNil() ? undefined : reader.uint();
-}
+/** Reads the keyspaces, users and functions, as a CBOR map with the `version` of the cluster metadata. */
+export interface ReadCatalog extends RequestOf<typeof readCatalog> {}
+const readCatalog = adminRequest({
+  type: 83,
+  feature: "backups",
+  needsShards: true,
+  target: "administration",
+  body: arrayBody("readCatalog", {
+    /** If the version is still this one, the response has no value. */
+    known: orNil(UINT),
+    forwarded: BOOL,
+  }),
+  describe: () => "read of the keyspaces, users and functions",
+});
+
+/** Notes in the cluster metadata that a complete backup covers this time. */
+export interface RecordBackup extends RequestOf<typeof recordBackup> {}
+const recordBackup = adminRequest({
+  type: 84,
+  feature: "backups",
+  needsShards: true,
+  changesCluster: () => true,
+  target: "administration",
+  body: arrayBody("recordBackup", { timeMs: UINT, forwarded: BOOL }),
+  describe: () => "record of the backup's time",
+});
+
+export const BACKUP_REQUESTS = { openBackup, readBackup, readRecords, readCatalog, recordBackup };

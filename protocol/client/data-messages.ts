@@ -220,12 +220,6 @@ export interface OpenSnapshot extends InKeyspace {
   readonly consistency: Consistency;
 }
 
-/** Closes a snapshot of the receiving node before its lease ends. */
-export interface CloseSnapshot {
-  readonly kind: "closeSnapshot";
-  readonly snapshot: number;
-}
-
 /**
  * When a key expires: in how many milliseconds, by the clock of the answering node (`left`), or at how many milliseconds after the
  * Unix epoch (`at`). The answer is an integer; -1: never, -2: there is no such key.

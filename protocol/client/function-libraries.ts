@@ -1,5 +1,5 @@
 /** The Lua libraries of Redis' FUNCTION commands, as the system group stores them and nodes send them. */
-import { list, oneOf, optional, record, type Schema, text } from "../schema.ts";
+import { list, oneOf, optional, type RecordOf, record, text } from "../schema.ts";
 
 /** Limits for one library and for all together. Bytes count the code, and the names and descriptions of functions. */
 export const LIBRARY_BYTES_MAX = 1024 * 1024;
@@ -11,58 +11,46 @@ export const FUNCTION_NAME_BYTES_MAX = 256;
 /** For this long after it has asked for the libraries, a node may use the response, unless the system group's leader revokes it. */
 export const FUNCTION_LEASE_MS = 500;
 
-/** In `code` and `description`, each character stands for one byte. */
-export interface FunctionLibrary {
-  readonly name: string;
-  readonly code: string;
-  readonly functions: readonly RegisteredFunction[];
-}
-
-export interface RegisteredFunction {
+export interface RegisteredFunction extends RecordOf<typeof registeredFunction> {}
+const registeredFunction = {
   /** Unique among all libraries, regardless of case. */
-  readonly name: string;
-  readonly description?: string | undefined;
-  readonly flags: readonly string[];
-}
+  name: text,
+  description: optional<string | undefined>(text),
+  flags: list(text),
+};
 
-export interface FunctionCatalog {
+/** In `code` and `description`, each character stands for one byte. */
+export interface FunctionLibrary extends RecordOf<typeof functionLibrary> {}
+const functionLibrary = {
+  name: text,
+  code: text,
+  functions: list(record<RegisteredFunction>(registeredFunction)),
+};
+export const librariesSchema = list(record<FunctionLibrary>(functionLibrary));
+
+export interface FunctionCatalog extends RecordOf<typeof functionCatalog> {}
+const functionCatalog = {
   /** The token of the last change; empty before the first one. */
-  readonly version: string;
-  readonly libraries: readonly FunctionLibrary[];
-}
+  version: text,
+  libraries: librariesSchema,
+};
+export const functionCatalogSchema = record<FunctionCatalog>(functionCatalog);
 
-export interface FunctionChange {
+export interface FunctionChange extends RecordOf<typeof functionChange> {}
+const functionChange = {
   /** Identifies the change, so that it is applied once however often it is sent. */
-  readonly token: string;
+  token: text,
   /**
    * What happens to existing libraries. `load` and `append` refuse a name that exists, with different errors. `ensure` accepts it if the
    * code is the same. `replace` deletes the libraries of the same names, and `flush` all. `delete` deletes `name`, which must exist;
    * `discard` deletes it if it exists.
    */
-  readonly action: "load" | "append" | "ensure" | "replace" | "flush" | "delete" | "discard";
-  readonly name?: string | undefined;
-  /** The libraries to add. */
-  readonly libraries: readonly FunctionLibrary[];
-}
-
-export const librariesSchema: Schema<readonly FunctionLibrary[]> = list(
-  record<FunctionLibrary>({
-    name: text,
-    code: text,
-    functions: list(
-      record<RegisteredFunction>({ name: text, description: optional(text), flags: list(text) }),
-    ),
-  }),
-);
-
-export const functionCatalogSchema = record<FunctionCatalog>({ version: text, libraries: librariesSchema });
-
-export const functionChangeSchema = record<FunctionChange>({
-  token: text,
   action: oneOf("load", "append", "ensure", "replace", "flush", "delete", "discard"),
-  name: optional(text),
+  name: optional<string | undefined>(text),
+  /** The libraries to add. */
   libraries: librariesSchema,
-});
+};
+export const functionChangeSchema = record<FunctionChange>(functionChange);
 
 /** The message for libraries that exceed a limit, or `undefined`. */
 export function validateLibrarySizes(libraries: readonly FunctionLibrary[]): string | undefined {

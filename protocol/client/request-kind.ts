@@ -2,18 +2,13 @@
 
 import type { ByteWriter, CborReader } from "../cbor.ts";
 import type { FeatureName } from "../features.ts";
-import type { ClientRequest, ReadRequest, SessionStamp, WriteRequest } from "../messages.ts";
-import type { Changes } from "./feed-messages.ts";
+import type { SessionStamp } from "./data-messages.ts";
 
-export interface RequestKind<Request extends ClientRequest = ClientRequest> {
+export interface RequestKind<Request> {
   /** Its frame type, and in a shard's log its first byte. A number is never given a second meaning. */
   readonly type: number;
   /** `write`: goes through a shard's log, so its outcome is unknown when no answer comes. */
-  readonly access: Request extends WriteRequest
-    ? "write"
-    : Request extends ReadRequest | Changes
-      ? "read"
-      : "admin";
+  readonly access: "write" | "read" | "admin";
   /**
    * What serves it: the shard of its `key`, of the keys of a `batch`, or the `shard` that it names; for a `scan`, one shard or all;
    * the change `feed`; the `node` that received it; or the cluster's `keyspaces`, `administration` or `backup` service.

@@ -1,6 +1,6 @@
 /**
  * Every kind of request, described once: its number on the wire, its body, and what routers, forwarders and clients have to know
- * about it. A new kind needs its message in `messages.ts`, a row in one of the tables here, and the code that executes it.
+ * about it. `docs/adding-a-feature.md` explains how to add a kind.
  */
 
 import type { FeatureName } from "../features.ts";
@@ -8,18 +8,26 @@ import type { ClientRequest, ReadRequest, WriteRequest } from "../messages.ts";
 import { quoteKey } from "../quote-key.ts";
 import { ADMIN_REQUESTS } from "./admin-requests.ts";
 import { FEED_REQUESTS } from "./feed-codec.ts";
+import type { Changes } from "./feed-messages.ts";
 import { READ_REQUESTS } from "./read-requests.ts";
 import type { RequestKind } from "./request-kind.ts";
 import { WRITE_REQUESTS } from "./write-requests.ts";
 
-const KINDS = { ...WRITE_REQUESTS, ...READ_REQUESTS, ...FEED_REQUESTS, ...ADMIN_REQUESTS };
+const KINDS = { ...WRITE_REQUESTS, ...READ_REQUESTS, ...FEED_REQUESTS, ...ADMIN_REQUESTS } satisfies {
+  readonly [Kind in Name]: { readonly access: AccessOf<Kind> };
+};
 
 type Name = ClientRequest["kind"];
+type AccessOf<Kind> = Kind extends WriteRequest["kind"]
+  ? "write"
+  : Kind extends (ReadRequest | Changes)["kind"]
+    ? "read"
+    : "admin";
 
-export const REQUEST_KINDS: { readonly [Kind in Name]: RequestKind } = KINDS;
+export const REQUEST_KINDS: { readonly [Kind in Name]: RequestKind<ClientRequest> } = KINDS;
 
 /** The requests whose kind has this target. */
-export type RequestTo<Target extends RequestKind["target"]> = {
+export type RequestTo<Target extends RequestKind<ClientRequest>["target"]> = {
   [Kind in Name]: (typeof KINDS)[Kind]["target"] extends Target
     ? Extract<ClientRequest, { readonly kind: Kind }>
     : never;
@@ -30,11 +38,11 @@ export const REQUEST_TYPES = Object.fromEntries(
   Object.entries(KINDS).map(([name, { type }]) => [name, type]),
 ) as { readonly [Kind in Name]: (typeof KINDS)[Kind]["type"] };
 
-const BY_TYPE: (RequestKind | undefined)[] = [];
+const BY_TYPE: (RequestKind<ClientRequest> | undefined)[] = [];
 for (const kind of Object.values(REQUEST_KINDS)) BY_TYPE[kind.type] = kind;
 
 /** The kind with this frame type, if there is one. */
-export function kindOfType(type: number): RequestKind | undefined {
+export function kindOfType(type: number): RequestKind<ClientRequest> | undefined {
   return BY_TYPE[type];
 }
 

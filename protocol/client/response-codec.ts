@@ -8,20 +8,19 @@ import { beginFrame, endFrame, FLAG_CLOCK, type Frame } from "../frame.ts";
 import { isNodeId } from "../ids.ts";
 import { KEY_TYPES } from "../key-types.ts";
 import { SCAN_ENTRIES_MAX } from "../limits.ts";
+import type { ClientResponse, ErrorResponse, KeyValue, LeaderHint } from "../messages.ts";
+import { clockOf, setClock, setTime, timeOf } from "./causal-clock.ts";
+import { decodeChangePage, encodeChangePage } from "./feed-codec.ts";
+import { keyspacesSchema } from "./keyspaces.ts";
+import { expectItems } from "./request-fields.ts";
 import {
   clusterStatusSchema,
   explanationSchema,
   groupLogSchema,
-  joinedSchema,
-  keyspacesSchema,
   nodeStatusSchema,
   placementSchema,
-  topologySchema,
-} from "../message-schemas.ts";
-import type { ClientResponse, ErrorResponse, KeyValue, LeaderHint } from "../messages.ts";
-import { clockOf, setClock, setTime, timeOf } from "./causal-clock.ts";
-import { decodeChangePage, encodeChangePage } from "./feed-codec.ts";
-import { expectItems } from "./request-fields.ts";
+} from "./status-messages.ts";
+import { joinedSchema, topologySchema } from "./topology.ts";
 
 /** Frame types of responses. A number is never given a second meaning. */
 export const RESPONSE_TYPES = {

@@ -1,10 +1,11 @@
 /** The requests with which `flotilla restore` fills an empty cluster. `docs/decisions/restore.md` explains their order. */
 
 import { errorResponse } from "../errors.ts";
-import type { KeyspaceId, ShardId } from "../ids.ts";
-import type { Keyspace } from "./admin-messages.ts";
+import type { ShardId } from "../ids.ts";
+import { boolean, keyspaceIdSchema, list, type RecordOf, record, whole } from "../schema.ts";
 import type { InKeyspace, SessionStamp } from "./data-messages.ts";
-import type { FunctionLibrary } from "./function-libraries.ts";
+import { librariesSchema } from "./function-libraries.ts";
+import { keyspacesSchema } from "./keyspaces.ts";
 
 export const RESTORE_CHANGES = ["check", "begin", "addKeyspaces", "finish", "abandon"] as const;
 export const RESTORE_STEPS = ["check", "begin", "add", "replay", "readPages", "merge"] as const;
@@ -22,16 +23,18 @@ export interface ChangeRestore {
 }
 
 /** What a backup holds besides keys. */
-export interface RestoreCatalog {
-  readonly shards: number;
-  readonly isPinned: boolean;
-  readonly nextKeyspace: KeyspaceId;
+export interface RestoreCatalog extends RecordOf<typeof restoreCatalog> {}
+const restoreCatalog = {
+  shards: whole(1, Number.MAX_SAFE_INTEGER),
+  isPinned: boolean,
+  nextKeyspace: keyspaceIdSchema,
   /** Sorted by id. */
-  readonly keyspaces: readonly Keyspace[];
+  keyspaces: keyspacesSchema,
   /** As the cluster metadata stores them. The system group's leader validates them. */
-  readonly users: readonly unknown[];
-  readonly libraries: readonly FunctionLibrary[];
-}
+  users: list((user) => user),
+  libraries: librariesSchema,
+};
+export const restoreCatalogSchema = record<RestoreCatalog>(restoreCatalog);
 
 /** A step of a restore in the group of `shard`. Each can be repeated. */
 export interface RestoreData extends InKeyspace {

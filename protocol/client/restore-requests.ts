@@ -1,8 +1,5 @@
 /** The requests of a restore, as rows of the table of request kinds. */
 import { decodeObject, encodeObject } from "../cbor-object.ts";
-import { keyspaceIdSchema, keyspacesSchema } from "../message-schemas.ts";
-import { boolean, list, record, whole } from "../schema.ts";
-import { librariesSchema } from "./function-libraries.ts";
 import {
   beginKeyBody,
   decodeKeyspace,
@@ -21,16 +18,8 @@ import {
   RESTORE_STEPS,
   type RestoreCatalog,
   type RestoreData,
+  restoreCatalogSchema,
 } from "./restore-messages.ts";
-
-const catalogSchema = record<RestoreCatalog>({
-  shards: whole(1, Number.MAX_SAFE_INTEGER),
-  isPinned: boolean,
-  nextKeyspace: keyspaceIdSchema,
-  keyspaces: keyspacesSchema,
-  users: list((user) => user),
-  libraries: librariesSchema,
-});
 
 export const CHANGE_RESTORE = {
   type: 100,
@@ -49,7 +38,7 @@ export const CHANGE_RESTORE = {
     else writer.bytes(encodeObject(catalog));
     writer.bool(forwarded);
   },
-  decode(reader) {
+  decode(reader): ChangeRestore {
     expectItems(reader, 4);
     const action = RESTORE_CHANGES[reader.uint()] ?? reader.refuse("an unknown change of a restore");
     const token = reader.uint();
@@ -95,5 +84,5 @@ export const RESTORE_DATA = {
 } as const satisfies RequestKind<RestoreData>;
 
 function decodeCatalog(bytes: Uint8Array): RestoreCatalog {
-  return catalogSchema(decodeObject(bytes), "catalog");
+  return restoreCatalogSchema(decodeObject(bytes), "catalog");
 }

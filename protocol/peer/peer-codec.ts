@@ -22,7 +22,6 @@ import {
   term,
 } from "../ids.ts";
 import { HELLO_BYTES_MAX, SHARDS_MAX } from "../limits.ts";
-import { challengeSchema, helloSchema, reportsSchema } from "../message-schemas.ts";
 import { decodeConfiguration } from "./configuration-codec.ts";
 import type {
   AppendRequest,
@@ -32,6 +31,7 @@ import type {
   PeerChallenge,
   PeerHello,
 } from "./peer-messages.ts";
+import { challengeSchema, helloSchema, reportsSchema } from "./peer-messages.ts";
 
 /** Frame types that only nodes use. A number is never given a second meaning. */
 export const PEER_TYPES = {

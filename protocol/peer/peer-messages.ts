@@ -1,6 +1,19 @@
 /** Messages between the replicas of a Raft group, and between nodes. `peer-codec.ts` turns them into frames and back. */
-import type { Program } from "../features.ts";
+import { programSchema } from "../features.ts";
 import type { LogIndex, NodeId, Term } from "../ids.ts";
+import { SHARDS_MAX } from "../limits.ts";
+import {
+  boolean,
+  dictionary,
+  list,
+  node,
+  number,
+  optional,
+  type RecordOf,
+  record,
+  text,
+  whole,
+} from "../schema.ts";
 
 /**
  * An entry of a Raft log. `noop`: a leader appends it at the start of its term (Raft §8). `commands`: a batch of client commands
@@ -130,74 +143,83 @@ export interface SnapshotAck extends Envelope {
 /** All messages between the replicas of a group. The Raft core handles only `RaftMessage`. */
 export type GroupMessage = RaftMessage | SnapshotPart | SnapshotAck;
 
+export const clusterSettingsSchema = record({
+  shards: number,
+  replicas: number,
+  virtualNodes: number,
+  groups: optional((value, path) => (value === "auto" ? value : whole(1, SHARDS_MAX)(value, path))),
+});
+
+/** The history of a data directory, by which peers recognize an outdated copy. */
+export interface Starts extends RecordOf<typeof starts> {}
+const starts = {
+  count: number,
+  /** Of the latest starts, the newest first. */
+  runIds: list(text),
+};
+
 /** The first frame of each side of a peer connection: the sender and its cluster. */
-export interface PeerHello {
-  readonly node: NodeId;
+export interface PeerHello extends RecordOf<typeof peerHello> {}
+const peerHello = {
+  node,
   /** Hexadecimal. Empty until the node knows its cluster's id. */
-  readonly clusterId: string;
+  clusterId: text,
   /** The random id of the data directory. A node whose disk was wiped has a new one. */
-  readonly incarnation: string;
+  incarnation: text,
   /**
    * The sorted ids of the founding nodes (empty from a node that joined later), and the settings with which the cluster is founded.
    * Founding nodes refuse each other if these differ.
    */
-  readonly members: readonly NodeId[];
-  readonly settings: {
-    readonly shards: number;
-    readonly replicas: number;
-    readonly virtualNodes: number;
-    readonly groups?: number | "auto";
-  };
+  members: list(node),
+  settings: clusterSettingsSchema,
+  /** `host:port` at which other nodes reach it. */
+  address: text,
+  labels: dictionary(text, text),
   /**
    * How long a leader's lease lasts, and how long a follower promises not to vote for another leader; 0 without leases. All nodes
    * must agree, since a lease is only safe if the promise is longer.
    */
-  readonly leaseMs: number;
-  readonly promiseMs: number;
-  /** `host:port` at which other nodes reach it. */
-  readonly address: string;
-  readonly labels: Readonly<Record<string, string>>;
+  leaseMs: whole(0, 86_400_000),
+  promiseMs: whole(0, 86_400_000),
   /** Default: the first release, which does not send it. */
-  readonly program?: Program;
+  program: optional(programSchema),
   /** The random id of the process. Missing before 0.3.0, like the next two. */
-  readonly runId?: string;
-  readonly starts?: Starts;
+  runId: optional(text),
+  starts: optional(record<Starts>(starts)),
   /** From the connecting node: the node that it wants to reach. */
-  readonly to?: NodeId;
+  to: optional(node),
   /** Whether the node takes TLS connections. */
-  readonly takesTls?: boolean;
+  takesTls: optional(boolean),
   /** `scheme://host:port` to which HTTP clients can be redirected. */
-  readonly httpOrigin?: string;
+  httpOrigin: optional(text),
   /** The requirements that the node enforces: `auth`, `tls`. Missing before 0.3.0. */
-  readonly requires?: readonly string[];
+  requires: optional(list(text)),
   /** Hexadecimal, from a connecting node that knows the cluster's secret: the other node answers it with its own challenge. */
-  readonly challenge?: string;
+  challenge: optional(text),
   /** The answer to the challenge of the other node. */
-  readonly proof?: string;
-}
-
-/** The history of a data directory, by which peers recognize an outdated copy. */
-export interface Starts {
-  readonly count: number;
-  /** Of the latest starts, the newest first. */
-  readonly runIds: readonly string[];
-}
+  proof: optional(text),
+};
+export const helloSchema = record<PeerHello>(peerHello);
 
 /** Answers a hello with a challenge. The connecting node then repeats its hello, with its own answer. */
-export interface PeerChallenge {
-  readonly challenge: string;
-  readonly proof: string;
-}
+export interface PeerChallenge extends RecordOf<typeof peerChallenge> {}
+const peerChallenge = { challenge: text, proof: text };
+export const challengeSchema = record<PeerChallenge>(peerChallenge);
 
 /** The members of a shard by its latest committed configuration. The shard's leader reports them to the system group's leader. */
-export interface ConfigurationReport extends Configuration {
-  /** The first shard of the group. */
-  readonly shard: number;
+export interface ConfigurationReport extends RecordOf<typeof configurationReport> {}
+const configurationReport = {
   /** The number of its shards, and whether it is pinned. Both are missing for a group of one shard. */
-  readonly width?: number;
-  readonly isPinned?: boolean;
+  width: optional(whole(2, SHARDS_MAX)),
+  isPinned: optional(boolean),
+  /** The first shard of the group. */
+  shard: whole(0, SHARDS_MAX - 1),
   /** The term of the shard's leader. */
-  readonly term: number;
+  term: number,
   /** The log index of the configuration; 0: the founding one. */
-  readonly index: number;
-}
+  index: number,
+  voters: list(node),
+  outgoing: list(node),
+  learners: list(node),
+};
+export const reportsSchema = list(record<ConfigurationReport>(configurationReport));

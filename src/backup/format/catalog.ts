@@ -1,9 +1,9 @@
 import { type FunctionLibrary, librariesSchema } from "../../../protocol/client/function-libraries.ts";
+import { keyspacesSchema } from "../../../protocol/client/keyspaces.ts";
 import type { KeyspaceId } from "../../../protocol/ids.ts";
-import { keyspaceIdSchema, keyspacesSchema } from "../../../protocol/message-schemas.ts";
 import type { Keyspace } from "../../../protocol/messages.ts";
 import { type ClusterRequirements, requirementsSchema } from "../../../protocol/requirements.ts";
-import { boolean, record, type Schema, whole } from "../../../protocol/schema.ts";
+import { boolean, keyspaceIdSchema, record, type Schema, whole } from "../../../protocol/schema.ts";
 import type { User } from "../../security/user.ts";
 import { usersSchema } from "../../security/user-facts.ts";
 

@@ -2,8 +2,15 @@
 
 import { type KeyspaceId, type LogIndex, logIndex, shardId } from "../../../protocol/ids.ts";
 import { SHARDS_MAX } from "../../../protocol/limits.ts";
-import { keyspaceIdSchema } from "../../../protocol/message-schemas.ts";
-import { boolean, list, record, type Schema, text, whole } from "../../../protocol/schema.ts";
+import {
+  boolean,
+  keyspaceIdSchema,
+  list,
+  record,
+  type Schema,
+  text,
+  whole,
+} from "../../../protocol/schema.ts";
 import type { ShardRange } from "../../../protocol/shard-range.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import { xxh64 } from "../../lib/hash.ts";

@@ -1,6 +1,6 @@
 /** Prepares a client's change of a user for the system group: validates the rules, and replaces passwords with hashes. */
 
-import { USER_RULES_MAX } from "../../../protocol/client/admin-requests.ts";
+import { USER_RULES_MAX } from "../../../protocol/client/access-requests.ts";
 import { errorResponse } from "../../../protocol/errors.ts";
 import type { ChangeUser, ErrorResponse } from "../../../protocol/messages.ts";
 import { escapeControls, shorten } from "../../lib/printable-text.ts";

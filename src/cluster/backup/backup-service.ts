@@ -1,7 +1,7 @@
 /** Serves the data of a backup. Any node takes the requests and passes them on, so a client needs only one address. */
 
 import { encodeObject } from "../../../protocol/cbor-object.ts";
-import type { OpenBackup, ReadRecords } from "../../../protocol/client/backup-messages.ts";
+import type { OpenBackup, ReadRecords } from "../../../protocol/client/backup-requests.ts";
 import type { ReplySink } from "../../../protocol/client/request-handler.ts";
 import type { RequestTo } from "../../../protocol/client/request-kinds.ts";
 import { errorResponse } from "../../../protocol/errors.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { BACKUP_LEASE_MS } from "../../../protocol/client/backup-messages.ts";
+import { BACKUP_LEASE_MS } from "../../../protocol/client/backup-requests.ts";
 import { decodeRows } from "../../../protocol/client/backup-rows.ts";
 import type { ClientResponse } from "../../../protocol/messages.ts";
 import { shardRange } from "../../../protocol/shard-range.ts";

@@ -1,4 +1,4 @@
-import { BACKUP_LEASE_MS } from "../../../protocol/client/backup-messages.ts";
+import { BACKUP_LEASE_MS } from "../../../protocol/client/backup-requests.ts";
 import { RowWriter } from "../../../protocol/client/backup-rows.ts";
 import { errorResponse } from "../../../protocol/errors.ts";
 import type { ClientResponse } from "../../../protocol/messages.ts";

@@ -1,7 +1,7 @@
 /** The requests of a backup that the leader of the system group answers. */
 
 import { encodeObject } from "../../../protocol/cbor-object.ts";
-import type { ReadCatalog, RecordBackup } from "../../../protocol/client/backup-messages.ts";
+import type { ReadCatalog, RecordBackup } from "../../../protocol/client/backup-requests.ts";
 import { historyOf } from "../../../protocol/client/feed-history.ts";
 import { RESTORING } from "../../../protocol/client/restore-messages.ts";
 import type { ClientResponse } from "../../../protocol/messages.ts";

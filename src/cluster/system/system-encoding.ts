@@ -9,17 +9,15 @@ import {
   type FeatureLevel,
   type FeatureName,
   FIRST_LEVEL,
+  featureLevelSchema,
   levelOf,
+  programSchema,
   THIS_PROGRAM,
 } from "../../../protocol/features.ts";
 import type { NodeId } from "../../../protocol/ids.ts";
 import { shardId } from "../../../protocol/ids.ts";
 import { SHARDS_MAX } from "../../../protocol/limits.ts";
-import {
-  clusterSettingsSchema,
-  featureLevelSchema,
-  programSchema,
-} from "../../../protocol/message-schemas.ts";
+import { clusterSettingsSchema } from "../../../protocol/peer/peer-messages.ts";
 import { NO_REQUIREMENTS, requirementsSchema, storedRequirements } from "../../../protocol/requirements.ts";
 import {
   boolean,

@@ -1,9 +1,8 @@
 import { errorResponse, ProtocolError } from "../../../protocol/errors.ts";
 import { type KeyspaceId, keyspaceId } from "../../../protocol/ids.ts";
 import type { KeepKeyspaces } from "../../../protocol/log/log-command.ts";
-import { keyspaceIdSchema } from "../../../protocol/message-schemas.ts";
 import type { ErrorResponse } from "../../../protocol/messages.ts";
-import { list, whole } from "../../../protocol/schema.ts";
+import { keyspaceIdSchema, list, whole } from "../../../protocol/schema.ts";
 
 const DROPPED = errorResponse("NO_KEYSPACE", "the keyspace was dropped");
 

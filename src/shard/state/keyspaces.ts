@@ -6,13 +6,15 @@
  * leader of each shard notices that the metadata counts more drops than its shard has applied, and proposes the list of live keyspaces to
  * its log (`keyspace-gate.ts`).
  */
+
+import { quorumSettingsSchema } from "../../../protocol/client/keyspaces.ts";
 import { DEFAULT_KEYSPACE, isKeyspaceName, type KeyspaceId, keyspaceId } from "../../../protocol/ids.ts";
 import { KEYSPACES_MAX } from "../../../protocol/limits.ts";
 import type { KeepKeyspaces } from "../../../protocol/log/log-command.ts";
-import { keyspaceIdSchema, quorumSettingsSchema } from "../../../protocol/message-schemas.ts";
 import type { Keyspace, QuorumLevel, QuorumSettings } from "../../../protocol/messages.ts";
 import {
   boolean,
+  keyspaceIdSchema,
   list,
   oneOf,
   optional,

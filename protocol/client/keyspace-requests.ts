@@ -1,0 +1,132 @@
+/** Requests that administer keyspaces. */
+
+import { isKeyspaceName } from "../ids.ts";
+import { BOOL, CONSISTENCY, KEYSPACE, orNil, QUORUM_LEVEL, SHARD, UINT } from "./body-items.ts";
+import { adminRequest, arrayBody, type Body, type RequestOf } from "./declare-request.ts";
+import { CONFLICTS, KEYSPACE_MODES, type KeyspaceMode, type QuorumSettings } from "./keyspaces.ts";
+import { decodeQuorumLevel, encodeQuorumLevel } from "./request-fields.ts";
+
+export type KeyspaceRequest = CreateKeyspace | ChangeKeyspace | DropKeyspace | ListKeyspaces;
+
+/** The answer is the keyspace's id. */
+export interface CreateKeyspace {
+  readonly kind: "createKeyspace";
+  readonly name: string;
+  readonly mode: KeyspaceMode;
+  /** Of a keyspace of the mode `quorum`. */
+  readonly quorum?: QuorumSettings | undefined;
+  /** See `Keyspace`. Not of a keyspace of the mode `quorum`. */
+  readonly colocated?: boolean | undefined;
+  /** A random number from the client. Requests with the same name and token create the keyspace once. */
+  readonly token: number;
+  readonly forwarded: boolean;
+}
+
+const createKeyspaceBody: Body<CreateKeyspace> = {
+  byteFields: {},
+  encode(writer, request) {
+    const { quorum } = request;
+    const isColocated = request.colocated === true;
+    writer.arrayHeader(quorum !== undefined ? 8 : isColocated ? 5 : 4);
+    writer.text(request.name);
+    writer.uint(KEYSPACE_MODES.indexOf(request.mode));
+    writer.uint(request.token);
+    writer.bool(request.forwarded);
+    if (quorum === undefined) {
+      if (isColocated) writer.bool(true);
+      return;
+    }
+    encodeQuorumLevel(writer, quorum.read);
+    encodeQuorumLevel(writer, quorum.write);
+    writer.uint(CONFLICTS.indexOf(quorum.conflicts));
+    writer.bool(quorum.sloppy === true);
+  },
+  decode(reader) {
+    const items = reader.arrayHeader();
+    if (items !== 4 && items !== 5 && items !== 8)
+      reader.refuse(`the creation of a keyspace with ${items} items`);
+    const name = reader.text();
+    if (!isKeyspaceName(name)) reader.refuse(`the keyspace's name ${JSON.stringify(name.slice(0, 64))}`);
+    const number = reader.uint();
+    const mode = KEYSPACE_MODES[number] ?? reader.refuse(`the mode ${number} of a keyspace`);
+    const token = reader.uint();
+    const forwarded = reader.bool();
+    if (items === 4) return { kind: "createKeyspace", name, mode, token, forwarded };
+    if (items === 5) {
+      return { kind: "createKeyspace", name, mode, token, forwarded, colocated: reader.bool() };
+    }
+    const [read, write] = [decodeQuorumLevel(reader), decodeQuorumLevel(reader)];
+    const conflict = reader.uint();
+    const conflicts = CONFLICTS[conflict] ?? reader.refuse(`the conflict resolution ${conflict}`);
+    const quorum = { read, write, conflicts, ...(reader.bool() ? { sloppy: true } : {}) };
+    return { kind: "createKeyspace", name, mode, token, forwarded, quorum };
+  },
+};
+
+const createKeyspace = adminRequest({
+  type: 48,
+  changesCluster: () => true,
+  featureFor: ({ mode, colocated }) =>
+    mode === "quorum" ? "leaderless" : colocated ? "colocated" : undefined,
+  target: "keyspaces",
+  needsShards: true,
+  body: createKeyspaceBody,
+  describe: ({ name }) => `creation of keyspace ${JSON.stringify(name)}`,
+});
+
+/** Changes how many replicas of a leaderless keyspace answer a request that does not say so itself. The answer is the id. */
+export interface ChangeKeyspace extends RequestOf<typeof changeKeyspace> {}
+const changeKeyspace = adminRequest({
+  type: 53,
+  changesCluster: () => true,
+  feature: "leaderless",
+  target: "keyspaces",
+  needsShards: true,
+  body: arrayBody("changeKeyspace", {
+    id: KEYSPACE,
+    read: QUORUM_LEVEL,
+    write: QUORUM_LEVEL,
+    forwarded: BOOL,
+  }),
+  describe: ({ id }) => `change of keyspace ${id}`,
+});
+
+/** Deletes a keyspace and all of its keys. The name may be used again. The answer is the id; the keys are deleted later. */
+export interface DropKeyspace extends RequestOf<typeof dropKeyspace> {}
+const dropKeyspace = adminRequest({
+  type: 49,
+  changesCluster: () => true,
+  target: "keyspaces",
+  needsShards: true,
+  body: arrayBody("dropKeyspace", { id: KEYSPACE, forwarded: BOOL }),
+  describe: ({ id }) => `drop of keyspace ${id}`,
+});
+
+export interface ListKeyspaces extends RequestOf<typeof listKeyspaces> {}
+const listKeyspaces = adminRequest({
+  type: 50,
+  target: "keyspaces",
+  needsShards: false,
+  body: arrayBody("listKeyspaces", {
+    /** `stale`: the receiving node answers; otherwise the system group's leader does. */
+    consistency: CONSISTENCY,
+    forwarded: BOOL,
+  }),
+  describe: () => "list of keyspaces",
+});
+
+/**
+ * Compares the replicas of the shard's leaderless keyspaces. The shard's leader answers: without `sinceMs` with its time; otherwise whether a repair that began then or
+ * later has reached all replicas: 1 yes, 0 not yet, -1 the last one has missed a replica.
+ */
+export interface RepairRequest extends RequestOf<typeof repair> {}
+const repair = adminRequest({
+  type: 54,
+  feature: "leaderless",
+  target: "administration",
+  needsShards: true,
+  body: arrayBody("repair", { shard: SHARD, sinceMs: orNil(UINT) }),
+  describe: ({ shard }) => `repair of shard ${shard}`,
+});
+
+export const KEYSPACE_REQUESTS = { createKeyspace, changeKeyspace, dropKeyspace, listKeyspaces, repair };

@@ -1,0 +1,54 @@
+/** Keyspaces and their settings. */
+
+import { REPLICAS_MAX } from "../limits.ts";
+import {
+  boolean,
+  keyspaceIdSchema,
+  list,
+  oneOf,
+  optional,
+  type RecordOf,
+  record,
+  type Schema,
+  text,
+  whole,
+} from "../schema.ts";
+import type { QuorumLevel } from "./data-messages.ts";
+
+/** The order of both lists is part of the wire format. */
+export const KEYSPACE_MODES = ["raft", "quorum"] as const;
+export const CONFLICTS = ["lww", "siblings", "counter"] as const;
+
+/** How a keyspace is replicated: by the Raft groups of its shards, or without leaders (`quorum`). */
+export type KeyspaceMode = (typeof KEYSPACE_MODES)[number];
+
+const quorumLevelSchema: Schema<QuorumLevel> = (value, path) =>
+  typeof value === "string"
+    ? oneOf("one", "quorum", "all")(value, path)
+    : whole(1, REPLICAS_MAX)(value, path);
+
+/** How a leaderless keyspace treats requests. */
+export interface QuorumSettings extends RecordOf<typeof quorumSettings> {}
+const quorumSettings = {
+  /** How many replicas answer a read, and a write, that does not say so itself. */
+  read: quorumLevelSchema,
+  write: quorumLevelSchema,
+  /** `lww`: the last writer wins; `siblings`: concurrent values all stay; `counter`: values are numbers, and increments add up. */
+  conflicts: oneOf(...CONFLICTS),
+  /** Whether a hint on the coordinator's disk counts as the acknowledgement of a replica that does not answer. */
+  sloppy: optional<boolean | undefined>(boolean),
+};
+export const quorumSettingsSchema = record<QuorumSettings>(quorumSettings);
+
+/** A created keyspace. `default` always exists, and is in no list. */
+export interface Keyspace extends RecordOf<typeof keyspace> {}
+const keyspace = {
+  id: keyspaceIdSchema,
+  name: text,
+  mode: oneOf(...KEYSPACE_MODES),
+  /** Of a keyspace of the mode `quorum`. */
+  quorum: optional<QuorumSettings | undefined>(quorumSettingsSchema),
+  /** All its keys lie in one shard, the one of `slotOfKeyspace`, so that a command can change any of them together. */
+  colocated: optional<boolean | undefined>(boolean),
+};
+export const keyspacesSchema = list(record<Keyspace>(keyspace));
