@@ -19,7 +19,7 @@ import { createNode, type FlotillaNode } from "../../src/node/node.ts";
 import { ScriptCache } from "../../src/redis/lua/script-cache.ts";
 import { Execution } from "../../src/redis/runner/execution.ts";
 import { Forwarder } from "../../src/routing/forwarder.ts";
-import { ScatterGather } from "../../src/server/redis/commands/scatter-gather.ts";
+import { ScatterGather } from "../../src/server/redis/connection/scatter-gather.ts";
 import { KeyCounts } from "../../src/server/redis/diagnostics/key-counts.ts";
 import { memberAt } from "../../src/settings/config.ts";
 import { LogSyncError } from "../../src/shard/log/log-errors.ts";

@@ -63,7 +63,7 @@ export const FOUND_MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     "mget-sees-half-of-a-transaction",
-    "src/server/redis/commands/several-keys.ts",
+    "src/server/redis/connection/plan.ts",
     "keys.length <= BATCH_KEYS_MAX",
     "keys.length <= 1",
   ),

@@ -8,9 +8,9 @@ import { shardOfSlot, slotOf } from "../../../../protocol/slots.ts";
 import { fromUtf8 } from "../../../lib/bytes.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
 import { errorText, LOADING, notSupported } from "../../../redis/errors.ts";
-import { sendTranslation } from "../commands/dispatch.ts";
 import type { CommandRow, RunCommand } from "../commands/server-command.ts";
 import type { CommandContext } from "../context.ts";
+import { sendTranslation } from "../databases/database-scope.ts";
 import {
   type ClusterView,
   clientView,

@@ -18,9 +18,6 @@ import { SUBSTRING_COMMANDS } from "../../../redis/commands/substrings.ts";
 import { withoutMarkedSecrets } from "../../../redis/without-secrets.ts";
 import type { NamedCommand } from "../../../security/permissions.ts";
 import { CLUSTER_COMMANDS } from "../cluster/cluster-commands.ts";
-import { CLIENT_COMMAND } from "../connection/client-commands.ts";
-import { CONNECTION_COMMANDS } from "../connection/connection-commands.ts";
-import { TRANSACTION_COMMANDS } from "../connection/transaction-commands.ts";
 import { DATABASE_COMMANDS } from "../databases/database-commands.ts";
 import { CONFIG_COMMAND } from "../diagnostics/config-commands.ts";
 import { DIAGNOSTIC_COMMANDS } from "../diagnostics/diagnostics-commands.ts";
@@ -29,11 +26,14 @@ import { FUNCTION_COMMAND } from "../functions/function-commands.ts";
 import { PUBSUB_COMMANDS } from "../pubsub/pubsub-commands.ts";
 import { SENTINEL_COMMAND } from "../sentinel/sentinel-commands.ts";
 import { aclCommand } from "./acl.ts";
+import { CLIENT_COMMAND } from "./client-commands.ts";
 import { commandCommand } from "./command.ts";
+import { CONNECTION_COMMANDS } from "./connection-commands.ts";
 import { REFUSED_COMMANDS } from "./refused.ts";
 import { SCRIPT_COMMANDS } from "./scripts.ts";
 import type { Command } from "./server-command.ts";
 import { defineServerCommand } from "./server-command.ts";
+import { TRANSACTION_COMMANDS } from "./transaction-commands.ts";
 
 export const COMMANDS: readonly Command[] = [
   ...STRING_COMMANDS,

@@ -6,9 +6,9 @@ import {
   defineCommand,
   subcommandError,
 } from "../../../redis/command.ts";
+import { sendForSeveralKeys } from "../connection/plan.ts";
 import type { CommandContext } from "../context.ts";
-import { callLeader, sendTranslation } from "./dispatch.ts";
-import { sendForSeveralKeys } from "./several-keys.ts";
+import { callLeader, sendTranslation } from "../databases/database-scope.ts";
 
 /** Replies under `position`, now or later, exactly once. The command has passed the checks of `admission.ts`. */
 export type RunCommand = (context: CommandContext, args: Arguments, position: number) => void | Promise<void>;

@@ -1,7 +1,7 @@
 import { equalBytes } from "../../../lib/bytes.ts";
 import { SEVERAL_GROUPS } from "../cluster/group-map.ts";
-import { SENT_AT_ONCE } from "../commands/scatter-gather.ts";
 import type { PendingCommand } from "./pending-command.ts";
+import { SENT_AT_ONCE } from "./scatter-gather.ts";
 
 /** What a command does to its keys, as bits. */
 const READS = 1;

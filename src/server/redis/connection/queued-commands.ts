@@ -15,7 +15,7 @@ export class QueuedCommands {
   /** A command such as PUBLISH must follow the connection's earlier writes to all groups. */
   followsWrites = false;
   readsFunctions = false;
-  /** How many of the commands run on the client's node; see `local-commands.ts`. */
+  /** How many of the commands run on the client's node; see `mixed-block.ts`. */
   localCount = 0;
   #bytes = 0;
 

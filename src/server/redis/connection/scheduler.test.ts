@@ -12,7 +12,7 @@ import { serverPerTest } from "../../../../test/support/server/test-server.ts";
 import { turnClock } from "../../../../test/support/server/turn-clock.ts";
 import { waitFor } from "../../../../test/support/server/wait-for.ts";
 import { seededRandom } from "../../../lib/prng.ts";
-import { SENT_AT_ONCE } from "../commands/scatter-gather.ts";
+import { SENT_AT_ONCE } from "./scatter-gather.ts";
 import { Scheduler } from "./scheduler.ts";
 
 const start = serverPerTest();

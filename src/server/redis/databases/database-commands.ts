@@ -6,10 +6,10 @@ import { CommandError, errorText, NO_DATABASE, notSupported, SYNTAX_ERROR } from
 import { keyAt } from "../../../redis/key-specs.ts";
 import type { Translation } from "../../../redis/translation.ts";
 import { fanOut, writeOk } from "../../../redis/translation.ts";
-import { DatabaseScope, sendTranslation } from "../commands/dispatch.ts";
 import type { CommandRow } from "../commands/server-command.ts";
 import type { CommandContext } from "../context.ts";
 import { copy } from "./database-copy.ts";
+import { DatabaseScope, sendTranslation } from "./database-scope.ts";
 import { findDatabase } from "./database-search.ts";
 import { DATABASES, isDatabase } from "./databases.ts";
 import { authorizeDatabases } from "./keyspace-access.ts";

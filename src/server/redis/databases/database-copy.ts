@@ -18,9 +18,9 @@ import { CommandError, errorText, notSupported, SAME_OBJECTS } from "../../../re
 import { decodePayload } from "../../../redis/rdb/dump-payload.ts";
 import { RDB_TYPE, type RdbValue } from "../../../redis/rdb/value.ts";
 import { SHAPE } from "../../../redis/reply-shapes.ts";
-import { callLeader } from "../commands/dispatch.ts";
 import { defineServerCommand } from "../commands/server-command.ts";
 import type { CommandContext } from "../context.ts";
+import { callLeader } from "./database-scope.ts";
 import { findDatabase } from "./database-search.ts";
 import { authorizeDatabases } from "./keyspace-access.ts";
 

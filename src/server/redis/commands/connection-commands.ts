@@ -9,10 +9,10 @@ import type { Translation } from "../../../redis/translation.ts";
 import { REDIS_VERSION } from "../../../redis/version.ts";
 import { quotedArgument } from "../../../redis/without-secrets.ts";
 import { DEFAULT_USER_NAME } from "../../../security/user.ts";
-import { sendTranslation } from "../commands/dispatch.ts";
-import type { CommandRow } from "../commands/server-command.ts";
 import type { CommandContext } from "../context.ts";
+import { sendTranslation } from "../databases/database-scope.ts";
 import { clientNameError } from "./client-commands.ts";
+import type { CommandRow } from "./server-command.ts";
 import { WAIT_COMMANDS } from "./wait-commands.ts";
 
 export const CONNECTION_COMMANDS: readonly CommandRow[] = [

@@ -6,9 +6,9 @@ import type { Arguments } from "../../../redis/arguments.ts";
 import { type Command, keysIn } from "../../../redis/command.ts";
 import { errorText } from "../../../redis/errors.ts";
 import { SEVERAL_GROUPS } from "../cluster/group-map.ts";
-import { sizeOfStep } from "../connection/step-size.ts";
 import type { CommandContext } from "../context.ts";
-import { sendTranslation } from "./dispatch.ts";
+import { sendTranslation } from "../databases/database-scope.ts";
+import { sizeOfStep } from "./step-size.ts";
 
 /** Room for the longest CBOR header, which the writer reserves before each item. */
 const HEADER_BYTES_MAX = 9;

@@ -2,8 +2,8 @@
 import { parseInt64 } from "../../../data/integer.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
 import { CommandError, NOT_AN_INTEGER } from "../../../redis/errors.ts";
-import type { CommandRow } from "../commands/server-command.ts";
 import type { CommandContext } from "../context.ts";
+import type { CommandRow } from "./server-command.ts";
 
 export const WAIT_COMMANDS: readonly CommandRow[] = [
   {

@@ -9,11 +9,11 @@ import { errorText } from "../../../redis/errors.ts";
 import { keysFrom } from "../../../redis/key-specs.ts";
 import type { Script } from "../../../redis/lua/script.ts";
 import { writeOk } from "../../../redis/translation.ts";
-import { validateAtomicKeys } from "../commands/dispatch.ts";
-import { prepareCall } from "../commands/scripts.ts";
-import type { CommandRow } from "../commands/server-command.ts";
+import { QueuedCommands, type WatchedKey } from "../connection/queued-commands.ts";
 import type { CommandContext } from "../context.ts";
-import { QueuedCommands, type WatchedKey } from "./queued-commands.ts";
+import { validateAtomicKeys } from "../databases/database-scope.ts";
+import { prepareCall } from "./scripts.ts";
+import type { CommandRow } from "./server-command.ts";
 
 export const TRANSACTION_COMMANDS: readonly CommandRow[] = [
   {

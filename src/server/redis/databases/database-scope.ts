@@ -7,9 +7,9 @@ import type { Arguments } from "../../../redis/arguments.ts";
 import { type Command, keysIn } from "../../../redis/command.ts";
 import { CommandError, LOADING, OTHER_SHARD } from "../../../redis/errors.ts";
 import type { Scope, Translate, Translation } from "../../../redis/translation.ts";
+import { ScatterGather } from "../connection/scatter-gather.ts";
 import type { CommandContext, ServerContext } from "../context.ts";
-import { shardOfDatabase } from "../databases/databases.ts";
-import { ScatterGather } from "./scatter-gather.ts";
+import { shardOfDatabase } from "./databases.ts";
 
 /** `expectedBytes`: see `ScatterGather`. */
 export function sendTranslation(

@@ -5,9 +5,9 @@ import { type Arguments, optionName, parseCount, shownText } from "../../../redi
 import { SYNTAX_ERROR } from "../../../redis/errors.ts";
 import { UNBLOCK } from "../blocking/unblock-command.ts";
 import { killClients, listClients } from "../cluster/client-list.ts";
-import type { CommandRow } from "../commands/server-command.ts";
 import type { CommandContext } from "../context.ts";
 import { TRACKING_COMMANDS } from "../tracking/tracking-commands.ts";
+import type { CommandRow } from "./server-command.ts";
 
 export const CLIENT_COMMAND: CommandRow = {
   name: "client",
