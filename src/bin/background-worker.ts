@@ -5,7 +5,7 @@
 
 import type { JobRequest, WorkerMessage } from "../env/bun-background.ts";
 import { bunFileSystem } from "../env/bun-fs.ts";
-import { backgroundJobs } from "./background-jobs.ts";
+import { storageJobs } from "../storage/background-jobs.ts";
 
 declare const self: Worker;
 
@@ -16,7 +16,7 @@ const pause = (): Promise<void> => new Promise((resolve) => setImmediate(resolve
 
 async function run({ id, job, argument }: JobRequest): Promise<void> {
   try {
-    const action = backgroundJobs.get(job);
+    const action = storageJobs.get(job);
     if (action === undefined) throw new Error(`there is no job ${job}`);
     say({ kind: "done", id, result: await action(fs, argument, pause) });
   } catch (error) {

@@ -3,10 +3,10 @@ import type { Command } from "commander";
 import { benchCommand } from "../bench/options.ts";
 import { completionScript, SHELLS } from "../cli/completion.ts";
 import { addConnectionOptions } from "../cli/connection-options.ts";
+import { clusterCommand } from "../demo/cluster-options.ts";
 import { newCommand } from "../node/command-line/command-line.ts";
 import { engineCommand } from "../node/command-line/engine-command.ts";
 import { nodeCommand } from "../node/command-line/node-arguments.ts";
-import { clusterCommand } from "./cluster-options.ts";
 
 const optionsOf = (command: Command) =>
   command.options.map(({ long, description }) => ({ word: long!, summary: description }));

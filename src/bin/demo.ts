@@ -2,22 +2,23 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { runRepl } from "../cli/run-repl.ts";
 import { connect, FlotillaError } from "../client/client.ts";
+import { DEFAULT_NODES } from "../demo/cluster-options.ts";
 import { demoCommands } from "../demo/commands.ts";
 import { Controller } from "../demo/controller.ts";
+import { planDemo } from "../demo/demo-nodes.ts";
+import { isFree } from "../demo/free-ports.ts";
 import { loadSampleData } from "../demo/sample-data.ts";
 import { serveDemo } from "../demo/server.ts";
 import { Refusal } from "../demo/supervised-node.ts";
+import { bunFileSystem } from "../env/bun-fs.ts";
 import { FileError } from "../env/env.ts";
 import { attempt } from "../env/file-errors.ts";
 import { systemClock } from "../env/system-clock.ts";
 import { commandPrefix } from "../lib/own-command.ts";
 import { newCommand, numberOption, parseOptions, Stop } from "../node/command-line/command-line.ts";
 import { DEFAULT_HOST, DEFAULT_PORT } from "../settings/config.ts";
-import { DEFAULT_NODES } from "./cluster-options.ts";
-import { planDemo } from "./demo-nodes.ts";
-import { isFree } from "./free-ports.ts";
-import { runRepl } from "./run-repl.ts";
 
 /** Where the next free ports are looked for. */
 const PORT_STEP = 100;
@@ -60,7 +61,9 @@ async function main(): Promise<number> {
   try {
     if (hasPrompt && !isScript) process.stdout.write("Starting a cluster of three nodes...\n");
     const clock = systemClock();
-    const { consolePort, ...plan } = attempt(`cannot use ${data}`, () => planDemo(port, data));
+    const { consolePort, ...plan } = attempt(`cannot use ${data}`, () =>
+      planDemo(bunFileSystem(), port, data),
+    );
     const demo = new Controller({ ...plan, clock, connect });
     controller = demo;
     if (!isScript)

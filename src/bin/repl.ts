@@ -5,8 +5,8 @@ import { UsageError } from "../cli/command.ts";
 import { addConnectionOptions, type ConnectionSettings, clientOptions } from "../cli/connection-options.ts";
 import { checkNpmFlags } from "../cli/damaged-arguments.ts";
 import { withEnvFiles } from "../cli/env-files.ts";
+import { runRepl } from "../cli/run-repl.ts";
 import { commandPrefix } from "../lib/own-command.ts";
-import { runRepl } from "./run-repl.ts";
 
 const EXIT_USAGE = 2;
 

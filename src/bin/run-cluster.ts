@@ -10,6 +10,11 @@ import { mkdirSync } from "node:fs";
 import type { Subprocess } from "bun";
 import { localClusterIn } from "../cluster/local-cluster.ts";
 import { knownNodeIn } from "../cluster/membership/identity.ts";
+import { type HttpNode, withHttpPorts } from "../demo/cluster-http.ts";
+import { type ClusterOptions, parseClusterOptions } from "../demo/cluster-options.ts";
+import { planNodes } from "../demo/cluster-plan.ts";
+import { shareSecret } from "../demo/cluster-secret.ts";
+import { spawnNode } from "../demo/node-process.ts";
 import { bunFileSystem } from "../env/bun-fs.ts";
 import { FileError } from "../env/env.ts";
 import { attempt } from "../env/file-errors.ts";
@@ -23,11 +28,6 @@ import { Stop } from "../node/command-line/command-line.ts";
 import { howToConnect } from "../node/command-line/how-to-connect.ts";
 import { isSettingVariable } from "../node/command-line/settings-variables.ts";
 import { EXIT_CODES } from "../node/exit-codes.ts";
-import { type HttpNode, withHttpPorts } from "./cluster-http.ts";
-import { type ClusterOptions, parseClusterOptions } from "./cluster-options.ts";
-import { planNodes } from "./cluster-plan.ts";
-import { shareSecret } from "./cluster-secret.ts";
-import { spawnNode } from "./node-process.ts";
 
 /** A start or a stop that takes longer than this is explained. */
 const START_NOTICE_MS = 3_000;
@@ -80,7 +80,7 @@ function prepareNodes(): readonly HttpNode[] {
     const failure = `cannot use the data directory ${options.data}`;
     attempt(failure, () => mkdirSync(options.data, { recursive: true }));
     isNewCluster = localClusterIn(bunFileSystem(), options.data)?.isCreated !== true;
-    const planned = planNodes(options, complain);
+    const planned = planNodes(bunFileSystem(), options, complain);
     if (options.certs === undefined)
       attempt(failure, () => shareSecret(planned.map(({ directory }) => directory)));
     return withHttpPorts(planned, options.httpPort);

@@ -2,8 +2,8 @@
 import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { isFree } from "../../src/bin/free-ports.ts";
 import type { DemoNode, DemoState } from "../../src/demo/demo-state.ts";
+import { isFree } from "../../src/demo/free-ports.ts";
 import { ROOT } from "../house/source-files.ts";
 import { CommandProcess } from "./command-process.ts";
 import { eventually } from "./eventually.ts";

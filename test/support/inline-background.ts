@@ -1,5 +1,5 @@
-import { backgroundJobs } from "../../src/bin/background-jobs.ts";
 import type { Background, FileSystem } from "../../src/env/env.ts";
+import { storageJobs } from "../../src/storage/background-jobs.ts";
 
 /**
  * Runs background jobs on the caller's thread, split into steps where they pause. For tests and simulations. `pause`
@@ -11,7 +11,7 @@ export function inlineBackground(
 ): Background {
   return {
     run: async (job, argument) => {
-      const action = backgroundJobs.get(job);
+      const action = storageJobs.get(job);
       if (action === undefined) throw new Error(`unknown background job ${job}`);
       await pause();
       return action(fs, argument, pause);

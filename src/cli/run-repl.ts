@@ -1,12 +1,12 @@
 /** Connects a `Repl` with the terminal. Piped input is executed line by line. */
 import { homedir } from "node:os";
 import { join } from "node:path";
-import { logIn, type Passwords } from "../cli/password-file.ts";
-import { type PromptExtension, reasonToStop } from "../cli/prompt-commands.ts";
-import { Repl } from "../cli/repl.ts";
-import { scriptLines } from "../cli/script-lines.ts";
-import { lookOf } from "../cli/terminal.ts";
 import { type ClientOptions, connect } from "../client/client.ts";
+import { logIn, type Passwords } from "./password-file.ts";
+import { type PromptExtension, reasonToStop } from "./prompt-commands.ts";
+import { Repl } from "./repl.ts";
+import { scriptLines } from "./script-lines.ts";
+import { lookOf } from "./terminal.ts";
 import { TerminalPrompt } from "./terminal-prompt.ts";
 
 const EXIT_FAILED = 1;

@@ -3,11 +3,11 @@
  * Ctrl-C, which cancels the command that runs.
  */
 import { createInterface, type Interface, type Key } from "node:readline";
-import { hintFor } from "../cli/hints.ts";
-import { HISTORY_LINES_MAX, mayContainSecret, readHistory, writeHistory } from "../cli/history.ts";
-import { reasonToStop } from "../cli/prompt-commands.ts";
-import type { Repl } from "../cli/repl.ts";
-import { markInvalid } from "../cli/script-lines.ts";
+import { hintFor } from "./hints.ts";
+import { HISTORY_LINES_MAX, mayContainSecret, readHistory, writeHistory } from "./history.ts";
+import { reasonToStop } from "./prompt-commands.ts";
+import type { Repl } from "./repl.ts";
+import { markInvalid } from "./script-lines.ts";
 
 const COMPLETION_WAIT_MS = 300;
 const CLEAR_TO_END = "\x1b[K";

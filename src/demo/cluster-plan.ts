@@ -1,7 +1,7 @@
 /** Which nodes `flotilla start` runs: those of a new cluster, or those that the cluster in the data directory consists of now. */
 import { join } from "node:path";
 import { type LocalNode, localClusterIn } from "../cluster/local-cluster.ts";
-import { bunFileSystem } from "../env/bun-fs.ts";
+import type { FileSystem } from "../env/env.ts";
 import { formatAddress, parseAddress } from "../lib/address.ts";
 import { ownCommand } from "../lib/own-command.ts";
 import { DEFAULT_HOST, DEFAULT_PORT, reachableHost } from "../settings/config.ts";
@@ -16,8 +16,12 @@ export interface PlannedNode {
 }
 
 /** `complain` gets sentences for the user. */
-export function planNodes(options: ClusterOptions, complain: (line: string) => void): readonly PlannedNode[] {
-  const existing = localClusterIn(bunFileSystem(), options.data);
+export function planNodes(
+  fs: FileSystem,
+  options: ClusterOptions,
+  complain: (line: string) => void,
+): readonly PlannedNode[] {
+  const existing = localClusterIn(fs, options.data);
   if (existing === undefined) {
     const count = options.nodes ?? DEFAULT_NODES;
     return planCreation(

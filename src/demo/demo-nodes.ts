@@ -2,16 +2,17 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Subprocess } from "bun";
-import type { ControllerParts } from "../demo/controller.ts";
-import { type LaunchedNode, type NodeLauncher, Refusal } from "../demo/supervised-node.ts";
+import type { FileSystem } from "../env/env.ts";
 import { formatAddress, parseAddress } from "../lib/address.ts";
 import { DEFAULT_HOST } from "../settings/config.ts";
 import { freePortFor, type HttpNode, withHttpPorts } from "./cluster-http.ts";
 import { parseClusterOptions } from "./cluster-options.ts";
 import { planNodes } from "./cluster-plan.ts";
 import { shareSecret } from "./cluster-secret.ts";
+import type { ControllerParts } from "./controller.ts";
 import { isFree } from "./free-ports.ts";
 import { spawnNode } from "./node-process.ts";
+import { type LaunchedNode, type NodeLauncher, Refusal } from "./supervised-node.ts";
 
 const LOG_LINES_KEPT = 3;
 const PORT_MAX = 65_535;
@@ -21,9 +22,9 @@ export interface DemoPlan extends Pick<ControllerParts, "founders" | "prepareJoi
 }
 
 /** Plans the cluster that `flotilla start` would run in the directory `data`. */
-export function planDemo(firstPort: number, data: string): DemoPlan {
+export function planDemo(fs: FileSystem, firstPort: number, data: string): DemoPlan {
   const options = parseClusterOptions(["--port", String(firstPort), "--data", data]);
-  const planned = planNodes(options, () => {});
+  const planned = planNodes(fs, options, () => {});
   const nodes = [...withHttpPorts(planned, undefined)];
   shareSecret(nodes.map(({ directory }) => directory));
   // The ports of a stopped node look free.

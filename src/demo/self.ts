@@ -14,7 +14,7 @@ export function selfCommand(command: string): readonly string[] {
   return [
     process.execPath,
     ...BUN_FLAGS,
-    path.endsWith("self.ts") ? join(dir, "flotilla.ts") : Bun.main,
+    path.endsWith("self.ts") ? join(dir, "../bin/flotilla.ts") : Bun.main,
     command,
   ];
 }
