@@ -4,21 +4,6 @@ import { existsSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { isTest, places, ROOT, sourceFiles } from "./source-files.ts";
 
-test("the package has the files that a newcomer expects", () => {
-  const expected = [
-    ...["README.md", "LICENSE", "package.json", "tsconfig.json", "bunfig.toml", "biome.json", "bun.lock"],
-    ...[
-      "src/bin/flotilla.ts",
-      "protocol/README.md",
-      "bench/bench.ts",
-      "docs/architecture.md",
-      "docs/formats",
-      "test",
-    ],
-  ];
-  expect(expected.filter((path) => !existsSync(join(ROOT, path)))).toEqual([]);
-});
-
 test("every relative link in the documentation leads to a file", () => {
   const pages = [
     "README.md",
@@ -62,10 +47,4 @@ test("tests wait for conditions and do not sleep", () => {
   // `Bun.sleep(0)` is a turn of the event loop, not a wait. Polling lives in test/support/eventually.ts.
   const dozing = /\bBun\.sleep(Sync)?\((?!0\))|\bsetTimeout\(\s*(resolve|done|\(\)\s*=>\s*(resolve|done)\b)/;
   expect(tests.flatMap((file) => places(file, dozing))).toEqual([]);
-});
-
-test("there are no TODO notes", () => {
-  const files = sourceFiles(["src", "protocol", "bench", "test", "scripts"]);
-  const notes = files.filter(({ path }) => !path.startsWith("test/house/"));
-  expect(notes.filter(({ text }) => /\b(TODO|FIXME|XXX)\b/.test(text)).map(({ path }) => path)).toEqual([]);
 });

@@ -7,7 +7,7 @@ const QUORUM = "src/raft/quorum.ts";
 const MAJORITY = "return (voters >> 1) + 1;";
 const DETECTOR = { file: "src/raft/quorum.test.ts", test: "any two majorities share a member" };
 /** This test fails in every copy of the tree, because the copy has no documentation. */
-const ALWAYS_FAILS = { file: "test/house/files.test.ts", test: "the files that a newcomer expects" };
+const ALWAYS_FAILS = { file: "test/house/files.test.ts", test: "every relative link in the documentation" };
 
 test("a bug counts as caught only if its detector fails because of it", async () => {
   const wrong = mutant("wrong", QUORUM, MAJORITY, "return 1;");
