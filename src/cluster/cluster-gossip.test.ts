@@ -33,6 +33,8 @@ class Pair {
   readonly log = new MemoryLog();
   readonly fatal: Error[] = [];
   isCut = false;
+  /** How often the nodes have listed the shards that they lead. */
+  readonly listings = { all: 0, active: 0 };
   readonly ids = [nodeId("n1"), nodeId("n2")] as const;
   readonly nodes: readonly ClusterGossip[];
 
@@ -49,7 +51,10 @@ class Pair {
             },
           },
           load: () => ANY_LOAD,
-          led: (note) => note(shardId(i), term(3 + i)),
+          led: (note, includesIdle) => {
+            this.listings[includesIdle ? "all" : "active"]++;
+            note(shardId(i), term(3 + i));
+          },
           onFatal: (error) => void this.fatal.push(error),
         }),
     );
@@ -59,6 +64,12 @@ class Pair {
     }
   }
 }
+
+test("gossip visits idle groups twice a second, and other groups with every tick", () => {
+  const { clock, listings, nodes } = new Pair();
+  clock.advance(10_000);
+  expect(listings).toEqual({ all: nodes.length * 20, active: nodes.length * 180 });
+});
 
 test("gossip spreads loads and leaders, and detects nodes that are silent or stop", () => {
   const { clock, log, nodes, ids, fatal } = new Pair();

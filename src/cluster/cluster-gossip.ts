@@ -14,8 +14,11 @@ export interface ClusterGossipDependencies {
   readonly network: GossipNetwork;
   /** Measures the load of this node. Called twice a second. */
   readonly load: () => NodeLoad;
-  /** Calls `note` for each shard that this node leads. Called with each tick. */
-  readonly led: (note: (shard: ShardId, term: Term) => void) => void;
+  /**
+   * Calls `note` for each shard that this node leads. Called with each tick. A group that has just elected a leader is not idle, so idle
+   * groups are included only twice a second.
+   */
+  readonly led: (note: (shard: ShardId, term: Term) => void, includesIdle: boolean) => void;
   readonly onFatal: (error: Error) => void;
 }
 
@@ -100,11 +103,12 @@ export class ClusterGossip {
 
   #tick(): void {
     const nowMs = this.#nowMs;
-    if (nowMs >= this.#loadMs + LOAD_MS) {
+    const isLoadDue = nowMs >= this.#loadMs + LOAD_MS;
+    if (isLoadDue) {
       this.#loadMs = nowMs;
       this.#gossip.setLoad(this.#deps.load(), nowMs);
     }
-    this.#deps.led(this.#note);
+    this.#deps.led(this.#note, isLoadDue);
     this.#send(this.#gossip.tick(nowMs));
   }
 

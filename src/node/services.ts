@@ -124,9 +124,9 @@ export class Services {
         const { engine, host } = this.components!;
         return nodeLoad({ engine, host, stats: this.stats, startedAtMs: this.startedAtMs, version });
       },
-      led: (note) => {
+      led: (note, includesIdle) => {
         const { host } = this.components!;
-        for (const shard of host.ledShards()) {
+        for (const shard of host.ledShards(includesIdle ? host.replicas : host.active)) {
           const replica = host.replicaOf(shard)!;
           // Gossip keeps the highest term of a shard, so the parent's term would hide the leaders of the child.
           if (!replica.hasPendingSplit) note(shard, replica.term);

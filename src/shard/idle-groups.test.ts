@@ -1,6 +1,6 @@
 /** Quiescent groups, and what wakes them. */
 import { describe, expect, test } from "bun:test";
-import type { NodeId } from "../../protocol/ids.ts";
+import { type NodeId, shardId } from "../../protocol/ids.ts";
 import type { ClientResponse } from "../../protocol/messages.ts";
 import { GROUPS, Hosts, type Member, TIMINGS } from "../../test/support/shard/hosts.ts";
 
@@ -57,6 +57,19 @@ describe("a group without work", () => {
     const written = leader.put(1, "k", "v");
     await hosts.clock.until(() => written.answer !== undefined, 500);
     expect(written.answer?.kind).toBe("boolean");
+  });
+
+  test("is listed among the active led shards only once it has elected another leader", async () => {
+    const hosts = await asleep();
+    await atRest(hosts);
+    const old = await hosts.leaderOf(1);
+    expect([...old.host.ledShards()]).toContain(shardId(0));
+    expect([...old.host.ledShards(old.host.active)]).toEqual([]);
+    cutOff(hosts, old);
+    const leads = ({ id, host }: Member) => id !== old.id && [...host.ledShards()].includes(shardId(0));
+    await hosts.clock.until(() => membersOf(hosts).some(leads), 10_000);
+    const { host } = membersOf(hosts).find(leads)!;
+    expect([...host.ledShards(host.active)]).toContain(shardId(0));
   });
 
   test("watches its leader's node only while it is quiescent", async () => {

@@ -23,7 +23,7 @@ import { SHARDS_MAX } from "../../protocol/limits.ts";
 import type { QueueStatus } from "../../protocol/messages.ts";
 import type { GroupMessage } from "../../protocol/peer/peer-messages.ts";
 import type { PeerListener, PeerNetwork } from "../../protocol/peer/peer-network.ts";
-import { type ShardRange, shardsIn } from "../../protocol/shard-range.ts";
+import type { ShardRange } from "../../protocol/shard-range.ts";
 import { type WorkLimits, WorkMeter } from "../data/work-meter.ts";
 import type { Env, Timer } from "../env/env.ts";
 import { assert } from "../lib/assert.ts";
@@ -249,15 +249,15 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
 
   /** The shards for which `replicaOf` returns a replica, in ascending order. */
   *heldShards(): Generator<ShardId> {
-    for (const replica of this.#replicas) {
-      if (replica.group !== SYSTEM_GROUP)
-        yield* shardsIn(replica.shards).filter((shard) => replica.serves(shard));
-    }
+    for (const replica of this.#replicas) if (replica.group !== SYSTEM_GROUP) yield* servedShards(replica);
   }
 
-  *ledShards(): Generator<ShardId> {
+  /** The shards that this node leads. Code that runs with every tick passes `active`, because a node can have a thousand replicas at rest. */
+  *ledShards(among: Iterable<Replica> = this.#replicas): Generator<ShardId> {
     if (this.#stopped) return;
-    for (const shard of this.heldShards()) if (this.#byShard[shard]?.isLeader) yield shard;
+    for (const replica of among) {
+      if (replica.isLeader && replica.group !== SYSTEM_GROUP) yield* servedShards(replica);
+    }
   }
 
   get systemReplica(): Replica {
@@ -602,4 +602,11 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     this.#stopped = true;
     this.#deps.onFatal(error);
   }
+}
+
+function servedShards(replica: Replica): ShardId[] {
+  const { first, end } = replica.shards;
+  const served: ShardId[] = [];
+  for (let shard = first; shard < end; shard++) if (replica.serves(shard)) served.push(shard);
+  return served;
 }
