@@ -1,9 +1,9 @@
 /**
- * The contents of `call` and `query` requests and of their results, which shards treat as opaque bytes. `README.md` specifies the two
- * forms: the pipeline form of feature level 3, and the single-step form of version 0.2.0.
+ * The contents of `call` and `query` requests and of their results, which shards treat as opaque bytes. This is the pipeline form of
+ * `README.md`; `single-step-codec.ts` has the form of version 0.2.0.
  */
 
-import { fromUtf8, utf8 } from "../../src/lib/bytes.ts";
+import { utf8 } from "../../src/lib/bytes.ts";
 import { type ByteWriter, CborReader } from "../cbor.ts";
 import { isNodeId, type NodeId, type ShardId, shardId } from "../ids.ts";
 import type { Call } from "./data-messages.ts";
@@ -14,7 +14,7 @@ export type EncodedPipeline = Pick<Call, "commands" | "isTransaction" | "isPipel
 
 /** Consecutive commands of one connection. */
 export interface Pipeline {
-  /** The name of the connection's keyspace; "0" for the default one. The single-step form omits it. */
+  /** The name of the connection's keyspace; "0" for the default one. `undefined`: the sender has omitted it. */
   readonly database: string | undefined;
   /** The scripts that EVALSHA may name. Without a text, the receiver looks in its cache. */
   readonly scripts: readonly { readonly sha: string; readonly text: Uint8Array | undefined }[];
@@ -97,16 +97,26 @@ export interface PublishedMessage {
   readonly content: Uint8Array;
 }
 
-const WATCH = utf8("watch");
 const PUBLISH = { channels: utf8("publish"), shardChannels: utf8("spublish") } as const;
-/** The header of an array of three items. No reply begins with this byte. */
-const MESSAGE = 0x83;
 
 export function isMultiBlock(step: Step): step is MultiBlock {
   return !Array.isArray(step);
 }
 
-/** Encodes the pipeline form. `scratch` must be empty, and is left empty. */
+/** The encoded size of a command, or of the commands and watched keys of a MULTI block. */
+export function sizeOfStep(step: Step): number {
+  if (isMultiBlock(step))
+    return step.commands.reduce((sum, args) => sum + sizeOfStep(args), sizeOfStep(watchList(step)));
+  let bytes = headerBytes(step.length);
+  for (const { length } of step) bytes += headerBytes(length) + length;
+  return bytes;
+}
+
+function headerBytes(length: number): number {
+  return length < 24 ? 1 : length < 0x100 ? 2 : length < 0x1_0000 ? 3 : 5;
+}
+
+/** `scratch` must be empty, and is left empty. */
 export function encodePipeline(
   scratch: ByteWriter,
   { database, scripts, steps, ticket, cursor, wantsScriptKeys = false }: Pipeline,
@@ -137,28 +147,14 @@ export function encodePipeline(
       for (const args of step.commands) writeList(scratch, args);
     } else writeList(scratch, step);
   }
-  return { commands: take(scratch), isTransaction: false, isPipeline: true };
+  const commands = scratch.copy();
+  scratch.reset();
+  return { commands, isTransaction: false, isPipeline: true };
 }
 
-/** Encodes the single-step form, in which EVALSHA of one of `scripts` becomes EVAL. `scratch` must be empty, and is left empty. */
-export function encodeStep(
-  scratch: ByteWriter,
-  step: Step,
-  scripts: Pipeline["scripts"] = [],
-): EncodedPipeline {
-  const isTransaction = isMultiBlock(step);
-  if (isTransaction && step.watched.length > 0) writeList(scratch, [WATCH, ...watchList(step)]);
-  for (const args of isTransaction ? step.commands : [step]) writeList(scratch, withText(args, scripts));
-  return { commands: take(scratch), isTransaction };
-}
-
-/** Decodes either form. Long arguments are views of the request. Throws `ProtocolError` (BAD_REQUEST). */
-export function decodePipeline({ commands, isTransaction, isPipeline }: EncodedPipeline): Pipeline {
+/** Long arguments are views of `commands`. Throws `ProtocolError` (BAD_REQUEST). */
+export function decodePipeline(commands: Uint8Array): Pipeline {
   const reader = new CborReader(commands);
-  if (!isPipeline) {
-    const step = isTransaction ? readSingleBlock(reader) : readCommand(reader);
-    return { database: undefined, scripts: [], steps: [step] };
-  }
   const database = reader.text() || undefined;
   const ticket = reader.takeNil() ? undefined : readTicket(reader);
   const cursor = reader.takeNil() ? undefined : reader.uint();
@@ -172,19 +168,14 @@ export function decodePipeline({ commands, isTransaction, isPipeline }: EncodedP
   return { database, scripts, steps, ticket, cursor, wantsScriptKeys };
 }
 
-/** `isPipeline`: the form of the request. */
 export function encodeResult(
   writer: ByteWriter,
   { replies, messages, blocked, part, scriptKeys, record }: CallResult,
-  isPipeline = false,
 ): void {
-  if (isPipeline) {
-    writeList(writer, replies);
-    writer.arrayHeader(messages.length);
-  }
-  for (const { topic, channel, content } of messages) writeList(writer, [PUBLISH[topic], channel, content]);
-  if (!isPipeline) writer.append(replies[0]!);
-  else if (blocked !== undefined) {
+  writeList(writer, replies);
+  writer.arrayHeader(messages.length);
+  for (const message of messages) writeMessage(writer, message);
+  if (blocked !== undefined) {
     writer.arrayHeader(3);
     writer.uint(blocked.order);
     writer.uint(blocked.timeoutMs);
@@ -208,16 +199,9 @@ export function encodeResult(
   }
 }
 
-/** The result may hold views of `bytes`. `isPipeline`: the form of the request. */
-export function decodeResult(bytes: Uint8Array, isPipeline = false): CallResult {
+/** The result may hold views of `bytes`. */
+export function decodeResult(bytes: Uint8Array): CallResult {
   const reader = new CborReader(bytes);
-  if (isPipeline) return readPipelineResult(reader);
-  const messages: PublishedMessage[] = [];
-  while (bytes[reader.position] === MESSAGE) messages.push(readMessage(reader));
-  return { replies: [bytes.subarray(reader.position)], messages };
-}
-
-function readPipelineResult(reader: CborReader): CallResult {
   const replies = readList(reader);
   const messages = readArray(reader, readMessage);
   if (reader.remaining === 0) return { replies, messages };
@@ -248,27 +232,11 @@ function readTicket(reader: CborReader): Ticket {
   return { node, client: reader.uint(), order: reader.uint() };
 }
 
-function withText(args: Arguments, scripts: Pipeline["scripts"]): Arguments {
-  if (scripts.length === 0) return args;
-  const name = fromUtf8(args[0]!).toLowerCase();
-  if (!name.startsWith("evalsha")) return args;
-  const hash = fromUtf8(args[1]!).toLowerCase();
-  const text = scripts.find(({ sha }) => sha === hash)?.text;
-  return text === undefined ? args : [utf8(name.replace("sha", "")), text, ...args.slice(2)];
-}
-
-function readSingleBlock(reader: CborReader): MultiBlock {
-  const commands: Arguments[] = [];
-  while (reader.remaining > 0) commands.push(readCommand(reader));
-  const isWatching = commands.length > 0 && fromUtf8(commands[0]![0]!) === "watch";
-  return { watched: isWatching ? watchedIn(commands.shift()!.slice(1)) : [], commands };
-}
-
-function watchList({ watched }: MultiBlock): Uint8Array[] {
+export function watchList({ watched }: MultiBlock): Uint8Array[] {
   return watched.flatMap(({ key, token }) => [key, token]);
 }
 
-function watchedIn(list: readonly Uint8Array[]): MultiBlock["watched"] {
+export function watchedIn(list: readonly Uint8Array[]): MultiBlock["watched"] {
   const watched = [];
   for (let i = 1; i < list.length; i += 2) watched.push({ key: list[i - 1]!, token: list[i]! });
   return watched;
@@ -279,18 +247,22 @@ function readScript(reader: CborReader): Pipeline["scripts"][number] {
   return { sha: reader.text(), text: reader.bytesOrNil() };
 }
 
-function readMessage(reader: CborReader): PublishedMessage {
+export function writeMessage(writer: ByteWriter, { topic, channel, content }: PublishedMessage): void {
+  writeList(writer, [PUBLISH[topic], channel, content]);
+}
+
+export function readMessage(reader: CborReader): PublishedMessage {
   const [name, channel, content] = readList(reader);
   const topic = name!.length === PUBLISH.channels.length ? "channels" : "shardChannels";
   return { topic, channel: channel!, content: content! };
 }
 
-function readCommand(reader: CborReader): Arguments {
+export function readCommand(reader: CborReader): Arguments {
   const args = readList(reader);
   return args.length > 0 ? args : reader.refuse("a command without a name");
 }
 
-function writeList(writer: ByteWriter, items: readonly Uint8Array[]): void {
+export function writeList(writer: ByteWriter, items: readonly Uint8Array[]): void {
   writer.arrayHeader(items.length);
   for (const item of items) writer.bytes(item);
 }
@@ -305,10 +277,4 @@ function readArray<Item>(reader: CborReader, readItem: (reader: CborReader) => I
   const items: Item[] = [];
   for (let left = reader.arrayHeader(); left > 0; left--) items.push(readItem(reader));
   return items;
-}
-
-function take(scratch: ByteWriter): Uint8Array {
-  const bytes = scratch.copy();
-  scratch.reset();
-  return bytes;
 }

@@ -18,7 +18,7 @@ export type LocalCall = (Call | Query) & { readonly pipeline?: LocalPipeline | u
 const scratch = new ByteWriter();
 
 export function pipelineOf(request: LocalCall): Pipeline {
-  return request.pipeline ?? decodePipeline(request);
+  return request.pipeline ?? decodePipeline(request.commands);
 }
 
 export function encodedCommandsOf({ pipeline, commands }: LocalCall): Uint8Array {

@@ -13,8 +13,6 @@ export interface Environment extends Scope, Blocking {
   readonly node: Scope["node"] & { info(sections: Arguments): string };
   /** The name of the transaction's keyspace, "0" for the default one. `undefined`: unknown below feature level 3. */
   readonly database: string | undefined;
-  /** `false`: the request has the form of version 0.2.0. */
-  readonly isPipeline: boolean;
   /** The reply of a command that scripts cannot call. */
   readonly output: RespWriter;
   /** Whether the user may read every key, which a command needs for keys that it derives from data. */

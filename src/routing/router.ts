@@ -1,10 +1,26 @@
-/** Finds the part that serves a request: the shard of its key, all shards, this node itself, or the cluster's administration. */
+/**
+ * The router finds the part that serves a request: the group of its key, all groups, this node itself, or the cluster's administration.
+ * Requests of all protocols pass it, and it refuses those that the cluster's feature level does not allow yet.
+ *
+ * For example, a Redis client of node n2 sends `HSET user:1 name Ada`, which arrives here as a `call`:
+ *
+ * 1. The router checks the feature level, the keyspace and the user, and hashes `user:1` to a slot and so to a shard.
+ * 2. `Forwarder` asks the keyspace's `Mode` for the node that executes the shard's requests. For `RaftMode` that is the leader, n1.
+ * 3. `ForwardingQueue` stamps the write with a session, sends it to n1, and keeps it until the response arrives. If n1 fails, the queue
+ *    sends it to the next leader, and the stamp prevents a second execution.
+ * 4. On n1, `executeForPeer` takes the same steps, and `RaftMode` passes the write to the replica (`src/shard`).
+ *
+ * A client of the binary protocol gets NOT_LEADER instead of step 3, and connects to the leader itself. The router does not divide a write
+ * among groups, and does not keep the order of requests to different groups.
+ */
 
+import type { LocalCall } from "../../protocol/client/local-pipeline.ts";
 import type { ReplySink, RequestHandler, Routing } from "../../protocol/client/request-handler.ts";
 import { featureOf, REQUEST_KINDS, type RequestTo } from "../../protocol/client/request-kinds.ts";
 import { errorResponse } from "../../protocol/errors.ts";
 import { type FeatureName, type Features, levelOf } from "../../protocol/features.ts";
 import { type KeyspaceId, type ShardId, shardId } from "../../protocol/ids.ts";
+import { CALL_BYTES_MAX } from "../../protocol/limits.ts";
 import type {
   Batch,
   ClientRequest,
@@ -38,6 +54,7 @@ import type { Forwarder } from "./forwarder.ts";
 import { GatherScan } from "./gather-scan.ts";
 import { NewKeyspaces } from "./new-keyspaces.ts";
 import { ScanLimiter, type ScanLimits } from "./scan-limiter.ts";
+import { sendSingleStep } from "./single-step-sender.ts";
 
 export interface RouterDependencies {
   /** The number of shards; 0 until this node knows of any. */
@@ -134,9 +151,13 @@ export class Router implements RequestHandler {
       return;
     }
     const feature = remembersOldValue(request) ? "effects" : featureOf(request);
-    if (this.#isBootstrapping(request) || feature === undefined || this.#deps.features.isActive(feature)) {
+    const isSupported = feature === undefined || this.#deps.features.isActive(feature);
+    const { pipeline } = request as LocalCall;
+    if (pipeline?.steps.length === 1 && (!isSupported || pipeline.bytes > CALL_BYTES_MAX))
+      sendSingleStep(this, request as LocalCall, sink, requestId, routing);
+    else if (isSupported || this.#isBootstrapping(request))
       this.#admit(request, sink, requestId, routing, routing === "forward");
-    } else sink.reply(requestId, notYet(request.kind, feature));
+    else sink.reply(requestId, notYet(request.kind, feature));
   }
 
   answerAtOnce(request: Get): ClientResponse | undefined {

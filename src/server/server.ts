@@ -2,6 +2,10 @@
  * The node's port. Clients and peers share it, and the first byte of a connection tells the protocol: 0xF1 begins the binary
  * preamble of a client or a peer, anything else is a Redis command. After this handshake the connection belongs to its
  * protocol. The server counts connections, checks their deadlines and closes them when the node stops.
+ *
+ * Each protocol has a folder: `binary/`, `redis/`, and `http/` on a port of its own. All three turn bytes into the requests of
+ * `protocol/messages.ts`, pass them to the `RequestHandler` (the router), and turn the responses into bytes. For example, the Redis command
+ * `GET a`, a binary `get` frame and `GET /v1/keys/a` all become `{ kind: "get", key }`. The server stores no data.
  */
 
 import { ByteWriter } from "../../protocol/cbor.ts";
@@ -24,7 +28,7 @@ import type { NodeInfo } from "./node-info.ts";
 import { answerClientList } from "./redis/cluster/client-list.ts";
 import type { RedirectMode } from "./redis/cluster/cluster-map.ts";
 import { answerOtherNode } from "./redis/cluster/other-nodes.ts";
-import type { RedisPreset } from "./redis/connection/redis-preset.ts";
+import type { RedisPreset } from "./redis/connection/redis-connection.ts";
 import type { CommandTimes } from "./redis/diagnostics/command-times.ts";
 import { slowCommandsResponse } from "./redis/diagnostics/slow-commands.ts";
 import type { EventSource } from "./redis/pubsub/event-source.ts";

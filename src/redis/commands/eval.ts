@@ -1,5 +1,4 @@
 /** EVAL, FCALL and their variants. */
-import { TransactionAborted } from "../../data/errors.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
 import type { Arguments } from "../arguments.ts";
 import { parseCount } from "../arguments.ts";
@@ -58,12 +57,6 @@ function fcallCommand(name: string, summary: string): CommandRow {
     ...scriptRow(name, "function", summary),
     feature: "functions",
     execute: (_transaction, args, _reply, environment) => {
-      if (!environment.isPipeline) {
-        throw new TransactionAborted(
-          "TOO_LARGE",
-          "the request is too large to call a function; nothing was changed",
-        );
-      }
       const script = environment.findScript(args.at(-1)!);
       if (script === undefined) throw new CommandError(NO_FUNCTION);
       const count =

@@ -1,4 +1,4 @@
-import type { PublishedMessage, Ticket } from "../../../protocol/client/call-codec.ts";
+import type { Pipeline, PublishedMessage, Ticket } from "../../../protocol/client/call-codec.ts";
 import { callerOf } from "../../../protocol/client/caller.ts";
 import { isRead } from "../../../protocol/client/request-kinds.ts";
 import type { ShardId } from "../../../protocol/ids.ts";
@@ -10,7 +10,6 @@ import { type DataRead, executeRead, executeWrite } from "../../data/requests.ts
 import { mergeParts, partLimit } from "../../data/scan-pages.ts";
 import type { Transaction } from "../../data/transaction.ts";
 import type { WorkMeter } from "../../data/work-meter.ts";
-import { utf8 } from "../../lib/bytes.ts";
 import type { Permissions } from "../../security/permissions.ts";
 import { authorizeKeys } from "../../security/request-rules.ts";
 import { authorize, type MissingPermission, permissionError, validate } from "../admission.ts";
@@ -23,7 +22,7 @@ import { NO_KEY } from "../key-specs.ts";
 import type { ScriptCaller } from "../lua/command-library.ts";
 import type { ScriptRun } from "../lua/interpreter.ts";
 import type { LuaHost } from "../lua/lua-host.ts";
-import { type Script, scriptOf } from "../lua/script.ts";
+import type { Script } from "../lua/script.ts";
 import { type Reply, writeItems } from "../reply.ts";
 import { writeResponse } from "../reply-shapes.ts";
 import type { NativeRequest, RequestSeries, Translation } from "../translation.ts";
@@ -34,9 +33,8 @@ interface ExecutionInput {
   readonly request: Call | Query;
   readonly transaction: Transaction;
   readonly work: WorkMeter;
-  readonly database: string | undefined;
+  readonly pipeline: Pipeline;
   readonly scripts: readonly Script[];
-  readonly ticket: Ticket | undefined;
 }
 
 const NEWER_COMMAND = "the node that leads the keys runs an earlier version, which does not know a command";
@@ -58,7 +56,6 @@ export class Execution implements Environment, ScriptCaller {
   readonly node: RunnerDependencies;
   readonly output: RespWriter;
   readonly database: string | undefined;
-  readonly isPipeline: boolean;
   readonly work: WorkMeter;
   readonly messages: PublishedMessage[] = [];
   /** Whether no command since the savepoint could write or publish. */
@@ -73,6 +70,8 @@ export class Execution implements Environment, ScriptCaller {
   /** `undefined`: everything is allowed. */
   readonly user: string | undefined;
   readonly #ticket: Ticket | undefined;
+  /** The request is a query without a cursor, so its reply must fit into one response. */
+  readonly #mustFit: boolean;
   readonly #lua: LuaHost;
   readonly #transaction: Transaction;
   readonly #scripts: readonly Script[];
@@ -82,16 +81,16 @@ export class Execution implements Environment, ScriptCaller {
   #pauseBytes: number | undefined;
 
   constructor(node: RunnerDependencies, lua: LuaHost, output: RespWriter, input: ExecutionInput) {
-    const { request, transaction } = input;
+    const { request, pipeline, transaction } = input;
     this.node = node;
     this.output = output;
-    this.database = transaction.keyspace === undefined ? "0" : input.database;
-    this.isPipeline = request.isPipeline === true;
+    this.database = transaction.keyspace === undefined ? "0" : pipeline.database;
+    this.#mustFit = request.kind === "query" && pipeline.cursor === undefined;
     this.work = input.work;
     this.#lua = lua;
     this.#transaction = transaction;
     this.#scripts = input.scripts;
-    this.#ticket = input.ticket;
+    this.#ticket = pipeline.ticket;
     this.user = node.access.isOpen ? undefined : callerOf(request)?.user;
     this.#permissions = this.user === undefined ? undefined : node.access.permissionsOf(this.user);
   }
@@ -293,7 +292,7 @@ export class Execution implements Environment, ScriptCaller {
 
   #runSeries(series: RequestSeries, reply: Reply, nesting: Nesting | undefined): void {
     const { replyBytesMax } = this.node;
-    const isAlone = nesting === undefined && !this.isPipeline;
+    const isAlone = nesting === undefined && this.#mustFit;
     let bytes = 0;
     for (let index = 0, request = series.next(); request !== undefined; request = series.next(), index++) {
       const isSkipped =
@@ -336,14 +335,7 @@ export class Execution implements Environment, ScriptCaller {
   }
 
   #authorize(command: Command, args: Arguments): MissingPermission | undefined {
-    const permissions = this.#permissions;
-    if (permissions === undefined) return undefined;
-    const missing = authorize(permissions, command, args);
-    if (this.isPipeline || missing?.reason !== "command" || !command.isScript || args.length < 2)
-      return missing;
-    // The single-step form sends EVALSHA as EVAL.
-    const sha = utf8(scriptOf(args[1]!).sha);
-    return permissions.mayRun(command.name.replace("eval", "evalsha"), sha) ? undefined : missing;
+    return this.#permissions && authorize(this.#permissions, command, args);
   }
 
   #logDenial({ reason, object }: MissingPermission, context: Nesting | undefined): void {

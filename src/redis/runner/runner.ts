@@ -1,13 +1,27 @@
-/** Executes the steps of a `call` or `query` on a group's transaction. Each step is atomic: one that aborts leaves the others intact. */
+/**
+ * The runner executes Redis commands on the leader of a group. The shard passes it a `call` (a write) or a `query` (a read) together with a
+ * transaction, and treats the commands and the result as opaque bytes.
+ *
+ * A request holds a pipeline of steps. A step is a command, a script or a MULTI block. It is atomic and has one reply. For example, the call
+ * `[INCR a], [HSET a f v], [INCR a]` has the replies `:1`, `-WRONGTYPE ...` and `:2`, and its writes become one log record. For each step:
+ *
+ * 1. `enterStep` checks that the group holds the keys.
+ * 2. `Execution` checks arguments and permissions, and calls the command's function in `../commands`, within the limits of work.
+ * 3. If the step exceeds a limit, the runner rolls it back and replies with an error. The other steps keep their writes.
+ *
+ * The runner may end a pipeline after any step, and the client's node then sends the rest again. The runner never waits: a blocking command
+ * is registered with `Waiters`, a long read is kept in `PausedReads`, and both continue with a new request.
+ */
 
 import { ByteWriter } from "../../../protocol/cbor.ts";
-import type { ScriptKeys } from "../../../protocol/client/call-codec.ts";
 import {
   type Blocked,
+  type CallResult,
   encodeResult,
   isMultiBlock,
   type Part,
   type Pipeline,
+  type ScriptKeys,
   type Step,
   type Ticket,
 } from "../../../protocol/client/call-codec.ts";
@@ -28,6 +42,7 @@ import type { RunnerDependencies } from "./dependencies.ts";
 import { Execution } from "./execution.ts";
 import { type PausedRead, PausedReads } from "./paused-reads.ts";
 import { ScriptKeyLog } from "./script-keys.ts";
+import { runSingleStep } from "./single-step.ts";
 import { enterStep } from "./step-scope.ts";
 import { Waiters } from "./waiters.ts";
 
@@ -41,6 +56,11 @@ const MUST_DIVIDE = errorResponse(
   "CROSS_SHARD",
   "the keys of the first command belong to several groups; nothing was done",
 );
+
+export interface Outcome extends CallResult {
+  /** Why the last aborted step was rolled back. */
+  readonly abort?: ErrorResponse | undefined;
+}
 
 export class RedisRunner implements CommandRunner {
   readonly waiters: Waiters;
@@ -60,24 +80,36 @@ export class RedisRunner implements CommandRunner {
   }
 
   run(request: Call | Query, transaction: Transaction, work: WorkMeter): Uint8Array | ErrorResponse {
-    this.#lua ??= new LuaHost(work, this.#node.random);
-    const pipeline = pipelineOf(request);
-    const scripts = this.#findScripts(pipeline);
-    this.#result.reset();
-    if (scripts === undefined) {
-      encodeResult(this.#result, { replies: [], messages: [] }, true);
-      return this.#result.view();
+    const result = this.#result;
+    result.reset();
+    let error: ErrorResponse | undefined;
+    if (request.isPipeline) {
+      const outcome = this.#execute(request, pipelineOf(request), transaction, work);
+      if ("error" in outcome) error = outcome;
+      else encodeResult(result, outcome);
+    } else {
+      error = runSingleStep(request, this.#node, result, (pipeline) =>
+        this.#execute(request, pipeline, transaction, work),
+      );
     }
+    this.#reply.reset();
+    return error ?? result.view();
+  }
+
+  /** The last reply is borrowed from `#reply`. */
+  #execute(
+    request: Call | Query,
+    pipeline: Pipeline,
+    transaction: Transaction,
+    work: WorkMeter,
+  ): Outcome | ErrorResponse {
+    this.#lua ??= new LuaHost(work, this.#node.random);
+    const scripts = this.#findScripts(pipeline);
+    if (scripts === undefined) return { replies: [], messages: [] };
     this.#writer.protocolVersion = request.protocolVersion;
-    const { database, steps, ticket, cursor } = pipeline;
-    const execution = new Execution(this.#node, this.#lua, this.#writer, {
-      request,
-      transaction,
-      work,
-      database,
-      scripts,
-      ticket,
-    });
+    const { steps, ticket, cursor } = pipeline;
+    const input = { request, pipeline, transaction, work, scripts };
+    const execution = new Execution(this.#node, this.#lua, this.#writer, input);
     if (ticket !== undefined) this.waiters.returned(execution.user, ticket, transaction);
     const resumed = cursor ? this.#paused.take(cursor, execution.user, transaction) : undefined;
     execution.paused = resumed?.steps;
@@ -91,6 +123,7 @@ export class RedisRunner implements CommandRunner {
     const scriptKeys: ScriptKeys[] | undefined = pipeline.wantsScriptKeys ? [] : undefined;
     let replyBytes = 0;
     let heldBytes = resumed?.heldBytes ?? 0;
+    let abort: ErrorResponse | undefined;
     const { errors } = this.#writer;
     for (const step of steps) {
       this.#reply.reset();
@@ -114,13 +147,12 @@ export class RedisRunner implements CommandRunner {
         if (mayLeave && execution.isRead && isLongRead) break;
         transaction.reserve(this.#reply.length + (execution.scriptKeys?.bytes ?? 0));
       } catch (error) {
-        const response = this.#node.failureResponse(error);
-        if (!request.isPipeline) return response;
+        abort = this.#node.failureResponse(error);
         execution.paused = undefined;
         execution.rollBack();
         execution.scriptKeys &&= new ScriptKeyLog();
         this.#reply.reset();
-        this.#writer.error(errorText(response));
+        this.#writer.error(errorText(abort));
       }
       const isLast = replies.length === steps.length - 1;
       replies.push(isLast ? this.#reply.view() : this.#reply.copy(replies.at(-1)));
@@ -135,20 +167,8 @@ export class RedisRunner implements CommandRunner {
       request.kind === "query"
         ? this.#pause(execution, transaction, resumed, heldBytes, hasFailed)
         : undefined;
-    encodeResult(
-      this.#result,
-      {
-        replies,
-        messages: execution.messages,
-        blocked,
-        part,
-        scriptKeys,
-        record: scriptKeys && transaction.record,
-      },
-      request.isPipeline,
-    );
-    this.#reply.reset();
-    return this.#result.view();
+    const record = scriptKeys && transaction.record;
+    return { replies, messages: execution.messages, blocked, part, scriptKeys, record, abort };
   }
 
   #block({ wait, user }: Execution, ticket: Ticket, transaction: Transaction): Blocked | undefined {

@@ -8,7 +8,7 @@ import type { Connection } from "../../env/env.ts";
 import { bytesAsJson } from "../../lib/json-bytes.ts";
 import { shorten } from "../../lib/printable-text.ts";
 import { DEFAULT_USER_NAME } from "../../security/user.ts";
-import type { RedisPreset } from "../redis/connection/redis-preset.ts";
+import type { RedisPreset } from "../redis/connection/redis-connection.ts";
 import { parseCommand } from "./command-json.ts";
 import type { HttpResponse } from "./connection/response.ts";
 import type { Exchange } from "./exchange.ts";

@@ -6,7 +6,7 @@ import type { Clock, Connection, Log } from "../../env/env.ts";
 import type { Access } from "../../net/access.ts";
 import type { ServerLimits } from "../../net/limits.ts";
 import type { ServerConnection } from "../../net/server-connection.ts";
-import type { RedisPreset } from "../redis/connection/redis-preset.ts";
+import type { RedisPreset } from "../redis/connection/redis-connection.ts";
 
 /** What the HTTP API needs from its node. */
 export interface HttpDependencies {

@@ -1,22 +1,19 @@
 /** What a Redis command may use: the connection that it came through, and the server. */
 
-import type { Step } from "../../../protocol/client/call-codec.ts";
 import type { FunctionLibrary } from "../../../protocol/client/function-libraries.ts";
 import type { ReplySink, RequestHandler } from "../../../protocol/client/request-handler.ts";
 import type { Features } from "../../../protocol/features.ts";
-import type { ClientRequest, ClientResponse, Keyspace } from "../../../protocol/messages.ts";
+import type { ClientRequest, Keyspace } from "../../../protocol/messages.ts";
 import type { RespWriter } from "../../../protocol/resp/resp.ts";
 import type { Work } from "../../data/work-meter.ts";
 import type { Clock, Random } from "../../env/env.ts";
 import type { Access } from "../../net/access.ts";
 import type { ServerLimits } from "../../net/limits.ts";
 import type { Arguments } from "../../redis/arguments.ts";
-import type { Command } from "../../redis/command.ts";
-import type { Script } from "../../redis/lua/script.ts";
 import type { ScriptCache } from "../../redis/lua/script-cache.ts";
 import type { ListItems } from "../../redis/reply.ts";
-import type { Shape } from "../../redis/reply-shapes.ts";
 import type { ScanCursors } from "../../redis/scan/scan-cursors.ts";
+import type { Translate } from "../../redis/translation.ts";
 import type { ClientIdentity } from "../client-identity.ts";
 import type { NodeInfo } from "../node-info.ts";
 import type { BlockedClients } from "./blocking/blocked-clients.ts";
@@ -34,9 +31,6 @@ import type { Subscriber, Subscriptions } from "./pubsub/subscriptions.ts";
 import type { Sentinel } from "./sentinel/sentinel.ts";
 import type { Tracker } from "./tracking/tracker.ts";
 import type { Tracking } from "./tracking/tracking.ts";
-
-/** How a response becomes a reply: in a fixed shape, or through a function that replies itself. */
-export type ReplyFormat = Shape | ((response: ClientResponse) => void);
 
 /** One connection. Each command has a position in the order of replies, at which it replies exactly once, now or later. */
 export interface CommandContext extends Subscriber {
@@ -66,17 +60,12 @@ export interface CommandContext extends Subscriber {
   tracker: Tracker | undefined;
 
   /**
-   * Sends `request` to the store, in the connection's keyspace unless it names one, and with the consistency that READONLY asks for. The response,
-   * written in `format`, is the reply of `position`.
+   * Sends `request` to the store, in the connection's keyspace unless it names one, and with the consistency that READONLY asks for.
+   * Pipelined reads that are sent this way may overtake each other.
    */
-  request(request: ClientRequest, position: number, format: ReplyFormat): void;
-  /** Sends `request` in the same way, but `sink` gets the response. Pipelined reads that are sent this way may overtake each other. */
   execute(request: ClientRequest, sink: ReplySink, requestId: number): void;
-
-  /** Has the leader of the command's keys execute it, and answers `position` with the reply. */
-  call(command: Command, args: Arguments, position: number): void;
-  /** The same for any step. `scripts`: those that the step names by hash. */
-  callStep(step: Step, scripts: readonly Script[], position: number): void;
+  /** Sends the native requests that `translate` returns in the same way, and replies at `position` with their result. */
+  translate(translate: Translate, args: Arguments, position: number): void;
 
   /** Starts the reply of `position`, which ends with `end`. Only one reply at a time is written. */
   begin(position: number): RespWriter;
@@ -153,8 +142,6 @@ export interface ServerContext {
   readonly isLoading: boolean;
   /** The number of shards; 0 while the node is loading. */
   readonly shards: number;
-  /** Whether all nodes understand calls with several steps. */
-  readonly sendsPipelines: boolean;
   /** The port that the server listens on. */
   readonly port: number;
   /** Bytes that Redis clients have sent and got since the node started. */

@@ -1,3 +1,12 @@
+/**
+ * The Redis server. `RedisServer` accepts connections and holds what they share. `connection/` takes each command from the socket to its
+ * reply, and `connection/plan.ts` describes that way. `commands/` has the command table and the commands about the connection itself. Each
+ * other folder implements one feature and its commands.
+ *
+ * The data commands are in `src/redis`, because they run on the leader of their keys. For example, this node answers `CLIENT SETNAME app`
+ * with a function in `commands/client-commands.ts`. It sends `HSET user:1 name Ada` to the router, and the leader calls the function in
+ * `src/redis/commands/hashes.ts`.
+ */
 import { ByteWriter } from "../../../protocol/cbor.ts";
 import type { RequestHandler } from "../../../protocol/client/request-handler.ts";
 import type { Features } from "../../../protocol/features.ts";
@@ -21,8 +30,11 @@ import { ClusterMap, type RedirectMode } from "./cluster/cluster-map.ts";
 import { createRunner } from "./commands/create-runner.ts";
 import { ClientPause } from "./connection/client-pause.ts";
 import { CommandGuard } from "./connection/command-guard.ts";
-import { RedisConnection, type RedisConnectionServer } from "./connection/redis-connection.ts";
-import type { RedisPreset } from "./connection/redis-preset.ts";
+import {
+  RedisConnection,
+  type RedisConnectionServer,
+  type RedisPreset,
+} from "./connection/redis-connection.ts";
 import type { ConnectedClient, Traffic } from "./context.ts";
 import { CommandTimes } from "./diagnostics/command-times.ts";
 import { KeyCounts } from "./diagnostics/key-counts.ts";
@@ -89,7 +101,6 @@ export class RedisServer implements RedisConnectionServer {
   readonly #connections = new Map<number, RedisConnection>();
   readonly #ids: ClientIds;
   #shards = 0;
-  #sendsPipelines = false;
   /** Of connections that are closed. */
   readonly #closedTraffic = { receivedBytes: 0, sentBytes: 0 };
 
@@ -163,11 +174,6 @@ export class RedisServer implements RedisConnectionServer {
   get shards(): number {
     this.#shards ||= this.cluster.topology()?.shards.length ?? 0;
     return this.#shards;
-  }
-
-  get sendsPipelines(): boolean {
-    this.#sendsPipelines ||= this.features.isActive("effects");
-    return this.#sendsPipelines;
   }
 
   get accepted(): number {

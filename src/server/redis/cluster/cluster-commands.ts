@@ -10,7 +10,6 @@ import type { Arguments } from "../../../redis/arguments.ts";
 import { errorText, LOADING, notSupported } from "../../../redis/errors.ts";
 import type { CommandRow, RunCommand } from "../commands/server-command.ts";
 import type { CommandContext } from "../context.ts";
-import { sendTranslation } from "../databases/database-scope.ts";
 import {
   type ClusterView,
   clientView,
@@ -132,7 +131,7 @@ export const CLUSTER_COMMANDS: readonly CommandRow[] = [
         summary: "Counts the keys of a slot. It reads all keys of the slot's shard.",
         syntax: "slot:integer",
         run: (context, args, position) =>
-          sendTranslation(context, () => countKeysInSlot(args, context.server), args, position),
+          context.translate(() => countKeysInSlot(args, context.server), args, position),
       },
       {
         name: "getkeysinslot",
@@ -143,7 +142,7 @@ export const CLUSTER_COMMANDS: readonly CommandRow[] = [
         summary: "Returns keys of a slot. It reads the keys of the slot's shard.",
         syntax: "slot:integer count:integer",
         run: (context, args, position) =>
-          sendTranslation(context, () => getKeysInSlot(args, context.server), args, position),
+          context.translate(() => getKeysInSlot(args, context.server), args, position),
       },
       ...MANUAL_SUBCOMMANDS.map(refusedSubcommand),
     ],

@@ -10,7 +10,6 @@ import { REDIS_VERSION } from "../../../redis/version.ts";
 import { quotedArgument } from "../../../redis/without-secrets.ts";
 import { DEFAULT_USER_NAME } from "../../../security/user.ts";
 import type { CommandContext } from "../context.ts";
-import { sendTranslation } from "../databases/database-scope.ts";
 import { clientNameError } from "./client-commands.ts";
 import type { CommandRow } from "./server-command.ts";
 import { WAIT_COMMANDS } from "./wait-commands.ts";
@@ -106,7 +105,7 @@ function ping(context: CommandContext, args: Arguments, position: number): void 
     writer.text("pong");
     writer.bulk(args[1] ?? NOTHING);
     context.end(position);
-  } else sendTranslation(context, pong, args, position);
+  } else context.translate(pong, args, position);
 }
 
 function quit(context: CommandContext, _args: Arguments, position: number): void {

@@ -32,9 +32,7 @@ export const SCRIPT_COMMANDS: readonly CommandRow[] = [
           const script = scriptOf(args[2]!);
           const error = environment.validateScript(script);
           if (error !== undefined) throw new CommandError(error);
-          // Nodes of version 0.2.0 ask a leader whether a script compiles, and expect OK.
-          if (environment.isPipeline) reply.text(script.sha);
-          else reply.simple("OK");
+          reply.text(script.sha);
         },
       },
       {

@@ -1,19 +1,17 @@
 /** MULTI and WATCH. The commands of a transaction run together on the leader of their group, as one entry of its log. */
 
-import { ByteWriter } from "../../../../protocol/cbor.ts";
-import { encodeStep } from "../../../../protocol/client/call-codec.ts";
 import type { ClientResponse } from "../../../../protocol/messages.ts";
 import { fromUtf8, nameOfBytes, utf8 } from "../../../lib/bytes.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
-import { errorText } from "../../../redis/errors.ts";
 import { keysFrom } from "../../../redis/key-specs.ts";
 import type { Script } from "../../../redis/lua/script.ts";
 import { writeOk } from "../../../redis/translation.ts";
 import { QueuedCommands, type WatchedKey } from "../connection/queued-commands.ts";
+import { replyIn, requestOf } from "../connection/requests.ts";
 import type { CommandContext } from "../context.ts";
 import { validateAtomicKeys } from "../databases/database-scope.ts";
 import { prepareCall } from "./scripts.ts";
-import type { CommandRow } from "./server-command.ts";
+import type { CommandRow, Prepared } from "./server-command.ts";
 
 export const TRANSACTION_COMMANDS: readonly CommandRow[] = [
   {
@@ -41,7 +39,7 @@ export const TRANSACTION_COMMANDS: readonly CommandRow[] = [
     group: "transactions",
     categories: ["transaction"],
     summary: "Runs the commands of the transaction atomically.",
-    run: exec,
+    prepare: takeBlock,
   },
   {
     name: "discard",
@@ -107,22 +105,21 @@ function watch(context: CommandContext, args: Arguments, position: number): void
     context.error(position, error);
     return;
   }
-  const { protocolVersion } = context;
   const { database } = context;
   const reply = (_id: number, response: ClientResponse): void => {
-    if (response.kind !== "value" || response.value === undefined) {
-      context.error(position, errorText(response));
+    const result = replyIn(response);
+    if (typeof result === "string") {
+      context.error(position, result);
       return;
     }
-    const tokens = fromUtf8(response.value).split("\n");
+    const tokens = fromUtf8(result).split("\n");
     if (!context.watched.every(hasToken)) forgetFailures(context, args.slice(1));
     for (const [i, key] of args.slice(1).entries())
       context.watched.push({ database, key, token: utf8(tokens[i]!) });
     context.simple(position, "OK");
   };
-  const query = { key: args[1]!, ...encodeStep(new ByteWriter(), args), protocolVersion };
   // Only the leader knows which keys change, also after READONLY.
-  context.execute({ kind: "query", ...query, consistency: "lease" }, { reply }, 0);
+  context.execute(requestOf(args[1]!, args, "lease"), { reply }, 0);
 }
 
 function hasToken(watched: WatchedKey): watched is WatchedKey & { readonly token: Uint8Array } {
@@ -138,45 +135,28 @@ function forgetFailures(context: CommandContext, keys: readonly Uint8Array[]): v
   );
 }
 
-function exec(context: CommandContext, _args: Arguments, position: number): void {
+/** Ends the connection's transaction, and returns its commands as one step. */
+function takeBlock(context: CommandContext, scripts: Script[]): Prepared {
   const { transaction } = context;
   context.transaction = undefined;
-  if (transaction === undefined) {
-    context.error(position, "ERR EXEC without MULTI");
-    return;
-  }
+  if (transaction === undefined) return "ERR EXEC without MULTI";
   const watched = context.watched.filter(hasToken);
   const isGuarded = watched.length === context.watched.length;
   context.watched = [];
-  if (transaction.isAborted) {
-    context.error(position, "EXECABORT Transaction discarded because of previous errors.");
-    return;
-  }
-  if (!isGuarded) {
-    context.begin(position).nullArray();
-    context.end(position);
-    return;
-  }
+  if (transaction.isAborted) return "EXECABORT Transaction discarded because of previous errors.";
+  if (!isGuarded) return (reply) => reply.nullArray();
   const forLeader = transaction.commands.filter(({ command }) => command.isTransactional);
-  if (forLeader.length === 0 && watched.length === 0) {
-    context.begin(position).arrayHeader(0);
-    context.end(position);
-    return;
-  }
+  if (forLeader.length === 0 && watched.length === 0) return (reply) => reply.arrayHeader(0);
   const keys = [...transaction.keys, ...watched.map(({ key }) => key)];
   const isElsewhere = watched.some(({ database }) => database?.id !== context.database?.id);
   const error =
     (isElsewhere ? WATCHED_ELSEWHERE : validateAtomicKeys(context, keys)) ??
     (transaction.readsFunctions ? context.server.functions.error : undefined);
-  if (error !== undefined) {
-    context.error(position, error);
-    return;
-  }
-  const scripts: Script[] = [];
+  if (error !== undefined) return error;
   const commands = forLeader.map(({ command, args }) => {
     const prepared = prepareCall(context.server, command, args, scripts);
     // The leader reports an error in the reply of the command.
     return typeof prepared === "string" ? args : prepared;
   });
-  context.callStep({ watched, commands }, scripts, position);
+  return { watched, commands };
 }

@@ -1,40 +1,40 @@
-import {
-  type Blocked,
-  type CallResult,
-  decodeResult,
-  type Step,
-} from "../../../../protocol/client/call-codec.ts";
+import { type Blocked, type CallResult, decodeResult } from "../../../../protocol/client/call-codec.ts";
 import type { ReplySink } from "../../../../protocol/client/request-handler.ts";
 import { withoutSiblings } from "../../../../protocol/client/siblings.ts";
-import { ERRORS } from "../../../../protocol/errors.ts";
+import { ERRORS, type ErrorName } from "../../../../protocol/errors.ts";
+import { VALUE_BYTES_MAX } from "../../../../protocol/limits.ts";
 import type { ClientRequest, ClientResponse, ReadRequest } from "../../../../protocol/messages.ts";
+import type { RespWriter } from "../../../../protocol/resp/resp.ts";
 import { shardOfSlot, slotOf } from "../../../../protocol/slots.ts";
 import { failureResponse } from "../../../net/request-failure.ts";
-import { errorText } from "../../../redis/errors.ts";
+import type { Arguments } from "../../../redis/arguments.ts";
+import { CommandError, errorText } from "../../../redis/errors.ts";
 import { NO_KEY } from "../../../redis/key-specs.ts";
 import type { Script } from "../../../redis/lua/script.ts";
 import { SHAPE, writeResponse } from "../../../redis/reply-shapes.ts";
+import type { Translate, Translation } from "../../../redis/translation.ts";
 import { BlockedCommand } from "../blocking/blocked-command.ts";
 import { publishToAll } from "../cluster/other-nodes.ts";
-import { findCommand } from "../commands/command-table.ts";
-import type { ReplyFormat } from "../context.ts";
-import { sendTranslation } from "../databases/database-scope.ts";
+import { prepareCall } from "../commands/scripts.ts";
+import { DatabaseScope, validateAtomicKeys } from "../databases/database-scope.ts";
 import { shardOfDatabase } from "../databases/databases.ts";
 import type { Client } from "./client.ts";
 import { guardState } from "./connection-state.ts";
-import { BATCH_BYTES_MAX } from "./group-queue.ts";
 import { MixedBlock } from "./mixed-block.ts";
 import type { PendingCommand } from "./pending-command.ts";
 import type { QueuedCommand } from "./queued-commands.ts";
 import { ReadOrder } from "./read-order.ts";
 import type { ReplyQueue } from "./reply-queue.ts";
-import { callOf, scoped } from "./requests.ts";
-import type { Scheduler } from "./scheduler.ts";
+import { callOf, isError, scoped } from "./requests.ts";
+import { ScatterGather } from "./scatter-gather.ts";
+import type { Route, Scheduler } from "./scheduler.ts";
 import { StreamedReply } from "./streamed-reply.ts";
 
+/** The step of an EXEC that stays pending only for the local commands of its block. */
+const NO_STEP: Arguments = [];
 const WITHDRAWN = "CLUSTERDOWN an earlier command was withdrawn, because the client closed the connection";
 
-/** Runs the admitted commands of a connection: sends their requests, and turns the responses into replies. */
+/** Carries out the plans of a connection's commands: sends their requests, and turns the responses into replies. */
 export class Dispatcher implements ReplySink {
   readonly #client: Client;
   readonly #replies: ReplyQueue;
@@ -60,12 +60,14 @@ export class Dispatcher implements ReplySink {
     return this.#readOrder.isRepeating;
   }
 
-  start(pending: PendingCommand, route: "direct" | "queued"): void {
+  start(pending: PendingCommand, route: Route): void {
+    const { command, mixedBlock } = pending;
     pending.position = this.#replies.add(pending);
     pending.startedMs = this.#client.server.times.startMs();
-    if (pending.mixedBlock !== undefined) this.#mix(pending, pending.mixedBlock);
-    // Scripts and EXEC prepare their step now, because later commands change the script cache and the MULTI state.
-    if (pending.homeKey !== undefined) this.#run(pending);
+    if (mixedBlock !== undefined) this.#mix(pending, mixedBlock);
+    // The step is prepared now, because later commands change the script cache and the MULTI state.
+    if (pending.plan === "step" && (command.hasSeveralKeys || command.prepare !== undefined))
+      this.#guard(pending.position, () => this.#prepare(pending));
     if (pending.isDone) return;
     if (route === "queued") {
       this.#scheduler.enqueue(pending);
@@ -73,7 +75,7 @@ export class Dispatcher implements ReplySink {
     }
     this.#sendAlone(pending);
     // A single node has answered most reads by now.
-    if (!pending.isDone) this.#scheduler.track(pending);
+    if (!pending.isDone) this.#scheduler.track(pending, route);
   }
 
   /** Sends the next batch of each group that has none in flight. */
@@ -113,22 +115,24 @@ export class Dispatcher implements ReplySink {
     guard.later(this.flush);
   }
 
-  /** See `CommandContext.request`. */
-  request(request: ClientRequest, position: number, format: ReplyFormat): void {
+  /** See `CommandContext.translate`. `expectedBytes`: see `ScatterGather`. */
+  sendParts(translate: Translate, args: Arguments, position: number, expectedBytes = 0): void {
+    const client = this.#client;
     const pending = this.#replies.pendingAt(position);
     if (pending === undefined) return;
-    pending.format = format;
-    this.#request(pending, request, format === SHAPE.value);
-  }
-
-  /** See `CommandContext.callStep`. */
-  callStep(step: Step, scripts: readonly Script[], position: number): void {
-    const pending = this.#replies.pendingAt(position);
-    if (pending === undefined) return;
-    pending.step = step;
-    pending.scripts = scripts;
-    if (pending.mayBlock) pending.blocking = this.#startBlocking(pending);
-    if (pending.homeKey === undefined) this.#sendCall([pending], false);
+    let translation: Translation;
+    try {
+      translation = translate(args, new DatabaseScope(client.server, client.database));
+    } catch (error) {
+      if (!(error instanceof CommandError)) throw error;
+      this.#write(position, error.message);
+      return;
+    }
+    if (typeof translation === "function") this.#write(position, translation);
+    else if ("request" in translation) {
+      pending.shape = translation.shape;
+      this.#request(pending, translation.request, translation.shape === SHAPE.value);
+    } else new ScatterGather(client, position, translation, expectedBytes);
   }
 
   readonly send = (request: ClientRequest, position: number): void => {
@@ -143,13 +147,13 @@ export class Dispatcher implements ReplySink {
       const value = response.kind === "value" ? response.value : undefined;
       if (pending.read !== undefined && this.#replies.defers(position, pending.read, value)) return;
       if (pending.orderedRead !== undefined && !this.#readOrder.accepts(pending.orderedRead)) return;
-      if (response.kind === "error" && response.error === "CROSS_SHARD" && this.#reroute(pending)) return;
+      if (response.kind === "error" && this.#resend(pending, response.error)) return;
       if (response.kind === "error") this.#client.server.handler.countError?.(response.error);
-      if (pending.call === undefined) this.#writeResponse(pending, response);
-      else if (value === undefined) this.#failBatch(pending.call.batch, response);
+      if (pending.batch === undefined) this.#writeResponse(pending, response);
+      else if (value === undefined) this.#failBatch(pending.batch, response);
       else this.#writeResult(pending, value);
     } catch (error) {
-      this.fail(position, error, pending.call?.batch);
+      this.fail(position, error, pending.batch);
     }
   }
 
@@ -166,41 +170,47 @@ export class Dispatcher implements ReplySink {
 
   #mix(exec: PendingCommand, commands: readonly QueuedCommand[]): void {
     const { position } = exec;
-    new MixedBlock(this.#client, this.#replies, commands, position, ({ args }) => {
+    new MixedBlock(this.#client, this.#replies, commands, position, ({ command, args }) => {
       // The command may send a request of its own at this position.
-      exec.call = undefined;
+      exec.batch = undefined;
       exec.read = undefined;
-      this.#run({ command: findCommand(args[0]!)!, args, position });
+      this.#guard(position, () => command.run!(this.#client, args, position));
     });
   }
 
-  #run({ command, args, position }: Pick<PendingCommand, "command" | "args" | "position">): void {
+  #guard(position: number, work: () => void | Promise<void>): void {
+    this.#client.server.guard.run({ client: this, position }, work);
+  }
+
+  /** Sets the step of EXEC, a script or another command with several keys, or replies if it has none. */
+  #prepare(pending: PendingCommand): void {
     const client = this.#client;
-    client.server.guard.run({ client: this, position }, () => command.run(client, args, position));
+    const { command, args, keys } = pending;
+    const scripts: Script[] = [];
+    const step =
+      command.prepare?.(client, scripts) ??
+      (command.isDivisible ? undefined : validateAtomicKeys(client, keys!)) ??
+      prepareCall(client.server, command, args, scripts);
+    pending.scripts = scripts;
+    pending.step = typeof step === "object" ? step : NO_STEP;
+    if (typeof step !== "object") this.#write(pending.position, step);
   }
 
   #sendAlone(pending: PendingCommand): void {
-    if (pending.homeKey !== undefined || this.#reportsMisses(pending) || this.#needsRecord(pending))
+    const { plan, command, args, position } = pending;
+    if (pending.step === NO_STEP) return;
+    if (plan === "step") {
+      if (pending.mayBlock) pending.blocking = this.#startBlocking(pending);
       this.#sendCall([pending], false);
-    else this.#run(pending);
-  }
-
-  /** NOLOOP needs the log record, which only the result of a call names. A large write stays native, because a call has a size limit. */
-  #needsRecord({ tracking, route, bytes }: PendingCommand): boolean {
-    return tracking?.wantsKeys === true && route === "queued" && bytes <= BATCH_BYTES_MAX;
-  }
-
-  /** Native requests cause no `keymiss` event, so a read is sent as a query while a client wants those. */
-  #reportsMisses(pending: PendingCommand): boolean {
-    if (!this.#client.server.keyEvents.wantsMisses) return false;
-    return pending.access === "readKeys" && this.#scheduler.canQueue(pending);
+    } else if (plan === "local") this.#guard(position, () => command.run!(this.#client, args, position));
+    else this.#guard(position, () => this.sendParts(command.translate!, args, position));
   }
 
   #sendCall(batch: readonly PendingCommand[], withTexts: boolean): void {
     const first = batch[0]!;
     try {
       const request = callOf(this.#client, batch, withTexts);
-      first.call = { batch, isPipeline: request.isPipeline === true };
+      first.batch = batch;
       this.#request(first, request, request.kind === "query");
     } catch (error) {
       this.fail(first.position, error, batch);
@@ -221,41 +231,56 @@ export class Dispatcher implements ReplySink {
     this.send(complete, pending.position);
   }
 
-  /** Handles CROSS_SHARD for a whole request, of which nothing was executed. `false`: the error is final. */
-  #reroute(pending: PendingCommand): boolean {
-    const { command, args, position, call, read, format } = pending;
-    const { translate } = command;
-    const { guard } = this.#client.server;
-    let resend: () => void;
-    if (translate !== undefined && (call !== undefined || typeof format === "function")) {
+  /** Handles an error for a whole request, of which nothing was executed. `false`: the error is final. */
+  #resend(pending: PendingCommand, error: ErrorName): boolean {
+    const { command, batch, read } = pending;
+    if (batch === undefined) return false;
+    if (error === "TOO_LARGE" && pending.isDivisibleRead) this.#divide(pending, VALUE_BYTES_MAX);
+    else if (error !== "CROSS_SHARD") return false;
+    else if (command.translate !== undefined) {
       // A split has separated the keys. The parts use one shard each, so this node need not know the new groups.
-      if (call !== undefined && call.batch.length > 1) this.#scheduler.putBack(call.batch.slice(1));
-      pending.call = undefined;
-      resend = () => sendTranslation(this.#client, translate, args, position);
+      if (batch.length > 1) this.#scheduler.putBack(batch.slice(1));
+      this.#divide(pending, 0);
     } else if (read?.kind === "query" && read.consistency === "stale") {
       // Only the leader can pin the group.
-      resend = () => this.#request(pending, { ...read, consistency: "lease" }, true);
+      this.#later(pending, () => this.#request(pending, { ...read, consistency: "lease" }, true));
     } else return false;
-    guard.later(() => guard.run({ client: this, position }, resend));
     return true;
   }
 
-  #writeResponse({ position, format }: PendingCommand, response: ClientResponse): void {
-    if (typeof format === "function") {
-      format(response);
-      return;
-    }
-    if (response.kind === "value" && (format === SHAPE.value || format === SHAPE.length)) {
+  /** Sends a step again, in parts. */
+  #divide(pending: PendingCommand, expectedBytes: number): void {
+    const { command, args, position } = pending;
+    pending.batch = undefined;
+    pending.read = undefined;
+    this.#later(pending, () => this.sendParts(command.translate!, args, position, expectedBytes));
+  }
+
+  /** A shard must not get a request from within its own response. */
+  #later({ position }: PendingCommand, send: () => void): void {
+    this.#client.server.guard.later(() => this.#guard(position, send));
+  }
+
+  /** A string is an error. */
+  #write(position: number, reply: ((writer: RespWriter) => void) | string): void {
+    const writer = this.#replies.begin(position);
+    if (typeof reply === "string") writer.error(reply);
+    else reply(writer);
+    this.#replies.end(position);
+  }
+
+  #writeResponse({ position, shape }: PendingCommand, response: ClientResponse): void {
+    if (response.kind === "value" && (shape === SHAPE.value || shape === SHAPE.length)) {
       this.#client.server.times.lookedUp(response.value !== undefined);
     }
-    writeResponse(this.#replies.begin(position), format!, response);
+    writeResponse(this.#replies.begin(position), shape!, response);
     this.#replies.end(position);
   }
 
   #writeResult(first: PendingCommand, result: Uint8Array): void {
     const { server } = this.#client;
-    const { batch, isPipeline } = first.call!;
-    const decoded = decodeResult(result, isPipeline);
+    const batch = first.batch!;
+    const decoded = decodeResult(result);
     const { replies, messages, blocked, part } = decoded;
     if (blocked !== undefined || part !== undefined) {
       if (blocked === undefined) this.#stream(first, decoded);
@@ -266,9 +291,14 @@ export class Dispatcher implements ReplySink {
       server.guard.later(() => this.#sendCall(batch, true));
       return;
     }
+    if (first.isDivisibleRead && isError(replies[0]!)) {
+      // The read has exceeded a limit of one step. Any other error occurs again in the parts.
+      this.#divide(first, VALUE_BYTES_MAX);
+      return;
+    }
     if (replies.length < batch.length) {
       this.#scheduler.putBack(batch.slice(replies.length));
-      first.call = { batch: batch.slice(0, replies.length), isPipeline };
+      first.batch = batch.slice(0, replies.length);
     }
     for (const { topic, channel, content } of messages) {
       publishToAll(server, topic, new Uint8Array(channel), new Uint8Array(content), () => {});
@@ -303,10 +333,7 @@ export class Dispatcher implements ReplySink {
       repeat: pending.isReadOnly ? () => guard.later(send) : send,
       finish: (reply) => {
         pending.startedMs = times.startMs();
-        const writer = this.#replies.begin(pending.position);
-        if (typeof reply === "string") writer.error(reply);
-        else writer.raw(reply);
-        this.#replies.end(pending.position);
+        this.#write(pending.position, typeof reply === "string" ? reply : (writer) => writer.raw(reply));
       },
     });
     server.blocked.add(id, command);

@@ -1,7 +1,7 @@
 import type { Script } from "../../../redis/lua/script.ts";
 import { type GroupMap, SEVERAL_GROUPS } from "../cluster/group-map.ts";
 import type { PendingCommand } from "./pending-command.ts";
-import { isBefore } from "./reply-position.ts";
+import { isBefore } from "./reply-queue.ts";
 
 /** The limits of a batch. A larger command is sent alone. */
 export const BATCH_BYTES_MAX = 1024 * 1024;

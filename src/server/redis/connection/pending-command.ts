@@ -3,11 +3,12 @@ import type { ReadRequest } from "../../../../protocol/messages.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
 import { type Access, keysIn } from "../../../redis/command.ts";
 import type { Script } from "../../../redis/lua/script.ts";
+import type { Shape } from "../../../redis/reply-shapes.ts";
 import type { BlockedCommand } from "../blocking/blocked-command.ts";
 import { type GroupMap, SEVERAL_GROUPS } from "../cluster/group-map.ts";
 import type { Command } from "../commands/server-command.ts";
-import type { ReplyFormat } from "../context.ts";
 import type { TrackedCommand } from "../tracking/tracker.ts";
+import type { Plan } from "./plan.ts";
 import type { QueuedCommand } from "./queued-commands.ts";
 import type { OrderedRead } from "./read-order.ts";
 
@@ -26,6 +27,7 @@ export class PendingCommand {
   position = 0;
   startedMs = 0;
   isDone = false;
+  plan: Plan = "local";
 
   /** These two follow from `command`, except for scripts and EXEC. */
   isReadOnly: boolean;
@@ -49,9 +51,9 @@ export class PendingCommand {
   scripts = NO_SCRIPTS;
 
   /** How the response to a native request becomes the reply. */
-  format: ReplyFormat | undefined = undefined;
-  /** The call or query in flight, if this command is its first step. */
-  call: { readonly batch: readonly PendingCommand[]; readonly isPipeline: boolean } | undefined = undefined;
+  shape: Shape | undefined = undefined;
+  /** The steps of the call or query in flight, if this command is the first. */
+  batch: readonly PendingCommand[] | undefined = undefined;
   /** A request that is repeated later if its value does not fit into the output. */
   read: ReadRequest | undefined = undefined;
   orderedRead: OrderedRead | undefined = undefined;
@@ -79,6 +81,11 @@ export class PendingCommand {
 
   get mayBlock(): boolean {
     return this.command.isBlocking && (this.command.row.mayBlock?.(this.args) ?? true);
+  }
+
+  /** Whether this is a read of several keys, such as MGET, which can be sent again in parts if it fails as a step. */
+  get isDivisibleRead(): boolean {
+    return this.isReadOnly && this.keys !== undefined && this.command.translate !== undefined;
   }
 
   get writes(): boolean {

@@ -1,61 +1,84 @@
-import { ByteWriter } from "../../../../protocol/cbor.ts";
-import { decodeResult, encodeStep } from "../../../../protocol/client/call-codec.ts";
-import { BATCH_KEYS_MAX, CALL_BYTES_MAX, VALUE_BYTES_MAX } from "../../../../protocol/limits.ts";
-import type { ClientResponse } from "../../../../protocol/messages.ts";
-import type { Arguments } from "../../../redis/arguments.ts";
-import { type Command, keysIn } from "../../../redis/command.ts";
-import { errorText } from "../../../redis/errors.ts";
-import { SEVERAL_GROUPS } from "../cluster/group-map.ts";
+/**
+ * The way of a Redis command through its connection:
+ *
+ *     parse -> admit -> plan -> order -> send -> (router, leader, log) -> reply
+ *
+ * `RespReader` parses the command, and `Admission` checks its arguments and permissions. `plan`, in this file, decides where it runs.
+ * `Scheduler` holds it back while it could overtake an earlier command on the same keys, and collects the writes to each Raft group in
+ * batches. `Dispatcher` sends it to the router, and turns the response into a reply. `ReplyQueue` writes the replies in the order of
+ * the commands.
+ *
+ * For example, a client sends this pipeline to a cluster with two groups, where `a` is in one group and `b` in the other:
+ *
+ *     HSET a f 1    step     starts a batch for the group of `a`
+ *     PING          local    answered at once; the reply waits for that of HSET
+ *     HGET a f      step     depends on HSET, so it joins the batch, which is sent as one `call`
+ *     GET b         native   depends on nothing, so it is sent at once, as a `get`
+ *     DEL a b       parts    waits for the commands on its keys, and then becomes a `delete` for each key
+ *
+ * The leader executes the steps of a call in `src/redis/runner`, and logs their effects. A connection keeps the order of its commands on each
+ * key, but not across groups, and a command in parts is not atomic.
+ *
+ * `quick-get.ts` is the only shortcut: a single node answers a GET before any of this.
+ */
+import { sizeOfStep } from "../../../../protocol/client/call-codec.ts";
+import { BATCH_KEYS_MAX, CALL_BYTES_MAX } from "../../../../protocol/limits.ts";
+import { type GroupMap, SEVERAL_GROUPS } from "../cluster/group-map.ts";
 import type { CommandContext } from "../context.ts";
-import { sendTranslation } from "../databases/database-scope.ts";
-import { sizeOfStep } from "./step-size.ts";
+import { BATCH_BYTES_MAX } from "./group-queue.ts";
+import type { PendingCommand } from "./pending-command.ts";
 
-/** Room for the longest CBOR header, which the writer reserves before each item. */
-const HEADER_BYTES_MAX = 9;
+/**
+ * - `local`: the client's node runs the command's `run` function.
+ * - `step`: the leader of one Raft group executes the command atomically, as a step of a `call` or `query`.
+ * - `native`: a step while it is in a batch. On its own, the command is sent like `parts`.
+ * - `parts`: the command's `translate` function returns requests of the binary protocol, which any group or leaderless keyspace serves.
+ */
+export type Plan = "local" | "step" | "native" | "parts";
 
-/** Sends a command such as MGET, DEL or FLUSHDB as one request if its keys are in one Raft group, which makes it atomic. */
-export function sendForSeveralKeys(
-  context: CommandContext,
-  command: Command,
-  args: Arguments,
-  position: number,
-): void {
-  const { server, database, protocolVersion } = context;
-  const sendEach = (expectedBytes?: number): void =>
-    sendTranslation(context, command.translate!, args, position, expectedBytes);
-  const keys = keysIn(command, args);
-  const bytes = sizeOfStep(args);
-  // A larger command is divided into several requests, so that other clients are served meanwhile.
-  const fits = keys.length !== 1 && keys.length <= BATCH_KEYS_MAX && bytes <= CALL_BYTES_MAX;
-  if (
-    !fits ||
-    database?.mode === "quorum" ||
-    !server.features.isActive(command.isWrite ? "effects" : "calls") ||
-    server.cluster.groupsOf(database).groupOfKeys(keys) === SEVERAL_GROUPS
-  ) {
-    sendEach();
-    return;
-  }
-  if (command.isWrite) {
-    context.call(command, args, position);
-    return;
-  }
-  const reply = (response: ClientResponse): void => {
-    if (response.kind === "value" && response.value !== undefined) {
-      const hasRoom = context.reserve(response.value.length);
-      context.reserve(-response.value.length);
-      const writer = context.begin(position);
-      if (hasRoom) writer.raw(decodeResult(response.value).replies[0]!);
-      else writer.error(context.tooManyBytes);
-      context.end(position);
-    } else if (response.kind === "error" && response.error === "TOO_LARGE")
-      server.clock.endOfTurn(() => sendEach(VALUE_BYTES_MAX));
-    else context.error(position, errorText(response));
-  };
-  const step = encodeStep(new ByteWriter(bytes + HEADER_BYTES_MAX), args);
-  context.request(
-    { kind: "query", key: keys[0]!, ...step, protocolVersion, consistency: "linearizable" },
-    position,
-    reply,
-  );
+type Connection = Pick<CommandContext, "database" | "server" | "tracker">;
+
+/** Changes nothing. `groups`: those of the connection's database. */
+export function plan(pending: PendingCommand, connection: Connection, groups: GroupMap): Plan {
+  const { command, args, keys } = pending;
+  if (command.run !== undefined && (command.row.isLocal?.(args) ?? true)) return "local";
+  // Most commands can only be steps. The router or the leader refuses those that a keyspace or an old cluster can't execute.
+  if (command.translate === undefined) return "step";
+  if (!sendsPipelines(connection)) return planWithoutPipelines(pending, connection, groups);
+  // TYPE and MEMORY USAGE: their translations know only strings.
+  if (command.execute !== undefined) return "step";
+  // FLUSHDB is atomic in a single group. SCAN and KEYS read page by page.
+  if (command.row.keys === undefined) return command.isWrite && groups.count === 1 ? "step" : "parts";
+  if (keys !== undefined && groups.groupOfKeys(keys) === SEVERAL_GROUPS) return "parts";
+  // Native requests cause no `keymiss` event.
+  if (command.isRead && connection.server.keyEvents.wantsMisses) return "step";
+  if (keys !== undefined && keys.length > 1) return fitsIntoStep(pending) ? "step" : "native";
+  // CLIENT TRACKING with NOLOOP needs the log record, which only the result of a call names. A call limits the size of a write and its
+  // reply together, so a large write stays native.
+  if (command.isWrite && connection.tracker !== undefined && sizeOfStep(args) <= BATCH_BYTES_MAX)
+    return "step";
+  return "native";
+}
+
+/** Whether a call may have several steps: the database is replicated by Raft, and the cluster is at feature level 3. */
+export function sendsPipelines({ database, server }: Omit<Connection, "tracker">): boolean {
+  return database?.mode !== "quorum" && server.features.isActive("effects");
+}
+
+/** At feature level 2, a read of several keys in one group is the only translatable command that becomes a step. */
+function planWithoutPipelines(
+  pending: PendingCommand,
+  { database, server }: Connection,
+  groups: GroupMap,
+): Plan {
+  const { command, keys = [] } = pending;
+  if (database?.mode === "quorum" || !server.features.isActive("calls") || command.isWrite) return "parts";
+  return keys.length > 1 && fitsIntoStep(pending) && groups.groupOfKeys(keys) !== SEVERAL_GROUPS
+    ? "step"
+    : "parts";
+}
+
+/** A larger command is divided, so that other clients are served meanwhile. */
+function fitsIntoStep({ args, keys = [] }: PendingCommand): boolean {
+  return keys.length <= BATCH_KEYS_MAX && sizeOfStep(args) <= CALL_BYTES_MAX;
 }

@@ -1,4 +1,3 @@
-import type { Step } from "../../../../protocol/client/call-codec.ts";
 import type { ReplySink } from "../../../../protocol/client/request-handler.ts";
 import type { ProtocolError } from "../../../../protocol/errors.ts";
 import type { ClientRequest, Keyspace } from "../../../../protocol/messages.ts";
@@ -11,13 +10,11 @@ import { failureResponse } from "../../../net/request-failure.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
 import type { Command } from "../../../redis/command.ts";
 import { errorText } from "../../../redis/errors.ts";
-import type { Script } from "../../../redis/lua/script.ts";
 import type { ListItems } from "../../../redis/reply.ts";
+import type { Translate } from "../../../redis/translation.ts";
 import { DEFAULT_USER_NAME } from "../../../security/user.ts";
 import { ClientIdentity } from "../../client-identity.ts";
 import { findCommand, isHttp, unknownCommand } from "../commands/command-table.ts";
-import { prepareCall } from "../commands/scripts.ts";
-import type { ReplyFormat } from "../context.ts";
 import { readsFunctions } from "../functions/function-cache.ts";
 import type { Tracker } from "../tracking/tracker.ts";
 import { Admission } from "./admission.ts";
@@ -26,9 +23,9 @@ import { awaitsStart } from "./connection-state.ts";
 import { Dispatcher } from "./dispatcher.ts";
 import { ListReply } from "./list-reply.ts";
 import type { PendingCommand } from "./pending-command.ts";
+import { plan } from "./plan.ts";
 import type { QueuedCommands, WatchedKey } from "./queued-commands.ts";
 import { answerGet, GET } from "./quick-get.ts";
-import type { RedisPreset } from "./redis-preset.ts";
 import { ReplyQueue } from "./reply-queue.ts";
 import { scoped } from "./requests.ts";
 import { Scheduler } from "./scheduler.ts";
@@ -41,10 +38,15 @@ export interface RedisConnectionServer extends ClientServer {
   closed(connection: RedisConnection): void;
 }
 
-/**
- * One Redis client and its state. A command passes through four parts: `Admission` checks it, `Scheduler` decides when it is sent,
- * `Dispatcher` sends it, and `ReplyQueue` puts its reply in order.
- */
+/** The initial state of a connection that runs a command of an HTTP client. The connection uses RESP3 and never replies MOVED. */
+export interface RedisPreset {
+  /** Already authenticated. */
+  readonly user: string;
+  readonly database: Keyspace | undefined;
+  readonly readsStale: boolean;
+}
+
+/** One Redis client and its state. `plan.ts` describes the way of its commands. */
 export class RedisConnection implements ConnectionProtocol, Client {
   readonly connection: BufferedConnection;
   readonly protocolName = "Redis";
@@ -193,7 +195,9 @@ export class RedisConnection implements ConnectionProtocol, Client {
       this.quit();
       return true;
     }
-    const route = this.#scheduler.routeOf(pending);
+    const groups = this.server.cluster.groupsOf(this.database);
+    pending.plan = plan(pending, this, groups);
+    const route = this.#scheduler.routeOf(pending, groups, this.input.bufferedBytes === 0);
     if (route === undefined || this.#waitsForFunctions(pending)) return false;
     this.#lastCommand = pending.command;
     if (monitors.areWatching) this.#showToMonitors(pending);
@@ -268,25 +272,14 @@ export class RedisConnection implements ConnectionProtocol, Client {
     this.#replies.writer.protocolVersion = version;
   }
 
-  request(request: ClientRequest, position: number, format: ReplyFormat): void {
-    this.#dispatcher.request(request, position, format);
+  translate(translate: Translate, args: Arguments, position: number): void {
+    this.#dispatcher.sendParts(translate, args, position);
   }
 
   execute(request: ClientRequest, sink: ReplySink, requestId: number): void {
     const { access, handler } = this.server;
     const audited = access.audit.watch(request, this.identity, sink);
     handler.execute(scoped(this, request), audited, requestId, "forward");
-  }
-
-  call(command: Command, args: Arguments, position: number): void {
-    const scripts: Script[] = [];
-    const step = prepareCall(this.server, command, args, scripts);
-    if (typeof step === "string") this.error(position, step);
-    else this.callStep(step, scripts, position);
-  }
-
-  callStep(step: Step, scripts: readonly Script[], position: number): void {
-    this.#dispatcher.callStep(step, scripts, position);
   }
 
   begin(position: number): RespWriter {

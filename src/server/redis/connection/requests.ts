@@ -1,16 +1,21 @@
 /** Builds the requests of a connection. */
-import { encodeStep, isMultiBlock, type Step } from "../../../../protocol/client/call-codec.ts";
+import { decodeResult, isMultiBlock, type Step, sizeOfStep } from "../../../../protocol/client/call-codec.ts";
 import { withCaller } from "../../../../protocol/client/caller.ts";
 import type { LocalCall, LocalPipeline } from "../../../../protocol/client/local-pipeline.ts";
 import { REQUEST_KINDS } from "../../../../protocol/client/request-kinds.ts";
-import { CALL_BYTES_MAX } from "../../../../protocol/limits.ts";
-import { type ClientRequest, NO_SESSION } from "../../../../protocol/messages.ts";
+import {
+  type ClientRequest,
+  type ClientResponse,
+  type Consistency,
+  NO_SESSION,
+} from "../../../../protocol/messages.ts";
+import { fromUtf8 } from "../../../lib/bytes.ts";
+import { errorText } from "../../../redis/errors.ts";
 import { NO_KEY } from "../../../redis/key-specs.ts";
 import type { Client } from "./client.ts";
 import type { PendingCommand } from "./pending-command.ts";
-import { sizeOfStep } from "./step-size.ts";
 
-const UNENCODED = { commands: new Uint8Array(0), isTransaction: false, isPipeline: true } as const;
+const commands = new Uint8Array(0);
 /** An upper bound of what the encoding adds for a pipeline or a script. */
 const HEADER_BYTES = 256;
 
@@ -19,66 +24,92 @@ const HEADER_BYTES = 256;
  * a long read.
  */
 export function callOf(
-  client: Client,
+  { database, protocolVersion }: Client,
   batch: readonly PendingCommand[],
   withTexts: boolean,
   cursor = 0,
 ): LocalCall {
-  const { server, protocolVersion } = client;
-  const { step, homeKey, isReadOnly, scripts, blocking } = batch[0]!;
-  let pipeline = server.sendsPipelines
-    ? buildPipeline(client, batch, withTexts, isReadOnly ? cursor : undefined)
-    : undefined;
-  // The largest MULTI block fits only without the header of a pipeline.
-  if (pipeline !== undefined && batch.length === 1 && pipeline.bytes > CALL_BYTES_MAX) pipeline = undefined;
-  const { commands, isTransaction, isPipeline } =
-    pipeline === undefined ? encodeStep(server.scratch, step, scripts) : UNENCODED;
-  const key = homeKey ?? batch[0]!.key ?? NO_KEY;
-  if (!isReadOnly) {
-    return {
-      kind: "call",
-      stamp: NO_SESSION,
-      key,
-      commands,
-      isTransaction,
-      isPipeline,
-      protocolVersion,
-      pipeline,
-    };
-  }
-  // Only the leader tracks watched keys and waiters, also after READONLY.
-  const consistency =
-    blocking !== undefined || (isMultiBlock(step) && step.watched.length > 0) ? "lease" : "linearizable";
-  return { kind: "query", consistency, key, commands, isTransaction, isPipeline, protocolVersion, pipeline };
-}
-
-function buildPipeline(
-  { database, tracker }: Client,
-  batch: readonly PendingCommand[],
-  withTexts: boolean,
-  cursor: number | undefined,
-): LocalPipeline {
+  const { step, key, homeKey, isReadOnly, isDivisibleRead, blocking } = batch[0]!;
   const scripts: { sha: string; text: Uint8Array | undefined }[] = [];
   const steps: Step[] = [];
   let bytes = HEADER_BYTES;
+  let wantsScriptKeys = false;
   for (const pending of batch) {
     steps.push(pending.step);
     bytes += pending.bytes || sizeOfStep(pending.step);
+    wantsScriptKeys ||= pending.tracking?.wantsKeys === true;
     for (const { sha, text } of pending.scripts) {
       if (scripts.some((listed) => listed.sha === sha)) continue;
       scripts.push({ sha, text: withTexts ? text : undefined });
       bytes += HEADER_BYTES + (withTexts ? text.length : 0);
     }
   }
-  return {
+  const pipeline = {
     database: database?.name ?? "0",
-    wantsScriptKeys: tracker !== undefined && batch.some(({ tracking }) => tracking?.wantsKeys === true),
+    wantsScriptKeys,
     scripts,
     steps,
-    ticket: batch[0]!.blocking?.ticket(),
-    cursor,
+    ticket: blocking?.ticket(),
+    cursor: isReadOnly && !isDivisibleRead ? cursor : undefined,
     bytes,
   };
+  // Only the leader tracks watched keys and waiters, also after READONLY.
+  const needsLeader = blocking !== undefined || (isMultiBlock(step) && step.watched.length > 0);
+  const consistency = !isReadOnly ? undefined : needsLeader ? "lease" : "linearizable";
+  return localCall(homeKey ?? key ?? NO_KEY, pipeline, protocolVersion, consistency);
+}
+
+/** For a local command that needs a step of its own: a query if it has a `consistency`, else a call. `replyIn` reads the response. */
+export function requestOf(key: Uint8Array, step: Step, consistency?: Consistency): LocalCall {
+  const pipeline = {
+    database: undefined,
+    scripts: [],
+    steps: [step],
+    bytes: HEADER_BYTES + sizeOfStep(step),
+  };
+  return localCall(key, pipeline, 2, consistency);
+}
+
+/** The reply in RESP2, which is borrowed, or the text of an error. */
+export function replyIn(response: ClientResponse): Uint8Array | string {
+  if (response.kind !== "value" || response.value === undefined) return errorText(response);
+  const reply = decodeResult(response.value).replies[0]!;
+  return isError(reply) ? fromUtf8(reply.subarray(1, -2)) : reply;
+}
+
+/** A watch token may begin with a minus too, but it does not end with a line feed. */
+export function isError(reply: Uint8Array): boolean {
+  return reply[0] === 0x2d && reply.at(-1) === 0x0a;
+}
+
+function localCall(
+  key: Uint8Array,
+  pipeline: LocalPipeline,
+  protocolVersion: 2 | 3,
+  consistency: Consistency | undefined,
+): LocalCall {
+  const isTransaction = false;
+  return consistency === undefined
+    ? {
+        kind: "call",
+        stamp: NO_SESSION,
+        key,
+        commands,
+        isTransaction,
+        isPipeline: true,
+        protocolVersion,
+        pipeline,
+      }
+    : {
+        kind: "query",
+        consistency,
+        key,
+        commands,
+        isTransaction,
+        isPipeline: true,
+        protocolVersion,
+        pipeline,
+      };
 }
 
 /** `request` with the connection's keyspace, user and read consistency. */

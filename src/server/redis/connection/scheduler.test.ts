@@ -63,7 +63,7 @@ test.each([
   [3, `DEL ${MANY_KEYS}; SET k5 1`, "delete, put"],
   [2, "SET a 1; INCR a; EXISTS b; GET a", "put, exists+increment, get"],
   [2, "SET b 1; INCR c", "increment+put"],
-  [2, "SET b 1; EVAL return 1 b; EXISTS a; GET c", "put, call+exists, get"],
+  [2, "SET b 1; EVAL return 1 b; EXISTS a; GET c", "put, call(1)+exists, get"],
   [2, "SET a 1; GETEX a; SET a 2", "put, get, put"],
 ])("requests at feature level %d: case %#", async (level, pipeline, rounds) => {
   const node = await start(

@@ -1,11 +1,15 @@
-import { ONE_GROUP, SEVERAL_GROUPS } from "../cluster/group-map.ts";
+import { sizeOfStep } from "../../../../protocol/client/call-codec.ts";
+import { type GroupMap, ONE_GROUP, SEVERAL_GROUPS } from "../cluster/group-map.ts";
 import type { CommandContext } from "../context.ts";
 import { ConflictTracker } from "./conflicts.ts";
 import { GroupQueue } from "./group-queue.ts";
 import type { PendingCommand } from "./pending-command.ts";
+import { sendsPipelines } from "./plan.ts";
 import type { ReplyQueue } from "./reply-queue.ts";
-import { sizeOfStep } from "./step-size.ts";
 import { WrittenKeys } from "./written-keys.ts";
+
+/** `lone`: sent at once, like `direct`, but no other command is pending or has arrived. */
+export type Route = "lone" | "direct" | "queued";
 
 /** A connection reads no further command while this many bytes wait in its queues. */
 const WAITING_BYTES_MAX = 2 * 1024 * 1024;
@@ -14,7 +18,8 @@ const WAITING_BYTES_MAX = 2 * 1024 * 1024;
  * Decides when the commands of one connection are sent, so that they take effect on each key in their order.
  *
  * From feature level 3, a write to one Raft group goes through a `GroupQueue`, and so does a read that depends on a queued write. Every
- * other command is sent directly, once no pending command conflicts with it.
+ * other command is sent directly, once no pending command conflicts with it. A lone command needs neither a queue nor a record of its
+ * keys, and gets them only if another command arrives before its reply.
  *
  * After a split, the pending commands finish in the queue of the former group, and new commands wait for them. That queue still works,
  * because each batch goes to the group of its first key, whose leader ends it before the first step of another group.
@@ -36,6 +41,7 @@ export class Scheduler {
   #waitingBytes = 0;
   /** The command that all later ones wait for. */
   #barrier: PendingCommand | undefined;
+  #lone: PendingCommand | undefined;
 
   constructor(client: Pick<CommandContext, "database" | "server">, replies: ReplyQueue) {
     this.#client = client;
@@ -57,15 +63,18 @@ export class Scheduler {
     return this.#ready.length > 0;
   }
 
-  /** How to send the connection's next command; `undefined`: it must wait. There must be no barrier. */
-  routeOf(next: PendingCommand): PendingCommand["route"] {
+  /**
+   * How to send the connection's next command; `undefined`: it must wait. `groups`: those that it was planned with. `isLast`: nothing
+   * follows it in the input. There must be no barrier.
+   */
+  routeOf(next: PendingCommand, groups: GroupMap, isLast: boolean): Route | undefined {
     const isAlone = this.#replies.isEmpty;
-    const { database, server } = this.#client;
-    const groups = server.cluster.groupsOf(database);
     if (isAlone) {
-      this.usesQueues = database?.mode !== "quorum" && server.sendsPipelines;
+      this.usesQueues = sendsPipelines(this.#client);
       this.#groups = groups;
+      if (isLast) return "lone";
     } else if (groups !== this.#groups) return undefined;
+    if (this.#lone !== undefined) this.#adopt(this.#lone);
     switch (next.access) {
       case "none":
         return "direct";
@@ -75,15 +84,16 @@ export class Scheduler {
         return isAlone ? "direct" : undefined;
       default:
         if (this.#direct.conflictsWith(next) || this.#mayOvertakeWrite(next)) return undefined;
-        if (next.writes && this.canQueue(next)) return "queued";
+        if (next.writes && this.#canQueue(next)) return "queued";
         if (!this.#queued.sharesKeyWith(next)) return "direct";
-        return this.canQueue(next) && !this.#direct.sharesKeyWith(next) ? "queued" : undefined;
+        return this.#canQueue(next) && !this.#direct.sharesKeyWith(next) ? "queued" : undefined;
     }
   }
 
-  /** Tracks a command that was sent directly and has not replied yet. */
-  track(pending: PendingCommand): void {
+  /** Tracks a command that was sent without a queue and has not replied yet. */
+  track(pending: PendingCommand, route: Route): void {
     if (pending.access === "barrier") this.#barrier = pending;
+    else if (route === "lone") this.#lone = pending;
     else if (pending.access !== "none" && pending.access !== "afterWrites") {
       this.#direct.add(pending);
       if (this.#mayBeRetried(pending)) this.#written.add(pending);
@@ -119,7 +129,8 @@ export class Scheduler {
   }
 
   replied(pending: PendingCommand): void {
-    if (pending === this.#barrier) this.#barrier = undefined;
+    if (pending === this.#lone) this.#lone = undefined;
+    else if (pending === this.#barrier) this.#barrier = undefined;
     else if (pending.route === "direct") {
       this.#direct.remove(pending);
       if (this.#mayBeRetried(pending)) this.#written.remove(pending);
@@ -130,6 +141,15 @@ export class Scheduler {
       if (queue.isReady) this.#ready.push(queue);
       else if (queue.isEmpty) this.#queues[pending.group!] = undefined;
     }
+  }
+
+  /** Records the lone command in flight as if it had been the first of a pipeline. */
+  #adopt(lone: PendingCommand): void {
+    this.#lone = undefined;
+    if (lone.writes && this.#canQueue(lone)) {
+      this.enqueue(lone);
+      this.takeBatch();
+    } else this.track(lone, "direct");
   }
 
   /** A leader may reject one request and accept the next. If the responses are lost, the forwarder's retries reverse the two writes. */
@@ -144,8 +164,8 @@ export class Scheduler {
     return pending.writes && this.#client.database?.mode !== "quorum";
   }
 
-  canQueue(pending: PendingCommand): boolean {
-    const isStep = pending.command.isBatchable || pending.homeKey !== undefined;
+  #canQueue(pending: PendingCommand): boolean {
+    const isStep = pending.plan === "step" || pending.plan === "native";
     return this.usesQueues && isStep && this.groupOf(pending) !== SEVERAL_GROUPS;
   }
 

@@ -38,8 +38,7 @@ export class StreamedReply implements LongReply, ReplySink {
   }
 
   reply(_requestId: number, response: ClientResponse): void {
-    if (response.kind === "value" && response.value !== undefined)
-      this.#accept(decodeResult(response.value, true));
+    if (response.kind === "value" && response.value !== undefined) this.#accept(decodeResult(response.value));
     else if (this.#sent.bytes === 0) this.#part = errorText(response);
     else this.#deps.abort(`a long reply was interrupted: ${errorText(response)}`);
     this.#deps.resume();

@@ -1,6 +1,5 @@
 import { type ClientResponse, type Keyspace, NO_SESSION } from "../../../../protocol/messages.ts";
 import { type Arguments, integer, optionName } from "../../../redis/arguments.ts";
-import { COPY } from "../../../redis/commands/copies.ts";
 import { namesDatabase } from "../../../redis/environment.ts";
 import { CommandError, errorText, NO_DATABASE, notSupported, SYNTAX_ERROR } from "../../../redis/errors.ts";
 import { keyAt } from "../../../redis/key-specs.ts";
@@ -8,14 +7,14 @@ import type { Translation } from "../../../redis/translation.ts";
 import { fanOut, writeOk } from "../../../redis/translation.ts";
 import type { CommandRow } from "../commands/server-command.ts";
 import type { CommandContext } from "../context.ts";
-import { copy } from "./database-copy.ts";
-import { DatabaseScope, sendTranslation } from "./database-scope.ts";
+import { COPY_COMMAND } from "./database-copy.ts";
+import { DatabaseScope } from "./database-scope.ts";
 import { findDatabase } from "./database-search.ts";
 import { DATABASES, isDatabase } from "./databases.ts";
 import { authorizeDatabases } from "./keyspace-access.ts";
 
 export const DATABASE_COMMANDS: readonly CommandRow[] = [
-  { ...COPY, run: copy },
+  COPY_COMMAND,
   {
     name: "select",
     arity: 2,
@@ -154,5 +153,5 @@ function flush(
     );
     return fanOut(targets, (target) => ({ kind: "clear", stamp: NO_SESSION, ...target }), writeOk);
   };
-  sendTranslation(context, translate, [], position);
+  context.translate(translate, [], position);
 }

@@ -1,5 +1,3 @@
-import { ByteWriter } from "../../../../protocol/cbor.ts";
-import { encodeStep, type Step } from "../../../../protocol/client/call-codec.ts";
 import { withCaller } from "../../../../protocol/client/caller.ts";
 import {
   type ClientRequest,
@@ -9,18 +7,18 @@ import {
 } from "../../../../protocol/messages.ts";
 import { equalBytes, fromUtf8, utf8 } from "../../../lib/bytes.ts";
 import { SERVER } from "../../../net/access.ts";
-import type { Arguments } from "../../../redis/arguments.ts";
+import { type Arguments, optionName } from "../../../redis/arguments.ts";
 import type { CopyOptions } from "../../../redis/commands/copies.ts";
 import { COPY, copyOptionsOf } from "../../../redis/commands/copies.ts";
 import { COPY_OUT, copyIn } from "../../../redis/commands/copy-steps.ts";
 import { CLEAR } from "../../../redis/commands/expiry-options.ts";
-import { CommandError, errorText, notSupported, SAME_OBJECTS } from "../../../redis/errors.ts";
+import { CommandError, notSupported, SAME_OBJECTS } from "../../../redis/errors.ts";
 import { decodePayload } from "../../../redis/rdb/dump-payload.ts";
 import { RDB_TYPE, type RdbValue } from "../../../redis/rdb/value.ts";
 import { SHAPE } from "../../../redis/reply-shapes.ts";
-import { defineServerCommand } from "../commands/server-command.ts";
+import type { CommandRow } from "../commands/server-command.ts";
+import { replyIn, requestOf } from "../connection/requests.ts";
 import type { CommandContext } from "../context.ts";
-import { callLeader } from "./database-scope.ts";
 import { findDatabase } from "./database-search.ts";
 import { authorizeDatabases } from "./keyspace-access.ts";
 
@@ -44,9 +42,14 @@ const ERROR = 0x2d;
 const DUMP = utf8("dump");
 const EXPIRY = utf8("pexpiretime");
 
-const COPY_WITHIN_DATABASE = defineServerCommand(COPY);
+/** Without the option DB, COPY is an ordinary step. */
+export const COPY_COMMAND: CommandRow = {
+  ...COPY,
+  isLocal: (args) => args.slice(3).some((option) => optionName(option) !== "REPLACE"),
+  run: copy,
+};
 
-export function copy(context: CommandContext, args: Arguments, position: number): void {
+function copy(context: CommandContext, args: Arguments, position: number): void {
   let options: CopyOptions;
   try {
     options = copyOptionsOf(args);
@@ -56,8 +59,7 @@ export function copy(context: CommandContext, args: Arguments, position: number)
     return;
   }
   const { replaces, database } = options;
-  if (database === undefined) callLeader(context, COPY_WITHIN_DATABASE, args, position);
-  else copyToDatabase(context, position, { from: args[1]!, to: args[2]!, database, replaces });
+  copyToDatabase(context, position, { from: args[1]!, to: args[2]!, database: database!, replaces });
 }
 
 /**
@@ -83,11 +85,8 @@ function copyToDatabase(context: CommandContext, position: number, copy: Databas
         [hasSteps ? COPY_OUT : DUMP, from],
         [EXPIRY, from],
       ];
-      const query = {
-        kind: "query",
-        consistency: "linearizable",
-        ...fieldsOf(context.database, from, { watched: [], commands }),
-      } as const;
+      const step = { watched: [], commands };
+      const query = { ...requestOf(from, step, "linearizable"), keyspace: context.database?.id };
       send(context, position, query, (reply) => {
         const source = sourceIn(reply);
         if (source === undefined) {
@@ -110,7 +109,7 @@ function writeAnyType(
   { payload, expiryMs }: Source,
 ): void {
   const step = copyIn(to, replaces, expiryMs, payload);
-  send(context, position, { kind: "call", stamp: NO_SESSION, ...fieldsOf(target, to, step) }, (reply) => {
+  send(context, position, { ...requestOf(to, step), keyspace: target?.id }, (reply) => {
     context.begin(position).raw(reply);
     context.end(position);
   });
@@ -132,13 +131,10 @@ function writeString(
   const expiry = expiryMs === 0 ? CLEAR : ({ expiry: "at", expiryMs } as const);
   const condition = replaces ? "always" : "ifAbsent";
   const put = { kind: "putWith", stamp: NO_SESSION, keyspace: target?.id, key: to, condition } as const;
+  const request = { ...put, value, ...expiry, answersOld: false };
   context.server.clock.endOfTurn(() =>
-    context.request({ ...put, value, ...expiry, answersOld: false }, position, SHAPE.flag),
+    context.translate(() => ({ request, shape: SHAPE.flag }), [], position),
   );
-}
-
-function fieldsOf(database: Keyspace | undefined, key: Uint8Array, step: Step) {
-  return { keyspace: database?.id, key, ...encodeStep(new ByteWriter(), step), protocolVersion: 2 } as const;
 }
 
 /** Sends a step in the name of the server, because the permission for COPY does not include DUMP and RESTORE. `done` borrows the reply in RESP. */
@@ -150,8 +146,9 @@ function send(
 ): void {
   const { access, clock, handler } = context.server;
   const reply = (_id: number, response: ClientResponse): void => {
-    if (response.kind === "value" && response.value !== undefined) done(response.value);
-    else context.error(position, errorText(response));
+    const result = replyIn(response);
+    if (typeof result === "string") context.error(position, result);
+    else done(result);
   };
   // The handler must not be called from within its own response.
   clock.endOfTurn(() =>

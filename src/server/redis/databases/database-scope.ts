@@ -1,49 +1,12 @@
-/** Sends a single data command of a connection to the shards. */
+/** Which shards hold the keys of a database, as far as the client's node knows. */
 import { type ShardId, shardId } from "../../../../protocol/ids.ts";
 import type { Keyspace, Topology } from "../../../../protocol/messages.ts";
 import { shardOfSlot, slotOf } from "../../../../protocol/slots.ts";
 import type { Work } from "../../../data/work-meter.ts";
-import type { Arguments } from "../../../redis/arguments.ts";
-import { type Command, keysIn } from "../../../redis/command.ts";
 import { CommandError, LOADING, OTHER_SHARD } from "../../../redis/errors.ts";
-import type { Scope, Translate, Translation } from "../../../redis/translation.ts";
-import { ScatterGather } from "../connection/scatter-gather.ts";
+import type { Scope } from "../../../redis/translation.ts";
 import type { CommandContext, ServerContext } from "../context.ts";
 import { shardOfDatabase } from "./databases.ts";
-
-/** `expectedBytes`: see `ScatterGather`. */
-export function sendTranslation(
-  context: CommandContext,
-  translate: Translate,
-  args: Arguments,
-  position: number,
-  expectedBytes = 0,
-): void {
-  let translation: Translation;
-  try {
-    translation = translate(args, new DatabaseScope(context.server, context.database));
-  } catch (error) {
-    if (!(error instanceof CommandError)) throw error;
-    context.error(position, error.message);
-    return;
-  }
-  if (typeof translation === "function") {
-    translation(context.begin(position));
-    context.end(position);
-  } else if ("request" in translation) context.request(translation.request, position, translation.shape);
-  else new ScatterGather(context, position, translation, expectedBytes);
-}
-
-export function callLeader(
-  context: CommandContext,
-  command: Command,
-  args: Arguments,
-  position: number,
-): void {
-  const error = command.hasSeveralKeys ? validateAtomicKeys(context, keysIn(command, args)) : undefined;
-  if (error === undefined) context.call(command, args, position);
-  else context.error(position, error);
-}
 
 /** The error for keys that one atomic step cannot use. The leader checks again, because this node may not know of a split yet. */
 export function validateAtomicKeys(context: CommandContext, keys: readonly Uint8Array[]): string | undefined {

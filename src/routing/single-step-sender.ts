@@ -1,0 +1,43 @@
+/**
+ * Sends a pipeline of one step in the form of version 0.2.0, and converts the result back, so the Redis server knows only pipelines.
+ *
+ * A cluster below feature level 3 needs this. So does the largest MULTI block at any level: it fits the limit that released nodes enforce
+ * only without the header of a pipeline.
+ */
+import { ByteWriter } from "../../protocol/cbor.ts";
+import { type CallResult, encodeResult } from "../../protocol/client/call-codec.ts";
+import type { LocalCall, LocalPipeline } from "../../protocol/client/local-pipeline.ts";
+import type { ReplySink, RequestHandler, Routing } from "../../protocol/client/request-handler.ts";
+import { decodeStepResult, encodeStep } from "../../protocol/client/single-step-codec.ts";
+import type { ClientResponse } from "../../protocol/messages.ts";
+
+export function sendSingleStep(
+  handler: RequestHandler,
+  request: LocalCall,
+  sink: ReplySink,
+  requestId: number,
+  routing: Routing,
+): void {
+  const { steps, scripts } = request.pipeline as LocalPipeline;
+  if (scripts.some(({ text }) => text === undefined)) {
+    // This form can't name a script by its hash. A result without replies asks the sender for the texts.
+    sink.reply(requestId, responseOf({ replies: [], messages: [] }));
+    return;
+  }
+  const converted: LocalCall = { ...request, ...encodeStep(steps[0]!, scripts), pipeline: undefined };
+  const converter: ReplySink = {
+    reply: (id, response) => {
+      const result = response.kind === "value" ? response.value : undefined;
+      sink.reply(id, result === undefined ? response : responseOf(decodeStepResult(result)));
+    },
+    ordersWrites: sink.ordersWrites === true,
+    withdraws: (id, isDelayed) => sink.withdraws?.(id, isDelayed) === true,
+  };
+  handler.execute(converted, converter, requestId, routing);
+}
+
+function responseOf(result: CallResult): ClientResponse {
+  const writer = new ByteWriter();
+  encodeResult(writer, result);
+  return { kind: "value", value: writer.view(), ageMs: 0 };
+}
