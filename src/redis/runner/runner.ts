@@ -16,7 +16,6 @@
 import { ByteWriter } from "../../../protocol/cbor.ts";
 import {
   type Blocked,
-  type CallResult,
   encodeResult,
   isMultiBlock,
   type Part,
@@ -42,7 +41,7 @@ import type { RunnerDependencies } from "./dependencies.ts";
 import { Execution } from "./execution.ts";
 import { type PausedRead, PausedReads } from "./paused-reads.ts";
 import { ScriptKeyLog } from "./script-keys.ts";
-import { runSingleStep } from "./single-step.ts";
+import { type Outcome, runSingleStep } from "./single-step.ts";
 import { enterStep } from "./step-scope.ts";
 import { Waiters } from "./waiters.ts";
 
@@ -56,11 +55,6 @@ const MUST_DIVIDE = errorResponse(
   "CROSS_SHARD",
   "the keys of the first command belong to several groups; nothing was done",
 );
-
-export interface Outcome extends CallResult {
-  /** Why the last aborted step was rolled back. */
-  readonly abort?: ErrorResponse | undefined;
-}
 
 export class RedisRunner implements CommandRunner {
   readonly waiters: Waiters;

@@ -1,6 +1,6 @@
 /** Executes a request in the single-step form of version 0.2.0 as a pipeline, and gives it the result that its sender expects. */
 import type { ByteWriter } from "../../../protocol/cbor.ts";
-import { isMultiBlock, type Pipeline } from "../../../protocol/client/call-codec.ts";
+import { type CallResult, isMultiBlock, type Pipeline } from "../../../protocol/client/call-codec.ts";
 import { callerOf } from "../../../protocol/client/caller.ts";
 import { decodeStep, encodeStepResult } from "../../../protocol/client/single-step-codec.ts";
 import { errorResponse } from "../../../protocol/errors.ts";
@@ -9,7 +9,11 @@ import { utf8 } from "../../lib/bytes.ts";
 import { type Arguments, optionName } from "../arguments.ts";
 import { type Script, scriptOf } from "../lua/script.ts";
 import type { RunnerDependencies } from "./dependencies.ts";
-import type { Outcome } from "./runner.ts";
+
+export interface Outcome extends CallResult {
+  /** Why the last aborted step was rolled back. The single-step form reports it instead of a result. */
+  readonly abort?: ErrorResponse | undefined;
+}
 
 const OK = utf8("+OK\r\n");
 const BULK = 0x24;

@@ -8,6 +8,7 @@ import type { RespWriter } from "../../../../protocol/resp/resp.ts";
 import { shardOfSlot, slotOf } from "../../../../protocol/slots.ts";
 import { failureResponse } from "../../../net/request-failure.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
+import { commandIn } from "../../../redis/command.ts";
 import { CommandError, errorText } from "../../../redis/errors.ts";
 import { NO_KEY } from "../../../redis/key-specs.ts";
 import type { Script } from "../../../redis/lua/script.ts";
@@ -15,6 +16,7 @@ import { SHAPE, writeResponse } from "../../../redis/reply-shapes.ts";
 import type { Translate, Translation } from "../../../redis/translation.ts";
 import { BlockedCommand } from "../blocking/blocked-command.ts";
 import { publishToAll } from "../cluster/other-nodes.ts";
+import { findCommand } from "../commands/command-table.ts";
 import { prepareCall } from "../commands/scripts.ts";
 import { DatabaseScope, validateAtomicKeys } from "../databases/database-scope.ts";
 import { shardOfDatabase } from "../databases/databases.ts";
@@ -170,7 +172,8 @@ export class Dispatcher implements ReplySink {
 
   #mix(exec: PendingCommand, commands: readonly QueuedCommand[]): void {
     const { position } = exec;
-    new MixedBlock(this.#client, this.#replies, commands, position, ({ command, args }) => {
+    new MixedBlock(this.#client, this.#replies, commands, position, ({ args }) => {
+      const command = commandIn(findCommand(args[0]!)!, args);
       // The command may send a request of its own at this position.
       exec.batch = undefined;
       exec.read = undefined;

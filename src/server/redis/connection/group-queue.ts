@@ -1,10 +1,9 @@
 import type { Script } from "../../../redis/lua/script.ts";
 import { type GroupMap, SEVERAL_GROUPS } from "../cluster/group-map.ts";
 import type { PendingCommand } from "./pending-command.ts";
-import { isBefore } from "./reply-queue.ts";
+import { BATCH_BYTES_MAX } from "./plan.ts";
+import { isBefore } from "./reply-position.ts";
 
-/** The limits of a batch. A larger command is sent alone. */
-export const BATCH_BYTES_MAX = 1024 * 1024;
 const BATCH_STEPS_MAX = 1024;
 /** After the leader has ended a batch early, the next one has at most this many times the executed steps. */
 const BATCH_GROWTH = 8;

@@ -23,10 +23,10 @@
  */
 import { sizeOfStep } from "../../../../protocol/client/call-codec.ts";
 import { BATCH_KEYS_MAX, CALL_BYTES_MAX } from "../../../../protocol/limits.ts";
+import type { Arguments } from "../../../redis/arguments.ts";
 import { type GroupMap, SEVERAL_GROUPS } from "../cluster/group-map.ts";
+import type { Command } from "../commands/server-command.ts";
 import type { CommandContext } from "../context.ts";
-import { BATCH_BYTES_MAX } from "./group-queue.ts";
-import type { PendingCommand } from "./pending-command.ts";
 
 /**
  * - `local`: the client's node runs the command's `run` function.
@@ -36,10 +36,20 @@ import type { PendingCommand } from "./pending-command.ts";
  */
 export type Plan = "local" | "step" | "native" | "parts";
 
+/** The most bytes of a batch. A larger command is sent alone. */
+export const BATCH_BYTES_MAX = 1024 * 1024;
+
+interface Admitted {
+  readonly command: Command;
+  readonly args: Arguments;
+  /** Set if the command can have several keys. */
+  readonly keys: readonly Uint8Array[] | undefined;
+}
+
 type Connection = Pick<CommandContext, "database" | "server" | "tracker">;
 
 /** Changes nothing. `groups`: those of the connection's database. */
-export function plan(pending: PendingCommand, connection: Connection, groups: GroupMap): Plan {
+export function plan(pending: Admitted, connection: Connection, groups: GroupMap): Plan {
   const { command, args, keys } = pending;
   if (command.run !== undefined && (command.row.isLocal?.(args) ?? true)) return "local";
   // Most commands can only be steps. The router or the leader refuses those that a keyspace or an old cluster can't execute.
@@ -66,11 +76,7 @@ export function sendsPipelines({ database, server }: Omit<Connection, "tracker">
 }
 
 /** At feature level 2, a read of several keys in one group is the only translatable command that becomes a step. */
-function planWithoutPipelines(
-  pending: PendingCommand,
-  { database, server }: Connection,
-  groups: GroupMap,
-): Plan {
+function planWithoutPipelines(pending: Admitted, { database, server }: Connection, groups: GroupMap): Plan {
   const { command, keys = [] } = pending;
   if (database?.mode === "quorum" || !server.features.isActive("calls") || command.isWrite) return "parts";
   return keys.length > 1 && fitsIntoStep(pending) && groups.groupOfKeys(keys) !== SEVERAL_GROUPS
@@ -79,6 +85,6 @@ function planWithoutPipelines(
 }
 
 /** A larger command is divided, so that other clients are served meanwhile. */
-function fitsIntoStep({ args, keys = [] }: PendingCommand): boolean {
+function fitsIntoStep({ args, keys = [] }: Admitted): boolean {
   return keys.length <= BATCH_KEYS_MAX && sizeOfStep(args) <= CALL_BYTES_MAX;
 }

@@ -2,8 +2,7 @@ import { sizeOfStep } from "../../../../protocol/client/call-codec.ts";
 import { CALL_BYTES_MAX } from "../../../../protocol/limits.ts";
 import type { Keyspace } from "../../../../protocol/messages.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
-import { keysIn } from "../../../redis/command.ts";
-import type { Command } from "../commands/server-command.ts";
+import { type Command, keysIn } from "../../../redis/command.ts";
 import { readsFunctions } from "../functions/function-cache.ts";
 
 /** The commands that a connection has queued since MULTI. */

@@ -1,5 +1,5 @@
 import type { ReadRequest } from "../../../../protocol/messages.ts";
-import { isBefore } from "./reply-queue.ts";
+import { isBefore } from "./reply-position.ts";
 
 /** A read in flight, linked to its neighbors among the connection's reads of the same group. */
 export interface OrderedRead {

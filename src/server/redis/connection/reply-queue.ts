@@ -7,6 +7,7 @@ import type { ServerLimits } from "../../../net/limits.ts";
 import { DeferredReads } from "../../deferred-reads.ts";
 import type { LongReply } from "./list-reply.ts";
 import type { PendingCommand } from "./pending-command.ts";
+import { POSITION_MASK } from "./reply-position.ts";
 
 export interface ReplyQueueDependencies {
   readonly limits: ServerLimits;
@@ -29,13 +30,6 @@ interface Entry {
 }
 
 const NO_BYTES = new Uint8Array(0);
-/** Positions wrap around, so that they stay small integers. */
-const POSITION_MASK = 2 ** 30 - 1;
-
-/** Compares two positions that are in use. */
-export function isBefore(a: number, b: number): boolean {
-  return ((a - b) & POSITION_MASK) > POSITION_MASK >> 1;
-}
 
 /**
  * Sends a connection's replies in the order of its commands, whatever order they complete in. Each command has a position. The reply
