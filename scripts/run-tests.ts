@@ -18,8 +18,8 @@ const LOW_PRIORITY_MS_MAX = 600_000;
  * three processes should take about equally long.
  */
 const BACKGROUND_GROUPS = [
-  /^\.\/(protocol|src\/(cli|client|cluster|data|gossip|lib|node|placement|quorum|raft|redis|routing|shard)|test\/(house|sim|generated(?!\/(sizes-replication|connection-commands))))\//,
-  /^\.\/(bench\/engine\/|src\/(backup|storage)\/|test\/(node\/power-loss|soak|(backup\/|e2e\/import-export|node\/(backup|restore)|package\/)(?!.*\.slow\.)))/,
+  /^\.\/(protocol|src\/(cluster|data|gossip|lib|node|placement|quorum|raft|redis|routing|shard)|test\/(house|sim|generated(?!\/(sizes-replication|connection-commands))))\//,
+  /^\.\/(bench\/engine\/|src\/(backup|cli|client|storage)\/|test\/(soak|backup\/(follow|restore-advice|take)\.|e2e\/import-export(-refusals)?\.|node\/(backup|power-loss|restore)|package\/(client|json)))/,
 ];
 
 const isSlow = (file: string): boolean => file.endsWith(".slow.test.ts");

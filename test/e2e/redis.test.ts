@@ -4,17 +4,9 @@ import { RedisClient } from "bun";
 import { Redis } from "ioredis";
 import { createClient } from "redis";
 import { fromUtf8, utf8 } from "../../src/lib/bytes.ts";
-import { seededRandom } from "../../src/lib/prng.ts";
-import { withCluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
 import { keyOfEachShard } from "../support/keys.ts";
 import { RawConnection } from "../support/raw-connection.ts";
-import { compareWithRedis } from "../support/server/random/compare.ts";
-import { REDIS_CASES } from "../support/server/redis-cases.ts";
-import { SCRIPT_CASES } from "../support/server/redis-script-cases.ts";
-import { startRedisServer } from "../support/server/redis-server.ts";
-import { STRING_CASES } from "../support/server/redis-string-cases.ts";
-import { TRANSACTION_CASES } from "../support/server/redis-transaction-cases.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
 
 const SHARDS = 8;
@@ -84,32 +76,6 @@ test("the first SELECT creates a database whose keys can be written together", a
   expect(await clients[1]!.dbsize()).toBe(0);
   for (const client of clients) client.close();
 }, 20_000);
-
-/** WAIT tells the number of replicas. */
-const CLUSTER_CASES = REDIS_CASES.filter(([line]) => !line.startsWith("wait "));
-/** They need all their keys in one shard. */
-const OF_ONE_SHARD = new Set([...STRING_CASES, ...TRANSACTION_CASES, ...SCRIPT_CASES]);
-
-test.each([
-  [1, CLUSTER_CASES],
-  [4, CLUSTER_CASES.filter((each) => !OF_ONE_SHARD.has(each))],
-])(
-  "every command replies like Redis, with %i shards",
-  async (shards, cases) => {
-    await withCluster({ shards }, async (fresh) => {
-      const connection = await RawConnection.open(fresh.nodes[1]!.port);
-      let before = 0;
-      for (const [line, reply] of cases) {
-        connection.send(utf8(`${line}\r\n`));
-        const received = await connection.untilReceived(before + reply.length);
-        expect([line, fromUtf8(received.subarray(before))]).toEqual([line, reply]);
-        before += reply.length;
-      }
-      connection.close();
-    });
-  },
-  60_000,
-);
 
 test("a value written through one node is readable through every node", async () => {
   const keys = keyOfEachShard(SHARDS, "forward");
@@ -205,29 +171,6 @@ async function run(...args: string[]): Promise<string> {
   if (code !== 0) throw new Error(`${args.join(" ")} exited with ${code}: ${output}${errors}`);
   return output;
 }
-
-const redisServer = Bun.which("redis-server");
-console.log(
-  `redis: redis-server ${redisServer === null ? "is missing, its test does not run" : `is ${redisServer}`}`,
-);
-test.skipIf(redisServer === null).each(["0", "1"] as const)(
-  "random commands through two nodes have Redis' replies, in database %s",
-  async (database) => {
-    const seed = Number(process.env.SEED ?? Date.now() % 1_000_000);
-    console.log(`random commands: SEED=${seed}`);
-    const redis = await startRedisServer(redisServer!);
-    const ports = cluster()
-      .nodes.slice(1)
-      .map(({ port }) => port);
-    const runs = Number(process.env.RUNS ?? 30);
-    try {
-      await compareWithRedis(seededRandom(seed), "3", redis.port, ports, runs, database);
-    } finally {
-      await redis.stop();
-    }
-  },
-  30_000,
-);
 
 const redisCli = Bun.which("redis-cli");
 console.log(`redis: redis-cli ${redisCli === null ? "is missing, its test does not run" : `is ${redisCli}`}`);

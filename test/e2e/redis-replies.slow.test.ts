@@ -1,0 +1,64 @@
+/** A cluster of real processes replies like Redis, to fixed cases and to random commands. */
+import { expect, test } from "bun:test";
+import { fromUtf8, utf8 } from "../../src/lib/bytes.ts";
+import { seededRandom } from "../../src/lib/prng.ts";
+import { withCluster } from "../support/cluster.ts";
+import { RawConnection } from "../support/raw-connection.ts";
+import { compareWithRedis } from "../support/server/random/compare.ts";
+import { REDIS_CASES } from "../support/server/redis-cases.ts";
+import { SCRIPT_CASES } from "../support/server/redis-script-cases.ts";
+import { startRedisServer } from "../support/server/redis-server.ts";
+import { STRING_CASES } from "../support/server/redis-string-cases.ts";
+import { TRANSACTION_CASES } from "../support/server/redis-transaction-cases.ts";
+import { sharedCluster } from "../support/shared-cluster.ts";
+
+const cluster = sharedCluster({ shards: 8 });
+
+/** WAIT tells the number of replicas. */
+const CLUSTER_CASES = REDIS_CASES.filter(([line]) => !line.startsWith("wait "));
+/** They need all their keys in one shard. */
+const OF_ONE_SHARD = new Set([...STRING_CASES, ...TRANSACTION_CASES, ...SCRIPT_CASES]);
+
+test.each([
+  [1, CLUSTER_CASES],
+  [4, CLUSTER_CASES.filter((each) => !OF_ONE_SHARD.has(each))],
+])(
+  "every command replies like Redis, with %i shards",
+  async (shards, cases) => {
+    await withCluster({ shards }, async (fresh) => {
+      const connection = await RawConnection.open(fresh.nodes[1]!.port);
+      let before = 0;
+      for (const [line, reply] of cases) {
+        connection.send(utf8(`${line}\r\n`));
+        const received = await connection.untilReceived(before + reply.length);
+        expect([line, fromUtf8(received.subarray(before))]).toEqual([line, reply]);
+        before += reply.length;
+      }
+      connection.close();
+    });
+  },
+  60_000,
+);
+
+const redisServer = Bun.which("redis-server");
+console.log(
+  `redis: redis-server ${redisServer === null ? "is missing, its test does not run" : `is ${redisServer}`}`,
+);
+test.skipIf(redisServer === null).each(["0", "1"] as const)(
+  "random commands through two nodes have Redis' replies, in database %s",
+  async (database) => {
+    const seed = Number(process.env.SEED ?? Date.now() % 1_000_000);
+    console.log(`random commands: SEED=${seed}`);
+    const redis = await startRedisServer(redisServer!);
+    const ports = cluster()
+      .nodes.slice(1)
+      .map(({ port }) => port);
+    const runs = Number(process.env.RUNS ?? 30);
+    try {
+      await compareWithRedis(seededRandom(seed), "3", redis.port, ports, runs, database);
+    } finally {
+      await redis.stop();
+    }
+  },
+  30_000,
+);
