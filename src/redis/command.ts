@@ -41,9 +41,9 @@ export interface CommandRow {
   readonly followsWrites?: true;
   /** Flagged `write`, but with some arguments it only reads, or reads and then sends a write. */
   readonly alsoReads?: true;
-  /** Group in Redis' documentation; `flotilla` for commands that Redis does not have. */
-  readonly group: string;
-  /** ACL categories, without those that follow from the flags: `read`, `write`, `fast`, `slow`. */
+  /** Group in Redis' documentation; `flotilla` for commands that Redis does not have. The command table has the default. */
+  readonly group?: string;
+  /** ACL categories, without those that follow from the flags: `read`, `write`, `fast`, `slow`. The command table has the default. */
   readonly categories?: readonly CommandCategory[];
   /** Redis' command tips. Cluster clients learn from them how to split a command, and how to merge the replies. */
   readonly tips?: readonly string[];
@@ -147,7 +147,7 @@ export type Access = "none" | "afterWrites" | "readKeys" | "writeKeys" | "update
 
 /** A row, and what follows from it. The key positions leave out movable keys; `keysIn` finds all. */
 export interface Command {
-  readonly row: CommandRow;
+  readonly row: CommandRow & { readonly group: string };
   /** As in Redis' COMMAND: a last key of -1 is the last argument, and all three are 0 without keys. */
   readonly firstKey: number;
   readonly lastKey: number;
@@ -179,7 +179,7 @@ export interface Command {
   readonly subcommands: ReadonlyMap<string, this>;
 }
 
-export function defineCommand(row: CommandRow, name: string): Omit<Command, "subcommands"> {
+export function defineCommand(row: Command["row"], name: string): Omit<Command, "subcommands"> {
   const { keys = [], flags, execute, translate } = row;
   const fixed = keys.filter((spec) => !isMovable(spec));
   const { first = 0, last = 0 } = fixed.at(-1) ?? {};

@@ -19,8 +19,6 @@ export const BITFIELD_COMMANDS: readonly CommandRow[] = [
     keyUse: (args) =>
       args.some((arg, i) => i > 1 && /^(SET|INCRBY)$/.test(optionName(arg))) ? "both" : "read",
     alsoReads: true,
-    group: "bitmap",
-    categories: ["bitmap"],
     summary: "Reads, sets and increments integers of any width within a value.",
     syntax:
       "key [(GET encoding offset:integer | ([OVERFLOW (WRAP | SAT | FAIL)] (SET encoding offset:integer value:integer | INCRBY encoding offset:integer increment:integer))) ...]",
@@ -31,8 +29,6 @@ export const BITFIELD_COMMANDS: readonly CommandRow[] = [
     arity: -2,
     flags: ["readonly", "fast"],
     keys: [keyAt(1, "RO", "access")],
-    group: "bitmap",
-    categories: ["bitmap"],
     summary: "Reads integers of any width within a value.",
     syntax: "key [(GET encoding offset:integer) +...]",
     execute: (transaction, args, reply) => {

@@ -13,8 +13,6 @@ export const BIT_COMMANDS: readonly CommandRow[] = [
     arity: 4,
     flags: ["write", "denyoom"],
     keys: [keyAt(1, "RW", "access", "update")],
-    group: "bitmap",
-    categories: ["bitmap"],
     summary: "Sets or clears a bit, and returns the old one.",
     syntax: "key offset:integer value:integer",
     execute: (transaction, args, reply) => {
@@ -38,8 +36,6 @@ export const BIT_COMMANDS: readonly CommandRow[] = [
     arity: 3,
     flags: ["readonly", "fast"],
     keys: [keyAt(1, "RO", "access")],
-    group: "bitmap",
-    categories: ["bitmap"],
     summary: "Returns a bit.",
     syntax: "key offset:integer",
     execute: (transaction, args, reply) => {
@@ -53,8 +49,6 @@ export const BIT_COMMANDS: readonly CommandRow[] = [
     arity: -2,
     flags: ["readonly"],
     keys: [keyAt(1, "RO", "access")],
-    group: "bitmap",
-    categories: ["bitmap"],
     summary: "Counts the set bits of a value or a part of it.",
     syntax: "key [start:integer end:integer [BYTE | BIT]]",
     execute: (transaction, args, reply) => {
@@ -67,8 +61,6 @@ export const BIT_COMMANDS: readonly CommandRow[] = [
     arity: -3,
     flags: ["readonly"],
     keys: [keyAt(1, "RO", "access")],
-    group: "bitmap",
-    categories: ["bitmap"],
     summary: "Returns the position of the first bit that is set, or clear.",
     syntax: "key bit:integer [start:integer [end:integer [BYTE | BIT]]]",
     execute: (transaction, args, reply) => {
@@ -84,8 +76,6 @@ export const BIT_COMMANDS: readonly CommandRow[] = [
     arity: -4,
     flags: ["write", "denyoom"],
     keys: [keyAt(2, "OW", "update"), keysFrom(3, 1, "RO", "access")],
-    group: "bitmap",
-    categories: ["bitmap"],
     summary: "Stores AND, OR, XOR or NOT of values in a key, and returns the length of the result.",
     syntax: "(AND | OR | XOR | NOT) destkey:key key ...",
     execute: combine,

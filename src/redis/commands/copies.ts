@@ -25,8 +25,6 @@ export const COPY: CommandRow = {
   flags: ["write", "denyoom"],
   keys: [keyAt(1, "RO", "access"), keyAt(2, "OW", "update")],
   alsoReads: true,
-  group: "generic",
-  categories: ["keyspace"],
   summary: "Copies a key with its expiry.",
   syntax: "source:key destination:key [DB destination-db:integer] [REPLACE]",
   execute: copy,
@@ -38,8 +36,6 @@ export const COPY_COMMANDS: readonly CommandRow[] = [
     arity: 3,
     flags: ["write"],
     keys: [keyAt(1, "RW", "access", "delete"), keyAt(2, "OW", "update")],
-    group: "generic",
-    categories: ["keyspace"],
     summary: "Renames a key. It replaces a key that has the new name.",
     syntax: "key newkey:key",
     execute: (transaction, [, from, to], reply) => {
@@ -52,8 +48,6 @@ export const COPY_COMMANDS: readonly CommandRow[] = [
     arity: 3,
     flags: ["write", "fast"],
     keys: [keyAt(1, "RW", "access", "delete"), keyAt(2, "OW", "insert")],
-    group: "generic",
-    categories: ["keyspace"],
     summary: "Renames a key if no key has the new name.",
     syntax: "key newkey:key",
     execute: (transaction, [, from, to], reply) =>

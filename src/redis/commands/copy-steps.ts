@@ -45,7 +45,7 @@ export function findCopyStep(name: Uint8Array): Command | undefined {
 
 function stepOf(row: CommandRow): Command {
   return {
-    ...defineCommand({ ...row, flags: [...row.flags, "noscript"] }, row.name),
+    ...defineCommand({ ...row, group: "generic", flags: [...row.flags, "noscript"] }, row.name),
     subcommands: new Map(),
   };
 }

@@ -14,8 +14,6 @@ export const DUMP: CommandRow = {
   arity: 2,
   flags: ["readonly"],
   keys: [keyAt(1, "RO", "access")],
-  group: "generic",
-  categories: ["keyspace"],
   tips: ["nondeterministic_output"],
   summary: "Returns a value in Redis' format for RESTORE.",
   syntax: "key",
@@ -27,7 +25,6 @@ export const RESTORE: CommandRow = {
   arity: -4,
   flags: ["write", "denyoom"],
   keys: [keyAt(1, "OW", "update")],
-  group: "generic",
   categories: ["keyspace", "dangerous"],
   summary: "Creates a key from what DUMP returned.",
   syntax:

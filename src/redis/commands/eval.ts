@@ -28,8 +28,6 @@ function scriptRow(name: string, source: string, summary: string): CommandRow {
     arity: -3,
     flags: [...readonly, "noscript", "stale", "skip_monitor", "no_mandatory_keys", "movablekeys"],
     keys: [isRead ? keysCountedAt(2, "RO", "access") : keysCountedAt(2, "RW", "access", "update")],
-    group: "scripting",
-    categories: ["scripting"],
     summary,
     syntax: `${source} numkeys:integer [key ...] [arg ...]`,
   };

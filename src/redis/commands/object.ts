@@ -21,8 +21,6 @@ export const OBJECT_COMMANDS: readonly CommandRow[] = [
     arity: 2,
     flags: ["readonly", "fast"],
     keys: [keyAt(1, "RO")],
-    group: "generic",
-    categories: ["keyspace"],
     summary: "Returns the type of a key, or none if the key does not exist.",
     syntax: "key",
     execute: (transaction, args, reply) => {
@@ -38,7 +36,6 @@ export const OBJECT_COMMANDS: readonly CommandRow[] = [
     name: "object",
     arity: -2,
     flags: [],
-    group: "generic",
     summary: "Tells how Redis would store a value.",
     subcommands: [
       objectCommand(
@@ -89,8 +86,6 @@ function objectCommand(
     arity: 3,
     flags: ["readonly"],
     keys: [keyAt(2, "RO")],
-    group: "generic",
-    categories: ["keyspace"],
     tips: ["nondeterministic_output"],
     summary,
     syntax: "key",

@@ -17,8 +17,6 @@ export const SUBSTRING_COMMANDS: readonly CommandRow[] = [
     arity: 3,
     flags: ["write", "denyoom", "fast"],
     keys: [keyAt(1, "RW", "insert")],
-    group: "string",
-    categories: ["string"],
     summary: "Appends to the value of a key, and returns the new length.",
     syntax: "key value",
     execute: (transaction, args, reply) => {
@@ -35,8 +33,6 @@ export const SUBSTRING_COMMANDS: readonly CommandRow[] = [
     arity: 4,
     flags: ["write", "denyoom"],
     keys: [keyAt(1, "RW", "update")],
-    group: "string",
-    categories: ["string"],
     summary: "Overwrites a part of a value from an offset on, and returns the new length.",
     syntax: "key offset:integer value",
     execute: setRange,
@@ -46,8 +42,6 @@ export const SUBSTRING_COMMANDS: readonly CommandRow[] = [
     arity: 3,
     flags: ["write", "denyoom", "fast"],
     keys: [keyAt(1, "RW", "access", "update")],
-    group: "string",
-    categories: ["string"],
     summary: "Adds a floating point number to the one in a key.",
     syntax: "key increment:double",
     execute: (transaction, args, reply) => {
@@ -68,8 +62,6 @@ export const SUBSTRING_COMMANDS: readonly CommandRow[] = [
     arity: -3,
     flags: ["write", "denyoom"],
     keys: [keysFrom(1, 2, "OW", "insert")],
-    group: "string",
-    categories: ["string"],
     summary: "Sets the values of keys if none of them exists.",
     syntax: "(key value) ...",
     execute: (transaction, args, reply) => {
@@ -88,8 +80,6 @@ export const SUBSTRING_COMMANDS: readonly CommandRow[] = [
     arity: -3,
     flags: ["readonly"],
     keys: [{ first: 1, last: 1, step: 1, flags: ["RO", "access"] }],
-    group: "string",
-    categories: ["string"],
     summary: "Returns the longest common subsequence of two values.",
     syntax: "key1:key key2:key [LEN] [IDX] [MINMATCHLEN min-match-len:integer] [WITHMATCHLEN]",
     execute: commonSubsequence,
@@ -105,8 +95,6 @@ function rangeCommand(name: string, summary: string): CommandRow {
     arity: 4,
     flags: ["readonly"],
     keys: [keyAt(1, "RO", "access")],
-    group: "string",
-    categories: ["string"],
     summary,
     syntax: "key start:integer end:integer",
     execute: (transaction, args, reply) => {

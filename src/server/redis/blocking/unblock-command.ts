@@ -9,8 +9,6 @@ export const UNBLOCK: CommandRow = {
   name: "unblock",
   arity: -3,
   flags: ["admin", "noscript", "loading", "stale"],
-  group: "connection",
-  categories: ["connection"],
   summary: "Ends the blocking command of a client on any node.",
   syntax: "client-id:integer [TIMEOUT | ERROR]",
   run: (context, args, position) => {

@@ -34,14 +34,12 @@ export function aclCommand(
     name: "acl",
     arity: -2,
     flags: [],
-    group: "server",
     summary: "Commands about users and what they may do.",
     subcommands: [
       {
         name: "cat",
         arity: -2,
         flags: ["noscript", "loading", "stale"],
-        group: "server",
         summary: "Returns the categories of commands, or the commands of a category.",
         syntax: "[category]",
         run: (context, args, position) => listCategories(context, args, position, named()),
@@ -51,7 +49,6 @@ export function aclCommand(
         isBarrier: true,
         arity: -3,
         flags: ["admin", "noscript", "loading", "stale"],
-        group: "server",
         summary: "Creates or changes a user.",
         syntax: "username [rule ...]",
         run: (context, args, position) => {
@@ -67,7 +64,6 @@ export function aclCommand(
         isBarrier: true,
         arity: -3,
         flags: ["admin", "noscript", "loading", "stale"],
-        group: "server",
         summary: "Deletes users.",
         syntax: "username ...",
         run: (context, args, position) => deleteUsers(context, position, args.slice(2).map(fromUtf8), 0),
@@ -76,7 +72,6 @@ export function aclCommand(
         name: "getuser",
         arity: 3,
         flags: ["admin", "noscript", "loading", "stale"],
-        group: "server",
         summary: "Describes a user.",
         syntax: "username",
         run: getUser,
@@ -85,7 +80,6 @@ export function aclCommand(
         name: "list",
         arity: 2,
         flags: ["admin", "noscript", "loading", "stale"],
-        group: "server",
         summary: "Returns the rules of all users.",
         run: (context, _args, position) =>
           writeTexts(
@@ -98,7 +92,6 @@ export function aclCommand(
         name: "users",
         arity: 2,
         flags: ["admin", "noscript", "loading", "stale"],
-        group: "server",
         summary: "Returns the names of all users.",
         run: (context, _args, position) =>
           writeTexts(
@@ -111,7 +104,6 @@ export function aclCommand(
         name: "whoami",
         arity: 2,
         flags: ["noscript", "loading", "stale"],
-        group: "server",
         summary: "Returns the user of the connection.",
         run: (context, _args, position) => {
           context.begin(position).text(context.identity.user ?? "default");
@@ -122,7 +114,6 @@ export function aclCommand(
         name: "log",
         arity: -2,
         flags: ["admin", "noscript", "loading", "stale"],
-        group: "server",
         summary: "Returns what this node has refused to users, or forgets it.",
         syntax: "[count:integer | RESET]",
         run: log,
@@ -131,7 +122,6 @@ export function aclCommand(
         name: "genpass",
         arity: -2,
         flags: ["noscript", "loading", "stale"],
-        group: "server",
         summary: "Returns a random password.",
         syntax: "[bits:integer]",
         run: generatePassword,
@@ -140,7 +130,6 @@ export function aclCommand(
         name: "save",
         arity: 2,
         flags: ["admin", "noscript", "loading", "stale"],
-        group: "server",
         summary: "Does nothing: the cluster keeps its users by itself.",
         run: (context, _args, position) => context.simple(position, "OK"),
       },
@@ -148,7 +137,6 @@ export function aclCommand(
         name: "load",
         arity: 2,
         flags: ["admin", "noscript", "loading", "stale"],
-        group: "server",
         summary: "Returns an error: there is no file with users.",
         run: (context, _args, position) => context.error(position, NO_FILE),
       },
@@ -156,7 +144,6 @@ export function aclCommand(
         name: "dryrun",
         arity: -4,
         flags: ["admin", "noscript", "loading", "stale"],
-        group: "server",
         summary: "Returns whether a user may run a command, without running it.",
         syntax: "username command [arg ...]",
         run: (context, args, position) => dryRun(context, args, position, find),

@@ -16,8 +16,6 @@ export function keyCommands(find: FindCommand): readonly CommandRow[] {
     name: withFlags ? "getkeysandflags" : "getkeys",
     arity: -3,
     flags: ["loading", "stale"],
-    group: "server",
-    categories: ["connection"],
     summary: `Returns the keys among the arguments of a command${withFlags ? ", and how it uses each" : ""}.`,
     syntax: "command [arg ...]",
     run: (context, args, position) => {

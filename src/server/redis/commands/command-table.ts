@@ -31,43 +31,29 @@ import { commandCommand } from "./command.ts";
 import { CONNECTION_COMMANDS } from "./connection-commands.ts";
 import { REFUSED_COMMANDS } from "./refused.ts";
 import { SCRIPT_COMMANDS } from "./scripts.ts";
-import type { Command } from "./server-command.ts";
-import { defineServerCommand } from "./server-command.ts";
+import { type Command, defineCommands } from "./server-command.ts";
 import { TRANSACTION_COMMANDS } from "./transaction-commands.ts";
 
 export const COMMANDS: readonly Command[] = [
-  ...STRING_COMMANDS,
-  ...SUBSTRING_COMMANDS,
-  ...BIT_COMMANDS,
-  ...BITFIELD_COMMANDS,
-  ...HYPERLOGLOG_COMMANDS,
-  ...COLLECTION_COMMANDS,
-  ...KEY_COMMANDS,
-  ...OBJECT_COMMANDS,
-  ...SCAN_COMMANDS,
-  ...COPY_COMMANDS,
-  ...DUMP_COMMANDS,
-  ...EXPIRY_COMMANDS,
-  ...CONNECTION_COMMANDS,
-  ...TRANSACTION_COMMANDS,
-  ...EVAL_COMMANDS,
-  ...SCRIPT_COMMANDS,
-  FUNCTION_COMMAND,
-  ...DATABASE_COMMANDS,
-  CLIENT_COMMAND,
-  ...PUBSUB_COMMANDS,
-  ...SERVER_COMMANDS,
-  CONFIG_COMMAND,
-  ...DIAGNOSTIC_COMMANDS,
-  ...CLUSTER_COMMANDS,
-  SENTINEL_COMMAND,
-  ...REFUSED_COMMANDS,
-  commandCommand(() => COMMANDS),
-  aclCommand(
-    () => NAMED_COMMANDS,
-    (name) => findCommand(name),
-  ),
-].map((row) => defineServerCommand(row));
+  ...defineCommands("string", ["string"], [...STRING_COMMANDS, ...SUBSTRING_COMMANDS]),
+  ...defineCommands("bitmap", ["bitmap"], [...BIT_COMMANDS, ...BITFIELD_COMMANDS]),
+  ...defineCommands("hyperloglog", ["hyperloglog"], HYPERLOGLOG_COMMANDS),
+  ...defineCommands("generic", [], COLLECTION_COMMANDS),
+  ...defineCommands("generic", ["keyspace"], [...KEY_COMMANDS, ...OBJECT_COMMANDS, ...SCAN_COMMANDS]),
+  ...defineCommands("generic", ["keyspace"], [...COPY_COMMANDS, ...DUMP_COMMANDS, ...EXPIRY_COMMANDS]),
+  ...defineCommands("connection", ["connection"], CONNECTION_COMMANDS),
+  ...defineCommands("transactions", ["transaction"], TRANSACTION_COMMANDS),
+  ...defineCommands("scripting", ["scripting"], [...EVAL_COMMANDS, ...SCRIPT_COMMANDS, FUNCTION_COMMAND]),
+  ...defineCommands("server", [], DATABASE_COMMANDS),
+  ...defineCommands("connection", ["connection"], [CLIENT_COMMAND]),
+  ...defineCommands("pubsub", [], PUBSUB_COMMANDS),
+  ...defineCommands("server", [], [...SERVER_COMMANDS, CONFIG_COMMAND, ...DIAGNOSTIC_COMMANDS]),
+  ...defineCommands("cluster", [], CLUSTER_COMMANDS),
+  ...defineCommands("sentinel", [], [SENTINEL_COMMAND]),
+  ...defineCommands("server", [], REFUSED_COMMANDS),
+  ...defineCommands("server", ["connection"], [commandCommand(() => COMMANDS)]),
+  ...defineCommands("server", [], [aclCommand(() => NAMED_COMMANDS, findCommand)]),
+];
 
 /** As rules of users name them. A command with subcommands is its own help. */
 export const NAMED_COMMANDS: readonly NamedCommand[] = COMMANDS.flatMap((command) => [

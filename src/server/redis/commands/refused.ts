@@ -50,9 +50,8 @@ export const REFUSED_COMMANDS: readonly CommandRow[] = [
   },
 ];
 
-function refusal(name: string, instead: string): Pick<CommandRow, "group" | "summary" | "run"> {
+function refusal(name: string, instead: string): Pick<CommandRow, "summary" | "run"> {
   return {
-    group: "server",
     summary: `Returns an error: ${instead}.`,
     run: (context, _args, position) => context.error(position, `${notSupported(name)}: ${instead}`),
   };

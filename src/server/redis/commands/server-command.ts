@@ -4,6 +4,7 @@ import type { Arguments } from "../../../redis/arguments.ts";
 import {
   type Command as BaseCommand,
   type CommandRow as BaseRow,
+  type CommandCategory,
   defineCommand,
   subcommandError,
 } from "../../../redis/command.ts";
@@ -27,21 +28,37 @@ export interface CommandRow extends BaseRow {
 }
 
 export interface Command extends BaseCommand {
-  readonly row: CommandRow;
+  readonly row: CommandRow & { readonly group: string };
   readonly run: RunCommand | undefined;
   readonly prepare: CommandRow["prepare"];
 }
 
-/** `container`: the name of the command that `row` is a subcommand of. */
-export function defineServerCommand(row: CommandRow, container?: string): Command {
-  const name = container === undefined ? row.name : `${container}|${row.name}`;
-  const subcommands = new Map(
-    row.subcommands?.map((sub) => [sub.name.toUpperCase(), defineServerCommand(sub, name)] as const),
-  );
-  const run: RunCommand | undefined =
-    subcommands.size > 0 ? (...call) => runContainer(command, ...call) : row.run;
-  const command: Command = { ...defineCommand(row, name), row, subcommands, run, prepare: row.prepare };
-  return command;
+/**
+ * `group` and `categories` apply to the rows and subcommands that state none. As in Redis, a command that only contains subcommands has
+ * no category.
+ */
+export function defineCommands(
+  group: string,
+  categories: readonly CommandCategory[],
+  rows: readonly CommandRow[],
+  prefix = "",
+): readonly Command[] {
+  return rows.map((stated) => {
+    const isContainer = stated.subcommands !== undefined && stated.run === undefined;
+    const row = { group, categories: isContainer ? [] : categories, ...stated };
+    const parts = defineCommands(row.group, categories, row.subcommands ?? [], `${row.name}|`);
+    const subcommands = new Map(parts.map((part) => [part.row.name.toUpperCase(), part]));
+    const run: RunCommand | undefined =
+      subcommands.size > 0 ? (...call) => runContainer(command, ...call) : row.run;
+    const command: Command = {
+      ...defineCommand(row, prefix + row.name),
+      row,
+      subcommands,
+      run,
+      prepare: row.prepare,
+    };
+    return command;
+  });
 }
 
 /** Runs a command with subcommands whose arguments name none of them. */

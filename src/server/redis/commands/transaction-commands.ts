@@ -19,8 +19,6 @@ export const TRANSACTION_COMMANDS: readonly CommandRow[] = [
     arity: 1,
     flags: ["noscript", "loading", "stale", "fast", "allow_busy"],
     runsInTransaction: true,
-    group: "transactions",
-    categories: ["transaction"],
     summary: "Begins a transaction: the next commands wait for EXEC.",
     run: (context, _args, position) => {
       if (context.transaction !== undefined) {
@@ -36,8 +34,6 @@ export const TRANSACTION_COMMANDS: readonly CommandRow[] = [
     arity: 1,
     flags: ["noscript", "loading", "stale", "skip_slowlog"],
     runsInTransaction: true,
-    group: "transactions",
-    categories: ["transaction"],
     summary: "Runs the commands of the transaction atomically.",
     prepare: takeBlock,
   },
@@ -46,8 +42,6 @@ export const TRANSACTION_COMMANDS: readonly CommandRow[] = [
     arity: 1,
     flags: ["noscript", "loading", "stale", "fast", "allow_busy"],
     runsInTransaction: true,
-    group: "transactions",
-    categories: ["transaction"],
     summary: "Ends the transaction without running its commands.",
     run: (context, _args, position) => {
       if (context.transaction === undefined) {
@@ -67,8 +61,6 @@ export const TRANSACTION_COMMANDS: readonly CommandRow[] = [
     isBarrier: true,
     isDivisible: true,
     runsInTransaction: true,
-    group: "transactions",
-    categories: ["transaction"],
     summary: "Makes the next EXEC do nothing if one of the keys changes until then.",
     syntax: "key ...",
     run: watch,
@@ -82,8 +74,6 @@ export const TRANSACTION_COMMANDS: readonly CommandRow[] = [
     arity: 1,
     flags: ["noscript", "loading", "stale", "fast", "allow_busy"],
     translate: () => writeOk,
-    group: "transactions",
-    categories: ["transaction"],
     summary: "Forgets the watched keys.",
     run: (context, _args, position) => {
       context.watched = [];

@@ -45,6 +45,8 @@ const EXPIRY = utf8("pexpiretime");
 /** Without the option DB, COPY is an ordinary step. */
 export const COPY_COMMAND: CommandRow = {
   ...COPY,
+  group: "generic",
+  categories: ["keyspace"],
   isLocal: (args) => args.slice(3).some((option) => optionName(option) !== "REPLACE"),
   run: copy,
 };

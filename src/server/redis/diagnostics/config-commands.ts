@@ -11,14 +11,12 @@ export const CONFIG_COMMAND: CommandRow = {
   name: "config",
   arity: -2,
   flags: [],
-  group: "server",
   summary: "Commands about settings.",
   subcommands: [
     {
       name: "get",
       arity: -3,
       flags: ["admin", "noscript", "loading", "stale"],
-      group: "server",
       summary: "Returns the settings whose names match a pattern.",
       syntax: "pattern:pattern ...",
       run: get,
@@ -27,7 +25,6 @@ export const CONFIG_COMMAND: CommandRow = {
       name: "set",
       arity: -4,
       flags: ["admin", "noscript", "loading", "stale"],
-      group: "server",
       tips: ["request_policy:all_nodes", "response_policy:all_succeeded"],
       summary:
         "Changes settings of this node until it stops. Most have no effect, and are accepted for Redis' tools.",
@@ -38,7 +35,6 @@ export const CONFIG_COMMAND: CommandRow = {
       name: "resetstat",
       arity: 2,
       flags: ["admin", "noscript", "loading", "stale"],
-      group: "server",
       tips: ["request_policy:all_nodes", "response_policy:all_succeeded"],
       summary: "Sets the counts of commands to 0.",
       run: (context, _args, position) => {
@@ -50,7 +46,6 @@ export const CONFIG_COMMAND: CommandRow = {
       name: "rewrite",
       arity: 2,
       flags: ["admin", "noscript", "loading", "stale"],
-      group: "server",
       tips: ["request_policy:all_nodes", "response_policy:all_succeeded"],
       summary: "Returns an error: changed settings are not stored.",
       run: (context, _args, position) =>

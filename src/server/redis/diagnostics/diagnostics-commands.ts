@@ -24,7 +24,6 @@ export const DIAGNOSTIC_COMMANDS: readonly CommandRow[] = [
     arity: -1,
     flags: ["admin", "noscript", "loading", "stale"],
     isBarrier: true,
-    group: "server",
     summary:
       "Shows the commands of all clients on all nodes. The patterns choose by command, key, and client address.",
     syntax: "[COMMAND pattern:pattern] [MATCH pattern:pattern] [CLIENT pattern:pattern]",
@@ -35,14 +34,12 @@ export const DIAGNOSTIC_COMMANDS: readonly CommandRow[] = [
     name: "slowlog",
     arity: -2,
     flags: [],
-    group: "server",
     summary: "Commands about slow commands.",
     subcommands: [
       {
         name: "get",
         arity: -2,
         flags: ["admin", "loading", "stale"],
-        group: "server",
         tips: [ALL_NODES, CHANGING],
         summary: "Returns the latest slow commands.",
         syntax: "[count:integer]",
@@ -53,7 +50,6 @@ export const DIAGNOSTIC_COMMANDS: readonly CommandRow[] = [
         name: "len",
         arity: 2,
         flags: ["admin", "loading", "stale"],
-        group: "server",
         tips: [ALL_NODES, "response_policy:agg_sum", CHANGING],
         summary: "Returns the number of slow commands.",
         run: (context, _args, position) => replyInteger(context, position, context.server.times.slow.length),
@@ -62,7 +58,6 @@ export const DIAGNOSTIC_COMMANDS: readonly CommandRow[] = [
         name: "reset",
         arity: 2,
         flags: ["admin", "loading", "stale"],
-        group: "server",
         tips: [ALL_NODES, ALL_SUCCEEDED],
         summary: "Forgets all slow commands.",
         run: (context, _args, position) => {
@@ -76,14 +71,12 @@ export const DIAGNOSTIC_COMMANDS: readonly CommandRow[] = [
     name: "latency",
     arity: -2,
     flags: [],
-    group: "server",
     summary: "Commands about how long commands take.",
     subcommands: [
       {
         name: "latest",
         arity: 2,
         flags: ["admin", "noscript", "loading", "stale"],
-        group: "server",
         tips: [CHANGING, ALL_NODES, SPECIAL],
         summary: "Returns the latest and the longest delay of each event.",
         run: latest,
@@ -92,7 +85,6 @@ export const DIAGNOSTIC_COMMANDS: readonly CommandRow[] = [
         name: "history",
         arity: 3,
         flags: ["admin", "noscript", "loading", "stale"],
-        group: "server",
         tips: [CHANGING, ALL_NODES, SPECIAL],
         summary: "Returns the delays of an event, command or fast-command, with their times.",
         syntax: "event",
@@ -102,7 +94,6 @@ export const DIAGNOSTIC_COMMANDS: readonly CommandRow[] = [
         name: "reset",
         arity: -2,
         flags: ["admin", "noscript", "loading", "stale"],
-        group: "server",
         tips: [ALL_NODES, ALL_SUCCEEDED],
         summary: "Forgets the delays of events, or of all.",
         syntax: "[event ...]",
@@ -112,7 +103,6 @@ export const DIAGNOSTIC_COMMANDS: readonly CommandRow[] = [
         name: "histogram",
         arity: -2,
         flags: ["admin", "noscript", "loading", "stale"],
-        group: "server",
         tips: [CHANGING, ALL_NODES, SPECIAL],
         summary: "Returns for each command how many calls took at most 1, 2, 4, ... microseconds.",
         syntax: "[command ...]",
@@ -124,7 +114,6 @@ export const DIAGNOSTIC_COMMANDS: readonly CommandRow[] = [
     name: "memory",
     arity: -2,
     flags: [],
-    group: "server",
     summary: "Commands about memory.",
     subcommands: [
       {
@@ -132,7 +121,6 @@ export const DIAGNOSTIC_COMMANDS: readonly CommandRow[] = [
         arity: -3,
         flags: ["readonly"],
         keys: [keyAt(2, "RO")],
-        group: "server",
         summary: "Returns the size of a key and its value in bytes. For a collection, it is an estimate.",
         syntax: "key [SAMPLES count:integer]",
         execute: (transaction, args, reply) => {
@@ -149,7 +137,6 @@ export const DIAGNOSTIC_COMMANDS: readonly CommandRow[] = [
     name: "lolwut",
     arity: -1,
     flags: ["readonly", "fast"],
-    group: "server",
     summary: "Returns the version of Redis that the node follows.",
     syntax: "[VERSION version:integer]",
     run: (context, _args, position) => {

@@ -9,7 +9,6 @@ export const MEMORY_STATS: CommandRow = {
   name: "stats",
   arity: 2,
   flags: [],
-  group: "server",
   tips: ["nondeterministic_output", "request_policy:all_shards", "response_policy:special"],
   summary: "Returns the memory use of the node, and the number of keys in its replicas.",
   followsWrites: true,

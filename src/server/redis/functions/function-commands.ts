@@ -9,9 +9,7 @@ import type { CommandRow, RunCommand } from "../commands/server-command.ts";
 import { changeCommand, parseDelete, parseFlush, parseLoad, parseRestore } from "./function-changes.ts";
 
 const PATTERN_BYTES_MAX = 1024;
-const SCRIPTING = { group: "scripting", categories: ["scripting"] } as const;
 const CHANGE = {
-  ...SCRIPTING,
   isBarrier: true,
   // A function runs with the permissions of its caller, in any keyspace.
   revealsAllKeyspaces: true,
@@ -22,7 +20,6 @@ export const FUNCTION_COMMAND: CommandRow = {
   name: "function",
   arity: -2,
   flags: [],
-  group: "scripting",
   summary: "Commands about the cluster's libraries of Lua functions.",
   subcommands: [
     {
@@ -65,7 +62,6 @@ export const FUNCTION_COMMAND: CommandRow = {
       name: "list",
       arity: -2,
       flags: ["noscript"],
-      ...SCRIPTING,
       tips: ["nondeterministic_output_order"],
       summary: "Returns the libraries and their functions.",
       syntax: "[LIBRARYNAME library-name-pattern] [WITHCODE]",
@@ -75,7 +71,6 @@ export const FUNCTION_COMMAND: CommandRow = {
       name: "dump",
       arity: 2,
       flags: ["noscript"],
-      ...SCRIPTING,
       summary: "Returns all libraries as a payload for FUNCTION RESTORE.",
       run: withLibraries((writer, libraries) =>
         writer.bulk(dumpOfCodes(libraries.map(({ code }) => bytesOf(code)))),
@@ -85,7 +80,6 @@ export const FUNCTION_COMMAND: CommandRow = {
       name: "stats",
       arity: 2,
       flags: ["noscript", "allow_busy"],
-      ...SCRIPTING,
       tips: ["nondeterministic_output", "request_policy:all_shards", "response_policy:special"],
       summary: "Returns the numbers of libraries and functions.",
       run: withLibraries(writeStats),
@@ -94,7 +88,6 @@ export const FUNCTION_COMMAND: CommandRow = {
       name: "kill",
       arity: 2,
       flags: ["noscript", "allow_busy"],
-      ...SCRIPTING,
       tips: ["request_policy:all_shards", "response_policy:one_succeeded"],
       summary: "Returns an error: a node ends long functions by itself, and takes no commands meanwhile.",
       run: (context, _args, position) =>

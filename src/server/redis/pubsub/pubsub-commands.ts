@@ -70,7 +70,6 @@ export const PUBSUB_COMMANDS: readonly CommandRow[] = [
     name: "pubsub",
     arity: -2,
     flags: [],
-    group: "pubsub",
     summary: "Commands about subscriptions.",
     subcommands: [
       listCommand("channels", "channels", "Returns the channels that have subscribers."),
@@ -79,7 +78,6 @@ export const PUBSUB_COMMANDS: readonly CommandRow[] = [
         name: "numpat",
         arity: 2,
         flags: ["pubsub", "loading", "stale"],
-        group: "pubsub",
         summary: "Returns the number of patterns that have subscribers.",
         run: (context, _args, position) =>
           countSubscribers(context, position, "patterns", ALL, (counts) => {
@@ -109,7 +107,6 @@ function subscribeCommand(name: string, topic: Topic, syntax: string, summary: s
     arity: -2,
     flags: ["pubsub", "noscript", "loading", "stale"],
     isBarrier: true,
-    group: "pubsub",
     summary,
     syntax: `${syntax} ...`,
     run: (context, args, position) => {
@@ -139,7 +136,6 @@ function unsubscribeCommand(name: string, topic: Topic, syntax: string, summary:
     arity: -1,
     flags: ["pubsub", "noscript", "loading", "stale"],
     isBarrier: true,
-    group: "pubsub",
     summary,
     syntax: `[${syntax} ...]`,
     run: (context, args, position) => {
@@ -186,7 +182,6 @@ function publishCommand(name: string, topic: Channels, syntax: string, summary: 
     arity: 3,
     flags: ["pubsub", "loading", "stale", "fast"],
     followsWrites: true,
-    group: "pubsub",
     summary,
     syntax: `${syntax} message`,
     run: (context, args, position) =>
@@ -206,7 +201,6 @@ function listCommand(name: string, topic: Topic, summary: string): CommandRow {
     name,
     arity: -2,
     flags: ["pubsub", "loading", "stale"],
-    group: "pubsub",
     summary,
     syntax: "[pattern:pattern]",
     run: (context, args, position) => {
@@ -226,7 +220,6 @@ function countCommand(name: string, topic: Topic, argument: string, summary: str
     name,
     arity: -2,
     flags: ["pubsub", "loading", "stale"],
-    group: "pubsub",
     summary,
     syntax: `[${argument} ...]`,
     run: (context, args, position) => countEach(context, args, position, topic),

@@ -33,7 +33,6 @@ export const SENTINEL_COMMAND: CommandRow = {
   name: "sentinel",
   arity: -2,
   flags: [],
-  group: "sentinel",
   summary: "Commands with which Sentinel clients find a node.",
   subcommands: [
     question("get-master-addr-by-name", 3, "Returns the host and port of the master.", masterAddress),
@@ -56,7 +55,6 @@ function question(name: string, arity: 2 | 3, summary: string, answer: Answer): 
     name,
     arity,
     flags: ["noscript", "loading", "stale"],
-    group: "sentinel",
     categories: ["connection"],
     summary,
     ...(arity === 3 && { syntax: "master-name" }),
@@ -75,7 +73,6 @@ function refusal(name: string, reason: string): CommandRow {
     name,
     arity: -2,
     flags: ["admin", "noscript", "loading", "stale"],
-    group: "sentinel",
     summary: `Returns an error: ${reason}.`,
     run: (context, _args, position) =>
       context.error(position, `${notSupported(`SENTINEL ${name.toUpperCase()}`)}: ${reason}`),

@@ -9,8 +9,6 @@ import type { Tracker, TrackingOptions } from "./tracker.ts";
 
 const COMMON = {
   flags: ["noscript", "loading", "stale"],
-  group: "connection",
-  categories: ["connection"],
 } as const;
 
 export const TRACKING_COMMANDS: readonly CommandRow[] = [
