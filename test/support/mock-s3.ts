@@ -16,6 +16,8 @@ export type Fault = (
 
 /** Small, so that most lists have several pages. */
 const LIST_PAGE = 2;
+/** What Amazon sends while it joins the parts of an upload. */
+export const XML_PROLOG = '<?xml version="1.0" encoding="UTF-8"?>\n   ';
 
 export function s3Error(status: number, code: string): Response {
   return new Response(`<Error><Code>${code}</Code><Message>a message</Message></Error>`, { status });
@@ -96,7 +98,7 @@ export class MockS3 implements Disposable {
     const response =
       method === "POST" ? this.#store(request, Buffer.concat(parts)) : new Response(null, { status: 204 });
     if (response.ok) this.uploads.delete(id);
-    return response;
+    return response.status === 200 ? new Response(`${XML_PROLOG}<CompleteMultipartUploadResult/>`) : response;
   }
 
   #list(query: URLSearchParams): Response {

@@ -25,6 +25,8 @@ export interface S3Request {
   readonly body?: Uint8Array;
   /** How long the service may send nothing, if it needs longer than usual. */
   readonly silenceMs?: number;
+  /** The root element of a successful response. */
+  readonly result?: string;
 }
 
 export interface S3Response {
@@ -64,7 +66,10 @@ const GRACE_MS = 5000;
 /** Single failures are normal. */
 const FAILURES_BEFORE_WARNING = 3;
 
-const TRANSIENT_STATUSES = [408, 429, 500, 502, 503, 504];
+const REDIRECTS_MAX = 5;
+
+/** A gateway may redirect to a maintenance page for a while. */
+const TRANSIENT_STATUSES = [302, 303, 408, 429, 500, 502, 503, 504];
 const TRANSIENT_CODES = [
   "RequestTimeout",
   "InternalError",
@@ -150,7 +155,7 @@ export class S3Bucket {
       );
     let deadline = watch(silenceMs + (body?.length ?? 0) / UPLOAD_BYTES_PER_MS);
     try {
-      const response = await fetch(url, {
+      const response = await fetchWithSameMethod(url, {
         method,
         headers,
         body,
@@ -167,7 +172,9 @@ export class S3Bucket {
       // The completion of a multipart upload reports a late failure with the status 200.
       if (!response.ok || (method === "POST" && content.includes("<Error>")))
         throw new S3Error(response.status, content);
-      return { headers: response.headers, body: content };
+      const received = { headers: response.headers, body: content };
+      requireConfirmation(request, received);
+      return received;
     } catch (error) {
       throw timedOut.signal.reason ?? error;
     } finally {
@@ -203,6 +210,31 @@ export class S3Bucket {
     url.search = parameters.join("&");
     return url;
   }
+}
+
+/** Follows only the redirects that keep the method. `fetch` would turn a write into a GET, and report the success of that. */
+async function fetchWithSameMethod(
+  url: URL,
+  init: RequestInit & { readonly headers: Headers },
+): Promise<Response> {
+  if (init.method === "GET" || init.method === "HEAD") return fetch(url, init);
+  for (let redirects = 0; ; redirects++) {
+    const response = await fetch(url, { ...init, redirect: "manual" });
+    const location = [307, 308].includes(response.status) ? response.headers.get("location") : null;
+    if (location === null || redirects === REDIRECTS_MAX) return response;
+    await response.body?.cancel();
+    const next = new URL(location, url);
+    if (next.origin !== url.origin) init.headers.delete("authorization");
+    url = next;
+  }
+}
+
+/** The status 200 does not prove a write: a gateway may send it with its own page, and S3 sends it before it joins the parts of an upload. */
+function requireConfirmation({ method, result }: S3Request, { headers, body }: S3Response): void {
+  if (method === "PUT" && !headers.has("etag"))
+    throw new Error("S3 did not confirm the write: the response has no ETag");
+  if (result !== undefined && new S3Xml(body).name !== result)
+    throw new Error(`S3 did not confirm the write: the response has no ${result}`);
 }
 
 /** Escapes all but the unreserved characters of RFC 3986. */

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
-import { type Fault, MockS3, s3Error } from "../../../test/support/mock-s3.ts";
+import { type Fault, MockS3, s3Error, XML_PROLOG } from "../../../test/support/mock-s3.ts";
 import { BUCKET } from "../../../test/support/s3-server.ts";
 import { testJob } from "../../../test/support/test-job.ts";
 import { VirtualClock } from "../../../test/support/virtual-clock.ts";
@@ -205,9 +205,42 @@ test("a gateway may redirect requests to another address", async () => {
       `${storage.variables.S3_ENDPOINT}/${BUCKET}/${encodeURIComponent(key)}?${query}`,
       method === "GET" ? 302 : 307,
     );
+  storage.fault = ({ headers }) => (headers.has("authorization") ? s3Error(403, "AccessDenied") : undefined);
   await put(mock.store, "file", utf8("a"), true);
   expect([await mock.store.list(), `${await get(mock.store, "file")}`]).toEqual([["file"], "a"]);
   expect(storage.objects.size).toBe(1);
+});
+
+const redirectTo = (key: string, status: number): Response =>
+  new Response(null, { status, headers: { location: `/${BUCKET}/${key}` } });
+
+test.each<[string, () => Response]>([
+  ["a 302 to a page", () => redirectTo("page", 302)],
+  ["a 303 to a page", () => redirectTo("page", 303)],
+  ["a 307 and then a 302 to a page", () => redirectTo("hop", 307)],
+  ["a 200 without a result", () => new Response(XML_PROLOG)],
+])("a write that gets %s is repeated", async (_, response) => {
+  using mock = openMock();
+  const { s3, store } = mock;
+  const fault = alternating(response);
+  s3.fault = (request, serve) => {
+    if (request.key === "page") return new Response("<html>Back soon</html>", { headers: { etag: '"1"' } });
+    if (request.key === "hop") return redirectTo("page", 302);
+    return request.method === "GET" ? undefined : fault(request, serve);
+  };
+  await put(store, "small", utf8("a"));
+  expect(s3.objects.size).toBe(1);
+  await put(store, "large", TWO_PARTS);
+  expect((await get(store, "large")).equals(TWO_PARTS)).toBe(true);
+});
+
+test.each<[string, () => Response, string]>([
+  ["is never confirmed", () => new Response("<html>Back soon</html>"), "has no ETag"],
+  ["is redirected in a circle", () => redirectTo("file", 307), "S3 answered 307"],
+])("a write fails if it %s", async (_, response, message) => {
+  using mock = openMock();
+  mock.s3.fault = response;
+  expect(`${await failureOf(put(mock.store, "file", utf8("a")))}`).toContain(message);
 });
 
 test("a 404 without an error code means a missing file, unless the list has the file", async () => {

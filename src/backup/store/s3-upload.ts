@@ -61,7 +61,8 @@ export class S3Upload implements FileSink {
       const body = utf8(`<CompleteMultipartUpload>${parts.join("")}</CompleteMultipartUpload>`);
       try {
         const query = { uploadId: this.#uploadId };
-        await this.#publish({ method: "POST", key, query, body, silenceMs: COMPLETION_MS });
+        const result = "CompleteMultipartUploadResult";
+        await this.#publish({ method: "POST", key, query, body, result, silenceMs: COMPLETION_MS });
       } catch (error) {
         // An attempt whose response was lost may have completed the upload.
         const isGone = error instanceof S3Error && error.code === "NoSuchUpload";
@@ -80,7 +81,8 @@ export class S3Upload implements FileSink {
   async #sendPart(): Promise<void> {
     const key = this.#key;
     if (this.#uploadId === undefined) {
-      const { body } = await this.#bucket.send({ method: "POST", key, query: { uploads: "" } });
+      const result = "InitiateMultipartUploadResult";
+      const { body } = await this.#bucket.send({ method: "POST", key, query: { uploads: "" }, result });
       this.#uploadId = new S3Xml(body).texts("UploadId")[0];
       if (this.#uploadId === undefined) throw new Error("the response has no UploadId");
     }
@@ -93,7 +95,7 @@ export class S3Upload implements FileSink {
       query,
       body: held.subarray(0, PART_BYTES),
     });
-    this.#parts.push(headers.get("etag") ?? "");
+    this.#parts.push(headers.get("etag")!);
   }
 
   /** Sends the request that makes the object appear. */
