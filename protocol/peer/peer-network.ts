@@ -25,6 +25,8 @@ export interface PeerNetwork {
   ): void;
   /** Sends messages of leaderless keyspaces to `node` at the end of the turn. They are lost if there is no connection, or too much is queued. */
   sendToReplica(node: NodeId, body: Uint8Array): void;
+  /** Bytes that wait to be sent to `node`. */
+  queuedBytes(node: NodeId): number;
   /** Reports the members of shards to `node`. The report is lost if there is no connection. */
   report(node: NodeId, reports: readonly ConfigurationReport[]): void;
   /**

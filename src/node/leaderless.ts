@@ -71,6 +71,7 @@ export function createQuorumService(deps: LeaderlessDependencies): QuorumService
         heldShards: () => host.heldShards(),
         isReachable,
         send: (node, body) => network.sendToReplica(node, body),
+        queuedBytes: (node) => network.queuedBytes(node),
         requestTimeoutMs: deps.requestTimeoutMs,
         stats: deps.stats,
         repair: deps.repair,

@@ -168,6 +168,10 @@ class PeerSet implements Peers {
     this.#outgoing.get(node)?.sendToReplica(body);
   }
 
+  queuedBytes(node: NodeId): number {
+    return this.#outgoing.get(node)?.queuedBytes ?? 0;
+  }
+
   report(node: NodeId, reports: readonly ConfigurationReport[]): void {
     this.#outgoing.get(node)?.report(reports);
   }

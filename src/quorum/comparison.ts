@@ -12,8 +12,9 @@ import type { ShardSurvey } from "./shard-survey.ts";
 /** How many nodes of a tree one message asks for, and below how many it asks for keys. */
 const NODES_PER_MESSAGE = 4096;
 const PARENTS_PER_MESSAGE = 1024;
-/** How many records are exchanged at a time. */
+/** How many records are exchanged at a time, and how large this node's copies may be together. A full connection would drop them. */
 const RECORDS_AT_A_TIME = 64;
+const BYTES_AT_A_TIME = 8 * 1024 * 1024;
 
 /** A repair of a shard, with the log index of the members that take part. */
 export interface RepairRun {
@@ -96,22 +97,27 @@ export class Comparison {
   /** Returns how many records this node has learned from. */
   async #exchange(shard: ShardId, node: NodeId, keys: readonly Omit<Place, "shard">[]): Promise<number> {
     let learned = 0;
-    for (let at = 0; at < keys.length; at += RECORDS_AT_A_TIME) {
-      const part = keys.slice(at, at + RECORDS_AT_A_TIME);
-      const results = await Promise.all(part.map((key) => this.#exchangeRecord({ shard, ...key }, node)));
+    for (let at = 0; at < keys.length; ) {
+      const exchanges: Promise<boolean>[] = [];
+      let bytes = 0;
+      while (at < keys.length && exchanges.length < RECORDS_AT_A_TIME && bytes < BYTES_AT_A_TIME) {
+        const place = { shard, ...keys[at++]! };
+        const own = this.#context.store.newest(place);
+        bytes += own?.length ?? 0;
+        exchanges.push(this.#exchangeRecord(place, own === undefined ? 0 : hashOfRecord(own), node));
+      }
+      const results = await Promise.all(exchanges);
       learned += results.filter((hasLearned) => hasLearned).length;
     }
     return learned;
   }
 
-  /** Both get the merged record. True if this node's was not that. */
-  async #exchangeRecord(place: Place, node: NodeId): Promise<boolean> {
+  /** Both get the merged record. True if this node's, whose hash is `known`, was not that. */
+  async #exchangeRecord(place: Place, known: number, node: NodeId): Promise<boolean> {
     const { observe, setsOf, store } = this.#context;
     const { key, keyspace, shard } = place;
     const version = setsOf(shard)?.version;
     if (version === undefined) throw new NoAnswer("this node holds the shard no more");
-    const own = store.newest(place)?.slice();
-    const known = own === undefined ? 0 : hashOfRecord(own);
     const { record } = await this.#questions.ask(
       node,
       { kind: "read", shard, version, keyspace, key, known },

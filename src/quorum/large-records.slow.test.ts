@@ -1,6 +1,6 @@
 /** Keys and siblings at the size limits. */
-import { expect, test } from "bun:test";
-import { nodeId } from "../../protocol/ids.ts";
+import { expect, spyOn, test } from "bun:test";
+import { type NodeId, nodeId } from "../../protocol/ids.ts";
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from "../../protocol/limits.ts";
 import { KEYSPACE, LWW, QuorumCluster, SHARD } from "../../test/support/quorum/quorum-cluster.ts";
 import { GET, put, remove } from "../../test/support/quorum/requests.ts";
@@ -10,6 +10,8 @@ import { seededRandom } from "../lib/prng.ts";
 
 const n1 = nodeId("n1");
 const SEED = testSeed("large records");
+const n2 = nodeId("n2");
+const MIB = 1024 * 1024;
 const ONE = { level: "one", context: undefined } as const;
 
 function newCluster(): QuorumCluster {
@@ -77,13 +79,74 @@ test("many reads of a large value that their coordinator lacks transfer it only 
   const valueBytes = 8 * 1024 * 1024;
   await cluster.pass(200);
   cluster.paused.add(n1);
-  await cluster.answer(nodeId("n2"), put("v".repeat(valueBytes)));
+  await cluster.answer(n2, put("v".repeat(valueBytes)));
   cluster.paused.clear();
   cluster.sentBytes = 0;
+  cluster.bytesPerMs = MIB;
   const responses: unknown[] = [];
   for (let i = 0; i < 60; i++)
     void cluster.execute(n1, { ...GET, kind: "exists" }).then((response) => responses.push(response));
   await cluster.clock.until(() => responses.length === 60);
   expect(responses).toMatchObject(Array(60).fill({ kind: "boolean", value: true }));
   expect(cluster.sentBytes / valueBytes).toBeLessThan(30);
+});
+
+/** A cluster in which `lacking` has missed large values, and gets no hints for them. */
+async function clusterWithout(lacking: NodeId, count: number, valueBytes = MIB) {
+  const cluster = new QuorumCluster(seededRandom(SEED));
+  const writer = cluster.nodes.find((node) => node !== lacking)!;
+  const keys = Array.from({ length: count }, (_, at) => utf8(`large ${at}`));
+  spyOn(cluster.members.get(writer)!.host.hints, "add").mockImplementation(() => {});
+  await cluster.pass(200);
+  cluster.isolate(lacking);
+  for (const key of keys) await cluster.answer(writer, { ...put("v".repeat(valueBytes)), key });
+  cluster.heal();
+  cluster.bytesPerMs = MIB / 2;
+  return { cluster, keys };
+}
+
+test("reads of many large values that their coordinator lacks succeed, and do not delay a small read", async () => {
+  const { cluster, keys } = await clusterWithout(n1, 200);
+  cluster.stop(n2);
+  cluster.sentBytes = 0;
+  const responses: unknown[] = [];
+  for (const key of keys)
+    void cluster.execute(n1, { ...GET, kind: "exists", key }).then((response) => responses.push(response));
+  expect(await cluster.answer(n1, GET)).toMatchObject({ kind: "value", value: undefined });
+  expect(responses.length).toBeLessThan(20);
+  await cluster.clock.until(() => responses.length === keys.length);
+  expect(responses).toMatchObject(keys.map(() => ({ kind: "boolean", value: true })));
+  // Read repair sends no value back. A few are sent twice, because a resend crosses its answer.
+  expect(cluster.sentBytes / MIB).toBeLessThan(1.25 * keys.length);
+});
+
+test.each([
+  ["its leader", n1],
+  ["another replica", n2],
+])("one repair brings many large values to %s", async (_, lacking) => {
+  const { cluster, keys } = await clusterWithout(lacking, 40, 2 * MIB);
+  const { host } = cluster.members.get(n1)!;
+  const sinceMs = host.requestRepair(SHARD, undefined);
+  await cluster.pass(5);
+  let outcome = 0;
+  while (outcome === 0) {
+    await cluster.pass(100);
+    outcome = host.requestRepair(SHARD, sinceMs);
+  }
+  expect(outcome).toBe(1);
+  expect(
+    await cluster.answer(lacking, { ...GET, kind: "exists", key: keys.at(-1)!, consistency: "one" }),
+  ).toMatchObject({ value: true });
+});
+
+test("the time that a read waits for room counts toward its timeout", async () => {
+  const cluster = new QuorumCluster(seededRandom(SEED));
+  await cluster.answer(n1, put("v".repeat(VALUE_BYTES_MAX)));
+  await cluster.pass(200);
+  cluster.lossPercent = 100;
+  for (let i = 0; i < 4; i++) void cluster.execute(n1, GET);
+  await cluster.pass(200);
+  const startedMs = cluster.clock.nowMs();
+  expect(await cluster.answer(n1, GET)).toMatchObject({ error: "UNAVAILABLE" });
+  expect(cluster.clock.nowMs() - startedMs).toBeWithin(1000, 1200);
 });

@@ -9,7 +9,7 @@
  * | `coordinator.ts` | executes clients' requests, with the parts in the next two rows |
  * | `key-writer.ts`, `read-rounds.ts` | order clients' writes, and turn them into records |
  * | `write-coordinator.ts`, `read-coordinator.ts`, `scan-coordinator.ts` | ask the replicas, and count their answers |
- * | `replica.ts`, `anti-entropy-responses.ts` | respond to other nodes |
+ * | `replica.ts`, `replica-reads.ts`, `anti-entropy-responses.ts` | respond to other nodes |
  * | `record-store.ts` | the records on this node's disk |
  * | `hints.ts`, `repair.ts` | bring replicas what they have missed |
  * | `core/` | versions, records, hash trees: pure |
@@ -45,6 +45,7 @@ import { Repair, type RepairSettings } from "./repair.ts";
 import { Replica } from "./replica.ts";
 import { ReplicaFrames } from "./replica-frames.ts";
 import type { ReplicaMessage } from "./replica-messages.ts";
+import { ReplicaReads } from "./replica-reads.ts";
 import { Roots } from "./roots.ts";
 import { ShardSurvey } from "./shard-survey.ts";
 import { StaleReplicas } from "./stale-replicas.ts";
@@ -70,6 +71,8 @@ export interface QuorumDependencies {
   readonly isReachable: (node: NodeId) => boolean;
   /** Sends a frame of messages. It may get lost. */
   readonly send: (node: NodeId, body: Uint8Array) => void;
+  /** Bytes that wait to be sent to the node. */
+  readonly queuedBytes: (node: NodeId) => number;
   /** Counts the requests that this node coordinates. */
   readonly stats: { read(latencyMs: number): void; write(latencyMs: number): void };
   readonly requestTimeoutMs: number;
@@ -94,6 +97,7 @@ export class QuorumHost {
   readonly #store: RecordStore;
   readonly #coordinator: Coordinator;
   readonly #replica: Replica;
+  readonly #reads: ReplicaReads;
   readonly #survey: ShardSurvey;
   readonly hints: Hints;
   readonly repair: Repair;
@@ -154,6 +158,12 @@ export class QuorumHost {
       hint: (node, place) => this.hints.add(node, place),
     };
     this.#replica = new Replica(this.#context);
+    this.#reads = new ReplicaReads({
+      context: this.#context,
+      accepts: (from, read) => this.#accepts(from, read) && !this.#replica.refusesVersion(from, read),
+      queuedBytes: deps.queuedBytes,
+      waitMsMax: Math.max(deps.requestTimeoutMs, deps.repair.timeoutMs),
+    });
     this.#survey = new ShardSurvey(clock, engine, this.#store);
     this.hints = new Hints(this.#context, engine, takeId);
     this.#questions = new Questions(this.#context, deps.repair.timeoutMs, takeId);
@@ -202,6 +212,7 @@ export class QuorumHost {
     this.#schedule();
     this.#frames.disconnected(node);
     this.#coordinator.disconnected(node);
+    this.#reads.disconnected(node);
     this.hints.disconnected(node);
     this.#questions.disconnected(node);
   }
@@ -294,20 +305,25 @@ export class QuorumHost {
     };
   }
 
-  #receive(from: NodeId, message: ReplicaMessage): void {
+  #accepts(from: NodeId, message: ReplicaMessage): boolean {
     if ("shard" in message && this.#cleared.has(message.shard)) {
       const refusal = { kind: "refused", id: message.id, reason: "membership", version: NO_VERSION } as const;
       if ("version" in message) this.#send(from, refusal);
-      return;
+      return false;
     }
     // Records of a keyspace that this node has not heard of yet would be taken for those of a dropped one. The sender asks again.
-    if ("keyspace" in message && this.#deps.settingsOf(message.keyspace) === undefined) return;
+    return !("keyspace" in message) || this.#deps.settingsOf(message.keyspace) !== undefined;
+  }
+
+  #receive(from: NodeId, message: ReplicaMessage): void {
+    // A read may wait, so it is checked when it is answered.
+    if (message.kind !== "read" && !this.#accepts(from, message)) return;
     switch (message.kind) {
       case "write":
         this.#replica.write(from, message);
         return;
       case "read":
-        this.#replica.read(from, message);
+        this.#reads.received(from, message);
         return;
       case "scan":
         this.#replica.scan(from, message);
@@ -370,7 +386,7 @@ export class QuorumHost {
 
   #endTurn(): void {
     this.#coordinator.endTurn();
-    this.#replica.endTurn();
+    this.#reads.endTurn();
     this.#turnScheduled = false;
     this.stamps.endTurn();
     this.#frames.endTurn();

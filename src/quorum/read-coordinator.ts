@@ -7,10 +7,12 @@
  */
 import type { LogIndex, NodeId } from "../../protocol/ids.ts";
 import type { QuorumLevel } from "../../protocol/messages.ts";
+import { equalBytes } from "../lib/bytes.ts";
 import { hashOfRecord, latestStampOf, mergeEncoded } from "./core/record-format.ts";
 import type { ReplicaSets } from "./core/replica-sets.ts";
 import type { QuorumContext } from "./quorum-context.ts";
 import type { Place } from "./replica-messages.ts";
+import { LARGE_RECORD_BYTES } from "./replica-reads.ts";
 import {
   firstPatienceMs,
   longerPatienceMs,
@@ -61,16 +63,14 @@ type WaitingRead = Pick<PendingRead, "place" | "sets" | "level" | "startedMs"> &
 
 /** Each read keeps a copy of this node's record until it has a result. Further reads wait while those copies have this size. */
 const HELD_BYTES_MAX = 32 * 1024 * 1024;
-/** See `#restartIfRepaired`. Smaller changes are ignored, so that writes to a key cannot restart its reads forever. */
-const REPAIRED_BYTES_MIN = 256 * 1024;
 
 export class ReadCoordinator {
   readonly #context: QuorumContext;
   readonly #writes: WriteCoordinator;
-  /** By id, in the order in which they began. */
+  /** By id. */
   readonly #pending = new Map<number, PendingRead>();
   readonly #takeId: () => number;
-  readonly #waiting: WaitingRead[] = [];
+  #waiting: WaitingRead[] = [];
   #heldBytes = 0;
 
   constructor(context: QuorumContext, writes: WriteCoordinator, takeId: () => number) {
@@ -88,8 +88,8 @@ export class ReadCoordinator {
   /** Begins the waiting reads for which there is room. Call it at the end of each turn of the event loop. */
   endTurn(): void {
     while (this.#waiting.length > 0 && this.#heldBytes < HELD_BYTES_MAX) {
-      const { place, sets, level, observer } = this.#waiting.shift()!;
-      this.#start(place, this.#context.setsOf(place.shard) ?? sets, level, undefined, observer);
+      const { place, sets, level, observer, startedMs } = this.#waiting.shift()!;
+      this.#start(place, this.#context.setsOf(place.shard) ?? sets, level, undefined, observer, startedMs);
     }
   }
 
@@ -113,6 +113,7 @@ export class ReadCoordinator {
     level: QuorumLevel,
     writeWaitMs: number | undefined,
     observer: ReadObserver,
+    startedMs?: number,
   ): void {
     const { clock, isReachable, self, store } = this.#context;
     const durable = store.durable(place);
@@ -131,7 +132,7 @@ export class ReadCoordinator {
       place,
       sets,
       level,
-      startedMs: nowMs,
+      startedMs: startedMs ?? nowMs,
       writeWaitMs,
       sentMs: nowMs,
       patienceMs: firstPatienceMs(own?.length ?? 0),
@@ -158,7 +159,6 @@ export class ReadCoordinator {
 
   /** Asks again where a message may have been lost. */
   resend(nowMs: number): void {
-    const { isReachable } = this.#context;
     for (const read of this.#pending.values()) {
       if (read.isOutdated && this.#renew(read)) continue;
       const waitMs = read.isOutdated ? OUTDATED_MS_MAX : read.writeWaitMs;
@@ -167,29 +167,40 @@ export class ReadCoordinator {
         continue;
       }
       if (read.lost !== 0 && read.observer !== undefined) this.#askReturned(read);
-      if (read.sentMs + read.patienceMs > nowMs || this.#restartIfRepaired(read)) continue;
+      if (read.sentMs + read.patienceMs > nowMs) continue;
       read.sentMs = nowMs;
       read.patienceMs = longerPatienceMs(read.patienceMs);
-      for (const node of read.sets.nodes) {
-        const isOpen = ((read.answered | read.failed) & read.sets.bitOf(node)) === 0;
-        if (isOpen && isReachable(node)) this.#ask(node, read);
-      }
+      this.#askSilent(read);
+    }
+  }
+
+  #askSilent(read: PendingRead): void {
+    for (const node of read.sets.nodes) {
+      const isOpen = ((read.answered | read.failed) & read.sets.bitOf(node)) === 0;
+      if (isOpen && this.#context.isReachable(node)) this.#ask(node, read);
     }
   }
 
   /**
-   * If this node has received a large record of the key since the read began, the read begins again with that record. The replicas then answer
-   * with a word instead of the record, and the read counts toward `HELD_BYTES_MAX` with its true size.
+   * Once read repair has stored a large record here, the other reads of its key begin again with it. The replicas then answer with a word
+   * instead of the record, and each read counts toward `HELD_BYTES_MAX` with its true size.
    */
-  #restartIfRepaired(read: PendingRead): boolean {
-    const { level, observer, own, place, sets, startedMs } = read;
-    if (observer === undefined || read.writeWaitMs !== undefined) return false;
-    const grownBytes = (this.#context.store.durable(place)?.length ?? 0) - (own?.length ?? 0);
-    if (grownBytes < REPAIRED_BYTES_MIN) return false;
-    this.#pending.delete(read.id);
-    this.#detach(read);
-    this.#waiting.push({ place, sets, level, observer, startedMs });
-    return true;
+  #restartOthers({ id, place }: PendingRead): void {
+    const stored = this.#context.store.durable(place);
+    if (stored === undefined || stored.length < LARGE_RECORD_BYTES) return;
+    const [storedBytes, known] = [stored.length, hashOfRecord(stored)];
+    for (const read of this.#pending.values()) {
+      const { level, observer, own, sets, startedMs } = read;
+      if (read.id === id || observer === undefined || read.writeWaitMs !== undefined) continue;
+      if (read.place.keyspace !== place.keyspace || !equalBytes(read.place.key, place.key)) continue;
+      // Small changes are ignored, so that writes to a key cannot restart its reads forever.
+      if (storedBytes - (own?.length ?? 0) < LARGE_RECORD_BYTES) continue;
+      // The other hash withdraws the read at the replicas; see `replica-reads.ts`.
+      this.#askSilent({ ...read, known });
+      this.#pending.delete(read.id);
+      this.#detach(read);
+      this.#waiting.push({ place, sets, level, observer, startedMs });
+    }
   }
 
   /** See `WriteCoordinator`. */
@@ -234,6 +245,7 @@ export class ReadCoordinator {
     const theirs = record === "same" ? read.own : record;
     if (theirs !== undefined) this.#context.observe(latestStampOf(theirs));
     if (theirs !== undefined && theirs !== read.own) {
+      if (theirs.length >= LARGE_RECORD_BYTES) this.#restartOthers(read);
       const merged = read.merged === undefined ? theirs : mergeEncoded(read.merged, theirs);
       const isNew = merged !== read.merged;
       // The bytes are a part of a frame.
@@ -260,10 +272,12 @@ export class ReadCoordinator {
   }
 
   expire(startedMs: number): void {
-    while (this.#waiting.length > 0 && this.#waiting[0]!.startedMs <= startedMs)
-      this.#waiting.shift()!.observer.failed();
+    // Reads that have waited or restarted are not in the order of `startedMs`.
+    const expired = this.#waiting.filter((read) => read.startedMs <= startedMs);
+    this.#waiting = this.#waiting.filter((read) => read.startedMs > startedMs);
+    for (const { observer } of expired) observer.failed();
     for (const read of this.#pending.values()) {
-      if (read.startedMs > startedMs) return;
+      if (read.startedMs > startedMs) continue;
       for (const node of read.sets.nodes) this.#fail(read, node);
     }
   }
@@ -322,8 +336,14 @@ export class ReadCoordinator {
   #repair(read: PendingRead, level: QuorumLevel, observer: WriteObserver): void {
     const { merged, place, sets } = read;
     if (merged === undefined || !this.#disagree(read)) return;
-    this.#writes.writeBack(place, merged, sets, level, observer);
-    read.hashes.fill(hashOfRecord(merged));
+    const hash = hashOfRecord(merged);
+    let current = 0;
+    for (const [at, node] of sets.nodes.entries()) {
+      if (node !== this.#context.self && read.hashes[at] === hash)
+        current |= read.answered & sets.bitOf(node);
+    }
+    this.#writes.writeBack(place, merged, sets, level, observer, current);
+    read.hashes.fill(hash);
   }
 }
 

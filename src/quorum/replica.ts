@@ -1,4 +1,4 @@
-/** Answers the other replicas' messages from this node's records. */
+/** Answers the other replicas' writes and scans from this node's records. */
 
 import { type KeyspaceId, type LogIndex, logIndex, type NodeId, type ShardId } from "../../protocol/ids.ts";
 import { SCAN_BYTES_MAX } from "../../protocol/limits.ts";
@@ -17,29 +17,18 @@ import type { KeyRecord, ReplicaMessage } from "./replica-messages.ts";
 
 type Message<Kind extends ReplicaMessage["kind"]> = Extract<ReplicaMessage, { readonly kind: Kind }>;
 
-/**
- * A coordinator cannot know the size of a record that it lacks, so it may ask for gigabytes at once. After sending this many bytes of records in
- * one turn of the event loop, a replica ignores further reads. Their coordinators send them again.
- */
-const SENT_BYTES_MAX = 32 * 1024 * 1024;
-
 export class Replica {
   readonly #context: QuorumContext;
-  #sentBytes = 0;
 
   constructor(context: QuorumContext) {
     this.#context = context;
-  }
-
-  endTurn(): void {
-    this.#sentBytes = 0;
   }
 
   /** Merges a record. The answer goes out when the result is durable. */
   write(from: NodeId, message: Message<"write">): void {
     const { observe, send, store } = this.#context;
     const { id, record } = message;
-    if (this.#refusesVersion(from, message)) return;
+    if (this.refusesVersion(from, message)) return;
     if (store.readOnlyReason !== undefined) {
       send(from, { kind: "refused", id, reason: "readOnly", version: message.version });
       return;
@@ -58,17 +47,8 @@ export class Replica {
     store.acknowledge({ node: from, id, later });
   }
 
-  read(from: NodeId, message: Message<"read">): void {
-    const { send, store } = this.#context;
-    if (this.#refusesVersion(from, message) || this.#sentBytes >= SENT_BYTES_MAX) return;
-    const record = store.durable(message);
-    const isSame = (record === undefined ? 0 : hashOfRecord(record)) === message.known;
-    if (!isSame) this.#sentBytes += record?.length ?? 0;
-    send(from, { kind: "record", id: message.id, record: isSame ? "same" : record });
-  }
-
   scan(from: NodeId, message: Message<"scan">): void {
-    if (this.#refusesVersion(from, message)) return;
+    if (this.refusesVersion(from, message)) return;
     this.#context.send(from, { kind: "page", id: message.id, ...readPage(this.#context.store, message) });
   }
 
@@ -76,7 +56,7 @@ export class Replica {
    * A coordinator that knows older replicas of the shard than this node could miss some of the new ones. And this node may have no replica any more, or not
    * yet: then its answer stands for nothing.
    */
-  #refusesVersion(
+  refusesVersion(
     from: NodeId,
     { id, shard, version }: { id: number; shard: ShardId; version: LogIndex },
   ): boolean {

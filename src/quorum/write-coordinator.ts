@@ -94,27 +94,29 @@ export class WriteCoordinator {
     this.#takeId = takeId;
   }
 
-  /** Read repair: stores a record that was merged from the replicas' responses, and replicates it. */
+  /** Read repair: stores a record that was merged from the replicas' responses, and replicates it. `current`: the bits of the replicas that have it. */
   writeBack(
     place: Place,
     merged: Uint8Array,
     sets: ReplicaSets,
     level: QuorumLevel,
     observer: WriteObserver,
+    current = 0,
   ): void {
     const { store } = this.#context;
     const syncsFirst = store.isPending(place) && !isRegister(merged);
     const record = store.merge(place, merged).slice();
-    this.replicate(place, record, sets, { level, syncsFirst, countsHints: false }, observer);
+    this.replicate(place, record, sets, { level, syncsFirst, countsHints: false }, observer, current);
   }
 
-  /** Replicates a record that the caller has put into the store. */
+  /** Replicates a record that the caller has put into the store. `answered`: the bits of the replicas that need not get it. */
   replicate(
     place: Place,
     record: Uint8Array,
     sets: ReplicaSets,
     goal: WriteGoal,
     observer: WriteObserver,
+    answered = 0,
   ): void {
     const { clock, isReserved, self, store } = this.#context;
     const id = this.#takeId();
@@ -128,7 +130,7 @@ export class WriteCoordinator {
       sentMs: nowMs,
       patienceMs: firstPatienceMs(record.length),
       record,
-      answered: 0,
+      answered,
       failed: 0,
       lost: 0,
       hinted: 0,

@@ -21,6 +21,7 @@ import type {
 import type { Log } from "../../../src/env/env.ts";
 import { assert } from "../../../src/lib/assert.ts";
 import type { Random } from "../../../src/lib/prng.ts";
+import { DEFAULT_SERVER_LIMITS } from "../../../src/net/limits.ts";
 import { failureResponse } from "../../../src/net/request-failure.ts";
 import { ReplicaSets } from "../../../src/quorum/core/replica-sets.ts";
 import { type Actor, actor } from "../../../src/quorum/core/version.ts";
@@ -57,6 +58,8 @@ export class QuorumCluster {
   lossPercent = 0;
   /** Each frame takes from 1 to this many milliseconds. With 1, frames keep their order. */
   latencyMsMax = 5;
+  /** The bandwidth from one node to another. Frames wait for it in a queue, which drops them when it is full. */
+  bytesPerMs = Number.POSITIVE_INFINITY;
   /** How many frames the nodes have sent each other. */
   frames = 0;
   /** The size of those frames. */
@@ -66,6 +69,8 @@ export class QuorumCluster {
   /** Nodes that get no messages, though their connections are open. */
   readonly paused = new Set<NodeId>();
   readonly #cuts = new Set<string>();
+  /** By sender and receiver: when their queue will be empty. */
+  readonly #busyUntilMs = new Map<string, number>();
   readonly #random: Random;
   readonly #settings: QuorumSettings;
   readonly #repair: RepairSettings;
@@ -108,6 +113,7 @@ export class QuorumCluster {
       heldShards: () => this.shards,
       isReachable: (other) => this.#isConnected(node, other),
       send: (to, body) => this.#deliver(node, to, body.slice()),
+      queuedBytes: (to) => this.#queuedBytes(node, to),
       stats: { read: () => {}, write: () => {} },
       requestTimeoutMs: 1_000,
       repair: this.#repair,
@@ -192,12 +198,23 @@ export class QuorumCluster {
     return this.members.get(to)?.isUp === true && !this.#cuts.has(`${from} ${to}`);
   }
 
+  #queuedMs(from: NodeId, to: NodeId): number {
+    return Math.max(0, (this.#busyUntilMs.get(`${from} ${to}`) ?? 0) - this.clock.nowMs());
+  }
+
+  #queuedBytes(from: NodeId, to: NodeId): number {
+    return Number.isFinite(this.bytesPerMs) ? this.#queuedMs(from, to) * this.bytesPerMs : 0;
+  }
+
   #deliver(from: NodeId, to: NodeId, body: Uint8Array): void {
     assert(body.length < PEER_FRAME_BYTES_MAX, `${from} sends a frame of ${body.length} bytes`);
     this.frames++;
     this.sentBytes += body.length;
     if (this.#random.below(100) < this.lossPercent || this.paused.has(to)) return;
-    this.clock.timer(1 + this.#random.below(this.latencyMsMax), () => {
+    if (this.#queuedBytes(from, to) > DEFAULT_SERVER_LIMITS.peerQueuedBytesMax) return;
+    const queuedMs = this.#queuedMs(from, to) + body.length / this.bytesPerMs;
+    this.#busyUntilMs.set(`${from} ${to}`, this.clock.nowMs() + queuedMs);
+    this.clock.timer(Math.floor(queuedMs) + 1 + this.#random.below(this.latencyMsMax), () => {
       if (this.#isConnected(from, to)) this.members.get(to)!.host.received(from, body);
     });
   }

@@ -182,6 +182,7 @@ export class Member {
         keepAlive: silent,
         forward: silent,
         sendToReplica: silent,
+        queuedBytes: () => 0,
         report: silent,
         silentMs: (node) => {
           hosts.watched.add(node);

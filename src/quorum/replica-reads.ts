@@ -1,0 +1,127 @@
+/**
+ * Answers the reads of other nodes. A node cannot know the size of a record that it lacks, so it may ask for gigabytes at once. Short answers
+ * therefore leave at once, and large records wait until the connection has room.
+ *
+ * A read that repeats the id of a waiting one is a resend if it has the same hash. With another hash, it withdraws the waiting read.
+ */
+import type { NodeId } from "../../protocol/ids.ts";
+import { hashOfRecord } from "./core/record-format.ts";
+import type { QuorumContext } from "./quorum-context.ts";
+import type { ReplicaMessage } from "./replica-messages.ts";
+
+type Read = Extract<ReplicaMessage, { readonly kind: "read" }>;
+
+export interface ReplicaReadsDependencies {
+  readonly context: QuorumContext;
+  /** Whether this node may answer now. If not, the function has sent the refusal. */
+  readonly accepts: (from: NodeId, read: Read) => boolean;
+  /** Bytes that wait to be sent to the node. */
+  readonly queuedBytes: (node: NodeId) => number;
+  /** After this time, no sender waits for its answer. */
+  readonly waitMsMax: number;
+}
+
+/** By id, in the order of arrival. */
+type Queue = Map<number, { readonly read: Read; readonly arrivedMs: number }>;
+
+/** The waiting reads of one node. */
+interface Backlog {
+  /** Reads that wait for a later turn to be looked up. */
+  readonly unread: Queue;
+  /** Reads whose large records wait for the connection. */
+  readonly large: Queue;
+}
+
+export const LARGE_RECORD_BYTES = 64 * 1024;
+/** A large record is sent only while fewer bytes are queued. A connection that is full drops all messages, also those of Raft. */
+const QUEUED_BYTES_MAX = 8 * 1024 * 1024;
+/** How much is looked up in one turn of the event loop. */
+const TURN_BYTES_MAX = 32 * 1024 * 1024;
+/** A queue of this length drops further reads. */
+const QUEUE_LENGTH_MAX = 65_536;
+const RESUME_MS = 1;
+
+export class ReplicaReads {
+  readonly #deps: ReplicaReadsDependencies;
+  readonly #backlogs = new Map<NodeId, Backlog>();
+  #turnBytes = 0;
+  #isResumeScheduled = false;
+
+  constructor(deps: ReplicaReadsDependencies) {
+    this.#deps = deps;
+  }
+
+  received(from: NodeId, read: Read): void {
+    const backlog = this.#backlogs.get(from);
+    const waiting = backlog?.unread.get(read.id) ?? backlog?.large.get(read.id);
+    if (waiting !== undefined) {
+      if (waiting.read.known === read.known) return;
+      backlog!.unread.delete(read.id);
+      backlog!.large.delete(read.id);
+    } else if (this.#turnBytes >= TURN_BYTES_MAX) this.#defer(from, "unread", read);
+    else if (!this.#answer(from, read, backlog === undefined)) this.#defer(from, "large", read);
+  }
+
+  endTurn(): void {
+    this.#turnBytes = 0;
+  }
+
+  disconnected(node: NodeId): void {
+    this.#backlogs.delete(node);
+  }
+
+  /** Returns `false` if the record is large and has to wait. `isNext`: no other large record is ahead of it. */
+  #answer(to: NodeId, read: Read, isNext: boolean): boolean {
+    const { accepts, context } = this.#deps;
+    if (!accepts(to, read)) return true;
+    const record = context.store.durable(read);
+    const bytes = record?.length ?? 0;
+    this.#turnBytes += bytes;
+    const isSame = (record === undefined ? 0 : hashOfRecord(record)) === read.known;
+    if (!isSame && bytes >= LARGE_RECORD_BYTES && !(isNext && this.#hasRoom(to))) return false;
+    context.send(to, { kind: "record", id: read.id, record: isSame ? "same" : record });
+    return true;
+  }
+
+  #hasRoom(node: NodeId): boolean {
+    return this.#deps.queuedBytes(node) < QUEUED_BYTES_MAX;
+  }
+
+  #defer(from: NodeId, name: keyof Backlog, read: Read): void {
+    const backlog = this.#backlogs.get(from) ?? { unread: new Map(), large: new Map() };
+    if (backlog[name].size >= QUEUE_LENGTH_MAX) return;
+    this.#backlogs.set(from, backlog);
+    // The key points into the received frame, so store a copy.
+    const copy = { ...read, key: read.key.slice() };
+    backlog[name].set(read.id, { read: copy, arrivedMs: this.#deps.context.clock.nowMs() });
+    this.#scheduleResume();
+  }
+
+  #scheduleResume(): void {
+    if (this.#isResumeScheduled) return;
+    this.#isResumeScheduled = true;
+    this.#deps.context.clock.timer(RESUME_MS, () => {
+      this.#isResumeScheduled = false;
+      for (const [node, backlog] of this.#backlogs) this.#resume(node, backlog);
+      if (this.#backlogs.size > 0) this.#scheduleResume();
+    });
+  }
+
+  /** Each node gets the budget of a turn, so that none starves the others. */
+  #resume(node: NodeId, { large, unread }: Backlog): void {
+    const expiredMs = this.#deps.context.clock.nowMs() - this.#deps.waitMsMax;
+    this.#turnBytes = 0;
+    for (const [id, { arrivedMs, read }] of large) {
+      if (arrivedMs > expiredMs && !(this.#hasRoom(node) && this.#answer(node, read, true))) break;
+      large.delete(id);
+    }
+    for (const [id, { arrivedMs, read }] of unread) {
+      if (this.#turnBytes >= TURN_BYTES_MAX) break;
+      unread.delete(id);
+      if (arrivedMs > expiredMs && !this.#answer(node, read, large.size === 0))
+        this.#defer(node, "large", read);
+    }
+    this.#turnBytes = 0;
+    if (large.size + unread.size === 0) this.#backlogs.delete(node);
+  }
+}
