@@ -1,6 +1,6 @@
 import { ByteWriter } from "../../protocol/cbor.ts";
 import { decodeForwarded } from "../../protocol/client/request-codec.ts";
-import type { ReplySink } from "../../protocol/client/request-handler.ts";
+import type { ReplySink, Routing } from "../../protocol/client/request-handler.ts";
 import { decodeResponse, encodeResponse, RESPONSE_TYPES } from "../../protocol/client/response-codec.ts";
 import { type ErrorName, errorResponse, ProtocolError } from "../../protocol/errors.ts";
 import { FLAG_FORWARDED, FLAG_RELAY, type Frame, FrameReader } from "../../protocol/frame.ts";
@@ -24,6 +24,7 @@ import { Backpressure } from "../net/backpressure.ts";
 import type { Flushable, FlushQueue } from "../net/flush-queue.ts";
 import { failureResponse } from "../net/request-failure.ts";
 import type { ServerConnection } from "../net/server-connection.ts";
+import { ForwardedReads } from "./forwarded-reads.ts";
 import { checkHello, expectHello, HELLO_BYTES_MAX } from "./peer-hello.ts";
 import { isProof, newChallenge, proofOf } from "./peer-proof.ts";
 import type { PeersDependencies } from "./peers-dependencies.ts";
@@ -42,7 +43,8 @@ export interface IncomingPeerEvents {
 
 /**
  * A connection that another node opened. It brings Raft messages and forwarded requests; the replies go back over it. Reading never
- * pauses, because a heartbeat must not wait behind a slow scan. Requests over the limit are answered with OVERLOADED.
+ * pauses, because a heartbeat must not wait behind a slow scan. Requests over the limit are answered with OVERLOADED, and
+ * reads of long values wait for room (`ForwardedReads`).
  */
 export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
   readonly #connection: Connection;
@@ -50,6 +52,7 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
   readonly #flushQueue: FlushQueue;
   readonly #events: IncomingPeerEvents;
   readonly #backpressure: Backpressure;
+  readonly #reads: ForwardedReads;
   readonly #writer = new ByteWriter();
   /** Gossip is sent at once, not at the end of the turn. */
   readonly #gossipWriter = new ByteWriter();
@@ -82,6 +85,7 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
     this.#flushQueue = flushQueue;
     this.#events = events;
     this.#backpressure = new Backpressure(connection, deps.env.clock, deps.limits);
+    this.#reads = new ForwardedReads(this, deps.env.clock, deps.limits);
     this.#deliver = (group, message) => deps.listener.received(group, message, this.#dateMs);
     this.#acceptedMs = deps.env.clock.nowMs();
     this.#silence = new Silence(this.#acceptedMs, deps.limits.peerIdlePingMs);
@@ -99,6 +103,10 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
   /** Peers are trusted, and a hello is small. */
   get unfinishedBytes(): number {
     return 0;
+  }
+
+  get unreadBytes(): number {
+    return this.#writer.length + this.#connection.queuedBytes;
   }
 
   received(bytes: Uint8Array): void {
@@ -153,9 +161,12 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
   onFlush(): void {
     this.#isQueued = false;
     this.#send();
+    this.drained();
   }
 
-  drained(): void {}
+  drained(): void {
+    if (!this.#closed) this.#reads.resume();
+  }
 
   /** The node has closed its side, and waits for no more replies. */
   ended(): void {
@@ -171,6 +182,7 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
   sweep(nowMs: number): void {
     if (this.#closed) return;
     const { limits } = this.#deps;
+    this.#reads.expire(nowMs);
     // Until its hello is complete, the time counts from the start of the connection. An admitted node pings when it has nothing to send.
     const silentMs = this.#node === undefined ? nowMs - this.#acceptedMs : this.#silence.check(nowMs);
     const silentMsMax = this.#node === undefined ? limits.peerHandshakeMsMax : limits.peerSilentMsMax;
@@ -316,11 +328,18 @@ export class IncomingPeer implements ServerConnection, ReplySink, Flushable {
       this.#answerError(frame.requestId, error.error, error.message);
       return;
     }
-    const routing = (frame.flags & FLAG_RELAY) === 0 ? "redirect" : "relay";
+    const { flags, requestId } = frame;
+    const routing = (flags & FLAG_RELAY) === 0 ? "redirect" : "relay";
+    if (request.kind === "get" || request.kind === "getWithRevision")
+      this.#reads.run((sink) => this.#dispatch(request, sink, requestId, routing));
+    else this.#dispatch(request, this, requestId, routing);
+  }
+
+  #dispatch(request: ClientRequest, sink: ReplySink, requestId: number, routing: Routing): void {
     try {
-      this.#deps.handler.execute(request, this, frame.requestId, routing);
+      this.#deps.handler.execute(request, sink, requestId, routing);
     } catch (error) {
-      this.reply(frame.requestId, failureResponse(error, this.#deps.env.log));
+      sink.reply(requestId, failureResponse(error, this.#deps.env.log));
     }
   }
 

@@ -501,6 +501,36 @@ test("forwarded requests are executed by the peer and answered once", async () =
   await waitFor(() => answers.all.has(72));
 });
 
+test("forwarded reads of more bytes than a connection may buffer wait for room, and short ones pass them", async () => {
+  const [a, b] = await connectedPair({
+    replyBytesMax: 4 << 20,
+    pushBytesMax: 1 << 20,
+    gatherBytesMax: 1 << 20,
+  });
+  await b.handler.put("long", new Uint8Array(500_000));
+  const answers = new Answers();
+  const lengths: (number | string | undefined)[] = [];
+  const sink: ReplySink = {
+    reply: (id, response) => {
+      answers.reply(id, response);
+      lengths.push(response.kind === "value" ? response.value?.length : response.kind);
+    },
+  };
+  // All values are ready in the same turn.
+  b.handler.held = [];
+  for (let id = 0; id <= 60; id++) a.peers.forward(B, get(id < 60 ? "long" : "missing"), sink, id);
+  await waitFor(() => b.handler.held!.length === 61);
+  const { held } = b.handler;
+  b.handler.held = undefined;
+  for (const { sink, requestId } of held.slice(0, 60))
+    sink.reply(requestId, { kind: "value", value: new Uint8Array(500_000), ageMs: 0 });
+  held[60]!.sink.reply(held[60]!.requestId, { kind: "value", value: undefined, ageMs: 0 });
+  await waitFor(() => lengths.length === 61);
+  expect(lengths.filter((length) => length === 500_000)).toHaveLength(60);
+  expect(lengths.indexOf(undefined)).toBeLessThan(5);
+  expect(a.events).toEqual(["connected b"]);
+});
+
 test("without a connection, requests are refused at once, and messages are dropped and counted", async () => {
   const a = await new Node(A, [[B, { host: "127.0.0.1", port: await freePort() }]]).start(0);
   nodes.push(a);

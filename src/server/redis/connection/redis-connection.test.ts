@@ -316,6 +316,26 @@ test("the limit of gathered bytes applies to all commands of a connection togeth
   expect(await client.expect(refusal.repeat(2))).toBe(refusal.repeat(2));
 });
 
+test("a long MGET that is refused has requested only a part of its values, even after missing keys", async () => {
+  const server = await start({ replyBytesPause: 50_000, gatherBytesMax: 100_000 }, { shards: 2 });
+  await server.handler.put("a", new Uint8Array(60_000));
+  const held = hold(server);
+  const client = await RawClient.connect(server.port);
+  const other = await RawClient.connect(server.port);
+  client.write(`MGET ${"{b}none ".repeat(4)}${"a ".repeat(1000)}\r\n`);
+  await waitFor(() => held.length >= 4);
+  for (const missing of held.slice(0, 4)) server.handler.release(missing);
+  // Each round trip gives the command a turn to send more.
+  for (let turn = 0; turn < 10; turn++) {
+    other.write("PING\r\n");
+    await other.expect("+PONG\r\n");
+  }
+  expect(held.length).toBeLessThan(200);
+  server.handler.held = undefined;
+  for (const read of held.slice(4)) server.handler.release(read);
+  expect(await client.expect("-ERR the replies")).toBe("-ERR the replies");
+});
+
 test("keys of the greatest length work, also as a scan's cursor, and longer ones are refused", async () => {
   const server = await start();
   const client = await RawClient.connect(server.port);

@@ -28,9 +28,10 @@ export class ScatterGather implements ReplySink {
   #sent = 0;
   #inFlight = 0;
   #bytes = 0;
-  /** What the largest response has added to the reply; `undefined` before the first. */
-  #largestBytes: number | undefined;
-  readonly #expectedBytes: number;
+  /** What the largest response has added to the reply. */
+  #largestBytes = 0;
+  /** How many values may be requested before the first response. */
+  readonly #firstWindow: number;
   /** The first failure: a response, or an error line. */
   #error: ClientResponse | string | undefined;
   #isWrite = false;
@@ -39,9 +40,9 @@ export class ScatterGather implements ReplySink {
   /** Requests are being sent, or will be at the end of the turn. */
   #isSending = false;
 
-  /** Sends the requests, and replies at `position`. `expectedBytes`: the size to assume for a response until one has arrived. */
+  /** Sends the requests, and replies at `position`. `expectedBytes`: the size to assume for the first responses. */
   constructor(context: CommandContext, position: number, series: RequestSeries, expectedBytes: number) {
-    this.#expectedBytes = expectedBytes;
+    this.#firstWindow = Math.min(SENT_AT_ONCE, Math.ceil(BYTES_IN_FLIGHT_MAX / expectedBytes));
     this.#context = context;
     this.#position = position;
     this.#series = series;
@@ -51,7 +52,6 @@ export class ScatterGather implements ReplySink {
   reply(index: number, received: ClientResponse): void {
     const response = withoutSiblings(received);
     this.#inFlight--;
-    this.#largestBytes ??= 0;
     if (response.kind === "value") this.#context.server.times.lookedUp(response.value !== undefined);
     this.#mayHaveExecuted ||= response.kind !== "error" || ERRORS[response.error].outcome === "unknown";
     if (response.kind === "error") {
@@ -65,7 +65,7 @@ export class ScatterGather implements ReplySink {
       const bytes = this.#series.collect(index, response);
       const { advice } = this.#series;
       this.#bytes += bytes;
-      this.#largestBytes = Math.max(this.#largestBytes!, bytes);
+      this.#largestBytes = Math.max(this.#largestBytes, bytes);
       if (!this.#context.reserve(bytes))
         this.#error = this.#context.tooManyBytes + (advice ? `; ${advice}` : "");
     } catch (error) {
@@ -76,10 +76,10 @@ export class ScatterGather implements ReplySink {
   }
 
   readonly #send = (): void => {
-    const room = this.#inFlightMax - this.#inFlight;
-    const until = this.#sent + Math.min(SENT_AT_ONCE, room);
     this.#isSending = true;
     this.#next ??= this.#series.next();
+    const room = this.#inFlightMax - this.#inFlight;
+    const until = this.#sent + Math.min(SENT_AT_ONCE, room);
     let keys = 0;
     while (
       this.#next !== undefined &&
@@ -106,9 +106,12 @@ export class ScatterGather implements ReplySink {
     } else if (this.#inFlight < this.#inFlightMax) this.#sendLater();
   }
 
+  /** Short values do not prove that the next ones are short, so each response widens the window for values by only one request. */
   get #inFlightMax(): number {
-    const fitting = Math.ceil(BYTES_IN_FLIGHT_MAX / (this.#largestBytes ?? this.#expectedBytes));
-    return Math.min(this.#context.server.limits.requestsInFlightMax, fitting);
+    const fitting = Math.ceil(BYTES_IN_FLIGHT_MAX / this.#largestBytes);
+    const responses = this.#sent - this.#inFlight;
+    const window = this.#next?.kind === "get" ? this.#firstWindow + responses : fitting;
+    return Math.min(this.#context.server.limits.requestsInFlightMax, fitting, window);
   }
 
   /** The handler must not be called from within its own response. */
