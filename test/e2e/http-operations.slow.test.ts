@@ -12,7 +12,9 @@ import { withCluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
 import { HttpClient } from "../support/http-client.ts";
 import { RawClient } from "../support/server/raw-client.ts";
+import { RespClient } from "../support/server/resp-client.ts";
 import { tlsFlags } from "../support/tls-flags.ts";
+import { loopCpuMs } from "../support/watched-command.ts";
 
 const WAIT_MS = 30_000;
 const TEST_MS = 120_000;
@@ -341,6 +343,31 @@ test(
     withCluster(ONE_NODE, async (cluster) => {
       const second = cluster.joiner("n2", "--http-port", String(cluster.node("n1").httpPort));
       await expect(second.start()).rejects.toThrow(/listens there already.*--http-port/);
+    }),
+  TEST_MS,
+);
+
+test(
+  "other clients are served between the parsing of a long command and its execution",
+  () =>
+    withCluster({ ...ONE_NODE, flags: ["--command-cpu-ms", "300"] }, async ({ nodes: [node] }) => {
+      const http = await HttpClient.connect(node!);
+      using other = await RespClient.connect(node!.port);
+      const members = Array.from({ length: 500_000 }, (_, at) => [`${at}`, `m${at}`]).flat();
+      const startMs = loopCpuMs(node!);
+      let isOver = false;
+      const response = http.command(["ZADD", "z"].concat(members)).finally(() => {
+        isOver = true;
+      });
+      let longestMs = 0;
+      while (!isOver) {
+        const beforeMs = loopCpuMs(node!);
+        await other.call("PING");
+        longestMs = Math.max(longestMs, loopCpuMs(node!) - beforeMs);
+      }
+      expect((await response).text).toContain("of CPU time");
+      // Without a pause, one stall takes nearly all of the time. The shares of the two steps depend on the processor.
+      expect(longestMs / (loopCpuMs(node!) - startMs)).toBeLessThan(0.85);
     }),
   TEST_MS,
 );

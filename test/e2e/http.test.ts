@@ -321,6 +321,20 @@ describe("commands", () => {
     expect((await http.command(["ECHO", "x".repeat(VALUE_BYTES_MAX + 1)])).status).toBe(413);
   });
 
+  test("a reply that the node refuses to gather is too large", async () => {
+    await client.put("gathered", new Uint8Array(VALUE_BYTES_MAX));
+    expect((await http.command(["MGET", ...Array(9).fill("gathered")])).json).toMatchObject({
+      status: 413,
+      code: "TOO_LARGE",
+      outcome: "notDone",
+    });
+    const forged = "redis.call('set', KEYS[1], 1) return redis.error_reply(ARGV[1])";
+    const text = "ERR the replies are larger than 1 bytes; nothing was changed";
+    expect((await http.command(["EVAL", forged, "1", "gathered", text])).json).toMatchObject({
+      outcome: "unknown",
+    });
+  });
+
   test("collections are listed with their types, and are no values", async () => {
     await http.command(["HSET", "typed:hash", "f", "v"]);
     await client.put("typed:text", "v");

@@ -62,7 +62,7 @@ export async function costOf(
 }
 
 /** The CPU time of the main thread. It does not depend on what else the machine does. */
-function loopCpuMs({ pid }: NodeProcess): number {
+export function loopCpuMs({ pid }: NodeProcess): number {
   return Number(readFileSync(`/proc/${pid}/task/${pid}/schedstat`, "utf8").split(" ")[0]) / 1e6;
 }
 

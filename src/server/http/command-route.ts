@@ -40,6 +40,11 @@ export const COMMAND_ROUTE: Route = {
 const ERROR_LENGTH_MAX = 4096;
 /** The node holds the whole reply in memory. The reply of a write is always shorter. */
 const REPLY_BYTES_MAX = 64 * 1024 * 1024;
+/** The errors of a Redis connection whose reply would exceed its own limit. */
+const REPLY_TOO_LARGE = /^ERR the replies (of this connection would be|are) larger than \d+ bytes/;
+/** Parsing this many arguments takes long enough that other clients are served, for `PAUSE_MS`, before the command runs. */
+const MANY_ARGUMENTS = 50_000;
+const PAUSE_MS = 5;
 
 interface Received {
   /** `undefined`: the reply is incomplete. */
@@ -56,6 +61,8 @@ async function runCommand(exchange: Exchange): Promise<HttpResponse> {
   const database = await exchange.keyspace();
   const args = parseCommand(await bodies.receive(request, RESP_LIMITS.commandBytesMax));
   const command = encodeOrRefuse(args);
+  if (args.length >= MANY_ARGUMENTS)
+    await new Promise<void>((resolve) => node.clock.timer(PAUSE_MS, resolve));
   // The cluster may have got its first user while the body arrived.
   if (caller === undefined && !node.access.isOpen) throw new Problem("UNAUTHENTICATED", "authenticate first");
   const user = caller?.user ?? DEFAULT_USER_NAME;
@@ -83,8 +90,10 @@ function noReply(): HttpResponse {
 }
 
 function errorResponse(error: string, isScript: boolean): HttpResponse {
-  const code = errorCodeOf(error) ?? "COMMAND_FAILED";
-  const mayBeApplied = isScript && (code === "COMMAND_FAILED" || code === "WRONG_TYPE");
+  const code = errorCodeOf(error) ?? (REPLY_TOO_LARGE.test(error) ? "TOO_LARGE" : "COMMAND_FAILED");
+  // A script can return any text, also that of a rollback.
+  const mayBeApplied =
+    isScript && (code === "COMMAND_FAILED" || code === "WRONG_TYPE" || code === "TOO_LARGE");
   return problemResponse(code, shorten(error, ERROR_LENGTH_MAX), mayBeApplied);
 }
 
@@ -130,7 +139,7 @@ async function roundTrip(
   request.onAbort = connection.destroy;
   request.onEnding = () => server.ended();
   server.received(command);
-  if (request.isEnding) server.ended();
+  if (request.isEnding || request.hasLeft) server.ended();
   const reply = await promise.finally(() => server.closed());
   return { reply, bytes };
 }
