@@ -4,17 +4,22 @@ export interface PageBuffer {
   readonly offsets: number[];
 }
 
+export interface BufferSource {
+  /** A buffer with more than `size` bytes. */
+  take(size: number): PageBuffer;
+}
+
 /** Holds a full page and one more item. */
-const BUFFER_BYTES = 3072;
+export const BUFFER_BYTES = 3072;
 const BUFFERS_MAX = 192;
 const SPARE_BYTES = 128;
 
 /** Buffers for short-lived copies of pages. A reused buffer is in the CPU's cache, and costs a tenth of a new one. */
-export class BufferPool {
+export class BufferPool implements BufferSource {
   #buffers: PageBuffer[] = [];
   #used = 0;
 
-  /** A buffer with more than `size` bytes, valid until `reset`. */
+  /** The buffer is valid until `reset`. */
   take(size: number): PageBuffer {
     if (size >= BUFFER_BYTES || this.#used === BUFFERS_MAX) return newBuffer(size + SPARE_BYTES);
     this.#buffers[this.#used] ??= newBuffer(BUFFER_BYTES);
@@ -32,6 +37,6 @@ export class BufferPool {
   }
 }
 
-function newBuffer(size: number): PageBuffer {
+export function newBuffer(size: number): PageBuffer {
   return { bytes: new Uint8Array(size), offsets: [] };
 }

@@ -6,6 +6,7 @@
  */
 import { type CollectionType, KEY_TYPES, type KeyType } from "../../protocol/key-types.ts";
 import { readUint, writeUint } from "../lib/big-endian.ts";
+import { copyBytes } from "../lib/copy-bytes.ts";
 
 export type { CollectionType, KeyType };
 
@@ -64,11 +65,15 @@ export function usageOf(metadata: Uint8Array): PageUsage {
   };
 }
 
-/** Encodes the header, followed by `root`. */
-export function encodeMetadata({ type, state, usage }: CollectionHeader, root: Uint8Array): Uint8Array {
+/** Encodes the header, followed by the first `rootBytes` of `root`. */
+export function encodeMetadata(
+  { type, state, usage }: CollectionHeader,
+  root: Uint8Array,
+  rootBytes = root.length,
+): Uint8Array {
   const { id, nextPage, treePages, overflowBytes } = usage;
   let at = FIXED_BYTES + state.length;
-  const metadata = new Uint8Array(at + (id === 0 ? 0 : USAGE_BYTES) + root.length);
+  const metadata = new Uint8Array(at + (id === 0 ? 0 : USAGE_BYTES) + rootBytes);
   metadata[0] = KEY_TYPES.indexOf(type);
   metadata[1] = id === 0 ? 0 : HAS_ID;
   metadata[2] = state.length;
@@ -79,7 +84,7 @@ export function encodeMetadata({ type, state, usage }: CollectionHeader, root: U
     at = writeUint(metadata, at, 5, treePages);
     at = writeUint(metadata, at, 6, overflowBytes);
   }
-  metadata.set(root, at);
+  copyBytes(metadata, at, root, 0, rootBytes);
   return metadata;
 }
 

@@ -1,6 +1,15 @@
+/**
+ * The operations on keys, without sockets, log or engine. Each is a function on a `Transaction` (`transaction.ts`).
+ *
+ * A string is the value of its key (`string.ts`). A hash, list, set, sorted set or stream is a `Collection`: one B+tree (`tree/`) whose root
+ * lies in the key's value. For example, `HSET user:1 name Ada` does this:
+ *
+ *     const hash = openHash(transaction, key);   // finds the root, decoded if the leader has kept it
+ *     hash.set(field, value);                    // edits the decoded pages from the root to one leaf
+ *     hash.collection.save("hset");              // hands those edits to the transaction, which logs them
+ */
 import { equalBytes } from "../lib/bytes.ts";
 import {
-  type CollectionHeader,
   type CollectionType,
   decodeHeader,
   emptyHeader,
@@ -8,10 +17,10 @@ import {
   headerBytesOf,
   type PageUsage,
   pageBytesOf,
-  typeOf,
 } from "./collection-header.ts";
+import { DecodedCollection } from "./decoded-collection.ts";
 import { wrongType } from "./errors.ts";
-import { NO_EVENT, type Transaction } from "./transaction.ts";
+import type { Transaction } from "./transaction.ts";
 import { NO_BYTES, Page, ROOT } from "./tree/page.ts";
 import { PageCache } from "./tree/page-cache.ts";
 import { Tree } from "./tree/tree.ts";
@@ -24,7 +33,7 @@ const ROOT_EDITS_MAX = 4;
 
 /**
  * A hash, list, set, sorted set or stream during one command: a tree, and a few bytes of state. Changes reach the transaction only with
- * `save`. A command must not change one key through two objects.
+ * `save`. A command that changes a key must use only one object for it, because objects share their pages.
  */
 export class Collection {
   readonly type: CollectionType;
@@ -33,43 +42,31 @@ export class Collection {
   state: Uint8Array;
   readonly #transaction: Transaction;
   readonly #key: Uint8Array;
-  readonly #deadline: number;
+  readonly #decoded: DecodedCollection;
   readonly #pages: PageCache;
-  /** The stored header; `undefined`: the collection is new. */
-  #saved: { readonly bytes: number; readonly state: Uint8Array; readonly usage: PageUsage } | undefined;
 
-  private constructor(
-    transaction: Transaction,
-    key: Uint8Array,
-    { type, state, usage }: CollectionHeader,
-    root: Page,
-    deadline: number,
-  ) {
-    this.type = type;
-    this.state = state;
+  private constructor(transaction: Transaction, key: Uint8Array, decoded: DecodedCollection) {
+    this.type = decoded.header.type;
+    this.state = decoded.header.state;
     this.#transaction = transaction;
     this.#key = key;
-    this.#deadline = deadline;
-    this.#pages = new PageCache(transaction, transaction.scope.shardOf(key), usage);
-    this.tree = new Tree(this.#pages, root);
+    this.#decoded = decoded;
+    this.#pages = new PageCache(transaction, transaction.scope.shardOf(key), decoded);
+    this.tree = new Tree(this.#pages, decoded.root);
   }
 
   /** `undefined`: the key does not exist. Throws `DataError` (WRONG_TYPE) if it has another type. */
   static open(transaction: Transaction, key: Uint8Array, type: CollectionType): Collection | undefined {
-    const entry = transaction.get(key);
-    if (entry === undefined) return undefined;
-    if (typeOf(entry) !== type) throw wrongType();
-    const { value, expiresAt } = entry;
-    const headerBytes = headerBytesOf(value);
-    const root = Page.load(transaction.buffers, ROOT, value, headerBytes);
-    const collection = new Collection(transaction, key, decodeHeader(value), root, expiresAt);
-    collection.#noteSaved(headerBytes);
-    return collection;
+    const decoded = transaction.findKept(key) ?? decode(transaction, key);
+    if (decoded === undefined) return undefined;
+    if (decoded.header.type !== type) throw wrongType();
+    return new Collection(transaction, key, decoded);
   }
 
   /** An empty collection. `save` replaces whatever the key holds. */
   static create(transaction: Transaction, key: Uint8Array, type: CollectionType, deadline = 0): Collection {
-    return new Collection(transaction, key, emptyHeader(type), Page.create(ROOT, 0, NO_BYTES), deadline);
+    const root = Page.create(transaction.buffers, ROOT, 0, NO_BYTES);
+    return new Collection(transaction, key, new DecodedCollection(emptyHeader(type), root, deadline, 0));
   }
 
   /** The estimated size of the items. */
@@ -91,6 +88,8 @@ export class Collection {
    * one then reports nothing else. Call it at most once after the collection has become empty.
    */
   save(event: string): void {
+    // Until the end of this method, in case the transaction refuses a part of the changes.
+    this.#decoded.isEdited = true;
     this.#pages.save();
     if (this.tree.root.length === 0 && this.type !== "stream") this.#delete(event);
     else this.#saveMetadata(event);
@@ -98,7 +97,7 @@ export class Collection {
 
   #delete(event: string): void {
     const transaction = this.#transaction;
-    const isNew = this.#saved === undefined;
+    const isNew = this.#decoded.headerBytes === 0;
     if (isNew && transaction.get(this.#key) === undefined) return;
     if (!isNew) transaction.notify(this.#key, event);
     // The pages of an emptied collection were deleted one by one.
@@ -108,39 +107,59 @@ export class Collection {
   #saveMetadata(event: string): void {
     const { type, state } = this;
     const { root } = this.tree;
+    const { edits } = root;
     const transaction = this.#transaction;
     const key = this.#key;
-    const saved = this.#saved;
+    const decoded = this.#decoded;
     const { usage } = this.#pages;
-    const { edits } = root;
-    root.edits = [];
-    if (
-      saved === undefined ||
-      edits === undefined ||
-      edits.length > ROOT_EDITS_MAX ||
-      root.size <= WHOLE_BYTES_MAX
-    ) {
-      const metadata = encodeMetadata({ type, state, usage }, root.copy());
-      transaction.putCollection(key, metadata, this.#deadline, event);
-      this.#noteSaved(headerBytesOf(metadata));
-      return;
+    const { headerBytes, deadline } = decoded;
+    const isHeaderSame = isSameUsage(decoded.header.usage, usage) && isSame(decoded.header.state, state);
+    const header = isHeaderSame ? decoded.header : { type, state, usage: { ...usage } };
+    if (edits === undefined || edits.length > ROOT_EDITS_MAX || root.size <= WHOLE_BYTES_MAX) {
+      const metadata = encodeMetadata(header, root.bytes, root.size);
+      if (headerBytes === 0) transaction.putCollection(key, metadata, deadline, event);
+      else transaction.replaceMetadata(key, metadata, deadline, event);
+      decoded.headerBytes = metadata.length - root.size;
+    } else {
+      const splices = edits.map(({ offset, length, value }) => ({
+        offset: headerBytes + offset,
+        length,
+        value,
+      }));
+      // Each change must write the key, because that gives it a new revision.
+      if (edits.length === 0 || !isHeaderSame) {
+        const value = encodeMetadata(header, NO_BYTES);
+        splices.push({ offset: 0, length: headerBytes, value });
+        decoded.headerBytes = value.length;
+      }
+      const isFirstEdit = decoded.revision !== transaction.revision;
+      transaction.editMetadata(key, splices, isFirstEdit ? headerBytes + root.size : 0, event);
     }
-    let unreported = event;
-    for (const { offset, length, value } of edits) {
-      transaction.splice(key, saved.bytes + offset, length, value, unreported);
-      unreported = NO_EVENT;
-    }
-    // Each change must write the key, because that gives it a new revision.
-    if (edits.length > 0 && isSameUsage(saved.usage, usage) && equalBytes(saved.state, state)) return;
-    const header = encodeMetadata({ type, state, usage }, NO_BYTES);
-    transaction.splice(key, 0, saved.bytes, header, unreported);
-    this.#noteSaved(header.length);
+    root.saved(transaction.revision);
+    decoded.header = header;
+    decoded.root = root;
+    decoded.revision = transaction.revision;
+    decoded.isEdited = false;
+    transaction.keep(key, decoded);
   }
+}
 
-  #noteSaved(bytes: number): void {
-    const { id, nextPage, treePages, overflowBytes } = this.#pages.usage;
-    this.#saved = { bytes, state: this.state, usage: { id, nextPage, treePages, overflowBytes } };
-  }
+/** Throws `DataError` (WRONG_TYPE) for a string. */
+function decode(transaction: Transaction, key: Uint8Array): DecodedCollection | undefined {
+  const entry = transaction.get(key);
+  if (entry === undefined) return undefined;
+  if (!entry.isCollection) throw wrongType();
+  const { value, expiresAt, revision } = entry;
+  const headerBytes = headerBytesOf(value);
+  const root = Page.load(transaction.buffers, ROOT, value, headerBytes);
+  const decoded = new DecodedCollection(decodeHeader(value), root, expiresAt, revision);
+  decoded.headerBytes = headerBytes;
+  transaction.keep(key, decoded);
+  return decoded;
+}
+
+function isSame(a: Uint8Array, b: Uint8Array): boolean {
+  return a === b || equalBytes(a, b);
 }
 
 function isSameUsage(a: PageUsage, b: PageUsage): boolean {

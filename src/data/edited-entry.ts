@@ -1,5 +1,5 @@
 import type { Edit, Splice } from "../../protocol/log/mutations.ts";
-import type { BufferPool } from "./buffer-pool.ts";
+import type { BufferSource } from "./buffer-pool.ts";
 import type { KeyEntry } from "./transaction.ts";
 
 /** A copy of an entry to which edits are applied in place. A series of appends takes time in proportion to the appended bytes. */
@@ -12,7 +12,7 @@ export class EditedEntry implements KeyEntry {
   #length: number;
   #view: Uint8Array | undefined;
 
-  constructor({ value, expiresAt, revision, isCollection }: KeyEntry, buffers: BufferPool) {
+  constructor({ value, expiresAt, revision, isCollection }: KeyEntry, buffers: BufferSource) {
     this.#buffer = buffers.take(value.length).bytes;
     this.#buffer.set(value);
     this.#length = value.length;

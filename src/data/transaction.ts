@@ -7,7 +7,9 @@ import type { WrittenRecord } from "../../protocol/client/call-codec.ts";
 import type { KeyspaceId, ShardId } from "../../protocol/ids.ts";
 import type { Splice } from "../../protocol/log/mutations.ts";
 import type { KeyValue, Scan } from "../../protocol/messages.ts";
-import type { BufferPool } from "./buffer-pool.ts";
+import type { BufferSource } from "./buffer-pool.ts";
+import type { DecodedCollection } from "./decoded-collection.ts";
+import type { KeptPages } from "./tree/kept-pages.ts";
 import type { Work } from "./work-meter.ts";
 
 /**
@@ -27,8 +29,6 @@ export interface Transaction extends PageStore {
   readonly nowMs: number;
   /** The wall-clock time at `nowMs`. Clients use this time; `deadlines.ts` converts. */
   readonly wallMs: number;
-  /** The revision that its writes get; 0 in a read-only transaction. */
-  readonly revision: number;
 
   /** `undefined`: the key is missing or has expired. The entry and its value are borrowed until the next call of any method. */
   get(key: Uint8Array): KeyEntry | undefined;
@@ -52,6 +52,15 @@ export interface Transaction extends PageStore {
   clear(shard: ShardId): void;
   /** Reports a further event for a key that the transaction has written. */
   notify(key: Uint8Array, event: string): void;
+
+  /** The collection that the leader has kept since an earlier command, unless it has expired. A read-only transaction has none. */
+  findKept(key: Uint8Array): DecodedCollection | undefined;
+  /** Offers the current state of a collection to `findKept`. */
+  keep(key: Uint8Array, decoded: DecodedCollection): void;
+  /** Like `putCollection`, for a collection that the command has opened. The transaction need not read what it replaces. */
+  replaceMetadata(key: Uint8Array, metadata: Uint8Array, deadline: number, event: string): void;
+  /** Like `splice`, for a collection that the command has opened. `editedBytes`: what this adds to the length of the edited values. */
+  editMetadata(key: Uint8Array, splices: readonly Splice[], editedBytes: number, event: string): void;
 
   /** Returns a watch token for `isUnchanged`. Only in a read-only transaction. */
   watch(key: Uint8Array): string;
@@ -79,14 +88,18 @@ export interface Transaction extends PageStore {
  * functions that copy keys. A page must exist, except for `putPage`.
  */
 export interface PageStore {
-  /** Its buffers are valid until the current command ends. */
-  readonly buffers: BufferPool;
+  /** The revision that the transaction's writes get; 0 in a read-only transaction. */
+  readonly revision: number;
+  /** For decoded pages. In a read-only transaction they are valid until the command ends. */
+  readonly buffers: BufferSource;
+  /** Keeps decoded pages for later commands; `undefined` in a read-only transaction. */
+  readonly keptPages: KeptPages | undefined;
   /** Charged with each key and page that is read. A command charges other long work itself. */
   readonly work: Work;
   /** An id that the shards of this group have never used. */
   newCollectionId(): number;
-  /** Borrowed until the next call of any method. */
-  getPage(shard: ShardId, id: number, page: number): Uint8Array;
+  /** Borrowed until the next call of any method. `revision`: the page was not written after it, so later pending writes need no search. */
+  getPage(shard: ShardId, id: number, page: number, revision: number): Uint8Array;
   putPage(shard: ShardId, id: number, page: number, value: Uint8Array): void;
   editPage(shard: ShardId, id: number, page: number, splices: readonly Splice[]): void;
   deletePage(shard: ShardId, id: number, page: number): void;

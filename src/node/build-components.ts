@@ -65,7 +65,7 @@ export async function buildComponents(
   const engineOptions = { ...ENGINE_LIMITS, ...services.options.engine, onFatal };
   const engine = await openLsm(env, `${dataDirectory}/engine`, engineOptions, seals);
   const logStore = LogStore.open(env, `${dataDirectory}/raft-log`, services.options.log);
-  const buffer = new ApplyBuffer(engine);
+  const buffer = new ApplyBuffer(engine, services.options.pageCacheBytes);
   const starts = new StartHistory(env, dataDirectory, services.runId, services.config.supersedeStart);
 
   const bootstrap = new Bootstrap({

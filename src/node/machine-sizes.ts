@@ -8,6 +8,7 @@ import type { MachineLimits } from "../env/env.ts";
 import { DEFAULT_SERVER_LIMITS, type ServerLimits } from "../net/limits.ts";
 import { DEFAULT_LIMITS, type WaitingLimits } from "../settings/config.ts";
 import { DEFAULT_LOG_STORE_OPTIONS, type LogStoreOptions } from "../shard/log/log-store.ts";
+import { DEFAULT_PAGE_CACHE_BYTES } from "../shard/state/apply-buffer.ts";
 import { type LsmOptions, sizesFor } from "../storage/lsm-options.ts";
 
 const KIB = 1024;
@@ -36,6 +37,7 @@ export interface MachineSizes {
     | "nodeReadAheadBytesMax"
     | "heldBytesMax"
   >;
+  readonly pageCacheBytes: number;
   readonly log: LogStoreOptions;
   readonly waiting: WaitingLimits;
 }
@@ -62,6 +64,7 @@ export function machineSizes(machine: MachineLimits): MachineSizes {
       nodeReadAheadBytesMax: Math.min(nodeReadAheadBytesMax, Math.floor(memoryBytes / 3)),
       heldBytesMax: Math.min(DEFAULT_SERVER_LIMITS.heldBytesMax, Math.floor(memoryBytes / 4)),
     },
+    pageCacheBytes: Math.min(DEFAULT_PAGE_CACHE_BYTES, Math.floor(memoryBytes / 64)),
     log: {
       ...DEFAULT_LOG_STORE_OPTIONS,
       cacheBytes: Math.min(DEFAULT_LOG_STORE_OPTIONS.cacheBytes, Math.floor(memoryBytes / 64)),
@@ -73,7 +76,7 @@ export function machineSizes(machine: MachineLimits): MachineSizes {
 /** The sizes for the log, as `machineSizes` has chosen them. */
 export function describeSizes(
   { openFilesMax, memoryBytes }: MachineLimits,
-  { engine, server }: MachineSizes,
+  { engine, server, pageCacheBytes }: MachineSizes,
 ): Readonly<Record<string, unknown>> {
   return {
     openFilesMax,
@@ -81,6 +84,7 @@ export function describeSizes(
     clientsMax: server.connectionsMax,
     openTables: engine.openTables,
     blockCacheMiB: Math.floor(engine.blockCacheBytes / MIB),
+    pageCacheMiB: Math.floor(pageCacheBytes / MIB),
     memtableMiB: Math.floor(engine.memtableBytes / MIB),
   };
 }

@@ -19,6 +19,7 @@ export interface NodeOptions {
   readonly replication?: ReplicationLimits;
   readonly snapshots?: SnapshotSizes;
   readonly feed?: FeedSizes;
+  readonly pageCacheBytes?: number;
   readonly logBytesMax?: number;
   readonly waiting?: WaitingLimits;
   /** The secrets of the cluster, the one in use first. */

@@ -2,6 +2,7 @@
 import type { GroupId, NodeId } from "../../protocol/ids.ts";
 import type { GroupMessage } from "../../protocol/peer/peer-messages.ts";
 import type { Clock, Log } from "../env/env.ts";
+import type { LegacyExecutor } from "./legacy/legacy-executor.ts";
 import type { EntryBuffers } from "./log/entry-buffers.ts";
 import type { LogStore } from "./log/log-store.ts";
 import type { GroupReader } from "./read/group-reader.ts";
@@ -25,6 +26,8 @@ export interface ReplicaDependencies {
   readonly machine: StateMachine;
   /** Executes writes while this node leads; `undefined` for the system group, which takes none. */
   readonly executor: Executor | undefined;
+  /** Takes the executor's place below feature level 3. A group of several shards has none. */
+  readonly legacy?: LegacyExecutor | undefined;
   /** Shared by all replicas. */
   readonly budget: TurnBudget;
   /** Answers reads. */

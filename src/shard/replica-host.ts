@@ -211,6 +211,8 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
    */
   remove(replica: Replica): void {
     replica.close();
+    // Otherwise the pages would return after their deletion.
+    this.#deps.buffer.writeBack();
     this.#groups.delete(replica.group);
     for (const [shard, holder] of this.#byShard.entries())
       if (holder === replica) this.#byShard[shard] = undefined;
@@ -432,7 +434,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     this.#renewBudget();
     advanced.clear();
     // Only here does the memtable hold exactly what the groups report as applied.
-    engine.sealIfFull();
+    engine.sealIfFull(buffer.heldBytes);
   }
 
   /** While commands ran, this node could hear neither its disk nor its peers. That time must not count against them. */

@@ -89,7 +89,7 @@ function setUp(
     pauses: { check: () => time.pauses },
     logStore,
     ...dataPathOf(machine, { level: () => cluster.level }),
-    space: new GroupSpace({ shards: shardRange(SHARD) }, engine, keys),
+    space: new GroupSpace({ shards: shardRange(SHARD), writeBack() {} }, engine, keys),
     streams: plentiful(1),
     snapshots: DEFAULT_SNAPSHOT_SIZES,
     flushEngine: () => flushed ?? engine.flush(),
@@ -921,7 +921,7 @@ test("until an installed snapshot is durable, the log stays and only heartbeats 
     head,
     sizes: DEFAULT_SNAPSHOT_SIZES,
     budget: plentiful(),
-    space: new GroupSpace({ shards: shardRange(SHARD) }, from.engine, from.keys),
+    space: new GroupSpace({ shards: shardRange(SHARD), writeBack() {} }, from.engine, from.keys),
     send: (part) => shard.receive(part),
     nowMs: () => 0,
   });
@@ -1001,7 +1001,11 @@ test("a log write that a full disk delayed does not end up behind the restarted 
     head: { ...head, dump: [[8, []], 0, [0, 1, []]] },
     sizes: DEFAULT_SNAPSHOT_SIZES,
     budget: plentiful(),
-    space: new GroupSpace({ shards: shardRange(SHARD) }, new MemoryEngine(), new EngineKeys()),
+    space: new GroupSpace(
+      { shards: shardRange(SHARD), writeBack() {} },
+      new MemoryEngine(),
+      new EngineKeys(),
+    ),
     send: (part) => shard.receive(part),
     nowMs: () => 0,
   });

@@ -280,8 +280,9 @@ export class Replica {
     };
   }
 
-  /** What the engine must store together with the data applied so far. Borrowed until the next call. */
+  /** Completes the applied data in the engine, and returns what the engine must store with it. Borrowed until the next call. */
   metaForSeal(): Uint8Array {
+    this.#deps.machine.beforeSeal?.();
     return this.#state.meta();
   }
 
@@ -522,7 +523,7 @@ export class Replica {
     this.#core.continueAlone(index);
     // The lost replicas may have issued later revisions.
     const revision = revisionAt(this.#writes.timeMs);
-    if (this.#deps.executor?.hasRevisions)
+    if (this.#deps.executor !== undefined && !this.#deps.legacy?.isRequired)
       this.#writes.proposeAlone({ kind: "effects", revision, completion: undefined, mutations: [] });
     this.#idleTicks = 0;
     this.#deps.wake(this);
@@ -661,7 +662,7 @@ export class Replica {
     const known = this.#state.replicatedIndex;
     const canCompact = replicatedIndex > known && flushedIndex > known;
     const holdsOldSegment = oldest !== undefined && oldest.number < oldestSegmentMax;
-    const upgrade = this.#deps.executor?.upgradeRecord;
+    const upgrade = this.#deps.legacy?.upgradeRecord;
     const isDue = upgrade !== undefined || (canCompact && holdsOldSegment) || this.#writes.isTimeDue;
     if (isDue && !this.#writes.hasQueued) {
       this.#writes.proposeAlone(upgrade);

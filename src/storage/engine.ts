@@ -227,8 +227,11 @@ export interface Engine {
    * memtable: only the writer knows when its own state matches what it has written, and then calls `sealIfFull`.
    */
   writeUnlogged(batch: WriteBatch): void;
-  /** Seals the memtable if it has reached its limit. Writers of unlogged batches call this between batches. */
-  sealIfFull(): void;
+  /**
+   * Seals the memtable if it has reached its limit. Writers of unlogged batches call this between batches.
+   * `heldBytes` count as part of the memtable: the writer holds them back until `SealListener.beforeSeal`.
+   */
+  sealIfFull(heldBytes?: number): void;
   /**
    * The value, or `undefined`. A value that expires at or before `now` (milliseconds), or the store's own time, is
    * gone. Borrowed: valid until the next call into the engine or an iterator, and only within the caller's

@@ -306,9 +306,9 @@ class LsmEngine implements DurableEngine {
     this.#apply(bytes, BATCH_HEADER_BYTES, byteLength, count);
   }
 
-  sealIfFull(): void {
-    if (this.#health.refusal === undefined && this.#memtable.byteLength >= this.#options.memtableBytes)
-      this.#seal();
+  sealIfFull(heldBytes = 0): void {
+    const isFull = this.#memtable.byteLength + heldBytes >= this.#options.memtableBytes;
+    if (isFull && this.#health.refusal === undefined) this.#seal();
   }
 
   getSync(key: Uint8Array, snapshot?: Snapshot, now = 0): Uint8Array | undefined {

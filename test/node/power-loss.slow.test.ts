@@ -2,9 +2,11 @@
  * A whole node with its log store and engine, on a disk that loses power at random writes, syncs, renames and removals,
  * and then forgets unsynced data. Tiny memtables and segments make flushes, compactions and deleted segments part of
  * every run. After each power loss, acknowledged writes are there, other writes are there completely or not at all, and
- * no write was applied twice.
+ * no write was applied twice. That includes the pages of lists, which reach the engine later than their keys.
  */
 import { expect, test } from "bun:test";
+import { ByteWriter } from "../../protocol/cbor.ts";
+import { decodeResult, encodePipeline } from "../../protocol/client/call-codec.ts";
 import { nodeId } from "../../protocol/ids.ts";
 import type { ClientRequest, ClientResponse } from "../../protocol/messages.ts";
 import { NO_SESSION } from "../../protocol/messages.ts";
@@ -22,6 +24,12 @@ import { VirtualClock } from "../support/virtual-clock.ts";
 const RUNS = Number(process.env.RUNS ?? 150);
 const LOSSES = 4;
 const KEYS = 12;
+const LISTS = 2;
+const LIST_LENGTH_MAX = 40;
+/** Appends the next number to a list, and drops its oldest element. Elements differ in length, so an edit of an outdated page damages it. */
+const PUSH = `
+local next = tonumber(string.match(redis.call('lindex', KEYS[1], -1) or '0', '%d+')) + 1
+if redis.call('rpush', KEYS[1], next .. string.rep('.', next * 37 % 400)) > ${LIST_LENGTH_MAX} then redis.call('lpop', KEYS[1]) end`;
 const silent = () => {};
 
 test(`a node keeps its promises through ${LOSSES} power losses, ${RUNS} times`, async () => {
@@ -100,7 +108,8 @@ async function boot(fs: MemoryFileSystem, random: Random): Promise<Booted> {
   } as const;
   const node = createNode(env, config, {
     onFatal: silent,
-    engine: { memtableBytes: 2048, blockBytes: 256 },
+    engine: { memtableBytes: 2048 << (2 * random.below(4)), blockBytes: 256 },
+    pageCacheBytes: 4096 << (2 * random.below(4)),
     log: { segmentBytes: 4096, cacheBytes: 1024 },
   });
   let started = false;
@@ -166,17 +175,26 @@ async function ask(node: Booted, request: ClientRequest): Promise<ClientResponse
   }
 }
 
+function callOf(key: string, words: readonly string[]): ClientRequest {
+  const pipeline = { database: "0", scripts: [], steps: [words.map(utf8)] };
+  const encoded = encodePipeline(new ByteWriter(), pipeline);
+  return { kind: "call", stamp: NO_SESSION, key: utf8(key), ...encoded, protocolVersion: 2 };
+}
+
 /** The allowed results of reads: the possible values of each register, and the bounds of each counter. */
 class Expectations {
   readonly #registers = new Map<string, Set<string | undefined>>();
   readonly #counters = new Map<string, { acknowledged: number; submitted: number }>();
   /** Registers with a write in flight. Each has at most one, so that the order is known. */
   readonly #busy = new Set<string>();
+  /** By key: the number of pushes that a list must have, and may have. */
+  readonly #lists = new Map<string, { acknowledged: number; submitted: number }>();
   #unique = 0;
 
   submit(node: Booted, random: Random): void {
     const number = random.below(KEYS);
-    if (random.below(2) === 0) this.#increment(node, `counter-${number}`);
+    if (random.below(4) === 0) this.#push(node, `{list}-${number % LISTS}`);
+    else if (random.below(2) === 0) this.#increment(node, `counter-${number}`);
     else this.#write(node, `register-${number}`, random);
   }
 
@@ -197,6 +215,27 @@ class Expectations {
       }
       this.#counters.set(key, { acknowledged: value, submitted: value });
     }
+    for (const [key, { acknowledged, submitted }] of this.#lists) {
+      const response = await ask(node, callOf(key, ["LRANGE", key, "0", "-1"]));
+      if (response.kind !== "value") throw new Error(`a read was answered with ${JSON.stringify(response)}`);
+      const lines = fromUtf8(decodeResult(response.value!).replies[0]!).split("\r\n");
+      const elements = lines.filter((line) => /^\d/.test(line));
+      const last = Number.parseInt(elements.at(-1) ?? "0", 10);
+      const numbers = Array.from({ length: Math.min(last, LIST_LENGTH_MAX) }, (_, i) => last - i).reverse();
+      expect(elements, `${life}: ${key}`).toEqual(numbers.map((n) => n + ".".repeat((n * 37) % 400)));
+      expect(last, `${life}: ${key}`).toBeWithin(acknowledged, submitted + 1);
+      this.#lists.set(key, { acknowledged: last, submitted: last });
+    }
+  }
+
+  #push(node: Booted, key: string): void {
+    const list = this.#lists.get(key) ?? { acknowledged: 0, submitted: 0 };
+    this.#lists.set(key, list);
+    list.submitted++;
+    const reply = (_id: number, response: ClientResponse) => {
+      if (response.kind === "value") list.acknowledged++;
+    };
+    node.execute(callOf(key, ["EVAL", PUSH, "1", key]), { reply }, 1, "redirect");
   }
 
   #increment(node: Booted, key: string): void {

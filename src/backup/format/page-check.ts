@@ -1,5 +1,6 @@
 import type { PageRow, SnapshotRow } from "../../../protocol/client/backup-rows.ts";
 import { quoteKey } from "../../../protocol/quote-key.ts";
+import { newBuffer } from "../../data/buffer-pool.ts";
 import { headerBytesOf, usageOf } from "../../data/collection-header.ts";
 import { overflowPageOf } from "../../data/tree/fields.ts";
 import { Page, ROOT } from "../../data/tree/page.ts";
@@ -83,7 +84,7 @@ export class PageCheck {
 
 /** `undefined`: the bytes are not a page of a tree. */
 function linksOf(bytes: Uint8Array): Links | undefined {
-  const page = Page.create(ROOT, bytes[0]!, bytes.subarray(1));
+  const page = Page.load({ take: newBuffer }, ROOT, bytes);
   if (page.size !== bytes.length) return undefined;
   const { height } = page;
   const children: number[] = [];

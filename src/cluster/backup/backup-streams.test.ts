@@ -17,7 +17,11 @@ const ROWS = 1000;
 
 function setUp() {
   const clock = new VirtualClock();
-  const space = new GroupSpace({ shards: shardRange(0) }, new MemoryEngine(), new EngineKeys());
+  const space = new GroupSpace(
+    { shards: shardRange(0), writeBack() {} },
+    new MemoryEngine(),
+    new EngineKeys(),
+  );
   const entry = { value: new Uint8Array(1000), expiresAt: 0, revision: 2, isCollection: false };
   for (let n = 0; n < ROWS; n++) space.add(space.shards.first, utf8(`\0k${n}`), entry);
   space.fill();

@@ -17,6 +17,7 @@ import { keyEventReader } from "../../shard/feed/effects-reader.ts";
 import { ExpiringKeys } from "../../shard/feed/expiring-keys.ts";
 import type { FeedSizes } from "../../shard/feed/feed-sizes.ts";
 import type { GroupMeta } from "../../shard/group-meta.ts";
+import { LegacyExecutor } from "../../shard/legacy/legacy-executor.ts";
 import { EntryBuffers } from "../../shard/log/entry-buffers.ts";
 import type { LogStore } from "../../shard/log/log-store.ts";
 import { GroupReader } from "../../shard/read/group-reader.ts";
@@ -193,11 +194,12 @@ export class ReplicaFactory {
 
   #dataPathOf(
     machine: KeyValueMachine,
-  ): Pick<HostedReplicaDependencies, "machine" | "reader" | "executor" | "space" | "splits"> {
+  ): Pick<HostedReplicaDependencies, "machine" | "reader" | "executor" | "legacy" | "space" | "splits"> {
     const { engine, host, env, membership, slotOfKeyspace } = this.#deps;
     const features = featuresAt(() => membership.metadata.featureLevel.level);
     const layout = { shards: membership.savedMetadata.settings.shards, slotOfKeyspace };
     const commands = { machine, layout, runner: this.#deps.calls, budget: host.budget };
+    const writes = { ...commands, log: env.log, restore: () => membership.metadata.restore };
     const { first } = machine.data.shards;
     return {
       machine,
@@ -207,12 +209,8 @@ export class ReplicaFactory {
         feedSizes: this.#deps.feedSizes,
         history: () => historyOf(membership.metadata),
       }),
-      executor: new Executor({
-        ...commands,
-        features,
-        log: env.log,
-        restore: () => membership.metadata.restore,
-      }),
+      executor: new Executor(writes),
+      legacy: machine.data.revision === 0 ? new LegacyExecutor(writes, features) : undefined,
       space: new GroupSpace(machine.data, engine, this.#keys),
       splits: {
         machine,

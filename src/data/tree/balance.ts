@@ -1,7 +1,7 @@
 /** Splits and merges the pages of a tree. Both functions return the root, which may be a new page. */
 import { concatBytes } from "../../lib/bytes.ts";
 import { EMPTY_FIELD, encodeKey, readField, releaseField } from "./fields.ts";
-import { NO_BYTES, Page, ROOT } from "./page.ts";
+import { NO_BYTES, Page } from "./page.ts";
 import type { PageCache } from "./page-cache.ts";
 import type { Path } from "./path.ts";
 
@@ -36,7 +36,7 @@ export function splitOverfull(cache: PageCache, limits: PageLimits, path: Path):
     const rightItem = Page.childItem(bound, right);
     if (page === root) {
       const left = cache.create(height, page.items(0, at));
-      return Page.create(ROOT, height + 1, concatBytes([Page.childItem(EMPTY_FIELD, left), rightItem]));
+      return cache.createRoot(height + 1, concatBytes([Page.childItem(EMPTY_FIELD, left), rightItem]));
     }
     const parent = cache.editing(pages[height + 1]!);
     parent.setChildWeight(indexes[height + 1]!, page.weight);
@@ -59,7 +59,7 @@ export function mergeUnderfull(cache: PageCache, limits: PageLimits, { pages, in
   while (root.height > 0 && root.length === 1) {
     const child = cache.load(root.childNumber(0));
     cache.delete(child);
-    root = Page.create(ROOT, child.height, child.items(0, child.length));
+    root = cache.createRoot(child.height, child.items(0, child.length));
   }
   return root;
 }

@@ -1,6 +1,7 @@
 import type { ShardId } from "../../../protocol/ids.ts";
 import { CALL_BYTES_MAX } from "../../../protocol/limits.ts";
 import type { PageUsage } from "../collection-header.ts";
+import type { DecodedCollection } from "../decoded-collection.ts";
 import { transactionTooLarge } from "../errors.ts";
 import type { PageStore } from "../transaction.ts";
 import type { Work } from "../work-meter.ts";
@@ -11,23 +12,24 @@ export const CLEAN_PAGES_MAX = 1024;
 /** The pages of one collection during one command. Changes stay here until `save`, so a command that fails has written nothing. */
 export class PageCache {
   readonly usage: PageUsage;
-  /** The cache forgets its unchanged pages when it has this many. */
+  /** A read forgets its pages when it has this many. `KeptPages` bounds those of writes. */
   cleanPagesMax = CLEAN_PAGES_MAX;
   readonly #store: PageStore;
   readonly #shard: ShardId;
+  readonly #decoded: DecodedCollection;
   /** Pages from this number on are not in the store yet. */
   #firstUnsaved: number;
   #unsavedBytes = 0;
-  #clean: Map<number, Page> | undefined;
   /** Changed tree pages, new overflow pages, and `null` for deleted pages. */
   #dirty: Map<number, Page | Uint8Array | null> | undefined;
 
-  /** Updates `usage` as pages come and go. */
-  constructor(store: PageStore, shard: ShardId, usage: PageUsage) {
+  constructor(store: PageStore, shard: ShardId, decoded: DecodedCollection) {
+    const { id, nextPage, treePages, overflowBytes } = decoded.header.usage;
     this.#store = store;
     this.#shard = shard;
-    this.usage = usage;
-    this.#firstUnsaved = usage.nextPage;
+    this.#decoded = decoded;
+    this.usage = { id, nextPage, treePages, overflowBytes };
+    this.#firstUnsaved = nextPage;
   }
 
   get work(): Work {
@@ -35,26 +37,33 @@ export class PageCache {
   }
 
   load(number: number): Page {
-    const cached = this.#dirty?.get(number) ?? this.#clean?.get(number);
-    if (cached instanceof Page) return cached;
-    const page = Page.load(
-      this.#store.buffers,
-      number,
-      this.#store.getPage(this.#shard, this.usage.id, number),
-    );
-    if (this.#clean === undefined || this.#clean.size >= this.cleanPagesMax) this.#clean = new Map();
-    this.#clean.set(number, page);
+    const store = this.#store;
+    const decoded = this.#decoded;
+    const cached = this.#dirty?.get(number) ?? decoded.pages?.get(number);
+    if (cached instanceof Page) {
+      cached.isUsed = true;
+      return cached;
+    }
+    const stored = store.getPage(this.#shard, this.usage.id, number, decoded.missingRevision);
+    const page = Page.load(store.buffers, number, stored);
+    if (store.keptPages === undefined && decoded.pages?.size === this.cleanPagesMax) decoded.pages.clear();
+    this.#remember(page);
     return page;
   }
 
   create(height: number, items: Uint8Array): Page {
-    const page = Page.create(this.#allocate(), height, items);
+    const page = Page.create(this.#store.buffers, this.#allocate(), height, items);
     this.usage.treePages++;
     return this.editing(page);
   }
 
-  /** Must be called for each page that is edited. */
+  createRoot(height: number, items: Uint8Array): Page {
+    return Page.create(this.#store.buffers, ROOT, height, items);
+  }
+
+  /** Must be called before a page is edited. */
   editing(page: Page): Page {
+    this.#decoded.isEdited = true;
     if (page.number !== ROOT) this.#changes.set(page.number, page);
     return page;
   }
@@ -68,7 +77,7 @@ export class PageCache {
   loadOverflow(number: number): Uint8Array {
     const cached = this.#dirty?.get(number);
     if (!(cached instanceof Uint8Array))
-      return new Uint8Array(this.#store.getPage(this.#shard, this.usage.id, number));
+      return new Uint8Array(this.#store.getPage(this.#shard, this.usage.id, number, this.#decoded.revision));
     this.work.charge(cached.length);
     return cached;
   }
@@ -102,11 +111,14 @@ export class PageCache {
     for (const [number, page] of this.#dirty) {
       if (page === null) store.deletePage(shard, id, number);
       else if (page instanceof Uint8Array) store.putPage(shard, id, number, page);
-      else if (page.edits === undefined) store.putPage(shard, id, number, page.copy());
-      else store.editPage(shard, id, number, page.edits);
+      else {
+        if (page.edits === undefined) store.putPage(shard, id, number, page.copy());
+        else store.editPage(shard, id, number, page.edits);
+        page.saved(store.revision);
+        this.#remember(page);
+      }
     }
     this.#dirty = undefined;
-    this.#clean = undefined;
     this.#firstUnsaved = this.usage.nextPage;
     this.#unsavedBytes = 0;
   }
@@ -116,6 +128,13 @@ export class PageCache {
     return this.#dirty;
   }
 
+  #remember(page: Page): void {
+    const decoded = this.#decoded;
+    this.#store.keptPages?.add(page, decoded);
+    decoded.pages ??= new Map();
+    decoded.pages.set(page.number, page);
+  }
+
   /** Page numbers are never reused. */
   #allocate(): number {
     this.usage.id ||= this.#store.newCollectionId();
@@ -123,7 +142,7 @@ export class PageCache {
   }
 
   #free(number: number): void {
-    this.#clean?.delete(number);
+    this.#decoded.pages?.delete(number);
     if (number >= this.#firstUnsaved) this.#changes.delete(number);
     else this.#changes.set(number, null);
   }

@@ -12,7 +12,7 @@
 import type { Splice } from "../../../protocol/log/mutations.ts";
 import { writeUint } from "../../lib/big-endian.ts";
 import { copyBytes } from "../../lib/copy-bytes.ts";
-import type { BufferPool, PageBuffer } from "../buffer-pool.ts";
+import type { BufferSource, PageBuffer } from "../buffer-pool.ts";
 
 /** The number of the root, which is stored in the collection's metadata. */
 export const ROOT = -1;
@@ -25,10 +25,20 @@ const CHILD_BYTES = 2 * U48;
 export const SPLICE_BYTES = 8;
 const SPARE_BYTES = 128;
 
+/** What `KeptPages` tells when it evicts a page. */
+export interface PageOwner {
+  evict(page: Page): void;
+}
+
 export class Page {
   readonly number: number;
   /** The edits since the page was loaded or saved; `undefined`: it must be written whole. */
   edits: Splice[] | undefined;
+  /** The revision at which this object was last saved. */
+  revision = 0;
+  /** Set while the page is in `KeptPages`. */
+  owner: PageOwner | undefined = undefined;
+  isUsed = false;
   #bytes: Uint8Array;
   /** The start of each item, and the end of the last one. May be longer than that. */
   readonly #offsets: number[];
@@ -50,17 +60,17 @@ export class Page {
   }
 
   /** Copies the page that is stored from `start` on. */
-  static load(buffers: BufferPool, number: number, stored: Uint8Array, start = 0): Page {
+  static load(buffers: BufferSource, number: number, stored: Uint8Array, start = 0): Page {
     const buffer = buffers.take(stored.length - start);
     copyBytes(buffer.bytes, 0, stored, start, stored.length);
     return new Page(number, buffer, stored.length - start, []);
   }
 
-  static create(number: number, height: number, items: Uint8Array): Page {
-    const bytes = new Uint8Array(1 + items.length + SPARE_BYTES);
-    bytes[0] = height;
-    bytes.set(items, 1);
-    return new Page(number, { bytes, offsets: [] }, 1 + items.length, undefined);
+  static create(buffers: BufferSource, number: number, height: number, items: Uint8Array): Page {
+    const buffer = buffers.take(1 + items.length);
+    buffer.bytes[0] = height;
+    buffer.bytes.set(items, 1);
+    return new Page(number, buffer, 1 + items.length, undefined);
   }
 
   /** The item that refers to `child`. `keyField`: its encoded lower bound. */
@@ -70,6 +80,20 @@ export class Page {
     const at = writeUint(item, keyField.length, FIELD_HEADER_BYTES, CHILD_BYTES);
     writeUint(item, writeUint(item, at, U48, child.weight), U48, child.number);
     return item;
+  }
+
+  /** The transaction with this revision has taken the edits. */
+  saved(revision: number): void {
+    this.revision = revision;
+    this.edits = [];
+    this.#editedBytes = 0;
+  }
+
+  /** Gives up the buffer, once. The page must not be used any more. */
+  release(): PageBuffer | undefined {
+    const bytes = this.#bytes;
+    this.#bytes = NO_BYTES;
+    return bytes === NO_BYTES ? undefined : { bytes, offsets: this.#offsets };
   }
 
   /** For reading in place. Valid until the next edit. */

@@ -4,7 +4,8 @@ import { testSeed } from "../../../test/support/seed.ts";
 import { fromUtf8, utf8 } from "../../lib/bytes.ts";
 import { type Random, seededRandom } from "../../lib/prng.ts";
 import { BufferPool } from "../buffer-pool.ts";
-import { emptyHeader } from "../collection-header.ts";
+import { type CollectionHeader, emptyHeader } from "../collection-header.ts";
+import { DecodedCollection } from "../decoded-collection.ts";
 import type { PageStore } from "../transaction.ts";
 import { UNMETERED } from "../work-meter.ts";
 import { PAGE_LIMITS, type PageLimits } from "./balance.ts";
@@ -17,10 +18,11 @@ const SMALL: PageLimits = { leafBytes: 2048, innerBytes: 1024, items: 8 };
 /** A tree whose pages are saved to a map, and loaded again, at each `reopen`. */
 function storedTree(limits: PageLimits) {
   const pages = new Map<number, Uint8Array>();
-  const { usage } = emptyHeader("list");
   const store: PageStore = {
     work: UNMETERED,
+    revision: 1,
     buffers: new BufferPool(),
+    keptPages: undefined,
     newCollectionId: () => 1,
     getPage: (_shard, _id, page) => pages.get(page)!,
     putPage: (_shard, _id, page, value) => void pages.set(page, value),
@@ -33,16 +35,21 @@ function storedTree(limits: PageLimits) {
     deletePage: (_shard, _id, page) => expect(pages.delete(page)).toBe(true),
     copyPages: () => expect.unreachable(),
   };
-  let cache = new PageCache(store, shardId(0), usage);
+  const cacheOf = (header: CollectionHeader, root: Page) =>
+    new PageCache(store, shardId(0), new DecodedCollection(header, root, 0, 0));
+  const first = Page.create(store.buffers, ROOT, 0, NO_BYTES);
+  let cache = cacheOf(emptyHeader("list"), first);
   const stored = {
     pages,
-    usage,
-    tree: new Tree(cache, Page.create(ROOT, 0, NO_BYTES), limits),
+    get usage() {
+      return cache.usage;
+    },
+    tree: new Tree(cache, first, limits),
     reopen() {
       cache.save();
-      const { root } = stored.tree;
-      cache = new PageCache(store, shardId(0), usage);
-      stored.tree = new Tree(cache, Page.load(store.buffers, ROOT, root.copy()), limits);
+      const root = Page.load(store.buffers, ROOT, stored.tree.root.copy());
+      cache = cacheOf({ ...emptyHeader("list"), usage: cache.usage }, root);
+      stored.tree = new Tree(cache, root, limits);
     },
   };
   return stored;

@@ -1,4 +1,4 @@
-/** The log commands that a leader writes below feature level 3. `state/legacy-replay.ts` applies them. */
+/** The log commands that a leader writes below feature level 3. `legacy-replay.ts` applies them. */
 
 import type { Change, KeyEvent, LegacyEffects } from "../../../protocol/log/legacy-effects.ts";
 import { isKeyMutation } from "../../../protocol/log/mutations.ts";

@@ -30,6 +30,7 @@ export class ReadTransaction implements Transaction {
   readonly isFull = false;
   readonly revision = 0;
   readonly record = undefined;
+  readonly keptPages = undefined;
   keyspace: KeyspaceId | undefined;
   nowMs = 0;
   wallMs = 0;
@@ -126,6 +127,8 @@ export class ReadTransaction implements Transaction {
 
   readonly put = refuseWrite;
   readonly putCollection = refuseWrite;
+  readonly replaceMetadata = refuseWrite;
+  readonly editMetadata = refuseWrite;
   readonly newCollectionId = refuseWrite;
   readonly putPage = refuseWrite;
   readonly editPage = refuseWrite;
@@ -136,6 +139,10 @@ export class ReadTransaction implements Transaction {
   readonly delete = refuseWrite;
   readonly clear = refuseWrite;
   readonly notify = refuseWrite;
+
+  // Kept collections include pending writes.
+  findKept(): undefined {}
+  keep(): void {}
 
   // A read has no writes to undo, and its reply is not logged.
   savepoint(): void {}

@@ -40,7 +40,7 @@ test("soon after snapshots have replaced the data, the engine is as large as bef
   const keys = new EngineKeys();
   const spaces = Array.from(
     { length: SHARDS },
-    (_, shard) => new GroupSpace({ shards: shardRange(shard) }, engine, keys),
+    (_, shard) => new GroupSpace({ shards: shardRange(shard), writeBack() {} }, engine, keys),
   );
   await receiveAll(engine, spaces);
   await engine.compact();

@@ -3,6 +3,12 @@ import { type ShardRange, shardsIn } from "../../../protocol/shard-range.ts";
 import type { Engine, EngineIterator, Snapshot, StoredEntry, WriteBatch } from "../../storage/engine.ts";
 import type { EngineKeys, Generation } from "../state/engine-keys.ts";
 
+interface Group {
+  readonly shards: ShardRange;
+  /** See `GroupData.writeBack`. */
+  writeBack(): void;
+}
+
 /**
  * One group's data in the node's engine.
  *
@@ -11,13 +17,13 @@ import type { EngineKeys, Generation } from "../state/engine-keys.ts";
  * active is stored with the applied index, so a crash leaves either the old state or the new one.
  */
 export class GroupSpace {
-  readonly #group: { readonly shards: ShardRange };
+  readonly #group: Group;
   readonly #engine: Engine;
   readonly #keys: EngineKeys;
   /** Entries for the inactive generation. Exists from the first entry of a snapshot until that generation is cleared. */
   #batch: WriteBatch | undefined;
 
-  constructor(group: { readonly shards: ShardRange }, engine: Engine, keys: EngineKeys) {
+  constructor(group: Group, engine: Engine, keys: EngineKeys) {
     this.#group = group;
     this.#engine = engine;
     this.#keys = keys;
@@ -70,6 +76,7 @@ export class GroupSpace {
   }
 
   snapshot(): Snapshot {
+    this.#group.writeBack();
     return this.#engine.snapshot();
   }
 

@@ -26,7 +26,7 @@ const sound = (): void => {};
 class Side {
   readonly engine = new MemoryEngine();
   readonly keys = new EngineKeys();
-  readonly space = new GroupSpace({ shards: shardRange(SHARD) }, this.engine, this.keys);
+  readonly space = new GroupSpace({ shards: shardRange(SHARD), writeBack() {} }, this.engine, this.keys);
 
   put(key: string, value: string, generation = this.keys.generation(SHARD)): void {
     const batch = this.engine.newBatch();

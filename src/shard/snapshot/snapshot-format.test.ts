@@ -17,7 +17,7 @@ test("entries keep their deadline, revision and type from a part to the engine",
   const part = new EntriesPart(100);
   for (const entry of entries) part.add(Uint8Array.of(0, ...entry.value), entry);
   const [shard, engine, keys] = [shardId(0), new MemoryEngine(), new EngineKeys()];
-  const space = new GroupSpace({ shards: shardRange(shard) }, engine, keys);
+  const space = new GroupSpace({ shards: shardRange(shard), writeBack() {} }, engine, keys);
   new PartReader().read(part.take(), (key, entry) => space.add(space.shards.first, key, entry));
   space.fill();
   space.switchGeneration();

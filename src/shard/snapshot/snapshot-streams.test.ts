@@ -25,7 +25,7 @@ const head = (index: number): SnapshotHead => ({
 /** One side, with data for several parts in the active generation. */
 function end(self: typeof n1, parts: number, streams = 4) {
   const engine = new MemoryEngine();
-  const space = new GroupSpace({ shards: shardRange(0) }, engine, new EngineKeys());
+  const space = new GroupSpace({ shards: shardRange(0), writeBack() {} }, engine, new EngineKeys());
   for (let i = 0; i < parts; i++)
     space.add(space.shards.first, utf8(`k${i}`), {
       value: new Uint8Array(200_000),

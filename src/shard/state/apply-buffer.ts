@@ -1,20 +1,43 @@
 import { BufferPool } from "../../data/buffer-pool.ts";
+import { KeptPages } from "../../data/tree/kept-pages.ts";
 import type { Engine, WriteBatch } from "../../storage/engine.ts";
+import { ResidentPages } from "./resident-pages.ts";
 
+/** The memory for resident pages and kept pages together. */
+export const DEFAULT_PAGE_CACHE_BYTES = 32 * 1024 * 1024;
 /** A batch is committed early at this size, so that its buffer stays small. */
 const BATCH_BYTES_MAX = 16 * 1024 * 1024;
+/** What a resident page is expected to add to the memtable. */
+const PAGE_BYTES = 2048;
 
-/** Batches the writes of applied entries for all shards of a node: the engine gets one batch per turn, not one per command. */
+/**
+ * What lies between the groups of a node and their engine. It batches the writes of applied entries, so that the engine gets one batch per
+ * turn and not one per command. It also holds the memory that the groups share for pages.
+ */
 export class ApplyBuffer {
-  /** For the values that an entry edits, and for the pages that a command reads. The node does one of each at a time. */
+  /** For the values that an entry edits, and for the pages that a read decodes. The node does one of each at a time. */
   readonly editBuffers = new BufferPool();
   readonly pageBuffers = new BufferPool();
+  readonly keptPages: KeptPages;
+  readonly residentPages: ResidentPages;
+  /** The size of the mutations that resident pages have absorbed since the last seal. */
+  absorbedBytes = 0;
   readonly #engine: Engine;
   readonly #batch: WriteBatch;
 
-  constructor(engine: Engine) {
+  constructor(engine: Engine, pageCacheBytes = DEFAULT_PAGE_CACHE_BYTES) {
     this.#engine = engine;
     this.#batch = engine.newBatch();
+    this.keptPages = new KeptPages(pageCacheBytes / 2);
+    this.residentPages = new ResidentPages(pageCacheBytes / 2, (key, value) => this.#batch.put(key, value));
+  }
+
+  /**
+   * What the engine must count as part of its memtable. Without the absorbed mutations, writes to a few pages would never cause a seal, and
+   * the log and its replay after a crash would grow without bound.
+   */
+  get heldBytes(): number {
+    return this.residentPages.count * PAGE_BYTES + this.absorbedBytes;
   }
 
   /** See `WriteBatch.put`. */
@@ -44,7 +67,13 @@ export class ApplyBuffer {
     this.#batch.clear();
   }
 
-  /** Commits the batch and returns the engine, so that a read sees all writes. */
+  /** Writes the resident pages and the batch to the engine, which then has everything that was applied. */
+  writeBack(): void {
+    this.residentPages.writeBack();
+    this.commit();
+  }
+
+  /** Commits the batch and returns the engine, so that a read sees all writes except those of resident pages. */
   reader(): Pick<Engine, "getEntry" | "iterate" | "prepareScan" | "trace" | "snapshot"> {
     this.commit();
     return this.#engine;

@@ -1,9 +1,10 @@
 import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
 import type { Edit, KeyMutation, Mutation, PageMutation } from "../../../protocol/log/mutations.ts";
 import { formatRange, hasShard, type ShardRange, shardsIn, widthOf } from "../../../protocol/shard-range.ts";
-import type { BufferPool } from "../../data/buffer-pool.ts";
+import { BUFFER_BYTES, type BufferPool } from "../../data/buffer-pool.ts";
 import { EditedEntry } from "../../data/edited-entry.ts";
 import type { KeyEntry, KeyRange, ScanPage } from "../../data/transaction.ts";
+import type { KeptPages } from "../../data/tree/kept-pages.ts";
 import { broken, unreachable } from "../../lib/assert.ts";
 import { bytesOfName, nameOfBytes } from "../../lib/bytes.ts";
 import type { EngineIterator, Snapshot } from "../../storage/engine.ts";
@@ -19,8 +20,10 @@ import { WatchedKeys } from "./watched-keys.ts";
 export const FIRST_REVISION = 1;
 /** Up to this many pages are deleted one by one, because many range tombstones slow down all reads. */
 const SINGLE_DELETES_MAX = 128;
+/** What a mutation of a resident page counts toward the next seal, besides its bytes. It stands for the time that its replay takes. */
+const ABSORBED_BYTES = 128;
 
-/** The keys of a group after its applied log entries, in the node's engine. */
+/** The keys of a group after its applied log entries: in the node's engine, and in its resident pages (`resident-pages.ts`). */
 export class GroupData {
   readonly expiry: ExpiryIndex;
   /** The positions whose keys may have pages or rows of the expiry index. A write elsewhere need not read what it replaces. */
@@ -58,6 +61,10 @@ export class GroupData {
     return this.#buffer.pageBuffers;
   }
 
+  get keptPages(): KeptPages {
+    return this.#buffer.keptPages;
+  }
+
   watched(shard: ShardId): WatchedKeys {
     return this.#watched[shard - this.#shards.first]!;
   }
@@ -76,6 +83,7 @@ export class GroupData {
 
   /** Deletes everything that the engine holds of the shards. */
   deleteAll(): void {
+    this.writeBack();
     this.#buffer.deleteRange(...spanOfShards(this.#shards));
     this.#buffer.commit();
   }
@@ -90,7 +98,19 @@ export class GroupData {
     return this.#keys.generation(this.#shards.first);
   }
 
+  /** Must precede any use of the engine's pages, other than that of a single page through this class. */
+  writeBack(): void {
+    this.#buffer.writeBack();
+  }
+
+  /** The memtable that gets the applied index must also get all pages up to that index. */
+  beforeSeal(): void {
+    this.writeBack();
+    this.#buffer.absorbedBytes = 0;
+  }
+
   snapshot(): Snapshot {
+    this.writeBack();
     return this.#buffer.reader().snapshot();
   }
 
@@ -125,6 +145,11 @@ export class GroupData {
     page: number,
     snapshot?: Snapshot,
   ): Uint8Array | undefined {
+    const resident =
+      snapshot === undefined
+        ? this.#buffer.residentPages.find(positionOf(shard, keyspace), id, page)
+        : undefined;
+    if (resident !== undefined) return resident.value;
     return this.#buffer.reader().getEntry(this.#keys.ofPage(shard, keyspace, id, page), snapshot)?.value;
   }
 
@@ -135,6 +160,7 @@ export class GroupData {
     id: number,
     first: number,
   ): Generator<readonly [page: number, value: Uint8Array]> {
+    this.writeBack();
     const [, lt] = this.#keys.pageSpan(shard, keyspace, id);
     const gte = this.#keys.ofPage(shard, keyspace, id, first).slice();
     using pages = this.#buffer.reader().iterate({ gte, lt });
@@ -212,7 +238,7 @@ export class GroupData {
         return;
       case "splice":
       case "setDeadline":
-        this.#edit(this.#changing(mutation), mutation, this.revision);
+        this.#edit(this.#changing(mutation), mutation);
         if (mutation.kind === "setDeadline")
           this.#moveDeadline(mutation, mutation.indexedDeadline, mutation.deadline);
         return;
@@ -244,6 +270,7 @@ export class GroupData {
       const keyspace = keyspaceAt(position) ?? 0;
       return shardAt(position) === shard && keyspace >= (first ?? 0) && keyspace <= (last ?? 0);
     });
+    if (forgotten.length > 0) this.writeBack();
     for (const section of forgotten.length > 0 ? Object.values(SECTIONS) : [SECTIONS.values]) {
       const [gte] = this.#keys.keyspaceSpan(shard, first, section);
       const [, lt] = this.#keys.keyspaceSpan(shard, last, section);
@@ -262,29 +289,36 @@ export class GroupData {
   #applyToPages(mutation: PageMutation): void {
     const { shard, keyspace, id } = mutation;
     const keys = this.#keys;
+    const position = positionOf(shard, keyspace);
+    const { residentPages } = this.#buffer;
     switch (mutation.kind) {
-      case "putPage":
-        this.withDependents.add(positionOf(shard, keyspace));
-        this.#buffer.put(this.#replace(keys.ofPage(shard, keyspace, id, mutation.page)), mutation.value);
+      case "putPage": {
+        const { page, value } = mutation;
+        this.withDependents.add(position);
+        if (value.length < BUFFER_BYTES) {
+          residentPages.put(position, id, page, keys.ofPage(shard, keyspace, id, page), value);
+          this.#buffer.absorbedBytes += ABSORBED_BYTES + value.length;
+        } else {
+          residentPages.delete(position, id, page);
+          this.#buffer.put(keys.ofPage(shard, keyspace, id, page), value);
+        }
         return;
+      }
       case "editPage":
-        this.#edit(keys.ofPage(shard, keyspace, id, mutation.page), mutation, 0);
+        (residentPages.find(position, id, mutation.page) ?? this.#load(mutation)).apply(mutation, 0);
+        for (const { value } of mutation.splices) this.#buffer.absorbedBytes += ABSORBED_BYTES + value.length;
         return;
       case "deletePage":
-        this.#buffer.delete(this.#replace(keys.ofPage(shard, keyspace, id, mutation.page)));
+        this.#deletePage(mutation, mutation.page);
         return;
       case "deletePages":
         if (mutation.end > SINGLE_DELETES_MAX) {
-          this.flushEdits();
+          residentPages.deleteAll(position, id);
           this.#buffer.deleteRange(...keys.pageSpan(shard, keyspace, id), true);
-          return;
-        }
-        for (let page = 0; page < mutation.end; page++)
-          this.#buffer.delete(this.#replace(keys.ofPage(shard, keyspace, id, page)));
+        } else for (let page = 0; page < mutation.end; page++) this.#deletePage(mutation, page);
         return;
       case "copyPages": {
-        this.withDependents.add(positionOf(shard, keyspace));
-        this.flushEdits();
+        this.withDependents.add(position);
         for (const [page, value] of this.pages(mutation.fromShard, keyspace, mutation.fromId, 0)) {
           this.#buffer.put(keys.ofPage(shard, keyspace, id, page), value);
           this.rewrittenBytes += value.length;
@@ -294,6 +328,19 @@ export class GroupData {
       default:
         unreachable(mutation, "cannot apply a mutation");
     }
+  }
+
+  /** Makes a page resident. */
+  #load({ shard, keyspace, id, page }: Extract<PageMutation, { kind: "editPage" }>): EditedEntry {
+    const value = this.getPage(shard, keyspace, id, page);
+    const engineKey = this.#keys.ofPage(shard, keyspace, id, page);
+    this.rewrittenBytes += value.length;
+    return this.#buffer.residentPages.put(positionOf(shard, keyspace), id, page, engineKey, value);
+  }
+
+  #deletePage({ shard, keyspace, id }: PageMutation, page: number): void {
+    this.#buffer.residentPages.delete(positionOf(shard, keyspace), id, page);
+    this.#buffer.delete(this.#keys.ofPage(shard, keyspace, id, page));
   }
 
   /** Returns the engine key of a key that is being written. */
@@ -309,7 +356,7 @@ export class GroupData {
     return engineKey;
   }
 
-  #edit(engineKey: Uint8Array, edit: Edit, revision: number): void {
+  #edit(engineKey: Uint8Array, edit: Edit): void {
     const name = nameOfBytes(engineKey);
     let entry = this.#edited.get(name);
     if (entry === undefined) {
@@ -322,7 +369,7 @@ export class GroupData {
       );
       this.#edited.set(name, entry);
     }
-    entry.apply(edit, revision);
+    entry.apply(edit, this.revision);
   }
 
   #moveDeadline(mutation: KeyMutation, indexed: number, deadline: number): void {

@@ -139,6 +139,10 @@ export class KeyValueMachine implements StateMachine {
     return child;
   }
 
+  beforeSeal(): void {
+    this.data.beforeSeal();
+  }
+
   dump(): unknown {
     const { latestDeadlineMs, revision, withDependents } = this.data;
     return encodeDump({
@@ -171,6 +175,8 @@ export class KeyValueMachine implements StateMachine {
     const { sessions, latestDeadlineMs, keyspaces, revision, isPinned, withDependents, activeRestore } =
       decodeDump(dump);
     const { data } = this;
+    // Resident pages belong to the data that the snapshot has replaced.
+    data.writeBack();
     const end = shardId(data.shards.first + sessions.length);
     if (end < data.shards.end) data.splitOff(end).deleteAll();
     this.sessions.restore(sessions);

@@ -39,7 +39,7 @@ function apply(machine: KeyValueMachine, fill: (batch: CommandBatch) => void): v
 function write(machine: KeyValueMachine, batches: number[][], stamp = NO_SESSION) {
   const { executor } = dataPathOf(machine, { shards: SHARDS });
   const responses: unknown[] = [];
-  executor.beginEntry([], 1, 1);
+  executor.beginEntry(1, 1);
   apply(machine, (batch) => {
     for (const shards of batches) {
       const entries = shards.map((shard) => ({ key: keyIn(shard), value: utf8("v") }));

@@ -17,6 +17,8 @@ export interface StateMachine {
   readonly rewrittenBytes?: number;
   /** Applies the commands of one entry. Only the node that proposed the entry passes a `receiver`. */
   apply(commands: CommandBatchReader, receiver: ResponseReceiver | undefined): void;
+  /** Gives the engine the applied data that it lacks, because it is about to seal its memtable. */
+  beforeSeal?(): void;
   /** The state outside of the engine's keys, as plain data for `restore`. */
   dump(): unknown;
   /** Throws `ProtocolError` (BAD_REQUEST) if `dump`, which another node sent, is invalid. */

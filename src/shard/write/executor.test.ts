@@ -216,7 +216,7 @@ test("the retry of a put logs nothing", () => {
   const { executor, machine } = laggingLeader();
   const stamp = { session: machine.sessions.open(shardId(1), 0), sequence: 1, acknowledgedBelow: 1 };
   const batch = new CommandBatch(new EntryBuffers(1024));
-  executor.beginEntry([], 1, 1);
+  executor.beginEntry(1, 1);
   executor.execute(shardId(1), PUT, stamp, batch);
   const { byteLength } = batch;
   expect(executor.execute(shardId(1), PUT, stamp, batch)).toMatchObject({ value: true });
@@ -230,15 +230,12 @@ test("at level 2, a command sees a native write that precedes it in its entry", 
     return EMPTY;
   };
   const runner = { waiters: NO_WAITERS, run };
-  const { executor } = dataPathOf(laggingLeader(2).machine, { runner, level: () => 2 });
+  const { legacy } = dataPathOf(laggingLeader(2).machine, { runner, level: () => 2 });
   const requests = [PUT, { kind: "call", stamp: NO_SESSION } as Call];
   const batch = new CommandBatch(new EntryBuffers(1024));
-  executor.beginEntry(
-    requests.map((request) => ({ request })),
-    1,
-    1,
-  );
-  for (const request of requests) executor.execute(shardId(1), request, NO_SESSION, batch);
+  expect(legacy.takes(requests.map((request) => ({ request })))).toBe(true);
+  legacy.beginEntry(1, 1);
+  for (const request of requests) legacy.execute(shardId(1), request, NO_SESSION, batch);
   expect(found).toBe("k");
 });
 

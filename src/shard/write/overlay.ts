@@ -3,7 +3,6 @@ import { isKeyMutation, type KeyMutation, type Mutation } from "../../../protoco
 import type { KeyValue } from "../../../protocol/messages.ts";
 import { BufferPool } from "../../data/buffer-pool.ts";
 import { hasExpired } from "../../data/deadlines.ts";
-import { EditedEntry } from "../../data/edited-entry.ts";
 import { collectionEntry, PAGE_ENTRIES_MAX } from "../../data/scan-pages.ts";
 import type { KeyEntry, KeyRange, ScanPage } from "../../data/transaction.ts";
 import { broken } from "../../lib/assert.ts";
@@ -11,9 +10,10 @@ import { bytesOfName, compareBytes, concatBytes, nameOfBytes } from "../../lib/b
 import { type GroupData, missingPage } from "../state/group-data.ts";
 import { positionOf } from "../state/positions.ts";
 import { PendingPages } from "./pending-pages.ts";
+import { PendingValue } from "./pending-value.ts";
 
-/** The result of a key's pending mutations. */
-type PendingEntry = KeyEntry | { readonly value: undefined; readonly revision: number };
+/** The result of a key's pending mutations. A number is the revision of a deletion. */
+type PendingEntry = PendingValue | number;
 
 /** The pending keys of one keyspace in one shard. */
 interface PendingKeyspace {
@@ -33,8 +33,8 @@ const EMPTY_PAGE: ScanPage = { kind: "entries", entries: [], more: false };
  * through the overlay, so writes to one key need not wait for each other's commit. That is safe because an entry commits only after all
  * earlier entries.
  *
- * The overlay is a list of mutations. Its index by key is built only when a command reads, so blind writes never pay for it, and a
- * rollback simply discards it.
+ * The overlay is a list of mutations. Its indexes of keys and of pages are built only when a command reads, so blind writes and kept
+ * collections never pay for them, and a rollback simply discards them.
  */
 export class Overlay {
   readonly #data: GroupData;
@@ -43,9 +43,10 @@ export class Overlay {
   readonly #revisions: number[] = [];
   /** By `positionOf`. */
   readonly #index = new Map<number, PendingKeyspace>();
-  /** How many mutations the index includes. */
-  #indexed = 0;
   readonly #pages: PendingPages;
+  /** How many mutations `#index` and `#pages` include. */
+  #indexed = 0;
+  #pagesIndexed = 0;
   /** For edited values. They are reused whenever the index is emptied. */
   readonly #buffers = new BufferPool();
   /** The revision of the last mutation that gave a key a deadline or pages. */
@@ -81,11 +82,12 @@ export class Overlay {
     this.#mutations.length = length;
     this.#revisions.length = length;
     this.#lastKey = undefined;
-    if (this.#indexed <= length) return;
+    if (this.#indexed <= length && this.#pagesIndexed <= length) return;
     this.#index.clear();
     this.#pages.clear();
     this.#buffers.reset();
     this.#indexed = 0;
+    this.#pagesIndexed = 0;
   }
 
   /** Removes the mutations that the group has applied. Must be called between an apply and the next read. */
@@ -102,19 +104,21 @@ export class Overlay {
     this.#mutations.splice(0, count);
     revisions.splice(0, count);
     this.#indexed = Math.max(0, this.#indexed - count);
+    this.#pagesIndexed = Math.max(0, this.#pagesIndexed - count);
     this.#pages.discard(applied);
     for (const pending of this.#index.values()) {
       if (pending.clearedAt !== undefined && pending.clearedAt <= applied) pending.clearedAt = undefined;
-      for (const [name, { revision }] of pending.entries)
-        if (revision <= applied) pending.entries.delete(name);
+      for (const [name, entry] of pending.entries)
+        if (typeof entry === "number" ? entry <= applied : entry.discard(applied))
+          pending.entries.delete(name);
     }
   }
 
   /** The entry of a key, which may have expired. Borrowed until the next read. */
   get(shard: ShardId, keyspace: KeyspaceId | undefined, key: Uint8Array): KeyEntry | undefined {
     const pending = this.#pendingIn(shard, keyspace);
-    const entry = pending?.entries.get(this.#nameOf(key));
-    if (entry !== undefined) return entry.value === undefined ? undefined : entry;
+    const entry = pending?.entries.get(this.nameOf(key));
+    if (entry !== undefined) return this.#read(entry, shard, keyspace, key);
     return pending?.clearedAt === undefined ? this.#data.get(shard, keyspace, key) : undefined;
   }
 
@@ -130,20 +134,12 @@ export class Overlay {
     id: number,
     page: number,
   ): Uint8Array | undefined {
-    this.#updateIndex();
+    for (; this.#pagesIndexed < this.#mutations.length; this.#pagesIndexed++) {
+      const mutation = this.#mutations[this.#pagesIndexed]!;
+      if (mutation.kind !== "clear" && !isKeyMutation(mutation))
+        this.#pages.add(mutation, this.#revisions[this.#pagesIndexed]!);
+    }
     return this.#pages.find(shard, keyspace, id, page);
-  }
-
-  /** Whether the transaction with this revision has written the page. */
-  writesPage(
-    shard: ShardId,
-    keyspace: KeyspaceId | undefined,
-    id: number,
-    page: number,
-    revision: number,
-  ): boolean {
-    this.#updateIndex();
-    return this.#pages.revisionOf(shard, keyspace, id, page) === revision;
   }
 
   /** Whether a pending mutation writes the key, or a pending `clear` may hide such a mutation. */
@@ -167,7 +163,7 @@ export class Overlay {
       const end = page.more ? concatBytes([page.entries.at(-1)!.key, ZERO]) : range.end;
       const merged = page.entries
         .filter(({ key }) => !pending.entries.has(nameOfBytes(key)))
-        .concat(liveEntries(pending, { ...range, start, end, limit: limit + 1 }, now))
+        .concat(this.#liveEntries(shard, keyspace, pending, { ...range, start, end, limit: limit + 1 }, now))
         .sort((a, b) => compareBytes(a.key, b.key));
       if (merged.length > 0 || !page.more) {
         return { kind: "entries", entries: merged.slice(0, limit), more: page.more || merged.length > limit };
@@ -178,10 +174,20 @@ export class Overlay {
   }
 
   /** A command uses one key several times. Keys are never modified, so the same array has the same name. */
-  #nameOf(key: Uint8Array): string {
+  nameOf(key: Uint8Array): string {
     if (key !== this.#lastKey) this.#lastName = nameOfBytes(key);
     this.#lastKey = key;
     return this.#lastName;
+  }
+
+  #read(
+    entry: PendingEntry,
+    shard: ShardId,
+    keyspace: KeyspaceId | undefined,
+    key: Uint8Array,
+  ): KeyEntry | undefined {
+    if (typeof entry === "number") return undefined;
+    return entry.read(this.#buffers, () => this.#data.get(shard, keyspace, key) ?? missingKey(shard));
   }
 
   #pendingIn(shard: ShardId, keyspace: KeyspaceId | undefined): PendingKeyspace | undefined {
@@ -198,8 +204,7 @@ export class Overlay {
           entries: new Map(),
           clearedAt: revision,
         });
-      else if (!isKeyMutation(mutation)) this.#pages.add(mutation, revision);
-      else if (mutation.kind !== "notify") this.#addToIndex(mutation, revision);
+      else if (isKeyMutation(mutation) && mutation.kind !== "notify") this.#addToIndex(mutation, revision);
     }
   }
 
@@ -211,39 +216,44 @@ export class Overlay {
       this.#index.set(positionOf(shard, keyspace), pending);
     }
     const { entries } = pending;
-    const name = this.#nameOf(key);
+    const name = this.nameOf(key);
     if (pending.sortedNames !== undefined && !entries.has(name)) pending.sortedNames = undefined;
     if (mutation.kind === "put") {
       const { value, deadline, isCollection } = mutation;
-      entries.set(name, { value, expiresAt: deadline, revision, isCollection });
+      entries.set(name, new PendingValue({ value, expiresAt: deadline, revision, isCollection }));
     } else if (mutation.kind === "splice" || mutation.kind === "setDeadline") {
-      const before = entries.get(name) ?? this.#data.get(shard, keyspace, key);
-      if (before?.value === undefined) broken(`shard ${mutation.shard}: a pending write edits a missing key`);
-      const entry = before instanceof EditedEntry ? before : new EditedEntry(before, this.#buffers);
-      entry.apply(mutation, revision);
+      const entry = entries.get(name) ?? new PendingValue();
+      if (typeof entry === "number") missingKey(shard);
+      entry.add(mutation, revision);
       entries.set(name, entry);
-    } else entries.set(name, { value: undefined, revision });
+    } else entries.set(name, revision);
+  }
+
+  /** Copies of the first pending values in a range. The names of keys sort as their bytes do. */
+  #liveEntries(
+    shard: ShardId,
+    keyspace: KeyspaceId | undefined,
+    pending: PendingKeyspace,
+    { start, end, limit, keysOnly, withTypes }: KeyRange,
+    now: number,
+  ): KeyValue[] {
+    pending.sortedNames ??= [...pending.entries.keys()].sort();
+    const names = pending.sortedNames;
+    const stop = end === undefined ? names.length : lowerBound(names, nameOfBytes(end));
+    const found: KeyValue[] = [];
+    for (let at = lowerBound(names, nameOfBytes(start)); at < stop && found.length < limit; at++) {
+      const key = new Uint8Array(bytesOfName(names[at]!));
+      const entry = this.#read(pending.entries.get(names[at]!) ?? 0, shard, keyspace, key);
+      if (entry === undefined || hasExpired(entry.expiresAt, now)) continue;
+      if (!entry.isCollection) found.push({ key, value: keysOnly ? NO_BYTES : new Uint8Array(entry.value) });
+      else if (withTypes) found.push(collectionEntry(key, entry.value));
+    }
+    return found;
   }
 }
 
-/** Copies of the first pending values in a range. The names of keys sort as their bytes do. */
-function liveEntries(
-  pending: PendingKeyspace,
-  { start, end, limit, keysOnly, withTypes }: KeyRange,
-  now: number,
-): KeyValue[] {
-  pending.sortedNames ??= [...pending.entries.keys()].sort();
-  const names = pending.sortedNames;
-  const stop = end === undefined ? names.length : lowerBound(names, nameOfBytes(end));
-  const found: KeyValue[] = [];
-  for (let at = lowerBound(names, nameOfBytes(start)); at < stop && found.length < limit; at++) {
-    const entry = pending.entries.get(names[at]!);
-    if (entry?.value === undefined || hasExpired(entry.expiresAt, now)) continue;
-    const key = new Uint8Array(bytesOfName(names[at]!));
-    if (!entry.isCollection) found.push({ key, value: keysOnly ? NO_BYTES : new Uint8Array(entry.value) });
-    else if (withTypes) found.push(collectionEntry(key, entry.value));
-  }
-  return found;
+function missingKey(shard: ShardId): never {
+  return broken(`shard ${shard}: a pending write edits a missing key`);
 }
 
 /** The position of the first name that is not less than `name`. */

@@ -1,15 +1,15 @@
 import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
 import type { PageMutation } from "../../../protocol/log/mutations.ts";
 import type { BufferPool } from "../../data/buffer-pool.ts";
-import { EditedEntry, plainEntry } from "../../data/edited-entry.ts";
-import type { KeyEntry } from "../../data/transaction.ts";
+import { plainEntry } from "../../data/edited-entry.ts";
 import { type GroupData, missingPage } from "../state/group-data.ts";
 import { positionOf } from "../state/positions.ts";
+import { PendingValue } from "./pending-value.ts";
 
 interface PendingCollection {
   readonly shard: ShardId;
   readonly id: number;
-  readonly pages: Map<number, KeyEntry>;
+  readonly pages: Map<number, PendingValue>;
   /** A `copyPages` that creates the collection. Until it is applied, the applied pages of the source stand in for the copies. */
   readonly copy: { readonly source: PendingCollection; readonly revision: number } | undefined;
 }
@@ -30,32 +30,28 @@ export class PendingPages {
   find(shard: ShardId, keyspace: KeyspaceId | undefined, id: number, page: number): Uint8Array | undefined {
     const pending = this.#collections.get(positionOf(shard, keyspace))?.get(id);
     if (pending === undefined) return this.#data.findPage(shard, keyspace, id, page);
-    return pending.pages.get(page)?.value ?? this.#applied(pending, keyspace, page);
-  }
-
-  /** The revision of the last pending write of a page. */
-  revisionOf(shard: ShardId, keyspace: KeyspaceId | undefined, id: number, page: number): number | undefined {
-    return this.#collections.get(positionOf(shard, keyspace))?.get(id)?.pages.get(page)?.revision;
+    return this.#pending(pending, keyspace, page) ?? this.#applied(pending, keyspace, page);
   }
 
   add(mutation: PageMutation, revision: number): void {
     const { shard, keyspace, id } = mutation;
     if (mutation.kind === "putPage") {
-      this.#collection(shard, keyspace, id).pages.set(mutation.page, plainEntry(mutation.value, revision));
+      this.#collection(shard, keyspace, id).pages.set(
+        mutation.page,
+        new PendingValue(plainEntry(mutation.value, revision)),
+      );
     } else if (mutation.kind === "editPage") {
-      const pending = this.#collection(shard, keyspace, id);
-      const { page } = mutation;
-      const before =
-        pending.pages.get(page) ??
-        plainEntry(this.#applied(pending, keyspace, page) ?? missingPage(shard, id, page), revision);
-      const entry = before instanceof EditedEntry ? before : new EditedEntry(before, this.#buffers);
-      entry.apply(mutation, revision);
-      pending.pages.set(page, entry);
+      const { pages } = this.#collection(shard, keyspace, id);
+      const value = pages.get(mutation.page) ?? new PendingValue();
+      value.add(mutation, revision);
+      pages.set(mutation.page, value);
     } else if (mutation.kind === "copyPages") {
       const source = this.#collection(mutation.fromShard, keyspace, mutation.fromId);
       const { pages } = this.#collection(shard, keyspace, id, { source, revision });
-      for (const [page, { value }] of source.pages)
-        pages.set(page, plainEntry(new Uint8Array(value), revision));
+      for (const page of source.pages.keys()) {
+        const value = new Uint8Array(this.#pending(source, keyspace, page)!);
+        pages.set(page, new PendingValue(plainEntry(value, revision)));
+      }
     }
   }
 
@@ -63,7 +59,7 @@ export class PendingPages {
   discard(applied: number): void {
     for (const collections of this.#collections.values()) {
       for (const { id, pages, copy } of collections.values()) {
-        for (const [page, { revision }] of pages) if (revision <= applied) pages.delete(page);
+        for (const [page, value] of pages) if (value.discard(applied)) pages.delete(page);
         if (pages.size === 0 && (copy?.revision ?? 0) <= applied) collections.delete(id);
       }
     }
@@ -71,6 +67,18 @@ export class PendingPages {
 
   clear(): void {
     this.#collections.clear();
+  }
+
+  #pending(
+    pending: PendingCollection,
+    keyspace: KeyspaceId | undefined,
+    page: number,
+  ): Uint8Array | undefined {
+    return pending.pages
+      .get(page)
+      ?.read(this.#buffers, () =>
+        plainEntry(this.#applied(pending, keyspace, page) ?? missingPage(pending.shard, pending.id, page), 0),
+      ).value;
   }
 
   #applied(

@@ -16,12 +16,12 @@ import { SHARD_MOVED } from "../group-scope.ts";
 import type { ReplicaDependencies } from "../replica-dependencies.ts";
 import { CommandBatch } from "../state/command-batch.ts";
 import { EntryClock } from "./entry-clock.ts";
-import type { Executor } from "./executor.ts";
+import type { EntryBuilder } from "./executor.ts";
 import { Proposal, ProposalQueue, type WaitingWrite } from "./proposals.ts";
 
 type Dependencies = Pick<
   ReplicaDependencies,
-  "clock" | "buffers" | "stats" | "limits" | "executor" | "budget"
+  "clock" | "buffers" | "stats" | "limits" | "executor" | "legacy" | "budget"
 >;
 type State = Pick<AppliedState, "index" | "logTimeMs" | "mayExpire">;
 
@@ -164,11 +164,10 @@ export class WriteQueue {
       return;
     }
     this.#followTerm();
-    const executor = this.#deps.executor ?? broken("the system group takes no writes");
     while (this.#fitsBudget(this.#queue[0])) {
       const { timeMs, wallMs } = this;
-      this.#isBlocked =
-        this.#state.index < this.#barrier || !executor.beginEntry(this.#queue, timeMs, wallMs);
+      const executor = this.#nextExecutor();
+      this.#isBlocked = this.#state.index < this.#barrier || !executor.beginEntry(timeMs, wallMs);
       if (this.#isBlocked) return;
       const writes = this.#take(this.#execute(executor));
       this.#proposeEntry(executor, timeMs, writes[0]!.startedMs, writes);
@@ -194,7 +193,7 @@ export class WriteQueue {
     const { timeMs, wallMs } = this;
     const due = executor.takeDueKeys(timeMs);
     if (due.length === 0) return false;
-    if (!executor.beginEntry([], timeMs, wallMs)) broken("a group with an expiry index logs legacy commands");
+    executor.beginEntry(timeMs, wallMs);
     for (const keys of due) executor.expire(keys, this.#batch);
     const startedMs = this.#queue[0]?.startedMs ?? this.#deps.clock.nowMs();
     this.#expiryIndex = this.#proposeEntry(executor, timeMs, startedMs, []);
@@ -236,6 +235,7 @@ export class WriteQueue {
     if (this.#term === undefined) return;
     this.#followTerm();
     this.#deps.executor?.applied(this.#state.index);
+    this.#deps.legacy?.applied(this.#state.index);
   }
 
   /** Fails the writes that arrived before `startedBeforeMs`. Those in the log may still be applied. */
@@ -263,10 +263,18 @@ export class WriteQueue {
     this.#barrier = this.#core.lastIndex;
     this.#expiryIndex = INDEX_ZERO;
     this.#deps.executor?.reset();
+    this.#deps.legacy?.applied(Number.POSITIVE_INFINITY);
+  }
+
+  /** A group changes its executor only while none of its entries is pending. */
+  #nextExecutor(): EntryBuilder {
+    const { executor, legacy } = this.#deps;
+    if (executor === undefined) broken("the system group takes no writes");
+    return !executor.hasPending && legacy?.takes(this.#queue) ? legacy : executor;
   }
 
   /** Executes the writes of one entry. Returns their number. */
-  #execute(executor: Executor): number {
+  #execute(executor: EntryBuilder): number {
     const { limits } = this.#deps;
     let count = 0;
     for (const write of this.#queue) {
@@ -288,7 +296,7 @@ export class WriteQueue {
   }
 
   #proposeEntry(
-    executor: Executor,
+    executor: EntryBuilder,
     timeMs: number,
     startedMs: number,
     writes: readonly WaitingWrite[],

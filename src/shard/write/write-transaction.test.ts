@@ -31,6 +31,8 @@ function mutate(random: Random, transaction: Transaction, model: Model): void {
         pushElement(list, "right", utf8(elements.at(-1)!));
       } else if (elements.length > 0) expect(fromUtf8(popElement(list, "left"))).toBe(elements.shift()!);
     }
+    // A command may fail between its edits and `save`.
+    if (random.below(10) === 0) return;
     list.save("changed");
     if (elements.length === 0) model.delete(name);
     else model.set(name, { value: elements, deadline: old?.deadline ?? 0 });
@@ -64,39 +66,89 @@ function contentOf(transaction: Transaction, name: string): unknown {
 }
 
 function storedKeys({ buffer }: ReturnType<typeof laggingLeader>): number {
+  buffer.writeBack();
   let count = 0;
   for (const rows = buffer.reader().iterate({}); rows.next(); ) count++;
   return count;
 }
 
-test("collections match a model while apply lags, and leave no page or index row behind", () => {
-  const random = seededRandom(testSeed("write-transaction.test.ts"));
-  const leader = laggingLeader();
-  const { run, apply, expire, clock, log } = leader;
-  let model: Model = new Map();
-  for (let step = 0; step < 3000; step++) {
-    clock.nowMs += random.below(2);
-    model = new Map([...model].filter(([, { deadline }]) => deadline === 0 || deadline > clock.nowMs));
-    const response = run((transaction) => {
-      const changed = new Map(model);
-      for (let writes = 1 + random.below(3); writes > 0; writes--) mutate(random, transaction, changed);
-      if (random.below(6) === 0) transaction.rollBack();
-      else model = changed;
-      const name = NAMES[random.below(4)]!;
-      expect(contentOf(transaction, name)).toEqual(model.get(name));
+test.each([1, 8, 4096])(
+  "with caches of %d pages, collections match a model while apply lags, and leave no page or index row behind",
+  (pages) => {
+    const random = seededRandom(testSeed("write-transaction.test.ts"));
+    const leader = laggingLeader(3, workMeter(), 2 * pages * 3500);
+    const { run, apply, expire, clock, log } = leader;
+    let model: Model = new Map();
+    for (let step = 0; step < 2000; step++) {
+      clock.nowMs += random.below(2);
+      model = new Map([...model].filter(([, { deadline }]) => deadline === 0 || deadline > clock.nowMs));
+      const response = run((transaction) => {
+        const changed = new Map(model);
+        for (let writes = 1 + random.below(3); writes > 0; writes--) mutate(random, transaction, changed);
+        if (random.below(6) === 0) transaction.rollBack();
+        else model = changed;
+        const name = NAMES[random.below(4)]!;
+        expect(contentOf(transaction, name)).toEqual(model.get(name));
+      });
+      expect(response).toMatchObject({ kind: "value" });
+      if (random.below(10) === 0) expire();
+      if (random.below(3) === 0) apply(random.below(log.length + 1));
+    }
+    run((transaction) => {
+      for (const name of NAMES) transaction.setDeadline(utf8(name), clock.nowMs + 1, "expire");
     });
-    expect(response).toMatchObject({ kind: "value" });
-    if (random.below(10) === 0) expire();
-    if (random.below(3) === 0) apply(random.below(log.length + 1));
-  }
+    apply();
+    clock.nowMs++;
+    expire();
+    apply();
+    expect(storedKeys(leader)).toBe(0);
+  },
+);
+
+test("the deletion of a long collection leaves no page, whether it is resident or in the engine", () => {
+  const leader = laggingLeader(3, workMeter(), 200 * 3500);
+  leader.run((transaction) => {
+    const list = createList(transaction, KEY);
+    for (let i = 0; i < 1000; i++) pushElement(list, "right", new Uint8Array(400));
+    list.save("rpush");
+  });
+  leader.run((transaction) => transaction.delete(KEY, "del"));
+  leader.apply();
+  expect(storedKeys(leader)).toBe(0);
+});
+
+test("a snapshot has the pages that were resident, and keeps them", () => {
+  const { run, apply, machine } = laggingLeader();
+  const shard = shardId(1);
+  let id = 0;
   run((transaction) => {
-    for (const name of NAMES) transaction.setDeadline(utf8(name), clock.nowMs + 1, "expire");
+    id = transaction.newCollectionId();
+    transaction.putPage(shard, id, 0, utf8("old"));
   });
   apply();
-  clock.nowMs++;
-  expire();
+  using snapshot = machine.data.snapshot();
+  run((transaction) => transaction.editPage(shard, id, 0, [{ offset: 0, length: 3, value: utf8("new") }]));
   apply();
-  expect(storedKeys(leader)).toBe(0);
+  expect(fromUtf8(machine.data.getPage(shard, undefined, id, 0, snapshot))).toBe("old");
+  expect(fromUtf8(machine.data.getPage(shard, undefined, id, 0))).toBe("new");
+});
+
+test("a Raft snapshot replaces the resident pages", () => {
+  const { run, apply, machine, buffer } = laggingLeader();
+  run((transaction) => transaction.putPage(shardId(1), 1, 0, KEY));
+  apply();
+  machine.restore(machine.dump());
+  expect(buffer.residentPages.count).toBe(0);
+});
+
+test("a transaction may edit one page any number of times, but only so many pages", () => {
+  const { run } = laggingLeader();
+  const editPages = (pages: number) =>
+    run((transaction) => {
+      for (let i = 0; i < 70_000; i++) transaction.editPage(shardId(1), 1, i % pages, []);
+    });
+  expect(editPages(10)).toMatchObject({ kind: "value" });
+  expect(editPages(70_000)).toMatchObject({ error: "TOO_LARGE" });
 });
 
 test("each expiry is reported once, also if a write replaces the key first", () => {

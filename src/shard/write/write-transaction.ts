@@ -1,12 +1,13 @@
 import type { WrittenRecord } from "../../../protocol/client/call-codec.ts";
 import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
-import { VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
+import { CALL_BYTES_MAX, VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
 import type { Mutation, Splice } from "../../../protocol/log/mutations.ts";
-import type { BufferPool } from "../../data/buffer-pool.ts";
+import type { WriteRequest } from "../../../protocol/messages.ts";
 import { pageBytesOf, usageOf } from "../../data/collection-header.ts";
 import { hasExpired } from "../../data/deadlines.ts";
+import type { DecodedCollection } from "../../data/decoded-collection.ts";
 import { lengthAfterSplice } from "../../data/edited-entry.ts";
-import { DataError, NEEDS_COLLECTIONS, TransactionAborted, transactionTooLarge } from "../../data/errors.ts";
+import { DataError, TransactionAborted, transactionTooLarge } from "../../data/errors.ts";
 import {
   type KeyEntry,
   type KeyRange,
@@ -14,10 +15,14 @@ import {
   type ScanPage,
   type Transaction,
 } from "../../data/transaction.ts";
+import type { KeptPages } from "../../data/tree/kept-pages.ts";
 import { UNMETERED, type Work } from "../../data/work-meter.ts";
 import { GroupScope, type KeyLayout } from "../group-scope.ts";
 import { FIRST_REVISION, type GroupData } from "../state/group-data.ts";
+import { positionOf } from "../state/positions.ts";
+import { hashOfPage } from "../state/resident-pages.ts";
 import { compactMutations, loggedBytesOf } from "./compact-mutations.ts";
+import { KeptCollections } from "./kept-collections.ts";
 import type { Overlay } from "./overlay.ts";
 
 /** A pipeline ends once its record has this many bytes, or once it edits values of that many. */
@@ -38,15 +43,17 @@ const NO_BYTES = new Uint8Array(0);
  */
 export class WriteTransaction implements Transaction {
   readonly scope: GroupScope;
-  readonly buffers: BufferPool;
+  readonly buffers: KeptPages;
+  readonly keptPages: KeptPages;
   readonly work: Work;
   keyspace: KeyspaceId | undefined;
   nowMs = 0;
   wallMs = 0;
-  /** `false` below feature level 3. */
-  allowsCollections = false;
   readonly #data: GroupData;
   readonly #overlay: Overlay;
+  readonly #kept: KeptCollections;
+  /** The hashes of the pages that the transaction has written. */
+  readonly #writtenPages = new Set<number>();
   #revision = 0;
   #newIds = 0;
   #bytesMax = 0;
@@ -63,7 +70,9 @@ export class WriteTransaction implements Transaction {
 
   constructor(data: GroupData, overlay: Overlay, work: Work = UNMETERED) {
     this.scope = new GroupScope(data);
-    this.buffers = data.pageBuffers;
+    this.keptPages = data.keptPages;
+    this.buffers = data.keptPages;
+    this.#kept = new KeptCollections(data.keptPages, overlay);
     this.work = work;
     this.#data = data;
     this.#overlay = overlay;
@@ -72,6 +81,19 @@ export class WriteTransaction implements Transaction {
   setTime(nowMs: number, wallMs: number): void {
     this.nowMs = nowMs;
     this.wallMs = wallMs;
+  }
+
+  /** Starts the transaction of a request, whose writes get `revision`. */
+  beginRequest(
+    home: ShardId,
+    { kind, keyspace }: Exclude<WriteRequest, { kind: "openSession" }>,
+    revision: number,
+    layout: KeyLayout,
+  ): void {
+    // The frame size limits the other requests.
+    const isLimited = kind === "call" || kind === "transaction";
+    const bytesMax = isLimited ? CALL_BYTES_MAX : Number.POSITIVE_INFINITY;
+    this.begin(home, keyspace, revision, isLimited || kind === "batch" ? layout : undefined, bytesMax);
   }
 
   /** Starts the next transaction, whose writes get `revision`. See `GroupScope.begin`. */
@@ -85,6 +107,7 @@ export class WriteTransaction implements Transaction {
     this.keyspace = keyspace;
     this.#revision = revision;
     this.#newIds = 0;
+    if (this.#writtenPages.size > 0) this.#writtenPages.clear();
     this.scope.begin(home, keyspace, layout);
     this.#bytesMax = bytesMax;
     this.savepoint();
@@ -144,8 +167,48 @@ export class WriteTransaction implements Transaction {
   }
 
   putCollection(key: Uint8Array, metadata: Uint8Array, deadline: number, event: string): void {
-    this.#requireCollections();
     this.#put(key, metadata, deadline, event, true);
+  }
+
+  findKept(key: Uint8Array): DecodedCollection | undefined {
+    const decoded = this.#kept.find(this.scope.useKey(key), this.keyspace, key);
+    this.work.charge();
+    return decoded === undefined || hasExpired(decoded.deadline, this.nowMs) ? undefined : decoded;
+  }
+
+  keep(key: Uint8Array, decoded: DecodedCollection): void {
+    this.#kept.keep(this.scope.shardOf(key), this.keyspace, key, decoded);
+  }
+
+  forgetCollections(): void {
+    this.#kept.clear();
+  }
+
+  replaceMetadata(key: Uint8Array, value: Uint8Array, deadline: number, event: string): void {
+    const { keyspace } = this;
+    const shard = this.scope.useKey(key);
+    this.#log({
+      kind: "put",
+      shard,
+      keyspace,
+      key,
+      event,
+      value,
+      deadline,
+      isCollection: true,
+      indexedDeadline: deadline,
+    });
+  }
+
+  editMetadata(key: Uint8Array, splices: readonly Splice[], editedBytes: number, event: string): void {
+    const { keyspace } = this;
+    const shard = this.scope.useKey(key);
+    this.#countEdited(editedBytes);
+    let unreported = event;
+    for (const { offset, length, value } of splices) {
+      this.#log({ kind: "splice", shard, keyspace, key, event: unreported, offset, length, value });
+      unreported = NO_EVENT;
+    }
   }
 
   splice(key: Uint8Array, offset: number, length: number, value: Uint8Array, event: string): void {
@@ -183,28 +246,28 @@ export class WriteTransaction implements Transaction {
   }
 
   newCollectionId(): number {
-    this.#requireCollections();
     return this.#revision + this.#newIds++;
   }
 
-  getPage(shard: ShardId, id: number, page: number): Uint8Array {
-    const bytes = this.#overlay.getPage(shard, this.keyspace, id, page);
+  getPage(shard: ShardId, id: number, page: number, revision: number): Uint8Array {
+    const source = revision <= this.#data.revision ? this.#data : this.#overlay;
+    const bytes = source.getPage(shard, this.keyspace, id, page);
     this.work.charge(bytes.length);
     return bytes;
   }
 
   putPage(shard: ShardId, id: number, page: number, value: Uint8Array): void {
-    this.#add({ kind: "putPage", shard, keyspace: this.keyspace, id, page, value });
+    this.#isFirstWrite(shard, id, page);
+    this.#log({ kind: "putPage", shard, keyspace: this.keyspace, id, page, value });
   }
 
   editPage(shard: ShardId, id: number, page: number, splices: readonly Splice[]): void {
-    if (!this.#overlay.writesPage(shard, this.keyspace, id, page, this.#revision))
-      this.#countPages(EDITED_PAGE_BYTES);
-    this.#add({ kind: "editPage", shard, keyspace: this.keyspace, id, page, splices });
+    if (this.#isFirstWrite(shard, id, page)) this.#countPages(EDITED_PAGE_BYTES);
+    this.#log({ kind: "editPage", shard, keyspace: this.keyspace, id, page, splices });
   }
 
   deletePage(shard: ShardId, id: number, page: number): void {
-    this.#add({ kind: "deletePage", shard, keyspace: this.keyspace, id, page });
+    this.#log({ kind: "deletePage", shard, keyspace: this.keyspace, id, page });
   }
 
   copyPages(fromShard: ShardId, fromId: number, shard: ShardId, estimatedBytes: number): number {
@@ -241,7 +304,7 @@ export class WriteTransaction implements Transaction {
   }
 
   savepoint(): void {
-    this.buffers.reset();
+    this.keptPages.recycle();
     this.#savepoint = this.#overlay.mutations.length;
     this.#savedLoggedBytes += this.#loggedBytes + this.#replyBytes;
     this.#savedEditedBytes += this.#editedBytes + this.#pageBytes;
@@ -249,7 +312,10 @@ export class WriteTransaction implements Transaction {
   }
 
   rollBack(): void {
+    // Kept collections cannot undo their edits.
+    if (this.#overlay.mutations.length > this.#savepoint) this.#kept.clear();
     this.#overlay.truncate(this.#savepoint);
+    this.#writtenPages.clear();
     this.#resetSums();
   }
 
@@ -296,9 +362,9 @@ export class WriteTransaction implements Transaction {
     return deadline;
   }
 
-  #requireCollections(): void {
-    if (this.allowsCollections) return;
-    throw new DataError("UNAVAILABLE", NEEDS_COLLECTIONS);
+  #isFirstWrite(shard: ShardId, id: number, page: number): boolean {
+    const { size } = this.#writtenPages;
+    return this.#writtenPages.add(hashOfPage(positionOf(shard, this.keyspace), id, page)).size > size;
   }
 
   #countPages(bytes: number): void {
@@ -311,6 +377,12 @@ export class WriteTransaction implements Transaction {
   }
 
   #add(mutation: Mutation): void {
+    this.#kept.changed(mutation, this.#revision);
+    this.#log(mutation);
+  }
+
+  /** Like `#add`, for the mutations of an open collection, which already holds their result. */
+  #log(mutation: Mutation): void {
     this.#overlay.add(mutation, this.#revision);
     this.#loggedBytes += loggedBytesOf(mutation);
     // The slack keeps the cost of compaction linear. `reserve` enforces the exact limit at the end.
@@ -319,7 +391,11 @@ export class WriteTransaction implements Transaction {
 
   #countEdit(entry: KeyEntry | undefined, lengthAfter: number): void {
     const counted = entry?.revision === this.#revision ? entry.value.length : 0;
-    this.#editedBytes += Math.max(0, lengthAfter - counted);
+    this.#countEdited(Math.max(0, lengthAfter - counted));
+  }
+
+  #countEdited(bytes: number): void {
+    this.#editedBytes += bytes;
     if (this.#editedBytes <= this.#bytesMax) return;
     throw new TransactionAborted(
       "TOO_LARGE",

@@ -15,6 +15,7 @@ import { KEYSPACE_MUTANTS } from "./keyspaces.ts";
 import { LEADERLESS_MUTANTS } from "./leaderless.ts";
 import { LOG_STORE_MUTANTS } from "./log-store.ts";
 import type { Mutant } from "./mutant.ts";
+import { PAGE_CACHE_MUTANTS } from "./page-caches.ts";
 import { PLACEMENT_MUTANTS } from "./placement.ts";
 import { RECOVERY_MUTANTS } from "./recovery.ts";
 import { FOUND_MUTANTS } from "./regressions.ts";
@@ -35,6 +36,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...WRITE_PATH_MUTANTS,
   ...EXPIRY_MUTANTS,
   ...COLLECTION_MUTANTS,
+  ...PAGE_CACHE_MUTANTS,
   ...KEYSPACE_MUTANTS,
   ...LEADERLESS_MUTANTS,
   ...SNAPSHOT_MUTANTS,

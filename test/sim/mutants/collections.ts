@@ -18,9 +18,9 @@ export const COLLECTION_MUTANTS: readonly Mutant[] = [
     file: EXECUTOR,
     edits: [
       {
-        find: "const PENDING_BYTES_MAX =",
+        find: "export class Executor ",
         replace:
-          'import { pipelineOf } from "../../../protocol/client/local-pipeline.ts";\nconst PENDING_BYTES_MAX =',
+          'import { pipelineOf } from "../../../protocol/client/local-pipeline.ts";\nexport class Executor ',
       },
       {
         find: "if (remembered !== undefined) return remembered;",
@@ -35,8 +35,8 @@ export const COLLECTION_MUTANTS: readonly Mutant[] = [
   mutant(
     "pending-copy-reads-its-changed-source",
     "src/shard/write/pending-pages.ts",
-    "return pending.pages.get(page)?.value ?? ",
-    "return pending.copy?.source.pages.get(page)?.value ?? pending.pages.get(page)?.value ?? ",
+    "return this.#pending(pending, keyspace, page) ?? ",
+    "return (pending.copy && this.#pending(pending.copy.source, keyspace, page)) ?? this.#pending(pending, keyspace, page) ?? ",
   ),
   mutant(
     "long-collection-leaves-pages",

@@ -3,6 +3,7 @@ import { type Mutant, mutant } from "./mutant.ts";
 
 const QUEUE = "src/shard/write/write-queue.ts";
 const EXECUTOR = "src/shard/write/executor.ts";
+const LEGACY = "src/shard/legacy/legacy-executor.ts";
 const OVERLAY = "src/shard/write/overlay.ts";
 const TRANSACTION = "src/shard/write/write-transaction.ts";
 const DATA = "src/shard/state/group-data.ts";
@@ -11,20 +12,20 @@ const SENDER = "src/shard/snapshot/snapshot-sender.ts";
 const UPGRADE_MUTANTS: readonly Mutant[] = [
   mutant(
     "effects-are-logged-below-level-3",
-    EXECUTOR,
-    'machine.data.revision > 0 || this.#deps.features.isActive("effects")',
-    'machine.data.revision > 0 || this.#deps.features.isActive("calls")',
+    LEGACY,
+    '!this.#features.isActive("effects")',
+    '!this.#features.isActive("calls")',
   ),
   mutant(
     "legacy-commands-run-before-the-log-is-applied",
-    EXECUTOR,
-    ' || (format !== "legacyWrites" && !isOverlayComplete)',
-    "",
+    LEGACY,
+    'this.#format === "writes" && !this.isFull',
+    "!this.isFull",
   ),
   mutant(
     "legacy-commands-miss-native-writes",
-    EXECUTOR,
-    'if (format === "legacyMixed") executeWrite(transaction, request);',
+    LEGACY,
+    "if (isMixed) executeWrite(transaction, request);",
     "",
   ),
 ];
@@ -63,7 +64,7 @@ export const WRITE_PATH_MUTANTS: readonly Mutant[] = [
   mutant(
     "overlay-ignores-a-pending-delete",
     OVERLAY,
-    "else entries.set(name, { value: undefined, revision });",
+    "else entries.set(name, revision);",
     "else entries.delete(name);",
   ),
   mutant("overlay-ignores-a-pending-flush", OVERLAY, "clearedAt: revision,", "clearedAt: undefined,"),

@@ -43,7 +43,7 @@ export interface Profile {
   readonly watch?: WatchProfile;
   readonly sizes: Pick<
     NodeOptions,
-    "engine" | "log" | "replication" | "snapshots" | "feed" | "waiting" | "server"
+    "engine" | "log" | "replication" | "snapshots" | "feed" | "waiting" | "server" | "pageCacheBytes"
   > & {
     readonly logBytesMax: number;
   };
@@ -109,11 +109,16 @@ export function drawProfile(random: Random, scenarioRandom: Random, options: Sim
     kinds,
     ...PROFILE_CHANGES[scenario](scenarioRandom, { ...drawn, scenario, kinds }),
   };
+  // From one page in each cache to all pages.
+  const pageCacheBytes = 4096 << (2 * random.below(5));
+  // A small memtable is sealed with nearly every write of a page, so that no page stays resident.
+  const isRoomy = scenario === "any" && random.below(4) === 0;
+  const engine = { ...changed.sizes.engine, ...(isRoomy && { memtableBytes: 1 << 16 }) };
   return {
     ...changed,
     ...(options.scenario === undefined && drawGroups(scenarioRandom, changed)),
     ...(WITH_FEW_WATCHERS.includes(scenario) && scenarioRandom.below(3) === 0 && { watch: FEW_WATCHERS }),
-    sizes: { ...changed.sizes, server },
+    sizes: { ...changed.sizes, engine, server, pageCacheBytes },
     // A snapshot must not take much longer than its scenario allows.
     collectionBytes: Math.min(
       changed.collectionBytes,

@@ -59,7 +59,15 @@ export interface MachineOptions {
   readonly stopsWhenRemoved?: boolean;
   readonly sizes: Pick<
     NodeOptions,
-    "engine" | "log" | "replication" | "snapshots" | "feed" | "logBytesMax" | "waiting" | "server"
+    | "engine"
+    | "log"
+    | "replication"
+    | "snapshots"
+    | "feed"
+    | "logBytesMax"
+    | "waiting"
+    | "server"
+    | "pageCacheBytes"
   >;
   readonly random: Random;
   /** Called with each event, for the trace. */

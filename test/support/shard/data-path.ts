@@ -2,6 +2,7 @@ import { featuresAt } from "../../../protocol/features.ts";
 import type { CommandRunner } from "../../../src/data/command-runner.ts";
 import { NO_EVENT } from "../../../src/data/transaction.ts";
 import { DEFAULT_FEED_SIZES } from "../../../src/shard/feed/feed-sizes.ts";
+import { LegacyExecutor } from "../../../src/shard/legacy/legacy-executor.ts";
 import { GroupReader } from "../../../src/shard/read/group-reader.ts";
 import type { KeyValueMachine } from "../../../src/shard/state/key-value-machine.ts";
 import { Executor } from "../../../src/shard/write/executor.ts";
@@ -26,6 +27,7 @@ export function dataPathOf(
   { shards = 1, level = (): number => 3, runner = APPENDING, budget = endlessBudget() } = {},
 ) {
   const commands = { runner, budget, layout: { shards, slotOfKeyspace: () => undefined } };
+  const writes = { ...commands, machine, log: new MemoryLog(), restore: () => undefined };
   return {
     machine,
     budget,
@@ -36,12 +38,7 @@ export function dataPathOf(
       history: () => "",
       feedSizes: DEFAULT_FEED_SIZES,
     }),
-    executor: new Executor({
-      ...commands,
-      machine,
-      features: featuresAt(level),
-      log: new MemoryLog(),
-      restore: () => undefined,
-    }),
+    executor: new Executor(writes),
+    legacy: new LegacyExecutor(writes, featuresAt(level)),
   };
 }

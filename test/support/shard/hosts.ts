@@ -214,7 +214,7 @@ export class Member {
           snapshots: DEFAULT_SNAPSHOT_SIZES,
           space: isSystem
             ? undefined
-            : new GroupSpace({ shards: shardRange(shardOfGroup(group)) }, engine, keys),
+            : new GroupSpace({ shards: shardRange(shardOfGroup(group)), writeBack() {} }, engine, keys),
           flushEngine: () => engine.flush(),
           log: {
             info: (message) => void hosts.told.push(`${id} ${message}`),

@@ -7,13 +7,15 @@ import { ApplyBuffer } from "../../../src/shard/state/apply-buffer.ts";
 import { CommandBatch, CommandBatchReader } from "../../../src/shard/state/command-batch.ts";
 import { EngineKeys } from "../../../src/shard/state/engine-keys.ts";
 import { KeyValueMachine } from "../../../src/shard/state/key-value-machine.ts";
+import type { EntryBuilder } from "../../../src/shard/write/executor.ts";
 import { MemoryEngine } from "../storage/memory-engine.ts";
 import { endlessBudget, workMeter } from "../work-meters.ts";
 import { dataPathOf, NO_WAITERS } from "./data-path.ts";
 
 /** A leader whose entries wait in `log` until the test applies them. */
-export function laggingLeader(level = 3, work = workMeter()) {
-  const buffer = new ApplyBuffer(new MemoryEngine());
+export function laggingLeader(level = 3, work = workMeter(), pageCacheBytes?: number) {
+  const engine = new MemoryEngine();
+  const buffer = new ApplyBuffer(engine, pageCacheBytes);
   const events: string[] = [];
   const machine = KeyValueMachine.create(shardRange(1), buffer, new EngineKeys(), {
     effectsReader: (mutations) => events.push(...mutations.flatMap((m) => ("event" in m && m.event) || [])),
@@ -29,7 +31,7 @@ export function laggingLeader(level = 3, work = workMeter()) {
     },
   };
   const budget = endlessBudget(work);
-  const { executor } = dataPathOf(machine, { runner, budget, level: () => level });
+  const { executor, legacy } = dataPathOf(machine, { runner, budget, level: () => level });
   const batch = new CommandBatch(new EntryBuffers(1024));
   const log: Uint8Array[] = [];
   const clock = { nowMs: 1000 };
@@ -40,26 +42,28 @@ export function laggingLeader(level = 3, work = workMeter()) {
       reader.open(data);
       machine.apply(reader, { resolve: () => {} });
       executor.applied(++applied);
+      legacy.applied(applied);
     }
   };
-  const endEntry = () => {
+  const endEntry = (builder: EntryBuilder) => {
     log.push(batch.take(clock.nowMs, logIndex(0)));
-    executor.endEntry(logIndex(applied + log.length));
+    builder.endEntry(logIndex(applied + log.length));
   };
   /** Executes a transaction in an entry of its own. */
   const run = (work: typeof current, fields: Partial<Call> = {}) => {
     const request = { kind: "call", stamp: NO_SESSION, ...fields } as Call;
-    while (!executor.beginEntry([{ request }], clock.nowMs, clock.nowMs)) apply(1);
+    const builder = legacy.takes([{ request }]) ? legacy : executor;
+    while (!builder.beginEntry(clock.nowMs, clock.nowMs)) apply(1);
     current = work;
-    const response = executor.execute(shardId(1), request, request.stamp, batch);
-    endEntry();
+    const response = builder.execute(shardId(1), request, request.stamp, batch);
+    endEntry(builder);
     return response;
   };
   /** Logs the deletion of some expired keys. */
   const expire = () => {
-    executor.beginEntry([], clock.nowMs, clock.nowMs);
+    executor.beginEntry(clock.nowMs, clock.nowMs);
     for (const due of executor.takeDueKeys(clock.nowMs)) executor.expire(due, batch);
-    endEntry();
+    endEntry(executor);
   };
-  return { expire, machine, buffer, events, executor, log, clock, apply, run };
+  return { expire, machine, engine, buffer, events, executor, log, clock, apply, run };
 }

@@ -1,0 +1,72 @@
+import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
+import type { Mutation } from "../../../protocol/log/mutations.ts";
+import type { DecodedCollection } from "../../data/decoded-collection.ts";
+import type { KeptPages } from "../../data/tree/kept-pages.ts";
+import { positionOf } from "../state/positions.ts";
+import type { Overlay } from "./overlay.ts";
+
+/** The bound of `KeptPages` leaves no room for a longer name. */
+const KEY_BYTES_MAX = 512;
+
+/**
+ * The collections that a group's leader keeps decoded between commands (`docs/decisions/page-caches.md`).
+ *
+ * They hold the state after the pending writes, so only writes may see them. They are never the only copy: each change is a mutation in the
+ * overlay too. So the leader can forget any collection at any time, and does whenever something else than its `save` changes the key.
+ */
+export class KeptCollections {
+  readonly #pages: KeptPages;
+  readonly #names: Pick<Overlay, "nameOf">;
+  /** By `positionOf`, and by key. */
+  readonly #collections = new Map<number, Map<string, DecodedCollection>>();
+
+  constructor(pages: KeptPages, names: Pick<Overlay, "nameOf">) {
+    this.#pages = pages;
+    this.#names = names;
+  }
+
+  /** The collection may have expired. */
+  find(shard: ShardId, keyspace: KeyspaceId | undefined, key: Uint8Array): DecodedCollection | undefined {
+    const found = this.#collections.get(positionOf(shard, keyspace))?.get(this.#names.nameOf(key));
+    if (found === undefined || found.isEdited) return undefined;
+    found.root.isUsed = true;
+    return found;
+  }
+
+  keep(shard: ShardId, keyspace: KeyspaceId | undefined, key: Uint8Array, decoded: DecodedCollection): void {
+    // The eviction of its root removes a collection from this cache.
+    this.#pages.add(decoded.root, decoded);
+    if (key.length > KEY_BYTES_MAX) return;
+    const position = positionOf(shard, keyspace);
+    let byKey = this.#collections.get(position);
+    if (byKey === undefined) {
+      byKey = new Map();
+      this.#collections.set(position, byKey);
+    }
+    decoded.keptIn = byKey;
+    decoded.name = this.#names.nameOf(key);
+    byKey.set(decoded.name, decoded);
+  }
+
+  /** Follows a mutation that no open collection has made. */
+  changed(mutation: Mutation, revision: number): void {
+    const byKey = this.#collections.get(positionOf(mutation.shard, mutation.keyspace));
+    if (byKey === undefined || byKey.size === 0) return;
+    const { kind } = mutation;
+    if (kind === "clear") byKey.clear();
+    else if (kind === "put" || kind === "delete" || kind === "splice")
+      byKey.delete(this.#names.nameOf(mutation.key));
+    else if (kind === "setDeadline") {
+      // Many programs renew the deadline with each write.
+      const decoded = byKey.get(this.#names.nameOf(mutation.key));
+      if (decoded === undefined) return;
+      decoded.deadline = mutation.deadline;
+      decoded.revision = revision;
+    }
+  }
+
+  clear(): void {
+    for (const byKey of this.#collections.values()) byKey.clear();
+    this.#collections.clear();
+  }
+}

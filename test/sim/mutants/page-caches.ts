@@ -1,0 +1,102 @@
+/** Bugs of the resident pages of every replica, and of the collections that a leader keeps decoded. */
+import { type Mutant, mutant } from "./mutant.ts";
+
+const DATA = "src/shard/state/group-data.ts";
+const EXECUTOR = "src/shard/write/executor.ts";
+const KEPT = "src/shard/write/kept-collections.ts";
+const TRANSACTION = "src/shard/write/write-transaction.ts";
+
+export const PAGE_CACHE_MUTANTS: readonly Mutant[] = [
+  mutant(
+    "seal-lacks-resident-pages",
+    DATA,
+    "this.writeBack();\n    this.#buffer.absorbedBytes = 0;",
+    "this.#buffer.absorbedBytes = 0;",
+  ),
+  mutant(
+    "raft-snapshot-lacks-resident-pages",
+    "src/shard/snapshot/group-space.ts",
+    "this.#group.writeBack();",
+    "",
+  ),
+  mutant(
+    "long-read-lacks-resident-pages",
+    DATA,
+    "this.writeBack();\n    return this.#buffer.reader().snapshot();",
+    "return this.#buffer.reader().snapshot();",
+  ),
+  mutant("long-read-sees-resident-pages", DATA, "snapshot === undefined\n", "true\n"),
+  mutant(
+    "resident-pages-survive-a-raft-snapshot",
+    "src/shard/state/key-value-machine.ts",
+    "data.writeBack();",
+    "",
+  ),
+  mutant("copy-lacks-resident-pages", DATA, "this.writeBack();\n    const [, lt]", "const [, lt]"),
+  mutant("resident-pages-survive-a-flush", DATA, "if (forgotten.length > 0) this.writeBack();", ""),
+  mutant("resident-pages-survive-their-collection", DATA, "residentPages.deleteAll(position, id);", ""),
+  mutant(
+    "resident-page-survives-its-deletion",
+    DATA,
+    "this.#buffer.residentPages.delete(positionOf(shard, keyspace), id, page);",
+    "",
+  ),
+  mutant(
+    "resident-pages-survive-their-replica",
+    "src/shard/replica-host.ts",
+    "this.#deps.buffer.writeBack();",
+    "",
+  ),
+  mutant(
+    "evicted-page-is-not-written",
+    "src/shard/state/resident-pages.ts",
+    "if (frame.entry !== undefined) this.#evict(frame);",
+    "if (frame.entry !== undefined) this.#free(frame);",
+  ),
+  mutant("hot-pages-cause-no-seal", "src/shard/state/apply-buffer.ts", " + this.absorbedBytes", ""),
+  mutant(
+    "kept-collection-survives-a-rollback",
+    TRANSACTION,
+    "if (this.#overlay.mutations.length > this.#savepoint) this.#kept.clear();",
+    "",
+  ),
+  mutant(
+    "kept-collection-survives-a-term",
+    EXECUTOR,
+    "this.#transaction.forgetCollections();\n    this.#overlay",
+    "this.#overlay",
+  ),
+  mutant(
+    "kept-collection-survives-a-flush",
+    KEPT,
+    'if (kind === "clear") byKey.clear();',
+    'if (kind === "clear") return;',
+  ),
+  mutant("kept-collection-survives-a-put", KEPT, 'kind === "put" || ', ""),
+  mutant("kept-collection-has-its-old-deadline", KEPT, "decoded.deadline = mutation.deadline;", ""),
+  mutant(
+    "kept-collection-never-expires",
+    TRANSACTION,
+    "decoded === undefined || hasExpired(decoded.deadline, this.nowMs) ? undefined : decoded",
+    "decoded",
+  ),
+  mutant("damaged-collection-is-used-again", KEPT, " || found.isEdited", ""),
+  mutant(
+    "evicted-page-loses-its-pending-edits",
+    "src/data/decoded-collection.ts",
+    "this.missingRevision = Math.max(this.missingRevision, page.revision);",
+    "",
+  ),
+  mutant(
+    "buffer-of-a-kept-page-is-reused",
+    "src/data/tree/kept-pages.ts",
+    "page.owner === undefined ? page.release() : undefined",
+    "page.release()",
+  ),
+  mutant(
+    "overlay-repeats-an-applied-edit",
+    "src/shard/write/pending-value.ts",
+    "this.#edits = this.#edits.filter(({ revision }) => revision > applied);",
+    "if (this.#edits.every(({ revision }) => revision <= applied)) this.#edits = [];",
+  ),
+];
