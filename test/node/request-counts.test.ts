@@ -93,7 +93,9 @@ async function countsOf(request: (number: number) => Promise<unknown>) {
   };
 }
 
-const counts = (...[engineReads, parsedPages, logBytes, memtableBytes, syncs, socketWrites]: number[]) => ({
+type Row = [number, number, number, number, number, number];
+
+const counts = (...[engineReads, parsedPages, logBytes, memtableBytes, syncs, socketWrites]: Row) => ({
   engineReads,
   parsedPages,
   logBytes,
