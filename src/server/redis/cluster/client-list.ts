@@ -5,7 +5,7 @@ import { appendCommand, nextCommand } from "../../../../protocol/log/command-lis
 import type { ClientResponse } from "../../../../protocol/messages.ts";
 import { fromUtf8, utf8 } from "../../../lib/bytes.ts";
 import { type Arguments, optionName, parseCount, shownText } from "../../../redis/arguments.ts";
-import { SYNTAX_ERROR } from "../../../redis/errors.ts";
+import { CommandError, SYNTAX_ERROR } from "../../../redis/errors.ts";
 import { DEFAULT_USER_NAME } from "../../../security/user.ts";
 import type { CommandContext, ConnectedClient, ServerContext } from "../context.ts";
 import { askOtherNodes } from "./other-nodes.ts";
@@ -25,10 +25,7 @@ const NOTHING = new Uint8Array(0);
 export function listClients(context: CommandContext, args: Arguments, position: number): void {
   const options = args.slice(2);
   const filter = listFilter(options);
-  if (typeof filter === "string") {
-    context.error(position, filter);
-    return;
-  }
+  if (typeof filter === "string") throw new CommandError(filter);
   let lines = linesOf(matching(context.server, filter));
   const collect = (response: ClientResponse): void => {
     if (response.kind === "value") lines += fromUtf8(response.value ?? NOTHING);
@@ -43,17 +40,11 @@ export function killClients(context: CommandContext, args: Arguments, position: 
   const { server } = context;
   const options = args.slice(2);
   const filter = killFilter(options);
-  if (typeof filter === "string") {
-    context.error(position, filter);
-    return;
-  }
+  if (typeof filter === "string") throw new CommandError(filter);
   const unknown = filter.users?.find(
     (user) => user !== DEFAULT_USER_NAME && !server.access.users.some(({ name }) => name === user),
   );
-  if (unknown !== undefined) {
-    context.error(position, `ERR No such user '${unknown}'`);
-    return;
-  }
+  if (unknown !== undefined) throw new CommandError(`ERR No such user '${unknown}'`);
   const found = matching(server, filter).filter((client) => client !== context || !filter.skipsCaller);
   let count = found.length;
   const collect = (response: ClientResponse): void => {

@@ -8,7 +8,7 @@ import type { LoggedDenial } from "../../../net/access.ts";
 import { authorize, permissionError } from "../../../redis/admission.ts";
 import { type Arguments, hasArity, optionName, parseCount } from "../../../redis/arguments.ts";
 import { CATEGORIES, type Command, commandIn } from "../../../redis/command.ts";
-import { errorText, NOT_AN_INTEGER, wrongArity } from "../../../redis/errors.ts";
+import { CommandError, errorText, NOT_AN_INTEGER, wrongArity } from "../../../redis/errors.ts";
 import { quotedArgument } from "../../../redis/without-secrets.ts";
 import type { NamedCommand } from "../../../security/permissions.ts";
 import { OPERATIONS } from "../../../security/request-rules.ts";
@@ -245,20 +245,14 @@ function getUser(context: CommandContext, args: Arguments, position: number): vo
 
 function log(context: CommandContext, args: Arguments, position: number): void {
   const { access, clock } = context.server;
-  if (args.length > 3) {
-    context.error(position, wrongArity("acl|log"));
-    return;
-  }
+  if (args.length > 3) throw new CommandError(wrongArity("acl|log"));
   if (args.length === 3 && optionName(args[2]!) === "RESET") {
     access.forgetDenials();
     context.simple(position, "OK");
     return;
   }
   const count = args.length === 3 ? parseCount(args[2]!) : LOG_ENTRIES;
-  if (count === undefined || count < 0) {
-    context.error(position, NOT_AN_INTEGER);
-    return;
-  }
+  if (count === undefined || count < 0) throw new CommandError(NOT_AN_INTEGER);
   const entries = access.denials.slice(0, count);
   const writer = context.begin(position);
   writer.arrayHeader(entries.length);

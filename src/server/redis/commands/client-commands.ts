@@ -2,7 +2,7 @@
 
 import { fromUtf8 } from "../../../lib/bytes.ts";
 import { type Arguments, optionName, parseCount, shownText } from "../../../redis/arguments.ts";
-import { SYNTAX_ERROR } from "../../../redis/errors.ts";
+import { CommandError, SYNTAX_ERROR } from "../../../redis/errors.ts";
 import { UNBLOCK } from "../blocking/unblock-command.ts";
 import { killClients, listClients } from "../cluster/client-list.ts";
 import type { CommandContext } from "../context.ts";
@@ -147,10 +147,7 @@ function getName(context: CommandContext, _args: Arguments, position: number): v
 function setName(context: CommandContext, args: Arguments, position: number): void {
   const name = fromUtf8(args[2]!);
   const error = clientNameError(name);
-  if (error !== undefined) {
-    context.error(position, error);
-    return;
-  }
+  if (error !== undefined) throw new CommandError(error);
   context.name = name;
   context.simple(position, "OK");
 }
@@ -158,17 +155,12 @@ function setName(context: CommandContext, args: Arguments, position: number): vo
 function setInfo(context: CommandContext, args: Arguments, position: number): void {
   const option = optionName(args[2]!);
   const value = fromUtf8(args[3]!);
-  if (option !== "LIB-NAME" && option !== "LIB-VER") {
-    context.error(position, `ERR Unrecognized option '${shownText(args[2]!)}'`);
-    return;
-  }
-  if (!isPlainText(value)) {
-    context.error(
-      position,
+  if (option !== "LIB-NAME" && option !== "LIB-VER")
+    throw new CommandError(`ERR Unrecognized option '${shownText(args[2]!)}'`);
+  if (!isPlainText(value))
+    throw new CommandError(
       `ERR ${option.toLowerCase()} cannot contain spaces, newlines or special characters.`,
     );
-    return;
-  }
   if (option === "LIB-NAME") context.libraryName = value;
   else context.libraryVersion = value;
   context.simple(position, "OK");
@@ -206,8 +198,7 @@ function setReplies(context: CommandContext, args: Arguments, position: number):
       context.setReplies("skip", position);
       break;
     default:
-      context.error(position, SYNTAX_ERROR);
-      return;
+      throw new CommandError(SYNTAX_ERROR);
   }
   context.simple(position, "OK");
 }

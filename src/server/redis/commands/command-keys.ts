@@ -1,6 +1,8 @@
 /** COMMAND GETKEYS and COMMAND GETKEYSANDFLAGS. */
+
 import { type Arguments, hasArity, optionName } from "../../../redis/arguments.ts";
 import type { Command } from "../../../redis/command.ts";
+import { CommandError } from "../../../redis/errors.ts";
 import { findKeys, type KeySpec } from "../../../redis/key-specs.ts";
 import type { CommandRow } from "./server-command.ts";
 
@@ -20,10 +22,7 @@ export function keyCommands(find: FindCommand): readonly CommandRow[] {
     syntax: "command [arg ...]",
     run: (context, args, position) => {
       const keys = usedKeys(find, args.slice(2));
-      if (typeof keys === "string") {
-        context.error(position, keys);
-        return;
-      }
+      if (typeof keys === "string") throw new CommandError(keys);
       const writer = context.begin(position);
       writer.arrayHeader(keys.length);
       for (const { key, flags } of keys) {

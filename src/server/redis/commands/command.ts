@@ -6,7 +6,7 @@ import { fromUtf8, utf8 } from "../../../lib/bytes.ts";
 import { globMatches } from "../../../lib/glob.ts";
 import { type Arguments, optionName } from "../../../redis/arguments.ts";
 import type { Command } from "../../../redis/command.ts";
-import { SYNTAX_ERROR } from "../../../redis/errors.ts";
+import { CommandError, SYNTAX_ERROR } from "../../../redis/errors.ts";
 import type { KeySpec } from "../../../redis/key-specs.ts";
 import { type Argument, parseSyntax } from "../../../redis/syntax.ts";
 import type { CommandContext } from "../context.ts";
@@ -87,10 +87,7 @@ function listNames(
   const [option, filter] = args.slice(2, 4).map(optionName);
   const isValid =
     args.length === 5 && option === "FILTERBY" && ["MODULE", "ACLCAT", "PATTERN"].includes(filter!);
-  if (args.length > 2 && !isValid) {
-    context.error(position, SYNTAX_ERROR);
-    return;
-  }
+  if (args.length > 2 && !isValid) throw new CommandError(SYNTAX_ERROR);
   const wanted = utf8(fromUtf8(args[4] ?? NOTHING).toLowerCase());
   const category = fromUtf8(wanted);
   const names = withSubcommands(table)

@@ -57,10 +57,8 @@ export const SCRIPT_COMMANDS: readonly CommandRow[] = [
         syntax: "[ASYNC | SYNC]",
         run: (context, args, position) => {
           const option = args[2] === undefined ? "SYNC" : optionName(args[2]);
-          if (args.length > 3 || (option !== "SYNC" && option !== "ASYNC")) {
-            context.error(position, "ERR SCRIPT FLUSH only support SYNC|ASYNC option");
-            return;
-          }
+          if (args.length > 3 || (option !== "SYNC" && option !== "ASYNC"))
+            throw new CommandError("ERR SCRIPT FLUSH only support SYNC|ASYNC option");
           context.server.scripts.clear();
           context.simple(position, "OK");
         },

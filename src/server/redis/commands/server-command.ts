@@ -1,4 +1,5 @@
 /** Commands as a connection sees them. `../connection/plan.ts` chooses the function of a row that serves a call of the command. */
+
 import type { Step } from "../../../../protocol/client/call-codec.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
 import {
@@ -8,22 +9,24 @@ import {
   defineCommand,
   subcommandError,
 } from "../../../redis/command.ts";
+import { CommandError } from "../../../redis/errors.ts";
 import type { Script } from "../../../redis/lua/script.ts";
 import type { WriteReply } from "../../../redis/translation.ts";
 import type { CommandContext } from "../context.ts";
 
-/** Replies under `position`, now or later, exactly once. The command has passed the checks of `admission.ts`. */
+/** Replies under `position` exactly once, now or later, or throws `CommandError`. The command has passed the checks of `admission.ts`. */
 export type RunCommand = (context: CommandContext, args: Arguments, position: number) => void | Promise<void>;
-/** The step for the leader; or an error or a reply, if there is nothing to send. */
-export type Prepared = Step | string | WriteReply;
 
 export interface CommandRow extends BaseRow {
   /** Serves the connection outside of MULTI. For a row with subcommands, it handles the command without arguments. */
   readonly run?: RunCommand;
   /** For a command that needs `run` only with certain arguments, and is a step otherwise. */
   readonly isLocal?: (args: Arguments) => boolean;
-  /** For a command whose step is not its arguments. Adds the scripts that the step names by hash to `scripts`. */
-  readonly prepare?: (context: CommandContext, scripts: Script[]) => Prepared;
+  /**
+   * For a command whose step is not its arguments. Returns the step, or the reply if there is nothing to send, or throws `CommandError`.
+   * Adds the scripts that the step names by hash to `scripts`.
+   */
+  readonly prepare?: (context: CommandContext, scripts: Script[]) => Step | WriteReply;
   readonly subcommands?: readonly CommandRow[];
 }
 
@@ -70,7 +73,7 @@ function runContainer(
 ): void | Promise<void> {
   if (args.length === 1) return command.row.run?.(context, args, position);
   const error = subcommandError(command, args);
-  if (error !== undefined) return context.error(position, error);
+  if (error !== undefined) throw new CommandError(error);
   const { name, subcommands } = command;
   const writer = context.begin(position);
   writer.arrayHeader(1 + subcommands.size * 2);

@@ -1,17 +1,19 @@
 /** MULTI and WATCH. The commands of a transaction run together on the leader of their group, as one entry of its log. */
 
+import type { Step } from "../../../../protocol/client/call-codec.ts";
 import type { ClientResponse } from "../../../../protocol/messages.ts";
 import { fromUtf8, nameOfBytes, utf8 } from "../../../lib/bytes.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
+import { CommandError } from "../../../redis/errors.ts";
 import { keysFrom } from "../../../redis/key-specs.ts";
 import type { Script } from "../../../redis/lua/script.ts";
-import { writeOk } from "../../../redis/translation.ts";
+import { type WriteReply, writeOk } from "../../../redis/translation.ts";
 import { QueuedCommands, type WatchedKey } from "../connection/queued-commands.ts";
 import { replyIn, requestOf } from "../connection/requests.ts";
 import type { CommandContext } from "../context.ts";
 import { validateAtomicKeys } from "../databases/database-scope.ts";
 import { prepareCall } from "./scripts.ts";
-import type { CommandRow, Prepared } from "./server-command.ts";
+import type { CommandRow } from "./server-command.ts";
 
 export const TRANSACTION_COMMANDS: readonly CommandRow[] = [
   {
@@ -21,10 +23,7 @@ export const TRANSACTION_COMMANDS: readonly CommandRow[] = [
     runsInTransaction: true,
     summary: "Begins a transaction: the next commands wait for EXEC.",
     run: (context, _args, position) => {
-      if (context.transaction !== undefined) {
-        context.error(position, "ERR MULTI calls can not be nested");
-        return;
-      }
+      if (context.transaction !== undefined) throw new CommandError("ERR MULTI calls can not be nested");
       context.transaction = new QueuedCommands();
       context.simple(position, "OK");
     },
@@ -44,10 +43,7 @@ export const TRANSACTION_COMMANDS: readonly CommandRow[] = [
     runsInTransaction: true,
     summary: "Ends the transaction without running its commands.",
     run: (context, _args, position) => {
-      if (context.transaction === undefined) {
-        context.error(position, "ERR DISCARD without MULTI");
-        return;
-      }
+      if (context.transaction === undefined) throw new CommandError("ERR DISCARD without MULTI");
       context.transaction = undefined;
       context.watched = [];
       context.simple(position, "OK");
@@ -86,15 +82,9 @@ const WATCHED_ELSEWHERE =
   "ERR EXEC can't check keys that are watched in another database: WATCH them after SELECT";
 
 function watch(context: CommandContext, args: Arguments, position: number): void {
-  if (context.transaction !== undefined) {
-    context.error(position, "ERR WATCH inside MULTI is not allowed");
-    return;
-  }
+  if (context.transaction !== undefined) throw new CommandError("ERR WATCH inside MULTI is not allowed");
   const error = validateAtomicKeys(context, args.slice(1));
-  if (error !== undefined) {
-    context.error(position, error);
-    return;
-  }
+  if (error !== undefined) throw new CommandError(error);
   const { database } = context;
   const reply = (_id: number, response: ClientResponse): void => {
     const result = replyIn(response);
@@ -126,14 +116,15 @@ function forgetFailures(context: CommandContext, keys: readonly Uint8Array[]): v
 }
 
 /** Ends the connection's transaction, and returns its commands as one step. */
-function takeBlock(context: CommandContext, scripts: Script[]): Prepared {
+function takeBlock(context: CommandContext, scripts: Script[]): Step | WriteReply {
   const { transaction } = context;
   context.transaction = undefined;
-  if (transaction === undefined) return "ERR EXEC without MULTI";
+  if (transaction === undefined) throw new CommandError("ERR EXEC without MULTI");
   const watched = context.watched.filter(hasToken);
   const isGuarded = watched.length === context.watched.length;
   context.watched = [];
-  if (transaction.isAborted) return "EXECABORT Transaction discarded because of previous errors.";
+  if (transaction.isAborted)
+    throw new CommandError("EXECABORT Transaction discarded because of previous errors.");
   if (!isGuarded) return (reply) => reply.nullArray();
   const forLeader = transaction.commands.filter(({ command }) => command.isTransactional);
   if (forLeader.length === 0 && watched.length === 0) return (reply) => reply.arrayHeader(0);
@@ -142,7 +133,7 @@ function takeBlock(context: CommandContext, scripts: Script[]): Prepared {
   const error =
     (isElsewhere ? WATCHED_ELSEWHERE : validateAtomicKeys(context, keys)) ??
     (transaction.readsFunctions ? context.server.functions.error : undefined);
-  if (error !== undefined) return error;
+  if (error !== undefined) throw new CommandError(error);
   const commands = forLeader.map(({ command, args }) => {
     const prepared = prepareCall(context.server, command, args, scripts);
     // The leader reports an error in the reply of the command.

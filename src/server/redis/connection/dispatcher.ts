@@ -13,7 +13,7 @@ import { CommandError, errorText } from "../../../redis/errors.ts";
 import { NO_KEY } from "../../../redis/key-specs.ts";
 import type { Script } from "../../../redis/lua/script.ts";
 import { SHAPE, writeResponse } from "../../../redis/reply-shapes.ts";
-import type { Translate, Translation } from "../../../redis/translation.ts";
+import type { Translate } from "../../../redis/translation.ts";
 import { BlockedCommand } from "../blocking/blocked-command.ts";
 import { publishToAll } from "../cluster/other-nodes.ts";
 import { findCommand } from "../commands/command-table.ts";
@@ -122,14 +122,7 @@ export class Dispatcher implements ReplySink {
     const client = this.#client;
     const pending = this.#replies.pendingAt(position);
     if (pending === undefined) return;
-    let translation: Translation;
-    try {
-      translation = translate(args, new DatabaseScope(client.server, client.database));
-    } catch (error) {
-      if (!(error instanceof CommandError)) throw error;
-      this.#write(position, error.message);
-      return;
-    }
+    const translation = translate(args, new DatabaseScope(client.server, client.database));
     if (typeof translation === "function") this.#write(position, translation);
     else if ("request" in translation) {
       pending.shape = translation.shape;
@@ -165,7 +158,8 @@ export class Dispatcher implements ReplySink {
     error: unknown,
     batch: readonly { readonly position: number }[] = [{ position }],
   ): void {
-    const text = errorText(failureResponse(error, this.#client.server.log));
+    const { log } = this.#client.server;
+    const text = error instanceof CommandError ? error.message : errorText(failureResponse(error, log));
     this.#replies.abort();
     for (const failed of batch) this.#replies.error(failed.position, text);
   }

@@ -67,6 +67,7 @@ export function plan(pending: Admitted, connection: Connection, groups: GroupMap
   // reply together, so a large write stays native.
   if (command.isWrite && connection.tracker !== undefined && sizeOfStep(args) <= BATCH_BYTES_MAX)
     return "step";
+  // On its own, a SET takes an eighth less CPU time as a native request than as a step, and does not wait for the scripts of other groups.
   return "native";
 }
 

@@ -5,6 +5,7 @@ import { errorResponse } from "../../../../protocol/errors.ts";
 import { THIS_PROGRAM } from "../../../../protocol/features.ts";
 import type { ClientRequest } from "../../../../protocol/messages.ts";
 import { testSeed } from "../../../../test/support/seed.ts";
+import type { HeldRequest } from "../../../../test/support/server/interceptor.ts";
 import type { MemoryNode } from "../../../../test/support/server/memory-node.ts";
 import { RespClient } from "../../../../test/support/server/resp-client.ts";
 import { answerInAnyOrder } from "../../../../test/support/server/slow-store.ts";
@@ -240,4 +241,43 @@ test("pipelines of long values complete, in whatever order their reads are answe
     const expected = commands.map(([name]) => (name === "GET" ? bulk(LONG) : ":0"));
     expect(await client.pipeline(commands)).toEqual(expected);
   }
+});
+
+test.each([
+  ["INCR a", "INCR a; GET a", [":1", ":2", bulk("2")]],
+  ["GET a", "SET a 1", ["$-1", "+OK"]],
+  ["MSET a 1 b 1", "GET b", ["+OK", bulk("1")]],
+])(
+  "a lone %s in flight holds back the commands on its keys that arrive later",
+  async (lone, later, replies) => {
+    const { port, handler } = await start({}, { shards: 2 });
+    using client = await RespClient.connect(port);
+    using witness = await RespClient.connect(port);
+    const routeOf = spyOn(Scheduler.prototype, "routeOf");
+    const held: HeldRequest[] = [];
+    handler.held = held;
+    client.raw.write(`${lone}\r\n`);
+    await waitFor(() => held.length > 0);
+    expect(routeOf.mock.results.map(({ value }) => value)).toEqual(["lone"]);
+    const sent = held.length;
+    client.raw.write(`${later.replaceAll("; ", "\r\n")}\r\n`);
+    await waitFor(() => routeOf.mock.calls.length > 1);
+    routeOf.mockRestore();
+    await witness.call("PING");
+    expect(held).toHaveLength(sent);
+    handler.held = undefined;
+    for (const request of held) handler.release(request);
+    const expected = `${replies.join("\r\n")}\r\n`;
+    expect(await client.raw.expect(expected)).toBe(expected);
+  },
+);
+
+test("at feature level 2, a user who may run only EVALSHA can run a script", async () => {
+  using client = await RespClient.connect((await start({}, { program: LEVEL_2 })).port);
+  const sha = (await client.call("SCRIPT", "LOAD", "return(7)")).slice(-40);
+  await client.call("ACL", "SETUSER", "app", "on", "nopass", "~a", "+evalsha");
+  const denied = expect.stringMatching(/^-NOPERM/);
+  expect(
+    await client.pipeline(parse(`AUTH app x; EVALSHA ${sha} 1 a; EVALSHA ${sha} 1 b; EVAL return(7) 1 a`)),
+  ).toEqual(["+OK", ":7", denied, denied]);
 });

@@ -107,10 +107,7 @@ function hasFlushOptions(args: Arguments): boolean {
 }
 
 function flushAll(context: CommandContext, args: Arguments, position: number): void {
-  if (!hasFlushOptions(args)) {
-    context.error(position, SYNTAX_ERROR);
-    return;
-  }
+  if (!hasFlushOptions(args)) throw new CommandError(SYNTAX_ERROR);
   const { clock, handler } = context.server;
   const reply = (_id: number, response: ClientResponse): void => {
     if (response.kind !== "keyspaces") {

@@ -8,11 +8,10 @@ import {
 import { equalBytes, fromUtf8, utf8 } from "../../../lib/bytes.ts";
 import { SERVER } from "../../../net/access.ts";
 import { type Arguments, optionName } from "../../../redis/arguments.ts";
-import type { CopyOptions } from "../../../redis/commands/copies.ts";
 import { COPY, copyOptionsOf } from "../../../redis/commands/copies.ts";
 import { COPY_OUT, copyIn } from "../../../redis/commands/copy-steps.ts";
 import { CLEAR } from "../../../redis/commands/expiry-options.ts";
-import { CommandError, notSupported, SAME_OBJECTS } from "../../../redis/errors.ts";
+import { notSupported, SAME_OBJECTS } from "../../../redis/errors.ts";
 import { decodePayload } from "../../../redis/rdb/dump-payload.ts";
 import { RDB_TYPE, type RdbValue } from "../../../redis/rdb/value.ts";
 import { SHAPE } from "../../../redis/reply-shapes.ts";
@@ -52,15 +51,7 @@ export const COPY_COMMAND: CommandRow = {
 };
 
 function copy(context: CommandContext, args: Arguments, position: number): void {
-  let options: CopyOptions;
-  try {
-    options = copyOptionsOf(args);
-  } catch (error) {
-    if (!(error instanceof CommandError)) throw error;
-    context.error(position, error.message);
-    return;
-  }
-  const { replaces, database } = options;
+  const { replaces, database } = copyOptionsOf(args);
   copyToDatabase(context, position, { from: args[1]!, to: args[2]!, database: database!, replaces });
 }
 

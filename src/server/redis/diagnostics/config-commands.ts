@@ -2,7 +2,7 @@
 import { fromUtf8, utf8 } from "../../../lib/bytes.ts";
 import { globMatches } from "../../../lib/glob.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
-import { SYNTAX_ERROR } from "../../../redis/errors.ts";
+import { CommandError, SYNTAX_ERROR } from "../../../redis/errors.ts";
 import { quotedArgument } from "../../../redis/without-secrets.ts";
 import type { CommandRow } from "../commands/server-command.ts";
 import type { CommandContext } from "../context.ts";
@@ -70,10 +70,7 @@ function get(context: CommandContext, args: Arguments, position: number): void {
 }
 
 function set(context: CommandContext, args: Arguments, position: number): void {
-  if (args.length % 2 !== 0) {
-    context.error(position, SYNTAX_ERROR);
-    return;
-  }
+  if (args.length % 2 !== 0) throw new CommandError(SYNTAX_ERROR);
   const words = args.slice(2).map(fromUtf8);
   const changes = words.flatMap((word, i) =>
     i % 2 === 0 ? [[word.toLowerCase(), words[i + 1]!] as const] : [],

@@ -160,10 +160,8 @@ function monitor(context: CommandContext, args: Arguments, position: number): vo
 
 function getSlow(context: CommandContext, args: Arguments, position: number): void {
   const count = args.length === 2 ? 10 : args.length === 3 ? parseCount(args[2]!) : undefined;
-  if (count === undefined || count < -1) {
-    context.error(position, "ERR count should be greater than or equal to -1");
-    return;
-  }
+  if (count === undefined || count < -1)
+    throw new CommandError("ERR count should be greater than or equal to -1");
   const { slow } = context.server.times;
   const shown = count < 0 ? slow : slow.slice(0, count);
   const writer = context.begin(position);

@@ -6,7 +6,7 @@ import type { RespWriter } from "../../../../protocol/resp/resp.ts";
 import { bytesOfName, nameOfBytes, utf8 } from "../../../lib/bytes.ts";
 import { escapeGlob } from "../../../lib/glob.ts";
 import { type Arguments, shownText } from "../../../redis/arguments.ts";
-import { errorText, wrongSubcommand } from "../../../redis/errors.ts";
+import { CommandError, errorText, wrongSubcommand } from "../../../redis/errors.ts";
 import { keyAt, keysFrom } from "../../../redis/key-specs.ts";
 import { askOtherNodes, publishToAll, readCounts } from "../cluster/other-nodes.ts";
 import type { CommandRow } from "../commands/server-command.ts";
@@ -204,10 +204,7 @@ function listCommand(name: string, topic: Topic, summary: string): CommandRow {
     summary,
     syntax: "[pattern:pattern]",
     run: (context, args, position) => {
-      if (args.length > 3) {
-        context.error(position, wrongSubcommand("PUBSUB", shownText(args[1]!)));
-        return;
-      }
+      if (args.length > 3) throw new CommandError(wrongSubcommand("PUBSUB", shownText(args[1]!)));
       countSubscribers(context, position, topic, args[2] ?? ALL, (counts) => {
         context.list(position, Array.from(counts.keys(), bytesOfName), 0);
       });

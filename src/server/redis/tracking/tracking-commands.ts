@@ -1,7 +1,7 @@
 /** The subcommands of CLIENT for client-side caching. */
 import { bytesOfName, nameOfBytes } from "../../../lib/bytes.ts";
 import { type Arguments, optionName, parseCount, shownText } from "../../../redis/arguments.ts";
-import { NOT_AN_INTEGER, SYNTAX_ERROR } from "../../../redis/errors.ts";
+import { CommandError, NOT_AN_INTEGER, SYNTAX_ERROR } from "../../../redis/errors.ts";
 import type { CommandRow } from "../commands/server-command.ts";
 import type { CommandContext } from "../context.ts";
 import { CHANNEL, checkReceiver } from "./invalidation-sender.ts";
@@ -64,10 +64,7 @@ interface ParsedOptions extends TrackingOptions {
 function setTracking(context: CommandContext, args: Arguments, position: number): void {
   const { server } = context;
   const options = parseOptions(args);
-  if (typeof options === "string") {
-    context.error(position, options);
-    return;
-  }
+  if (typeof options === "string") throw new CommandError(options);
   const apply = (): void => {
     const mode = optionName(args[2]!);
     if (mode === "OFF") {
