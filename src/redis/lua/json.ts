@@ -55,7 +55,7 @@ export class JsonLibrary {
 
   /** The settings of the instance whose function is running. */
   #ownSettings(): JsonSettings {
-    const instance = this.#stack.number(FIRST_UPVALUE);
+    const instance = this.#stack.module.lua_tonumber(this.#stack.state, FIRST_UPVALUE);
     const settings = this.#settings.get(instance) ?? { ...DEFAULT_JSON_SETTINGS };
     this.#settings.set(instance, settings);
     return settings;

@@ -1,4 +1,6 @@
 import type { LuaInstance } from "./lua-instance.ts";
+import { GLOBAL_HEAP_BYTES, STATE_GLOBAL } from "./lua-module.ts";
+import { HEAP_THRESHOLD_ADDRESS } from "./lua-patches.ts";
 import { outOfMemory } from "./script-limits.ts";
 
 const GC_COLLECT = 2;
@@ -9,26 +11,21 @@ const PEAK_FACTOR = 5;
 
 /**
  * Creates the Lua state of an instance, and limits the size of its reachable values. Lua 5.1 cannot collect garbage during an allocation. So an
- * allocation beyond the limit succeeds and sets a hook, which collects and measures before the next instruction.
+ * allocation beyond the limit succeeds and sets a hook, which collects and measures before the next instruction. Allocations below
+ * the limit do not leave WebAssembly.
  */
 export class LuaHeap {
   readonly #instance: LuaInstance;
   readonly #bytesMax: number;
   readonly #hook: number;
-  #bytes = 0;
-  #measureAtBytes: number;
 
   constructor(instance: LuaInstance, bytesMax: number) {
     this.#instance = instance;
     this.#bytesMax = bytesMax;
     this.#measureAtBytes = bytesMax;
     this.#hook = instance.addFunction(() => this.#measure(), 2, 0);
-    const allocator = instance.addFunction(
-      (_data, at, before, after) => this.#allocate(at, before, after >>> 0),
-      4,
-      1,
-    );
-    instance.runningThread = instance.module.lua_newstate(allocator, 0);
+    instance.setCallback("checkAllocation", (before, after) => this.#check(before, after >>> 0), 2, 1);
+    instance.runningThread = instance.module.luaL_newstate();
     // With 0, each step of the collector is a full cycle. Incremental steps fall behind large strings.
     instance.module.lua_gc(instance.runningThread, GC_SET_STEP_MULTIPLIER, 0);
   }
@@ -50,17 +47,25 @@ export class LuaHeap {
     if (this.exceeds(this.#bytesMax)) throw outOfMemory();
   }
 
-  #allocate(at: number, before: number, after: number): number {
-    const { module, runningThread } = this.#instance;
-    this.#bytes += after - before;
-    if (after === 0) {
-      if (at !== 0) module.free(at);
-      return 0;
-    }
-    if (after > before && this.#bytes > this.#measureAtBytes) {
-      if (after > this.#bytesMax || this.#bytes > PEAK_FACTOR * this.#bytesMax) throw outOfMemory();
-      module.lua_sethook(runningThread, this.#hook, COUNT_HOOK, 1);
-    }
-    return module.realloc(at, after);
+  /** Lua's own count of the allocated bytes. */
+  get #bytes(): number {
+    const { view, runningThread } = this.#instance;
+    return view.getUint32(view.getUint32(runningThread + STATE_GLOBAL, true) + GLOBAL_HEAP_BYTES, true);
+  }
+
+  get #measureAtBytes(): number {
+    return this.#instance.view.getUint32(HEAP_THRESHOLD_ADDRESS, true);
+  }
+
+  set #measureAtBytes(bytes: number) {
+    this.#instance.view.setUint32(HEAP_THRESHOLD_ADDRESS, bytes, true);
+  }
+
+  /** Called before a block changes its size, if the heap may then exceed `#measureAtBytes`. */
+  #check(before: number, after: number): void {
+    const bytes = this.#bytes + after - before;
+    if (after <= before || bytes <= this.#measureAtBytes) return;
+    if (after > this.#bytesMax || bytes > PEAK_FACTOR * this.#bytesMax) throw outOfMemory();
+    this.#instance.module.lua_sethook(this.#instance.runningThread, this.#hook, COUNT_HOOK, 1);
   }
 }

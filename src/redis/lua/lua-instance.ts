@@ -53,12 +53,16 @@ export class LuaInstance {
     this.heap = new Uint8Array(module.memory.buffer);
     this.view = new DataView(module.memory.buffer);
     const toInteger = (thread: number, index: number): number => toInt(module.lua_tonumber(thread, index));
-    const table = module.__indirect_function_table;
-    table.grow(Object.keys(CALLBACKS).length);
-    table.set(CALLBACKS.checkTime.slot, wasmFunction(checkTime, 0, 0));
-    table.set(CALLBACKS.refuseWrite.slot, wasmFunction(refuseWrite, 0, 0));
-    table.set(CALLBACKS.toInteger.slot, wasmFunction(toInteger, 2, 1));
+    module.__indirect_function_table.grow(Object.keys(CALLBACKS).length);
+    this.setCallback("checkTime", checkTime, 0, 0);
+    this.setCallback("refuseWrite", refuseWrite, 0, 0);
+    this.setCallback("toInteger", toInteger, 2, 1);
     module.__wasm_call_ctors();
+  }
+
+  /** Sets a function that the patches call. */
+  setCallback(name: keyof typeof CALLBACKS, ...definition: Parameters<typeof wasmFunction>): void {
+    this.module.__indirect_function_table.set(CALLBACKS[name].slot, wasmFunction(...definition));
   }
 
   /** Returns a C function pointer. All parameters and results are 32-bit integers. */

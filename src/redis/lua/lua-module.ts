@@ -11,9 +11,8 @@ export interface LuaModule {
   stackRestore(stackPointer: Pointer): void;
   setThrew(threw: number, value: number): void;
   malloc(bytes: number): Pointer;
-  realloc(at: Pointer, bytes: number): Pointer;
   free(at: Pointer): void;
-  lua_newstate(allocator: Pointer, data: Pointer): Pointer;
+  luaL_newstate(): Pointer;
   luaL_loadbuffer(state: Pointer, text: Pointer, length: number, name: Pointer): number;
   luaL_ref(state: Pointer, table: number): number;
   luaopen_base(state: Pointer): number;
@@ -30,17 +29,13 @@ export interface LuaModule {
   /** Raises the value on top as an error. It does not return: an exception leaves the calling function of JavaScript. */
   lua_error(state: Pointer): never;
   lua_gc(state: Pointer, operation: number, argument: number): number;
-  lua_gettop(state: Pointer): number;
   lua_isnumber(state: Pointer, index: number): number;
   lua_next(state: Pointer, index: number): number;
   lua_objlen(state: Pointer, index: number): number;
   lua_pcall(state: Pointer, args: number, results: number, handler: number): number;
-  lua_pushboolean(state: Pointer, value: number): void;
   lua_pushcclosure(state: Pointer, implementation: Pointer, values: number): void;
   lua_pushlightuserdata(state: Pointer, value: Pointer): void;
   lua_pushlstring(state: Pointer, text: Pointer, length: number): void;
-  lua_pushnil(state: Pointer): void;
-  lua_pushnumber(state: Pointer, value: number): void;
   lua_pushvalue(state: Pointer, index: number): void;
   lua_rawget(state: Pointer, index: number): void;
   lua_rawgeti(state: Pointer, index: number, item: number): void;
@@ -49,12 +44,9 @@ export interface LuaModule {
   lua_replace(state: Pointer, index: number): void;
   lua_sethook(state: Pointer, hook: Pointer, mask: number, count: number): void;
   lua_settop(state: Pointer, index: number): void;
-  lua_toboolean(state: Pointer, index: number): number;
   lua_tocfunction(state: Pointer, index: number): Pointer;
   lua_tolstring(state: Pointer, index: number, length: Pointer): Pointer;
   lua_tonumber(state: Pointer, index: number): number;
-  lua_topointer(state: Pointer, index: number): Pointer;
-  lua_type(state: Pointer, index: number): number;
 }
 
 export const LUA_TYPE = {
@@ -70,3 +62,16 @@ export const LUA_TYPE = {
 export const REGISTRY = -10_000;
 export const GLOBALS = -10_002;
 export const FIRST_UPVALUE = -10_003;
+
+/**
+ * Offsets and sizes in Lua's structures, in bytes: `lua_State`, `global_State`, `TValue` and `TString`. They hold for the one build that `patchLua` accepts.
+ * `lua-values.test.ts` compares them with Lua's own functions.
+ */
+export const STATE_TOP = 8;
+export const STATE_BASE = 12;
+export const STATE_GLOBAL = 16;
+export const GLOBAL_HEAP_BYTES = 68;
+export const VALUE_TYPE = 8;
+export const VALUE_BYTES = 16;
+export const STRING_LENGTH = 12;
+export const STRING_TEXT = 16;

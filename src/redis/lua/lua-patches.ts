@@ -3,12 +3,19 @@
  * when it is loaded. `docs/decisions/lua-sandbox.md` gives the reasons, and tells how to find these positions in another build.
  */
 import { createHash } from "node:crypto";
+import { GLOBAL_HEAP_BYTES, STATE_GLOBAL } from "./lua-module.ts";
 import { insertCode, leb128 } from "./wasm-code.ts";
 
 /** The build that the positions below refer to. */
 const SHA256 = "cba969b97e8a319eba8996b5df488aed5cdd22a56f2de53b42598e474014e610";
 const IMPORTED_FUNCTIONS = 27;
-const FUNCTIONS = { lua_tonumber: 47, lua_tointeger: 48, luaH_set: 418, luaH_setnum: 419 } as const;
+const FUNCTIONS = {
+  lua_tonumber: 47,
+  lua_tointeger: 48,
+  luaM_realloc_: 330,
+  luaH_set: 418,
+  luaH_setnum: 419,
+} as const;
 /** The instruction of `luaD_precall` that loads the frame size for the stack check. */
 const FRAME_SIZE_OFFSET = 0xadc9;
 
@@ -17,6 +24,7 @@ export const CALLBACKS = {
   checkTime: { slot: 177, type: 12 },
   refuseWrite: { slot: 178, type: 12 },
   toInteger: { slot: 179, type: 4 },
+  checkAllocation: { slot: 180, type: 4 },
 } as const;
 
 /** A table is read-only if it has this bit, which the garbage collector does not use, in its field `marked`. */
@@ -24,16 +32,21 @@ export const READ_ONLY_FLAG = { offset: 5, bit: 0x80 } as const;
 
 /** Counts loop iterations. The program does not use the first kilobyte of its memory. */
 const COUNTER_ADDRESS = 16;
+/** Holds the size of the heap beyond which an allocation calls the host. */
+export const HEAP_THRESHOLD_ADDRESS = 20;
 const ITERATIONS_PER_CHECK = 2 ** 14;
 
 const LOOP = 0x03;
 const RETURN = 0x0f;
 const CALL = 0x10;
+const DROP = 0x1a;
 const IS_ZERO = 0x45;
+const ABOVE = 0x4b;
 const DOUBLE_LESS = 0x63;
 const ADD = 0x6a;
 const MULTIPLY = 0x6c;
 const AND = 0x71;
+const OR = 0x72;
 const DOUBLE_ABS = 0x99;
 const TO_DOUBLE = 0xb7;
 
@@ -43,6 +56,7 @@ const parameter = (index: number): Code => [0x20, index];
 const load = (address: number): Code => [...constant(address), 0x28, 2, 0];
 const store = (address: number, value: Code): Code => [...constant(address), ...value, 0x36, 2, 0];
 const byteField = (pointer: Code, offset: number): Code => [...pointer, 0x2d, 0, offset];
+const intField = (pointer: Code, offset: number): Code => [...pointer, 0x28, 2, offset];
 const when = (condition: Code, body: Code): Code => [...condition, 0x04, 0x40, ...body, 0x0b];
 
 function call(name: keyof typeof CALLBACKS, ...args: Code[]): Code {
@@ -69,12 +83,21 @@ const CONVERT_LARGE_INTEGER = when(
   [...call("toInteger", parameter(0), parameter(1)), RETURN],
 );
 
+const isAboveThreshold = (bytes: Code): Code => [...bytes, ...load(HEAP_THRESHOLD_ADDRESS), ABOVE];
+const HEAP_BYTES = intField(intField(parameter(0), STATE_GLOBAL), GLOBAL_HEAP_BYTES);
+/** Every allocation is a call of `luaM_realloc_(state, block, bytesBefore, bytesAfter)`. The first test holds if the sum overflows. */
+const CHECK_ALLOCATION = when(
+  [...isAboveThreshold(parameter(3)), ...isAboveThreshold([...HEAP_BYTES, ...parameter(3), ADD]), OR],
+  [...call("checkAllocation", parameter(2), parameter(3)), DROP],
+);
+
 /** A variadic function copies its parameters on the stack, and Lua 5.1 reserves no room for the copy (CVE-2014-5461). */
 const RESERVE_TWO_FRAMES = [...constant(2), MULTIPLY];
 
 const ENTRY_CODE: ReadonlyMap<number, Code> = new Map([
   [FUNCTIONS.luaH_set, CHECK_WRITABLE],
   [FUNCTIONS.luaH_setnum, CHECK_WRITABLE],
+  [FUNCTIONS.luaM_realloc_, CHECK_ALLOCATION],
   [FUNCTIONS.lua_tointeger, CONVERT_LARGE_INTEGER],
 ]);
 

@@ -53,7 +53,7 @@ export class LuaReply implements Reply {
   }
 
   bulk(bytes: Uint8Array, start?: number, end?: number): void {
-    this.#stack.pushBytes(start === undefined ? bytes : bytes.subarray(start, end));
+    this.#stack.pushBytes(bytes, start, end);
     this.#pushed();
   }
 
@@ -99,8 +99,7 @@ export class LuaReply implements Reply {
 
   #line(type: string, text: string): void {
     this.#beginTyped(type);
-    if (text === "OK") this.#stack.pushName(text);
-    else this.#stack.pushText(text);
+    this.#stack.pushText(text);
     this.#stack.setPushed();
     this.#pushed();
   }
@@ -108,7 +107,7 @@ export class LuaReply implements Reply {
   /** Pushes a table and the name of its only field, which tells the type of the value. */
   #beginTyped(type: string): void {
     this.#stack.pushTable();
-    this.#stack.pushName(type);
+    this.#stack.pushText(type);
   }
 
   #openTable(kind: OpenTable["kind"], length: number): void {

@@ -1,10 +1,25 @@
-/** Values between JavaScript and Lua, on the stack of a Lua state. */
+/**
+ * Values between JavaScript and Lua, on the stack of a Lua state.
+ *
+ * The stack is read directly from the instance's memory, and numbers, booleans and nil are written there. Whatever allocates or changes a
+ * table calls Lua, which may move the stack or grow the memory. So no address of a stack slot and no view is kept across such a call.
+ * Strings never move. Indexes are those of Lua's C API, but only `pushCopy` takes a pseudo-index.
+ */
 
 import { TransactionAborted } from "../../data/errors.ts";
 import type { WorkMeter } from "../../data/work-meter.ts";
 import { badArgument } from "./lua-error.ts";
 import type { LuaInstance } from "./lua-instance.ts";
-import { LUA_TYPE, type LuaModule } from "./lua-module.ts";
+import {
+  LUA_TYPE,
+  type LuaModule,
+  STATE_BASE,
+  STATE_TOP,
+  STRING_LENGTH,
+  STRING_TEXT,
+  VALUE_BYTES,
+  VALUE_TYPE,
+} from "./lua-module.ts";
 import { READ_ONLY_FLAG } from "./lua-patches.ts";
 import { outOfMemory } from "./script-limits.ts";
 
@@ -23,26 +38,22 @@ const TYPE_NAMES = [
 
 /** Up to this length a loop copies faster than `slice` or `set`. */
 const LOOPED_BYTES_MAX = 48;
+const NO_VALUE = -1;
 
 export class LuaStack {
   readonly module: LuaModule;
   readonly instance: LuaInstance;
   readonly work: WorkMeter;
   readonly #bytesMax: number;
-  /** Where C functions write the length of a string. */
-  readonly #length: number;
   /** Room for strings on their way to Lua. */
   #buffer = 0;
   #bufferBytes = 0;
-  /** The names of fields in UTF-8. */
-  readonly #names = new Map<string, Uint8Array>();
 
   constructor(instance: LuaInstance, work: WorkMeter, bytesMax: number) {
     this.instance = instance;
     this.module = instance.module;
     this.work = work;
     this.#bytesMax = bytesMax;
-    this.#length = instance.module.malloc(4);
   }
 
   /** The thread whose stack this is. */
@@ -79,22 +90,46 @@ export class LuaStack {
   }
 
   #flagsAddress(index: number): number {
-    return this.module.lua_topointer(this.state, index) + READ_ONLY_FLAG.offset;
+    return this.#int(this.#slot(index)) + READ_ONLY_FLAG.offset;
+  }
+
+  #int(address: number): number {
+    return this.instance.view.getInt32(address, true);
+  }
+
+  /** The address of the value at `index`. */
+  #slot(index: number): number {
+    return index < 0
+      ? this.#int(this.state + STATE_TOP) + index * VALUE_BYTES
+      : this.#int(this.state + STATE_BASE) + (index - 1) * VALUE_BYTES;
+  }
+
+  /** Pushes a value of this type, and returns the address for its content. */
+  #pushSlot(type: number): number {
+    const { view } = this.instance;
+    const slot = this.#int(this.state + STATE_TOP);
+    view.setInt32(slot + VALUE_TYPE, type, true);
+    view.setInt32(this.state + STATE_TOP, slot + VALUE_BYTES, true);
+    return slot;
+  }
+
+  /** The address of room for `length` bytes; valid until the next call. */
+  #room(length: number): number {
+    this.work.charge(length);
+    if (length >= this.#bufferBytes) {
+      this.module.free(this.#buffer);
+      this.#bufferBytes = length + 1024;
+      this.#buffer = this.module.malloc(this.#bufferBytes);
+    }
+    return this.#buffer;
   }
 
   /** Copies `bytes` into the memory of the module; valid until the next call. */
-  place(bytes: Uint8Array): number {
-    const { module } = this;
-    this.work.charge(bytes.length);
-    if (bytes.length >= this.#bufferBytes) {
-      module.free(this.#buffer);
-      this.#bufferBytes = bytes.length + 1024;
-      this.#buffer = module.malloc(this.#bufferBytes);
-    }
+  place(bytes: Uint8Array, start = 0, end = bytes.length): number {
+    const at = this.#room(end - start);
     const { heap } = this.instance;
-    const at = this.#buffer;
-    if (bytes.length > LOOPED_BYTES_MAX) heap.set(bytes, at);
-    else for (let i = 0; i < bytes.length; i++) heap[at + i] = bytes[i]!;
+    if (end - start <= LOOPED_BYTES_MAX) for (let i = start; i < end; i++) heap[at + i - start] = bytes[i]!;
+    else heap.set(end - start === bytes.length ? bytes : bytes.subarray(start, end), at);
     return at;
   }
 
@@ -109,25 +144,31 @@ export class LuaStack {
       );
   }
 
-  pushBytes(bytes: Uint8Array): void {
-    this.module.lua_pushlstring(this.state, this.place(bytes), bytes.length);
+  pushBytes(bytes: Uint8Array, start = 0, end = bytes.length): void {
+    this.module.lua_pushlstring(this.state, this.place(bytes, start, end), end - start);
+  }
+
+  /** Pushes a part of a string that is on the stack. See `textAddress`. */
+  pushPart(address: number, length: number): void {
+    this.work.charge(length);
+    this.module.lua_pushlstring(this.state, address, length);
   }
 
   /** The number of values, which is the number of arguments when a function is called. */
   get top(): number {
-    return this.module.lua_gettop(this.state);
+    return (this.#int(this.state + STATE_TOP) - this.#int(this.state + STATE_BASE)) / VALUE_BYTES;
   }
 
   pushNumber(value: number): void {
-    this.module.lua_pushnumber(this.state, value);
+    this.instance.view.setFloat64(this.#pushSlot(LUA_TYPE.number), value, true);
   }
 
   pushBoolean(value: boolean): void {
-    this.module.lua_pushboolean(this.state, value ? 1 : 0);
+    this.instance.view.setInt32(this.#pushSlot(LUA_TYPE.boolean), value ? 1 : 0, true);
   }
 
   pushNil(): void {
-    this.module.lua_pushnil(this.state);
+    this.#pushSlot(LUA_TYPE.nil);
   }
 
   /** Pushes what stands for a missing value in a table, where Lua can't keep nil: `cjson.null`. */
@@ -167,7 +208,7 @@ export class LuaStack {
 
   /** Pushes a field of the table on top. `false`: it is of another type, and was taken again. */
   pushField(name: string, type: number): boolean {
-    this.pushName(name);
+    this.pushText(name);
     this.module.lua_rawget(this.state, -2);
     if (this.type(-1) === type) return true;
     this.pop(1);
@@ -201,7 +242,7 @@ export class LuaStack {
   eachField(index: number, visit: (key: number) => void): void {
     const { module, state } = this;
     this.reserve(4);
-    module.lua_pushnil(state);
+    this.pushNil();
     const key = this.top;
     while (module.lua_next(state, index) !== 0) {
       visit(key);
@@ -210,7 +251,15 @@ export class LuaStack {
   }
 
   pushText(text: string): void {
-    this.pushBytes(Buffer.from(text));
+    const { length } = text;
+    if (length > LOOPED_BYTES_MAX || !isAscii(text)) {
+      this.pushBytes(Buffer.from(text));
+      return;
+    }
+    const at = this.#room(length);
+    const { heap } = this.instance;
+    for (let i = 0; i < length; i++) heap[at + i] = text.charCodeAt(i);
+    this.module.lua_pushlstring(this.state, at, length);
   }
 
   /** Pushes one byte for each character. */
@@ -221,16 +270,6 @@ export class LuaStack {
   /** Moves the value on top to `index`. */
   replace(index: number): void {
     this.module.lua_replace(this.state, index);
-  }
-
-  /** Pushes the name of a field. The program has few of them. */
-  pushName(name: string): void {
-    let bytes = this.#names.get(name);
-    if (bytes === undefined) {
-      bytes = Buffer.from(name);
-      this.#names.set(name, bytes);
-    }
-    this.pushBytes(bytes);
   }
 
   /** A list of strings. */
@@ -245,13 +284,14 @@ export class LuaStack {
 
   /** Sets a field of the table on top, whose value `push` pushes. */
   setField(name: string, push: () => void): void {
-    this.pushName(name);
+    this.pushText(name);
     push();
     this.module.lua_rawset(this.state, -3);
   }
 
   type(index: number): number {
-    return this.module.lua_type(this.state, index);
+    const slot = this.#slot(index);
+    return slot < this.#int(this.state + STATE_TOP) ? this.#int(slot + VALUE_TYPE) : NO_VALUE;
   }
 
   /** Whether an argument is missing or nil. */
@@ -261,23 +301,44 @@ export class LuaStack {
 
   /** Whether a value is a number or the text of one. */
   isNumber(index: number): boolean {
-    return this.module.lua_isnumber(this.state, index) !== 0;
+    return this.type(index) === LUA_TYPE.number || this.module.lua_isnumber(this.state, index) !== 0;
   }
 
   typeName(index: number): string {
     const type = this.type(index);
-    return type === -1 ? "no value" : TYPE_NAMES[type]!;
+    return type === NO_VALUE ? "no value" : TYPE_NAMES[type]!;
   }
 
   boolean(index: number): boolean {
-    return this.module.lua_toboolean(this.state, index) === 1;
+    const type = this.type(index);
+    return type === LUA_TYPE.boolean ? this.#int(this.#slot(index)) !== 0 : type > LUA_TYPE.nil;
   }
 
   /** The argument at `index`, which must be a string or a number. */
   checkBytes(index: number, functionName: string): Uint8Array {
-    const type = this.type(index);
-    if (type === LUA_TYPE.string || type === LUA_TYPE.number) return this.bytes(index);
-    throw badArgument(index, functionName, `string expected, got ${this.typeName(index)}`);
+    this.checkText(index, functionName);
+    return this.bytes(index);
+  }
+
+  /** Converts the argument at `index` to a string. It must be a string or a number. */
+  checkText(index: number, functionName: string): void {
+    if (!this.#toText(index))
+      throw badArgument(index, functionName, `string expected, got ${this.typeName(index)}`);
+  }
+
+  /** Replaces a number by its text. Returns whether the value is a string now. */
+  #toText(index: number): boolean {
+    return this.type(index) === LUA_TYPE.string || this.module.lua_tolstring(this.state, index, 0) !== 0;
+  }
+
+  /** Where the bytes of the string at `index` are in `instance.heap`, for as long as it is on the stack. It must be a string. */
+  textAddress(index: number): number {
+    return this.#int(this.#slot(index)) + STRING_TEXT;
+  }
+
+  /** The value at `index` must be a string. */
+  textLength(index: number): number {
+    return this.#int(this.#int(this.#slot(index)) + STRING_LENGTH);
   }
 
   /** The argument at `index`, which must be a number or the text of one. */
@@ -288,9 +349,9 @@ export class LuaStack {
 
   /** A copy of a string, or of a number as Lua prints it. */
   bytes(index: number): Uint8Array {
-    const { module } = this;
-    const at = module.lua_tolstring(this.state, index, this.#length);
-    const length = this.instance.view.getUint32(this.#length, true);
+    if (!this.#toText(index)) return new Uint8Array(0);
+    const at = this.textAddress(index);
+    const length = this.textLength(index);
     this.work.charge(length);
     const { heap } = this.instance;
     if (length > LOOPED_BYTES_MAX) return heap.slice(at, at + length);
@@ -305,14 +366,16 @@ export class LuaStack {
   }
 
   number(index: number): number {
-    return this.module.lua_tonumber(this.state, index);
+    return this.type(index) === LUA_TYPE.number
+      ? this.instance.view.getFloat64(this.#slot(index), true)
+      : this.module.lua_tonumber(this.state, index);
   }
 
   /** The field of the table at `index`, if it is a string. */
   stringField(index: number, name: string): Uint8Array | undefined {
     const { module, state } = this;
     const table = index < 0 ? index - 1 : index;
-    this.pushName(name);
+    this.pushText(name);
     module.lua_rawget(state, table);
     const value = this.type(-1) === LUA_TYPE.string ? this.bytes(-1) : undefined;
     this.pop(1);
@@ -320,6 +383,15 @@ export class LuaStack {
   }
 
   pop(count: number): void {
-    this.module.lua_settop(this.state, -count - 1);
+    this.instance.view.setInt32(
+      this.state + STATE_TOP,
+      this.#int(this.state + STATE_TOP) - count * VALUE_BYTES,
+      true,
+    );
   }
+}
+
+function isAscii(text: string): boolean {
+  for (let i = 0; i < text.length; i++) if (text.charCodeAt(i) > 0x7f) return false;
+  return true;
 }

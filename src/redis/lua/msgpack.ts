@@ -119,16 +119,15 @@ function offsetOf(stack: LuaStack, index: number, name: string): number {
 
 /** Pushes the next offset (-1 at the end) and up to `limit` values. If `offset` and `limit` are 0, it pushes all values and no offset. */
 function unpackFrom(stack: LuaStack, name: string, offset: number, limit: number): number {
-  const bytes = stack.checkBytes(1, name);
+  stack.checkText(1, name);
+  const length = stack.textLength(1);
   if (offset < 0 || limit < 0) {
-    throw new LuaError(
-      `Invalid request to unpack with offset of ${toInt(offset)} and limit of ${bytes.length}.`,
-    );
+    throw new LuaError(`Invalid request to unpack with offset of ${toInt(offset)} and limit of ${length}.`);
   }
-  if (offset > bytes.length) {
-    throw new LuaError(`Start offset ${toInt(offset)} greater than input length ${bytes.length}.`);
+  if (offset > length) {
+    throw new LuaError(`Start offset ${toInt(offset)} greater than input length ${length}.`);
   }
-  const reader = new MsgpackReader(stack, bytes, offset);
+  const reader = new MsgpackReader(stack, offset);
   const takesAll = limit === 0 && offset === 0;
   // The offset will replace the first argument.
   stack.pop(stack.top - 1);
@@ -140,23 +139,22 @@ function unpackFrom(stack: LuaStack, name: string, offset: number, limit: number
   return count + 1;
 }
 
-/** A value, or the header of a table. */
-type Item = null | boolean | number | Uint8Array | { readonly items: number } | { readonly fields: number };
-
-/** Builds values directly in Lua's heap, where they count toward the memory limit. */
+/** Reads the string at index 1 in place, and builds values directly in Lua's heap, where they count toward the memory limit. */
 class MsgpackReader {
   readonly #stack: LuaStack;
-  readonly #bytes: Buffer;
+  readonly #address: number;
+  readonly #length: number;
   offset: number;
 
-  constructor(stack: LuaStack, bytes: Uint8Array, offset: number) {
+  constructor(stack: LuaStack, offset: number) {
     this.#stack = stack;
-    this.#bytes = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+    this.#address = stack.textAddress(1);
+    this.#length = stack.textLength(1);
     this.offset = offset;
   }
 
   get isAtEnd(): boolean {
-    return this.offset === this.#bytes.length;
+    return this.offset === this.#length;
   }
 
   pushNext(depth = 1): void {
@@ -164,75 +162,61 @@ class MsgpackReader {
     const stack = this.#stack;
     stack.work.charge();
     stack.reserve(2);
-    const item = this.#read(this.#uint(1));
-    if (item === null) stack.pushNil();
-    else if (typeof item === "boolean") stack.pushBoolean(item);
-    else if (typeof item === "number") stack.pushNumber(item);
-    else if (item instanceof Uint8Array) stack.pushBytes(item);
-    else if ("items" in item) this.#pushList(item.items, depth + 1);
-    else this.#pushMap(item.fields, depth + 1);
+    const code = this.#uint(1);
+    if (code < 0x80) stack.pushNumber(code);
+    else if (code < 0x90) this.#pushMap(code & 0x0f, depth + 1);
+    else if (code < 0xa0) this.#pushList(code & 0x0f, depth + 1);
+    else if (code < 0xc0) this.#pushString(code & 0x1f);
+    else if (code === 0xc0) stack.pushNil();
+    else if (code === 0xc2 || code === 0xc3) stack.pushBoolean(code === 0xc3);
+    else if (code >= 0xc4 && code <= 0xc6) this.#pushString(this.#uint(1 << (code - 0xc4)));
+    else if (code >= 0xca && code <= 0xd3) stack.pushNumber(this.#number(code));
+    else if (code >= 0xd9 && code <= 0xdb) this.#pushString(this.#uint(1 << (code - 0xd9)));
+    else if (code === 0xdc || code === 0xdd) this.#pushList(this.#uint(2 << (code - 0xdc)), depth + 1);
+    else if (code === 0xde || code === 0xdf) this.#pushMap(this.#uint(2 << (code - 0xde)), depth + 1);
+    else if (code >= 0xe0) stack.pushNumber(code - 0x100);
+    else throw new LuaError("Bad data format in input.");
   }
 
-  #read(code: number): Item {
-    if (code < 0x80) return code;
-    if (code < 0x90) return { fields: code & 0x0f };
-    if (code < 0xa0) return { items: code & 0x0f };
-    if (code < 0xc0) return this.#take(code & 0x1f);
-    if (code >= 0xe0) return code - 0x100;
+  #number(code: number): number {
+    const { view } = this.#stack.instance;
     switch (code) {
-      case 0xc0:
-        return null;
-      case 0xc2:
-      case 0xc3:
-        return code === 0xc3;
-      case 0xc4:
-      case 0xc5:
-      case 0xc6:
-        return this.#take(this.#uint(2 ** (code - 0xc4)));
       case 0xca:
-        return this.#bytes.readFloatBE(this.#skip(4));
+        return view.getFloat32(this.#skip(4));
       case 0xcb:
-        return this.#bytes.readDoubleBE(this.#skip(8));
+        return view.getFloat64(this.#skip(8));
       case 0xcc:
       case 0xcd:
       case 0xce:
-        return this.#uint(2 ** (code - 0xcc));
+        return this.#uint(1 << (code - 0xcc));
       case 0xd0:
+        return view.getInt8(this.#skip(1));
       case 0xd1:
+        return view.getInt16(this.#skip(2));
       case 0xd2:
-        return this.#bytes.readIntBE(this.#skip(2 ** (code - 0xd0)), 2 ** (code - 0xd0));
+        return view.getInt32(this.#skip(4));
       // Redis reads an unsigned 64-bit integer as a signed one.
-      case 0xcf:
-      case 0xd3:
-        return Number(this.#bytes.readBigInt64BE(this.#skip(8)));
-      case 0xd9:
-      case 0xda:
-      case 0xdb:
-        return this.#take(this.#uint(2 ** (code - 0xd9)));
-      case 0xdc:
-      case 0xdd:
-        return { items: this.#uint(2 ** (code - 0xdb)) };
-      case 0xde:
-      case 0xdf:
-        return { fields: this.#uint(2 ** (code - 0xdd)) };
       default:
-        throw new LuaError("Bad data format in input.");
+        return Number(view.getBigInt64(this.#skip(8)));
     }
   }
 
-  /** Returns the offset of the skipped bytes. */
+  /** Returns the address of the skipped bytes. */
   #skip(length: number): number {
-    if (this.offset + length > this.#bytes.length) throw new LuaError("Missing bytes in input.");
+    if (this.offset + length > this.#length) throw new LuaError("Missing bytes in input.");
     this.offset += length;
-    return this.offset - length;
+    return this.#address + this.offset - length;
   }
 
-  #take(length: number): Uint8Array {
-    return this.#bytes.subarray(this.#skip(length), this.offset);
-  }
-
+  /** `length` is 1, 2 or 4. */
   #uint(length: number): number {
-    return this.#bytes.readUIntBE(this.#skip(length), length);
+    const { view } = this.#stack.instance;
+    const at = this.#skip(length);
+    return length === 1 ? view.getUint8(at) : length === 2 ? view.getUint16(at) : view.getUint32(at);
+  }
+
+  #pushString(length: number): void {
+    this.#stack.pushPart(this.#skip(length), length);
   }
 
   #pushList(length: number, depth: number): void {

@@ -12,9 +12,13 @@ const DEPTH_MAX = 1000;
 /** Writes the value on top of the stack, and takes it. `scriptVersion`: the version of the protocol that the script has chosen. */
 export function writeResult(stack: LuaStack, writer: RespWriter, scriptVersion: 2 | 3, depth = 0): void {
   switch (stack.type(-1)) {
-    case LUA_TYPE.string:
-      writer.bulk(stack.bytes(-1));
+    case LUA_TYPE.string: {
+      const at = stack.textAddress(-1);
+      const length = stack.textLength(-1);
+      stack.work.charge(length);
+      writer.bulk(stack.instance.heap, at, at + length);
       break;
+    }
     case LUA_TYPE.number: {
       const value = toLong(stack.number(-1));
       writer.integer(Number.isSafeInteger(value) ? value : BigInt(value));
