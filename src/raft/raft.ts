@@ -6,6 +6,9 @@
  * answer, and in which order (`types.ts`). The core has no clock, disk or network, and its randomness is a
  * parameter: the same calls always give the same Outputs.
  *
+ * For example, `propose` on a leader makes the next Output hold the entry to write, and an append for each follower. The owner reports
+ * its sync, and passes in a follower's reply. Two of three members now have the entry, so the Output after that holds it as committed.
+ *
  * - Elections (`election.ts`; Raft §5.2, §5.4.1) use PreVote and protect a leader that is still heard (thesis
  *   §9.6, §4.2.3).
  * - Replication (`leadership.ts`, `progress.ts`, `log.ts`; Raft §5.3) pipelines appends. The leader writes

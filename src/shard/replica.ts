@@ -9,6 +9,13 @@
  * replicas at the end of the turn of the event loop: `advance` proposes, stores and sends; `applyCommitted` applies;
  * `serveReads` answers. So all requests of a turn share one log entry, one read round and one message per peer.
  *
+ * For example, a write on the leader of three replicas:
+ *
+ * 1. `write` queues it. At the end of the turn, `advance` executes it and proposes its effects as entry 7.
+ * 2. The Output says to store entry 7 and to send it. The host syncs the log while the followers sync theirs.
+ * 3. A follower's acknowledgement arrives in `receive`. A majority has the entry, so the next Output commits it.
+ * 4. `applyCommitted` gives it to the state machine, and replies to the client.
+ *
  * Writes are in `write/`, reads in `read/`, membership changes in `member-changes.ts`, the result of the applied entries in
  * `applied-state.ts`, the restart in `replica-recovery.ts`, the transfer of a whole replica in `snapshot/`, and splits in `split/`.
  *

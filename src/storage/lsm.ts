@@ -9,6 +9,9 @@
  * **Read.** `get` asks the memtable, the sealed memtables, then the tables level by level. The first entry found for
  * the key decides, because everything further down is older. A scan merges all of these sources.
  *
+ * **Example.** `put a 1` is flushed to a table, and then `delete a` enters the memtable. `get a` finds the deletion first, and stops.
+ * The old value stays on disk until a compaction merges the two entries.
+ *
  * **Durability.** A table belongs to the store once the manifest edit that names it is synced. The same edit says up
  * to which log record everything is in tables. After a crash the store is what the last edit describes plus the log
  * records above that number. Unlogged writes since the last flush are lost, all of them.

@@ -5,6 +5,9 @@
  * durable. `append` and its siblings add items to the record in memory, and `flush` writes that record and syncs it.
  * One flush runs at a time. What is added meanwhile goes out with the next.
  *
+ * For example, groups 1 and 2 each append an entry in one turn of the event loop, and group 2 also votes. `flush` writes one record
+ * with these three items. When its sync ends, the host tells both groups, which only then send their acknowledgements and the vote.
+ *
  * The log is also the write-ahead log of the data. Applied entries go to the engine's memtable without another log,
  * so `compact` may drop an entry only when the engine has its effects in durable tables. A segment is deleted, or its
  * file used again, when no group needs an entry in it.

@@ -3,7 +3,10 @@
  *
  * An entry holds a batch of records (`command-batch.ts`) and its log time. The leader has executed the commands already
  * (`write/executor.ts`), so a record holds their effects: mutations of keys, and the response for the client's session. The machine stores
- * both and decides nothing. Entries from below feature level 3 hold commands, which `legacy-replay.ts` turns into the same mutations.
+ * both and decides nothing. Entries from below feature level 3 hold commands, which `../legacy` turns into the same mutations.
+ *
+ * For example, the record of an `HSET` on a large hash has an `editPage` for a leaf and a `splice` for the root. The machine edits the leaf
+ * in memory (`resident-pages.ts`), and writes the root, which is the key's value, to the engine at the end of the entry.
  *
  * Keys, pages, the expiry index and long replies live in the storage engine (`engine-keys.ts`). Sessions, the revision, the latest deadline and the known
  * keyspaces live in memory. `dump` writes them beside the data and into snapshots, and `restore` reads them back.

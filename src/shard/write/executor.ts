@@ -4,6 +4,12 @@
  * Each write is a transaction over the overlay of pending writes. The executor makes every decision: whether the write is a retry, whether
  * its keyspace exists, what it changes and what it returns. Replicas only apply the result, so a command may use time and randomness.
  *
+ * For example, two clients send `INCR n` in one turn, and the applied value of `n` is 4:
+ *
+ * 1. The first transaction finds no pending write of `n`, and reads 4 from the engine. It adds the mutation `put n 5` to the overlay.
+ * 2. The second one reads 5 from the overlay, and adds `put n 6`.
+ * 3. Each becomes a record of the entry, with a revision of its own. The replies wait in `proposals.ts` until the entry is applied.
+ *
  * The overlay and the kept collections are valid only if they hold all unapplied writes of the log. `write-queue.ts` guarantees that: it resets the executor with each
  * term, and first waits until the entries of earlier leaders are applied.
  */
