@@ -1,3 +1,10 @@
+/**
+ * What the connections of clients and peers share, whatever their protocol: the handshake (`handshake.ts`), one socket write per turn of
+ * the event loop (`flush-queue.ts`), backpressure (`backpressure.ts`), and the limits of a server (`limits.ts`).
+ *
+ * For example, a client sends three commands in one packet. `BufferedConnection` appends the bytes to the protocol's input, and calls
+ * `handleNext` until no whole request is left. Each reply is appended to `output`, and all replies of one turn leave together.
+ */
 import { ByteWriter } from "../../protocol/cbor.ts";
 import { ProtocolError } from "../../protocol/errors.ts";
 import type { Connection, Env } from "../env/env.ts";
@@ -61,10 +68,8 @@ const REQUESTS_IN_A_ROW = 128;
 const ROW_MS_MAX = 5;
 
 /**
- * What all client connections have in common, whatever their protocol. Requests are handled as they arrive, and the replies
- * of one turn of the event loop leave in one system call. While too much is in flight or unread, the connection stops
- * reading, unless it has to read ahead (`ReadAhead`). A client that does not read its replies, or stops in the middle of a
- * request, is disconnected.
+ * A client's connection. While too much is in flight or unread, it stops reading, unless it has to read ahead (`ReadAhead`). A client
+ * that does not read its replies, or stops in the middle of a request, is disconnected.
  */
 export class BufferedConnection implements ServerConnection, Flushable, HeldInput {
   /** Replies that were not sent yet. Call `written` after writing to it. */
