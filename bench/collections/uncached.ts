@@ -17,7 +17,7 @@ import {
 } from "./bench-node.ts";
 import { payloadsOf } from "./payloads.ts";
 
-const ELEMENT_BYTES = 200;
+const ELEMENT_BYTES = 600;
 const SECONDS = 2;
 const ROUNDS = 5;
 const WARM_UP_ROUNDS = 3;
@@ -29,16 +29,18 @@ export const measureUncached: Part = async (share, tell, checkout) => {
   const sides = Object.entries({ ours, ...(baseline && { baseline }) });
   const cacheMib = Number(/blockCacheMiB=(\d+)/.exec((baseline ?? ours).process.lines.join())![1]);
   const size = Math.round((share * 10 * cacheMib * MIB) / ELEMENT_BYTES);
+  // A sorted set stores each member twice.
+  const sizes = { hash: size, zset: Math.ceil(size / 2) };
   const payloadAt = payloadsOf(ELEMENT_BYTES);
   tell("filling");
   for (const type of ["hash", "zset"] as const)
-    await Promise.all(sides.map(([, node]) => fill(node, type, type, size, payloadAt)));
+    await Promise.all(sides.map(([, node]) => fill(node, type, type, sizes[type], payloadAt)));
 
   const random = seededRandom(1);
   const index = (): number => random.below(size);
   const writes = {
     HSET: (): Words => ["HSET", "hash", memberAt(index()), payloadAt(index())],
-    ZADD: (): Words => ["ZADD", "zset", String(index()), payloadAt(index())],
+    ZADD: (): Words => ["ZADD", "zset", String(index()), payloadAt(random.below(sizes.zset))],
   };
   const seconds = SECONDS * Math.min(1, 10 * share);
   const load = (node: BenchNode, write: () => Words, duration: number): Promise<Sample> =>
@@ -80,5 +82,5 @@ export const measureUncached: Part = async (share, tell, checkout) => {
     return [name, median, min, max] as const;
   });
   return `${tableOf(["what", "median", "min", "max"], rows)}
-A hash and a sorted set with ${formatNumber(size)} elements of ${ELEMENT_BYTES} bytes each. The block cache has ${cacheMib} MiB.`;
+The hash has ${formatNumber(size)} elements of ${ELEMENT_BYTES} bytes, and the sorted set half as many. The block cache has ${cacheMib} MiB.`;
 };
