@@ -12,7 +12,8 @@ export interface BufferSource {
 /** Holds a full page and one more item. */
 export const BUFFER_BYTES = 3072;
 const BUFFERS_MAX = 192;
-const SPARE_BYTES = 128;
+/** Room for a small page to grow. */
+export const SPARE_BYTES = 128;
 
 /** Buffers for short-lived copies of pages. A reused buffer is in the CPU's cache, and costs a tenth of a new one. */
 export class BufferPool implements BufferSource {

@@ -211,8 +211,8 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
    */
   remove(replica: Replica): void {
     replica.close();
-    // Otherwise the pages would return after their deletion.
-    this.#deps.buffer.writeBack();
+    // The removal ends with a seal, which this replica takes no part in. Its resident pages must not return after their deletion.
+    this.#deps.buffer.beforeSeal();
     this.#groups.delete(replica.group);
     for (const [shard, holder] of this.#byShard.entries())
       if (holder === replica) this.#byShard[shard] = undefined;

@@ -108,11 +108,11 @@ test.each<[string, (n: number) => string[], ReturnType<typeof counts>]>([
   // Engine reads, parsed pages, log bytes, memtable bytes, syncs, socket writes.
   ["SET", (n) => ["SET", `key:${n}`, VALUE], counts(0, 0, 20_565, 13_400, 100, 100)],
   ["GET", (n) => ["GET", `key:${n}`], counts(100, 0, 0, 0, 0, 100)],
-  ["HSET", (n) => ["HSET", "hash", `field:${n}`, VALUE], counts(93, 0, 26_536, 39_165, 100, 100)],
+  ["HSET", (n) => ["HSET", "hash", `field:${n}`, VALUE], counts(99, 0, 26_536, 40_089, 100, 100)],
   [
     "ZADD",
     (n) => ["ZADD", "zset", String((n * 7919) % 1000), `member:${n}`],
-    counts(4, 0, 35_038, 25_166, 100, 100),
+    counts(8, 0, 35_038, 29_441, 100, 100),
   ],
 ])("the work of 100 %s commands", async (_name, command, expected) => {
   using client = await RespClient.connect(port);
@@ -130,7 +130,7 @@ test("the work of 100 BullMQ jobs, each added, fetched and completed", async () 
     await job!.moveToCompleted("done", "token", false);
   };
   try {
-    expect(await countsOf(runJob)).toEqual(counts(3286, 0, 206_217, 359_219, 300, 300));
+    expect(await countsOf(runJob)).toEqual(counts(3299, 0, 206_217, 360_225, 300, 300));
   } finally {
     await Promise.all([worker.close(), queue.close()]);
   }

@@ -1,8 +1,9 @@
-import { BUFFER_BYTES, type BufferSource, newBuffer, type PageBuffer } from "../buffer-pool.ts";
+import { BUFFER_BYTES, type BufferSource, newBuffer, type PageBuffer, SPARE_BYTES } from "../buffer-pool.ts";
 import type { Page, PageOwner } from "./page.ts";
 
 /** What a kept page takes: its buffer, the offsets of its items, and its share of its collection. */
 const KEPT_PAGE_BYTES = BUFFER_BYTES + 1024;
+const SMALL_PAGE_BYTES = 1024;
 const SPARE_BUFFERS_MAX = 192;
 
 /**
@@ -25,7 +26,9 @@ export class KeptPages implements BufferSource {
 
   /** The caller owns the buffer. */
   take(size: number): PageBuffer {
-    return size < BUFFER_BYTES ? (this.#spare.pop() ?? newBuffer(BUFFER_BYTES)) : newBuffer(size + 1);
+    if (size >= BUFFER_BYTES) return newBuffer(size + 1);
+    // One command may hold very many small collections open.
+    return this.#spare.pop() ?? newBuffer(size < SMALL_PAGE_BYTES ? size + SPARE_BYTES : BUFFER_BYTES);
   }
 
   /** Keeps a page, unless it is kept already. May evict any other page. */
@@ -39,7 +42,7 @@ export class KeptPages implements BufferSource {
     if (victim !== undefined) {
       victim.owner!.evict(victim);
       victim.owner = undefined;
-      if (this.#evicted.length + this.#spare.length < SPARE_BUFFERS_MAX) this.#evicted.push(victim);
+      if (this.#evicted.length < SPARE_BUFFERS_MAX) this.#evicted.push(victim);
     }
     page.owner = owner;
     this.#pages[this.#hand] = page;
@@ -51,7 +54,8 @@ export class KeptPages implements BufferSource {
     while (this.#evicted.length > 0) {
       const page = this.#evicted.pop()!;
       const buffer = page.owner === undefined ? page.release() : undefined;
-      if (buffer !== undefined) this.#spare.push(buffer);
+      if (buffer?.bytes.length === BUFFER_BYTES && this.#spare.length < SPARE_BUFFERS_MAX)
+        this.#spare.push(buffer);
     }
   }
 

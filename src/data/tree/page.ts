@@ -12,7 +12,7 @@
 import type { Splice } from "../../../protocol/log/mutations.ts";
 import { writeUint } from "../../lib/big-endian.ts";
 import { copyBytes } from "../../lib/copy-bytes.ts";
-import type { BufferSource, PageBuffer } from "../buffer-pool.ts";
+import { BUFFER_BYTES, type BufferSource, type PageBuffer } from "../buffer-pool.ts";
 
 /** The number of the root, which is stored in the collection's metadata. */
 export const ROOT = -1;
@@ -23,7 +23,6 @@ const U48 = 6;
 const CHILD_BYTES = 2 * U48;
 /** What a splice takes in the log besides its bytes, at most. */
 export const SPLICE_BYTES = 8;
-const SPARE_BYTES = 128;
 
 /** What `KeptPages` tells when it evicts a page. */
 export interface PageOwner {
@@ -182,7 +181,7 @@ export class Page {
   #edit(offset: number, length: number, bytes: Uint8Array, size: number): void {
     const before = this.size;
     if (size > this.#bytes.length) {
-      const larger = new Uint8Array(size + (size >> 2) + SPARE_BYTES);
+      const larger = new Uint8Array(Math.max(size, BUFFER_BYTES));
       larger.set(this.#bytes);
       this.#bytes = larger;
     }

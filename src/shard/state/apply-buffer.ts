@@ -20,7 +20,7 @@ export class ApplyBuffer {
   readonly pageBuffers = new BufferPool();
   readonly keptPages: KeptPages;
   readonly residentPages: ResidentPages;
-  /** The size of the mutations that resident pages have absorbed since the last seal. */
+  /** The size of the edits that resident pages have absorbed since the last seal. */
   absorbedBytes = 0;
   readonly #engine: Engine;
   readonly #batch: WriteBatch;
@@ -29,11 +29,11 @@ export class ApplyBuffer {
     this.#engine = engine;
     this.#batch = engine.newBatch();
     this.keptPages = new KeptPages(pageCacheBytes / 2);
-    this.residentPages = new ResidentPages(pageCacheBytes / 2, (key, value) => this.#batch.put(key, value));
+    this.residentPages = new ResidentPages(pageCacheBytes / 2, (key, value) => this.put(key, value));
   }
 
   /**
-   * What the engine must count as part of its memtable. Without the absorbed mutations, writes to a few pages would never cause a seal, and
+   * What the engine must count as part of its memtable. Without the absorbed edits, writes to a few pages would never cause a seal, and
    * the log and its replay after a crash would grow without bound.
    */
   get heldBytes(): number {
@@ -71,6 +71,12 @@ export class ApplyBuffer {
   writeBack(): void {
     this.residentPages.writeBack();
     this.commit();
+  }
+
+  /** The memtable that gets the applied indexes must also get all pages up to those indexes. */
+  beforeSeal(): void {
+    this.writeBack();
+    this.absorbedBytes = 0;
   }
 
   /** Commits the batch and returns the engine, so that a read sees all writes except those of resident pages. */

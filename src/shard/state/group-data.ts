@@ -1,7 +1,7 @@
 import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
 import type { Edit, KeyMutation, Mutation, PageMutation } from "../../../protocol/log/mutations.ts";
 import { formatRange, hasShard, type ShardRange, shardsIn, widthOf } from "../../../protocol/shard-range.ts";
-import { BUFFER_BYTES, type BufferPool } from "../../data/buffer-pool.ts";
+import type { BufferPool } from "../../data/buffer-pool.ts";
 import { EditedEntry } from "../../data/edited-entry.ts";
 import type { KeyEntry, KeyRange, ScanPage } from "../../data/transaction.ts";
 import type { KeptPages } from "../../data/tree/kept-pages.ts";
@@ -20,7 +20,7 @@ import { WatchedKeys } from "./watched-keys.ts";
 export const FIRST_REVISION = 1;
 /** Up to this many pages are deleted one by one, because many range tombstones slow down all reads. */
 const SINGLE_DELETES_MAX = 128;
-/** What a mutation of a resident page counts toward the next seal, besides its bytes. It stands for the time that its replay takes. */
+/** What an edit of a resident page counts toward the next seal, besides its bytes. It stands for the time that its replay takes. */
 const ABSORBED_BYTES = 128;
 
 /** The keys of a group after its applied log entries: in the node's engine, and in its resident pages (`resident-pages.ts`). */
@@ -103,10 +103,8 @@ export class GroupData {
     this.#buffer.writeBack();
   }
 
-  /** The memtable that gets the applied index must also get all pages up to that index. */
   beforeSeal(): void {
-    this.writeBack();
-    this.#buffer.absorbedBytes = 0;
+    this.#buffer.beforeSeal();
   }
 
   snapshot(): Snapshot {
@@ -252,8 +250,9 @@ export class GroupData {
     }
   }
 
-  /** Writes each edited value to the engine, once for all of its edits. */
+  /** Writes each edited value to the engine, once for all of its edits, and the resident pages beyond their limit. */
   flushEdits(): void {
+    this.#buffer.residentPages.trim();
     if (this.#edited.size === 0) return;
     for (const [name, { value, expiresAt, revision, isCollection }] of this.#edited) {
       this.#buffer.put(bytesOfName(name), value, expiresAt, revision, isCollection);
@@ -292,18 +291,11 @@ export class GroupData {
     const position = positionOf(shard, keyspace);
     const { residentPages } = this.#buffer;
     switch (mutation.kind) {
-      case "putPage": {
-        const { page, value } = mutation;
+      case "putPage":
         this.withDependents.add(position);
-        if (value.length < BUFFER_BYTES) {
-          residentPages.put(position, id, page, keys.ofPage(shard, keyspace, id, page), value);
-          this.#buffer.absorbedBytes += ABSORBED_BYTES + value.length;
-        } else {
-          residentPages.delete(position, id, page);
-          this.#buffer.put(keys.ofPage(shard, keyspace, id, page), value);
-        }
+        residentPages.delete(position, id, mutation.page);
+        this.#buffer.put(keys.ofPage(shard, keyspace, id, mutation.page), mutation.value);
         return;
-      }
       case "editPage":
         (residentPages.find(position, id, mutation.page) ?? this.#load(mutation)).apply(mutation, 0);
         for (const { value } of mutation.splices) this.#buffer.absorbedBytes += ABSORBED_BYTES + value.length;
@@ -335,7 +327,7 @@ export class GroupData {
     const value = this.getPage(shard, keyspace, id, page);
     const engineKey = this.#keys.ofPage(shard, keyspace, id, page);
     this.rewrittenBytes += value.length;
-    return this.#buffer.residentPages.put(positionOf(shard, keyspace), id, page, engineKey, value);
+    return this.#buffer.residentPages.add(positionOf(shard, keyspace), id, page, engineKey, value);
   }
 
   #deletePage({ shard, keyspace, id }: PageMutation, page: number): void {

@@ -7,12 +7,8 @@ const KEPT = "src/shard/write/kept-collections.ts";
 const TRANSACTION = "src/shard/write/write-transaction.ts";
 
 export const PAGE_CACHE_MUTANTS: readonly Mutant[] = [
-  mutant(
-    "seal-lacks-resident-pages",
-    DATA,
-    "this.writeBack();\n    this.#buffer.absorbedBytes = 0;",
-    "this.#buffer.absorbedBytes = 0;",
-  ),
+  mutant("resident-page-survives-a-put", DATA, "residentPages.delete(position, id, mutation.page);", ""),
+  mutant("seal-lacks-resident-pages", DATA, "this.#buffer.beforeSeal();", "this.#buffer.absorbedBytes = 0;"),
   mutant(
     "raft-snapshot-lacks-resident-pages",
     "src/shard/snapshot/group-space.ts",
@@ -44,14 +40,14 @@ export const PAGE_CACHE_MUTANTS: readonly Mutant[] = [
   mutant(
     "resident-pages-survive-their-replica",
     "src/shard/replica-host.ts",
-    "this.#deps.buffer.writeBack();",
+    "this.#deps.buffer.beforeSeal();",
     "",
   ),
   mutant(
     "evicted-page-is-not-written",
     "src/shard/state/resident-pages.ts",
-    "if (frame.entry !== undefined) this.#evict(frame);",
-    "if (frame.entry !== undefined) this.#free(frame);",
+    "} else this.#evict(frame);",
+    "} else this.#free(frame);",
   ),
   mutant("hot-pages-cause-no-seal", "src/shard/state/apply-buffer.ts", " + this.absorbedBytes", ""),
   mutant(
