@@ -49,7 +49,8 @@ export class ForwardedReads {
     execute({
       reply: (requestId, response) => {
         const bytes = valueBytesOf(response);
-        if (bytes <= LONG_BYTES || this.#hasRoom) this.#output.reply(requestId, response);
+        const isNext = this.#deferred.length === 0;
+        if (bytes <= LONG_BYTES || (isNext && this.#hasRoom)) this.#output.reply(requestId, response);
         else this.#deferred.push({ execute, requestId, bytes, deferredMs: this.#clock.nowMs() });
       },
     });
