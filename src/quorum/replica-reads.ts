@@ -5,6 +5,7 @@
  * A read that repeats the id of a waiting one is a resend if it has the same hash. With another hash, it withdraws the waiting read.
  */
 import type { NodeId } from "../../protocol/ids.ts";
+import { nameOfBytes } from "../lib/bytes.ts";
 import { hashOfRecord } from "./core/record-format.ts";
 import type { QuorumContext } from "./quorum-context.ts";
 import type { ReplicaMessage } from "./replica-messages.ts";
@@ -28,8 +29,13 @@ type Queue = Map<number, { readonly read: Read; readonly arrivedMs: number }>;
 interface Backlog {
   /** Reads that wait for a later turn to be looked up. */
   readonly unread: Queue;
-  /** Reads whose large records wait for the connection. */
-  readonly large: Queue;
+  /**
+   * Reads whose large records wait for the connection, by key. The keys take turns, because a node of version 0.3.0 withdraws no read and
+   * so may ask for one record hundreds of times.
+   */
+  readonly large: Map<string, Queue>;
+  /** The number of reads in `large`. */
+  largeCount: number;
 }
 
 export const LARGE_RECORD_BYTES = 64 * 1024;
@@ -53,11 +59,12 @@ export class ReplicaReads {
 
   received(from: NodeId, read: Read): void {
     const backlog = this.#backlogs.get(from);
-    const waiting = backlog?.unread.get(read.id) ?? backlog?.large.get(read.id);
+    const large = backlog?.large.get(nameOfBytes(read.key));
+    const waiting = backlog?.unread.get(read.id) ?? large?.get(read.id);
     if (waiting !== undefined) {
       if (waiting.read.known === read.known) return;
       backlog!.unread.delete(read.id);
-      backlog!.large.delete(read.id);
+      if (large?.delete(read.id)) backlog!.largeCount--;
     } else if (this.#turnBytes >= TURN_BYTES_MAX) this.#defer(from, "unread", read);
     else if (!this.#answer(from, read, backlog === undefined)) this.#defer(from, "large", read);
   }
@@ -87,13 +94,24 @@ export class ReplicaReads {
     return this.#deps.queuedBytes(node) < QUEUED_BYTES_MAX;
   }
 
-  #defer(from: NodeId, name: keyof Backlog, read: Read): void {
-    const backlog = this.#backlogs.get(from) ?? { unread: new Map(), large: new Map() };
-    if (backlog[name].size >= QUEUE_LENGTH_MAX) return;
+  #defer(from: NodeId, reason: "unread" | "large", read: Read): void {
+    const backlog: Backlog = this.#backlogs.get(from) ?? {
+      unread: new Map(),
+      large: new Map(),
+      largeCount: 0,
+    };
+    if ((reason === "large" ? backlog.largeCount : backlog.unread.size) >= QUEUE_LENGTH_MAX) return;
     this.#backlogs.set(from, backlog);
+    let queue = backlog.unread;
+    if (reason === "large") {
+      const name = nameOfBytes(read.key);
+      queue = backlog.large.get(name) ?? new Map();
+      backlog.large.set(name, queue);
+      backlog.largeCount++;
+    }
     // The key points into the received frame, so store a copy.
     const copy = { ...read, key: read.key.slice() };
-    backlog[name].set(read.id, { read: copy, arrivedMs: this.#deps.context.clock.nowMs() });
+    queue.set(read.id, { read: copy, arrivedMs: this.#deps.context.clock.nowMs() });
     this.#scheduleResume();
   }
 
@@ -108,12 +126,21 @@ export class ReplicaReads {
   }
 
   /** Each node gets the budget of a turn, so that none starves the others. */
-  #resume(node: NodeId, { large, unread }: Backlog): void {
+  #resume(node: NodeId, backlog: Backlog): void {
+    const { large, unread } = backlog;
     const expiredMs = this.#deps.context.clock.nowMs() - this.#deps.waitMsMax;
     this.#turnBytes = 0;
-    for (const [id, { arrivedMs, read }] of large) {
-      if (arrivedMs > expiredMs && !(this.#hasRoom(node) && this.#answer(node, read, true))) break;
-      large.delete(id);
+    for (const [name, queue] of large) {
+      const [first] = queue.values();
+      if (first !== undefined) {
+        const { arrivedMs, read } = first;
+        if (arrivedMs > expiredMs && !(this.#hasRoom(node) && this.#answer(node, read, true))) break;
+        queue.delete(read.id);
+        backlog.largeCount--;
+      }
+      // To the end of the line, where this loop will find it.
+      large.delete(name);
+      if (queue.size > 0) large.set(name, queue);
     }
     for (const [id, { arrivedMs, read }] of unread) {
       if (this.#turnBytes >= TURN_BYTES_MAX) break;
