@@ -65,7 +65,14 @@ export const LEVELS = [
       "backups",
     ],
   },
-  { level: 4, since: "0.4.0", features: [] },
+  {
+    level: 4,
+    since: "0.4.0",
+    features: [
+      /** A leader bounds the reply of a pipeline query that has no cursor. Earlier ones do so only for the single-step form. */
+      "boundedQueries",
+    ],
+  },
 ] as const satisfies readonly {
   readonly level: number;
   readonly since: string;

@@ -20,7 +20,6 @@ import { featureOf, REQUEST_KINDS, type RequestTo } from "../../protocol/client/
 import { errorResponse } from "../../protocol/errors.ts";
 import { type FeatureName, type Features, levelOf } from "../../protocol/features.ts";
 import { type KeyspaceId, type ShardId, shardId } from "../../protocol/ids.ts";
-import { CALL_BYTES_MAX } from "../../protocol/limits.ts";
 import type {
   Batch,
   ClientRequest,
@@ -54,7 +53,7 @@ import type { Forwarder } from "./forwarder.ts";
 import { GatherScan } from "./gather-scan.ts";
 import { NewKeyspaces } from "./new-keyspaces.ts";
 import { ScanLimiter, type ScanLimits } from "./scan-limiter.ts";
-import { sendSingleStep } from "./single-step-sender.ts";
+import { needsSingleStep, sendSingleStep } from "./single-step-sender.ts";
 
 export interface RouterDependencies {
   /** The number of shards; 0 until this node knows of any. */
@@ -152,8 +151,7 @@ export class Router implements RequestHandler {
     }
     const feature = remembersOldValue(request) ? "effects" : featureOf(request);
     const isSupported = feature === undefined || this.#deps.features.isActive(feature);
-    const { pipeline } = request as LocalCall;
-    if (pipeline?.steps.length === 1 && (!isSupported || pipeline.bytes > CALL_BYTES_MAX))
+    if (needsSingleStep(request as LocalCall, this.#deps.features))
       sendSingleStep(this, request as LocalCall, sink, requestId, routing);
     else if (isSupported || this.#isBootstrapping(request))
       this.#admit(request, sink, requestId, routing, routing === "forward");

@@ -1,15 +1,21 @@
 /**
  * Sends a pipeline of one step in the form of version 0.2.0, and converts the result back, so the Redis server knows only pipelines.
- *
- * A cluster below feature level 3 needs this. So does the largest MULTI block at any level: it fits the limit that released nodes enforce
- * only without the header of a pipeline.
  */
 import { ByteWriter } from "../../protocol/cbor.ts";
 import { type CallResult, encodeResult } from "../../protocol/client/call-codec.ts";
 import type { LocalCall, LocalPipeline } from "../../protocol/client/local-pipeline.ts";
 import type { ReplySink, RequestHandler, Routing } from "../../protocol/client/request-handler.ts";
 import { decodeStepResult, encodeStep } from "../../protocol/client/single-step-codec.ts";
+import type { Features } from "../../protocol/features.ts";
+import { CALL_BYTES_MAX } from "../../protocol/limits.ts";
 import type { ClientResponse } from "../../protocol/messages.ts";
+
+export function needsSingleStep({ kind, pipeline }: LocalCall, features: Features): boolean {
+  if (pipeline?.steps.length !== 1) return false;
+  // The largest MULTI block fits the limit that released nodes enforce only without the header of a pipeline.
+  if (pipeline.bytes > CALL_BYTES_MAX) return true;
+  return !features.isActive(kind === "query" && pipeline.cursor === undefined ? "boundedQueries" : "effects");
+}
 
 export function sendSingleStep(
   handler: RequestHandler,
