@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { RedisClient } from "bun";
 import { plainTable } from "../../src/cli/table.ts";
 import type { NodeProcess } from "../../test/support/node-process.ts";
-import type { Words } from "../compare/redis-load.ts";
+import { sendWithRetries, type Words } from "../compare/redis-load.ts";
 import { type Servers, startFlotilla } from "../compare/servers.ts";
 
 /** Returns its report. `share` multiplies the amount of data. `baseline` is another checkout. */
@@ -35,7 +35,7 @@ export async function startNode(wrapper: readonly string[] = [], checkout?: stri
   return {
     servers,
     process: node,
-    send: (...commands) => Promise.all(commands.map(([name, ...args]) => client.send(name, args))),
+    send: (...commands) => Promise.all(commands.map((words) => sendWithRetries(client, words))),
     mainThreadMicros: () => Number.parseInt(readFileSync(`/proc/${node.pid}/schedstat`, "utf8"), 10) / 1000,
     diskBytes: () =>
       readdirSync(servers.directory, { recursive: true, encoding: "utf8" })
