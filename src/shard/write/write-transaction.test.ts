@@ -183,6 +183,21 @@ test("a Raft snapshot replaces the resident pages", () => {
   expect(buffer.residentPages.count).toBe(0);
 });
 
+test("a step of a restore makes the leader forget its kept collections", () => {
+  const { run } = laggingLeader();
+  const kept: boolean[] = [];
+  const look = () => run((transaction) => kept.push(transaction.findKept(KEY) !== undefined));
+  run((transaction) => {
+    const list = createList(transaction, KEY);
+    pushElement(list, "right", KEY);
+    list.save("rpush");
+  });
+  look();
+  run(() => {}, { kind: "restoreData", step: "check" } as never);
+  look();
+  expect(kept).toEqual([true, false]);
+});
+
 test("a transaction may edit one page any number of times, but only so many pages", () => {
   const { run } = laggingLeader();
   const editPages = (pages: number) =>

@@ -247,6 +247,7 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
     "kept-collection-survives-a-flush": "after it was copied, flushed and written again",
   },
   "src/shard/write/write-transaction.test.ts": {
+    "kept-collection-survives-a-restore": "a step of a restore makes the leader forget",
     "resident-page-survives-a-put": "an edited page is read correctly after its eviction",
     "long-read-lacks-resident-pages": "a snapshot has the pages that were resident",
     "long-read-sees-resident-pages": "a snapshot has the pages that were resident",

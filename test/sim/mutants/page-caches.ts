@@ -7,6 +7,12 @@ const KEPT = "src/shard/write/kept-collections.ts";
 const TRANSACTION = "src/shard/write/write-transaction.ts";
 
 export const PAGE_CACHE_MUTANTS: readonly Mutant[] = [
+  mutant(
+    "kept-collection-survives-a-restore",
+    EXECUTOR,
+    "this.#transaction.forgetCollections();\n    const step",
+    "const step",
+  ),
   mutant("resident-page-survives-a-put", DATA, "residentPages.delete(position, id, mutation.page);", ""),
   mutant("seal-lacks-resident-pages", DATA, "this.#buffer.beforeSeal();", "this.#buffer.absorbedBytes = 0;"),
   mutant(
