@@ -54,7 +54,10 @@ export interface CommandRow {
   readonly subcommands?: readonly CommandRow[];
   /** Executes the command atomically, in the group of its keys. */
   readonly execute?: Execute;
-  /** Instead of `execute`, for a command that must work in leaderless keyspaces or across groups. With it, for where only strings exist. */
+  /**
+   * For a command that must work in leaderless keyspaces or across groups. If the row also has `execute`, this function serves only
+   * keyspaces that hold nothing but strings.
+   */
   readonly translate?: Translate;
   /** For a command with the flag `blocking` that blocks only with certain arguments. */
   readonly mayBlock?: (args: Arguments) => boolean;

@@ -10,7 +10,7 @@ import type { CommandCategory, CommandRow, Steps } from "../command.ts";
 import { CommandError, SYNTAX_ERROR } from "../errors.ts";
 import type { Reply } from "../reply.ts";
 
-export type CollectionRow = Omit<CommandRow, "group" | "feature">;
+export type CollectionRow = Omit<CommandRow, "group">;
 
 export const NOT_POSITIVE = "ERR value is out of range, must be positive";
 /** The most elements that SRANDMEMBER, HRANDFIELD and ZRANDMEMBER return with repetitions. */
@@ -28,7 +28,7 @@ export function collectionCommands(
   return rows.map((row) => ({
     ...row,
     group,
-    feature: "collections",
+    feature: row.feature ?? "collections",
     categories: [
       category,
       ...(row.flags.includes("blocking") ? (["blocking"] as const) : []),

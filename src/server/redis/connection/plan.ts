@@ -3,7 +3,7 @@
  *
  *     parse -> admit -> plan -> order -> send -> (router, leader, log) -> reply
  *
- * `RespReader` parses the command, and `Admission` checks its arguments and permissions. `plan`, in this file, decides where it runs.
+ * `RespReader` parses the command, and `Admission` in this folder checks its arguments and permissions. `plan`, in this file, decides where it runs.
  * `Scheduler` holds it back while it could overtake an earlier command on the same keys, and collects the writes to each Raft group in
  * batches. `Dispatcher` sends it to the router, and turns the response into a reply. `ReplyQueue` writes the replies in the order of
  * the commands.
