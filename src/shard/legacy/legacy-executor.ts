@@ -50,8 +50,8 @@ class StringTransaction extends WriteTransaction {
 export class LegacyExecutor implements EntryBuilder {
   readonly #deps: ExecutorDependencies;
   readonly #features: Features;
-  readonly #overlay: Overlay;
-  readonly #transaction: WriteTransaction;
+  /** Exists, with its overlay, while an entry is being built. */
+  #transaction: WriteTransaction | undefined;
   #format: EntryFormat = "writes";
   /** The last entry that this executor has built, until it is applied. */
   #pendingIndex: LogIndex | undefined;
@@ -62,8 +62,6 @@ export class LegacyExecutor implements EntryBuilder {
   constructor(deps: ExecutorDependencies, features: Features) {
     this.#deps = deps;
     this.#features = features;
-    this.#overlay = new Overlay(deps.machine.data);
-    this.#transaction = new StringTransaction(deps.machine.data, this.#overlay, deps.budget.work);
   }
 
   get isFull(): boolean {
@@ -89,9 +87,13 @@ export class LegacyExecutor implements EntryBuilder {
   }
 
   beginEntry(nowMs: number, wallMs: number): boolean {
+    const mayFollow = this.#format === "writes" && !this.isFull;
+    if (this.#pendingIndex !== undefined && !mayFollow) return false;
+    const { machine, budget } = this.#deps;
     this.#revision = FIRST_REVISION;
+    this.#transaction = new StringTransaction(machine.data, new Overlay(machine.data), budget.work);
     this.#transaction.setTime(nowMs, wallMs);
-    return this.#pendingIndex === undefined || (this.#format === "writes" && !this.isFull);
+    return true;
   }
 
   execute(
@@ -107,16 +109,16 @@ export class LegacyExecutor implements EntryBuilder {
       batch.add(request);
       return undefined;
     } catch (error) {
-      this.#transaction.abort();
+      this.#transaction!.abort();
       return failureResponse(error, this.#deps.log);
     } finally {
-      this.#pendingBytes += batch.byteLength - before + this.#transaction.editedBytes;
+      this.#pendingBytes += batch.byteLength - before + this.#transaction!.editedBytes;
     }
   }
 
   endEntry(index: LogIndex): void {
     this.#pendingIndex = index;
-    this.#overlay.truncate(0);
+    this.#transaction = undefined;
   }
 
   /** The entries up to `index` are applied, or no longer this leader's. */
@@ -133,7 +135,7 @@ export class LegacyExecutor implements EntryBuilder {
     batch: CommandBatch,
   ): WriteResponse | undefined {
     const { machine, budget, runner, layout } = this.#deps;
-    const transaction = this.#transaction;
+    const transaction = this.#transaction!;
     const isMixed = this.#format === "mixed";
     transaction.beginRequest(home, request, ++this.#revision, layout);
     const known = isMixed
