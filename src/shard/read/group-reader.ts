@@ -45,13 +45,13 @@ const NEEDS_LEADER = errorResponse(
 export class GroupReader {
   readonly #deps: GroupReaderDependencies;
   readonly #transaction: ReadTransaction;
-  readonly #mergedScans: MergedScans;
+  /** Only groups of several shards need it. */
+  #mergedScans: MergedScans | undefined;
   #pin: Pin | undefined;
 
   constructor(deps: GroupReaderDependencies) {
     this.#deps = deps;
     this.#transaction = new ReadTransaction(deps.machine.data, deps.budget.work);
-    this.#mergedScans = new MergedScans(deps.machine.data);
   }
 
   /**
@@ -70,6 +70,7 @@ export class GroupReader {
     if (machine.activeRestore !== undefined) return RESTORING;
     if (request.kind === "scan" && request.shardEnd !== undefined) {
       if (request.shardEnd > machine.data.shards.end) return SEVERAL_GROUPS;
+      this.#mergedScans ??= new MergedScans(machine.data);
       return this.#mergedScans.read(request, { first: home, end: request.shardEnd }, time, deletedKeysMax);
     }
     const transaction = this.#transaction;

@@ -17,8 +17,8 @@ const KEY_BYTES_MAX = 512;
 export class KeptCollections {
   readonly #pages: KeptPages;
   readonly #names: Pick<Overlay, "nameOf">;
-  /** By `positionOf`, and by key. */
-  readonly #collections = new Map<number, Map<string, DecodedCollection>>();
+  /** By `positionOf`, and by key. Created on demand, because most of a thousand groups may never need it. */
+  #collections: Map<number, Map<string, DecodedCollection>> | undefined;
 
   constructor(pages: KeptPages, names: Pick<Overlay, "nameOf">) {
     this.#pages = pages;
@@ -27,7 +27,7 @@ export class KeptCollections {
 
   /** The collection may have expired. */
   find(shard: ShardId, keyspace: KeyspaceId | undefined, key: Uint8Array): DecodedCollection | undefined {
-    const found = this.#collections.get(positionOf(shard, keyspace))?.get(this.#names.nameOf(key));
+    const found = this.#collections?.get(positionOf(shard, keyspace))?.get(this.#names.nameOf(key));
     if (found === undefined || found.isEdited) return undefined;
     found.root.isUsed = true;
     return found;
@@ -38,6 +38,7 @@ export class KeptCollections {
     this.#pages.add(decoded.root, decoded);
     if (key.length > KEY_BYTES_MAX) return;
     const position = positionOf(shard, keyspace);
+    this.#collections ??= new Map();
     let byKey = this.#collections.get(position);
     if (byKey === undefined) {
       byKey = new Map();
@@ -50,7 +51,7 @@ export class KeptCollections {
 
   /** Follows a mutation that no open collection has made. */
   changed(mutation: Mutation, revision: number): void {
-    const byKey = this.#collections.get(positionOf(mutation.shard, mutation.keyspace));
+    const byKey = this.#collections?.get(positionOf(mutation.shard, mutation.keyspace));
     if (byKey === undefined || byKey.size === 0) return;
     const { kind } = mutation;
     if (kind === "clear") byKey.clear();
@@ -66,7 +67,7 @@ export class KeptCollections {
   }
 
   clear(): void {
-    for (const byKey of this.#collections.values()) byKey.clear();
-    this.#collections.clear();
+    for (const byKey of this.#collections?.values() ?? []) byKey.clear();
+    this.#collections = undefined;
   }
 }

@@ -43,7 +43,7 @@ export class Overlay {
   readonly #revisions: number[] = [];
   /** By `positionOf`. */
   readonly #index = new Map<number, PendingKeyspace>();
-  readonly #pages: PendingPages;
+  #pages: PendingPages | undefined;
   /** How many mutations `#index` and `#pages` include. */
   #indexed = 0;
   #pagesIndexed = 0;
@@ -56,7 +56,6 @@ export class Overlay {
 
   constructor(data: GroupData) {
     this.#data = data;
-    this.#pages = new PendingPages(data, this.#buffers);
   }
 
   get mutations(): readonly Mutation[] {
@@ -84,7 +83,7 @@ export class Overlay {
     this.#lastKey = undefined;
     if (this.#indexed <= length && this.#pagesIndexed <= length) return;
     this.#index.clear();
-    this.#pages.clear();
+    this.#pages = undefined;
     this.#buffers.reset();
     this.#indexed = 0;
     this.#pagesIndexed = 0;
@@ -105,7 +104,7 @@ export class Overlay {
     revisions.splice(0, count);
     this.#indexed = Math.max(0, this.#indexed - count);
     this.#pagesIndexed = Math.max(0, this.#pagesIndexed - count);
-    this.#pages.discard(applied);
+    this.#pages?.discard(applied);
     for (const pending of this.#index.values()) {
       if (pending.clearedAt !== undefined && pending.clearedAt <= applied) pending.clearedAt = undefined;
       for (const [name, entry] of pending.entries)
@@ -134,6 +133,7 @@ export class Overlay {
     id: number,
     page: number,
   ): Uint8Array | undefined {
+    this.#pages ??= new PendingPages(this.#data, this.#buffers);
     for (; this.#pagesIndexed < this.#mutations.length; this.#pagesIndexed++) {
       const mutation = this.#mutations[this.#pagesIndexed]!;
       if (mutation.kind !== "clear" && !isKeyMutation(mutation))

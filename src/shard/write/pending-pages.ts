@@ -65,10 +65,6 @@ export class PendingPages {
     }
   }
 
-  clear(): void {
-    this.#collections.clear();
-  }
-
   #pending(
     pending: PendingCollection,
     keyspace: KeyspaceId | undefined,

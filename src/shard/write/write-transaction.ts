@@ -53,7 +53,7 @@ export class WriteTransaction implements Transaction {
   readonly #overlay: Overlay;
   readonly #kept: KeptCollections;
   /** The hashes of the pages that the transaction has written. */
-  readonly #writtenPages = new Set<number>();
+  #writtenPages: Set<number> | undefined;
   #revision = 0;
   #newIds = 0;
   #bytesMax = 0;
@@ -107,7 +107,7 @@ export class WriteTransaction implements Transaction {
     this.keyspace = keyspace;
     this.#revision = revision;
     this.#newIds = 0;
-    if (this.#writtenPages.size > 0) this.#writtenPages.clear();
+    this.#writtenPages = undefined;
     this.scope.begin(home, keyspace, layout);
     this.#bytesMax = bytesMax;
     this.savepoint();
@@ -315,7 +315,7 @@ export class WriteTransaction implements Transaction {
     // Kept collections cannot undo their edits.
     if (this.#overlay.mutations.length > this.#savepoint) this.#kept.clear();
     this.#overlay.truncate(this.#savepoint);
-    this.#writtenPages.clear();
+    this.#writtenPages = undefined;
     this.#resetSums();
   }
 
@@ -363,6 +363,7 @@ export class WriteTransaction implements Transaction {
   }
 
   #isFirstWrite(shard: ShardId, id: number, page: number): boolean {
+    this.#writtenPages ??= new Set();
     const { size } = this.#writtenPages;
     return this.#writtenPages.add(hashOfPage(positionOf(shard, this.keyspace), id, page)).size > size;
   }
