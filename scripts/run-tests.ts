@@ -18,7 +18,7 @@ const LOW_PRIORITY_MS_MAX = 600_000;
  * three processes should take about equally long.
  */
 const BACKGROUND_GROUPS = [
-  /^\.\/(protocol|src\/(cluster|data|gossip|lib|node|placement|quorum|raft|redis|routing|shard)|test\/(house|sim|generated(?!\/(sizes-replication|connection-commands))))\//,
+  /^\.\/(protocol|src\/(cluster|data|gossip|lib|node|placement|quorum|raft|redis|routing|shard)|test\/(house|sim|generated(?!\/(sizes-replication|connection-commands|key-states|http))))\//,
   /^\.\/(bench\/engine\/|src\/(backup|cli|client|storage)\/|test\/(soak|backup\/(follow|restore-advice|take)\.|e2e\/import-export(-refusals)?\.|node\/(backup|power-loss|restore)|package\/(client|json)))/,
 ];
 
@@ -55,7 +55,7 @@ const asked = process.argv.slice(2);
 const suite = SUITES.get(asked.join());
 const parts = suite === undefined ? [runPart(asked)] : runSuite(suite);
 const done = await Promise.all(parts);
-for (const { output } of done) process.stdout.write(output);
+for (const { output } of done) await Bun.write(Bun.stdout, output);
 rmSync(directory, { recursive: true });
 
 const exitCode = done.find((part) => part.exitCode !== 0)?.exitCode ?? 0;
