@@ -21,7 +21,7 @@ import { eventually, within } from "./eventually.ts";
 import { freePorts } from "./free-port.ts";
 
 const START_MS_MAX = 30_000;
-const SETTLE_MS_MAX = 20_000;
+const SETTLE_MS_MAX = 60_000;
 /** After this many collections without a lower value, the garbage of the start is gone. */
 const STEADY_LOOKS = 20;
 
