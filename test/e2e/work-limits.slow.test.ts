@@ -242,7 +242,8 @@ test(
       for (const batch of numbers(25))
         await client.call("MSET", ...numbers(10_000).flatMap((n) => [`key:${batch}:${n}`, "v"]));
       const { reply, stallMs } = await costOf(nodes, ["DBSIZE"], "untilReply");
-      expect([reply, stallMs < 50 || stallMs]).toEqual([":250000", true]);
+      // A step takes up to 15 ms, and a garbage collection may add 35. Sorting at once takes 100 to 170 ms.
+      expect([reply, stallMs < 80 || stallMs]).toEqual([":250000", true]);
     }),
   TEST_MS,
 );
