@@ -320,9 +320,6 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
     "late-attempt-is-stamped-as-a-new-write": "a paused node does late",
     "given-up-attempt-may-win": "a paused node does late",
   },
-  "test/sim/cluster/seal.test.ts": {
-    "seals-in-the-middle-of-a-turn": "the last write of an entry that fills the memtable halfway through",
-  },
   "test/sim/cluster/split-deadline.test.ts": {
     "expired-request-causes-a-split": "cannot be withdrawn",
     "split-request-expires-by-a-disputed-clock": "far ahead",

@@ -3,12 +3,6 @@ import { type Mutant, mutant } from "./mutant.ts";
 
 export const ENGINE_MUTANTS: readonly Mutant[] = [
   mutant(
-    "seals-in-the-middle-of-a-turn",
-    "src/shard/replica-host.ts",
-    "    buffer.commit();\n    this.#isApplying = false;\n",
-    "    engine.sealIfFull();\n    buffer.commit();\n    this.#isApplying = false;\n",
-  ),
-  mutant(
     "manifest-is-not-synced",
     "src/storage/manifest/manifest.ts",
     "  log.write(record.bytes, record.length);\n  await log.sync();\n",
