@@ -3,7 +3,7 @@ import { fileURLToPath } from "node:url";
 
 const SCRIPT = fileURLToPath(new URL("../support/idle-groups.ts", import.meta.url));
 const NODES = 3;
-/** The real value is 10.4. The limit leaves room for small additions, but not for a buffer per group. */
+/** The real value is 10.0. The limit leaves room for small additions, but not for a buffer per group. */
 const KIB_PER_GROUP_MAX = 11;
 
 /**
@@ -11,7 +11,13 @@ const KIB_PER_GROUP_MAX = 11;
  * other tests.
  */
 async function held(shards: number): Promise<number> {
-  const child = Bun.spawn([process.execPath, SCRIPT, String(shards)], { stdout: "pipe", stderr: "pipe" });
+  // Compiled code counts as heap, and varies by megabytes with the duration of the start.
+  const env = { ...process.env, BUN_JSC_useJIT: "0" };
+  const child = Bun.spawn([process.execPath, SCRIPT, String(shards)], {
+    env,
+    stdout: "pipe",
+    stderr: "pipe",
+  });
   const [output, complaints] = await Promise.all([child.stdout.text(), child.stderr.text()]);
   expect(await child.exited, complaints).toBe(0);
   return Number(output);
@@ -19,9 +25,8 @@ async function held(shards: number): Promise<number> {
 
 test("a quiescent group uses little memory", async () => {
   const few = await held(64);
-  // The heap of a process varies by half a megabyte, so few groups would give an inexact result.
-  const many = await held(1024);
-  const kibPerGroup = (many - few) / (1024 - 64) / NODES / 1024;
+  const many = await held(512);
+  const kibPerGroup = (many - few) / (512 - 64) / NODES / 1024;
   expect(kibPerGroup).toBeGreaterThan(1);
   expect(kibPerGroup).toBeLessThan(KIB_PER_GROUP_MAX);
 }, 180_000);
