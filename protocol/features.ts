@@ -71,6 +71,8 @@ export const LEVELS = [
     features: [
       /** A leader bounds the reply of a pipeline query that has no cursor. Earlier ones do so only for the single-step form. */
       "boundedQueries",
+      /** The system group stores a number of replicas that may differ from the one at the cluster's creation. */
+      "replicaCount",
     ],
   },
 ] as const satisfies readonly {

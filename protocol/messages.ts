@@ -62,6 +62,7 @@ export type {
   Join,
   Rebalance,
   Recover,
+  SetReplicas,
   SplitGroup,
   TransferLeader,
 } from "./client/member-requests.ts";

@@ -197,6 +197,21 @@ const splitGroup = adminRequest({
   describe: ({ at }) => `split at shard ${at}`,
 });
 
+/**
+ * Sets the number of voters of every group, or with `dryRun` only checks it. The answer has a line for each warning about the change. It
+ * comes when the system group has committed the number; the replicas follow afterwards.
+ */
+export interface SetReplicas extends RequestOf<typeof setReplicas> {}
+const setReplicas = adminRequest({
+  type: 44,
+  changesCluster: ({ dryRun }) => !dryRun,
+  feature: "replicaCount",
+  target: "administration",
+  needsShards: true,
+  body: arrayBody("setReplicas", { replicas: UINT, dryRun: BOOL, forwarded: BOOL }),
+  describe: ({ dryRun, replicas }) => `${dryRun ? "dry run of a " : ""}change to ${replicas} replicas`,
+});
+
 export const MEMBER_REQUESTS = {
   join,
   changeMember,
@@ -205,4 +220,5 @@ export const MEMBER_REQUESTS = {
   recover,
   transferLeader,
   splitGroup,
+  setReplicas,
 };

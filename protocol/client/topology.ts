@@ -67,10 +67,13 @@ export interface JoinedCluster extends RecordOf<typeof joinedCluster> {}
 const joinedCluster = {
   clusterId: text,
   shards: whole(1, SHARDS_MAX),
+  /** The number at the cluster's creation, which the hellos of all nodes must state. */
   replicas: whole(1, 65_535),
   virtualNodes: whole(1, 65_535),
   nodes: list(record({ id: node, address: text })),
   /** The requirements that the new member inherits. Missing before 0.3.0. */
   requires: optional(list(text)),
+  /** For the operator: whether the cluster will split, and whether the new member gets replicas. Missing before 0.4.0. */
+  explanation: optional(text),
 };
 export const joinedSchema = record<JoinedCluster>(joinedCluster);

@@ -153,6 +153,7 @@ async function build(
     ...sizes,
     onFatal: (error) => die(log, error, EXIT_CODES.disk),
     onRemoved,
+    onJoined: (explanation) => log.complain(`${config.id} has joined the cluster. ${explanation}`, "info"),
     secrets,
   });
   return { node, sizes: describeSizes(machine, sizes) };

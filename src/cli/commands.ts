@@ -10,6 +10,7 @@ import { MEMBER_COMMANDS } from "./commands/members.ts";
 import { PLACE_COMMANDS } from "./commands/places.ts";
 import { RECOVER_COMMAND } from "./commands/recover.ts";
 import { REPAIR_COMMAND } from "./commands/repair.ts";
+import { REPLICA_COUNT_COMMAND } from "./commands/replica-count.ts";
 import { REPLICA_COMMANDS } from "./commands/replicas.ts";
 import { REQUIRE_COMMAND } from "./commands/require.ts";
 import { SPLIT_COMMAND } from "./commands/split.ts";
@@ -35,6 +36,7 @@ export const COMMAND_GROUPS: readonly CommandGroup[] = [
       REQUIRE_COMMAND,
       ...MEMBER_COMMANDS,
       ...REPLICA_COMMANDS,
+      REPLICA_COUNT_COMMAND,
       SPLIT_COMMAND,
       REPAIR_COMMAND,
       RECOVER_COMMAND,

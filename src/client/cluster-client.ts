@@ -502,6 +502,24 @@ export class Client {
     );
   }
 
+  /**
+   * Sets the number of voters of every Raft group. Resolves when that is committed, before the replicas move, with warnings: for example,
+   * that the groups will split permanently. `dryRun` changes nothing, and returns the same warnings.
+   */
+  async setReplicas(
+    replicas: number,
+    options: { readonly dryRun?: boolean } = {},
+  ): Promise<readonly string[]> {
+    const request = {
+      kind: "setReplicas",
+      replicas,
+      dryRun: options.dryRun === true,
+      forwarded: false,
+    } as const;
+    const text = await this.#runner.run(request, TEXT, "any");
+    return (text ?? "").split("\n").filter((line) => line !== "");
+  }
+
   /** Moves all replicas of a node to others; the node stays a member. Resolves when that is committed, before the replicas move. */
   drainNode(node: string): Promise<boolean> {
     return this.#changeMember("drain", node, "");

@@ -1,5 +1,5 @@
 /** The parameters of each method of `Client`, in order. The type checker demands a row for each method that sends requests. */
-import { SHARDS_MAX, SNAPSHOT_LEASE_MS_MAX } from "../../protocol/limits.ts";
+import { REPLICAS_MAX, SHARDS_MAX, SNAPSHOT_LEASE_MS_MAX } from "../../protocol/limits.ts";
 import {
   ArgumentError,
   callback,
@@ -187,6 +187,7 @@ export const SIGNATURES = {
   demoteReplica: replicaChange,
   removeReplica: replicaChange,
   splitGroup: { shard, options: optionsOf({ force: flag }) },
+  setReplicas: { replicas: integer(1, REPLICAS_MAX), options: optionsOf({ dryRun: flag }) },
   rebalance: { options: optionsOf({ dryRun: flag }) },
   repair: { options: optionsOf({ shard, onProgress: nullable(callback) }) },
   join: { node: joiningNode },

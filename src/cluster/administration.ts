@@ -46,7 +46,9 @@ import type { Membership } from "./membership/membership.ts";
 import type { Recovery } from "./membership/recovery.ts";
 import { PendingAnswers } from "./pending-answers.ts";
 import type { Placement } from "./placement/placement.ts";
+import { decideReplicaCount } from "./placement/replica-count-request.ts";
 import type { Restores } from "./restores.ts";
+import { explainJoin } from "./status/join-explanation.ts";
 import { faultOf, groupsOf, type ReplicaChange, type SystemCommand } from "./system/cluster-metadata.ts";
 import {
   type Proposal,
@@ -219,6 +221,7 @@ function handlers(deps: AdministrationDependencies, pending: PendingAnswers): Ha
     changeRequirement: requirements,
     changeRestore: deps.restores,
     splitGroup: { decide: (request) => placement.decideSplit(request, deps.timeoutMs) },
+    setReplicas: { decide: (request) => decideReplicaCount(membership, request) },
     changeMember: { decide: (request) => changeMember(membership, request) },
     changeReplica: { decide: (request) => changeReplica(membership, placement, request) },
     join: {
@@ -227,7 +230,7 @@ function handlers(deps: AdministrationDependencies, pending: PendingAnswers): Ha
         const isFinal = "error" in admission && FINAL_REFUSALS.has(admission.error);
         return isFinal ? errorResponse(admission.error, admission.message) : undefined;
       },
-      decide: (request) => join(membership, request, requirements.inherited),
+      decide: (request) => join(membership, placement, request, requirements.inherited),
     },
     rebalance: {
       answerLocally: (request) => (request.dryRun ? dryRun(membership, placement) : undefined),
@@ -253,10 +256,17 @@ function changeMember(membership: Membership, request: ChangeMember): ClientResp
   return { kind: "proposal", command, answer, fault };
 }
 
-function join(membership: Membership, request: Join, requires: readonly string[]): ClientResponse | Proposal {
+function join(
+  membership: Membership,
+  placement: Placement,
+  request: Join,
+  requires: readonly string[],
+): ClientResponse | Proposal {
   const answer = (): ClientResponse | undefined => {
     const cluster = membership.joined(request);
-    return cluster === undefined ? undefined : { kind: "joined", cluster: { ...cluster, requires } };
+    if (cluster === undefined) return undefined;
+    const explanation = explainJoin(membership.metadata, placement.view(), request.node);
+    return { kind: "joined", cluster: { ...cluster, requires, explanation } };
   };
   const known = answer();
   if (known !== undefined) return known;

@@ -51,13 +51,19 @@ export function planDemo(fs: FileSystem, firstPort: number, data: string): DemoP
 }
 
 function launcherOf({ id, address, httpAddress, args }: HttpNode): NodeLauncher {
-  return { id, address, httpAddress, launch: (onServes, onReady) => launch(args, onServes, onReady) };
+  return { id, address, httpAddress, launch: (...listeners) => launch(args, ...listeners) };
 }
 
-function launch(args: readonly string[], onServes: () => void, onReady: () => void): LaunchedNode {
+function launch(
+  args: readonly string[],
+  onServes: () => void,
+  onReady: () => void,
+  onJoined: (text: string) => void,
+): LaunchedNode {
   const log: string[] = [];
   const onLog = (line: string): void => {
-    if (log.push(line) > LOG_LINES_KEPT) log.shift();
+    if (/^\S+ has joined the cluster\./.test(line)) onJoined(line);
+    else if (log.push(line) > LOG_LINES_KEPT) log.shift();
   };
   const { process: child, ended } = spawnNode(args, { onServes, onReady, onLog });
   let guard: Subprocess | undefined;

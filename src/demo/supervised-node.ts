@@ -9,8 +9,8 @@ export interface NodeLauncher {
   readonly id: string;
   readonly address: string;
   readonly httpAddress: string;
-  /** `onReady`: the node knows a leader of every shard. */
-  launch(onServes: () => void, onReady: () => void): LaunchedNode;
+  /** `onReady`: the node knows a leader of every shard. `onJoined` gets the node's explanation of what its join changes. */
+  launch(onServes: () => void, onReady: () => void, onJoined: (text: string) => void): LaunchedNode;
 }
 
 export interface LaunchedNode {
@@ -157,9 +157,10 @@ export class SupervisedNode {
   }
 
   #launch(onReady = (): void => {}): LaunchedNode {
-    const launched = this.#launcher.launch(() => {
+    const onServes = (): void => {
       if (this.#state === "starting") this.#state = "running";
-    }, onReady);
+    };
+    const launched = this.#launcher.launch(onServes, onReady, (text) => this.#observer.report(text));
     this.#process = launched;
     this.#state = "starting";
     this.#runningSinceMs = this.#observer.nowMs();

@@ -5,6 +5,7 @@ import type { ClusterStatus, NodeStatus } from "../../protocol/messages.ts";
 import { counted } from "../lib/counted.ts";
 import { expiryWarning } from "./certificates.ts";
 import { ago, bytes, clockError, percent } from "./figures.ts";
+import { canChangeReplicas, failuresSurvivedBy, isAtomicAcrossGroups, saferReplicaCount } from "./growth.ts";
 import { isRestoring, RESTORING_CAUSE, RESTORING_REMEDY } from "./restoring.ts";
 import { snapshotSpaceWarning } from "./snapshot-space.ts";
 import { upgradeText } from "./upgrade.ts";
@@ -24,7 +25,7 @@ type Check = (status: ClusterStatus, nowMs: number) => Iterable<Finding>;
 
 export const CHECKS: Readonly<Record<string, Check>> = {
   nodes: checkNodes,
-  redundancy: checkRedundancy,
+  redundancy: (status) => [...checkRedundancy(status), ...checkSpares(status)],
   groups: checkGroups,
   disks: checkDisks,
   clocks: onEachNode(checkClock),
@@ -181,8 +182,10 @@ function* checkRedundancy(cluster: ClusterStatus): Iterable<Finding> {
     yield finding(
       "note",
       null,
-      `with --replicas ${redundancy.replicas}, one failure makes shards unavailable`,
-      "To survive a failure, a cluster needs --replicas 3.",
+      `with ${counted(redundancy.replicas, "replica")}, one failure makes shards unavailable`,
+      canChangeReplicas(cluster.featureLevel)
+        ? `To survive a failure, ${members.length < 3 ? "add a node and " : ""}run: flotilla replicas 3`
+        : "To survive a failure, a cluster needs --replicas 3.",
     );
   } else if (redundancy.toleratedFailures === 0) {
     yield finding(
@@ -194,6 +197,32 @@ function* checkRedundancy(cluster: ClusterStatus): Iterable<Finding> {
   }
 }
 
+/** With fewer than three replicas, `checkRedundancy` gives this advice. A node that has just joined is no spare while moves are planned. */
+function* checkSpares({
+  featureLevel,
+  nodes,
+  outlook,
+  redundancy,
+  shards,
+}: ClusterStatus): Iterable<Finding> {
+  if (!canChangeReplicas(featureLevel) || redundancy === undefined) return;
+  if (redundancy.replicas < 3 || redundancy.missing > 0 || outlook.underWay + outlook.toCome > 0) return;
+  const running = nodes.filter(({ standing, status }) => standing === "member" && status !== null);
+  const spares = running
+    .map(({ id }) => id)
+    .filter(
+      (id) => !shards.some(({ copies, lag }) => !copies.includes(id) && lag.some(({ node }) => node === id)),
+    );
+  const safer = saferReplicaCount(running.length, redundancy.replicas);
+  if (spares.length === 0 || safer === undefined) return;
+  yield finding(
+    "note",
+    null,
+    `${spares.join(", ")} ${spares.length === 1 ? "holds" : "hold"} no voting replica, and ${redundancy.replicas} replicas survive only one failure`,
+    `To survive ${failuresSurvivedBy(safer)} failures, run: flotilla replicas ${safer}`,
+  );
+}
+
 function* checkGroups(status: ClusterStatus): Iterable<Finding> {
   if (isRestoring(status)) yield finding("critical", null, RESTORING_CAUSE, RESTORING_REMEDY);
   if (status.splitting?.reason !== "pinned") return;
@@ -201,7 +230,9 @@ function* checkGroups(status: ClusterStatus): Iterable<Finding> {
     "note",
     null,
     "some nodes are only spares: the only Raft group is pinned, as clients use several shards atomically",
-    "To use all nodes, give related keys a {hash tag}, then run: flotilla split",
+    isAtomicAcrossGroups(status.featureLevel)
+      ? "Atomic steps across groups are slower, unless their keys share a {hash tag}. To use all nodes, run: flotilla split"
+      : "To use all nodes, give related keys a {hash tag}, then run: flotilla split",
   );
 }
 

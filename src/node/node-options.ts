@@ -12,6 +12,8 @@ export interface NodeOptions {
   readonly onFatal: (error: Error) => void;
   /** The cluster has removed the node and no longer needs it. The process should end; `reason` is a sentence for its log. */
   readonly onRemoved?: (reason: string) => void;
+  /** A cluster has admitted this new node. `explanation` tells the operator what follows from that. */
+  readonly onJoined?: (explanation: string) => void;
   /** Sizes that differ from the defaults. */
   readonly engine?: Partial<LsmOptions>;
   readonly server?: Partial<ServerLimits>;

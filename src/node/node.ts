@@ -9,6 +9,7 @@ import { shardId } from "../../protocol/ids.ts";
 import type { ClientRequest, ClientResponse, Get } from "../../protocol/messages.ts";
 import { upgradeOf } from "../cluster/membership/feature-levels.ts";
 import { LOCK_FILE } from "../cluster/membership/identity.ts";
+import { currentSettings } from "../cluster/system/cluster-metadata.ts";
 import { type Env, FileError, type Listener } from "../env/env.ts";
 import type { NodeConfig } from "../settings/config.ts";
 import { StartError } from "../settings/start-error.ts";
@@ -104,6 +105,14 @@ class Node implements FlotillaNode {
       }
       await new Promise<void>((resolve) =>
         this.#services.env.clock.timer(this.#services.timings.tickMs, resolve),
+      );
+    }
+    const { replicas } = currentSettings(membership.metadata);
+    const configured = this.#services.config.replicas ?? replicas;
+    if (configured !== replicas) {
+      this.#services.env.log.warn(
+        "--replicas applies only to a new cluster: to change the number, run flotilla replicas",
+        { configured, replicas },
       );
     }
     const { isOpen, isExposed } = this.#services.accessStatus;

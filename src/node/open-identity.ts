@@ -83,5 +83,7 @@ async function join(services: Services, identity: Identity, isStopping: () => bo
   services.inherit(cluster.requires ?? []);
   const joined = { ...identity, metadata: metadataOfJoined(cluster), lastStart: services.lastStart };
   writeIdentity(services.env.fs, services.config.dataDirectory, joined);
+  // A system group that an earlier version leads explains nothing.
+  services.options.onJoined?.(cluster.explanation ?? '"flotilla status" shows whether it will split.');
   return joined;
 }

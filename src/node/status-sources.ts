@@ -6,6 +6,7 @@ import type { Placement } from "../cluster/placement/placement.ts";
 import { listedMembers, StatusCollector } from "../cluster/status/cluster-status.ts";
 import { nodeStatus } from "../cluster/status/node-status.ts";
 import { splittingStatus } from "../cluster/status/splitting-status.ts";
+import { currentSettings } from "../cluster/system/cluster-metadata.ts";
 import { addressOf } from "../settings/config.ts";
 import type { Components } from "./components.ts";
 import type { Services } from "./services.ts";
@@ -80,7 +81,7 @@ export function collectClusterStatus(
       standing: membership.metadata.nodes[node]?.state ?? "member",
     })),
     sets: membership.replicaSets,
-    replicas: membership.metadata.settings.replicas,
+    replicas: currentSettings(membership.metadata).replicas,
     outlook: (heldOf) => placement.outlook(heldOf),
     own,
     levels: {

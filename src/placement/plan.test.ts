@@ -363,3 +363,13 @@ describe("the next moves", () => {
     expect(afterMove(set, { add: undefined, remove: b })).toEqual([a!, c!]);
   });
 });
+
+test.each(["n1", "n2", "n3", "n4", "n5"])(
+  "fewer replicas: the voter on %s, which is down, goes first",
+  (down) => {
+    const five = ["n1", "n2", "n3", "n4", "n5"];
+    const view = viewOf({ n1: "up", n2: "up", n3: "up", n4: "up", n5: "up", [down]: "down" }, five, five);
+    expect(neededMoves(view).map(({ add }) => add)).toEqual([undefined, undefined]);
+    expect(nextMoves(view, LIMITS)).toMatchObject([{ remove: down }]);
+  },
+);

@@ -260,13 +260,14 @@ function targets(view: PlacementView, nodes: ReadonlyMap<NodeId, PlanNode>): rea
   if (useful.length === 0) return view.shards.map(({ desiredVoters }) => desiredVoters);
   const open = useful.map((node) => ({ ...node, isClosed: node.health !== "up" }));
   const able = open.filter(({ isClosed }) => !isClosed).map(({ id }) => id);
+  const { replicas } = view.ring;
   const current = view.shards.map(({ desiredVoters, desiredLearners }) => {
-    const set = desiredVoters.map((id) => replacementOf(id, desiredVoters, nodes));
+    const replaced = desiredVoters.map((id) => replacementOf(id, desiredVoters, nodes));
+    const set = withoutSilentSurplus(replaced, nodes, replicas);
     return desiredLearners.length === 0 ? set : withoutAvoided(set, desiredLearners, able);
   });
   const avoided = view.shards.map(({ desiredLearners }) => desiredLearners);
   const placed = placeShards(view.shards.length, open, view.ring, current, avoided);
-  const { replicas } = view.ring;
   return placed.map((set, shard) => {
     if (set.length === replicas) return set;
     // Too few nodes are up, which must not shrink the set. Silent members stay, since they may come back. A
@@ -290,6 +291,21 @@ function replacementOf(
 ): NodeId {
   const replacement = nodes.get(id)?.replacement;
   return replacement === undefined || desiredVoters.includes(replacement) ? id : replacement;
+}
+
+/**
+ * A set with more voters than `replicas` gives up those on nodes that are down first. Otherwise the smaller
+ * set could lack a live majority.
+ */
+function withoutSilentSurplus(
+  set: readonly NodeId[],
+  nodes: ReadonlyMap<NodeId, PlanNode>,
+  replicas: number,
+): readonly NodeId[] {
+  if (set.length <= replicas) return set;
+  const staying = set.flatMap((id) => nodes.get(id) ?? []).filter(isEligible);
+  let surplus = staying.length - replicas;
+  return staying.filter(({ health }) => health === "up" || surplus-- <= 0).map(({ id }) => id);
 }
 
 /** `set` without nodes that should only be learners, as far as nodes of `able` can vote instead. */

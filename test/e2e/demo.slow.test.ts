@@ -84,6 +84,9 @@ test(
         nodes.every(({ state }) => state === "running"),
       );
       expect(full.canAdd).toBe(false);
+      expect(full.events.map(({ text }) => text).join("\n")).toMatch(
+        /n4 has joined the cluster\. The cluster will /,
+      );
       for (const id of ["n5", "n1"]) {
         await demo.post(`nodes/${id}/kill`);
         await demo.untilLastEvent(/none lost/);

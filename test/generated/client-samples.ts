@@ -212,6 +212,7 @@ export function clusterSamples(address: string): ClusterSamples {
     promoteReplica: ["n1", { shard: 0 }],
     demoteReplica: [stranger, { shard: 0 }],
     removeReplica: [stranger, { shard: 0 }],
+    setReplicas: [3, { dryRun: true }],
     splitGroup: [0, { force: false }],
     rebalance: [{ dryRun: true }],
     repair: [{ shard: 0, onProgress: () => undefined }],

@@ -12,6 +12,11 @@ export const YES: CommandOption = { flags: "--yes", summary: "do not ask, whatev
 
 export const DECLINED: Reply = textReply(false, "nothing was changed", { changed: false });
 
+/** The reply of a command that has changed nothing. */
+export function refused(reason: string): Reply {
+  return textReply(false, reason, { changed: false, reason });
+}
+
 /**
  * Whether to go on with a change. If it costs redundancy, the user is warned, and on a terminal asked. Scripts are only warned, so that
  * they keep working.

@@ -58,7 +58,7 @@ export const REPLICA_COMMANDS: readonly Command[] = [
     details: [
       "add      makes the node a learner: it gets the data, and serves stale reads",
       "promote  makes the learner a voter; another voter leaves if there are already as",
-      "         many as --replicas says",
+      "         many as the command replicas shows",
       "demote   makes the voter a learner; another node votes in its place",
       "remove   removes the learner; with a shard also a voter, which is replaced first",
       "",

@@ -109,7 +109,9 @@ test("later splits ask nothing, and repeating a command does not split again", a
   await expectGroups("0 1-31 32-47 48-63");
   for (const line of ["split", "split 32-63", "split --at 1"])
     expect(await run(line)).toStartWith("already split");
-  expect(await run("status")).toContain("groups: 4, so keys need the same {hash tag}");
+  expect(await run("status")).toContain(
+    "groups: 4, so atomic steps are fastest on keys with the same {hash tag}",
+  );
 });
 
 test("split without arguments says how to split further", async () => {

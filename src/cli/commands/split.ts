@@ -4,12 +4,13 @@ import { onePerGroup, rangeOf, shardsLabel } from "../../../protocol/client/shar
 import type { ClusterStatus } from "../../../protocol/messages.ts";
 import { formatRange, type ShardRange, shardRange, widthOf } from "../../../protocol/shard-range.ts";
 import { FlotillaError } from "../../client/client.ts";
+import { costOfSplit, isAtomicAcrossGroups } from "../../health/growth.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
 import { type Action, type Command, type CommandContext, type Options, UsageError } from "../command.ts";
 import { failureJson } from "../failure.ts";
 import { type Reply, textReply } from "../reply.ts";
 import { bytesOf, numberOf } from "./arguments.ts";
-import { DECLINED, isConfirmed } from "./consent.ts";
+import { DECLINED, isConfirmed, refused } from "./consent.ts";
 import { parseRange } from "./group-argument.ts";
 import { settledStatus } from "./waiting.ts";
 
@@ -22,20 +23,14 @@ export const SPLIT_COMMAND: Command = {
   ],
   summary: "split a Raft group in two, for good",
   details: [
-    "Groups never merge. Once a cluster has two, the keys of a transaction or script",
-    "must share a {hash tag}, or be in a database from 1 to 15.",
+    "Groups never merge. A transaction or script across groups is slower, and fails",
+    "below feature level 4. A {hash tag} or a database from 1 to 15 avoids that.",
     "Repeating the command is safe: it does not split again.",
   ],
   examples: ["split", "split 32-63", "split --at 8"],
   takesKeys: false,
   plan: planSplit,
 };
-
-const LEAVES_ONE_GROUP =
-  "warning: groups never merge, so this cannot be undone. After the split, a transaction, script or atomic batch " +
-  "fails unless its keys share a {hash tag} or are in a database from 1 to 15.";
-const REMOVES_PIN =
-  "warning: the group is pinned: clients have used several shards atomically. Such requests will fail with CROSSSLOT.";
 
 function planSplit([shards]: readonly Uint8Array[], options: Options): Action {
   const named = shards && requireRange(fromUtf8(shards));
@@ -69,7 +64,7 @@ function planSplit([shards]: readonly Uint8Array[], options: Options): Action {
 
 async function split(
   { ask, client, warn }: CommandContext,
-  { nodes, shards, splitting }: ClusterStatus,
+  { featureLevel, nodes, shards, splitting }: ClusterStatus,
   at: number,
   yes: boolean,
 ): Promise<Reply> {
@@ -82,8 +77,13 @@ async function split(
     return refused(`a split needs all replicas of the group; start or replace ${silent.join(", ")}`);
   const isPinned = splitting?.isPinned === true;
   if (widthOf(group) === shards.length) {
-    warn(LEAVES_ONE_GROUP);
-    if (isPinned) warn(REMOVES_PIN);
+    warn(`warning: groups never merge, so this cannot be undone. ${costOfSplit(featureLevel)}`);
+    if (isPinned) {
+      const effect = isAtomicAcrossGroups(featureLevel) ? "be slower" : "fail with CROSSSLOT";
+      warn(
+        `warning: the group is pinned: clients have used several shards atomically. Such requests will ${effect}.`,
+      );
+    }
     if (!yes && isPinned && ask === undefined) return refused("the group is pinned; --yes splits it anyway");
     const question = isPinned ? "Remove the pin and split?" : "Split?";
     if (!yes && ask !== undefined && !(await isConfirmed(ask, question))) return DECLINED;
@@ -114,8 +114,4 @@ function requireRange(text: string): ShardRange {
   throw new UsageError(
     `"${text}" is not a range of several shards, such as 0-31. To split at a shard, use --at.`,
   );
-}
-
-function refused(reason: string): Reply {
-  return textReply(false, reason, { changed: false, reason });
 }

@@ -30,30 +30,45 @@ export async function settledStatus(client: Client): Promise<ClusterStatus> {
 }
 
 /** Resolves when the cluster no longer needs `node`, and reports progress meanwhile. Rejects if the cluster stays unreachable. */
-export async function untilVacated({ client, warn }: CommandContext, node: string): Promise<void> {
-  let reportedMs = performance.now();
-  let failures = 0;
+export async function untilVacated(context: CommandContext, node: string): Promise<void> {
   let wasLeaving = false;
+  const remaining = (status: ClusterStatus) => {
+    const isLeaving = status.nodes.find(({ id }) => id === node)?.standing !== "member";
+    if (wasLeaving && !isLeaving)
+      throw new FlotillaError("BAD_REQUEST", `the drain of ${node} was undone`, "notDone");
+    wasLeaving = isLeaving;
+    return remainingWork(status, node);
+  };
+  await untilDone(context, remaining, { expectedDown: node });
+}
+
+/**
+ * Resolves with the first status in which nothing is `remaining`. Meanwhile it reports what remains and which nodes are silent, except for
+ * `expectedDown`. Rejects if the cluster stays unreachable.
+ */
+export async function untilDone(
+  { client, warn }: CommandContext,
+  remaining: (status: ClusterStatus) => string | undefined,
+  { expectedDown = "", firstReportMs = PROGRESS_EVERY_MS } = {},
+): Promise<ClusterStatus> {
+  let reportAtMs = performance.now() + firstReportMs;
+  let failures = 0;
   for (; ; await delay(MOVE_POLL_MS)) {
     let status: ClusterStatus;
     try {
       status = await client.status();
     } catch (error) {
-      // The removed node may exit while it answers.
+      // A removed node may exit while it answers.
       if (error instanceof FlotillaError && error.retryable && ++failures < FAILED_POLLS_MAX) continue;
       throw error;
     }
     failures = 0;
-    const isLeaving = status.nodes.find(({ id }) => id === node)?.standing !== "member";
-    if (wasLeaving && !isLeaving)
-      throw new FlotillaError("BAD_REQUEST", `the drain of ${node} was undone`, "notDone");
-    wasLeaving = isLeaving;
-    const left = remainingWork(status, node);
-    if (left === undefined) return;
-    if (performance.now() < reportedMs + PROGRESS_EVERY_MS) continue;
-    reportedMs = performance.now();
+    const left = remaining(status);
+    if (left === undefined) return status;
+    if (performance.now() < reportAtMs) continue;
+    reportAtMs = performance.now() + PROGRESS_EVERY_MS;
     const silent = status.nodes
-      .filter((other) => other.status === null && other.id !== node)
+      .filter((other) => other.status === null && other.id !== expectedDown)
       .map(({ id }) => id);
     warn(`waiting for ${left}${silent.length === 0 ? "" : `; no response from ${silent.join(", ")}`}`);
   }

@@ -46,6 +46,7 @@ const IS_CHANGE: Readonly<Record<AdminRequest["kind"], boolean>> = {
   recover: true,
   redisClients: false,
   repair: false,
+  setReplicas: true,
   status: false,
   topology: false,
   transferLeader: true,
@@ -75,7 +76,7 @@ export class AuditLog implements Audit {
 
   watch(request: ClientRequest, client: AuditedClient, sink: ReplySink): ReplySink {
     if (IS_CHANGE[request.kind as AdminRequest["kind"]] !== true) return sink;
-    if (request.kind === "rebalance" && request.dryRun) return sink;
+    if ((request.kind === "rebalance" || request.kind === "setReplicas") && request.dryRun) return sink;
     if (request.kind === "changeRestore" && request.action === "check") return sink;
     if (request.kind === "readCatalog" && request.known !== undefined) return sink;
     // The request may lead to another one, and the keyspace may be gone when it is answered.

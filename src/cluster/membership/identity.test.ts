@@ -104,6 +104,8 @@ test("the data directory of another node or cluster is refused with advice", () 
     metadata: { ...identity.metadata, clusterId: "aa", settings },
   });
   expect(refusal({ shards: 8 })).toThrow("a cluster with --shards 16, which can't be changed to 8");
+  // The number of replicas of an existing cluster can change, so the flag must not prevent a restart.
+  expect(refusal({ shards: 16, replicas: 5 })).not.toThrow();
 });
 
 test("--join and --peers that contradict the directory are refused with both values", () => {

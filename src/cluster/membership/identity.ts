@@ -336,6 +336,8 @@ function check(identity: Identity, config: NodeConfig): void {
   const flags = { shards: "--shards", replicas: "--replicas", virtualNodes: "--virtual-nodes" } as const;
   for (const key of ["shards", "replicas", "virtualNodes"] as const) {
     if (config[key] === undefined || config[key] === settings[key]) continue;
+    // An operator may have changed the number of replicas, even while this node was down.
+    if (key === "replicas" && clusterId !== "") continue;
     refuse(
       `belongs to a cluster with ${flags[key]} ${settings[key]}, which can't be changed to ${config[key]}`,
       `Omit ${flags[key]}`,

@@ -385,3 +385,18 @@ describe("the system group's votes", () => {
     expect(metadata.voters).toContain(nodeId("n2"));
   });
 });
+
+test("a new number of replicas replaces the moves that were planned for the former one", () => {
+  const metadata = new Metadata(5);
+  metadata.ring = { ...RING, replicas: 5 };
+  metadata.turn();
+  metadata.apply(metadata.turn());
+  metadata.follow();
+  metadata.ring = RING;
+  for (let turn = 0; turn < 3; turn++) {
+    const proposals = metadata.turn(10);
+    expect(proposals.filter(({ desiredVoters }) => desiredVoters.length === 5)).toEqual([]);
+    metadata.apply(proposals);
+    metadata.follow();
+  }
+});

@@ -203,7 +203,7 @@ export class PlacementDriver {
     const desiredLearners = view.shards.flatMap((row, shard) =>
       row.desiredLearners.length === 0 ? [] : [[shard, row.desiredLearners]],
     );
-    const nodes = JSON.stringify([view.nodes, desiredLearners]);
+    const nodes = JSON.stringify([view.nodes, desiredLearners, view.ring.replicas]);
     const known = this.#needed;
     if (known?.nodes === nodes && known.moves.some((move) => isOpen(view, move))) return known.moves;
     const moves = neededMoves(view);

@@ -19,6 +19,7 @@ import type { ReplicaHost } from "../../shard/replica-host.ts";
 import type { Membership, PlacedNode } from "../membership/membership.ts";
 import {
   type ClusterMetadata,
+  currentSettings,
   groupsOf,
   isReplicaNode,
   type SystemCommand,
@@ -188,10 +189,11 @@ export function initialReplicaSets(
 
 /** The input of placement. `system` are the members of the system group. */
 export function placementInput(
-  { version, nodes, shards, settings, systemVoters }: ClusterMetadata,
+  metadata: ClusterMetadata,
   system: Configuration,
   sources: FactSources,
 ): PlacementInput {
+  const { version, nodes, shards, systemVoters } = metadata;
   const ids = Object.keys(nodes).map(nodeId);
   // Removed nodes without replicas do not matter any more.
   const isRemoved = (id: NodeId) => nodes[id]!.state === "removed";
@@ -216,9 +218,8 @@ export function placementInput(
         bytes: widthOf(range) * Math.max(0, ...current.voters.map((id) => bytes.get(id) ?? 0)),
       };
     }),
-    ring: { ...settings, widths: groupsOf(shards).map((set) => widthOf(set.shards)) },
-    isSplitting:
-      splitChoice({ nodes, shards, settings }, (id) => healthOf(id, sources) === "up").due.length > 0,
+    ring: { ...currentSettings(metadata), widths: groupsOf(shards).map((set) => widthOf(set.shards)) },
+    isSplitting: splitChoice(metadata, (id) => healthOf(id, sources) === "up").due.length > 0,
     systemVoters,
     systemMembers: system,
   };

@@ -4,6 +4,7 @@ import { widthOf } from "../../../protocol/shard-range.ts";
 import { groupCountFor } from "../../placement/group-count.ts";
 import {
   type ClusterMetadata,
+  currentSettings,
   groupsOf,
   type ReplicaSet,
   replicaNodesOf,
@@ -16,7 +17,7 @@ export type SplitReason =
   | "fixed"
   /** There are enough groups for the nodes. */
   | "enoughGroups"
-  /** Clients use several shards atomically, which would fail after a split. */
+  /** Clients use several shards atomically, which a split would slow down, or below feature level 4 break. */
   | "pinned"
   /** Each group that should split has a member that is down. */
   | "memberDown"
@@ -35,10 +36,10 @@ export interface SplitChoice {
 }
 
 export function splitChoice(
-  metadata: Pick<ClusterMetadata, "settings" | "nodes" | "shards">,
+  metadata: Pick<ClusterMetadata, "settings" | "replicas" | "nodes" | "shards">,
   isUp: (node: NodeId) => boolean,
 ): SplitChoice {
-  const { settings } = metadata;
+  const settings = currentSettings(metadata);
   const nodes = Object.entries(metadata.nodes).filter(
     ([id, { state }]) => state === "member" && isUp(nodeId(id)),
   ).length;

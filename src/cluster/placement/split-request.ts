@@ -2,6 +2,7 @@ import { errorResponse } from "../../../protocol/errors.ts";
 import type { NodeId } from "../../../protocol/ids.ts";
 import type { ClientResponse, ErrorResponse, SplitGroup } from "../../../protocol/messages.ts";
 import { formatRange } from "../../../protocol/shard-range.ts";
+import { isAtomicAcrossGroups } from "../../health/growth.ts";
 import { isMoving } from "../../placement/plan.ts";
 import type { Membership } from "../membership/membership.ts";
 import { type ReplicaSet, replicaNodesOf } from "../system/cluster-metadata.ts";
@@ -27,9 +28,10 @@ export function decideSplit(
     const { shards, isPinned } = membership.metadata.shards[at]!;
     if (shards.first === at) return DONE;
     if (isForced || !isPinned) return undefined;
+    const effect = isAtomicAcrossGroups(membership.metadata.featureLevel.level) ? "is slower" : "fails";
     return errorResponse(
       "BAD_REQUEST",
-      `the group of ${formatRange(shards)} is pinned: clients use several of its shards atomically, which fails after a split`,
+      `the group of ${formatRange(shards)} is pinned: clients use several of its shards atomically, which ${effect} after a split`,
     );
   };
   const fault = (): ErrorResponse | undefined =>

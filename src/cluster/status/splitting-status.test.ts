@@ -1,11 +1,20 @@
 import { expect, test } from "bun:test";
+import { featureLevel } from "../../../protocol/features.ts";
 import { logIndex, nodeId, term } from "../../../protocol/ids.ts";
 import { evenRangeOf } from "../../../protocol/shard-range.ts";
 import { NO_METADATA, type ReplicaSet } from "../system/cluster-metadata.ts";
 import { splittingStatus } from "./splitting-status.ts";
 
 /** Eight shards on n1 to n3. */
-function explanation({ nodes = 3, groups = 1, isFixed = false, isPinned = false, down = "" }): string {
+function explanation({
+  nodes = 3,
+  groups = 1,
+  isFixed = false,
+  isPinned = false,
+  down = "",
+  level = 4,
+  replicas = 3,
+}): string {
   const ids = Array.from({ length: nodes }, (_, i) => nodeId(`n${i + 1}`));
   const voters = ids.slice(0, 3);
   const setOf = (shard: number): ReplicaSet => ({
@@ -20,6 +29,8 @@ function explanation({ nodes = 3, groups = 1, isFixed = false, isPinned = false,
   });
   const member = { address: "", labels: {}, state: "member", successor: "" } as const;
   const metadata = {
+    replicas,
+    featureLevel: featureLevel(level),
     settings: { shards: 8, replicas: 3, virtualNodes: 1, groups: isFixed ? groups : ("auto" as const) },
     nodes: Object.fromEntries(ids.map((id) => [id, member])),
     shards: Array.from({ length: 8 }, (_, shard) => setOf(shard)),
@@ -32,8 +43,10 @@ test.each([
   ["pinned, as clients use several shards atomically", { isPinned: true }],
   [
     "to use all 4 nodes, give related keys a {hash tag}, then run: flotilla split",
-    { isPinned: true, nodes: 4 },
+    { isPinned: true, nodes: 4, level: 3 },
   ],
+  ["to use all 4 nodes, run: flotilla split; steps across groups are slower", { isPinned: true, nodes: 4 }],
+  ["automatic and permanent, with more than 5 nodes", { nodes: 5, replicas: 5 }],
   ["only on request (created with --groups 2)", { isFixed: true, groups: 2, nodes: 6 }],
   ["in progress, to 8 groups for 4 nodes", { nodes: 4 }],
   ["waiting for all replicas; start or replace n2", { nodes: 5, down: "n2" }],

@@ -1,23 +1,30 @@
 import type { NodeId } from "../../../protocol/ids.ts";
 import type { SplittingStatus } from "../../../protocol/messages.ts";
+import { isAtomicAcrossGroups } from "../../health/growth.ts";
 import { counted } from "../../lib/counted.ts";
 import { type SplitChoice, splitChoice } from "../placement/split-policy.ts";
-import { type ClusterMetadata, groupsOf } from "../system/cluster-metadata.ts";
+import { type ClusterMetadata, currentSettings, groupsOf } from "../system/cluster-metadata.ts";
 
 /** Explains the cluster's number of Raft groups to operators; `undefined` before the bootstrap. */
 export function splittingStatus(
-  metadata: Pick<ClusterMetadata, "settings" | "nodes" | "shards">,
+  metadata: Pick<ClusterMetadata, "settings" | "replicas" | "featureLevel" | "nodes" | "shards">,
   isUp: (node: NodeId) => boolean,
 ): SplittingStatus | undefined {
   const groups = groupsOf(metadata.shards).length;
   if (groups === 0) return undefined;
   const choice = splitChoice(metadata, isUp);
   const facts = { groups, isPinned: metadata.shards.some(({ isPinned }) => isPinned), reason: choice.reason };
-  const scope =
-    groups === 1 ? "any keys can be used atomically" : "keys need the same {hash tag} to be used atomically";
+  const isSafe = isAtomicAcrossGroups(metadata.featureLevel.level);
+  const several = isSafe
+    ? "atomic steps are fastest on keys with the same {hash tag}"
+    : "keys need the same {hash tag} to be used atomically";
+  const scope = groups === 1 ? "any keys can be used atomically" : several;
   return {
     ...facts,
-    explanation: [`groups: ${groups}, so ${scope}`, ...outlook(facts, choice, metadata.settings)],
+    explanation: [
+      `groups: ${groups}, so ${scope}`,
+      ...outlook(facts, choice, currentSettings(metadata), isSafe),
+    ],
   };
 }
 
@@ -27,6 +34,7 @@ function outlook(
   { groups, isPinned }: Pick<SplittingStatus, "groups" | "isPinned">,
   { down, nodes, reason, targetGroups }: SplitChoice,
   settings: ClusterMetadata["settings"],
+  isSafe: boolean,
 ): string[] {
   if (reason === "groupPerShard" || groups === settings.shards)
     return ["splits: none; each shard has its own group"];
@@ -43,7 +51,9 @@ function outlook(
     case "pinned":
       return [
         PINNED,
-        `  to use all ${nodes} nodes, give related keys a {hash tag}, then run: flotilla split`,
+        isSafe
+          ? `  to use all ${nodes} nodes, run: flotilla split; steps across groups are slower`
+          : `  to use all ${nodes} nodes, give related keys a {hash tag}, then run: flotilla split`,
       ];
     case "memberDown":
       return [`splits: waiting for all replicas; start or replace ${down.join(", ")}`];

@@ -85,7 +85,10 @@ export interface ClusterMetadata extends RestorableMetadata {
   readonly version: number;
   /** Hexadecimal; empty until the cluster is bootstrapped. */
   readonly clusterId: string;
+  /** The settings at the cluster's creation. They never change, because nodes compare them when they connect. See `currentSettings`. */
   readonly settings: ClusterSettings;
+  /** The number of voters that each group should have, once an operator has changed it. */
+  readonly replicas?: number;
   /** By node: the id of its data directory. */
   readonly incarnations: Readonly<Record<string, string>>;
   readonly nodes: Readonly<Record<string, NodeFact>>;
@@ -163,6 +166,8 @@ export type SystemCommand =
   /** Changes the desired replicas of shards. A change that is based on an old version is ignored. */
   | { readonly kind: "changeReplicas"; readonly changes: readonly ReplicaChange[] }
   | { readonly kind: "systemVoters"; readonly voters: readonly NodeId[] }
+  /** Sets the number of voters that each group should have. */
+  | { readonly kind: "setReplicas"; readonly replicas: number }
   /** Asks the group with exactly these shards to split. Without `split`, withdraws the request. */
   | { readonly kind: "requestSplit"; readonly shards: ShardRange; readonly split?: RequestedSplit }
   /** Records the current members of groups, their pins, and the children of splits. Old reports are ignored. */
@@ -227,6 +232,8 @@ export function faultOf(metadata: ClusterMetadata, command: SystemCommand): stri
     }
     case "systemVoters":
       return faultOfNodes(metadata, command.voters, SYSTEM_VOTERS_MAX);
+    case "setReplicas":
+      return faultOfReplicas(metadata, command.replicas);
     case "reportMembers": {
       const unknown = command.reports.find(({ shard }) => metadata.shards[shard] === undefined);
       return unknown === undefined ? undefined : `there is no shard ${unknown.shard}`;
@@ -313,6 +320,20 @@ function faultOfLevel(
   return lacking === undefined ? undefined : `${lacking} is not known to support feature level ${level}`;
 }
 
+function faultOfReplicas(metadata: ClusterMetadata, replicas: number): string | undefined {
+  const settings = currentSettings(metadata);
+  const fault = faultOfSettings({ ...settings, replicas });
+  if (fault !== undefined || replicas >= settings.replicas) return fault;
+  for (const { name, quorum } of metadata.keyspaces.live) {
+    for (const access of ["read", "write"] as const) {
+      const level = quorum?.[access];
+      if (typeof level === "number" && level > replicas)
+        return `each ${access} in the keyspace ${name} needs ${level} replicas; lower that level first`;
+    }
+  }
+  return undefined;
+}
+
 function faultOfState(
   { nodes }: ClusterMetadata,
   { node, state, successor }: Extract<SystemCommand, { kind: "changeState" }>,
@@ -354,6 +375,14 @@ function faultOfNames({ nodes }: ClusterMetadata, list: readonly NodeId[]): stri
     if (list.indexOf(node) !== at) return `${node} is listed twice`;
   }
   return undefined;
+}
+
+/** The settings that apply now: those of the cluster's creation, with the current number of replicas. */
+export function currentSettings({
+  settings,
+  replicas = settings.replicas,
+}: Pick<ClusterMetadata, "settings" | "replicas">): ClusterSettings {
+  return { ...settings, replicas };
 }
 
 /** The groups in the order of their shards. `sets`: by shard. */

@@ -16,7 +16,7 @@ import {
 } from "../../../protocol/features.ts";
 import type { NodeId } from "../../../protocol/ids.ts";
 import { shardId } from "../../../protocol/ids.ts";
-import { SHARDS_MAX } from "../../../protocol/limits.ts";
+import { REPLICAS_MAX, SHARDS_MAX } from "../../../protocol/limits.ts";
 import { clusterSettingsSchema } from "../../../protocol/peer/peer-messages.ts";
 import { NO_REQUIREMENTS, requirementsSchema, storedRequirements } from "../../../protocol/requirements.ts";
 import {
@@ -57,6 +57,7 @@ type StoredCommand =
   | Command<"admit">
   | Command<"requestSplit">
   | Command<"systemVoters">
+  | Command<"setReplicas">
   | Command<"raiseLevel">
   | Command<"notePrograms">
   | Command<"changeRequirement">
@@ -81,6 +82,7 @@ const NEW_COMMANDS: Partial<Record<SystemCommand["kind"], FeatureName>> = {
   finishRestore: "restore",
   abandonRestore: "restore",
   recordBackup: "backups",
+  setReplicas: "replicaCount",
 };
 
 interface StoredChange {
@@ -301,6 +303,7 @@ export const storedMetadataSchema: Schema<StoredMetadata> = record<StoredMetadat
   version: count,
   clusterId: text,
   settings: clusterSettingsSchema,
+  replicas: optional(whole(1, REPLICAS_MAX)),
   initialGroups: optional(whole(1, SHARDS_MAX)),
   incarnations: dictionary(node, text),
   nodes: dictionary(

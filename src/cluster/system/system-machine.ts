@@ -13,6 +13,7 @@ import { afterCommand } from "../../shard/state/keyspaces.ts";
 import type { ResponseReceiver, StateMachine } from "../../shard/state/state-machine.ts";
 import {
   type ClusterMetadata,
+  currentSettings,
   faultOf,
   groupsOf,
   NO_METADATA,
@@ -124,6 +125,10 @@ export function applied(metadata: ClusterMetadata, command: SystemCommand): Clus
       return sameList(metadata.systemVoters, command.voters)
         ? metadata
         : { ...metadata, systemVoters: command.voters };
+    case "setReplicas":
+      return command.replicas === currentSettings(metadata).replicas
+        ? metadata
+        : { ...metadata, replicas: command.replicas };
     case "reportMembers":
       return withShards(command.reports.reduce(withSplits, metadata), command.reports, reported);
     case "requestSplit":

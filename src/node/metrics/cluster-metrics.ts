@@ -2,7 +2,7 @@ import type { NodeId } from "../../../protocol/ids.ts";
 import type { NodeStatus } from "../../../protocol/messages.ts";
 import type { Membership } from "../../cluster/membership/membership.ts";
 import { hasMajority } from "../../cluster/status/redundancy.ts";
-import { groupsOf } from "../../cluster/system/cluster-metadata.ts";
+import { currentSettings, groupsOf } from "../../cluster/system/cluster-metadata.ts";
 import { gauge, type Metric, seconds } from "./metric.ts";
 
 export function clusterMetrics(
@@ -21,6 +21,11 @@ export function clusterMetrics(
       peers.map((peer) => [{ peer }, isUp(peer)]),
     ),
     gauge("flotilla_shards", "Shards of the cluster.", replicaSets.length),
+    gauge(
+      "flotilla_desired_replicas",
+      "The number of voters that each shard should have.",
+      currentSettings(metadata).replicas,
+    ),
     gauge(
       "flotilla_groups",
       "Raft groups of the cluster, without the system group.",

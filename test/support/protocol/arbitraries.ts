@@ -296,6 +296,12 @@ export const anyRequest: fc.Arbitrary<ClientRequest> = fc.oneof(
     forwarded: fc.boolean(),
   }),
   fc.record({
+    kind: fc.constant("setReplicas" as const),
+    replicas: fc.nat(),
+    dryRun: fc.boolean(),
+    forwarded: fc.boolean(),
+  }),
+  fc.record({
     kind: fc.constant("splitGroup" as const),
     at: shard,
     isForced: fc.boolean(),

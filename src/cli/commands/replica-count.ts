@@ -1,0 +1,95 @@
+/** The command that shows or changes the number of replicas. The cluster makes the change, so the command can be interrupted and repeated. */
+
+import { levelOf } from "../../../protocol/features.ts";
+import { REPLICAS_MAX } from "../../../protocol/limits.ts";
+import type { ClusterStatus } from "../../../protocol/messages.ts";
+import { FlotillaError } from "../../client/client.ts";
+import { bytes, duration } from "../../health/figures.ts";
+import { canChangeReplicas } from "../../health/growth.ts";
+import { counted } from "../../lib/counted.ts";
+import { type Action, type Command, type CommandContext, type Options, UsageError } from "../command.ts";
+import { type Reply, textReply } from "../reply.ts";
+import { numberOf } from "./arguments.ts";
+import { DECLINED, isConfirmed, refused, YES } from "./consent.ts";
+import { settledStatus, untilDone } from "./waiting.ts";
+
+export const REPLICA_COUNT_COMMAND: Command = {
+  name: "replicas",
+  arguments: [{ syntax: "[number]", summary: `the number of voters of each shard, 1 to ${REPLICAS_MAX}` }],
+  options: [YES],
+  summary: "show or change the number of replicas",
+  details: [
+    "Three replicas survive one failure, and five survive two. The command returns",
+    "when the replicas have moved; interrupting it does not stop them.",
+    "The number may exceed that of the nodes. A number below it lets the Raft groups",
+    "split permanently, unless the only group is pinned; the command then asks first.",
+  ],
+  examples: ["replicas", "replicas 5", "replicas 3 --yes"],
+  takesKeys: false,
+  plan: planReplicas,
+};
+
+/** The node that answers may hear of the change later than the leader. After this many polls, another change must have followed. */
+const STALE_POLLS_MAX = 20;
+
+function planReplicas([argument]: readonly Uint8Array[], options: Options): Action {
+  const wanted = argument && numberOf(argument, "the number of replicas");
+  if (wanted !== undefined && (wanted < 1 || wanted > REPLICAS_MAX))
+    throw new UsageError(`the number of replicas is ${wanted}: it must be from 1 to ${REPLICAS_MAX}.`);
+  return async (context) => {
+    const status = await settledStatus(context.client);
+    if (status.clusterId === "") return refused("the cluster has not bootstrapped yet");
+    if (status.redundancy === undefined) return refused("this node is too old to report its replicas");
+    const { replicas } = status.redundancy;
+    if (wanted === undefined) return countReply(status, replicas, false);
+    if (!canChangeReplicas(status.featureLevel)) {
+      const { level, since } = levelOf("replicaCount");
+      return refused(`this needs feature level ${level}: upgrade all nodes to ${since} or later`);
+    }
+    const refusal = await askAbout(context, wanted, options.yes !== undefined);
+    if (refusal !== undefined) return refusal;
+    await context.client.setReplicas(wanted);
+    return countReply(await untilReplicated(context, wanted), wanted, wanted !== replicas);
+  };
+}
+
+/** Returns the reply if the change must not be made. */
+async function askAbout(
+  { ask, client, warn }: CommandContext,
+  wanted: number,
+  yes: boolean,
+): Promise<Reply | undefined> {
+  const warnings = await client.setReplicas(wanted, { dryRun: true });
+  for (const warning of warnings) warn(`warning: ${warning}`);
+  if (warnings.length === 0 || yes) return undefined;
+  if (ask === undefined) return refused("nothing was changed; --yes changes the number anyway");
+  return (await isConfirmed(ask, "Continue?")) ? undefined : DECLINED;
+}
+
+/** Resolves when no move is left. A node that is down gets no replica, so some may still be missing then. */
+function untilReplicated(context: CommandContext, wanted: number): Promise<ClusterStatus> {
+  let stalePolls = 0;
+  const remaining = ({ outlook, redundancy }: ClusterStatus): string | undefined => {
+    if (redundancy?.replicas !== wanted) {
+      if (++stalePolls < STALE_POLLS_MAX) return "the nodes to hear of the change";
+      const found = `the cluster now reports ${redundancy?.replicas} replicas, not ${wanted}`;
+      throw new FlotillaError("BAD_REQUEST", `${found}; another command may have changed them`, "unknown");
+    }
+    stalePolls = 0;
+    if (outlook.underWay + outlook.toCome === 0) return undefined;
+    const copied = outlook.bytes === 0 ? "" : `, about ${bytes(outlook.bytes)} to copy`;
+    return `${counted(outlook.underWay + outlook.toCome, "move")} of shards${copied}, about ${duration(outlook.seconds * 1000)}`;
+  };
+  return untilDone(context, remaining, { firstReportMs: 0 });
+}
+
+function countReply({ nodes }: ClusterStatus, replicas: number, changed: boolean): Reply {
+  const members = nodes.filter(({ standing }) => standing === "member");
+  const down = members.filter(({ status }) => status === null).map(({ id }) => id);
+  const lines = [`${counted(replicas, "replica")} of each shard`];
+  if (members.length < replicas)
+    lines.push(`the cluster has ${counted(members.length, "node")}; nodes that join get the other replicas`);
+  if (down.length > 0) lines.push(`no response from ${down.join(", ")}; status shows what is missing`);
+  if (replicas % 2 === 0) lines.push(`${replicas} replicas survive no more failures than ${replicas - 1}`);
+  return textReply(true, lines.join("\n"), { replicas, changed });
+}
