@@ -209,7 +209,7 @@ export class MemberChanges {
       await this.#moveAtOnce();
       return;
     }
-    if (scenario === "churn") await this.#churn();
+    if (scenario === "churn") await Promise.all([this.#churn(), this.#varyReplicas()]);
     const joiners = machines.slice(founders);
     if (joiners.length > 1 && random.below(3) === 0 && (await this.#exchange(joiners))) return;
     for (let left = 1 + random.below(CHANGES_MAX); left > 0; left--) {
@@ -279,6 +279,29 @@ export class MemberChanges {
       await this.#sleep(random.float() * 200);
       if (random.below(2) === 0) faults?.().end(machine);
     }
+  }
+
+  /** In half of the runs, raises the number of replicas, and returns to the original one, whether or not the new replicas vote yet. */
+  async #varyReplicas(): Promise<void> {
+    const { random, replicas } = this.#options;
+    if (random.below(2) === 0) return;
+    for (const count of [replicas + 1 + random.below(2), replicas]) {
+      await this.#sleep(1000 + random.float() * 2 * PAUSE_MS_MAX);
+      await this.#setReplicas(count);
+    }
+  }
+
+  /** Asks one node after the other, until one says that the number is committed. */
+  async #setReplicas(replicas: number): Promise<void> {
+    const { machines, trace } = this.#options;
+    const request = { kind: "setReplicas", replicas, dryRun: false, forwarded: false } as const;
+    for (let attempt = 0; ; attempt++) {
+      const answer = await machines[attempt % machines.length]!.execute(request, "redirect");
+      if (typeof answer !== "string" && answer.kind === "value") break;
+      await this.#sleep(RETRY_MS);
+    }
+    trace(`replicas: ${replicas}`);
+    this.changes++;
   }
 
   /**
