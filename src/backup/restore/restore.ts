@@ -3,6 +3,7 @@ import { FUNCTION_LEASE_MS } from "../../../protocol/client/function-libraries.t
 import type { RestoreCatalog } from "../../../protocol/messages.ts";
 import { Client } from "../../client/cluster-client.ts";
 import { FlotillaError, outcomeInWords } from "../../client/errors.ts";
+import { isAtomicAcrossGroups } from "../../health/growth.ts";
 import { DEFAULT_USER, DEFAULT_USER_NAME } from "../../security/user.ts";
 import { type Backup, formatTime } from "../format/backups.ts";
 import type { Catalog } from "../format/catalog.ts";
@@ -169,8 +170,10 @@ async function warningsAbout(
   if (backup.archive !== undefined && saved.keyspaces.live.some(({ mode }) => mode === "quorum"))
     warnings.push(`leaderless keyspaces are as old as the snapshot of ${formatTime(backup.fromMs)}`);
   if (isPinned(backup.manifest, saved) && Client.runnerOf(client).scanRanges.length > 1) {
+    const { featureLevel } = await client.status({ scope: "node" });
+    const effect = isAtomicAcrossGroups(featureLevel) ? "is slower" : "fails";
     warnings.push(
-      "clients of the original used several shards atomically, which fails in this cluster because it has several groups; to keep that, restore into a cluster with --groups 1",
+      `clients of the original used several shards atomically, which ${effect} in this cluster because it has several groups; to avoid that, restore into a cluster with --groups 1`,
     );
   }
   if (saved.requirements.auth === "required") {

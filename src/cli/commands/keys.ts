@@ -135,9 +135,7 @@ export const KEY_COMMANDS: readonly Command[] = [
     name: "mput",
     alias: "mset",
     arguments: [{ syntax: "<pairs...>", summary: "key, value, key, value, ..." }],
-    options: [
-      { flags: "--atomic", summary: "write all or none; with several groups, keys need the same {tag}" },
-    ],
+    options: [{ flags: "--atomic", summary: "write all or none; fastest if the keys have the same {tag}" }],
     summary: "set several keys",
     details: ["Without --atomic, a failure may leave only some of the keys written."],
     examples: ["mput a 1 b 2 c 3", "mput {cart}:1 apple {cart}:2 pear --atomic"],
