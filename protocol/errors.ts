@@ -53,6 +53,11 @@ export const ERRORS = {
   RESTORING: { code: 24, retryable: false, outcome: "notDone" },
   /** The changes after a position are no longer kept, or the position belongs to another history. */
   COMPACTED: { code: 30, retryable: false, outcome: "notDone" },
+  /**
+   * A transaction across groups cannot proceed, and the request waits for it. Unlike with UNAVAILABLE, the node that has forwarded the
+   * request neither retries it nor doubts the leader. Clients of the binary protocol get UNAVAILABLE instead.
+   */
+  BLOCKED: { code: 31, retryable: true, outcome: "notDone" },
   INTERNAL: { code: 16, retryable: false, outcome: "unknown" },
 } as const satisfies Record<string, { code: number; retryable: boolean; outcome: "notDone" | "unknown" }>;
 

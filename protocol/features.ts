@@ -73,6 +73,8 @@ export const LEVELS = [
       "boundedQueries",
       /** The system group stores a number of replicas that may differ from the one at the cluster's creation. */
       "replicaCount",
+      /** A coordinator runs the atomic steps whose keys belong to several groups, with locks in the logs of those groups. */
+      "coordinator",
     ],
   },
 ] as const satisfies readonly {

@@ -15,6 +15,7 @@ import {
   encodeConsistency,
   encodeKey,
   encodeQuorumLevel,
+  expectItems,
 } from "./request-fields.ts";
 
 /** The codec of one CBOR item. Both methods may throw `ProtocolError` (TOO_LARGE, BAD_REQUEST). */
@@ -79,7 +80,54 @@ export function listOf<T>(item: Item<T>, max: number, what: string): Item<readon
     decode(reader) {
       const count = reader.arrayHeader();
       if (count < 0 || count > max) reader.refuse(`${count} ${what}`);
-      return Array.from({ length: count }, () => item.decode(reader));
+      const values: T[] = [];
+      while (values.length < count) values.push(item.decode(reader));
+      return values;
+    },
+  };
+}
+
+export type ValueOf<I extends Item<unknown>> = ReturnType<I["decode"]>;
+export type Items = Readonly<Record<string, Item<unknown>>>;
+export type FieldsOf<I extends Items> = { readonly [Name in keyof I]: ValueOf<I[Name]> };
+
+/** An array of these items. Their order is the wire format. The decoder adds `kind`, if there is one, to its result. */
+export function tupleOf<I extends Items>(items: I, kind?: string): Item<FieldsOf<I>> {
+  const entries = Object.entries(items);
+  return {
+    encode(writer, value) {
+      writer.arrayHeader(entries.length);
+      for (const [name, item] of entries) item.encode(writer, value[name]);
+    },
+    decode(reader) {
+      expectItems(reader, entries.length);
+      const value: Record<string, unknown> = kind === undefined ? {} : { kind };
+      for (const [name, item] of entries) value[name] = item.decode(reader);
+      return value as FieldsOf<I>;
+    },
+  };
+}
+
+type UnionOf<Kinds extends Readonly<Record<string, Items>>> = {
+  [Kind in keyof Kinds]: { readonly kind: Kind } & FieldsOf<Kinds[Kind]>;
+}[keyof Kinds];
+
+/** A pair of the position of a kind and a `tupleOf` its items, so new kinds go at the end. `what` names the item in errors. */
+export function unionOf<Kinds extends Readonly<Record<string, Items>>>(
+  what: string,
+  kinds: Kinds,
+): Item<UnionOf<Kinds>> {
+  const name = choice(what, Object.keys(kinds));
+  const tuples = new Map(Object.entries(kinds).map(([kind, items]) => [kind, tupleOf(items, kind)]));
+  return {
+    encode(writer, value) {
+      writer.arrayHeader(2);
+      name.encode(writer, value.kind as string);
+      tuples.get(value.kind as string)!.encode(writer, value);
+    },
+    decode(reader) {
+      expectItems(reader, 2);
+      return tuples.get(name.decode(reader))!.decode(reader) as UnionOf<Kinds>;
     },
   };
 }

@@ -12,8 +12,7 @@
  * A body whose length varies implements `Body` by hand. Reads and writes do not use this file, because their hand-written codecs are faster.
  */
 
-import type { Item } from "./body-items.ts";
-import { expectItems } from "./request-fields.ts";
+import { type FieldsOf, type Items, tupleOf } from "./body-items.ts";
 import type { RequestKind } from "./request-kind.ts";
 
 export type Body<Request> = Pick<RequestKind<Request>, "encode" | "decode" | "byteFields">;
@@ -21,10 +20,7 @@ export type Body<Request> = Pick<RequestKind<Request>, "encode" | "decode" | "by
 /** The request that a row describes. */
 export type RequestOf<Row extends Pick<Body<unknown>, "decode">> = ReturnType<Row["decode"]>;
 
-type Items = Readonly<Record<string, Item<unknown>>>;
-export type Message<Kind, I extends Items> = { readonly kind: Kind } & {
-  readonly [Name in keyof I]: ReturnType<I[Name]["decode"]>;
-};
+export type Message<Kind, I extends Items> = { readonly kind: Kind } & FieldsOf<I>;
 
 type Target = RequestKind<unknown>["target"];
 export type AdminKind<Request, Type, To> = RequestKind<Request> & {
@@ -50,19 +46,7 @@ export function arrayBody<const Kind extends string, I extends Items>(
   kind: Kind,
   items: I,
 ): Body<Message<Kind, I>> {
-  const entries = Object.entries(items);
-  const body: Body<Record<string, unknown>> = {
-    byteFields: Object.fromEntries(entries.filter(([, item]) => item.isBytes).map(([name]) => [name, true])),
-    encode(writer, request) {
-      writer.arrayHeader(entries.length);
-      for (const [name, item] of entries) item.encode(writer, request[name]);
-    },
-    decode(reader) {
-      expectItems(reader, entries.length);
-      const request: Record<string, unknown> = { kind };
-      for (const [name, item] of entries) request[name] = item.decode(reader);
-      return request;
-    },
-  };
+  const byteFields = Object.entries(items).flatMap(([name, item]) => (item.isBytes ? [[name, true]] : []));
+  const body = { byteFields: Object.fromEntries(byteFields), ...tupleOf(items, kind) };
   return body as Body<Message<Kind, I>>;
 }

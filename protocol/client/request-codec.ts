@@ -20,6 +20,7 @@ import { CLIENT_FRAME_BYTES_MAX } from "../limits.ts";
 import type { ClientRequest } from "../messages.ts";
 import { callerOf, setCaller } from "./caller.ts";
 import { clockOf, limitOf, setClock, setLimit } from "./causal-clock.ts";
+import { COORDINATED, coordinated, isAtomicRequest, isCoordinated } from "./coordinated.ts";
 import { kindOfType, REQUEST_KINDS } from "./request-kinds.ts";
 
 /**
@@ -40,8 +41,10 @@ export function encodeRequest(
     (caller === undefined ? 0 : FLAG_CALLER) |
     (clock === undefined ? 0 : FLAG_CLOCK) |
     (limit === undefined ? 0 : FLAG_LIMIT);
-  const mark = beginFrame(writer, kind.type, flags | more, requestId);
+  const type = isCoordinated(request) ? COORDINATED : kind.type;
+  const mark = beginFrame(writer, type, flags | more, requestId);
   try {
+    if (type === COORDINATED) writer.uint(kind.type);
     kind.encode(writer, request);
     if (caller !== undefined) {
       writer.text(caller.user);
@@ -78,10 +81,8 @@ export function decodeForwarded(frame: Frame): ClientRequest {
 }
 
 function decode(frame: Frame, hasCaller: boolean): ClientRequest {
-  const kind = kindOfType(frame.type);
-  if (kind === undefined) throw new ProtocolError("BAD_REQUEST", `there is no request of type ${frame.type}`);
   const reader = new CborReader(frame.body);
-  const request = kind.decode(reader);
+  const request = frame.type === COORDINATED ? decodeCoordinated(reader) : decodeBody(frame.type, reader);
   if (hasCaller) setCaller(request, { user: reader.text(), isCommand: reader.bool() });
   if ((frame.flags & FLAG_CLOCK) !== 0) {
     setClock(request, reader.uint());
@@ -89,4 +90,16 @@ function decode(frame: Frame, hasCaller: boolean): ClientRequest {
   }
   reader.expectEnd();
   return request;
+}
+
+function decodeBody(type: number, reader: CborReader): ClientRequest {
+  const kind = kindOfType(type);
+  if (kind === undefined) throw new ProtocolError("BAD_REQUEST", `there is no request of type ${type}`);
+  return kind.decode(reader);
+}
+
+function decodeCoordinated(reader: CborReader): ClientRequest {
+  const request = decodeBody(reader.uint(), reader);
+  if (isAtomicRequest(request)) return coordinated(request);
+  throw new ProtocolError("BAD_REQUEST", `the coordinator takes no ${request.kind}`);
 }

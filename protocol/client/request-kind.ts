@@ -11,13 +11,14 @@ export interface RequestKind<Request> {
   readonly access: "write" | "read" | "admin";
   /**
    * What serves it: the shard of its `key`, of the keys of a `batch`, or the `shard` that it names; for a `scan`, one shard or all;
-   * the change `feed`; the `node` that received it; or the cluster's `keyspaces`, `administration` or `backup` service.
+   * the leader of its `shard` as a `participant` of a transaction; the change `feed`; the `node` that received it; or the cluster's `keyspaces`, `administration` or `backup` service.
    */
   readonly target:
     | "key"
     | "batch"
     | "shard"
     | "scan"
+    | "participant"
     | "feed"
     | "node"
     | "keyspaces"

@@ -1,5 +1,6 @@
 /**
- * The commands in a group's log: records of effects (`effects.ts`), `openSession`, `keepKeyspaces`, `pin`, `split` and `restore`. Below feature level 3 the log holds
+ * The commands in a group's log: records of effects (`effects.ts`), `openSession`, `keepKeyspaces`, `pin`, `split`, `restore`, and those of
+ * transactions across groups (`batch-commands.ts`). Below feature level 3 the log holds
  * writes as clients sent them, and `legacy-effects.ts`, instead of records.
  *
  * A command is its type as one byte, which is itself a CBOR integer (the types of writes are below 24), and its body. So
@@ -15,6 +16,7 @@ import { expectSupport, type FeatureLevel, levelOf, type Program, THIS_PROGRAM }
 import type { KeyspaceId, ShardId } from "../ids.ts";
 import { KEYSPACES_MAX } from "../limits.ts";
 import type { Call, RestoreData, WriteRequest } from "../messages.ts";
+import { type BatchLogCommand, decodeBatchCommand, encodeBatchCommand } from "./batch-commands.ts";
 import { decodeEffects, type Effects, encodeEffects } from "./effects.ts";
 import { decodeLegacyEffects, encodeLegacyEffects, type LegacyEffects } from "./legacy-effects.ts";
 
@@ -62,11 +64,20 @@ const EFFECTS = 13;
 const PIN = 15;
 const SPLIT = 16;
 const RESTORE = 17;
+const BATCH_COMMAND = 18;
 
 /** The writes that the log holds as clients sent them. */
 export type LoggedWrite = Exclude<WriteRequest, Call | RestoreData>;
 
-export type LogCommand = LoggedWrite | KeepKeyspaces | Effects | LegacyEffects | Pin | Split | RestoreMark;
+export type LogCommand =
+  | LoggedWrite
+  | KeepKeyspaces
+  | Effects
+  | LegacyEffects
+  | Pin
+  | Split
+  | RestoreMark
+  | BatchLogCommand;
 
 /** The type of the note. Its body is an array of the level and the first version that supports it. */
 const REQUIRES = 10;
@@ -77,6 +88,7 @@ export function requirementOf(command: LogCommand): FeatureLevel | undefined {
   if (command.kind === "effects") return levelOf("effects");
   if (command.kind === "pin" || command.kind === "split") return levelOf("groups");
   if (command.kind === "restore") return levelOf("restore");
+  if (command.kind === "batchCommand") return levelOf("coordinator");
   const feature = command.kind === "legacyEffects" ? "calls" : REQUEST_KINDS[command.kind].feature;
   return feature === undefined ? undefined : levelOf(feature);
 }
@@ -124,6 +136,11 @@ export function encodeLogCommand(writer: ByteWriter, command: LogCommand): void 
     writer.uint(command.epoch);
     return;
   }
+  if (command.kind === "batchCommand") {
+    writer.u8(BATCH_COMMAND);
+    encodeBatchCommand(writer, command);
+    return;
+  }
   const kind = REQUEST_KINDS[command.kind];
   writer.u8(kind.type);
   kind.encode(writer, command);
@@ -154,6 +171,7 @@ export function decodeLogCommand(reader: CborReader, program: Program = THIS_PRO
     const step = RESTORE_STEPS[reader.uint()] ?? reader.refuse("an unknown step of a restore");
     return { kind: "restore", step, epoch: reader.uint() };
   }
+  if (type === BATCH_COMMAND) return decodeBatchCommand(reader);
   const kind = kindOfType(type);
   if (kind?.access !== "write") return reader.refuse(`type ${type}, which is not a write,`);
   // The type of a call is no CBOR integer of one byte, so it can't come here.

@@ -1,6 +1,6 @@
 /** The changes that a record of effects can hold. `docs/formats/raft-log.md` describes the bytes. */
 import { unreachable } from "../../src/lib/assert.ts";
-import type { ByteWriter, CborReader } from "../cbor.ts";
+import { type ByteWriter, CborReader } from "../cbor.ts";
 import { decodeKey, decodeShard } from "../client/request-fields.ts";
 import { type KeyspaceId, keyspaceId, type ShardId } from "../ids.ts";
 import { KEYSPACE_ID_MAX } from "../limits.ts";
@@ -128,6 +128,22 @@ export function decodeMutation(reader: CborReader): Mutation {
     default:
       return decodeKeyMutation(reader, kind, shard, keyspace);
   }
+}
+
+/** Mutations back to back. `scratch` must be empty, and is left empty. */
+export function encodeMutations(scratch: ByteWriter, mutations: readonly Mutation[]): Uint8Array {
+  for (const mutation of mutations) encodeMutation(scratch, mutation);
+  const bytes = scratch.copy();
+  scratch.reset();
+  return bytes;
+}
+
+/** See `decodeMutation`. */
+export function decodeMutations(bytes: Uint8Array): Mutation[] {
+  const reader = new CborReader(bytes);
+  const mutations: Mutation[] = [];
+  while (reader.remaining > 0) mutations.push(decodeMutation(reader));
+  return mutations;
 }
 
 function encodeKeyMutation(writer: ByteWriter, mutation: KeyMutation): void {

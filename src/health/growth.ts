@@ -7,11 +7,11 @@ const FAILURES_MAX = 2;
 
 /** Whether atomic steps may use keys of several Raft groups. An undefined level is that of the first release. */
 export function isAtomicAcrossGroups(featureLevel = 1): boolean {
-  return featureLevel >= levelOf("replicaCount").level;
+  return featureLevel >= levelOf("coordinator").level;
 }
 
 export function canChangeReplicas(featureLevel = 1): boolean {
-  return featureLevel >= levelOf("replicaCount").level;
+  return featureLevel >= levelOf("coordinator").level;
 }
 
 /** What changes for clients when the only group splits, as a sentence. */

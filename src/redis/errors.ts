@@ -3,7 +3,7 @@
  *
  * | error of the node | code | reason |
  * |---|---|---|
- * | NOT_LEADER, UNAVAILABLE, SHUTTING_DOWN | CLUSTERDOWN | Redis Cluster's code when no node serves a slot: nothing was done |
+ * | NOT_LEADER, UNAVAILABLE, SHUTTING_DOWN, BLOCKED | CLUSTERDOWN | Redis Cluster's code when no node serves a slot: nothing was done |
  * | TIMEOUT | TIMEOUT | Redis has no such code: the write may have happened, or may still happen |
  * | OVERLOADED | TRYAGAIN | Redis Cluster's code for a temporary refusal: nothing was done, and clients retry |
  * | READ_ONLY | MISCONF | Redis' code for writes while its disk is full |
@@ -25,6 +25,7 @@ const CODES: Partial<Record<ErrorName, string>> = {
   NOT_LEADER: "CLUSTERDOWN",
   UNAVAILABLE: "CLUSTERDOWN",
   SHUTTING_DOWN: "CLUSTERDOWN",
+  BLOCKED: "CLUSTERDOWN",
   TIMEOUT: "TIMEOUT",
   OVERLOADED: "TRYAGAIN",
   READ_ONLY: "MISCONF",

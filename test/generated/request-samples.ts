@@ -170,6 +170,20 @@ export function requestSamples({ key, keyspace, managed, address }: RequestNames
     changeFunctions: [
       { request: { change: { token: "t", action: "flush", libraries: [] }, forwarded }, isInternal: true },
     ],
+    lockKeys: [{ request: { shard, id: { generation: 1, number: 1 }, needs: [] }, isInternal: true }],
+    finishBatch: [
+      {
+        request: {
+          shard,
+          id: { generation: 1, number: 1 },
+          shards: [],
+          commitMs: 0,
+          mutations: new Uint8Array(),
+          waits: [],
+        },
+        isInternal: true,
+      },
+    ],
     readFunctions: [{ request: { node, version: "", forwarded }, isInternal: true }],
     openBackup: [{ request: { shard, stream: 1, forwarded }, ...BACKUP }],
     readBackup: [{ request: { node, stream: 1, part: undefined }, ...BACKUP }],

@@ -28,6 +28,8 @@ const IS_CHANGE: Readonly<Record<AdminRequest["kind"], boolean>> = {
   changeRestore: true,
   changeUser: true,
   closeSnapshot: false,
+  finishBatch: false,
+  lockKeys: false,
   createKeyspace: true,
   createToken: true,
   dropKeyspace: true,

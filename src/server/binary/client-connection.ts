@@ -292,6 +292,11 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
   }
 
   #respond(requestId: number, response: ClientResponse): void {
+    if (response.kind === "error" && response.error === "BLOCKED") {
+      // Released clients would take the code for an unknown outcome.
+      this.#respondError(requestId, "UNAVAILABLE", response.message);
+      return;
+    }
     if (response.kind === "error") this.#parts.handler.countError?.(response.error);
     if (this.connection.isClosed) return;
     const { output } = this.connection;

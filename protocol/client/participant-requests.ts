@@ -1,0 +1,108 @@
+/** The requests that the coordinator sends to the leaders of the groups that take part in a batch. `README.md` describes the bytes. */
+
+import { KEY_TYPES } from "../key-types.ts";
+import { BATCH_ID, ITEMS_MAX, SHARD_LIST } from "../log/batch-commands.ts";
+import {
+  BOOL,
+  BYTES,
+  choice,
+  KEY,
+  KEYSPACE,
+  listOf,
+  NODE,
+  orNil,
+  SHARD,
+  TEXT,
+  tupleOf,
+  UINT,
+  unionOf,
+  type ValueOf,
+} from "./body-items.ts";
+import { adminRequest, arrayBody, type RequestOf } from "./declare-request.ts";
+
+const PLACE = { shard: SHARD, keyspace: orNil(KEYSPACE) };
+
+/** Something that a batch needs from a shard. */
+export type Need = ValueOf<typeof NEED>;
+const NEED = unionOf("the need", {
+  /** Locks a key, returns its entry, and checks tokens of WATCH. */
+  key: { ...PLACE, key: KEY, tokens: listOf(TEXT, ITEMS_MAX, "tokens") },
+  /** Locks all keys of the keyspace in the shard. */
+  shard: PLACE,
+  /** A page of a collection whose key is locked. */
+  page: { ...PLACE, id: UINT, page: UINT },
+  /** Up to `limit` keys from `start` on that are alive at the log time `nowMs`. The shard must be locked. */
+  scan: { ...PLACE, start: KEY, limit: UINT, keysOnly: BOOL, nowMs: UINT },
+});
+
+/** What a shard returns for a `Need` of the same kind. */
+export type Found = ValueOf<typeof FOUND>;
+export const FOUND = unionOf("the result", {
+  key: {
+    /** It may have expired. */
+    entry: orNil(tupleOf({ value: BYTES, expiresAt: UINT, revision: UINT, isCollection: BOOL })),
+    /** For each token. */
+    unchanged: listOf(BOOL, ITEMS_MAX, "tokens"),
+    /** Pages of the key's collection that commands are likely to need, each after its parent. */
+    pages: listOf(tupleOf({ page: UINT, value: BYTES }), ITEMS_MAX, "pages"),
+  },
+  shard: {},
+  page: { value: BYTES },
+  scan: {
+    entries: listOf(
+      tupleOf({ key: KEY, value: BYTES, type: choice("the type", KEY_TYPES) }),
+      ITEMS_MAX,
+      "keys",
+    ),
+    more: BOOL,
+  },
+});
+
+/**
+ * Locks keys for a batch, and reads them. The response is a value: the group's log time, and then a `Found` for each of the first needs.
+ * That is null if the shard belongs to another group or refuses the batch.
+ */
+export interface LockKeys extends RequestOf<typeof lockKeys> {}
+const lockKeys = adminRequest({
+  type: 93,
+  feature: "coordinator",
+  needsShards: true,
+  target: "participant",
+  body: arrayBody("lockKeys", { shard: SHARD, id: BATCH_ID, needs: listOf(NEED, ITEMS_MAX, "needs") }),
+  describe: ({ shard }) => `lock of keys in the group of shard ${shard}`,
+});
+
+/** What the blocking command of a batch has done about one key: it ends the client's earlier wait, and may begin another. */
+export interface KeyWait extends ValueOf<typeof KEY_WAIT> {}
+const KEY_WAIT = tupleOf({
+  ...PLACE,
+  key: KEY,
+  user: orNil(TEXT),
+  ticket: tupleOf({ node: NODE, client: UINT, order: UINT }),
+  /** `queue`: that of a command which takes what it finds. */
+  wait: orNil(tupleOf({ timeoutMs: UINT, queue: orNil(BYTES) })),
+});
+
+/** Applies the mutations of a batch in `shards`, and releases their locks. The response is a value that lists the shards of this group. */
+export interface FinishBatch extends RequestOf<typeof finishBatch> {}
+const finishBatch = adminRequest({
+  type: 94,
+  feature: "coordinator",
+  needsShards: true,
+  target: "participant",
+  body: arrayBody("finishBatch", {
+    shard: SHARD,
+    id: BATCH_ID,
+    shards: SHARD_LIST,
+    /** The log time of the commit; 0: the batch was aborted. */
+    commitMs: UINT,
+    /** See `encodeMutations`. */
+    mutations: BYTES,
+    waits: listOf(KEY_WAIT, ITEMS_MAX, "waits"),
+  }),
+  describe: ({ shard }) => `end of a transaction in the group of shard ${shard}`,
+});
+
+export type ParticipantRequest = LockKeys | FinishBatch;
+
+export const PARTICIPANT_REQUESTS = { lockKeys, finishBatch };

@@ -1,0 +1,82 @@
+/**
+ * The log commands of transactions across groups. The coordinator runs such transactions in batches
+ * (`docs/decisions/transactions-across-groups.md`). `docs/formats/raft-log.md` describes the bytes.
+ */
+
+import { xxh32Of } from "../../src/lib/hash.ts";
+import type { ByteWriter, CborReader } from "../cbor.ts";
+import {
+  BYTES,
+  type Item,
+  KEYSPACE,
+  listOf,
+  orNil,
+  SHARD,
+  tupleOf,
+  UINT,
+  unionOf,
+  type ValueOf,
+} from "../client/body-items.ts";
+import { SHARDS_MAX } from "../limits.ts";
+
+/** Each coordinator has a higher generation than all before it, and numbers its batches from 1. */
+export interface BatchId {
+  readonly generation: number;
+  readonly number: number;
+}
+
+export const BATCH_ID: Item<BatchId> = tupleOf({ generation: UINT, number: UINT });
+export const SHARD_LIST = listOf(SHARD, SHARDS_MAX, "shards");
+/** A lock request and a batch of the coordinator are limited by their size, which allows fewer items than this. */
+export const ITEMS_MAX = 1 << 24;
+
+/** Locks in one keyspace of one shard: the results of `lockHashOf`, or `undefined` for all keys. */
+export interface KeyspaceLocks extends ValueOf<typeof KEYSPACE_LOCKS> {}
+const KEYSPACE_LOCKS = tupleOf({
+  shard: SHARD,
+  keyspace: orNil(KEYSPACE),
+  hashes: orNil(listOf(UINT, ITEMS_MAX, "locks")),
+});
+
+export type BatchCommand = ValueOf<typeof BATCH_COMMAND>;
+const BATCH_COMMAND = unionOf("the command of a batch", {
+  // In the log of each participant.
+  lock: { id: BATCH_ID, locks: listOf(KEYSPACE_LOCKS, ITEMS_MAX, "locked keyspaces") },
+  /** Releases the locks of the shards. They refuse this batch and earlier ones from now on. */
+  unlock: { id: BATCH_ID, shards: SHARD_LIST },
+  /** The next record of effects is a part of a batch that was committed at this log time. */
+  commitTime: { timeMs: UINT },
+  /** The group was recovered from a replica that may be outdated, so no batch may rely on its locks. */
+  recover: {},
+
+  // In the log of the coordinator's group.
+  /** Begins a generation. */
+  start: {},
+  /** Decides a batch. `shards`: those that it may have locked. `mutations`: see `encodeMutations`. */
+  commit: { id: BATCH_ID, shards: SHARD_LIST, mutations: BYTES },
+  /** All participants have finished these batches. */
+  forget: { ids: listOf(BATCH_ID, ITEMS_MAX, "batches") },
+});
+
+/** A log command that holds one of these. */
+export interface BatchLogCommand {
+  readonly kind: "batchCommand";
+  readonly command: BatchCommand;
+}
+
+export function encodeBatchCommand(writer: ByteWriter, { command }: BatchLogCommand): void {
+  BATCH_COMMAND.encode(writer, command);
+}
+
+export function decodeBatchCommand(reader: CborReader): BatchLogCommand {
+  return { kind: "batchCommand", command: BATCH_COMMAND.decode(reader) };
+}
+
+export function compareBatchIds(a: BatchId, b: BatchId): number {
+  return a.generation - b.generation || a.number - b.number;
+}
+
+/** What a lock stores of its key: 30 bits, which are a small integer in every engine. A collision only makes another key wait. */
+export function lockHashOf(key: Uint8Array): number {
+  return xxh32Of(key, 0, key.length) >>> 2;
+}
