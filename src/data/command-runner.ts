@@ -1,5 +1,7 @@
+import type { KeyWait } from "../../protocol/client/participant-requests.ts";
 import type { Mutation } from "../../protocol/log/mutations.ts";
 import type { Call, ErrorResponse, Query } from "../../protocol/messages.ts";
+import type { Random } from "../lib/prng.ts";
 import type { Transaction } from "./transaction.ts";
 import type { WorkMeter } from "./work-meter.ts";
 
@@ -10,12 +12,38 @@ export interface CommandRunner {
    *
    * The runner measures each atomic step with `work`. All shards of a node pass the same meter, and their transactions charge it.
    */
-  run(request: Call | Query, transaction: Transaction, work: WorkMeter): Uint8Array | ErrorResponse;
+  run(
+    request: Call | Query,
+    transaction: Transaction,
+    work: WorkMeter,
+    trial?: Trial,
+  ): Uint8Array | ErrorResponse;
+  /** The keys that the commands name, and the watched keys with their tokens. */
+  declaredKeys(request: Call | Query): readonly DeclaredKey[];
   /** The blocked clients. */
   readonly waiters: WriteListener;
 }
 
+export interface DeclaredKey {
+  readonly key: Uint8Array;
+  readonly token?: string;
+}
+
+/** A run of a request that the coordinator may discard and repeat. It changes nothing outside of its transaction and this object. */
+export interface Trial {
+  /** Gives the same numbers in each run. */
+  readonly random: Random;
+  /** Ends a pipeline after its first step. */
+  readonly isSingleStep: boolean;
+  /** Calls that tell statistics, MONITOR and the like about the run. */
+  readonly reports: (() => void)[];
+  /** For the leaders of the keys of a blocking command, without the shards. */
+  readonly waits: Omit<KeyWait, "shard">[];
+}
+
 export interface WriteListener {
+  /** Called on the leader before `executed`, for a blocking command that the coordinator has run. */
+  follow(wait: KeyWait): void;
   /** Called on the leader after each write request. The listener may read from the transaction, and may send new requests. */
   executed(transaction: Transaction, mutations: readonly Mutation[]): void;
   /** Called on each replica that applies a write. */

@@ -1,12 +1,16 @@
 /** Operations on keys of any type. */
 
+import type { ShardId } from "../../protocol/ids.ts";
+import { CALL_BYTES_MAX } from "../../protocol/limits.ts";
 import type { WriteResponse } from "../../protocol/log/effects.ts";
 import type { ClientResponse, Delete, Expire, Ttl } from "../../protocol/messages.ts";
-import { decodeHeader, encodeMetadata, headerBytesOf, pageBytesOf } from "./collection-header.ts";
+import { decodeHeader, encodeMetadata, headerBytesOf, pageBytesOf, usageOf } from "./collection-header.ts";
 import { deadlineAllows, deadlineOf, deadlineOnWall, hasExpired } from "./deadlines.ts";
+import { TransactionAborted } from "./errors.ts";
 import { copiedValue, FALSE, TRUE } from "./responses.ts";
 import { getStringEntry } from "./string.ts";
 import type { KeyEntry, Transaction } from "./transaction.ts";
+import { referencesIn } from "./tree/references.ts";
 
 const NO_DEADLINE: ClientResponse = { kind: "integer", value: -1n };
 const NO_KEY: ClientResponse = { kind: "integer", value: -2n };
@@ -66,11 +70,38 @@ function duplicate(
     const header = decodeHeader(value);
     const { usage } = header;
     const bytes = pageBytesOf(usage);
-    usage.id =
-      bytes === 0 ? 0 : transaction.copyPages(scope.shardOf(from), usage.id, scope.shardOf(to), bytes);
+    const [source, target] = [scope.shardOf(from), scope.shardOf(to)];
+    if (bytes === 0) usage.id = 0;
+    else if (scope.isOneGroup || source === target)
+      usage.id = transaction.copyPages(source, usage.id, target, bytes);
+    else usage.id = rewritePages(transaction, value, source, target);
     value = encodeMetadata(header, value.subarray(headerBytesOf(value)));
   }
   return { value, expiresAt, revision, isCollection };
+}
+
+/** Like `copyPages`, for shards that may belong to different groups. The log of the target holds all pages. */
+function rewritePages(
+  transaction: Transaction,
+  metadata: Uint8Array,
+  source: ShardId,
+  target: ShardId,
+): number {
+  const usage = usageOf(metadata);
+  if (pageBytesOf(usage) > CALL_BYTES_MAX) {
+    throw new TransactionAborted(
+      "TOO_LARGE",
+      `a key that is renamed or copied to another Raft group may have at most ${CALL_BYTES_MAX} bytes; nothing was changed. Give both names the same {hash tag}`,
+    );
+  }
+  const id = transaction.newCollectionId();
+  const references = referencesIn(metadata, headerBytesOf(metadata));
+  for (const { page, overflowBytes } of references) {
+    const value = new Uint8Array(transaction.getPage(source, usage.id, page, Number.POSITIVE_INFINITY));
+    transaction.putPage(target, id, page, value);
+    if (overflowBytes === undefined) references.push(...referencesIn(value));
+  }
+  return id;
 }
 
 function store(transaction: Transaction, key: Uint8Array, entry: KeyEntry, event: string): void {

@@ -1,21 +1,22 @@
 /**
  * The interface through which every command reads and writes keys: alone, in MULTI, in a script, or as a request of the binary protocol.
- * The leader implements it over its pending writes (`src/shard/write`), and any replica over its applied state (`src/shard/read`).
+ * The leader implements it over its pending writes (`src/shard/write`), any replica over its applied state (`src/shard/read`), and the
+ * coordinator over what it has fetched from several groups (`src/coordinator`).
  */
 
 import type { WrittenRecord } from "../../protocol/client/call-codec.ts";
 import type { KeyspaceId, ShardId } from "../../protocol/ids.ts";
 import type { Splice } from "../../protocol/log/mutations.ts";
-import type { KeyValue, Scan } from "../../protocol/messages.ts";
+import type { ErrorResponse, KeyValue, Scan } from "../../protocol/messages.ts";
 import type { BufferSource } from "./buffer-pool.ts";
 import type { DecodedCollection } from "./decoded-collection.ts";
 import type { KeptPages } from "./tree/kept-pages.ts";
 import type { Work } from "./work-meter.ts";
 
 /**
- * The keys of one keyspace in one group. A transaction sees its own writes, and its time does not advance.
+ * The keys of one keyspace in one group, or in all groups for the coordinator. A transaction sees its own writes, and its time does not advance.
  *
- * Methods throw `DataError` before they change anything: for a key outside of the scope, for a key or value beyond its limit, and for a write
+ * Methods throw `DataError` before they change anything: for a key that is locked or outside of the scope, for a key or value beyond its limit, and for a write
  * in a read-only transaction. They throw `TransactionAborted` if the transaction exceeds its limit of size or of work.
  *
  * Writes keep the bytes that they are given, so the caller must not modify or reuse them. `event` is the name under which Redis reports
@@ -64,6 +65,8 @@ export interface Transaction extends PageStore {
 
   /** Returns a watch token for `isUnchanged`. Only in a read-only transaction. */
   watch(key: Uint8Array): string;
+  /** For a key that is missing: a revision that is not below that of its deletion or expired value. Only in a read-only transaction. */
+  versionOfMissing(key: Uint8Array): number;
   /** Whether the key was neither written nor has expired since the token was issued. */
   isUnchanged(key: Uint8Array, token: string): boolean;
 
@@ -108,8 +111,9 @@ export interface PageStore {
 }
 
 /**
- * The shards that the current step of a transaction may use. An atomic step belongs to one shard, at first the home shard. It may use others
- * only while the cluster has one group, and then it pins that group, because it would fail after a split.
+ * The shards that the current step of a transaction may use: those of the group. A step that uses several shards of a cluster's only group
+ * pins that group, because it would be slower after a split. Below feature level 4 it would fail, so in one of several groups a step may
+ * use only one shard.
  */
 export interface ShardScope {
   /** The shard to which the request was sent, and whose session it uses. */
@@ -119,12 +123,24 @@ export interface ShardScope {
   holds(shard: ShardId): boolean;
   /** Whether the group serves all shards of the keyspace. */
   readonly holdsAll: boolean;
+  /** Whether `copyPages` may copy from one shard to another. */
+  readonly isOneGroup: boolean;
   /** Sets the shard of the next step. `undefined`: the sender can divide the step, so it may use all shards of any group without a pin. */
   confine(shard: ShardId | undefined): void;
   /** Returns `shard`. Throws `DataError` (CROSS_SHARD) if the step cannot use it. */
   use(shard: ShardId): ShardId;
   /** Returns all shards of the keyspace in ascending order. Throws as `use` does. */
   useAll(): readonly ShardId[];
+  /** Throws `DataError` (BLOCKED) if a transaction across groups has locked the key. */
+  expectUnlocked(shard: ShardId, key: Uint8Array): void;
+
+  /** Whether `takeObstacle` can return anything in this transaction. */
+  readonly mayMeetObstacle: boolean;
+  /**
+   * The error of the first lock or key of another group that a step has met since the last call. A script or a MULTI block may continue
+   * after that error, but the step must be rolled back. It runs again after the lock is released, or at the coordinator.
+   */
+  takeObstacle(): ErrorResponse | undefined;
 }
 
 export interface ReadSnapshot {

@@ -131,6 +131,7 @@ export async function buildComponents(
       services.clock.check();
       reconciler.tick();
       feed.tick();
+      coordinator.tick();
     },
     onMaintenance: () => {
       reconciler.maintain();
@@ -256,7 +257,7 @@ export async function buildComponents(
     isOpeningLeaderless: () => leaderless.isOpening,
     waitsFor: () => services.waitsFor(),
   });
-  const { backups, router, status } = buildRouter(services, {
+  const { backups, coordinator, router, status } = buildRouter(services, {
     feed,
     readiness,
     administrators,
@@ -308,6 +309,7 @@ export async function buildComponents(
     reconciler,
     restores,
     router,
+    coordinator,
     backups,
     status,
     readiness,

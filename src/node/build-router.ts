@@ -11,8 +11,10 @@ import type { Recovery } from "../cluster/membership/recovery.ts";
 import type { Placement } from "../cluster/placement/placement.ts";
 import { groupsOf } from "../cluster/system/cluster-metadata.ts";
 import { topologyOf } from "../cluster/topology.ts";
+import { Coordinator } from "../coordinator/coordinator.ts";
+import { CoordinatorRouter } from "../routing/coordinator-router.ts";
 import { FeedRouter } from "../routing/feed-router.ts";
-import { Forwarder } from "../routing/forwarder.ts";
+import { Forwarder, type ForwarderDependencies } from "../routing/forwarder.ts";
 import { RaftMode } from "../routing/raft-mode.ts";
 import { Router } from "../routing/router.ts";
 import { DEFAULT_LIMITS } from "../settings/config.ts";
@@ -46,7 +48,7 @@ interface RouterDependencies
 export function buildRouter(
   services: Services,
   dependencies: RouterDependencies,
-): Pick<Components, "router" | "status" | "backups"> {
+): Pick<Components, "router" | "status" | "backups" | "coordinator"> {
   const { administrators, requirements, placement, recovery } = dependencies;
   const { host, keyspaces, leaderless, membership, replicas } = dependencies;
   const { id } = services.config;
@@ -61,12 +63,13 @@ export function buildRouter(
     heardOf: (shard) => view.leaderHintOf(shard),
   });
   const features = featuresAt(() => membership.metadata.featureLevel.level);
-  const raftMode = new RaftMode({
+  const raftMode: RaftMode = new RaftMode({
     self: id,
     features,
     clock,
     host,
     leaders,
+    coordinate: (request, sink, requestId) => coordinator.execute(request, sink, requestId),
     recordedGroupOf: (shard) => membership.replicaSets[shard]?.shards,
     stats: services.stats,
     addressOf: (node) => membership.addressOf(node),
@@ -81,7 +84,7 @@ export function buildRouter(
     isReachable: (node) => services.peerEvents.isReachable(node),
     addressOf: (node) => membership.addressOf(node),
   });
-  const forwarder = new Forwarder({
+  const forwarding: ForwarderDependencies = {
     self: id,
     clock,
     limits: {
@@ -93,9 +96,35 @@ export function buildRouter(
     network: services.peers,
     modeOf: (keyspace) =>
       keyspace !== undefined && keyspaces.quorumSettings(keyspace) !== undefined ? quorumMode : raftMode,
+  };
+  const forwarder = new Forwarder(forwarding);
+  const shards = (): number => membership.replicaSets.length;
+  const coordinatorRouter = new CoordinatorRouter({
+    clock,
+    features,
+    keyspaces,
+    shards,
+    mode: raftMode,
+    forwarders: {
+      groups: forwarder,
+      coordinator: new Forwarder(forwarding),
+      participants: new Forwarder(forwarding),
+    },
   });
-  const status: Components["status"] = (shards) =>
-    readNodeStatus(services, dependencies, shards, () => [
+  const coordinator: Coordinator = new Coordinator({
+    env: services.env,
+    host,
+    machineOf: (group) => replicas.machineOf(group),
+    shards,
+    groupOf: (shard) => raftMode.groupOf(shard),
+    send: (request, sink) => coordinatorRouter.toParticipant(request, sink, 0, "forward"),
+    runner: services.server.commandRunner,
+    timings: { silentMs: 2 * forwarding.limits.silentMs, waitMs: services.timings.forwardWaitMs },
+    waitingRequestsMax: services.waiting.requestsMax,
+    fail: services.options.onFatal,
+  });
+  const status: Components["status"] = (listed) =>
+    readNodeStatus(services, dependencies, listed, () => [
       ...services.server.queues,
       forwarder.queue,
       ...router.queues,
@@ -119,9 +148,10 @@ export function buildRouter(
   const router: Router = new Router({
     backups,
     groups: () => groupsOf(membership.replicaSets).map(({ shards }) => shards),
-    shards: () => membership.replicaSets.length,
+    shards,
     clock,
     forwarder,
+    coordinator: coordinatorRouter,
     feed: new FeedRouter({
       self: id,
       host,
@@ -170,7 +200,7 @@ export function buildRouter(
     clusterStatus: (sink, requestId) =>
       collectClusterStatus(services, dependencies, status(), sink, requestId),
   });
-  return { backups, router, status };
+  return { backups, coordinator, router, status };
 }
 
 /** Returns an error message that names the members that have not proven their identity to this node. */

@@ -10,6 +10,7 @@ import type { Reconciler } from "../cluster/placement/reconciler.ts";
 import type { Replicas } from "../cluster/replicas/replicas.ts";
 import type { Restores } from "../cluster/restores.ts";
 import type { ReadinessCheck } from "../cluster/status/readiness.ts";
+import type { Coordinator } from "../coordinator/coordinator.ts";
 import type { FileLock } from "../env/env.ts";
 import type { QuorumService } from "../quorum/quorum-service.ts";
 import type { Router } from "../routing/router.ts";
@@ -34,6 +35,7 @@ export interface Components {
   readonly leaderless: QuorumService;
   readonly restores: Restores;
   readonly router: Router;
+  readonly coordinator: Coordinator;
   readonly backups: BackupService;
   readonly keyspaces: Keyspaces;
   readonly readiness: ReadinessCheck;

@@ -61,10 +61,14 @@ export function firstReadyKey(
     if (!blocking.isRetry) throw wrongType();
   }
   if (timeoutMs === undefined) return undefined;
-  const isReady: Consumer["isReady"] = (current, key) => {
-    const entry = current.get(key);
+  blocking.block({ keys, timeoutMs, consumer: popConsumer(type) });
+  return undefined;
+}
+
+export function popConsumer(type: CollectionType): Consumer {
+  const isReady: Consumer["isReady"] = (transaction, key) => {
+    const entry = transaction.get(key);
     return entry !== undefined && typeOf(entry) === type;
   };
-  blocking.block({ keys, timeoutMs, consumer: { queue: type, isReady } });
-  return undefined;
+  return { queue: type, isReady };
 }

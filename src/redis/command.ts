@@ -260,3 +260,11 @@ export function subcommandError(
   if (optionName(args[1]!) === "HELP") return args.length === 2 ? undefined : wrongArity(`${name}|help`);
   return `ERR unknown subcommand '${quotedArgument(args, 1)}'. Try ${name.toUpperCase()} HELP.`;
 }
+
+/** A step that only nodes send. It needs the permissions of the command whose name its row has. */
+export function internalCommand(row: CommandRow): Command {
+  return {
+    ...defineCommand({ ...row, group: "generic", flags: [...row.flags, "noscript"] }, row.name),
+    subcommands: new Map(),
+  };
+}

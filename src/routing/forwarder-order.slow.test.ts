@@ -44,6 +44,7 @@ function forwardersOf(hosts: Hosts, random: Random): Map<NodeId, Forwarder> {
     };
     const mode = new RaftMode({
       recordedGroupOf: () => undefined,
+      coordinate: () => {},
       self: id,
       clock,
       host,

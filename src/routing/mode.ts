@@ -1,3 +1,4 @@
+import type { ParticipantRequest } from "../../protocol/client/participant-requests.ts";
 import type { ReplySink } from "../../protocol/client/request-handler.ts";
 import { errorResponse } from "../../protocol/errors.ts";
 import type { NodeId, ShardId } from "../../protocol/ids.ts";
@@ -5,7 +6,7 @@ import type { ClientResponse, ErrorResponse, ReadRequest, WriteRequest } from ".
 import type { ShardRange } from "../../protocol/shard-range.ts";
 
 /** A request for the data of one shard. */
-export type ShardRequest = WriteRequest | ReadRequest;
+export type ShardRequest = WriteRequest | ReadRequest | ParticipantRequest;
 
 /** The router serves scans of this node's snapshots, so a mode only gets scans of missing ones. */
 export const SNAPSHOT_GONE = errorResponse(

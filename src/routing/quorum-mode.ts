@@ -7,6 +7,7 @@ import { errorResponse } from "../../protocol/errors.ts";
 import type { NodeId, ShardId } from "../../protocol/ids.ts";
 import type { ClientResponse, ErrorResponse } from "../../protocol/messages.ts";
 import { type ShardRange, shardRange } from "../../protocol/shard-range.ts";
+import { broken } from "../lib/assert.ts";
 import type { QuorumHost } from "../quorum/quorum-host.ts";
 import { type ClusterRestore, refusalOfEpoch } from "../shard/state/restore-state.ts";
 import { type Mode, type ShardRequest, SNAPSHOT_GONE } from "./mode.ts";
@@ -94,6 +95,8 @@ export class QuorumMode implements Mode {
       sink.reply(requestId, SNAPSHOT_GONE);
       return;
     }
+    if (request.kind === "lockKeys" || request.kind === "finishBatch")
+      broken("a leaderless keyspace takes part in no transaction");
     const host = this.#deps.host();
     const restore = this.#deps.restore();
     const refusal =

@@ -1,5 +1,7 @@
 /** The `raft` mode: the leader of a shard's Raft group executes the shard's requests. Any replica can answer a stale read. */
 
+import { type AtomicRequest, isCoordinated } from "../../protocol/client/coordinated.ts";
+import type { ParticipantRequest } from "../../protocol/client/participant-requests.ts";
 import type { ReplySink } from "../../protocol/client/request-handler.ts";
 import { isRead } from "../../protocol/client/request-kinds.ts";
 import { errorResponse } from "../../protocol/errors.ts";
@@ -31,6 +33,8 @@ export interface RaftModeDependencies {
   readonly host: ReplicaHost;
   readonly features: Features;
   readonly leaders: LeaderSource;
+  /** Passes a request to the coordinator on this node. */
+  readonly coordinate: (request: AtomicRequest, sink: ReplySink, requestId: number) => void;
   /** The range of the shard's group in the cluster metadata. */
   readonly recordedGroupOf: (shard: ShardId) => ShardRange | undefined;
   /** Counts the requests that were answered with NOT_LEADER. */
@@ -150,18 +154,28 @@ export class RaftMode implements Mode {
       replica.readStale(shard, request, sink, requestId, clock.nowMs());
     } else if (replica === undefined || !replica.isLeader) {
       sink.reply(requestId, this.redirect(shard, leaders.leaderOf(shard)));
-    } else if (reads) {
-      replica.read(shard, request, sink, requestId, this.#turn.nowMs());
-    } else {
+    } else if (!reads) {
       this.#write(replica, shard, request, sink, requestId);
+    } else if (request.kind === "query" && isCoordinated(request)) {
+      this.#deps.coordinate(request, sink, requestId);
+    } else {
+      replica.read(shard, request, sink, requestId, this.#turn.nowMs());
     }
   }
 
-  #write(replica: Replica, shard: ShardId, request: WriteRequest, sink: ReplySink, requestId: number): void {
+  #write(
+    replica: Replica,
+    shard: ShardId,
+    request: WriteRequest | ParticipantRequest,
+    sink: ReplySink,
+    requestId: number,
+  ): void {
     const { host } = this.#deps;
     const readOnly = host.readOnlyReason;
     if (readOnly !== undefined) {
       sink.reply(requestId, host.isHandingOver(replica) ? HANDS_OVER : errorResponse("READ_ONLY", readOnly));
+    } else if (request.kind === "lockKeys" || request.kind === "finishBatch") {
+      replica.writeForBatch(request, sink, requestId, this.#turn.nowMs());
     } else if (host.isOverwhelmed) {
       sink.reply(
         requestId,
@@ -177,6 +191,8 @@ export class RaftMode implements Mode {
       );
     } else if (request.kind !== "openSession" && request.quorum !== undefined) {
       sink.reply(requestId, errorResponse("BAD_REQUEST", NO_LEVELS));
+    } else if (isCoordinated(request)) {
+      this.#deps.coordinate(request as AtomicRequest, sink, requestId);
     } else {
       replica.write(shard, request, sink, requestId, this.#turn.nowMs());
     }

@@ -11,9 +11,10 @@
  * 4. On n1, `executeForPeer` takes the same steps, and `RaftMode` passes the write to the replica (`src/shard`).
  *
  * A client of the binary protocol gets NOT_LEADER instead of step 3, and connects to the leader itself. The router does not divide a write
- * among groups, and does not keep the order of requests to different groups.
+ * among groups: an atomic one goes to the coordinator (`coordinator-router.ts`). Nor does it keep the order of requests to different groups.
  */
 
+import { type AtomicRequest, isCoordinated } from "../../protocol/client/coordinated.ts";
 import type { LocalCall } from "../../protocol/client/local-pipeline.ts";
 import type { ReplySink, RequestHandler, Routing } from "../../protocol/client/request-handler.ts";
 import { featureOf, REQUEST_KINDS, type RequestTo } from "../../protocol/client/request-kinds.ts";
@@ -48,6 +49,7 @@ import type { Clock } from "../env/env.ts";
 import { unreachable } from "../lib/assert.ts";
 import { NO_FEED } from "../quorum/errors.ts";
 import type { ScanSnapshots } from "../shard/read/scan-snapshots.ts";
+import type { CoordinatorRouter } from "./coordinator-router.ts";
 import type { FeedRouter } from "./feed-router.ts";
 import type { Forwarder } from "./forwarder.ts";
 import { GatherScan } from "./gather-scan.ts";
@@ -64,6 +66,7 @@ export interface RouterDependencies {
   /** How long a request that may be forwarded waits for a keyspace that this node has not heard of. */
   readonly newKeyspaceWaitMs: number;
   readonly forwarder: Forwarder;
+  readonly coordinator: CoordinatorRouter;
   readonly feed: FeedRouter;
   readonly scanLimits: { readonly gathers: ScanLimits; readonly shardScans: ScanLimits };
   readonly topology: (request: TopologyRequest) => ClientResponse;
@@ -151,7 +154,10 @@ export class Router implements RequestHandler {
     }
     const feature = remembersOldValue(request) ? "effects" : featureOf(request);
     const isSupported = feature === undefined || this.#deps.features.isActive(feature);
-    if (needsSingleStep(request as LocalCall, this.#deps.features))
+    const refusal =
+      isCoordinated(request) && !this.#isBootstrapping(request) ? this.#deps.coordinator.refusal : undefined;
+    if (refusal !== undefined) sink.reply(requestId, refusal);
+    else if (needsSingleStep(request as LocalCall, this.#deps.features))
       sendSingleStep(this, request as LocalCall, sink, requestId, routing);
     else if (isSupported || this.#isBootstrapping(request))
       this.#admit(request, sink, requestId, routing, routing === "forward");
@@ -202,7 +208,7 @@ export class Router implements RequestHandler {
   }
 
   #execute(request: ClientRequest, sink: ReplySink, requestId: number, routing: Routing): void {
-    const { access, forwarder } = this.#deps;
+    const { access, coordinator, forwarder } = this.#deps;
     const denial = access.authorize(request);
     if (denial !== undefined) {
       // Rules name keyspaces, so they deny an id that this node does not know yet. The client must retry in that case.
@@ -210,13 +216,23 @@ export class Router implements RequestHandler {
       sink.reply(requestId, (hasId ? this.#deps.keyspaces.refusal(request.id) : undefined) ?? denial);
       return;
     }
+    if (isCoordinated(request)) {
+      coordinator.toCoordinator(request as AtomicRequest, sink, requestId, routing);
+      return;
+    }
     // The casts are safe: `RequestTo` is computed from the targets in the table.
     switch (REQUEST_KINDS[request.kind].target) {
       case "key": {
         const onKey = request as RequestTo<"key">;
-        forwarder.execute(this.#shardOf(onKey.key, onKey.keyspace), onKey, sink, requestId, routing);
+        const home = this.#shardOf(onKey.key, onKey.keyspace);
+        if (onKey.kind === "transaction")
+          coordinator.toGroupOrCoordinator(home, onKey, sink, requestId, routing);
+        else forwarder.execute(home, onKey, sink, requestId, routing);
         break;
       }
+      case "participant":
+        coordinator.toParticipant(request as RequestTo<"participant">, sink, requestId, routing);
+        break;
       case "batch":
         this.#batch(request as RequestTo<"batch">, sink, requestId, routing);
         break;
@@ -259,7 +275,7 @@ export class Router implements RequestHandler {
 
   /** See `Forwarder.leaderChanged`. */
   leaderChanged(shard: ShardId): void {
-    this.#deps.forwarder.leaderChanged(shard);
+    this.#deps.coordinator.leaderChanged(shard);
   }
 
   #answerHere(request: RequestTo<"node">, sink: ReplySink, requestId: number): void {
@@ -304,12 +320,12 @@ export class Router implements RequestHandler {
       return;
     }
     const { keyspace, entries } = request;
-    const { features, forwarder } = this.#deps;
+    const { coordinator, features } = this.#deps;
     const home = this.#shardOf(first.key, keyspace);
     // Only the leader can tell a new batch from the retry of one that it executed before a split.
     const leaderChecks = features.isActive("groups") && !this.#isLeaderless(keyspace);
     if (leaderChecks || entries.every(({ key }) => this.#shardOf(key, keyspace) === home)) {
-      forwarder.execute(home, request, sink, requestId, routing);
+      coordinator.toGroupOrCoordinator(home, request, sink, requestId, routing);
     } else sink.reply(requestId, BATCH_ACROSS_SHARDS);
   }
 

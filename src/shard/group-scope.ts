@@ -1,16 +1,26 @@
 import { errorResponse } from "../../protocol/errors.ts";
 import type { KeyspaceId, ShardId } from "../../protocol/ids.ts";
 import { KEY_BYTES_MAX } from "../../protocol/limits.ts";
+import type { ErrorResponse } from "../../protocol/messages.ts";
 import { hasShard, type ShardRange, shardsIn, widthOf } from "../../protocol/shard-range.ts";
 import { shardOfSlot, slotOf } from "../../protocol/slots.ts";
-import { DataError } from "../data/errors.ts";
+import { DataError, TransactionAborted } from "../data/errors.ts";
 import type { ShardScope } from "../data/transaction.ts";
+import { LOCKED, type LockTable } from "./locks/lock-table.ts";
 
 /** How the cluster maps keys to shards. */
 export interface KeyLayout {
   readonly shards: number;
   /** The slot of all keys of a colocated keyspace; `undefined` for others. */
   readonly slotOfKeyspace: (keyspace: KeyspaceId) => number | undefined;
+  /** Whether the cluster is at the feature level from which a coordinator runs the steps that span groups. */
+  readonly hasCoordinator: () => boolean;
+}
+
+interface Group {
+  readonly shards: ShardRange;
+  /** Set for the coordinator, whose shards are those of all groups. */
+  readonly spansGroups?: true;
 }
 
 /** Released clients retry UNAVAILABLE with the same stamp. They would not retry a new error code. */
@@ -19,13 +29,29 @@ export const SHARD_MOVED = errorResponse(
   "the shard has just moved to another group; nothing was done, try again",
 );
 
-/** Decides which shards the transactions of a group may use. See `ShardScope`. */
+const SEVERAL_GROUPS = errorResponse(
+  "CROSS_SHARD",
+  "the keys belong to several groups, so the request must go to the coordinator; the client library does that from version 0.4.0",
+);
+const SEVERAL_SHARDS = errorResponse(
+  "CROSS_SHARD",
+  "the cluster has several groups and is below feature level 4, so the keys of an atomic operation must belong to one shard; upgrade all nodes, or give the keys the same {hash tag}",
+);
+/** A script that has caught this many obstacles is stopped. That costs a new Lua interpreter, so the first ones are ordinary errors. */
+const OBSTACLES_MAX = 100;
+
+/** Decides which shards and keys the transactions of a group may use. See `ShardScope`. */
 export class GroupScope implements ShardScope {
   home: ShardId;
-  /** Whether the transaction has done something that would fail after a split. */
+  /** Whether the transaction has done something that would need the coordinator after a split. */
   needsPin = false;
-  readonly #group: { readonly shards: ShardRange };
+  readonly #group: Group;
+  #layout: KeyLayout | undefined;
   #clusterShards = 0;
+  #keyspace: KeyspaceId | undefined;
+  #locks: LockTable | undefined;
+  #obstacle: ErrorResponse | undefined;
+  #obstacles = 0;
   /** The shard of all keys, if they need no hashing. */
   #onlyShard: ShardId | undefined;
   #stepShard: ShardId | undefined;
@@ -33,7 +59,7 @@ export class GroupScope implements ShardScope {
   #lastKey: Uint8Array | undefined;
   #lastShard: ShardId;
 
-  constructor(group: { readonly shards: ShardRange }) {
+  constructor(group: Group) {
     this.#group = group;
     this.home = group.shards.first;
     this.#lastShard = this.home;
@@ -45,9 +71,18 @@ export class GroupScope implements ShardScope {
     this.needsPin = false;
     this.#stepShard = home;
     this.#lastKey = undefined;
+    this.#layout = layout;
     this.#clusterShards = layout?.shards ?? 0;
+    this.#keyspace = keyspace;
+    this.#locks = undefined;
+    this.takeObstacle();
     const isColocated = keyspace !== undefined && layout?.slotOfKeyspace(keyspace) !== undefined;
     this.#onlyShard = isColocated || this.#clusterShards <= 1 ? home : undefined;
+  }
+
+  /** Makes the rest of the transaction respect these locks, or none. */
+  respect(locks: LockTable | undefined): void {
+    this.#locks = locks?.isEmpty ? undefined : locks;
   }
 
   shardOf(key: Uint8Array): ShardId {
@@ -65,18 +100,34 @@ export class GroupScope implements ShardScope {
     return this.#onlyShard !== undefined || widthOf(this.#group.shards) === this.#clusterShards;
   }
 
+  get isOneGroup(): boolean {
+    return this.#group.spansGroups === undefined;
+  }
+
+  get mayMeetObstacle(): boolean {
+    return this.#locks !== undefined || !this.holdsAll;
+  }
+
+  takeObstacle(): ErrorResponse | undefined {
+    const obstacle = this.#obstacle;
+    this.#obstacle = undefined;
+    this.#obstacles = 0;
+    return obstacle;
+  }
+
   confine(shard: ShardId | undefined): void {
     this.#stepShard = shard;
   }
 
   use(shard: ShardId): ShardId {
-    if (!this.holds(shard)) throw crossShard();
+    if (!this.holds(shard)) throw this.#crossShard();
     if (shard !== this.#stepShard && this.#stepShard !== undefined) this.#span();
     return shard;
   }
 
   useAll(): readonly ShardId[] {
     if (this.#onlyShard !== undefined) return [this.#onlyShard];
+    if (!this.holdsAll) throw this.#crossShard();
     this.#span();
     return shardsIn(this.#group.shards);
   }
@@ -86,19 +137,38 @@ export class GroupScope implements ShardScope {
     if (key.length > KEY_BYTES_MAX) {
       throw new DataError("TOO_LARGE", `a key has ${key.length} bytes, at most ${KEY_BYTES_MAX} are allowed`);
     }
-    return this.#onlyShard ?? this.use(this.shardOf(key));
+    const shard = this.#onlyShard ?? this.use(this.shardOf(key));
+    this.expectUnlocked(shard, key);
+    return shard;
   }
 
-  /** In one of several groups, two shards would work together only until the next split separates them. */
+  /** Like `useKey`, for all keys of a shard. */
+  useShard(shard: ShardId): ShardId {
+    this.use(shard);
+    if (this.#locks?.hasAnyKey(shard, this.#keyspace)) throw this.#meet(LOCKED);
+    return shard;
+  }
+
+  expectUnlocked(shard: ShardId, key: Uint8Array): void {
+    if (this.#locks?.hasKey(shard, this.#keyspace, key)) throw this.#meet(LOCKED);
+  }
+
   #span(): void {
-    if (!this.holdsAll) throw crossShard();
-    if (this.#stepShard !== undefined) this.needsPin = true;
+    if (this.holdsAll) this.needsPin ||= this.#stepShard !== undefined;
+    else if (!this.#layout?.hasCoordinator()) throw this.#crossShard();
   }
-}
 
-function crossShard(): DataError {
-  return new DataError(
-    "CROSS_SHARD",
-    "the cluster has several groups, so the keys of an atomic operation must belong to one shard; give them the same {hash tag}, or use a colocated keyspace or a cluster with --groups 1",
-  );
+  #crossShard(): Error {
+    return this.#layout?.hasCoordinator()
+      ? this.#meet(SEVERAL_GROUPS)
+      : new DataError(SEVERAL_SHARDS.error, SEVERAL_SHARDS.message);
+  }
+
+  #meet(obstacle: ErrorResponse): Error {
+    this.#obstacle ??= obstacle;
+    const { error, message } = obstacle;
+    return ++this.#obstacles > OBSTACLES_MAX
+      ? new TransactionAborted(error, message)
+      : new DataError(error, message);
+  }
 }

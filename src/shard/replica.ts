@@ -17,12 +17,14 @@
  * 4. `applyCommitted` gives it to the state machine, and replies to the client.
  *
  * Writes are in `write/`, reads in `read/`, membership changes in `member-changes.ts`, the result of the applied entries in
- * `applied-state.ts`, the restart in `replica-recovery.ts`, the transfer of a whole replica in `snapshot/`, and splits in `split/`.
+ * `applied-state.ts`, the restart in `replica-recovery.ts`, the transfer of a whole replica in `snapshot/`, splits in `split/`, and its part in transactions across
+ * groups in `locks/`.
  *
  * A replica does not choose its members or its leader: the host passes on what the cluster has decided. Nor does it sync
  * the log: the host does that for all groups at once, and calls `flushStarted` and `flushEnded`.
  */
 
+import { COORDINATOR_SHARD } from "../../protocol/client/coordinated.ts";
 import type { ReplySink } from "../../protocol/client/request-handler.ts";
 import { errorResponse } from "../../protocol/errors.ts";
 import {
@@ -79,6 +81,7 @@ import type { SplitRequest } from "./split/split-proposer.ts";
 import { type ChildState, Splitter } from "./split/splitter.ts";
 import { splitIn } from "./state/command-batch.ts";
 import type { KeyValueMachine } from "./state/key-value-machine.ts";
+import type { BatchWrite } from "./write/group-write.ts";
 import { revisionAt } from "./write/restore-steps.ts";
 import { WriteQueue } from "./write/write-queue.ts";
 
@@ -302,6 +305,27 @@ export class Replica {
     }
     writes.add(home, request, sink, requestId, nowMs);
     this.#deps.wake(this);
+  }
+
+  /** Like `write`, for a request of the coordinator. The response must not cause another request before the turn has ended. */
+  writeForBatch(request: BatchWrite, sink: ReplySink, requestId: number, nowMs: number): void {
+    const response = request.kind === "lockKeys" ? this.#writes.readLocked(request) : undefined;
+    if (response !== undefined) sink.reply(requestId, response);
+    else
+      this.#writes.add(
+        request.kind === "coordinatorWrite" ? COORDINATOR_SHARD : request.shard,
+        request,
+        sink,
+        requestId,
+        nowMs,
+      );
+    this.#deps.wake(this);
+  }
+
+  /** The applied locks of a data group, and the requests that wait for them. `undefined`: there are no locks. */
+  get locks(): { readonly count: number; readonly sinceMs: number; readonly waiting: number } | undefined {
+    const summary = this.#deps.splits?.machine.locks.summary;
+    return summary && { ...summary, waiting: this.#writes.waitingForLocks + this.#reads.waitingForLocks };
   }
 
   /**
@@ -532,6 +556,8 @@ export class Replica {
     const revision = revisionAt(this.#writes.timeMs);
     if (this.#deps.executor !== undefined && !this.#deps.legacy?.isRequired)
       this.#writes.proposeAlone({ kind: "effects", revision, completion: undefined, mutations: [] });
+    if (this.#deps.executor?.hasCoordinator)
+      this.#writes.proposeAlone({ kind: "batchCommand", command: { kind: "recover" } });
     this.#idleTicks = 0;
     this.#deps.wake(this);
     return true;

@@ -1,5 +1,5 @@
 import type { Call, ErrorResponse, Query } from "../../protocol/messages.ts";
-import type { CommandRunner } from "../data/command-runner.ts";
+import type { CommandRunner, Trial } from "../data/command-runner.ts";
 import type { Transaction } from "../data/transaction.ts";
 import type { WorkMeter } from "../data/work-meter.ts";
 import type { Clock } from "../env/env.ts";
@@ -32,10 +32,15 @@ export class TurnBudget {
   }
 
   /** Runs the commands of a request, and charges their time. */
-  run(runner: CommandRunner, request: Call | Query, transaction: Transaction): Uint8Array | ErrorResponse {
+  run(
+    runner: CommandRunner,
+    request: Call | Query,
+    transaction: Transaction,
+    trial?: Trial,
+  ): Uint8Array | ErrorResponse {
     const startedMs = this.#clock.nowMs();
     try {
-      return runner.run(request, transaction, this.work);
+      return runner.run(request, transaction, this.work, trial);
     } finally {
       this.#spentMs += this.#clock.nowMs() - startedMs;
       if (this.isSpent) this.work.keepAlive();

@@ -20,6 +20,7 @@ const LAYERS = [
   "src/cli/",
   "src/server/",
   "src/routing/",
+  "src/coordinator/",
   "src/cluster/",
   "src/peers/",
   "src/shard/",

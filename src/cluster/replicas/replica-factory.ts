@@ -197,7 +197,8 @@ export class ReplicaFactory {
   ): Pick<HostedReplicaDependencies, "machine" | "reader" | "executor" | "legacy" | "space" | "splits"> {
     const { engine, host, env, membership, slotOfKeyspace } = this.#deps;
     const features = featuresAt(() => membership.metadata.featureLevel.level);
-    const layout = { shards: membership.savedMetadata.settings.shards, slotOfKeyspace };
+    const hasCoordinator = (): boolean => features.isActive("coordinator");
+    const layout = { shards: membership.savedMetadata.settings.shards, slotOfKeyspace, hasCoordinator };
     const commands = { machine, layout, runner: this.#deps.calls, budget: host.budget };
     const writes = { ...commands, log: env.log, restore: () => membership.metadata.restore };
     const { first } = machine.data.shards;

@@ -49,6 +49,11 @@ export function overflowPageOf(page: Page, at: number): number {
   return readUint(page.bytes, page.endOfField(at) - REFERENCE_BYTES, NUMBER_BYTES);
 }
 
+/** The length of that page. */
+export function overflowBytesOf(page: Page, at: number): number {
+  return readUint(page.bytes, page.endOfField(at) - LENGTH_BYTES, LENGTH_BYTES);
+}
+
 /** Receives borrowed bytes, as a reply does. */
 export interface ByteSink {
   bulk(bytes: Uint8Array, start?: number, end?: number): void;
@@ -62,13 +67,7 @@ export function writeField(pages: PageCache, page: Page, at: number, sink: ByteS
 
 /** Deletes the overflow page of a field that is being removed. */
 export function releaseField(pages: PageCache, page: Page, at: number): void {
-  if (!page.isOverflow(at)) return;
-  const { bytes } = page;
-  const reference = page.endOfField(at) - REFERENCE_BYTES;
-  pages.deleteOverflow(
-    readUint(bytes, reference, NUMBER_BYTES),
-    readUint(bytes, reference + NUMBER_BYTES, LENGTH_BYTES),
-  );
+  if (page.isOverflow(at)) pages.deleteOverflow(overflowPageOf(page, at), overflowBytesOf(page, at));
 }
 
 /** Compares the key of an item with `key`, as `compareBytes` does. */

@@ -5,7 +5,7 @@
 import { VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
 import { concatBytes, equalBytes, utf8 } from "../../lib/bytes.ts";
 import { type Arguments, integer } from "../arguments.ts";
-import { type Command, type CommandRow, defineCommand } from "../command.ts";
+import { type Command, internalCommand } from "../command.ts";
 import { DUMP, dump, RESTORE, store } from "./dump.ts";
 
 /** Takes a key. Unlike DUMP, it keeps the times at which consumers were last active. */
@@ -19,12 +19,12 @@ export function copyIn(key: Uint8Array, replaces: boolean, expiryMs: number, pay
   return [COPY_IN, key, utf8(replaces ? "1" : "0"), utf8(String(expiryMs)), ...parts];
 }
 
-const OUT = stepOf({
+const OUT = internalCommand({
   ...DUMP,
   execute: (transaction, args, reply) => dump(transaction, args[1]!, reply, 11),
 });
 
-const IN = stepOf({
+const IN = internalCommand({
   ...RESTORE,
   arity: 6,
   execute: (transaction, args, reply) => {
@@ -41,11 +41,4 @@ const IN = stepOf({
 export function findCopyStep(name: Uint8Array): Command | undefined {
   if (equalBytes(name, COPY_OUT)) return OUT;
   return equalBytes(name, COPY_IN) ? IN : undefined;
-}
-
-function stepOf(row: CommandRow): Command {
-  return {
-    ...defineCommand({ ...row, group: "generic", flags: [...row.flags, "noscript"] }, row.name),
-    subcommands: new Map(),
-  };
 }

@@ -9,8 +9,9 @@ import { advance } from "../../data/stream/lag.ts";
 import type { Span } from "../../data/stream/section.ts";
 import { Stream } from "../../data/stream/stream.ts";
 import type { Transaction } from "../../data/transaction.ts";
-import { nameOfBytes, utf8 } from "../../lib/bytes.ts";
+import { bytesOfName, nameOfBytes, utf8 } from "../../lib/bytes.ts";
 import { type Arguments, optionName } from "../arguments.ts";
+import type { Consumer as WaitingConsumer } from "../blocking.ts";
 import type { Steps } from "../command.ts";
 import type { Environment } from "../environment.ts";
 import { CommandError } from "../errors.ts";
@@ -28,6 +29,8 @@ import {
   writeEntry,
 } from "./stream-parts.ts";
 import { GROUP_KEYS_FROM, parseReadOptions, type ReadOptions } from "./stream-read-options.ts";
+
+export const GROUP_QUEUE = "stream ";
 
 interface Delivery {
   readonly id: StreamId;
@@ -148,10 +151,8 @@ function readGroup(transaction: Transaction, args: Arguments, reply: Reply, envi
       return deliveries.length > 0;
     });
   }
-  if (found.length === 0 && timeoutMs !== undefined) {
-    const isReady = (current: Transaction, key: Uint8Array): boolean => endsWait(current, key, name);
-    environment.block({ keys, timeoutMs, consumer: { queue: `stream ${nameOfBytes(name)}`, isReady } });
-  }
+  if (found.length === 0 && timeoutMs !== undefined)
+    environment.block({ keys, timeoutMs, consumer: groupConsumer(GROUP_QUEUE + nameOfBytes(name)) });
   writeHeader(reply, found.length);
   for (const { key, deliveries } of found) {
     writeKey(reply, key);
@@ -199,6 +200,12 @@ function deliver(
 function redeliver(group: Group, consumer: Consumer, deliveries: readonly Delivery[], wallMs: number): void {
   for (const { id, fields } of deliveries)
     if (fields !== undefined) group.assign(id, consumer, wallMs, group.findPending(id)!.deliveries + 1);
+}
+
+/** The consumer whose queue is `GROUP_QUEUE` followed by the name of a consumer group. */
+export function groupConsumer(queue: string): WaitingConsumer {
+  const name = bytesOfName(queue.slice(GROUP_QUEUE.length));
+  return { queue, isReady: (transaction, key) => endsWait(transaction, key, name) };
 }
 
 /** A missing key or group also ends the wait, with an error. */

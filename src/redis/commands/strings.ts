@@ -83,7 +83,7 @@ export const STRING_COMMANDS: readonly CommandRow[] = [
     flags: ["write", "denyoom"],
     keys: [keysFrom(1, 2, "OW", "update")],
     tips: ["request_policy:multi_shard", "response_policy:all_succeeded"],
-    summary: "Sets the values of keys. In a cluster with several groups, it is atomic only per shard.",
+    summary: "Sets the values of keys.",
     syntax: "(key value) ...",
     translate: setMany,
   },

@@ -5,7 +5,7 @@ import type { Clock, Random } from "../../env/env.ts";
 import type { Permissions } from "../../security/permissions.ts";
 import type { MissingPermission } from "../admission.ts";
 import type { Arguments } from "../arguments.ts";
-import type { Command } from "../command.ts";
+import { type Command, commandIn } from "../command.ts";
 import type { ScanCursors } from "../scan/scan-cursors.ts";
 import type { WaitersDependencies } from "./waiters.ts";
 
@@ -41,4 +41,12 @@ export interface RunnerDependencies extends WaitersDependencies {
   info(sections: Arguments): string;
   /** The response to an exception. Logs an unexpected one, or throws it again if the node must stop. */
   failureResponse(error: unknown): ErrorResponse;
+}
+
+export type CommandFinder = Pick<RunnerDependencies, "findCommand">;
+
+/** The command or subcommand that the arguments name. */
+export function commandOf(node: CommandFinder, args: Arguments): Command | undefined {
+  const command = node.findCommand(args[0]!);
+  return command && commandIn(command, args);
 }

@@ -15,7 +15,7 @@ import { authorizeKeys } from "../../security/request-rules.ts";
 import { authorize, type MissingPermission, permissionError, validate } from "../admission.ts";
 import { type Arguments, hasArity } from "../arguments.ts";
 import type { Wait } from "../blocking.ts";
-import { type Command, commandIn, keysIn, type Steps, subcommandError } from "../command.ts";
+import { type Command, keysIn, type Steps, subcommandError } from "../command.ts";
 import type { Environment } from "../environment.ts";
 import { CommandError, errorText } from "../errors.ts";
 import { NO_KEY } from "../key-specs.ts";
@@ -26,7 +26,7 @@ import type { Script } from "../lua/script.ts";
 import { type Reply, writeItems } from "../reply.ts";
 import { writeResponse } from "../reply-shapes.ts";
 import type { NativeRequest, RequestSeries, Translation } from "../translation.ts";
-import type { Nesting, RunnerDependencies } from "./dependencies.ts";
+import { commandOf, type Nesting, type RunnerDependencies } from "./dependencies.ts";
 import type { ScriptKeyLog } from "./script-keys.ts";
 
 interface ExecutionInput {
@@ -45,6 +45,7 @@ const READ_ONLY = "ERR Write commands are not allowed from read-only scripts.";
 /** An upper bound of what a result needs for a message besides its channel and content. */
 const MESSAGE_HEADER_BYTES = 20;
 const READ_MS_MAX = 2;
+const STAR = 0x2a;
 /** Each command of a transaction adds this much to its limit of CPU time, so that a long transaction of ordinary commands completes. */
 const QUEUED_COMMAND_CPU_MS = 0.1;
 export const QUEUED_SCRIPT_CPU_MS = 1;
@@ -117,7 +118,7 @@ export class Execution implements Environment, ScriptCaller {
     if (!command?.isTransactional) throw new TransactionAborted("UNSUPPORTED_VERSION", NEWER_COMMAND);
     if (changesState(command)) this.isRead = false;
     this.mayBlock = this.#ticket !== undefined && nesting === undefined && !command.isScript;
-    this.#pauseBytes = command.isRead && !command.isScript ? pauseBytes : undefined;
+    this.#pauseBytes = pauseBytes !== undefined && this.#mayPause(command, args) ? pauseBytes : undefined;
     if (nesting === "multi") this.work.allow(command.isScript ? QUEUED_SCRIPT_CPU_MS : QUEUED_COMMAND_CPU_MS);
     const start = output.length;
     const error = this.#dispatch(command, args, output, nesting);
@@ -198,8 +199,17 @@ export class Execution implements Environment, ScriptCaller {
   }
 
   find(args: Arguments): Command | undefined {
-    const command = this.node.findCommand(args[0]!);
-    return command && commandIn(command, args);
+    return commandOf(this.node, args);
+  }
+
+  /** SORT_RO with a pattern may meet a lock or a key of another group late, and could not start again once a part of its reply is sent. */
+  #mayPause({ isRead, isScript, access }: Command, args: Arguments): boolean {
+    if (!isRead || isScript) return false;
+    return (
+      access !== "barrier" ||
+      !this.#transaction.scope.mayMeetObstacle ||
+      !args.some((argument) => argument.includes(STAR))
+    );
   }
 
   /** Returns the error of a command that failed. The caller then discards what the command has written to `reply`. */

@@ -8,6 +8,8 @@
  * 1. `enterStep` checks that the group holds the keys.
  * 2. `Execution` checks arguments and permissions, and calls the command's function in `../commands`, within the limits of work.
  * 3. If the step exceeds a limit, the runner rolls it back and replies with an error. The other steps keep their writes.
+ * 4. If the step meets a lock or a key of another group, the runner rolls it back and ends the pipeline before it. If it is the first step,
+ *    the request fails with that obstacle: the shard then waits for the lock, or the client's node sends the step to the coordinator.
  *
  * The runner may end a pipeline after any step, and the client's node then sends the rest again. The runner never waits: a blocking command
  * is registered with `Waiters`, a long read is kept in `PausedReads`, and both continue with a new request.
@@ -25,24 +27,27 @@ import {
   type Ticket,
 } from "../../../protocol/client/call-codec.ts";
 import { pipelineOf } from "../../../protocol/client/local-pipeline.ts";
+import { decodeStep } from "../../../protocol/client/single-step-codec.ts";
 import { errorResponse } from "../../../protocol/errors.ts";
 import type { Call, ErrorResponse, Query } from "../../../protocol/messages.ts";
 import { RespWriter } from "../../../protocol/resp/resp.ts";
-import type { CommandRunner } from "../../data/command-runner.ts";
+import type { CommandRunner, DeclaredKey, Trial } from "../../data/command-runner.ts";
 import { TransactionAborted } from "../../data/errors.ts";
-import type { Transaction } from "../../data/transaction.ts";
+import type { ShardScope, Transaction } from "../../data/transaction.ts";
 import type { WorkMeter } from "../../data/work-meter.ts";
-import { fromUtf8 } from "../../lib/bytes.ts";
+import { bytesOfName, fromUtf8 } from "../../lib/bytes.ts";
+import type { Random } from "../../lib/prng.ts";
 import { errorText } from "../errors.ts";
 import { LuaHost } from "../lua/lua-host.ts";
 import type { Script } from "../lua/script.ts";
 import { ScriptCache } from "../lua/script-cache.ts";
-import type { RunnerDependencies } from "./dependencies.ts";
+import { withDeferredReports } from "./deferred-reports.ts";
+import { commandOf, type RunnerDependencies } from "./dependencies.ts";
 import { Execution } from "./execution.ts";
 import { type PausedRead, PausedReads } from "./paused-reads.ts";
 import { ScriptKeyLog } from "./script-keys.ts";
 import { type Outcome, runSingleStep } from "./single-step.ts";
-import { enterStep } from "./step-scope.ts";
+import { enterStep, keysOfStep } from "./step-scope.ts";
 import { Waiters } from "./waiters.ts";
 
 /** A pipeline ends after this time, so that other clients get their turn. */
@@ -60,6 +65,10 @@ export class RedisRunner implements CommandRunner {
   readonly waiters: Waiters;
   readonly #paused: PausedReads;
   readonly #node: RunnerDependencies;
+  /** The reports of the current step, if it may meet an obstacle. */
+  readonly #reports: (() => void)[] = [];
+  /** That of the current request. */
+  #random: Random;
   #lua: LuaHost | undefined;
   /** The client's node has validated these scripts. Its cache alone decides on NOSCRIPT, so SCRIPT FLUSH need not clear this one. */
   readonly #scripts = new ScriptCache(() => undefined);
@@ -69,25 +78,39 @@ export class RedisRunner implements CommandRunner {
 
   constructor(node: RunnerDependencies) {
     this.#node = node;
+    this.#random = node.random;
     this.waiters = new Waiters(node);
     this.#paused = new PausedReads(node.clock, node.random, node.pausedBytesMax);
   }
 
-  run(request: Call | Query, transaction: Transaction, work: WorkMeter): Uint8Array | ErrorResponse {
+  run(
+    request: Call | Query,
+    transaction: Transaction,
+    work: WorkMeter,
+    trial?: Trial,
+  ): Uint8Array | ErrorResponse {
     const result = this.#result;
     result.reset();
     let error: ErrorResponse | undefined;
     if (request.isPipeline) {
-      const outcome = this.#execute(request, pipelineOf(request), transaction, work);
+      const outcome = this.#execute(request, pipelineOf(request), transaction, work, trial);
       if ("error" in outcome) error = outcome;
       else encodeResult(result, outcome);
     } else {
       error = runSingleStep(request, this.#node, result, (pipeline) =>
-        this.#execute(request, pipeline, transaction, work),
+        this.#execute(request, pipeline, transaction, work, trial),
       );
     }
     this.#reply.reset();
     return error ?? result.view();
+  }
+
+  declaredKeys(request: Call | Query): readonly DeclaredKey[] {
+    const steps = request.isPipeline ? pipelineOf(request).steps : [decodeStep(request)];
+    return steps.flatMap((step) => [
+      ...keysOfStep(step, this.#node).map((key) => ({ key })),
+      ...(isMultiBlock(step) ? step.watched.map(({ key, token }) => ({ key, token: fromUtf8(token) })) : []),
+    ]);
   }
 
   /** The last reply is borrowed from `#reply`. */
@@ -96,19 +119,28 @@ export class RedisRunner implements CommandRunner {
     pipeline: Pipeline,
     transaction: Transaction,
     work: WorkMeter,
+    trial: Trial | undefined,
   ): Outcome | ErrorResponse {
-    this.#lua ??= new LuaHost(work, this.#node.random);
+    this.#random = trial?.random ?? this.#node.random;
+    this.#lua ??= new LuaHost(work, {
+      below: (bound) => this.#random.below(bound),
+      float: () => this.#random.float(),
+    });
     const scripts = this.#findScripts(pipeline);
     if (scripts === undefined) return { replies: [], messages: [] };
     this.#writer.protocolVersion = request.protocolVersion;
-    const { steps, ticket, cursor } = pipeline;
+    const { ticket, cursor } = pipeline;
+    const { scope } = transaction;
+    const steps = trial?.isSingleStep ? pipeline.steps.slice(0, 1) : pipeline.steps;
     const input = { request, pipeline, transaction, work, scripts };
-    const execution = new Execution(this.#node, this.#lua, this.#writer, input);
-    if (ticket !== undefined) this.waiters.returned(execution.user, ticket, transaction);
-    const resumed = cursor ? this.#paused.take(cursor, execution.user, transaction) : undefined;
+    const execution = new Execution(this.#nodeFor(steps, scope, trial), this.#lua, this.#writer, input);
+    if (ticket !== undefined && trial === undefined)
+      this.waiters.returned(execution.user, ticket, transaction);
+    const resumed =
+      cursor && trial === undefined ? this.#paused.take(cursor, execution.user, transaction) : undefined;
     execution.paused = resumed?.steps;
     const partBytes =
-      cursor === undefined || request.kind === "call" || !this.#paused.makeRoom()
+      cursor === undefined || request.kind === "call" || trial !== undefined || !this.#paused.makeRoom()
         ? undefined
         : this.#node.partBytes;
     const { clock } = this.#node;
@@ -121,10 +153,11 @@ export class RedisRunner implements CommandRunner {
     const { errors } = this.#writer;
     for (const step of steps) {
       this.#reply.reset();
+      this.#reports.length = 0;
       execution.savepoint();
       execution.scriptKeys = scriptKeys && new ScriptKeyLog();
       try {
-        if (!enterStep(transaction.scope, step, replies.length === 0, execution)) {
+        if (!enterStep(scope, step, replies.length === 0, this.#node)) {
           if (replies.length > 0) break;
           resumed?.snapshot.release();
           return MUST_DIVIDE;
@@ -148,6 +181,14 @@ export class RedisRunner implements CommandRunner {
         this.#reply.reset();
         this.#writer.error(errorText(abort));
       }
+      const obstacle = scope.takeObstacle();
+      if (obstacle !== undefined) {
+        execution.rollBack();
+        if (replies.length > 0) break;
+        resumed?.snapshot.release();
+        return obstacle;
+      }
+      for (const report of this.#reports) report();
       const isLast = replies.length === steps.length - 1;
       replies.push(isLast ? this.#reply.view() : this.#reply.copy(replies.at(-1)));
       scriptKeys?.push(execution.scriptKeys!.keys);
@@ -155,20 +196,47 @@ export class RedisRunner implements CommandRunner {
       replyBytes += this.#reply.length + (execution.scriptKeys?.bytes ?? 0);
       if (replyBytes >= PIPELINE_REPLY_BYTES || transaction.isFull || clock.nowMs() >= endMs) break;
     }
-    const blocked = ticket && this.#block(execution, ticket, transaction);
+    const blocked = ticket && this.#block(execution, ticket, transaction, steps, trial);
     const hasFailed = this.#writer.errors > errors;
     const part =
       request.kind === "query"
         ? this.#pause(execution, transaction, resumed, heldBytes, hasFailed)
         : undefined;
-    const record = scriptKeys && transaction.record;
+    // The records of the participants also hold the writes of other clients.
+    const record = scriptKeys && trial === undefined ? transaction.record : undefined;
     return { replies, messages: execution.messages, blocked, part, scriptKeys, record, abort };
   }
 
-  #block({ wait, user }: Execution, ticket: Ticket, transaction: Transaction): Blocked | undefined {
-    if (wait === undefined) return undefined;
-    const order = this.waiters.add(user, ticket, transaction, wait);
-    return { order, timeoutMs: Math.min(wait.timeoutMs, Number.MAX_SAFE_INTEGER), args: wait.args ?? [] };
+  /** A single command meets its obstacles before it reports anything, and is the most frequent request. */
+  #nodeFor(steps: readonly Step[], scope: ShardScope, trial: Trial | undefined): RunnerDependencies {
+    if (trial !== undefined) return withDeferredReports(this.#node, trial.reports, trial.random);
+    const mayRepeat =
+      scope.mayMeetObstacle &&
+      steps.some((step) => isMultiBlock(step) || commandOf(this.#node, step)?.isScript);
+    return mayRepeat ? withDeferredReports(this.#node, this.#reports, this.#random) : this.#node;
+  }
+
+  #block(
+    { wait, user }: Execution,
+    sent: Ticket,
+    { keyspace, nowMs }: Transaction,
+    steps: readonly Step[],
+    trial: Trial | undefined,
+  ): Blocked | undefined {
+    const ticket = wait === undefined ? sent : { ...sent, order: this.waiters.orderOf(sent, nowMs) };
+    const timeoutMs = Math.min(wait?.timeoutMs ?? 0, Number.MAX_SAFE_INTEGER);
+    if (trial !== undefined && (wait !== undefined || sent.order !== 0)) {
+      const queue = wait?.consumer && bytesOfName(wait.consumer.queue);
+      for (const key of wait?.keys ?? keysOfStep(steps[0]!, this.#node))
+        trial.waits.push({
+          keyspace,
+          key: new Uint8Array(key),
+          user,
+          ticket,
+          wait: wait && { timeoutMs, queue },
+        });
+    } else if (wait !== undefined) this.waiters.add(user, ticket, keyspace, wait);
+    return wait && { order: ticket.order, timeoutMs, args: wait.args ?? [] };
   }
 
   /** `undefined`: the reply is whole. An error replaces the earlier parts. */

@@ -3,14 +3,19 @@
  *
  * The table only decides when to wake a client, whose node then repeats the command. So it is not replicated, a wrong wake-up is harmless,
  * and no element is ever taken for a client that has left (`docs/decisions/blocking-commands.md`).
+ *
+ * A command whose keys belong to several groups runs at the coordinator. It has one waiter for each key, at that key's leader (`follow`).
  */
 import type { Ticket } from "../../../protocol/client/call-codec.ts";
+import type { KeyWait } from "../../../protocol/client/participant-requests.ts";
 import type { KeyspaceId } from "../../../protocol/ids.ts";
 import { isKeyMutation, type Mutation } from "../../../protocol/log/mutations.ts";
+import type { CollectionType } from "../../data/collection-header.ts";
 import type { Transaction } from "../../data/transaction.ts";
 import type { Clock } from "../../env/env.ts";
 import { nameOfBytes } from "../../lib/bytes.ts";
-import { type Consumer, WAIT_RENEWAL_MS, type Wait } from "../blocking.ts";
+import { type Consumer, popConsumer, WAIT_RENEWAL_MS, type Wait } from "../blocking.ts";
+import { GROUP_QUEUE, groupConsumer } from "../commands/stream-reads.ts";
 
 export interface WaitersDependencies {
   readonly clock: Pick<Clock, "nowMs" | "timer">;
@@ -48,7 +53,7 @@ export class Waiters {
   readonly #byId = new Map<string, Waiter>();
   readonly #byKey = new Map<string, WaitedKey>();
   /** The keys of the consumer whose command is being repeated. The next waiters may be served from them. */
-  #released: readonly WaitedKey[] = [];
+  #released: WaitedKey[] = [];
   #lastOrder = 0;
   #isSweepScheduled = false;
 
@@ -56,14 +61,39 @@ export class Waiters {
     this.#deps = deps;
   }
 
-  /** Adds a waiter. Returns its place in the order of arrival, which a repeated command keeps, also at another leader. */
-  add(user: string | undefined, ticket: Ticket, { keyspace, nowMs }: Transaction, wait: Wait): number {
-    const { consumer, timeoutMs } = wait;
+  /** The place in the order of arrival of a command that blocks at the log time `nowMs`. A repeated one keeps it, also at another leader. */
+  orderOf(ticket: Ticket, nowMs: number): number {
     this.#lastOrder = Math.max(this.#lastOrder + 1, nowMs * 1000);
-    const order = ticket.order || this.#lastOrder;
+    return ticket.order || this.#lastOrder;
+  }
+
+  /** `ticket` has the result of `orderOf`. */
+  add(user: string | undefined, ticket: Ticket, keyspace: KeyspaceId | undefined, wait: Wait): void {
+    this.#add(idOf(user, ticket), ticket, keyspace, wait);
+  }
+
+  /** Does what `returned` and `add` do, for one key. */
+  follow({ user, ticket, keyspace, key, wait }: KeyWait): void {
+    const id = `${idOf(user, ticket)} ${nameOf(keyspace, key)}`;
+    const earlier = this.#byId.get(id);
+    if (earlier !== undefined) this.#remove(earlier);
+    if (wait !== undefined) {
+      const consumer = wait.queue && consumerOf(nameOfBytes(wait.queue));
+      this.#add(id, ticket, keyspace, {
+        keys: [key],
+        timeoutMs: wait.timeoutMs,
+        ...(consumer && { consumer }),
+      });
+    }
+    if (earlier?.consumer !== undefined) this.#released.push(...earlier.keys);
+  }
+
+  #add(id: string, ticket: Ticket, keyspace: KeyspaceId | undefined, wait: Wait): void {
+    const { consumer, timeoutMs } = wait;
+    const { order } = ticket;
     const waiter: Waiter = {
-      id: idOf(user, ticket),
-      ticket: { ...ticket, order },
+      id,
+      ticket,
       keyspace,
       consumer,
       keys: [...new Set(wait.keys.map((key) => this.#waitedKey(keyspace, key)))],
@@ -81,7 +111,6 @@ export class Waiters {
       }
     }
     this.#scheduleSweep();
-    return order;
   }
 
   /** To be called before a client's blocking command is executed. Removes its earlier wait, if any. */
@@ -92,7 +121,7 @@ export class Waiters {
     if (!isSameWait) this.#abandon(waiter);
     else {
       this.#remove(waiter);
-      if (waiter.consumer !== undefined) this.#released = waiter.keys;
+      if (waiter.consumer !== undefined) this.#released = [...waiter.keys];
     }
   }
 
@@ -215,6 +244,10 @@ export class Waiters {
 function nextOf(queue: readonly Waiter[]): Waiter | undefined {
   const next = queue.find(({ state }) => state !== "late");
   return next?.state === "waiting" ? next : undefined;
+}
+
+function consumerOf(queue: string): Consumer {
+  return queue.startsWith(GROUP_QUEUE) ? groupConsumer(queue) : popConsumer(queue as CollectionType);
 }
 
 function idOf(user: string | undefined, { node, client }: Ticket): string {

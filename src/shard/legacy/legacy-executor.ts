@@ -20,6 +20,7 @@ import { failureResponse } from "../../net/request-failure.ts";
 import type { CommandBatch } from "../state/command-batch.ts";
 import { FIRST_REVISION } from "../state/group-data.ts";
 import { type EntryBuilder, type ExecutorDependencies, PENDING_BYTES_MAX } from "../write/executor.ts";
+import { type GroupWrite, isBatchWrite } from "../write/group-write.ts";
 import { Overlay } from "../write/overlay.ts";
 import { WriteTransaction } from "../write/write-transaction.ts";
 import { legacyEffects, legacyWrite } from "./legacy-encoding.ts";
@@ -79,7 +80,7 @@ export class LegacyExecutor implements EntryBuilder {
   }
 
   /** Whether the entry for the `queued` writes needs a legacy format, or must wait until an entry in such a format is applied. */
-  takes(queued: readonly { readonly request: WriteRequest }[]): boolean {
+  takes(queued: readonly { readonly request: GroupWrite }[]): boolean {
     // A peer's request may prove level 3 before this node has learned of it.
     if (!this.isRequired || queued.some(({ request }) => needsEffects(request))) this.#format = "effects";
     else this.#format = queued.some(({ request }) => request.kind === "call") ? "mixed" : "writes";
@@ -116,7 +117,7 @@ export class LegacyExecutor implements EntryBuilder {
     }
   }
 
-  endEntry(index: LogIndex): void {
+  endEntry(index: LogIndex | undefined): void {
     this.#pendingIndex = index;
     this.#transaction = undefined;
   }
@@ -157,6 +158,6 @@ export class LegacyExecutor implements EntryBuilder {
   }
 }
 
-function needsEffects(request: WriteRequest): boolean {
-  return featureOf(request) === "effects" || request.kind === "restoreData";
+function needsEffects(request: GroupWrite): boolean {
+  return isBatchWrite(request) || featureOf(request) === "effects" || request.kind === "restoreData";
 }

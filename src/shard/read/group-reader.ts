@@ -3,7 +3,7 @@ import { errorResponse } from "../../../protocol/errors.ts";
 import type { ShardId } from "../../../protocol/ids.ts";
 import type { Pin } from "../../../protocol/log/log-command.ts";
 import type { ClientResponse, Explain, Query, ReadRequest } from "../../../protocol/messages.ts";
-import { hasShard } from "../../../protocol/shard-range.ts";
+import { hasShard, shardRange, shardsIn } from "../../../protocol/shard-range.ts";
 import { storedBytesOf, typeOf } from "../../data/collection-header.ts";
 import type { CommandRunner } from "../../data/command-runner.ts";
 import { deadlineOnWall, hasExpired } from "../../data/deadlines.ts";
@@ -13,6 +13,7 @@ import type { FeedSizes } from "../feed/feed-sizes.ts";
 import { startWatch } from "../feed/key-listing.ts";
 import type { KeyLayout } from "../group-scope.ts";
 import { SHARD_MOVED } from "../group-scope.ts";
+import { LOCKED, type LockTable } from "../locks/lock-table.ts";
 import type { KeyValueMachine } from "../state/key-value-machine.ts";
 import type { TurnBudget } from "../turn-budget.ts";
 import { MergedScans } from "./merged-scans.ts";
@@ -20,7 +21,7 @@ import { type ReadTime, ReadTransaction } from "./read-transaction.ts";
 import type { ScanSnapshots } from "./scan-snapshots.ts";
 
 export interface GroupReaderDependencies {
-  readonly machine: Pick<KeyValueMachine, "data" | "isPinned" | "pinCommand" | "activeRestore">;
+  readonly machine: Pick<KeyValueMachine, "data" | "isPinned" | "pinCommand" | "activeRestore" | "locks">;
   readonly snapshots: Pick<ScanSnapshots, "open" | "renew" | "shortenLease">;
   readonly history: () => string;
   readonly feedSizes: FeedSizes;
@@ -56,7 +57,8 @@ export class GroupReader {
 
   /**
    * The bytes of the response may be borrowed from the engine. `undefined`: the leader must commit an entry first, either to advance the log
-   * time past a key that has expired by the clock, or with the command of `takePin`. `deletedKeysMax`: see `readScanPage`.
+   * time past a key that has expired by the clock, or with the command of `takePin`. `LOCKED`: the read must wait until locks are released. A stale
+   * read ignores them. `deletedKeysMax`: see `readScanPage`.
    */
   read(
     home: ShardId,
@@ -68,6 +70,12 @@ export class GroupReader {
     const { machine, snapshots } = this.#deps;
     if (!hasShard(machine.data.shards, home)) return SHARD_MOVED;
     if (machine.activeRestore !== undefined) return RESTORING;
+    const locks = machine.locks.isEmpty || isStale(request) ? undefined : machine.locks;
+    if (
+      locks !== undefined &&
+      this.#shardsListedBy(home, request).some((shard) => locks.hasAnyKey(shard, request.keyspace))
+    )
+      return LOCKED;
     if (request.kind === "scan" && request.shardEnd !== undefined) {
       if (request.shardEnd > machine.data.shards.end) return SEVERAL_GROUPS;
       this.#mergedScans ??= new MergedScans(machine.data);
@@ -86,7 +94,8 @@ export class GroupReader {
           ? undefined
           : snapshots.open(home, request.keyspace, request.leaseMs, time.logMs);
       case "query":
-        response = this.#runCommands(home, request, ageMs, time);
+        response = this.#runCommands(home, request, ageMs, time, locks);
+        if (response === LOCKED) return LOCKED;
         if (transaction.scope.needsPin && !machine.isPinned) {
           if (request.consistency === "stale") return NEEDS_LEADER;
           this.#pin = machine.pinCommand;
@@ -95,11 +104,12 @@ export class GroupReader {
         break;
       default:
         transaction.begin(home, request.keyspace, time, undefined, deletedKeysMax);
+        transaction.scope.respect(locks);
         try {
           response = executeRead(transaction, request, ageMs);
         } catch (error) {
           if (!(error instanceof DataError)) throw error;
-          response = error.response;
+          response = transaction.scope.takeObstacle() ?? error.response;
         }
     }
     return transaction.metOverdueKey ? undefined : response;
@@ -117,9 +127,25 @@ export class GroupReader {
     return pin;
   }
 
-  #runCommands(home: ShardId, request: Query, ageMs: number, time: Readonly<ReadTime>): ClientResponse {
+  /** The shards whose keys a request reads without a transaction. The later pages of a watch come from a snapshot. */
+  #shardsListedBy(home: ShardId, request: ReadRequest): readonly ShardId[] {
+    if (request.kind === "scan" && request.shardEnd !== undefined)
+      return shardsIn(shardRange(home, request.shardEnd));
+    if (request.kind === "watchStart" && !request.cursor?.length)
+      return shardsIn(this.#deps.machine.data.shards);
+    return request.kind === "openSnapshot" ? [home] : [];
+  }
+
+  #runCommands(
+    home: ShardId,
+    request: Query,
+    ageMs: number,
+    time: Readonly<ReadTime>,
+    locks: LockTable | undefined,
+  ): ClientResponse {
     const { runner, layout, budget } = this.#deps;
     this.#transaction.begin(home, request.keyspace, time, layout, Number.POSITIVE_INFINITY);
+    this.#transaction.scope.respect(locks);
     const reply = budget.run(runner, request, this.#transaction);
     return reply instanceof Uint8Array ? { kind: "value", value: reply, ageMs } : reply;
   }
@@ -146,4 +172,8 @@ export class GroupReader {
       },
     };
   }
+}
+
+function isStale(request: ReadRequest): boolean {
+  return request.kind !== "watchStart" && request.consistency === "stale";
 }

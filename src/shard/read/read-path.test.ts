@@ -40,7 +40,7 @@ test("a scan over many deleted keys goes on in later turns, and finds what is be
   batch.put(keys.of(SHARD, undefined, utf8("last")), utf8("value"));
   engine.writeUnlogged(batch);
 
-  const { reader, budget } = dataPathOf(
+  const { reader, budget, machine } = dataPathOf(
     KeyValueMachine.create(shardRange(SHARD), new ApplyBuffer(engine), keys),
   );
   const core = new ScriptedCore();
@@ -50,6 +50,7 @@ test("a scan over many deleted keys goes on in later turns, and finds what is be
     self: nodeId("n1"),
     clock,
     pauses: undefined,
+    machine,
     reader,
     budget,
     stats: new RequestStats(),

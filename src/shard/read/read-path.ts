@@ -3,6 +3,8 @@
  * waits until a majority confirms that this node still leads (ReadIndex, Raft thesis §6.4), and until everything
  * committed by then is applied. A lease replaces the round to the majority where the read allows it. A stale read is
  * answered at once, by any replica.
+ *
+ * A transaction across groups may be acknowledged before this group has applied its part. So a read of a locked key waits for that part too.
  */
 
 import type { ReplySink } from "../../../protocol/client/request-handler.ts";
@@ -19,16 +21,18 @@ import { failureResponse } from "../../net/request-failure.ts";
 import { reachedByMajority } from "../../raft/quorum.ts";
 import type { Output, RaftCore } from "../../raft/types.ts";
 import type { AppliedState } from "../applied-state.ts";
+import { LOCKED } from "../locks/lock-table.ts";
+import { LockWaits, lockDeadlineOf } from "../locks/lock-waits.ts";
 import type { ReplicaDependencies } from "../replica-dependencies.ts";
 import { notLeader, type WriteQueue } from "../write/write-queue.ts";
-import { ReadQueue, type WaitingRead } from "./read-queue.ts";
+import { ReadQueue, type ReadyReads, type WaitingRead } from "./read-queue.ts";
 import type { ReadTime } from "./read-transaction.ts";
 import { continuationOf, SKIPPED_KEYS_PER_TURN } from "./scan-page.ts";
 import { Staleness } from "./staleness.ts";
 
 type Dependencies = Pick<
   ReplicaDependencies,
-  "self" | "clock" | "pauses" | "reader" | "stats" | "log" | "budget"
+  "self" | "clock" | "pauses" | "reader" | "stats" | "log" | "budget" | "machine"
 >;
 
 /** A read of one key that never takes long, unless the value is long. */
@@ -67,6 +71,8 @@ export class ReadPath {
   readonly #queue = new ReadQueue();
   /** Scans and reads of long values, in the order in which `servePostponed` answers them. */
   readonly #postponed: PostponedRead[] = [];
+  /** `releases`: see `LockTable.releases`. */
+  #locked: { readonly waits: LockWaits<WaitingRead>; readonly releases: number } | undefined;
   readonly #staleness = new Staleness();
   /** On a leader, by member: when it last followed this node in `#followedTerm`. */
   readonly #heardAtMs = new Map<NodeId, number>();
@@ -93,7 +99,11 @@ export class ReadPath {
 
   /** Reads that wait to be answered. */
   get waiting(): number {
-    return this.#queue.waiting + this.#postponed.length;
+    return this.#queue.waiting + this.#postponed.length + this.waitingForLocks;
+  }
+
+  get waitingForLocks(): number {
+    return this.#locked?.waits.count ?? 0;
   }
 
   /** Whether reads wait for `servePostponed`. */
@@ -111,10 +121,10 @@ export class ReadPath {
     this.#queue.add({ home, request, sink, requestId, startedMs: nowMs });
   }
 
-  /** The response from what this replica has applied. `undefined`: it is long, or needs an entry that moves the log's time. */
+  /** The response from what this replica has applied. `undefined`: it is long, or must wait for a lock or for an entry. */
   answerAtOnce(home: ShardId, request: KeyRead): ClientResponse | undefined {
     const response = this.#read(home, request, 0, this.#timeOfRead(true));
-    if (response === undefined || costOf(response) > LONG_BYTES) return undefined;
+    if (response === undefined || response === LOCKED || costOf(response) > LONG_BYTES) return undefined;
     this.#deps.stats.read(0);
     return response;
   }
@@ -252,7 +262,7 @@ export class ReadPath {
    */
   serve(nowMs: number, turn: ReadTurn, moveLogTime: () => LogIndex | undefined): void {
     for (;;) {
-      const ready = this.#queue.takeReady(this.#state.index);
+      const ready = this.#takeUnlocked() ?? this.#queue.takeReady(this.#state.index);
       if (ready === undefined) return;
       const late = this.#serve(ready.reads, !ready.hasWaited, nowMs, turn);
       if (late !== undefined) this.#serveLater(late, moveLogTime);
@@ -278,6 +288,8 @@ export class ReadPath {
         : undefined;
     if (response === undefined) {
       this.#serveLater([read], moveLogTime);
+    } else if (response === LOCKED) {
+      this.#waitForLocks(read);
     } else if (request !== undefined) {
       turn.bytesLeft = 0;
       this.#postponed.push({ ...postponed, read: { ...read, request } });
@@ -290,6 +302,7 @@ export class ReadPath {
   /** Answers reads that arrived before `startedBeforeMs` with an error. */
   expire(startedBeforeMs: number): void {
     this.#deps.stats.errors += this.#queue.expire(startedBeforeMs);
+    this.#locked?.waits.expire(lockDeadlineOf(startedBeforeMs, this.#deps.clock.nowMs()));
   }
 
   /** Refuses all reads: the replica is removed. */
@@ -297,6 +310,20 @@ export class ReadPath {
     this.#queue.submit(() => undefined, notLeader);
     this.#queue.expire(Number.POSITIVE_INFINITY);
     for (const { read } of this.#postponed.splice(0)) read.sink.reply(read.requestId, notLeader());
+    for (const { sink, requestId } of this.#locked?.waits.resume() ?? []) sink.reply(requestId, notLeader());
+  }
+
+  #waitForLocks(read: WaitingRead): void {
+    this.#locked ??= { waits: new LockWaits(this.#deps.stats), releases: this.#deps.machine.locks!.releases };
+    this.#locked.waits.add(read);
+  }
+
+  /** The reads that have met a lock, if any lock was released since. They remain confirmed, even if this node no longer leads. */
+  #takeUnlocked(): Omit<ReadyReads, "index"> | undefined {
+    const locked = this.#locked;
+    if (locked === undefined || locked.releases === this.#deps.machine.locks!.releases) return undefined;
+    this.#locked = undefined;
+    return { reads: locked.waits.resume(), hasWaited: false };
   }
 
   /** Makes reads wait until an entry has moved the log's time. */
@@ -346,6 +373,10 @@ export class ReadPath {
       if (response === undefined) {
         late ??= [];
         late.push(read);
+        continue;
+      }
+      if (response === LOCKED) {
+        this.#waitForLocks(read);
         continue;
       }
       const cost = costOf(response);

@@ -80,6 +80,8 @@ export class ReadTransaction implements Transaction {
       if (transaction !== this || keyspace !== this.keyspace || generation !== this.#data.generation)
         return false;
       this.buffers.release();
+      // The read has waited for the locks of its keys before it took the snapshot.
+      this.scope.respect(undefined);
       this.#snapshot = snapshot;
       this.#logMs = logMs;
       this.#overdueMs = logMs;
@@ -98,7 +100,7 @@ export class ReadTransaction implements Transaction {
 
   scan(shard: ShardId, range: KeyRange): ScanPage {
     const options = { now: this.#logMs, deletedKeysMax: this.#deletedKeysMax };
-    const page = this.#data.scan(this.scope.use(shard), this.keyspace, range, options, (deadline) =>
+    const page = this.#data.scan(this.scope.useShard(shard), this.keyspace, range, options, (deadline) =>
       hasExpired(deadline, this.#overdueMs),
     );
     if (page === undefined) this.metOverdueKey = true;
@@ -117,12 +119,15 @@ export class ReadTransaction implements Transaction {
     return this.#data.watched(shard).watch(this.#data.engineKey(shard, this.keyspace, key), exists);
   }
 
+  versionOfMissing(key: Uint8Array): number {
+    const shard = this.scope.shardOf(key);
+    const expired = this.#data.get(shard, this.keyspace, key);
+    return Math.max(expired?.revision ?? 0, this.#data.watched(shard).deletedAt);
+  }
+
   isUnchanged(key: Uint8Array, token: string): boolean {
     const exists = this.get(key) !== undefined;
-    const shard = this.scope.shardOf(key);
-    return this.#data
-      .watched(shard)
-      .isUnchanged(this.#data.engineKey(shard, this.keyspace, key), exists, token);
+    return this.#data.isUnchanged(this.scope.shardOf(key), this.keyspace, key, exists, token);
   }
 
   readonly put = refuseWrite;

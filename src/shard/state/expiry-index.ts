@@ -38,6 +38,8 @@ export class ExpiryIndex {
   readonly #buffer: ApplyBuffer;
   /** By position. */
   readonly #cursors = new Map<number, RowCursor>();
+  /** By position: the earliest deadline of the keys that `takeDue` has returned, and that were locked. */
+  #skipped: Map<number, number> | undefined;
 
   constructor(keys: EngineKeys, buffer: ApplyBuffer) {
     this.#keys = keys;
@@ -50,13 +52,24 @@ export class ExpiryIndex {
     if (before !== 0) this.#buffer.delete(this.#keys.ofExpiryRow(shard, keyspace, before, key));
     if (after === 0) return;
     this.#buffer.put(this.#keys.ofExpiryRow(shard, keyspace, after, key), NO_BYTES);
-    const position = positionOf(shard, keyspace);
-    if (after <= (this.#cursors.get(position)?.deadline ?? after)) this.#moveBack(position, after);
+    this.#moveBack(positionOf(shard, keyspace), after);
+  }
+
+  /** A due key cannot be deleted now. `takeDue` returns it again after `retrySkipped`. */
+  skip(position: number, deadline: number): void {
+    this.#skipped ??= new Map();
+    this.#skipped.set(position, Math.min(deadline, this.#skipped.get(position) ?? deadline));
+  }
+
+  retrySkipped(): void {
+    for (const [position, deadline] of this.#skipped ?? []) this.#moveBack(position, deadline);
+    this.#skipped = undefined;
   }
 
   /** Searches the given positions from their start. A new leader must call it, because removals of an earlier term may be lost. */
   rewind(positions: Iterable<number>): void {
     this.#cursors.clear();
+    this.#skipped = undefined;
     this.nextDeadline = Number.POSITIVE_INFINITY;
     for (const position of positions) this.#moveBack(position, 0);
   }
@@ -64,6 +77,8 @@ export class ExpiryIndex {
   /** Stops searching the positions that match. */
   forget(matches: (position: number) => boolean): void {
     for (const position of this.#cursors.keys()) if (matches(position)) this.#cursors.delete(position);
+    for (const position of this.#skipped?.keys() ?? [])
+      if (matches(position)) this.#skipped!.delete(position);
   }
 
   /** Some of the keys that have expired at `nowMs`. Each is returned once. */
@@ -83,6 +98,7 @@ export class ExpiryIndex {
   }
 
   #moveBack(position: number, deadline: number): void {
+    if (deadline > (this.#cursors.get(position)?.deadline ?? deadline)) return;
     this.#cursors.set(position, { deadline, key: NO_BYTES });
     this.nextDeadline = Math.min(this.nextDeadline, deadline);
   }

@@ -18,6 +18,8 @@ import { WatchedKeys } from "./watched-keys.ts";
 
 /** The revision of a group that has begun to log effects, and of the values that it had stored before. */
 export const FIRST_REVISION = 1;
+/** The coordinator numbers its runs, and so its collections, from here on. No group reaches such a revision. */
+export const BATCH_REVISIONS = 2 ** 52;
 /** Up to this many pages are deleted one by one, because many range tombstones slow down all reads. */
 const SINGLE_DELETES_MAX = 128;
 /** What an edit of a resident page counts toward the next seal, besides its bytes. It stands for the time that its replay takes. */
@@ -67,6 +69,17 @@ export class GroupData {
 
   watched(shard: ShardId): WatchedKeys {
     return this.#watched[shard - this.#shards.first]!;
+  }
+
+  /** See `WatchedKeys.isUnchanged`. */
+  isUnchanged(
+    shard: ShardId,
+    keyspace: KeyspaceId | undefined,
+    key: Uint8Array,
+    exists: boolean,
+    token: string,
+  ): boolean {
+    return this.watched(shard).isUnchanged(this.engineKey(shard, keyspace, key), exists, token);
   }
 
   /** Gives up the shards from `at` on, and returns them. */
@@ -231,6 +244,7 @@ export class GroupData {
         return;
       }
       case "delete":
+        this.watched(mutation.shard).deletedAt = this.revision;
         this.#buffer.delete(this.#replace(this.#changing(mutation)));
         this.#moveDeadline(mutation, mutation.indexedDeadline, 0);
         return;
@@ -265,6 +279,7 @@ export class GroupData {
   /** Deletes every key of the keyspaces from `first` to `last`. Watch tokens notice that as they notice expiry. */
   deleteKeyspaces(shard: ShardId, first: KeyspaceId | undefined, last: KeyspaceId | undefined): void {
     this.flushEdits();
+    this.watched(shard).deletedAt = this.revision;
     const forgotten = this.#forget((position) => {
       const keyspace = keyspaceAt(position) ?? 0;
       return shardAt(position) === shard && keyspace >= (first ?? 0) && keyspace <= (last ?? 0);

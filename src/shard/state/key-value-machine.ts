@@ -8,17 +8,19 @@
  * For example, the record of an `HSET` on a large hash has an `editPage` for a leaf and a `splice` for the root. The machine edits the leaf
  * in memory (`resident-pages.ts`), and writes the root, which is the key's value, to the engine at the end of the entry.
  *
- * Keys, pages, the expiry index and long replies live in the storage engine (`engine-keys.ts`). Sessions, the revision, the latest deadline and the known
- * keyspaces live in memory. `dump` writes them beside the data and into snapshots, and `restore` reads them back.
+ * Keys, pages, the expiry index and long replies live in the storage engine (`engine-keys.ts`). Sessions, the revision, the latest deadline, the known
+ * keyspaces and the locks (`../locks`) live in memory. `dump` writes them beside the data and into snapshots, and `restore` reads them back.
  *
  * The machine does not serve reads (`read/`), does not decide what is committed (`src/raft`), and does not decide when a key has
  * expired: the leader logs its deletion.
  */
 
+import { COORDINATOR_SHARD } from "../../../protocol/client/coordinated.ts";
 import { ProtocolError } from "../../../protocol/errors.ts";
 import type { ShardId } from "../../../protocol/ids.ts";
 import { keyspaceId, shardId } from "../../../protocol/ids.ts";
 import { KEYSPACE_ID_MAX } from "../../../protocol/limits.ts";
+import type { BatchCommand } from "../../../protocol/log/batch-commands.ts";
 import type { Effects } from "../../../protocol/log/effects.ts";
 import type { KeepKeyspaces, Pin, RestoreMark } from "../../../protocol/log/log-command.ts";
 import type { Mutation } from "../../../protocol/log/mutations.ts";
@@ -27,6 +29,9 @@ import type { WriteListener } from "../../data/command-runner.ts";
 import { broken } from "../../lib/assert.ts";
 import type { EffectsReader } from "../feed/effects-reader.ts";
 import { LegacyReplay } from "../legacy/legacy-replay.ts";
+import { CommitRecords } from "../locks/commit-records.ts";
+import { LockTable } from "../locks/lock-table.ts";
+import { type LocksDump, NO_LOCKS } from "../locks/locks-dump.ts";
 import type { ApplyBuffer } from "./apply-buffer.ts";
 import type { CommandBatchReader } from "./command-batch.ts";
 import type { EngineKeys } from "./engine-keys.ts";
@@ -52,6 +57,8 @@ export class KeyValueMachine implements StateMachine {
   readonly data: GroupData;
   readonly sessions: GroupSessions;
   readonly gate = new KeyspaceGate();
+  readonly locks = new LockTable();
+  readonly commits = new CommitRecords();
   /** While it is set, the group serves no clients, does not split, and keeps expired keys. */
   activeRestore: GroupRestore | undefined;
   readonly #options: MachineOptions;
@@ -111,6 +118,8 @@ export class KeyValueMachine implements StateMachine {
         // The replica calls `splitOff`, because a split also concerns its log and its members.
       } else if (command.kind === "restore") {
         this.#applyRestore(command);
+      } else if (command.kind === "batchCommand") {
+        this.#applyBatchCommand(command.command, timeMs);
       } else if (command.kind === "openSession") {
         const session = this.sessions.open(command.shard, timeMs);
         receiver?.resolve({ kind: "integer", value: BigInt(session) });
@@ -138,6 +147,7 @@ export class KeyValueMachine implements StateMachine {
   splitOff(at: ShardId): KeyValueMachine {
     const child = new KeyValueMachine(this.data.splitOff(at), this.sessions.splitOff(at), this.#options);
     child.gate.restore(this.gate.dump());
+    child.locks.restore(this.locks.splitOff(at));
     this.#isPinned = false;
     return child;
   }
@@ -148,7 +158,9 @@ export class KeyValueMachine implements StateMachine {
 
   dump(): unknown {
     const { latestDeadlineMs, revision, withDependents } = this.data;
+    const locks: LocksDump = [this.locks.dump(), this.commits.dump()];
     return encodeDump({
+      locks: locks[0].length > 0 || this.commits.generation > 0 ? locks : undefined,
       sessions: this.sessions.dump(),
       latestDeadlineMs,
       keyspaces: this.gate.dump(),
@@ -175,8 +187,16 @@ export class KeyValueMachine implements StateMachine {
 
   /** If the dump is from after a split, this deletes the upper shards. */
   restore(dump: unknown): void {
-    const { sessions, latestDeadlineMs, keyspaces, revision, isPinned, withDependents, activeRestore } =
-      decodeDump(dump);
+    const {
+      sessions,
+      latestDeadlineMs,
+      keyspaces,
+      revision,
+      isPinned,
+      withDependents,
+      activeRestore,
+      locks = NO_LOCKS,
+    } = decodeDump(dump);
     const { data } = this;
     // Resident pages belong to the data that the snapshot has replaced.
     data.writeBack();
@@ -184,12 +204,22 @@ export class KeyValueMachine implements StateMachine {
     if (end < data.shards.end) data.splitOff(end).deleteAll();
     this.sessions.restore(sessions);
     this.gate.restore(keyspaces);
+    this.locks.restore(locks[0]);
+    this.commits.restore(locks[1]);
     this.#isPinned = isPinned;
     this.activeRestore = activeRestore;
     data.latestDeadlineMs = latestDeadlineMs;
     data.revision = revision;
     data.withDependents = new Set(withDependents);
-    for (const shard of shardsIn(data.shards)) data.watched(shard).forget();
+    for (const shard of shardsIn(data.shards)) data.watched(shard).forget(revision);
+  }
+
+  #applyBatchCommand(command: BatchCommand, timeMs: number): void {
+    const { data, locks } = this;
+    const { releases } = locks;
+    locks.apply(command, timeMs);
+    if (locks.releases !== releases) data.expiry.retrySkipped();
+    if (data.shards.first === COORDINATOR_SHARD) this.commits.apply(command, timeMs, data.revision);
   }
 
   #applyRestore({ step, epoch }: RestoreMark): void {

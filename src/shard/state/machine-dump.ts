@@ -2,6 +2,7 @@
 
 import { ProtocolError } from "../../../protocol/errors.ts";
 import { boolean, list, whole } from "../../../protocol/schema.ts";
+import { type LocksDump, locksDumpSchema } from "../locks/locks-dump.ts";
 import type { GroupRestore } from "./restore-state.ts";
 
 export interface MachineDump {
@@ -14,11 +15,13 @@ export interface MachineDump {
   /** See `GroupData.withDependents`. */
   readonly withDependents: readonly number[];
   readonly activeRestore?: GroupRestore | undefined;
+  /** `undefined`: the group has never heard of a coordinator. */
+  readonly locks?: LocksDump | undefined;
 }
 
 const count = whole(0, Number.MAX_SAFE_INTEGER);
 
-/** Versions below feature level 3 expect three items. */
+/** Versions below feature level 3 expect three items, and those below level 4 no locks. */
 export function encodeDump({
   sessions,
   latestDeadlineMs,
@@ -27,17 +30,26 @@ export function encodeDump({
   isPinned,
   withDependents,
   activeRestore,
+  locks,
 }: MachineDump): unknown {
   const legacy = [sessions[0], latestDeadlineMs, keyspaces];
   const restore = activeRestore === undefined ? [] : [activeRestore.epoch, activeRestore.baseRevision];
   return revision === 0
     ? legacy
-    : [...legacy, revision, sessions.slice(1), isPinned, withDependents, ...restore];
+    : [
+        ...legacy,
+        revision,
+        sessions.slice(1),
+        isPinned,
+        withDependents,
+        ...restore,
+        ...(locks ? [locks] : []),
+      ];
 }
 
 /** Throws `ProtocolError` (BAD_REQUEST). Does not validate the sessions and the keyspaces. */
 export function decodeDump(dump: unknown): MachineDump {
-  if (!Array.isArray(dump) || ![3, 4, 6, 7, 9].includes(dump.length)) {
+  if (!Array.isArray(dump) || ![3, 4, 6, 7, 8, 9, 10].includes(dump.length)) {
     throw new ProtocolError("BAD_REQUEST", "malformed dump");
   }
   const [first, latestDeadlineMs, keyspaces, revision, others = [], isPinned = false, positions = []] =
@@ -49,7 +61,8 @@ export function decodeDump(dump: unknown): MachineDump {
     revision: dump.length === 3 ? 0 : whole(1, Number.MAX_SAFE_INTEGER)(revision, "the revision"),
     isPinned: boolean(isPinned, "the pin"),
     withDependents: list(count)(positions, "the positions with pages or deadlines"),
-    ...(dump.length === 9 && {
+    ...([8, 10].includes(dump.length) && { locks: locksDumpSchema(dump.at(-1), "the locks") }),
+    ...(dump.length >= 9 && {
       activeRestore: {
         epoch: count(dump[7], "the epoch"),
         baseRevision: count(dump[8], "the base revision"),

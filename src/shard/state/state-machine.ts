@@ -1,4 +1,5 @@
 import type { ClientResponse } from "../../../protocol/messages.ts";
+import type { LockTable } from "../locks/lock-table.ts";
 import type { CommandBatchReader } from "./command-batch.ts";
 
 /** Receives, in order, the responses that only apply can compute: the id of a new session, and the results of legacy commands. */
@@ -15,6 +16,8 @@ export interface StateMachine {
   readonly latestDeadlineMs: number;
   /** Counts the bytes that applied entries have written in addition to those that they contain. */
   readonly rewrittenBytes?: number;
+  /** The system group has none. */
+  readonly locks?: Pick<LockTable, "releases">;
   /** Applies the commands of one entry. Only the node that proposed the entry passes a `receiver`. */
   apply(commands: CommandBatchReader, receiver: ResponseReceiver | undefined): void;
   /** Gives the engine the applied data that it lacks, because it is about to seal its memtable. */

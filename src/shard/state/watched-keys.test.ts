@@ -10,7 +10,7 @@ function watchOthers(watched: WatchedKeys): void {
 
 test.each([
   ["eviction", watchOthers],
-  ["a snapshot", (watched: WatchedKeys) => watched.forget()],
+  ["a snapshot", (watched: WatchedKeys) => watched.forget(1)],
 ])("watching a key again after %s does not revive older watch tokens", (_, forget) => {
   const watched = new WatchedKeys("n1");
   const older = watched.watch(KEY, true);

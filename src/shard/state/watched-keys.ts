@@ -8,6 +8,8 @@ const KEYS_MAX = 16_384;
  * deleted again has none. The state is in memory and is not replicated: on another node, or once its key is evicted, a token reports a change.
  */
 export class WatchedKeys {
+  /** No key of the shard was deleted after this revision. */
+  deletedAt = 0;
   /** Distinguishes the tokens of this replica from those of others. */
   readonly #id: string;
   #counter = 0;
@@ -43,8 +45,9 @@ export class WatchedKeys {
     if (this.#changedAt.has(name)) this.#changedAt.set(name, ++this.#counter);
   }
 
-  /** Invalidates all tokens. */
-  forget(): void {
+  /** Invalidates all tokens, because the data was replaced by that of `revision`. */
+  forget(revision: number): void {
+    this.deletedAt = revision;
     this.#changedAt.clear();
   }
 }

@@ -14,31 +14,31 @@
  * term, and first waits until the entries of earlier leaders are applied.
  */
 
+import type { LockKeys } from "../../../protocol/client/participant-requests.ts";
 import { RESTORING } from "../../../protocol/client/restore-messages.ts";
 import type { LogIndex, ShardId } from "../../../protocol/ids.ts";
 import { CALL_BYTES_MAX } from "../../../protocol/limits.ts";
-import type { WriteResponse } from "../../../protocol/log/effects.ts";
+import type { Completion, WriteResponse } from "../../../protocol/log/effects.ts";
 import type { Mutation } from "../../../protocol/log/mutations.ts";
-import {
-  type Call,
-  NO_SESSION,
-  type RestoreData,
-  type SessionStamp,
-  type WriteRequest,
-} from "../../../protocol/messages.ts";
+import { type Call, NO_SESSION, type RestoreData, type SessionStamp } from "../../../protocol/messages.ts";
 import type { CommandRunner } from "../../data/command-runner.ts";
 import { transactionTooLarge } from "../../data/errors.ts";
 import { type DataWrite, executeWrite } from "../../data/requests.ts";
 import { copiedValue, TRUE } from "../../data/responses.ts";
 import type { Log } from "../../env/env.ts";
+import { broken } from "../../lib/assert.ts";
 import { failureResponse } from "../../net/request-failure.ts";
 import type { KeyLayout } from "../group-scope.ts";
+import { LOCKED, type LockTable } from "../locks/lock-table.ts";
+import { type OpenEntry, Participant } from "../locks/participant.ts";
 import type { CommandBatch } from "../state/command-batch.ts";
 import type { DueKeys } from "../state/expiry-index.ts";
 import { FIRST_REVISION } from "../state/group-data.ts";
 import type { KeyValueMachine } from "../state/key-value-machine.ts";
+import { positionOf } from "../state/positions.ts";
 import type { ClusterRestore } from "../state/restore-state.ts";
 import type { TurnBudget } from "../turn-budget.ts";
+import { type BatchWrite, type CoordinatorWrite, type GroupWrite, isBatchWrite } from "./group-write.ts";
 import { Overlay } from "./overlay.ts";
 import { PendingCompletions } from "./pending-completions.ts";
 import { RestoreSteps } from "./restore-steps.ts";
@@ -47,7 +47,7 @@ import { WriteTransaction } from "./write-transaction.ts";
 export interface ExecutorDependencies {
   readonly machine: Pick<
     KeyValueMachine,
-    "data" | "sessions" | "gate" | "isPinned" | "pinCommand" | "activeRestore"
+    "data" | "sessions" | "gate" | "isPinned" | "pinCommand" | "activeRestore" | "locks"
   >;
   /** The latest restore in the cluster metadata. */
   readonly restore: () => ClusterRestore | undefined;
@@ -65,16 +65,17 @@ export interface EntryBuilder {
   beginEntry(nowMs: number, wallMs: number): boolean;
   /**
    * Executes a write under the request id `stamp` of the shard `home`. The response, even an error, may depend on pending writes, so it
-   * must not be sent before the entry is committed. `undefined`: the state machine will compute the response.
+   * must not be sent before the entry is committed. `undefined`: the state machine will compute the response. `LOCKED`:
+   * the write has left no trace, and must be executed again after locks were released.
    */
   execute(
     home: ShardId,
-    request: WriteRequest,
+    request: GroupWrite,
     stamp: SessionStamp,
     batch: CommandBatch,
   ): WriteResponse | undefined;
-  /** The entry was proposed at `index`. */
-  endEntry(index: LogIndex): void;
+  /** The entry was proposed at `index`. `undefined`: it was dropped, because all its writes have met locks. */
+  endEntry(index: LogIndex | undefined): void;
 }
 
 /** An entry that is being built, or is proposed and not yet applied. */
@@ -95,6 +96,7 @@ export class Executor implements EntryBuilder {
   readonly #restore: RestoreSteps;
   readonly #completions = new PendingCompletions();
   readonly #entries: PendingEntry[] = [];
+  #participant: Participant | undefined;
   #pendingBytes = 0;
   /** The mutations of the last logged write, until the waiters have seen them. */
   #unannounced: readonly Mutation[] | undefined;
@@ -117,6 +119,15 @@ export class Executor implements EntryBuilder {
     return this.#entries.length > 0;
   }
 
+  /** The locks after the pending entries. */
+  get locks(): LockTable {
+    return this.#participant?.locks ?? this.#deps.machine.locks;
+  }
+
+  get hasCoordinator(): boolean {
+    return this.#deps.layout.hasCoordinator();
+  }
+
   beginEntry(nowMs: number, wallMs: number): boolean {
     if (this.isFull) return false;
     if (!this.hasPending) {
@@ -130,7 +141,7 @@ export class Executor implements EntryBuilder {
 
   execute(
     home: ShardId,
-    request: WriteRequest,
+    request: GroupWrite,
     stamp: SessionStamp,
     batch: CommandBatch,
   ): WriteResponse | undefined {
@@ -139,8 +150,14 @@ export class Executor implements EntryBuilder {
       return undefined;
     }
     const before = batch.byteLength;
+    if (isBatchWrite(request)) {
+      const response = this.#executeBatchWrite(request, batch);
+      this.#count(batch.byteLength - before + replyBytesOf(response));
+      return response;
+    }
     const transaction = this.#transaction;
     transaction.beginRequest(home, request, this.#revision + 1, this.#deps.layout);
+    transaction.scope.respect(this.locks);
     let response: WriteResponse;
     try {
       response =
@@ -150,12 +167,27 @@ export class Executor implements EntryBuilder {
     } catch (error) {
       transaction.abort();
       response = failureResponse(error, this.#deps.log);
+      if (transaction.scope.takeObstacle() === LOCKED) response = LOCKED;
       this.#log(stamp, response, batch);
     }
-    const replyBytes = response.kind === "value" ? (response.value?.length ?? 0) : 0;
-    this.#count(batch.byteLength - before + transaction.editedBytes + replyBytes);
+    this.#count(batch.byteLength - before + transaction.editedBytes + replyBytesOf(response));
     this.#announce();
     return response;
+  }
+
+  /** See `Participant.read`. `undefined`: the request needs an entry. */
+  readLocked(request: LockKeys, logMs: number): WriteResponse | undefined {
+    const takesLocks = request.needs.some(({ kind }) => kind === "key" || kind === "shard");
+    try {
+      return takesLocks ? undefined : this.#participant?.read(request, logMs);
+    } catch (error) {
+      return failureResponse(error, this.#deps.log);
+    }
+  }
+
+  /** Must follow an entry that may change the locks in any other way than through this object, such as a split. */
+  forgetLocks(): void {
+    this.#participant = undefined;
   }
 
   /** The expiry index has no key with an earlier deadline whose deletion is not pending. */
@@ -173,13 +205,20 @@ export class Executor implements EntryBuilder {
   /** Adds the deletion of expired keys to the current entry. */
   expire({ shard, keyspace, keys }: DueKeys, batch: CommandBatch): void {
     this.#transaction.begin(shard, keyspace, this.#revision + 1, undefined, Number.POSITIVE_INFINITY);
-    for (const key of keys) this.#transaction.deleteIfExpired(key);
+    for (const key of keys) {
+      if (!this.locks.hasKey(shard, keyspace, key)) this.#transaction.deleteIfExpired(key);
+      else {
+        const deadline = this.#overlay.get(shard, keyspace, key)?.expiresAt;
+        if (deadline) this.#deps.machine.data.expiry.skip(positionOf(shard, keyspace), deadline);
+      }
+    }
     this.#log(NO_SESSION, TRUE, batch);
     this.#announce();
   }
 
-  endEntry(index: LogIndex): void {
-    this.#entries.at(-1)!.index = index;
+  endEntry(index: LogIndex | undefined): void {
+    if (index === undefined) this.#pendingBytes -= this.#entries.pop()!.bytes;
+    else this.#entries.at(-1)!.index = index;
   }
 
   /** Forgets the pending writes of the entries up to `index`, which the state machine has applied. */
@@ -197,6 +236,7 @@ export class Executor implements EntryBuilder {
 
   /** Forgets all pending writes, because another leader may replace their entries. */
   reset(): void {
+    this.forgetLocks();
     this.#transaction.forgetCollections();
     this.#overlay.truncate(0);
     this.applied(Number.POSITIVE_INFINITY);
@@ -212,7 +252,7 @@ export class Executor implements EntryBuilder {
     if (remembered !== undefined) return remembered;
     if (this.#restore.current !== undefined) return RESTORING;
     const response = machine.gate.validate(request.keyspace) ?? this.#run(request);
-    if (scope.needsPin && !machine.isPinned) batch.add(machine.pinCommand);
+    if (scope.needsPin && !machine.isPinned && response !== LOCKED) batch.add(machine.pinCommand);
     this.#log(stamp, response, batch);
     return response;
   }
@@ -220,6 +260,8 @@ export class Executor implements EntryBuilder {
   #executeRestore(request: RestoreData, stamp: SessionStamp, batch: CommandBatch): WriteResponse {
     const known = this.#remembered(stamp) ?? this.#restore.refusalOf(request);
     if (known !== undefined) return known;
+    // A committed transaction may be about to write keys, and a restore needs an empty cluster.
+    if (request.step === "begin" && !this.locks.isEmpty) return LOCKED;
     // A restore writes to the overlay directly.
     this.#transaction.forgetCollections();
     const step = this.#restore.execute(request, this.#revision, this.#transaction.nowMs, batch);
@@ -229,6 +271,52 @@ export class Executor implements EntryBuilder {
       request.step === "begin" ? [{ kind: "clear", shard: request.shard, keyspace: undefined }] : undefined;
     this.#count(step.editedBytes);
     return step.response;
+  }
+
+  #executeBatchWrite(request: BatchWrite, batch: CommandBatch): WriteResponse {
+    const { machine, runner, log } = this.#deps;
+    // A restore counts its mutations by the group's revision, which a commit would raise.
+    const changesKeys =
+      request.kind === "coordinatorWrite" ? request.commit !== undefined : request.kind === "lockKeys";
+    if (changesKeys && this.#restore.current !== undefined) return RESTORING;
+    // A group without revisions would store its meta in a format without locks.
+    if (machine.data.revision === 0) this.#add(batch, this.#revision, undefined);
+    if (request.kind === "coordinatorWrite") return this.#executeForCoordinator(request, batch);
+    this.#participant ??= new Participant({ machine, overlay: this.#overlay, waiters: runner.waiters, log });
+    const entry = this.#openEntry(batch);
+    // Any exception must stop the node here, because the group may have released locks without applying the mutations.
+    if (request.kind === "finishBatch") return this.#participant.finish(request, entry);
+    try {
+      return this.#participant.lock(request, entry);
+    } catch (error) {
+      return failureResponse(error, log);
+    }
+  }
+
+  #executeForCoordinator({ commands, commit }: CoordinatorWrite, batch: CommandBatch): WriteResponse {
+    const entry = this.#openEntry(batch);
+    for (const command of commands) entry.add(command);
+    if (commit === undefined) return TRUE;
+    this.#add(batch, Math.max(this.#revision, commit.revision), undefined);
+    for (const completion of commit.completions) this.#add(batch, this.#revision, completion);
+    return TRUE;
+  }
+
+  #openEntry(batch: CommandBatch): OpenEntry {
+    const transaction = this.#transaction;
+    return {
+      timeMs: transaction.nowMs,
+      add: (command) => {
+        if (!batch.add({ kind: "batchCommand", command }))
+          broken(`the command ${command.kind} does not fit into an entry`);
+      },
+      write: (shard, keyspace, work) => {
+        transaction.begin(shard, keyspace, this.#revision + 1, this.#deps.layout, Number.POSITIVE_INFINITY);
+        work(transaction);
+        this.#log(NO_SESSION, TRUE, batch);
+        this.#announce();
+      },
+    };
   }
 
   #count(bytes: number): void {
@@ -246,25 +334,37 @@ export class Executor implements EntryBuilder {
   #log(stamp: SessionStamp, response: WriteResponse, batch: CommandBatch, restoredRevision?: number): void {
     const transaction = this.#transaction;
     const mutations = transaction.mutations();
-    const completion = stamp.session === 0 ? undefined : { shard: transaction.scope.home, stamp, response };
+    const isRemembered = stamp.session !== 0 && response !== LOCKED;
+    const completion = isRemembered ? { shard: transaction.scope.home, stamp, response } : undefined;
     const revision =
       restoredRevision ?? (mutations.length === 0 ? this.#revision : transaction.finalRevision);
-    const isLogged = mutations.length > 0 || completion !== undefined;
-    if (isLogged && !batch.add({ kind: "effects", revision, completion, mutations }))
+    if (mutations.length > 0 || isRemembered) this.#add(batch, revision, completion, mutations);
+    else this.#revision = revision;
+    this.#unannounced = mutations;
+  }
+
+  #add(
+    batch: CommandBatch,
+    revision: number,
+    completion: Completion | undefined,
+    mutations: readonly Mutation[] = [],
+  ): void {
+    if (!batch.add({ kind: "effects", revision, completion, mutations }))
       throw transactionTooLarge(CALL_BYTES_MAX);
     this.#revision = revision;
-    if (completion !== undefined) {
-      this.#completions.add(completion);
-      this.#entries.at(-1)!.completions++;
-    }
-    this.#unannounced = mutations;
+    if (completion === undefined) return;
+    this.#completions.add(completion);
+    this.#entries.at(-1)!.completions++;
   }
 
   /** Separate from `#log`, because an exception here must not undo a write that is in the batch. */
   #announce(): void {
     const mutations = this.#unannounced;
     this.#unannounced = undefined;
-    if (mutations !== undefined) this.#deps.runner.waiters.executed(this.#transaction, mutations);
+    if (mutations === undefined) return;
+    // It is harmless to wake a client for a key that is locked.
+    this.#transaction.scope.respect(undefined);
+    this.#deps.runner.waiters.executed(this.#transaction, mutations);
   }
 
   #run(request: DataWrite | Call): WriteResponse {
@@ -277,4 +377,8 @@ export class Executor implements EntryBuilder {
     this.#transaction.abort();
     return reply;
   }
+}
+
+function replyBytesOf(response: WriteResponse): number {
+  return response.kind === "value" ? (response.value?.length ?? 0) : 0;
 }

@@ -7,10 +7,11 @@ import { collectionEntry, PAGE_ENTRIES_MAX } from "../../data/scan-pages.ts";
 import type { KeyEntry, KeyRange, ScanPage } from "../../data/transaction.ts";
 import { broken } from "../../lib/assert.ts";
 import { bytesOfName, compareBytes, concatBytes, nameOfBytes } from "../../lib/bytes.ts";
-import { type GroupData, missingPage } from "../state/group-data.ts";
+import { missingPage } from "../state/group-data.ts";
 import { positionOf } from "../state/positions.ts";
 import { PendingPages } from "./pending-pages.ts";
 import { PendingValue } from "./pending-value.ts";
+import type { StoredKeys } from "./stored-keys.ts";
 
 /** The result of a key's pending mutations. A number is the revision of a deletion. */
 type PendingEntry = PendingValue | number;
@@ -37,7 +38,7 @@ const EMPTY_PAGE: ScanPage = { kind: "entries", entries: [], more: false };
  * collections never pay for them, and a rollback simply discards them.
  */
 export class Overlay {
-  readonly #data: GroupData;
+  readonly #data: StoredKeys;
   readonly #mutations: Mutation[] = [];
   /** The revision of each mutation, in ascending order. */
   readonly #revisions: number[] = [];
@@ -54,7 +55,7 @@ export class Overlay {
   #lastKey: Uint8Array | undefined;
   #lastName = "";
 
-  constructor(data: GroupData) {
+  constructor(data: StoredKeys) {
     this.#data = data;
   }
 

@@ -2,9 +2,10 @@ import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
 import type { PageMutation } from "../../../protocol/log/mutations.ts";
 import type { BufferPool } from "../../data/buffer-pool.ts";
 import { plainEntry } from "../../data/edited-entry.ts";
-import { type GroupData, missingPage } from "../state/group-data.ts";
+import { missingPage } from "../state/group-data.ts";
 import { positionOf } from "../state/positions.ts";
 import { PendingValue } from "./pending-value.ts";
+import type { StoredKeys } from "./stored-keys.ts";
 
 interface PendingCollection {
   readonly shard: ShardId;
@@ -16,12 +17,12 @@ interface PendingCollection {
 
 /** The part of the overlay that holds pages. It ignores deletions: ids and page numbers are never reused, so nothing reads a deleted page. */
 export class PendingPages {
-  readonly #data: GroupData;
+  readonly #data: StoredKeys;
   readonly #buffers: BufferPool;
   /** By position and id. */
   readonly #collections = new Map<number, Map<number, PendingCollection>>();
 
-  constructor(data: GroupData, buffers: BufferPool) {
+  constructor(data: StoredKeys, buffers: BufferPool) {
     this.#buffers = buffers;
     this.#data = data;
   }

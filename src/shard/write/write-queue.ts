@@ -1,22 +1,27 @@
+import type { LockKeys } from "../../../protocol/client/participant-requests.ts";
 import type { ReplySink } from "../../../protocol/client/request-handler.ts";
 import { bytesOfRequest } from "../../../protocol/client/request-memory.ts";
 import { errorResponse } from "../../../protocol/errors.ts";
 import { INDEX_ZERO, type LogIndex, type ShardId, type Term } from "../../../protocol/ids.ts";
 import type { LogCommand } from "../../../protocol/log/log-command.ts";
 import {
+  type ClientResponse,
   type ErrorResponse,
   NO_SESSION,
   type SessionStamp,
-  type WriteRequest,
 } from "../../../protocol/messages.ts";
 import { broken } from "../../lib/assert.ts";
 import type { RaftCore } from "../../raft/types.ts";
 import type { AppliedState } from "../applied-state.ts";
 import { SHARD_MOVED } from "../group-scope.ts";
+import { LOCKED } from "../locks/lock-table.ts";
+import { lockDeadlineOf } from "../locks/lock-waits.ts";
+import { WaitingWrites } from "../locks/waiting-writes.ts";
 import type { ReplicaDependencies } from "../replica-dependencies.ts";
 import { CommandBatch } from "../state/command-batch.ts";
 import { EntryClock } from "./entry-clock.ts";
 import type { EntryBuilder } from "./executor.ts";
+import { earliestTimeOf, type GroupWrite, isBatchWrite } from "./group-write.ts";
 import { Proposal, ProposalQueue, type WaitingWrite } from "./proposals.ts";
 
 type Dependencies = Pick<
@@ -27,7 +32,7 @@ type State = Pick<AppliedState, "index" | "logTimeMs" | "mayExpire">;
 
 interface QueuedWrite extends WaitingWrite {
   readonly home: ShardId;
-  readonly request: WriteRequest;
+  request: GroupWrite;
   /** A copy, because the forwarder reuses the object in the request. */
   readonly stamp: SessionStamp;
   readonly bytes: number;
@@ -58,7 +63,7 @@ const LEADERSHIP_LOST = errorResponse(
  * The writes of a group that wait for a response: first in a queue, then in the log until their entry is applied.
  *
  * Writes are executed (`executor.ts`) and proposed in one step, and only when Raft accepts a proposal. So a write that is refused or times
- * out in the queue leaves nothing to roll back.
+ * out in the queue leaves nothing to roll back. A write that meets a lock leaves the queue, and returns to its front when locks are released.
  */
 export class WriteQueue {
   readonly #deps: Dependencies;
@@ -69,6 +74,7 @@ export class WriteQueue {
   readonly #clock: EntryClock;
   #queue: QueuedWrite[] = [];
   #queuedBytes = 0;
+  #locked: WaitingWrites<QueuedWrite> | undefined;
   /** The term to which the executor's pending writes belong. */
   #term: Term | undefined;
   /** No write is executed before this entry is applied, because the overlay does not include its effects. */
@@ -128,19 +134,32 @@ export class WriteQueue {
 
   /** Whether further writes must be refused. */
   get isFull(): boolean {
-    return this.waiting >= this.#deps.limits.waitingRequestsMax || this.#queuedBytes >= QUEUED_BYTES_MAX;
+    const admitted = this.#proposals.waiting + this.#queue.length;
+    return admitted >= this.#deps.limits.waitingRequestsMax || this.#queuedBytes >= QUEUED_BYTES_MAX;
   }
 
-  /** The number of queued and proposed requests. */
+  /** The number of requests that are queued, are proposed or wait for locks. */
   get waiting(): number {
-    return this.#proposals.waiting + this.#queue.length;
+    return this.#proposals.waiting + this.#queue.length + this.waitingForLocks;
   }
 
-  add(home: ShardId, request: WriteRequest, sink: ReplySink, requestId: number, startedMs: number): void {
+  get waitingForLocks(): number {
+    return this.#locked?.count ?? 0;
+  }
+
+  /** See `Executor.readLocked`. */
+  readLocked(request: LockKeys): ClientResponse | undefined {
+    this.#followTerm();
+    return this.#deps.executor!.readLocked(request, this.#state.logTimeMs);
+  }
+
+  add(home: ShardId, request: GroupWrite, sink: ReplySink, requestId: number, startedMs: number): void {
+    const isOfBatch = isBatchWrite(request);
+    if (isOfBatch) this.#proposedTimeMs = Math.max(this.#proposedTimeMs, earliestTimeOf(request));
     const { session, sequence, acknowledgedBelow } =
-      request.kind === "openSession" ? NO_SESSION : request.stamp;
+      isOfBatch || request.kind === "openSession" ? NO_SESSION : request.stamp;
     const stamp = session === 0 ? NO_SESSION : { session, sequence, acknowledgedBelow };
-    const bytes = bytesOfRequest(request);
+    const bytes = isOfBatch ? 0 : bytesOfRequest(request);
     this.#queuedBytes += bytes;
     const write: QueuedWrite = {
       sink,
@@ -169,8 +188,9 @@ export class WriteQueue {
       const executor = this.#nextExecutor();
       this.#isBlocked = this.#state.index < this.#barrier || !executor.beginEntry(timeMs, wallMs);
       if (this.#isBlocked) return;
-      const writes = this.#take(this.#execute(executor));
-      this.#proposeEntry(executor, timeMs, writes[0]!.startedMs, writes);
+      const writes = withoutLocked(this.#take(this.#execute(executor)));
+      if (writes.length === 0) executor.endEntry(undefined);
+      else this.#proposeEntry(executor, timeMs, writes[0]!.startedMs, writes);
     }
   }
 
@@ -209,12 +229,16 @@ export class WriteQueue {
     if (command instanceof Uint8Array) this.#batch.addRaw(command);
     else if (command !== undefined) this.#batch.add(command);
     const index = this.#proposeBatch(this.timeMs);
-    if (command !== undefined) this.#barrier = index;
+    if (command === undefined) return index;
+    this.#barrier = index;
+    this.#deps.executor?.forgetLocks();
     return index;
   }
 
   /** After a split: passes the queued writes of the shards from `at` on to the child's queue, or refuses them if there is none. */
   splitOff(at: ShardId, child: WriteQueue | undefined): void {
+    this.#resumeLocked(0);
+    if (child !== undefined) child.#proposedTimeMs = this.#proposedTimeMs;
     for (const write of this.#take(this.#queue.length)) {
       const owner = write.home < at ? this : child;
       if (owner === undefined) write.sink.reply(write.requestId, SHARD_MOVED);
@@ -240,6 +264,10 @@ export class WriteQueue {
 
   /** Fails the writes that arrived before `startedBeforeMs`. Those in the log may still be applied. */
   expire(startedBeforeMs: number): void {
+    if (this.waitingForLocks > 0) {
+      if (!this.#core.acceptsProposals || this.#deps.executor!.locks.isEmpty) this.#resumeLocked(0);
+      else this.#locked!.expire(lockDeadlineOf(startedBeforeMs, this.#deps.clock.nowMs()));
+    }
     let count = 0;
     while (count < this.#queue.length && this.#queue[count]!.startedMs < startedBeforeMs) count++;
     if (count > 0) this.#refuse(count, NOT_EXECUTED);
@@ -247,6 +275,7 @@ export class WriteQueue {
   }
 
   refuseQueued(): void {
+    this.#resumeLocked(0);
     this.#refuse(this.#queue.length, notLeader());
   }
 
@@ -262,6 +291,7 @@ export class WriteQueue {
     this.#term = term;
     this.#barrier = this.#core.lastIndex;
     this.#expiryIndex = INDEX_ZERO;
+    this.#resumeLocked(0);
     this.#deps.executor?.reset();
     this.#deps.legacy?.applied(Number.POSITIVE_INFINITY);
   }
@@ -278,8 +308,8 @@ export class WriteQueue {
     const { limits } = this.#deps;
     let count = 0;
     for (const write of this.#queue) {
-      write.response = executor.execute(write.home, write.request, write.stamp, this.#batch);
       count++;
+      this.#executeOne(executor, write, count);
       if (
         this.#batch.byteLength >= limits.entryBytesMax ||
         executor.isFull ||
@@ -288,6 +318,27 @@ export class WriteQueue {
         break;
     }
     return count;
+  }
+
+  /** `next`: the position of the following write in the queue. */
+  #executeOne(executor: EntryBuilder, write: QueuedWrite, next: number): void {
+    const { home, request, stamp } = write;
+    if (request.kind === "coordinatorWrite" && request.term !== this.#term) write.response = notLeader();
+    else if (this.#locked?.holdsBack(write)) write.response = LOCKED;
+    else write.response = executor.execute(home, request, stamp, this.#batch);
+    if (write.response === LOCKED) {
+      this.#locked ??= new WaitingWrites(this.#deps.clock, this.#deps.stats);
+      // A copy, because it may return to the queue while this one is still there.
+      this.#locked.add({ ...write, response: undefined });
+    } else if (request.kind === "finishBatch") this.#resumeLocked(next);
+  }
+
+  /** Puts the writes that wait for locks back into the queue. They get their turn before the coordinator's next lock. */
+  #resumeLocked(position: number): void {
+    const writes = this.#locked?.resume() ?? [];
+    if (writes.length === 0) return;
+    for (const write of [...writes, ...this.#queue.splice(position)]) this.#queue.push(write);
+    for (const { bytes } of writes) this.#queuedBytes += bytes;
   }
 
   /** Native writes are short, so they do not wait for the scripts of other groups. */
@@ -327,6 +378,14 @@ export class WriteQueue {
     this.#deps.stats.errors += count;
     for (const { sink, requestId } of this.#take(count)) sink.reply(requestId, response);
   }
+}
+
+function withoutLocked(writes: readonly QueuedWrite[]): readonly QueuedWrite[] {
+  return writes.some(hasMetLock) ? writes.filter((write) => !hasMetLock(write)) : writes;
+}
+
+function hasMetLock({ response }: QueuedWrite): boolean {
+  return response === LOCKED;
 }
 
 export function notLeader(): ErrorResponse {

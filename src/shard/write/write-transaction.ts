@@ -18,12 +18,13 @@ import {
 import type { KeptPages } from "../../data/tree/kept-pages.ts";
 import { UNMETERED, type Work } from "../../data/work-meter.ts";
 import { GroupScope, type KeyLayout } from "../group-scope.ts";
-import { FIRST_REVISION, type GroupData } from "../state/group-data.ts";
+import { FIRST_REVISION } from "../state/group-data.ts";
 import { positionOf } from "../state/positions.ts";
 import { hashOfPage } from "../state/resident-pages.ts";
 import { compactMutations, loggedBytesOf } from "./compact-mutations.ts";
 import { KeptCollections } from "./kept-collections.ts";
 import type { Overlay } from "./overlay.ts";
+import type { StoredKeys } from "./stored-keys.ts";
 
 /** A pipeline ends once its record has this many bytes, or once it edits values of that many. */
 const FULL_LOGGED_BYTES = 512 * 1024;
@@ -49,7 +50,7 @@ export class WriteTransaction implements Transaction {
   keyspace: KeyspaceId | undefined;
   nowMs = 0;
   wallMs = 0;
-  readonly #data: GroupData;
+  readonly #data: StoredKeys;
   readonly #overlay: Overlay;
   readonly #kept: KeptCollections;
   /** The hashes of the pages that the transaction has written. */
@@ -68,7 +69,7 @@ export class WriteTransaction implements Transaction {
   #pageBytes = 0;
   #replyBytes = 0;
 
-  constructor(data: GroupData, overlay: Overlay, work: Work = UNMETERED) {
+  constructor(data: StoredKeys, overlay: Overlay, work: Work = UNMETERED) {
     this.scope = new GroupScope(data);
     this.keptPages = data.keptPages;
     this.buffers = data.keptPages;
@@ -159,7 +160,7 @@ export class WriteTransaction implements Transaction {
   }
 
   scan(shard: ShardId, range: KeyRange): ScanPage {
-    return this.#overlay.scan(this.scope.use(shard), this.keyspace, range, this.nowMs);
+    return this.#overlay.scan(this.scope.useShard(shard), this.keyspace, range, this.nowMs);
   }
 
   put(key: Uint8Array, value: Uint8Array, deadline: number, event: string): void {
@@ -223,7 +224,7 @@ export class WriteTransaction implements Transaction {
     // With its first revision, the key must enter the expiry index.
     else if (entry.expiresAt !== indexedDeadlineOf(entry))
       this.#setDeadline(shard, key, entry, entry.expiresAt, NO_EVENT);
-    this.#add({ kind: "splice", shard, keyspace, key, event, offset, length, value });
+    this.add({ kind: "splice", shard, keyspace, key, event, offset, length, value });
   }
 
   setDeadline(key: Uint8Array, deadline: number, event: string): void {
@@ -236,7 +237,7 @@ export class WriteTransaction implements Transaction {
   delete(key: Uint8Array, event: string, keepsPages = false): void {
     const shard = this.scope.useKey(key);
     const indexedDeadline = this.#release(shard, key, keepsPages ? ANY_ID : 0, event);
-    this.#add({ kind: "delete", shard, keyspace: this.keyspace, key, event, indexedDeadline });
+    this.add({ kind: "delete", shard, keyspace: this.keyspace, key, event, indexedDeadline });
   }
 
   /** Deletes a key of the expiry index, unless a pending write has changed it. */
@@ -273,20 +274,24 @@ export class WriteTransaction implements Transaction {
   copyPages(fromShard: ShardId, fromId: number, shard: ShardId, estimatedBytes: number): number {
     this.#countPages(estimatedBytes);
     const id = this.newCollectionId();
-    this.#add({ kind: "copyPages", shard, keyspace: this.keyspace, id, fromShard, fromId });
+    this.add({ kind: "copyPages", shard, keyspace: this.keyspace, id, fromShard, fromId });
     return id;
   }
 
   clear(shard: ShardId): void {
-    this.#add({ kind: "clear", shard: this.scope.use(shard), keyspace: this.keyspace });
+    this.add({ kind: "clear", shard: this.scope.useShard(shard), keyspace: this.keyspace });
   }
 
   notify(key: Uint8Array, event: string): void {
-    this.#add({ kind: "notify", shard: this.scope.useKey(key), keyspace: this.keyspace, key, event });
+    this.add({ kind: "notify", shard: this.scope.useKey(key), keyspace: this.keyspace, key, event });
   }
 
   watch(): string {
     throw new DataError("BAD_REQUEST", "a read-write transaction cannot issue watch tokens");
+  }
+
+  versionOfMissing(): never {
+    throw new DataError("BAD_REQUEST", "a read-write transaction has no versions");
   }
 
   snapshot(): never {
@@ -298,9 +303,7 @@ export class WriteTransaction implements Transaction {
     const shard = this.scope.shardOf(key);
     // Tokens are issued on the applied state, so every pending write is later.
     if (this.#overlay.changes(shard, this.keyspace, key)) return false;
-    return this.#data
-      .watched(shard)
-      .isUnchanged(this.#data.engineKey(shard, this.keyspace, key), exists, token);
+    return this.#data.isUnchanged(shard, this.keyspace, key, exists, token);
   }
 
   savepoint(): void {
@@ -324,6 +327,12 @@ export class WriteTransaction implements Transaction {
     if (this.#loggedBytes + this.#replyBytes > this.#bytesMax) this.#compact();
   }
 
+  /** Adds a mutation as it is, without any check. */
+  add(mutation: Mutation): void {
+    this.#kept.changed(mutation, this.#revision);
+    this.#log(mutation);
+  }
+
   #resetSums(): void {
     this.#loggedBytes = 0;
     this.#editedBytes = 0;
@@ -336,12 +345,12 @@ export class WriteTransaction implements Transaction {
     const shard = this.scope.useKey(key);
     validateLength(value.length);
     const indexedDeadline = this.#release(shard, key, isCollection ? usageOf(value).id : 0, event);
-    this.#add({ kind: "put", shard, keyspace, key, event, value, deadline, isCollection, indexedDeadline });
+    this.add({ kind: "put", shard, keyspace, key, event, value, deadline, isCollection, indexedDeadline });
   }
 
   #setDeadline(shard: ShardId, key: Uint8Array, entry: KeyEntry, deadline: number, event: string): void {
     const indexedDeadline = indexedDeadlineOf(entry);
-    this.#add({ kind: "setDeadline", shard, keyspace: this.keyspace, key, event, deadline, indexedDeadline });
+    this.add({ kind: "setDeadline", shard, keyspace: this.keyspace, key, event, deadline, indexedDeadline });
   }
 
   /**
@@ -357,7 +366,7 @@ export class WriteTransaction implements Transaction {
     const deadline = indexedDeadlineOf(entry);
     const usage = entry.isCollection && keptId !== ANY_ID ? usageOf(entry.value) : undefined;
     if (usage !== undefined && usage.id !== keptId && pageBytesOf(usage) > 0)
-      this.#add({ kind: "deletePages", shard, keyspace, id: usage.id, end: usage.nextPage });
+      this.add({ kind: "deletePages", shard, keyspace, id: usage.id, end: usage.nextPage });
     if (hasExpired(deadline, this.nowMs) && event !== EXPIRED) this.notify(key, EXPIRED);
     return deadline;
   }
@@ -377,12 +386,7 @@ export class WriteTransaction implements Transaction {
     );
   }
 
-  #add(mutation: Mutation): void {
-    this.#kept.changed(mutation, this.#revision);
-    this.#log(mutation);
-  }
-
-  /** Like `#add`, for the mutations of an open collection, which already holds their result. */
+  /** Like `add`, for the mutations of an open collection, which already holds their result. */
   #log(mutation: Mutation): void {
     this.#overlay.add(mutation, this.#revision);
     this.#loggedBytes += loggedBytesOf(mutation);

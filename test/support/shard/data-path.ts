@@ -10,11 +10,12 @@ import { MemoryLog } from "../server/memory-log.ts";
 import { endlessBudget } from "../work-meters.ts";
 import { NO_SNAPSHOTS } from "./no-snapshots.ts";
 
-export const NO_WAITERS: CommandRunner["waiters"] = { executed() {}, committed() {} };
+export const NO_WAITERS: CommandRunner["waiters"] = { follow() {}, executed() {}, committed() {} };
 
 /** Appends the request's `commands` to its key, and replies with the new value. */
 const APPENDING: CommandRunner = {
   waiters: NO_WAITERS,
+  declaredKeys: ({ key }) => [{ key }],
   run({ key, commands }, transaction) {
     transaction.splice(key, transaction.get(key)?.value.length ?? 0, 0, commands, NO_EVENT);
     return transaction.get(key)!.value;
@@ -26,7 +27,11 @@ export function dataPathOf(
   machine: KeyValueMachine,
   { shards = 1, level = (): number => 3, runner = APPENDING, budget = endlessBudget() } = {},
 ) {
-  const commands = { runner, budget, layout: { shards, slotOfKeyspace: () => undefined } };
+  const commands = {
+    runner,
+    budget,
+    layout: { shards, slotOfKeyspace: () => undefined, hasCoordinator: () => level() >= 4 },
+  };
   const writes = { ...commands, machine, log: new MemoryLog(), restore: () => undefined };
   return {
     machine,

@@ -60,6 +60,7 @@ export class Hosts {
   passes: (message: GroupMessage) => boolean = () => true;
   /** Executes the Redis commands of all shards. */
   readonly waiters = NO_WAITERS;
+  readonly declaredKeys = () => [];
   run: CommandRunner["run"] = ({ commands }) => commands;
   readonly logBytesMax: number;
   readonly prepare: (member: Member) => void;

@@ -23,6 +23,7 @@ export function laggingLeader(level = 3, work = workMeter(), pageCacheBytes?: nu
   let current: (transaction: Transaction) => unknown;
   const runner = {
     waiters: NO_WAITERS,
+    declaredKeys: () => [],
     run: (_request: unknown, transaction: Transaction) => {
       const result = current(transaction);
       const reply = result instanceof Uint8Array ? result : new Uint8Array(0);

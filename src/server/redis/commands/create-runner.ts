@@ -5,6 +5,7 @@ import { utf8 } from "../../../lib/bytes.ts";
 import { seededRandom } from "../../../lib/prng.ts";
 import { failureResponse } from "../../../net/request-failure.ts";
 import { findCopyStep } from "../../../redis/commands/copy-steps.ts";
+import { findVersionedRead } from "../../../redis/commands/versioned-reads.ts";
 import { RedisRunner } from "../../../redis/runner/runner.ts";
 import type { ServerContext } from "../context.ts";
 import { currentInfo } from "../diagnostics/server-commands.ts";
@@ -37,7 +38,7 @@ export function createRunner(server: ServerContext, log: Log): CommandRunner {
     },
     keyEvents: server.keyEvents,
     statistics: server.times,
-    findCommand: (name) => findCommand(name) ?? findCopyStep(name),
+    findCommand: (name) => findCommand(name) ?? findCopyStep(name) ?? findVersionedRead(name),
     monitor: (command, args, name) => {
       if (monitors.areWatching) monitors.show(command, args, { remote: "lua", database: { name } });
     },

@@ -1,0 +1,92 @@
+/**
+ * The coordinator runs the atomic requests whose keys belong to several Raft groups. It is the leader of the group of shard 0, and uses
+ * two-phase locking with the locks in the logs of the groups. `docs/decisions/transactions-across-groups.md` has the reasons.
+ *
+ * For example, a client sends `RENAME a b`, where `a` is in one group and `b` in another:
+ *
+ * 1. The request joins the next batch (`request-queue.ts`). There is one batch at a time, so no deadlock can form.
+ * 2. The batch locks `a` and `b`, and gets their values (`fetcher.ts`, and `src/shard/locks` on the other side).
+ * 3. The command runs on the fetched keys, as it would in a single group (`runs.ts`). If it needs more, steps 2 and 3 repeat (`batch.ts`).
+ * 4. One entry in the coordinator's log holds the mutations and the reply. It decides, and the client gets its reply (`generation.ts`).
+ * 5. Each group applies its part and releases its lock (`finisher.ts`). A read of `b` that arrives earlier waits for that.
+ *
+ * A new coordinator repeats step 5 for the committed batches, and aborts all others. Locks have no timeout, so while the coordinator's
+ * group has no majority, locked keys stay locked.
+ */
+
+import { type AtomicRequest, COORDINATOR_SHARD } from "../../protocol/client/coordinated.ts";
+import type { ReplySink } from "../../protocol/client/request-handler.ts";
+import { RESTORING } from "../../protocol/client/restore-messages.ts";
+import type { ShardId } from "../../protocol/ids.ts";
+import { failureResponse } from "../net/request-failure.ts";
+import type { Replica } from "../shard/replica.ts";
+import { notLeader } from "../shard/write/write-queue.ts";
+import { type CoordinatorDependencies, CoordinatorStats } from "./dependencies.ts";
+import { Generation } from "./generation.ts";
+
+/** Exists on every node, and works while the node leads shard 0. */
+export class Coordinator {
+  readonly stats = new CoordinatorStats();
+  readonly #deps: CoordinatorDependencies;
+  #generation: Generation | undefined;
+
+  constructor(deps: CoordinatorDependencies) {
+    this.#deps = deps;
+  }
+
+  /**
+   * The requests without a response, and the shards that have yet to acknowledge the end of a batch, each with the monotonic time since
+   * when. `undefined`: this node is not the coordinator, or no request has ever needed one.
+   */
+  get state(): { readonly waiting: number; readonly awaited: ReadonlyMap<ShardId, number> } | undefined {
+    const generation = this.#generation;
+    return generation && { waiting: generation.waiting, awaited: generation.finisher.awaited };
+  }
+
+  execute(request: AtomicRequest, sink: ReplySink, requestId: number): void {
+    const replica = this.#leader();
+    if (replica === undefined) sink.reply(requestId, notLeader());
+    else if (this.#deps.machineOf(replica.group)!.activeRestore !== undefined)
+      sink.reply(requestId, RESTORING);
+    else {
+      try {
+        this.#start(replica).add(request, sink, requestId);
+      } catch (error) {
+        sink.reply(requestId, failureResponse(error, this.#deps.env.log));
+      }
+    }
+  }
+
+  /** To be called with each tick of the node. A new leader starts even without requests, because its predecessor may have left locks. */
+  tick(): void {
+    const replica = this.#leader();
+    if (replica !== undefined && this.#deps.machineOf(replica.group)!.commits.generation > 0)
+      this.#start(replica);
+    this.#generation?.tick();
+  }
+
+  /** This node's replica of shard 0, if it leads. Ends the generation of an earlier term. */
+  #leader(): Replica | undefined {
+    const replica = this.#deps.host.replicaOf(COORDINATOR_SHARD);
+    const leader = replica?.isLeader ? replica : undefined;
+    const generation = this.#generation;
+    if (
+      generation !== undefined &&
+      (generation.isOver || generation.replica !== leader || generation.term !== leader.term)
+    ) {
+      this.#generation = undefined;
+      generation.end();
+    }
+    return leader;
+  }
+
+  #start(replica: Replica): Generation {
+    this.#generation ??= new Generation(
+      this.#deps,
+      replica,
+      this.#deps.machineOf(replica.group)!,
+      this.stats,
+    );
+    return this.#generation;
+  }
+}

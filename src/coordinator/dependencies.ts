@@ -1,0 +1,43 @@
+import type { ParticipantRequest } from "../../protocol/client/participant-requests.ts";
+import type { ReplySink } from "../../protocol/client/request-handler.ts";
+import type { GroupId, ShardId } from "../../protocol/ids.ts";
+import type { ShardRange } from "../../protocol/shard-range.ts";
+import type { CommandRunner } from "../data/command-runner.ts";
+import type { Env } from "../env/env.ts";
+import type { ReplicaHost } from "../shard/replica-host.ts";
+import type { KeyValueMachine } from "../shard/state/key-value-machine.ts";
+
+/** What the coordinator needs from its node. */
+export interface CoordinatorDependencies {
+  readonly env: Pick<Env, "clock" | "log" | "random">;
+  readonly host: Pick<ReplicaHost, "replicaOf" | "budget">;
+  readonly machineOf: (group: GroupId) => KeyValueMachine | undefined;
+  /** The number of shards. */
+  readonly shards: () => number;
+  /** The shards of a group, as far as this node knows. It may have split since. */
+  readonly groupOf: (shard: ShardId) => ShardRange;
+  /** Sends a request to the leader of its shard, and retries it for a while if the leader changes. */
+  readonly send: (request: ParticipantRequest, sink: ReplySink) => void;
+  readonly runner: CommandRunner;
+  readonly timings: {
+    /** After this long without a response from a group, the requests that do not need it go ahead. */
+    readonly silentMs: number;
+    /** How long a request may wait for such a group, and how long a single step may fetch keys. */
+    readonly waitMs: number;
+  };
+  readonly waitingRequestsMax: number;
+  /** The node must stop. */
+  readonly fail: (error: Error) => void;
+}
+
+/** Counters since the start of the node. */
+export class CoordinatorStats {
+  /** The committed batches, and their requests. */
+  batches = 0;
+  requests = 0;
+  /** How often batches have fetched from their participants, and have run a request. */
+  rounds = 0;
+  runs = 0;
+  /** The batches that have ended without a commit. */
+  aborts = 0;
+}

@@ -1,0 +1,202 @@
+import type { Found, Need } from "../../protocol/client/participant-requests.ts";
+import type { KeyspaceId, ShardId } from "../../protocol/ids.ts";
+import { type ShardRange, shardsIn } from "../../protocol/shard-range.ts";
+import { usageOf } from "../data/collection-header.ts";
+import { TransactionAborted } from "../data/errors.ts";
+import type { KeyEntry, KeyRange, ScanPage } from "../data/transaction.ts";
+import type { KeptPages } from "../data/tree/kept-pages.ts";
+import { nameOfBytes } from "../lib/bytes.ts";
+import { BATCH_REVISIONS } from "../shard/state/group-data.ts";
+import { positionOf } from "../shard/state/positions.ts";
+import type { StoredKeys } from "../shard/write/stored-keys.ts";
+import { FetchedCollection } from "./fetched-collection.ts";
+import { FetchedScans } from "./fetched-scans.ts";
+import { Misses } from "./misses.ts";
+
+type Place = Pick<Need, "shard" | "keyspace">;
+
+interface FetchedKey {
+  /** It may have expired. */
+  readonly entry: KeyEntry | undefined;
+  /** The tokens of WATCH that were valid when the key was locked. */
+  readonly validTokens: readonly string[];
+}
+
+/** The most bytes that a batch may fetch. */
+export const FETCHED_BYTES_MAX = 64 * 1024 * 1024;
+/** What a key or a page counts besides its bytes. */
+const ITEM_BYTES = 128;
+
+/**
+ * The locked keys of a batch, below the overlay of its writes. Commands cannot wait for the network, so each read returns at once:
+ * an unfetched key counts as missing, and an unfetched page or scan fails. `misses` records both, and the batch then fetches them.
+ */
+export class FetchedKeys implements StoredKeys {
+  readonly spansGroups = true;
+  readonly revision = BATCH_REVISIONS;
+  /** So a write reads the key that it replaces, and thereby locks it. */
+  readonly withDependents = { has: (): boolean => true };
+  readonly shards: ShardRange;
+  readonly keptPages: KeptPages;
+  /** Those of the current run. */
+  misses = new Misses(0);
+  /** Once it is set, a miss aborts its step with this message. */
+  exhausted: string | undefined;
+  bytes = 0;
+  /** The time of the batch, for scans. */
+  #nowMs = 0;
+  readonly #keys = new Map<string, FetchedKey>();
+  readonly #collections = new Map<string, FetchedCollection>();
+  readonly #scans = new Map<string, FetchedScans>();
+  /** By `positionOf`. */
+  readonly #lockedShards = new Set<number>();
+
+  constructor(shards: ShardRange, keptPages: KeptPages) {
+    this.shards = shards;
+    this.keptPages = keptPages;
+  }
+
+  /** Fetched scans hold the keys that were alive at the former time. */
+  setTime(nowMs: number): void {
+    this.#nowMs = nowMs;
+    this.#scans.clear();
+  }
+
+  /** Whether a key that is alive at the time of the batch has expired at `laterMs`. */
+  expiresUntil(laterMs: number): boolean {
+    for (const { entry } of this.#keys.values())
+      if (entry !== undefined && entry.expiresAt > this.#nowMs && entry.expiresAt <= laterMs) return true;
+    return false;
+  }
+
+  has(need: Need): boolean {
+    switch (need.kind) {
+      case "key":
+        return this.#keys.has(nameOf(need, need.key));
+      case "shard":
+        return this.#lockedShards.has(positionOf(need.shard, need.keyspace));
+      case "page":
+        return this.#collectionOf(need, need.id).pages.has(need.page);
+      case "scan":
+        return this.#scansOf(need, need.keysOnly).has(need.start);
+    }
+  }
+
+  /** Whether the run would have been the same with all that is fetched now. */
+  confirms({ guesses, others, hasFailed }: Misses): boolean {
+    if (hasFailed || !others.every((need) => this.has(need))) return false;
+    for (const name of guesses.keys())
+      if (!this.#keys.has(name) || this.#keys.get(name)!.entry !== undefined) return false;
+    return true;
+  }
+
+  /** Keeps the bytes of `found`. */
+  add(need: Need, found: Found): void {
+    this.bytes += ITEM_BYTES;
+    if (need.kind === "key" && found.kind === "key") this.#addKey(need, found);
+    else if (need.kind === "page" && found.kind === "page")
+      this.#addPage(this.#collectionOf(need, need.id), need.page, found.value);
+    else if (need.kind === "scan" && found.kind === "scan") {
+      this.#scansOf(need, need.keysOnly).add(need.start, found);
+      for (const { key, value } of found.entries) this.bytes += ITEM_BYTES + key.length + value.length;
+    } else this.#lockedShards.add(positionOf(need.shard, need.keyspace));
+  }
+
+  /** Further pages to fetch with those among `needs`. */
+  readAhead(needs: readonly Need[]): Need[] {
+    if (this.bytes > FETCHED_BYTES_MAX / 2) return [];
+    const pages = needs.filter((need) => need.kind === "page");
+    return [...Map.groupBy(pages, (need) => this.#collectionOf(need, need.id))].flatMap(
+      ([collection, missed]) =>
+        collection
+          .readAhead(new Set(missed.map(({ page }) => page)))
+          .map((page) => ({ ...missed[0]!, page })),
+    );
+  }
+
+  get(shard: ShardId, keyspace: KeyspaceId | undefined, key: Uint8Array): KeyEntry | undefined {
+    const name = nameOf({ shard, keyspace }, key);
+    const fetched = this.#keys.get(name);
+    if (fetched === undefined) this.#missing().guess(name, { kind: "key", shard, keyspace, key, tokens: [] });
+    return fetched?.entry;
+  }
+
+  getPage(shard: ShardId, keyspace: KeyspaceId | undefined, id: number, page: number): Uint8Array {
+    const value = this.#collectionOf({ shard, keyspace }, id).pages.get(page);
+    return value ?? this.#missing().fail({ kind: "page", shard, keyspace, id, page });
+  }
+
+  readonly findPage = this.getPage;
+
+  scan(shard: ShardId, keyspace: KeyspaceId | undefined, range: KeyRange): ScanPage {
+    const { keysOnly } = range;
+    const page = this.#scansOf({ shard, keyspace }, keysOnly).read(range);
+    if ("entries" in page) return page;
+    const misses = this.#missing();
+    // A scan visits all shards, and each would cost a round of its own.
+    for (const other of shardsIn(this.shards)) {
+      const place = { shard: other, keyspace };
+      const scans = this.#scansOf(place, keysOnly);
+      const start = other === shard ? page.missing : scans.nextStart(range.start);
+      if (start === undefined) continue;
+      misses.others.push(
+        { kind: "shard", ...place },
+        { kind: "scan", ...place, start, limit: scans.limit, keysOnly, nowMs: this.#nowMs },
+      );
+    }
+    return misses.fail();
+  }
+
+  isUnchanged(
+    shard: ShardId,
+    keyspace: KeyspaceId | undefined,
+    key: Uint8Array,
+    exists: boolean,
+    token: string,
+  ): boolean {
+    const fetched = this.#keys.get(nameOf({ shard, keyspace }, key));
+    const hasExpiredSince = fetched?.entry !== undefined && !exists && token.startsWith("+");
+    return fetched?.validTokens.includes(token) === true && !hasExpiredSince;
+  }
+
+  #missing(): Misses {
+    if (this.exhausted !== undefined) throw new TransactionAborted("TOO_LARGE", this.exhausted);
+    return this.misses;
+  }
+
+  #addKey(
+    need: Extract<Need, { kind: "key" }>,
+    { entry, unchanged, pages }: Extract<Found, { kind: "key" }>,
+  ): void {
+    this.#keys.set(nameOf(need, need.key), {
+      entry,
+      validTokens: need.tokens.filter((_, index) => unchanged[index]),
+    });
+    this.bytes += need.key.length + (entry?.value.length ?? 0);
+    const id = entry?.isCollection ? usageOf(entry.value).id : 0;
+    if (id === 0) return;
+    const collection = new FetchedCollection(entry!.value);
+    this.#collections.set(`${positionOf(need.shard, need.keyspace)} ${id}`, collection);
+    for (const { page, value } of pages) this.#addPage(collection, page, value);
+  }
+
+  #addPage({ pages }: FetchedCollection, page: number, value: Uint8Array): void {
+    pages.set(page, value);
+    this.bytes += value.length;
+  }
+
+  /** A command learns the id of a collection from its key, so that is fetched. */
+  #collectionOf({ shard, keyspace }: Place, id: number): FetchedCollection {
+    return this.#collections.get(`${positionOf(shard, keyspace)} ${id}`)!;
+  }
+
+  #scansOf({ shard, keyspace }: Place, keysOnly: boolean): FetchedScans {
+    const name = `${positionOf(shard, keyspace)} ${keysOnly}`;
+    if (!this.#scans.has(name)) this.#scans.set(name, new FetchedScans());
+    return this.#scans.get(name)!;
+  }
+}
+
+export function nameOf({ shard, keyspace }: Place, key: Uint8Array): string {
+  return `${positionOf(shard, keyspace)} ${nameOfBytes(key)}`;
+}

@@ -1,0 +1,109 @@
+import { CborReader } from "../../protocol/cbor.ts";
+import { FOUND, type Need } from "../../protocol/client/participant-requests.ts";
+import type { ShardId } from "../../protocol/ids.ts";
+import type { BatchId } from "../../protocol/log/batch-commands.ts";
+import type { CoordinatorDependencies } from "./dependencies.ts";
+import { FETCHED_BYTES_MAX, type FetchedKeys, nameOf } from "./fetched-keys.ts";
+import { byGroup, exchange, pause, RETRY_MS } from "./participants.ts";
+
+/** A request ends with the need that reaches one of these limits, so that it stalls its group only briefly. */
+const NEEDS_MAX = 4096;
+const KEY_BYTES_MAX = 1024 * 1024;
+
+/** Locks and fetches what one batch needs, from all groups in parallel. */
+export class Fetcher {
+  /** The shards that were sent a request, and so may hold locks. */
+  readonly shards = new Set<ShardId>();
+  /** Those among them that have not responded in time. */
+  readonly silent = new Set<ShardId>();
+  /** The latest log time of a participant. */
+  timeMs = 0;
+  readonly #deps: CoordinatorDependencies;
+  readonly #id: BatchId;
+  readonly #keys: FetchedKeys;
+  readonly #silentMs: number;
+
+  constructor(deps: CoordinatorDependencies, id: BatchId, keys: FetchedKeys, silentMs: number) {
+    this.#deps = deps;
+    this.#id = id;
+    this.#keys = keys;
+    this.#silentMs = silentMs;
+  }
+
+  /** Adds the results to the batch's keys. Leaves out those of silent shards, and data beyond the batch's limit. */
+  async fetch(needs: readonly Need[]): Promise<void> {
+    await this.#fetchAll(withoutDuplicates(needs), this.#deps.env.clock.nowMs());
+  }
+
+  /** `progressMs`: when these needs last made progress. */
+  async #fetchAll(needs: readonly Need[], progressMs: number): Promise<void> {
+    const isFull = this.#keys.bytes > FETCHED_BYTES_MAX;
+    const allowed = needs.filter(
+      ({ kind, shard }) => !this.silent.has(shard) && (!isFull || kind === "shard"),
+    );
+    await Promise.all(
+      byGroup(this.#deps, allowed, ({ shard }) => shard).map((part) =>
+        this.#fetchFromGroup(part, progressMs),
+      ),
+    );
+  }
+
+  async #fetchFromGroup(needs: readonly Need[], progressMs: number): Promise<void> {
+    const { clock } = this.#deps.env;
+    const sent = firstRequestOf(needs);
+    for (const { shard } of sent) this.shards.add(shard);
+    const request = { kind: "lockKeys", shard: sent[0]!.shard, id: this.#id, needs: sent } as const;
+    // The coordinator itself may have been busy since, so each attempt gets the whole time.
+    const response = await exchange(this.#deps, request, this.#silentMs);
+    const rest = response === undefined ? needs : this.#accept(needs, new CborReader(response));
+    if (rest.length === 0) return;
+    if (rest.length < needs.length) return await this.#fetchAll(rest, clock.nowMs());
+    if (clock.nowMs() - progressMs >= this.#silentMs) {
+      for (const { shard } of rest) {
+        this.shards.add(shard);
+        this.silent.add(shard);
+      }
+      return;
+    }
+    await pause(this.#deps, RETRY_MS);
+    await this.#fetchAll(rest, progressMs);
+  }
+
+  /** Returns the needs that the response leaves out. */
+  #accept(needs: readonly Need[], response: CborReader): readonly Need[] {
+    this.timeMs = Math.max(this.timeMs, response.uint());
+    return needs.filter((need) => {
+      if (response.remaining === 0 || response.takeNil()) return true;
+      this.#keys.add(need, FOUND.decode(response));
+      return false;
+    });
+  }
+}
+
+function firstRequestOf(needs: readonly Need[]): readonly Need[] {
+  let count = 0;
+  for (let bytes = 0; count < Math.min(needs.length, NEEDS_MAX) && bytes < KEY_BYTES_MAX; count++) {
+    const need = needs[count]!;
+    bytes += need.kind === "key" ? need.key.length : need.kind === "scan" ? need.start.length : 0;
+  }
+  return needs.slice(0, count);
+}
+
+/** Keeps the order of the first occurrences. A key gets the tokens of all its needs. */
+function withoutDuplicates(needs: readonly Need[]): readonly Need[] {
+  const byName = new Map<string, Need>();
+  for (const need of needs) {
+    const name = nameOfNeed(need);
+    const known = byName.get(name);
+    if (known === undefined) byName.set(name, need);
+    else if (known.kind === "key" && need.kind === "key" && need.tokens.length > 0)
+      byName.set(name, { ...known, tokens: [...known.tokens, ...need.tokens] });
+  }
+  return [...byName.values()];
+}
+
+function nameOfNeed(need: Need): string {
+  if (need.kind === "key") return nameOf(need, need.key);
+  if (need.kind === "scan") return `scan ${need.keysOnly} ${nameOf(need, need.start)}`;
+  return `${need.kind} ${need.shard} ${need.keyspace} ${need.kind === "page" ? `${need.id} ${need.page}` : ""}`;
+}

@@ -1,0 +1,146 @@
+import { ByteWriter, CborReader } from "../../protocol/cbor.ts";
+import type { KeyWait } from "../../protocol/client/participant-requests.ts";
+import type { ShardId } from "../../protocol/ids.ts";
+import { type BatchId, SHARD_LIST } from "../../protocol/log/batch-commands.ts";
+import { decodeMutations, encodeMutations, type Mutation } from "../../protocol/log/mutations.ts";
+import { hasShard } from "../../protocol/shard-range.ts";
+import type { CommitRecord } from "../shard/locks/commit-records.ts";
+import type { CoordinatorDependencies } from "./dependencies.ts";
+import { byGroup, exchange, pause, RETRY_MS } from "./participants.ts";
+
+interface Finish {
+  readonly record: CommitRecord;
+  readonly mutations: readonly Mutation[];
+  readonly waits: readonly KeyWait[];
+  /** The shards that have not acknowledged it. */
+  readonly due: Set<ShardId>;
+  readonly inFlight: Set<ShardId>;
+  /** Those that have already failed to respond to the batch. */
+  readonly silent: ReadonlySet<ShardId>;
+  readonly sinceMs: number;
+}
+
+const NO_SHARDS: ReadonlySet<ShardId> = new Set();
+const NO_BYTES = new Uint8Array(0);
+const scratch = new ByteWriter();
+
+/** The record for a batch without a commit. */
+export function abortOf(id: BatchId, shards: readonly ShardId[]): CommitRecord {
+  return { id, shards, mutations: NO_BYTES, timeMs: 0 };
+}
+
+/**
+ * Tells the participants the outcomes of batches, until each has acknowledged them. A shard ignores a batch once it has heard of a later
+ * one, so it gets them one at a time, in their order.
+ */
+export class Finisher {
+  readonly #deps: CoordinatorDependencies;
+  readonly #onProgress: () => void;
+  /** The oldest first. */
+  #finishes: Finish[] = [];
+  #finished: BatchId[] = [];
+  #isStopped = false;
+
+  /** `onProgress` is called after each acknowledgement. */
+  constructor(deps: CoordinatorDependencies, onProgress: () => void) {
+    this.#deps = deps;
+    this.#onProgress = onProgress;
+  }
+
+  /** The size of the commit records that cannot be deleted yet. */
+  get bytes(): number {
+    return this.#finishes.reduce((sum, { record }) => sum + record.mutations.length, 0);
+  }
+
+  /** Whether a group that is not known to be silent has yet to acknowledge a recent outcome. */
+  get isBusy(): boolean {
+    const last = this.#finishes.at(-1);
+    if (last === undefined || this.#deps.env.clock.nowMs() >= last.sinceMs + this.#deps.timings.silentMs)
+      return false;
+    return [...last.due].some((shard) => !last.silent.has(shard));
+  }
+
+  /** The shards that have not acknowledged an outcome, each with the time of the oldest one. */
+  get awaited(): ReadonlyMap<ShardId, number> {
+    const awaited = new Map<ShardId, number>();
+    for (const { due, sinceMs } of this.#finishes.toReversed())
+      for (const shard of due) awaited.set(shard, sinceMs);
+    return awaited;
+  }
+
+  /** Since when the shard's group has an outcome to acknowledge. `undefined`: it has none, so a batch may lock its keys. */
+  behindSinceMs(shard: ShardId): number | undefined {
+    if (this.#finishes.length === 0) return undefined;
+    const group = this.#deps.groupOf(shard);
+    for (const { due, sinceMs } of this.#finishes)
+      for (const other of due) if (hasShard(group, other)) return sinceMs;
+    return undefined;
+  }
+
+  add(record: CommitRecord, waits: readonly KeyWait[] = [], silent = NO_SHARDS): void {
+    const mutations = decodeMutations(record.mutations);
+    const sinceMs = this.#deps.env.clock.nowMs();
+    this.#finishes.push({
+      record,
+      mutations,
+      waits,
+      due: new Set(record.shards),
+      inFlight: new Set(),
+      silent,
+      sinceMs,
+    });
+    this.#send();
+  }
+
+  /** The committed batches that all participants have finished since the last call. Their records can be deleted. */
+  takeFinished(): readonly BatchId[] {
+    const finished = this.#finished;
+    this.#finished = [];
+    return finished;
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  #send(): void {
+    if (this.#isStopped) return;
+    for (const { record, due } of this.#finishes)
+      if (due.size === 0 && record.timeMs > 0) this.#finished.push(record.id);
+    this.#finishes = this.#finishes.filter(({ due }) => due.size > 0);
+    const earlier = new Set<ShardId>();
+    for (const finish of this.#finishes) {
+      const ready = [...finish.due].filter((shard) => !earlier.has(shard) && !finish.inFlight.has(shard));
+      for (const shard of finish.due) earlier.add(shard);
+      for (const shards of byGroup(this.#deps, ready, (shard) => shard))
+        this.#sendTo(shards, finish).catch(this.#deps.fail);
+    }
+  }
+
+  async #sendTo(
+    shards: readonly ShardId[],
+    { record, mutations, waits, due, inFlight }: Finish,
+  ): Promise<void> {
+    const listed = new Set(shards);
+    for (const shard of shards) inFlight.add(shard);
+    const response = await exchange(this.#deps, {
+      kind: "finishBatch",
+      shard: shards[0]!,
+      id: record.id,
+      shards,
+      commitMs: record.timeMs,
+      mutations: encodeMutations(
+        scratch,
+        mutations.filter(({ shard }) => listed.has(shard)),
+      ),
+      waits: waits.filter(({ shard }) => listed.has(shard)),
+    });
+    // After a split, the group names only its own shards.
+    const acknowledged = response === undefined ? [] : SHARD_LIST.decode(new CborReader(response));
+    if (acknowledged.length === 0) await pause(this.#deps, RETRY_MS);
+    for (const shard of acknowledged) due.delete(shard);
+    for (const shard of shards) inFlight.delete(shard);
+    this.#send();
+    if (acknowledged.length > 0) this.#onProgress();
+  }
+}

@@ -1,0 +1,193 @@
+import { ByteWriter } from "../../protocol/cbor.ts";
+import { type AtomicRequest, COORDINATOR_SHARD } from "../../protocol/client/coordinated.ts";
+import type { ReplySink } from "../../protocol/client/request-handler.ts";
+import { errorResponse } from "../../protocol/errors.ts";
+import type { Term } from "../../protocol/ids.ts";
+import { type BatchCommand, type BatchId, compareBatchIds } from "../../protocol/log/batch-commands.ts";
+import { encodeMutations } from "../../protocol/log/mutations.ts";
+import type { ClientResponse, ErrorResponse } from "../../protocol/messages.ts";
+import { shardRange, shardsIn } from "../../protocol/shard-range.ts";
+import { KeptPages } from "../data/tree/kept-pages.ts";
+import type { Replica } from "../shard/replica.ts";
+import type { KeyValueMachine } from "../shard/state/key-value-machine.ts";
+import type { CoordinatorWrite } from "../shard/write/group-write.ts";
+import { notLeader } from "../shard/write/write-queue.ts";
+import { Batch, type BatchContext } from "./batch.ts";
+import type { CoordinatorDependencies, CoordinatorStats } from "./dependencies.ts";
+import { abortOf, Finisher } from "./finisher.ts";
+import { type PendingRequest, RequestQueue } from "./request-queue.ts";
+
+/** The commit records are part of the head of a snapshot. No batch starts while unfinished ones exceed this size. */
+const RECORD_BYTES_MAX = 16 * 1024 * 1024;
+const KEPT_PAGES_BYTES = 4 * 1024 * 1024;
+const READ_FAILED = errorResponse(
+  "UNAVAILABLE",
+  "the coordinator lost its leadership before a majority confirmed this read",
+);
+
+const scratch = new ByteWriter();
+
+/**
+ * The coordinator from one `start` in the log of its group until it loses its leadership or a write to that log fails. It keeps nothing
+ * for its successor in memory, even if that is on the same node.
+ */
+export class Generation {
+  readonly replica: Replica;
+  readonly term: Term;
+  readonly finisher: Finisher;
+  readonly #deps: CoordinatorDependencies;
+  readonly #machine: KeyValueMachine;
+  readonly #context: BatchContext;
+  readonly #queue: RequestQueue;
+  #isOver = false;
+  /** Resumes `#serve` while it waits for work. */
+  #wake: (() => void) | undefined;
+  /** The number of requests in the current batch. */
+  #running = 0;
+
+  constructor(
+    deps: CoordinatorDependencies,
+    replica: Replica,
+    machine: KeyValueMachine,
+    stats: CoordinatorStats,
+  ) {
+    const finisher = new Finisher(deps, () => this.#wake?.());
+    const keptPages = new KeptPages(KEPT_PAGES_BYTES);
+    this.replica = replica;
+    this.term = replica.term;
+    this.finisher = finisher;
+    this.#deps = deps;
+    this.#machine = machine;
+    this.#context = { deps, replica, machine, finisher, keptPages, stats, isOver: () => this.#isOver };
+    this.#queue = new RequestQueue(deps, finisher);
+    this.#serve().catch(deps.fail);
+  }
+
+  get isOver(): boolean {
+    return this.#isOver;
+  }
+
+  /** The number of requests without a response. */
+  get waiting(): number {
+    return this.#queue.length + this.#running;
+  }
+
+  add(request: AtomicRequest, sink: ReplySink, requestId: number): void {
+    this.#queue.add(request, sink, requestId);
+    // The other requests of this turn join the batch.
+    if (this.#wake !== undefined && !this.finisher.isBusy) this.#deps.env.clock.endOfTurn(this.#wake);
+  }
+
+  tick(): void {
+    this.#queue.expire();
+    if (this.#wake === undefined) return;
+    // A busy coordinator adds this to its next commit.
+    const forget = this.#queue.length === 0 ? this.#forget() : [];
+    if (forget.length > 0) this.#log(forget).catch(this.#deps.fail);
+    this.#wake?.();
+  }
+
+  end(): void {
+    this.#isOver = true;
+    this.finisher.stop();
+    this.#queue.failAll(notLeader());
+    this.#wake?.();
+  }
+
+  async #serve(): Promise<void> {
+    await this.#log([{ kind: "start" }]);
+    // Together with this start, the replica may have applied that of a later leader, whose generation must not be used here.
+    if (!this.replica.isLeader || this.replica.term !== this.term) this.end();
+    if (this.#isOver) return;
+    const { generation, records } = this.#machine.commits;
+    for (const record of records) this.finisher.add(record);
+    // The fence: it releases the locks of batches that were never committed, and makes all shards refuse earlier coordinators.
+    this.finisher.add(abortOf({ generation, number: 0 }, shardsIn(shardRange(0, this.#deps.shards()))));
+    for (let number = 1; !this.#isOver; ) {
+      const isReady = !this.finisher.isBusy && this.finisher.bytes <= RECORD_BYTES_MAX;
+      const requests = isReady ? this.#queue.take(this.#machine.sessions) : [];
+      this.#running = requests.length;
+      if (requests.length > 0) await this.#runBatch({ generation, number: number++ }, requests);
+      else await this.#work();
+    }
+  }
+
+  async #runBatch(id: BatchId, requests: PendingRequest[]): Promise<void> {
+    const { stats } = this.#context;
+    const batch = new Batch(this.#context, id, requests);
+    await batch.prepare();
+    this.#queue.putBack(batch.postponed);
+    if (this.#isOver) this.#queue.failAll(notLeader());
+    const { runs, fetcher } = batch;
+    const shards = [...fetcher.shards];
+    if (runs.list.length === 0) {
+      stats.aborts++;
+      this.finisher.add(abortOf(id, shards), [], fetcher.silent);
+      return;
+    }
+    const completions = runs.list
+      .filter(({ pending }) => pending.stamp.session !== 0 && pending.remembered === undefined)
+      .map(({ pending, response }) => ({ shard: COORDINATOR_SHARD, stamp: pending.stamp, response }));
+    const commit = {
+      kind: "commit",
+      id,
+      shards,
+      mutations: encodeMutations(scratch, runs.mutations),
+    } as const;
+    const error = await this.#log([...this.#forget(), commit], {
+      timeMs: batch.timeMs,
+      revision: runs.revision,
+      completions,
+    });
+    if (error !== undefined) {
+      stats.aborts++;
+      for (const { request, sink, requestId } of runs.list.map(({ pending }) => pending))
+        sink.reply(requestId, request.kind === "query" && error.error === "TIMEOUT" ? READ_FAILED : error);
+      return;
+    }
+    stats.batches++;
+    stats.requests += runs.list.length;
+    // A snapshot may have replaced the records since, but then another node leads.
+    const record = this.#machine.commits.records.findLast((stored) => compareBatchIds(stored.id, id) === 0);
+    if (record !== undefined) this.finisher.add(record, batch.waits, fetcher.silent);
+    for (const { pending, response, trial } of runs.list) {
+      for (const report of trial.reports) report();
+      pending.sink.reply(pending.requestId, response);
+    }
+  }
+
+  /**
+   * Resolves once the commands are applied, or to an error. The outcome of a failed write may be unknown, so this generation then ends.
+   * The `start` of the next one follows the write in the log, and finds the outcome in the commit records.
+   */
+  async #log(
+    commands: readonly BatchCommand[],
+    commit?: CoordinatorWrite["commit"],
+  ): Promise<ErrorResponse | undefined> {
+    if (this.#isOver) return notLeader();
+    const write = { kind: "coordinatorWrite", term: this.term, commands, ...(commit && { commit }) } as const;
+    const response = await new Promise<ClientResponse>((resolve) =>
+      this.replica.writeForBatch(
+        write,
+        { reply: (_id, result) => resolve(result) },
+        0,
+        this.#deps.env.clock.nowMs(),
+      ),
+    );
+    if (response.kind !== "error") return undefined;
+    this.end();
+    return response;
+  }
+
+  #forget(): readonly BatchCommand[] {
+    const ids = this.finisher.takeFinished();
+    return ids.length === 0 ? [] : [{ kind: "forget", ids }];
+  }
+
+  async #work(): Promise<void> {
+    await new Promise<void>((resolve) => {
+      this.#wake = resolve;
+    });
+    this.#wake = undefined;
+  }
+}

@@ -1,0 +1,39 @@
+import type { Need } from "../../protocol/client/participant-requests.ts";
+import { DataError, TransactionAborted } from "../data/errors.ts";
+
+/** A step that continues after this many errors is stopped. That costs a script its Lua interpreter, so the first ones can be caught. */
+const ERRORS_MAX = 1000;
+const NOT_FETCHED = "the coordinator has not fetched the data yet";
+
+/** What one run of a request has used although the batch had not fetched it. */
+export class Misses {
+  /** By the name of a key: the run has taken it for missing. */
+  readonly guesses = new Map<string, Extract<Need, { kind: "key" }>>();
+  /** Pages, scans and the locks of whole shards. */
+  readonly others: Need[] = [];
+  #guessesLeft: number;
+  #errors = 0;
+
+  /** A script may loop on a wrong guess, so the run ends after `guessesMax` reads of unfetched keys. */
+  constructor(guessesMax: number) {
+    this.#guessesLeft = guessesMax;
+  }
+
+  /** Whether the run has continued on data that no guess can confirm. */
+  get hasFailed(): boolean {
+    return this.#errors > 0;
+  }
+
+  guess(name: string, need: Extract<Need, { kind: "key" }>): void {
+    this.guesses.set(name, need);
+    if (--this.#guessesLeft < 0) this.fail();
+  }
+
+  /** Ends the current command. The other commands of a MULTI block still run, and reveal what they need. */
+  fail(need?: Need): never {
+    if (need !== undefined) this.others.push(need);
+    throw ++this.#errors > ERRORS_MAX
+      ? new TransactionAborted("UNAVAILABLE", NOT_FETCHED)
+      : new DataError("UNAVAILABLE", NOT_FETCHED);
+  }
+}

@@ -1,0 +1,53 @@
+import type { ParticipantRequest } from "../../protocol/client/participant-requests.ts";
+import type { ShardId } from "../../protocol/ids.ts";
+import type { ClientResponse } from "../../protocol/messages.ts";
+import type { CoordinatorDependencies } from "./dependencies.ts";
+
+/** The pause before a request that has achieved nothing is sent again. */
+export const RETRY_MS = 20;
+
+/** Divides items by the group of their shard, and keeps their order. */
+export function byGroup<Item>(
+  { groupOf }: Pick<CoordinatorDependencies, "groupOf">,
+  items: Iterable<Item>,
+  shardOf: (item: Item) => ShardId,
+): Item[][] {
+  const groups = new Map<ShardId, Item[]>();
+  const byShard = new Map<ShardId, Item[]>();
+  for (const item of items) {
+    const shard = shardOf(item);
+    let part = byShard.get(shard);
+    if (part === undefined) {
+      const { first } = groupOf(shard);
+      part = groups.get(first) ?? [];
+      groups.set(first, part);
+      byShard.set(shard, part);
+    }
+    part.push(item);
+  }
+  return [...groups.values()];
+}
+
+/** Resolves to a copy of the value in the response. `undefined`: the request has failed, or has got no response within `timeoutMs`. */
+export function exchange(
+  { env, send }: Pick<CoordinatorDependencies, "env" | "send">,
+  request: ParticipantRequest,
+  timeoutMs?: number,
+): Promise<Uint8Array | undefined> {
+  return new Promise((resolve) => {
+    const timer = timeoutMs === undefined ? undefined : env.clock.timer(timeoutMs, () => resolve(undefined));
+    const reply = (_id: number, response: ClientResponse): void => {
+      timer?.cancel();
+      resolve(
+        response.kind === "value" && response.value !== undefined
+          ? new Uint8Array(response.value)
+          : undefined,
+      );
+    };
+    send(request, { reply });
+  });
+}
+
+export function pause({ env }: Pick<CoordinatorDependencies, "env">, delayMs: number): Promise<void> {
+  return new Promise((resolve) => env.clock.timer(delayMs, resolve));
+}

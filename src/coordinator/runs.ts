@@ -1,0 +1,178 @@
+import { ByteWriter } from "../../protocol/cbor.ts";
+import { COORDINATOR_SHARD } from "../../protocol/client/coordinated.ts";
+import { decodeTransactionResult, encodeTransactionResult } from "../../protocol/client/transaction-codec.ts";
+import { CALL_BYTES_MAX } from "../../protocol/limits.ts";
+import type { WriteResponse } from "../../protocol/log/effects.ts";
+import { encodeMutations, type Mutation } from "../../protocol/log/mutations.ts";
+import { widthOf } from "../../protocol/shard-range.ts";
+import type { Trial } from "../data/command-runner.ts";
+import { transactionTooLarge } from "../data/errors.ts";
+import { executeWrite } from "../data/requests.ts";
+import { copiedValue } from "../data/responses.ts";
+import { seededRandom } from "../lib/prng.ts";
+import { failureResponse } from "../net/request-failure.ts";
+import type { KeyLayout } from "../shard/group-scope.ts";
+import { BATCH_REVISIONS } from "../shard/state/group-data.ts";
+import type { KeyValueMachine } from "../shard/state/key-value-machine.ts";
+import { loggedBytesOf } from "../shard/write/compact-mutations.ts";
+import { Overlay } from "../shard/write/overlay.ts";
+import { WriteTransaction } from "../shard/write/write-transaction.ts";
+import type { CoordinatorDependencies } from "./dependencies.ts";
+import type { FetchedKeys } from "./fetched-keys.ts";
+import { Misses } from "./misses.ts";
+import type { PendingRequest } from "./request-queue.ts";
+
+/** One execution of a request, after those of the requests before it in the batch. */
+export interface Run {
+  readonly pending: PendingRequest;
+  readonly response: WriteResponse;
+  readonly trial: Trial;
+  readonly misses: Misses;
+  /** The position of its first mutation. */
+  readonly start: number;
+  /** Its share of a full log record. */
+  readonly share: number;
+}
+
+/** A batch ends once its record has this many bytes, or once it edits values of that many. */
+const FULL_LOGGED_BYTES = 512 * 1024;
+const FULL_EDITED_BYTES = 16 * 1024 * 1024;
+/** An upper bound of what a mutation takes besides `loggedBytesOf`. */
+const MUTATION_BYTES = 80;
+/** With the earlier runs, the mutations and the response of a run must fit into one frame. */
+const RUN_BYTES_MAX = 14 * 1024 * 1024;
+
+const scratch = new ByteWriter();
+
+/**
+ * The runs of a batch. They execute on the same `WriteTransaction` as the requests of a single group, so commands cannot tell the
+ * difference.
+ *
+ * Their revisions are above `BATCH_REVISIONS`, and never reach a log: each participant gives its part a revision of its own. So a key that
+ * the batch has written fails every comparison of revisions, as it must.
+ */
+export class Runs {
+  readonly list: Run[] = [];
+  readonly #deps: CoordinatorDependencies;
+  readonly #machine: Pick<KeyValueMachine, "gate">;
+  readonly #keys: FetchedKeys;
+  readonly #overlay: Overlay;
+  readonly #transaction: WriteTransaction;
+  readonly #layout: KeyLayout;
+  #revision: number;
+
+  constructor(
+    deps: CoordinatorDependencies,
+    machine: Pick<KeyValueMachine, "data" | "gate">,
+    keys: FetchedKeys,
+  ) {
+    this.#deps = deps;
+    this.#machine = machine;
+    this.#keys = keys;
+    this.#overlay = new Overlay(keys);
+    this.#transaction = new WriteTransaction(keys, this.#overlay, deps.host.budget.work);
+    this.#layout = {
+      shards: widthOf(keys.shards),
+      slotOfKeyspace: () => undefined,
+      hasCoordinator: () => true,
+    };
+    this.#revision = BATCH_REVISIONS + machine.data.revision;
+  }
+
+  get mutations(): readonly Mutation[] {
+    return this.#overlay.mutations;
+  }
+
+  get nowMs(): number {
+    return this.#transaction.nowMs;
+  }
+
+  /** The commit must raise the revision of the coordinator's group to this one, so that no later batch repeats the id of a collection. */
+  get revision(): number {
+    return this.#revision - BATCH_REVISIONS;
+  }
+
+  get isFull(): boolean {
+    return this.list.reduce((sum, { share }) => sum + share, 0) >= 1;
+  }
+
+  /** Discards all runs. */
+  setTime(nowMs: number, wallMs: number): void {
+    this.truncate(0);
+    this.#transaction.setTime(nowMs, wallMs);
+    this.#keys.setTime(nowMs);
+  }
+
+  /** Discards the runs after the first `length`. */
+  truncate(length: number): void {
+    if (length >= this.list.length) return;
+    this.#transaction.forgetCollections();
+    this.#overlay.truncate(this.list[length]!.start);
+    this.list.length = length;
+  }
+
+  /** Returns `false`, and adds nothing, if the response would hold a revision that only a participant can assign. */
+  add(pending: PendingRequest, guessesMax: number): boolean {
+    const { request, remembered, seed, isAlone } = pending;
+    const transaction = this.#transaction;
+    const start = this.mutations.length;
+    const misses = new Misses(guessesMax);
+    const trial = { random: seededRandom(seed), isSingleStep: isAlone, reports: [], waits: [] };
+    this.#keys.misses = misses;
+    transaction.begin(COORDINATOR_SHARD, request.keyspace, this.#revision + 1, this.#layout, CALL_BYTES_MAX);
+    let response: WriteResponse | undefined;
+    let bytes = 0;
+    try {
+      response = remembered ?? this.#machine.gate.validate(request.keyspace) ?? this.#execute(pending, trial);
+      bytes = this.#measure(response);
+    } catch (error) {
+      response = failureResponse(error, this.#deps.env.log);
+    }
+    this.#revision = transaction.finalRevision;
+    if (response === undefined || response.kind === "error") transaction.abort();
+    if (response === undefined) return false;
+    for (const { kind, shard, keyspace } of transaction.mutations())
+      if (kind === "clear") misses.others.push({ kind: "shard", shard, keyspace });
+    const share = Math.max(bytes / FULL_LOGGED_BYTES, transaction.editedBytes / FULL_EDITED_BYTES);
+    this.list.push({ pending, response, trial, misses, start, share });
+    return true;
+  }
+
+  #execute({ request }: PendingRequest, trial: Trial): WriteResponse | undefined {
+    const { host, runner } = this.#deps;
+    const transaction = this.#transaction;
+    if (request.kind === "call" || request.kind === "query") {
+      const reply = host.budget.run(runner, request, transaction, trial);
+      return reply instanceof Uint8Array ? copiedValue(reply) : reply;
+    }
+    const response = host.budget.work.measure(() => executeWrite(transaction, request));
+    transaction.reserve(0);
+    return response.kind === "value" ? withoutBatchRevisions(response.value, transaction.revision) : response;
+  }
+
+  /** The size of the current run in the log. Throws `TransactionAborted` if that is too large. */
+  #measure(response: WriteResponse | undefined): number {
+    const mutations = this.#transaction.mutations();
+    const replyBytes = response?.kind === "value" ? (response.value?.length ?? 0) : 0;
+    const estimate = mutations.reduce(
+      (sum, mutation) => sum + MUTATION_BYTES + loggedBytesOf(mutation),
+      replyBytes,
+    );
+    if (estimate > RUN_BYTES_MAX && replyBytes + encodeMutations(scratch, mutations).length > RUN_BYTES_MAX)
+      throw transactionTooLarge(CALL_BYTES_MAX);
+    return estimate;
+  }
+}
+
+/** Replaces the transaction's own revision in its result with 0. `undefined`: the result holds that of an earlier run. */
+function withoutBatchRevisions(encoded: Uint8Array | undefined, own: number): WriteResponse | undefined {
+  const { succeeded, results: found } = decodeTransactionResult(encoded);
+  const results = found.map((result) =>
+    result.kind === "get" && result.revision === own ? { ...result, revision: 0 } : result,
+  );
+  if (results.some((result) => result.kind === "get" && result.revision > BATCH_REVISIONS)) return undefined;
+  encodeTransactionResult(scratch, { succeeded, revision: 0, results });
+  const value = scratch.copy();
+  scratch.reset();
+  return { kind: "value", value, ageMs: 0 };
+}

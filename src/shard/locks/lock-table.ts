@@ -1,0 +1,150 @@
+import { errorResponse } from "../../../protocol/errors.ts";
+import { type KeyspaceId, type ShardId, shardId } from "../../../protocol/ids.ts";
+import {
+  type BatchCommand,
+  type BatchId,
+  compareBatchIds,
+  lockHashOf,
+} from "../../../protocol/log/batch-commands.ts";
+
+export const LOCKED = errorResponse(
+  "BLOCKED",
+  "a key is locked by a transaction across groups that cannot finish; nothing was done. flotilla doctor shows what it waits for",
+);
+
+interface ShardLocks {
+  /** The lowest batch that may lock. The locks belong to it. */
+  id: BatchId;
+  /** The log time of the first lock. */
+  sinceMs: number;
+  /** By keyspace, 0 for the default one: the hashes of the locked keys, or `null` for all keys. */
+  readonly held: Map<number, Set<number> | null>;
+}
+
+export type PlainLocks = readonly (readonly [
+  shard: number,
+  generation: number,
+  number: number,
+  sinceMs: number,
+  held: readonly (readonly [keyspace: number, hashes: readonly number[] | null])[],
+])[];
+
+/**
+ * The locks that batches of the coordinator hold in the shards of a group. They are replicated state, and have no timeout: only a
+ * coordinator or a recovery releases them.
+ */
+export class LockTable {
+  /** Changes whenever locks may have been released. */
+  releases = 0;
+  /** Created on demand, because most clusters never lock. */
+  #shards: Map<ShardId, ShardLocks> | undefined;
+  #lockedShards = 0;
+
+  get isEmpty(): boolean {
+    return this.#lockedShards === 0;
+  }
+
+  /** The number of locks, and the log time of the oldest one. `undefined`: there are none. */
+  get summary(): { readonly count: number; readonly sinceMs: number } | undefined {
+    if (this.isEmpty) return undefined;
+    let count = 0;
+    let oldestMs = Number.POSITIVE_INFINITY;
+    for (const { held, sinceMs } of this.#shards!.values()) {
+      for (const hashes of held.values()) count += hashes?.size ?? 1;
+      if (held.size > 0) oldestMs = Math.min(oldestMs, sinceMs);
+    }
+    return { count, sinceMs: oldestMs };
+  }
+
+  /** Whether the shard has neither finished the batch nor seen a later one. */
+  accepts(shard: ShardId, id: BatchId): boolean {
+    const locks = this.#shards?.get(shard);
+    return locks === undefined || compareBatchIds(id, locks.id) >= 0;
+  }
+
+  isHeldBy(shard: ShardId, id: BatchId): boolean {
+    const locks = this.#shards?.get(shard);
+    return locks !== undefined && locks.held.size > 0 && compareBatchIds(id, locks.id) === 0;
+  }
+
+  hasKey(shard: ShardId, keyspace: KeyspaceId | undefined, key: Uint8Array): boolean {
+    const hashes = this.#hashesIn(shard, keyspace);
+    return hashes !== undefined && (hashes === null || hashes.has(lockHashOf(key)));
+  }
+
+  hasAnyKey(shard: ShardId, keyspace: KeyspaceId | undefined): boolean {
+    return this.#hashesIn(shard, keyspace) !== undefined;
+  }
+
+  hasAllKeys(shard: ShardId, keyspace: KeyspaceId | undefined): boolean {
+    return this.#hashesIn(shard, keyspace) === null;
+  }
+
+  /** The leader logs a `lock` or an `unlock` only for shards that accept its batch. */
+  apply(command: BatchCommand, timeMs: number): void {
+    if (command.kind === "lock") {
+      for (const { shard, keyspace, hashes } of command.locks) {
+        const { held } = this.#lock(shard, command.id, timeMs);
+        const known = held.get(keyspace ?? 0);
+        if (hashes === undefined) held.set(keyspace ?? 0, null);
+        else if (known === undefined) held.set(keyspace ?? 0, new Set(hashes));
+        else for (const hash of hashes) known?.add(hash);
+      }
+    } else if (command.kind === "unlock") {
+      for (const shard of command.shards) this.#unlock(shard, command.id);
+    } else if (command.kind === "recover") {
+      for (const [shard, { id, held }] of this.#shards ?? []) if (held.size > 0) this.#unlock(shard, id);
+    }
+  }
+
+  /** Gives up the shards from `at` on, and returns their locks. */
+  splitOff(at: ShardId): PlainLocks {
+    const all = this.dump();
+    this.restore(all.filter(([shard]) => shard < at));
+    return all.filter(([shard]) => shard >= at);
+  }
+
+  dump(): PlainLocks {
+    return Array.from(this.#shards ?? [], ([shard, { id, sinceMs, held }]) => {
+      const keyspaces = Array.from(held, ([keyspace, hashes]) => [keyspace, hashes && [...hashes]] as const);
+      return [shard, id.generation, id.number, sinceMs, keyspaces];
+    });
+  }
+
+  restore(plain: PlainLocks): void {
+    this.releases++;
+    this.#shards = plain.length === 0 ? undefined : new Map();
+    this.#lockedShards = 0;
+    for (const [shard, generation, number, sinceMs, keyspaces] of plain) {
+      const held = new Map(keyspaces.map(([keyspace, hashes]) => [keyspace, hashes && new Set(hashes)]));
+      this.#shards!.set(shardId(shard), { id: { generation, number }, sinceMs, held });
+      if (held.size > 0) this.#lockedShards++;
+    }
+  }
+
+  #hashesIn(shard: ShardId, keyspace: KeyspaceId | undefined): Set<number> | null | undefined {
+    return this.#shards?.get(shard)?.held.get(keyspace ?? 0);
+  }
+
+  /** A later batch replaces the locks of an earlier one. */
+  #lock(shard: ShardId, id: BatchId, timeMs: number): ShardLocks {
+    if (this.isHeldBy(shard, id)) return this.#shards!.get(shard)!;
+    const locks = this.#reset(shard, id);
+    locks.sinceMs = timeMs;
+    this.#lockedShards++;
+    return locks;
+  }
+
+  #unlock(shard: ShardId, { generation, number }: BatchId): void {
+    this.#reset(shard, { generation, number: number + 1 });
+    this.releases++;
+  }
+
+  #reset(shard: ShardId, id: BatchId): ShardLocks {
+    this.#shards ??= new Map();
+    if (this.#shards.get(shard)?.held.size) this.#lockedShards--;
+    const locks = { id, sinceMs: 0, held: new Map() };
+    this.#shards.set(shard, locks);
+    return locks;
+  }
+}

@@ -1,0 +1,73 @@
+import type { ReplySink } from "../../../protocol/client/request-handler.ts";
+import type { RequestStats } from "../request-stats.ts";
+import { LOCKED } from "./lock-table.ts";
+
+export interface WaitingRequest {
+  readonly sink: ReplySink;
+  readonly requestId: number;
+  readonly startedMs: number;
+  readonly bytes?: number;
+}
+
+const REQUESTS_MAX = 65_536;
+const BYTES_MAX = 64 * 1024 * 1024;
+
+/**
+ * The reads or the writes of a group that have met a lock, in the order of their arrival. They wait outside of the group's queues, so
+ * that requests for other keys pass them.
+ *
+ * Once a request has timed out here, the coordinator is probably unavailable, and further requests fail at once. Waiting ones would
+ * fill the session windows of their nodes, and so delay the writes of all other keys.
+ */
+export class LockWaits<Request extends WaitingRequest> {
+  readonly #stats: Pick<RequestStats, "errors">;
+  #requests: Request[] = [];
+  #bytes = 0;
+  #failsFast = false;
+
+  constructor(stats: Pick<RequestStats, "errors">) {
+    this.#stats = stats;
+  }
+
+  get count(): number {
+    return this.#requests.length;
+  }
+
+  /** Returns `false` if the request has failed instead. */
+  add(request: Request): boolean {
+    if (this.#failsFast || this.count >= REQUESTS_MAX || this.#bytes >= BYTES_MAX) {
+      this.#fail([request]);
+      return false;
+    }
+    this.#requests.push(request);
+    this.#bytes += request.bytes ?? 0;
+    return true;
+  }
+
+  /** Returns the requests, which the caller must execute again. */
+  resume(): readonly Request[] {
+    const requests = this.#requests;
+    this.#requests = [];
+    this.#bytes = 0;
+    this.#failsFast = false;
+    return requests;
+  }
+
+  /** Fails all requests if the first one arrived before `startedBeforeMs`. */
+  expire(startedBeforeMs: number): void {
+    if (this.count === 0 || this.#requests[0]!.startedMs >= startedBeforeMs) return;
+    const requests = this.resume();
+    this.#failsFast = true;
+    this.#fail(requests);
+  }
+
+  #fail(requests: readonly Request[]): void {
+    this.#stats.errors += requests.length;
+    for (const { sink, requestId } of requests) sink.reply(requestId, LOCKED);
+  }
+}
+
+/** A request waits for a lock only half as long as for a commit, so that it fails before the node that has forwarded it gives up. */
+export function lockDeadlineOf(startedBeforeMs: number, nowMs: number): number {
+  return (startedBeforeMs + nowMs) / 2;
+}

@@ -1,0 +1,219 @@
+/**
+ * A group's part in transactions across groups. `src/coordinator` drives them, and `docs/decisions/transactions-across-groups.md` explains
+ * the protocol. For example, a batch renames `a` in this group to `b` in another one:
+ *
+ * 1. `lockKeys` logs a lock on `a`. Once the entry is applied, the coordinator gets the value. From now on the group can no longer refuse.
+ * 2. Other requests for `a` wait (`lock-waits.ts`), and expiry skips it.
+ * 3. `finishBatch` logs the deletion of `a` as a plain record of effects, and releases the lock in the same entry.
+ *
+ * Both requests may arrive late or several times. The id of the batch decides whether a shard still accepts them (`lock-table.ts`).
+ */
+
+import { ByteWriter } from "../../../protocol/cbor.ts";
+import {
+  type FinishBatch,
+  FOUND,
+  type Found,
+  type LockKeys,
+  type Need,
+} from "../../../protocol/client/participant-requests.ts";
+import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
+import {
+  type BatchCommand,
+  type BatchId,
+  lockHashOf,
+  SHARD_LIST,
+} from "../../../protocol/log/batch-commands.ts";
+import type { WriteResponse } from "../../../protocol/log/effects.ts";
+import { decodeMutations, isKeyMutation, type Mutation } from "../../../protocol/log/mutations.ts";
+import { hasShard } from "../../../protocol/shard-range.ts";
+import type { WriteListener } from "../../data/command-runner.ts";
+import { hasExpired } from "../../data/deadlines.ts";
+import { NO_EVENT } from "../../data/transaction.ts";
+import type { Log } from "../../env/env.ts";
+import { FIRST_REVISION } from "../state/group-data.ts";
+import type { KeyValueMachine } from "../state/key-value-machine.ts";
+import { positionOf } from "../state/positions.ts";
+import type { Overlay } from "../write/overlay.ts";
+import type { WriteTransaction } from "../write/write-transaction.ts";
+import { LockTable } from "./lock-table.ts";
+import { outerPages, readPage, readScan } from "./locked-data.ts";
+
+export interface ParticipantDependencies {
+  readonly machine: Pick<KeyValueMachine, "data" | "gate" | "locks">;
+  readonly overlay: Overlay;
+  readonly waiters: WriteListener;
+  readonly log: Pick<Log, "error">;
+}
+
+/** The log entry that the executor is building. */
+export interface OpenEntry {
+  readonly timeMs: number;
+  add(command: BatchCommand): void;
+  /** Runs `work` in a transaction that ignores locks, and logs its mutations. */
+  write(
+    shard: ShardId,
+    keyspace: KeyspaceId | undefined,
+    work: (transaction: WriteTransaction) => void,
+  ): void;
+}
+
+/** A response ends after the result with which it reaches this size. The coordinator asks again for the rest. */
+const RESPONSE_BYTES = 2 * 1024 * 1024;
+
+const scratch = new ByteWriter();
+
+/** Exists on a leader from its first request of a coordinator. All earlier entries that change locks must be applied by then. */
+export class Participant {
+  /** The locks after the pending entries. */
+  readonly locks = new LockTable();
+  readonly #deps: ParticipantDependencies;
+
+  constructor(deps: ParticipantDependencies) {
+    this.#deps = deps;
+    this.locks.restore(deps.machine.locks.dump());
+  }
+
+  /** The response holds pending writes, so it must not be sent before the entry is committed. */
+  lock({ id, needs }: LockKeys, entry: OpenEntry): WriteResponse {
+    const locks = new Map<
+      number,
+      { shard: ShardId; keyspace: KeyspaceId | undefined; hashes: number[] | undefined }
+    >();
+    const response = respond(needs, entry.timeMs, (need) => {
+      const { shard, keyspace } = need;
+      if (!this.#serves(shard) || !this.locks.accepts(shard, id)) return undefined;
+      const position = positionOf(shard, keyspace);
+      if (need.kind === "shard") {
+        locks.set(position, { shard, keyspace, hashes: undefined });
+        return { kind: "shard" };
+      }
+      if (need.kind === "key") {
+        if (!locks.has(position)) locks.set(position, { shard, keyspace, hashes: [] });
+        locks.get(position)!.hashes?.push(lockHashOf(need.key));
+        return this.#readKey(need, entry);
+      }
+      const locksAll = locks.has(position) && locks.get(position)!.hashes === undefined;
+      return need.kind === "scan" && locksAll
+        ? readScan(this.#deps.overlay, need, entry.timeMs)
+        : this.#readLocked(id, need, entry.timeMs);
+    });
+    if (locks.size > 0) this.#log({ kind: "lock", id, locks: [...locks.values()] }, entry);
+    return response;
+  }
+
+  /** Responds to a request that needs no further lock, and so no entry: locked data cannot change, even if another node leads by now. */
+  read({ id, needs }: LockKeys, logMs: number): WriteResponse {
+    return respond(needs, logMs, (need) => this.#readLocked(id, need, logMs));
+  }
+
+  finish({ id, shards, commitMs, mutations, waits }: FinishBatch, entry: OpenEntry): WriteResponse {
+    const served = shards.filter((shard) => this.#serves(shard));
+    const due = new Set(served.filter((shard) => this.locks.accepts(shard, id)));
+    const own = this.#withoutLostLocks(
+      id,
+      decodeMutations(mutations).filter(({ shard }) => due.has(shard)),
+    );
+    if (due.size > 0) this.#log({ kind: "unlock", id, shards: [...due] }, entry);
+    const ownWaits = waits.filter(({ shard }) => due.has(shard));
+    for (const [keyspace, first] of new Map([...ownWaits, ...own].map((part) => [part.keyspace, part]))) {
+      if (this.#deps.machine.gate.validate(keyspace) !== undefined) continue;
+      const changes = own.filter((mutation) => mutation.keyspace === keyspace);
+      if (changes.length > 0) entry.add({ kind: "commitTime", timeMs: commitMs });
+      entry.write(first.shard, keyspace, (transaction) => {
+        for (const wait of ownWaits) if (wait.keyspace === keyspace) this.#deps.waiters.follow(wait);
+        for (const mutation of changes) transaction.add(mutation);
+      });
+    }
+    SHARD_LIST.encode(scratch, served);
+    return takeResponse();
+  }
+
+  #serves(shard: ShardId): boolean {
+    return hasShard(this.#deps.machine.data.shards, shard);
+  }
+
+  #log(command: BatchCommand, entry: OpenEntry): void {
+    entry.add(command);
+    this.locks.apply(command, entry.timeMs);
+  }
+
+  #readKey(need: Extract<Need, { kind: "key" }>, entry: OpenEntry): Found {
+    const { overlay } = this.#deps;
+    const { shard, keyspace, key, tokens } = need;
+    let unchanged: boolean[] = [];
+    if (tokens.length > 0) {
+      entry.write(shard, keyspace, (transaction) => {
+        unchanged = tokens.map((token) => transaction.isUnchanged(key, token));
+      });
+    }
+    let found = overlay.get(shard, keyspace, key);
+    if (found !== undefined && found.expiresAt !== 0) {
+      const { expiresAt, revision } = found;
+      // Expiry would hardly ever get at a key that batch after batch locks.
+      if (hasExpired(expiresAt, entry.timeMs))
+        entry.write(shard, keyspace, (transaction) => transaction.deleteIfExpired(key));
+      // The engine drops a value from before feature level 3 at its deadline, whatever its locks. A revision prevents that.
+      else if (revision <= FIRST_REVISION)
+        entry.write(shard, keyspace, (transaction) => transaction.setDeadline(key, expiresAt, NO_EVENT));
+      found = overlay.get(shard, keyspace, key);
+    }
+    if (!found?.isCollection) return { kind: "key", entry: found, unchanged, pages: [] };
+    const { value, expiresAt, revision } = found;
+    const copy = { value: new Uint8Array(value), expiresAt, revision, isCollection: true };
+    return { kind: "key", entry: copy, unchanged, pages: outerPages(overlay, need, copy) };
+  }
+
+  #readLocked(id: BatchId, need: Need, logMs: number): Found | undefined {
+    const { overlay } = this.#deps;
+    const { shard, keyspace } = need;
+    if (!this.#serves(shard) || !this.locks.isHeldBy(shard, id)) return undefined;
+    if (need.kind === "page") return readPage(overlay, need);
+    return need.kind === "scan" && this.locks.hasAllKeys(shard, keyspace)
+      ? readScan(overlay, need, logMs)
+      : undefined;
+  }
+
+  /** A group that was recovered from an outdated replica may lack the locks, and the values that the mutations edit. */
+  #withoutLostLocks(id: BatchId, mutations: readonly Mutation[]): readonly Mutation[] {
+    const { locks } = this;
+    const isLocked = (mutation: Mutation): boolean => {
+      const { kind, shard, keyspace } = mutation;
+      if (!locks.isHeldBy(shard, id)) return false;
+      if (isKeyMutation(mutation)) return locks.hasKey(shard, keyspace, mutation.key);
+      return kind !== "clear" || locks.hasAllKeys(shard, keyspace);
+    };
+    const lost = new Set(mutations.filter((mutation) => !isLocked(mutation)).map(({ shard }) => shard));
+    if (lost.size === 0) return mutations;
+    this.#deps.log.error(
+      "dropped a part of a transaction across groups, because a recovery has lost its locks",
+      {
+        shards: [...lost].join(),
+      },
+    );
+    return mutations.filter(({ shard }) => !lost.has(shard));
+  }
+}
+
+/** `find` may return borrowed bytes. */
+function respond(
+  needs: readonly Need[],
+  timeMs: number,
+  find: (need: Need) => Found | undefined,
+): WriteResponse {
+  scratch.reset();
+  scratch.uint(timeMs);
+  for (const need of needs) {
+    if (scratch.length >= RESPONSE_BYTES) break;
+    const found = find(need);
+    if (found === undefined) scratch.nil();
+    else FOUND.encode(scratch, found);
+  }
+  return takeResponse();
+}
+
+function takeResponse(): WriteResponse {
+  const value = scratch.copy();
+  scratch.reset();
+  return { kind: "value", value, ageMs: 0 };
+}

@@ -1,0 +1,88 @@
+import { type LocalCall, pipelineOf } from "../../../protocol/client/local-pipeline.ts";
+import { itemsOf } from "../../../protocol/client/transaction-messages.ts";
+import type { Clock } from "../../env/env.ts";
+import { nameOfBytes } from "../../lib/bytes.ts";
+import type { RequestStats } from "../request-stats.ts";
+import type { GroupWrite } from "../write/group-write.ts";
+import { LockWaits, type WaitingRequest } from "./lock-waits.ts";
+
+interface Write extends WaitingRequest {
+  request: GroupWrite;
+}
+
+/** The client of a blocking command that has waited for this long may have left. */
+const STALE_MS = 100;
+const NO_KEYS: readonly Uint8Array[] = [];
+
+/**
+ * The writes that wait for locks.
+ *
+ * A client of the binary protocol may send several writes of a key without waiting for the responses, and they must keep their order. If
+ * the key is locked, they all wait here. If a write of several keys waits, later writes of its other keys must be held back too. A Redis
+ * connection orders its calls by itself.
+ */
+export class WaitingWrites<Queued extends Write> {
+  readonly #clock: Pick<Clock, "nowMs">;
+  readonly #waits: LockWaits<Queued>;
+  /** The keys of the waiting writes that have several, whatever their keyspace. */
+  readonly #names = new Set<string>();
+  #hasClear = false;
+
+  constructor(clock: Pick<Clock, "nowMs">, stats: Pick<RequestStats, "errors">) {
+    this.#clock = clock;
+    this.#waits = new LockWaits(stats);
+  }
+
+  get count(): number {
+    return this.#waits.count;
+  }
+
+  /** Whether the write could overtake a waiting write of one of its keys. */
+  holdsBack({ request }: Write): boolean {
+    if (this.count === 0 || (this.#names.size === 0 && !this.#hasClear)) return false;
+    return (
+      request.kind === "clear" ||
+      keysOf(request).some((key) => this.#hasClear || this.#names.has(nameOfBytes(key)))
+    );
+  }
+
+  add(write: Queued): void {
+    if (this.count === 0) {
+      this.#names.clear();
+      this.#hasClear = false;
+    }
+    if (!this.#waits.add(write)) return;
+    const keys = keysOf(write.request);
+    if (keys.length > 1) for (const key of keys) this.#names.add(nameOfBytes(key));
+    this.#hasClear ||= write.request.kind === "clear";
+  }
+
+  /** See `LockWaits.resume`. */
+  resume(): readonly Queued[] {
+    const writes = this.#waits.resume();
+    const staleBeforeMs = this.#clock.nowMs() - STALE_MS;
+    for (const write of writes) {
+      if (write.startedMs < staleBeforeMs && write.request.kind === "call")
+        write.request = withoutPop(write.request);
+    }
+    return writes;
+  }
+
+  /** See `LockWaits.expire`. */
+  expire(startedBeforeMs: number): void {
+    this.#waits.expire(startedBeforeMs);
+  }
+}
+
+/** Empties the call of a blocking command. Its node then sends the command again, unless the client has left and would lose the element. */
+function withoutPop<Request extends LocalCall>(call: Request): Request {
+  if (!call.isPipeline || pipelineOf(call).ticket === undefined) return call;
+  return { ...call, pipeline: { database: undefined, scripts: [], steps: [], bytes: 0 } };
+}
+
+/** The keys of a native write. */
+function keysOf(request: GroupWrite): readonly Uint8Array[] {
+  if (request.kind === "batch") return request.entries.map(({ key }) => key);
+  if (request.kind === "transaction") return itemsOf(request).map(({ key }) => key);
+  return request.kind !== "call" && "key" in request ? [request.key] : NO_KEYS;
+}

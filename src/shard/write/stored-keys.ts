@@ -1,0 +1,10 @@
+import type { GroupData } from "../state/group-data.ts";
+
+/** What lies below an overlay: the applied state of a group, or the keys that the coordinator has fetched. */
+export interface StoredKeys
+  extends Pick<
+    GroupData,
+    "shards" | "revision" | "keptPages" | "get" | "getPage" | "findPage" | "scan" | "isUnchanged"
+  > {
+  readonly withDependents: Pick<ReadonlySet<number>, "has">;
+}
