@@ -1,15 +1,17 @@
-/** MULTI and WATCH. The commands of a transaction run together on the leader of their group, as one entry of its log. */
+/** MULTI and WATCH. The commands of a transaction run together on the leader of their group, or on the coordinator. */
 
 import type { Step } from "../../../../protocol/client/call-codec.ts";
 import type { ClientResponse } from "../../../../protocol/messages.ts";
 import { fromUtf8, nameOfBytes, utf8 } from "../../../lib/bytes.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
-import { CommandError } from "../../../redis/errors.ts";
+import { CommandError, CROSS_SLOT } from "../../../redis/errors.ts";
 import { keysFrom } from "../../../redis/key-specs.ts";
 import type { Script } from "../../../redis/lua/script.ts";
 import { type WriteReply, writeOk } from "../../../redis/translation.ts";
+import { GroupMap } from "../cluster/group-map.ts";
+import { keysByGroup, queryGroups } from "../connection/group-queries.ts";
 import { QueuedCommands, type WatchedKey } from "../connection/queued-commands.ts";
-import { replyIn, requestOf } from "../connection/requests.ts";
+import { replyIn } from "../connection/requests.ts";
 import type { CommandContext } from "../context.ts";
 import { validateAtomicKeys } from "../databases/database-scope.ts";
 import { prepareCall } from "./scripts.ts";
@@ -85,21 +87,34 @@ function watch(context: CommandContext, args: Arguments, position: number): void
   if (context.transaction !== undefined) throw new CommandError("ERR WATCH inside MULTI is not allowed");
   const error = validateAtomicKeys(context, args.slice(1));
   if (error !== undefined) throw new CommandError(error);
-  const { database } = context;
-  const reply = (_id: number, response: ClientResponse): void => {
-    const result = replyIn(response);
-    if (typeof result === "string") {
-      context.error(position, result);
-      return;
+  requestTokens(context, args, position, context.server.cluster.groupsOf(context.database));
+}
+
+/** Only the leaders know which keys change, also after READONLY. */
+function requestTokens(context: CommandContext, args: Arguments, position: number, groups: GroupMap): void {
+  const { database, server } = context;
+  const keys = args.slice(1);
+  const parts = keysByGroup(groups, keys);
+  const stepOf = (own: readonly Uint8Array[]): Step => [args[0]!, ...own];
+  queryGroups(context, parts, { consistency: "lease", stepOf, parse: tokensIn }, (results) => {
+    const error = results.find((result) => typeof result === "string");
+    if (error?.startsWith(CROSS_SLOT) && groups.count < server.shards)
+      requestTokens(context, args, position, new GroupMap(server.shards));
+    else if (error !== undefined) context.error(position, error);
+    else {
+      if (!context.watched.every(hasToken)) forgetFailures(context, keys);
+      for (const [part, tokens] of results.entries())
+        for (const [i, key] of parts[part]!.keys.entries())
+          context.watched.push({ database, key, token: utf8(tokens[i]!) });
+      context.simple(position, "OK");
     }
-    const tokens = fromUtf8(result).split("\n");
-    if (!context.watched.every(hasToken)) forgetFailures(context, args.slice(1));
-    for (const [i, key] of args.slice(1).entries())
-      context.watched.push({ database, key, token: utf8(tokens[i]!) });
-    context.simple(position, "OK");
-  };
-  // Only the leader knows which keys change, also after READONLY.
-  context.execute(requestOf(args[1]!, args, "lease"), { reply }, 0);
+  });
+}
+
+/** A string is an error. */
+function tokensIn(response: ClientResponse): readonly string[] | string {
+  const result = replyIn(response);
+  return typeof result === "string" ? result : fromUtf8(result).split("\n");
 }
 
 function hasToken(watched: WatchedKey): watched is WatchedKey & { readonly token: Uint8Array } {

@@ -1,4 +1,5 @@
 import { type Blocked, type CallResult, decodeResult } from "../../../../protocol/client/call-codec.ts";
+import { COORDINATOR_SHARD } from "../../../../protocol/client/coordinated.ts";
 import type { ReplySink } from "../../../../protocol/client/request-handler.ts";
 import { withoutSiblings } from "../../../../protocol/client/siblings.ts";
 import { ERRORS, type ErrorName } from "../../../../protocol/errors.ts";
@@ -22,8 +23,10 @@ import { DatabaseScope, validateAtomicKeys } from "../databases/database-scope.t
 import { shardOfDatabase } from "../databases/databases.ts";
 import type { Client } from "./client.ts";
 import { guardState } from "./connection-state.ts";
+import { doubleRead } from "./double-read.ts";
 import { MixedBlock } from "./mixed-block.ts";
 import type { PendingCommand } from "./pending-command.ts";
+import { hasCoordinator } from "./plan.ts";
 import type { QueuedCommand } from "./queued-commands.ts";
 import { ReadOrder } from "./read-order.ts";
 import type { ReplyQueue } from "./reply-queue.ts";
@@ -68,11 +71,14 @@ export class Dispatcher implements ReplySink {
     pending.startedMs = this.#client.server.times.startMs();
     if (mixedBlock !== undefined) this.#mix(pending, mixedBlock);
     // The step is prepared now, because later commands change the script cache and the MULTI state.
-    if (pending.plan === "step" && (command.hasSeveralKeys || command.prepare !== undefined))
+    if (
+      (pending.plan === "step" || pending.plan === "coordinated") &&
+      (command.hasSeveralKeys || command.prepare !== undefined)
+    )
       this.#guard(pending.position, () => this.#prepare(pending));
     if (pending.isDone) return;
-    if (route === "queued") {
-      this.#scheduler.enqueue(pending);
+    if (route === "queued" || route === "coordinated") {
+      this.#scheduler.enqueue(pending, route);
       return;
     }
     this.#sendAlone(pending);
@@ -196,9 +202,11 @@ export class Dispatcher implements ReplySink {
   #sendAlone(pending: PendingCommand): void {
     const { plan, command, args, position } = pending;
     if (pending.step === NO_STEP) return;
-    if (plan === "step") {
+    if (plan === "step" || plan === "coordinated") {
       if (pending.mayBlock) pending.blocking = this.#startBlocking(pending);
       this.#sendCall([pending], false);
+    } else if (plan === "doubleRead") {
+      this.#guard(position, () => doubleRead(this.#client, pending, () => this.#coordinate(pending)));
     } else if (plan === "local") this.#guard(position, () => command.run!(this.#client, args, position));
     else this.#guard(position, () => this.sendParts(command.translate!, args, position));
   }
@@ -234,15 +242,24 @@ export class Dispatcher implements ReplySink {
     if (batch === undefined) return false;
     if (error === "TOO_LARGE" && pending.isDivisibleRead) this.#divide(pending, VALUE_BYTES_MAX);
     else if (error !== "CROSS_SHARD") return false;
-    else if (command.translate !== undefined) {
-      // A split has separated the keys. The parts use one shard each, so this node need not know the new groups.
-      if (batch.length > 1) this.#scheduler.putBack(batch.slice(1));
-      this.#divide(pending, 0);
-    } else if (read?.kind === "query" && read.consistency === "stale") {
+    else if (read?.kind === "query" && read.consistency === "stale" && command.translate === undefined) {
       // Only the leader can pin the group.
       this.#later(pending, () => this.#request(pending, { ...read, consistency: "lease" }, true));
-    } else return false;
+    } else {
+      const mayCoordinate = pending.plan !== "coordinated" && hasCoordinator(this.#client);
+      if (!mayCoordinate && command.translate === undefined) return false;
+      if (batch.length > 1) this.#scheduler.putBack(batch.slice(1));
+      // The parts use one shard each, so this node need not know of the split that has separated the keys.
+      if (mayCoordinate) this.#later(pending, () => this.#coordinate(pending));
+      else this.#divide(pending, 0);
+    }
     return true;
+  }
+
+  /** Sends a step to the coordinator instead. It keeps its place among the connection's commands. */
+  #coordinate(pending: PendingCommand): void {
+    pending.plan = "coordinated";
+    this.#sendCall([pending], false);
   }
 
   /** Sends a step again, in parts. */
@@ -275,7 +292,7 @@ export class Dispatcher implements ReplySink {
   }
 
   #writeResult(first: PendingCommand, result: Uint8Array): void {
-    const { server } = this.#client;
+    const { server, connection } = this.#client;
     const batch = first.batch!;
     const decoded = decodeResult(result);
     const { replies, messages, blocked, part } = decoded;
@@ -285,11 +302,15 @@ export class Dispatcher implements ReplySink {
       return;
     }
     if (replies.length === 0) {
-      server.guard.later(() => this.#sendCall(batch, true));
+      if (first.blocking !== undefined && connection.hasLeft) connection.finish();
+      else server.guard.later(() => this.#sendCall(batch, true));
       return;
     }
-    if (first.isDivisibleRead && isError(replies[0]!)) {
-      // The read has exceeded a limit of one step. Any other error occurs again in the parts.
+    const isDivisibleWrite =
+      first.plan === "coordinated" && first.command.translate !== undefined && replies.length === 1;
+    if ((first.isDivisibleRead || (isDivisibleWrite && first.keys !== undefined)) && isError(replies[0]!)) {
+      // The command has exceeded a limit of one step. Any other error occurs again in the parts.
+      if (batch.length > 1) this.#scheduler.putBack(batch.slice(1));
       this.#divide(first, VALUE_BYTES_MAX);
       return;
     }
@@ -311,7 +332,9 @@ export class Dispatcher implements ReplySink {
   #startBlocking(pending: PendingCommand): BlockedCommand {
     const { id, server, database, connection } = this.#client;
     const { cluster, clock, guard, times, shards } = server;
-    const shard = shardOfDatabase(database, shards) ?? shardOfSlot(slotOf(pending.key ?? NO_KEY), shards);
+    const shardOf = (key: Uint8Array): number =>
+      shardOfDatabase(database, shards) ?? shardOfSlot(slotOf(key), shards);
+    const own = [...new Set((pending.keys ?? [pending.key ?? NO_KEY]).map(shardOf))];
     const send = (): void => {
       pending.tracking?.repeating();
       pending.startedMs = times.startMs();
@@ -323,8 +346,10 @@ export class Dispatcher implements ReplySink {
       node: cluster.self,
       client: id,
       leadership: () => {
-        const place = cluster.topology()?.shards[shard];
-        return `${place?.leader} ${place?.term} ${cluster.groupsOf(database).count}`;
+        // A new coordinator does not know the waiters that its predecessor was about to register.
+        const used = pending.plan === "coordinated" ? [COORDINATOR_SHARD, ...own] : own;
+        const places = used.map((shard) => cluster.topology()?.shards[shard]);
+        return `${places.map((place) => `${place?.leader} ${place?.term}`)} ${cluster.groupsOf(database).count}`;
       },
       // A reader is woken while a replica applies an entry. A consumer of the leader's own node joins the entry that has woken it.
       repeat: pending.isReadOnly ? () => guard.later(send) : send,

@@ -9,7 +9,7 @@ const BATCH_STEPS_MAX = 1024;
 const BATCH_GROWTH = 8;
 
 /**
- * One connection's writes to one Raft group, and the reads that depend on them. Only one batch is in flight. So neither a failover nor
+ * One connection's writes to one Raft group or to the coordinator, and the reads that depend on them. Only one batch is in flight. So neither a failover nor
  * a leader that ends a batch early can reorder the commands, and those that arrive meanwhile form the next batch.
  */
 export class GroupQueue {

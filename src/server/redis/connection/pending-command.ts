@@ -36,8 +36,8 @@ export class PendingCommand {
   homeKey: Uint8Array | undefined = undefined;
   /** The Raft group of the keys, once it was needed. */
   group: number | undefined = undefined;
-  /** `queued`: through the connection's `GroupQueue`. `undefined`: the command takes no part in conflicts. */
-  route: "direct" | "queued" | undefined = undefined;
+  /** `queued`: through the `GroupQueue` of its group. `coordinated`: through that of the coordinator. `undefined`: the command takes no part in conflicts. */
+  route: "direct" | "queued" | "coordinated" | undefined = undefined;
   /** The hash of the first key. The key itself has left the CPU's cache when the command ends. */
   bucket = 0;
   /** The hashes of all keys, once `WrittenKeys` needed them. */
@@ -74,6 +74,7 @@ export class PendingCommand {
 
   groupIn(groups: GroupMap): number {
     const { key, keys, homeKey } = this;
+    if (this.plan === "coordinated" && this.route !== "queued") return SEVERAL_GROUPS;
     if (homeKey !== undefined) return groups.groupOfKey(homeKey);
     if (key === undefined) return SEVERAL_GROUPS;
     return keys === undefined ? groups.groupOfKey(key) : groups.groupOfKeys(keys);

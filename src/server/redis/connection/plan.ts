@@ -14,7 +14,7 @@
  *     PING          local    answered at once; the reply waits for that of HSET
  *     HGET a f      step     depends on HSET, so it joins the batch, which is sent as one `call`
  *     GET b         native   depends on nothing, so it is sent at once, as a `get`
- *     DEL a b       parts    waits for the commands on its keys, and then becomes a `delete` for each key
+ *     DEL a b       coordinated    waits for the commands on its keys, and then goes to the coordinator
  *
  * The leader executes the steps of a call in `src/redis/runner`, and logs their effects. A connection keeps the order of its commands on each
  * key, but not across groups, and a command in parts is not atomic.
@@ -31,10 +31,12 @@ import type { CommandContext } from "../context.ts";
 /**
  * - `local`: the client's node runs the command's `run` function.
  * - `step`: the leader of one Raft group executes the command atomically, as a step of a `call` or `query`.
+ * - `coordinated`: a step whose keys may belong to several groups. The coordinator executes it (`src/coordinator`).
+ * - `doubleRead`: a read of strings in several groups, which needs no coordinator (`double-read.ts`).
  * - `native`: a step while it is in a batch. On its own, the command is sent like `parts`.
  * - `parts`: the command's `translate` function returns requests of the binary protocol, which any group or leaderless keyspace serves.
  */
-export type Plan = "local" | "step" | "native" | "parts";
+export type Plan = "local" | "step" | "coordinated" | "doubleRead" | "native" | "parts";
 
 /** The most bytes of a batch. A larger command is sent alone. */
 export const BATCH_BYTES_MAX = 1024 * 1024;
@@ -44,22 +46,32 @@ interface Admitted {
   readonly args: Arguments;
   /** Set if the command can have several keys. */
   readonly keys: readonly Uint8Array[] | undefined;
+  /** Set for scripts and EXEC. */
+  readonly homeKey?: Uint8Array | undefined;
 }
 
-type Connection = Pick<CommandContext, "database" | "server" | "tracker">;
+type Connection = Pick<
+  CommandContext,
+  "database" | "server" | "tracker" | "redirects" | "readsStale" | "transaction" | "watched"
+>;
 
 /** Changes nothing. `groups`: those of the connection's database. */
 export function plan(pending: Admitted, connection: Connection, groups: GroupMap): Plan {
   const { command, args, keys } = pending;
   if (command.run !== undefined && (command.row.isLocal?.(args) ?? true)) return "local";
   // Most commands can only be steps. The router or the leader refuses those that a keyspace or an old cluster can't execute.
-  if (command.translate === undefined) return "step";
+  if (command.translate === undefined)
+    return spansGroups(pending, connection, groups) ? "coordinated" : "step";
   if (!sendsPipelines(connection)) return planWithoutPipelines(pending, connection, groups);
   // TYPE and MEMORY USAGE: their translations know only strings.
   if (command.execute !== undefined) return "step";
-  // FLUSHDB is atomic in a single group. SCAN and KEYS read page by page.
-  if (command.row.keys === undefined) return command.isWrite && groups.count === 1 ? "step" : "parts";
-  if (keys !== undefined && groups.groupOfKeys(keys) === SEVERAL_GROUPS) return "parts";
+  // SCAN and KEYS read page by page.
+  if (command.row.keys === undefined && !command.isWrite) return "parts";
+  // FLUSHDB has no keys, and so uses all groups.
+  const used = command.row.keys === undefined ? [] : keys;
+  if (used !== undefined && groups.groupOfKeys(used) === SEVERAL_GROUPS)
+    return planAcrossGroups(pending, connection);
+  if (command.row.keys === undefined) return "step";
   // Native requests cause no `keymiss` event.
   if (command.isRead && connection.server.keyEvents.wantsMisses) return "step";
   if (keys !== undefined && keys.length > 1) return fitsIntoStep(pending) ? "step" : "native";
@@ -72,8 +84,35 @@ export function plan(pending: Admitted, connection: Connection, groups: GroupMap
 }
 
 /** Whether a call may have several steps: the database is replicated by Raft, and the cluster is at feature level 3. */
-export function sendsPipelines({ database, server }: Omit<Connection, "tracker">): boolean {
+export function sendsPipelines({ database, server }: Pick<Connection, "database" | "server">): boolean {
   return database?.mode !== "quorum" && server.features.isActive("effects");
+}
+
+/** Whether the steps of the connection may use keys of several groups. */
+export function hasCoordinator(connection: Pick<Connection, "database" | "server">): boolean {
+  return sendsPipelines(connection) && connection.server.features.isActive("coordinator");
+}
+
+/** A script or a MULTI block without keys may use any, so the connection must order it with the commands of all groups. */
+function spansGroups(
+  { command, keys, homeKey }: Admitted,
+  connection: Connection,
+  groups: GroupMap,
+): boolean {
+  if (groups.count === 1 || (keys === undefined && homeKey === undefined) || !hasCoordinator(connection))
+    return false;
+  const { transaction, watched } = connection;
+  const used =
+    command.name === "exec" ? [...transaction!.keys, ...watched.map(({ key }) => key)] : (keys ?? []);
+  return (used.length > 0 || homeKey !== undefined) && groups.groupOfKeys(used) === SEVERAL_GROUPS;
+}
+
+/** For a command that can be divided. A cluster client expects that, and a stale read is not atomic anyway. */
+function planAcrossGroups(pending: Admitted, connection: Connection): Plan {
+  if (!hasCoordinator(connection) || connection.redirects || !fitsIntoStep(pending)) return "parts";
+  if (pending.command.isWrite) return "coordinated";
+  if (connection.readsStale) return "parts";
+  return connection.server.keyEvents.wantsMisses ? "coordinated" : "doubleRead";
 }
 
 /** At feature level 2, a read of several keys in one group is the only translatable command that becomes a step. */

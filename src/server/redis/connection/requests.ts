@@ -1,6 +1,7 @@
 /** Builds the requests of a connection. */
 import { decodeResult, isMultiBlock, type Step, sizeOfStep } from "../../../../protocol/client/call-codec.ts";
 import { withCaller } from "../../../../protocol/client/caller.ts";
+import { coordinated } from "../../../../protocol/client/coordinated.ts";
 import type { LocalCall, LocalPipeline } from "../../../../protocol/client/local-pipeline.ts";
 import { REQUEST_KINDS } from "../../../../protocol/client/request-kinds.ts";
 import {
@@ -20,7 +21,7 @@ const commands = new Uint8Array(0);
 const HEADER_BYTES = 256;
 
 /**
- * The call or query that executes the commands of one group. `withTexts`: the leader does not know all of their scripts. `cursor`: continues
+ * The call or query that executes the commands of one group, or of the coordinator. `withTexts`: the leader does not know all of their scripts. `cursor`: continues
  * a long read.
  */
 export function callOf(
@@ -29,7 +30,8 @@ export function callOf(
   withTexts: boolean,
   cursor = 0,
 ): LocalCall {
-  const { step, key, homeKey, isReadOnly, isDivisibleRead, blocking } = batch[0]!;
+  const { step, key, homeKey, isReadOnly, isDivisibleRead, blocking, plan } = batch[0]!;
+  const isCoordinated = plan === "coordinated";
   const scripts: { sha: string; text: Uint8Array | undefined }[] = [];
   const steps: Step[] = [];
   let bytes = HEADER_BYTES;
@@ -50,13 +52,15 @@ export function callOf(
     scripts,
     steps,
     ticket: blocking?.ticket(),
-    cursor: isReadOnly && !isDivisibleRead ? cursor : undefined,
+    cursor: isReadOnly && !isDivisibleRead && !isCoordinated ? cursor : undefined,
     bytes,
   };
   // Only the leader tracks watched keys and waiters, also after READONLY.
-  const needsLeader = blocking !== undefined || (isMultiBlock(step) && step.watched.length > 0);
+  const needsLeader =
+    isCoordinated || blocking !== undefined || (isMultiBlock(step) && step.watched.length > 0);
   const consistency = !isReadOnly ? undefined : needsLeader ? "lease" : "linearizable";
-  return localCall(homeKey ?? key ?? NO_KEY, pipeline, protocolVersion, consistency);
+  const request = localCall(homeKey ?? key ?? NO_KEY, pipeline, protocolVersion, consistency);
+  return isCoordinated ? coordinated(request) : request;
 }
 
 /** For a local command that needs a step of its own: a query if it has a `consistency`, else a call. `replyIn` reads the response. */

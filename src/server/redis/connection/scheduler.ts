@@ -9,7 +9,7 @@ import type { ReplyQueue } from "./reply-queue.ts";
 import { WrittenKeys } from "./written-keys.ts";
 
 /** `lone`: sent at once, like `direct`, but no other command is pending or has arrived. */
-export type Route = "lone" | "direct" | "queued";
+export type Route = "lone" | "direct" | "queued" | "coordinated";
 
 /** A connection reads no further command while this many bytes wait in its queues. */
 const WAITING_BYTES_MAX = 2 * 1024 * 1024;
@@ -21,6 +21,9 @@ const WAITING_BYTES_MAX = 2 * 1024 * 1024;
  * other command is sent directly, once no pending command conflicts with it. A lone command needs neither a queue nor a record of its
  * keys, and gets them only if another command arrives before its reply.
  *
+ * Writes across groups have one more queue, for the coordinator. A command that depends on one of them joins that queue, because the
+ * coordinator can execute any step. Otherwise the queues wait for each other where their commands may share a key.
+ *
  * After a split, the pending commands finish in the queue of the former group, and new commands wait for them. That queue still works,
  * because each batch goes to the group of its first key, whose leader ends it before the first step of another group.
  */
@@ -31,9 +34,12 @@ export class Scheduler {
   readonly #replies: ReplyQueue;
   readonly #direct: ConflictTracker;
   readonly #queued: ConflictTracker;
+  #coordinated: ConflictTracker | undefined;
+  /** How many commands in the coordinator's queue need the coordinator. Without them no other may join, or the queue might never drain. */
+  #spanning = 0;
   /** Of the direct writes to Raft groups. */
   readonly #written = new WrittenKeys();
-  /** By group. A queue exists while it has commands. */
+  /** By group, and then the coordinator's. A queue exists while it has commands. */
   readonly #queues: (GroupQueue | undefined)[] = [];
   readonly #ready: GroupQueue[] = [];
   /** Changes only while no command is pending. */
@@ -46,9 +52,8 @@ export class Scheduler {
   constructor(client: Pick<CommandContext, "database" | "server">, replies: ReplyQueue) {
     this.#client = client;
     this.#replies = replies;
-    const deps = { some: replies.some.bind(replies), groupOf: this.groupOf.bind(this) };
-    this.#direct = new ConflictTracker("direct", deps);
-    this.#queued = new ConflictTracker("queued", deps);
+    this.#direct = this.#newTracker("direct");
+    this.#queued = this.#newTracker("queued");
   }
 
   get isFull(): boolean {
@@ -79,11 +84,15 @@ export class Scheduler {
       case "none":
         return "direct";
       case "afterWrites":
-        return this.#direct.hasWrites || this.#queued.hasWrites ? undefined : "direct";
+        return this.#direct.hasWrites || this.#queued.hasWrites || this.#coordinated?.hasWrites
+          ? undefined
+          : "direct";
       case "barrier":
         return isAlone ? "direct" : undefined;
       default:
         if (this.#direct.conflictsWith(next) || this.#mayOvertakeWrite(next)) return undefined;
+        if (this.#coordinated?.sharesKeyWith(next) || (next.plan === "coordinated" && next.writes))
+          return this.#mayJoinCoordinator(next) ? "coordinated" : undefined;
         if (next.writes && this.#canQueue(next)) return "queued";
         if (!this.#queued.sharesKeyWith(next)) return "direct";
         return this.#canQueue(next) && !this.#direct.sharesKeyWith(next) ? "queued" : undefined;
@@ -100,15 +109,21 @@ export class Scheduler {
     }
   }
 
-  enqueue(pending: PendingCommand): void {
+  enqueue(pending: PendingCommand, route: "queued" | "coordinated"): void {
+    if (route === "queued") this.#queued.add(pending);
+    else {
+      if (this.groupOf(pending) === SEVERAL_GROUPS) this.#spanning++;
+      pending.plan = "coordinated";
+      this.#coordinated ??= this.#newTracker(route);
+      this.#coordinated.add(pending);
+    }
     const queues = this.#queues;
-    const group = pending.group!;
-    while (queues.length <= group) queues.push(undefined);
-    if (queues[group] === undefined) {
-      queues[group] = new GroupQueue(pending);
-      this.#ready.push(queues[group]);
-    } else queues[group].add(pending);
-    this.#queued.add(pending);
+    const index = this.#queueIndexOf(pending);
+    while (queues.length <= index) queues.push(undefined);
+    if (queues[index] === undefined) {
+      queues[index] = new GroupQueue(pending);
+      this.#ready.push(queues[index]);
+    } else queues[index].add(pending);
     pending.bytes = sizeOfStep(pending.step);
     this.#waitingBytes += pending.bytes;
   }
@@ -125,7 +140,7 @@ export class Scheduler {
   /** See `GroupQueue.putBack`. */
   putBack(rest: readonly PendingCommand[]): void {
     for (const { bytes } of rest) this.#waitingBytes += bytes;
-    this.#queues[rest[0]!.group!]!.putBack(rest);
+    this.#queues[this.#queueIndexOf(rest[0]!)]!.putBack(rest);
   }
 
   replied(pending: PendingCommand): void {
@@ -134,22 +149,39 @@ export class Scheduler {
     else if (pending.route === "direct") {
       this.#direct.remove(pending);
       if (this.#mayBeRetried(pending)) this.#written.remove(pending);
-    } else if (pending.route === "queued") {
-      this.#queued.remove(pending);
-      const queue = this.#queues[pending.group!]!;
+    } else if (pending.route !== undefined) {
+      const index = this.#queueIndexOf(pending);
+      if (pending.route === "coordinated" && pending.group === SEVERAL_GROUPS) this.#spanning--;
+      (pending.route === "queued" ? this.#queued : this.#coordinated!).remove(pending);
+      const queue = this.#queues[index]!;
       queue.replied();
       if (queue.isReady) this.#ready.push(queue);
-      else if (queue.isEmpty) this.#queues[pending.group!] = undefined;
+      else if (queue.isEmpty) this.#queues[index] = undefined;
     }
   }
 
   /** Records the lone command in flight as if it had been the first of a pipeline. */
   #adopt(lone: PendingCommand): void {
     this.#lone = undefined;
-    if (lone.writes && this.#canQueue(lone)) {
-      this.enqueue(lone);
+    if (lone.writes && (lone.plan === "coordinated" || this.#canQueue(lone))) {
+      this.enqueue(lone, lone.plan === "coordinated" ? "coordinated" : "queued");
       this.takeBatch();
     } else this.track(lone, "direct");
+  }
+
+  #mayJoinCoordinator(next: PendingCommand): boolean {
+    const isStep =
+      next.plan === "coordinated" || (this.#spanning > 0 && next.plan !== "local" && next.plan !== "parts");
+    return isStep && !this.#queued.sharesKeyWith(next) && !this.#direct.sharesKeyWith(next);
+  }
+
+  #queueIndexOf({ route, group }: PendingCommand): number {
+    return route === "coordinated" ? this.#groups.count : group!;
+  }
+
+  #newTracker(route: NonNullable<PendingCommand["route"]>): ConflictTracker {
+    const replies = this.#replies;
+    return new ConflictTracker(route, { some: replies.some.bind(replies), groupOf: this.groupOf.bind(this) });
   }
 
   /** A leader may reject one request and accept the next. If the responses are lost, the forwarder's retries reverse the two writes. */

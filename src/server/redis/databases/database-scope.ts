@@ -8,14 +8,18 @@ import type { Scope } from "../../../redis/translation.ts";
 import type { CommandContext, ServerContext } from "../context.ts";
 import { shardOfDatabase } from "./databases.ts";
 
-/** The error for keys that one atomic step cannot use. The leader checks again, because this node may not know of a split yet. */
+/**
+ * The error for keys that one atomic step cannot use: for a cluster client, and below feature level 4. The leader checks again, because
+ * this node may not know of a split yet.
+ */
 export function validateAtomicKeys(context: CommandContext, keys: readonly Uint8Array[]): string | undefined {
   const { database, redirects, server } = context;
   // A leaderless keyspace refuses every atomic step, with an error that says so. A hash tag would not help.
   if (database?.colocated || database?.mode === "quorum" || keys.length < 2) return undefined;
   const { shards, cluster } = server;
   if (shards === 0) return LOADING;
-  if (!redirects && cluster.groupsOf(database).count === 1) return undefined;
+  if (!redirects && (cluster.groupsOf(database).count === 1 || server.features.isActive("coordinator")))
+    return undefined;
   const first = shardOfSlot(slotOf(keys[0]!), shards);
   return keys.every((key) => shardOfSlot(slotOf(key), shards) === first) ? undefined : OTHER_SHARD;
 }

@@ -8,15 +8,20 @@ import type { Command } from "./pipeline.ts";
 
 if (!hasRedis72) console.log("redis-server 7.2 is not on PATH: collections are not compared with it");
 
-/** Compares the replies to random pipelines with those of Redis 7.2, on 64 shards in one group. `RUNS` sets their number. */
+/** Compares the replies to random pipelines with those of Redis 7.2, on 64 shards in one group and in eight. `RUNS` sets their number. */
 export function describeLikeRedis(subject: string, next: (random: Random) => readonly Command[]): void {
   describe.skipIf(!hasRedis72)(`random commands on ${subject} have Redis' replies`, () => {
     const start = serverPerTest();
-    test.each(["2", "3"])("in RESP%s", async (version) => {
-      const random = seededRandom(testSeed(`${subject} in RESP${version}`) + Number(version));
+    const cases = [
+      ["2", 1],
+      ["3", 1],
+      ["3", 8],
+    ] as const;
+    test.each(cases)("in RESP%s, with %d groups", async (version, groups) => {
+      const random = seededRandom(testSeed(`${subject} in RESP${version}`) + Number(version) + groups);
       const redis = await startRedisServer("redis-server", "--hz", "500");
       try {
-        const { port } = await start({}, { shards: 64, groups: 1 });
+        const { port } = await start({}, { shards: 64, groups });
         await compareWithRedis(
           random,
           version,
