@@ -4,6 +4,7 @@ import { describe, expect, test } from "bun:test";
 import { utf8 } from "../src/lib/bytes.ts";
 import { frameOf, written } from "../test/support/protocol/frames.ts";
 import { withCaller } from "./client/caller.ts";
+import { coordinated } from "./client/coordinated.ts";
 import { decodeRequest, encodeRequest } from "./client/request-codec.ts";
 import { REQUEST_TYPES } from "./client/request-kinds.ts";
 import { decodeResponse, encodeResponse, RESPONSE_TYPES } from "./client/response-codec.ts";
@@ -346,6 +347,29 @@ const requests: Record<string, ClientRequest> = {
     filters: [{ key: utf8("k"), isPrefix: true }],
     waitMs: 1000,
     isFallback: false,
+  },
+  "coordinated batch of a=1, b=2": coordinated({
+    kind: "batch",
+    stamp: NO_SESSION,
+    entries: [
+      { key: utf8("a"), value: utf8("1") },
+      { key: utf8("b"), value: utf8("2") },
+    ],
+  } as const),
+  'lockKeys: "k" in shard 3': {
+    kind: "lockKeys",
+    shard: shardId(3),
+    id: { generation: 9, number: 1 },
+    needs: [{ kind: "key", shard: shardId(3), keyspace: undefined, key: utf8("k"), tokens: [] }],
+  },
+  "finishBatch: abort in shard 3": {
+    kind: "finishBatch",
+    shard: shardId(3),
+    id: { generation: 9, number: 1 },
+    shards: [shardId(3)],
+    commitMs: 0,
+    mutations: new Uint8Array(),
+    waits: [],
   },
   recordBackup: { kind: "recordBackup", timeMs: 1000, forwarded: false },
   changeRequirement: { kind: "changeRequirement", name: "tls", isRequired: false, forwarded: false },

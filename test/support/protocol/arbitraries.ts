@@ -131,6 +131,10 @@ const operation = fc.oneof(
   }),
 );
 
+const batchId = fc.record({ generation: wholeNumber, number: wholeNumber });
+const place = { shard, keyspace: optional(fc.integer({ min: 1, max: 300 }).map(keyspaceId)) };
+const shortBytes = fc.uint8Array({ maxLength: 40 });
+
 export const anyRequest: fc.Arbitrary<ClientRequest> = fc.oneof(
   { weight: 3, arbitrary: anyWrite },
   fc.record({ kind: fc.constant("call" as const), stamp, keyspace, ...commands }),
@@ -345,6 +349,50 @@ export const anyRequest: fc.Arbitrary<ClientRequest> = fc.oneof(
     kind: fc.constant("readCatalog" as const),
     known: optional(wholeNumber),
     forwarded: fc.boolean(),
+  }),
+  fc.record({
+    kind: fc.constant("lockKeys" as const),
+    shard,
+    id: batchId,
+    needs: fc.array(
+      fc.oneof(
+        fc.record({
+          kind: fc.constant("key" as const),
+          ...place,
+          key: shortBytes,
+          tokens: fc.array(fc.string(), { maxLength: 2 }),
+        }),
+        fc.record({ kind: fc.constant("shard" as const), ...place }),
+        fc.record({ kind: fc.constant("page" as const), ...place, id: wholeNumber, page: wholeNumber }),
+        fc.record({
+          kind: fc.constant("scan" as const),
+          ...place,
+          start: shortBytes,
+          limit: wholeNumber,
+          keysOnly: fc.boolean(),
+          nowMs: wholeNumber,
+        }),
+      ),
+      { maxLength: 4 },
+    ),
+  }),
+  fc.record({
+    kind: fc.constant("finishBatch" as const),
+    shard,
+    id: batchId,
+    shards: fc.array(shard, { maxLength: 3 }),
+    commitMs: wholeNumber,
+    mutations: shortBytes,
+    waits: fc.array(
+      fc.record({
+        ...place,
+        key: shortBytes,
+        user: optional(fc.string()),
+        ticket: fc.record({ node, client: wholeNumber, order: wholeNumber }),
+        wait: optional(fc.record({ timeoutMs: wholeNumber, queue: optional(shortBytes) })),
+      }),
+      { maxLength: 2 },
+    ),
   }),
   fc.record({ kind: fc.constant("recordBackup" as const), timeMs: wholeNumber, forwarded: fc.boolean() }),
   fc.constantFrom({ kind: "listUsers" } as const, { kind: "createToken", forwarded: true } as const),
