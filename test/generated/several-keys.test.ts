@@ -1,6 +1,6 @@
 /** Every command on several keys or on a whole database: what it does with keys of different shards, and whether it pins the group. */
 import { expect, test } from "bun:test";
-import { keyPerShard, split } from "../support/server/groups.ts";
+import { keyPerShard, LEVEL_3, split } from "../support/server/groups.ts";
 import { RespClient, type Word } from "../support/server/resp-client.ts";
 import { serverPerTest } from "../support/server/test-server.ts";
 import { commandPaths } from "./command-paths.ts";
@@ -38,8 +38,12 @@ async function run(client: RespClient, commands: readonly (readonly Word[])[], t
   return { reply, before, values: await contentsOf(client, [A, B]) };
 }
 
-test("one group of several shards behaves like one shard", async () => {
-  using client = await RespClient.connect((await start({}, { shards: SHARDS, groups: 1 })).port);
+test.each([
+  ["of the only group", 1],
+  ["of one of two groups", 2],
+  ["of different groups", SHARDS],
+])("two shards %s behave like one shard", async (_name, groups) => {
+  using client = await RespClient.connect((await start({}, { shards: SHARDS, groups })).port);
   using reference = await RespClient.connect((await start()).port);
   for (const { name, commands, type } of CASES) {
     const [found, expected] = await Promise.all([
@@ -53,17 +57,19 @@ test("one group of several shards behaves like one shard", async () => {
   }
 });
 
-test("with several groups, an atomic step fails even on shards of one group", async () => {
-  using client = await RespClient.connect((await start({}, { shards: SHARDS, groups: 2 })).port);
+test("below feature level 4, an atomic step fails even on shards of one of several groups", async () => {
+  using client = await RespClient.connect(
+    (await start({}, { shards: SHARDS, groups: 2, program: LEVEL_3 })).port,
+  );
   for (const { name, commands, pins, type } of CASES) {
     const { reply, before, values } = await run(client, commands, type);
     if (pins)
-      expect([reply, values], name).toEqual([expect.stringMatching(/^-CROSSSLOT .*--groups 1/m), before]);
+      expect([reply, values], name).toEqual([expect.stringMatching(/^-CROSSSLOT .*hash tag/m), before]);
     else expect(reply, name).not.toMatch(/^-/m);
   }
 });
 
-test("steps that work after a split do not pin the group", async () => {
+test("steps that can be divided do not pin the group", async () => {
   const node = await start({}, { shards: SHARDS, groups: 1 });
   using client = await RespClient.connect(node.port);
   for (const { commands, pins, type } of CASES) if (!pins) await run(client, commands, type);
@@ -97,19 +103,23 @@ test("the other steps pin it", async () => {
   );
 });
 
-test("a user needs permission for the keys of every shard, and a denied step does not pin", async () => {
-  const node = await start({}, { shards: SHARDS, groups: 1 });
-  using admin = await RespClient.connect(node.port);
-  using client = await RespClient.connect(node.port);
-  await admin.call("MSET", A, "1", B, "2");
-  expect(await admin.call("ACL", "SETUSER", "limited", "on", ">password", `~${A}`, "+@all")).toBe("+OK");
-  expect(await client.call("AUTH", "limited", "password")).toBe("+OK");
-  for (const { name, commands, hasKeys } of CASES) {
-    if (hasKeys) expect((await client.pipeline(commands)).join(), name).toMatch(/No permissions/);
-  }
-  expect(await admin.call("MGET", A, B)).toBe("*2\r\n$1\r\n1\r\n$1\r\n2");
-  await split(node, 1);
-});
+test.each([1, SHARDS])(
+  "with %d groups, a user needs permission for the keys of every shard",
+  async (groups) => {
+    const node = await start({}, { shards: SHARDS, groups });
+    using admin = await RespClient.connect(node.port);
+    using client = await RespClient.connect(node.port);
+    await admin.call("MSET", A, "1", B, "2");
+    expect(await admin.call("ACL", "SETUSER", "limited", "on", ">password", `~${A}`, "+@all")).toBe("+OK");
+    expect(await client.call("AUTH", "limited", "password")).toBe("+OK");
+    for (const { name, commands, hasKeys } of CASES) {
+      if (hasKeys) expect((await client.pipeline(commands)).join(), name).toMatch(/No permissions/);
+    }
+    expect(await admin.call("MGET", A, B)).toBe("*2\r\n$1\r\n1\r\n$1\r\n2");
+    // A denied step does not pin.
+    if (groups === 1) await split(node, 1);
+  },
+);
 
 test("--redirect moved allows one slot, even with one group", async () => {
   const { port } = await start({}, { shards: SHARDS, groups: 1, redirect: "moved" });

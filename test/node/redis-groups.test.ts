@@ -1,7 +1,8 @@
 import { afterEach, expect, test } from "bun:test";
+import { THIS_PROGRAM } from "../../protocol/features.ts";
 import { utf8 } from "../../src/lib/bytes.ts";
 import { eventually } from "../support/eventually.ts";
-import { keyPerShard, split } from "../support/server/groups.ts";
+import { keyPerShard, LEVEL_3, split } from "../support/server/groups.ts";
 import { type MemoryNode, startMemoryNodes } from "../support/server/memory-node.ts";
 import { RespClient } from "../support/server/resp-client.ts";
 
@@ -48,11 +49,39 @@ test("FLUSHDB, DEL and pipelines use one request for all shards of a group", asy
   expect(kinds[0]).toBe("call");
 });
 
-test("a node that has not heard of a split divides what it can, and fails atomic steps as a whole", async () => {
-  const { entry } = await start(1);
-  entry.handler.topology = await entry.handler.ownTopology();
-  await split(entry, 2);
-  using client = await RespClient.connect(entry.port);
+async function connectWithoutKnowingOfSplit(program = THIS_PROGRAM): Promise<RespClient> {
+  nodes = await startMemoryNodes(1, { shards: SHARDS, groups: 1, program });
+  const node = nodes[0]!;
+  node.handler.topology = await node.handler.ownTopology();
+  await split(node, 2);
+  return await RespClient.connect(node.port);
+}
+
+test("a node that has not heard of a split sends the steps that span it to the coordinator", async () => {
+  using client = await connectWithoutKnowingOfSplit();
+  const steps: [command: string[], reply: string][] = [
+    [["MSET", A, "1", D, "1"], "+OK"],
+    [["INCR", D], ":2"],
+    [["MGET", A, D], list("1", "2")],
+    [["WATCH", A, D], "+OK"],
+    [["MULTI"], "+OK"],
+    [["INCR", A], "+QUEUED"],
+    [["INCR", D], "+QUEUED"],
+    [["EXEC"], "*2\r\n:2\r\n:3"],
+    [["EVAL", "return redis.call('incr', KEYS[2])", "2", A, D], ":4"],
+    [["RENAME", A, C], "+OK"],
+    [["RPUSH", A, "x"], ":1"],
+    [["BLMOVE", A, `{${D}}to`, "LEFT", "LEFT", "0"], "$1\r\nx"],
+    [["DEL", D, C, A], ":2"],
+    [["FLUSHDB"], "+OK"],
+    [["EXISTS", ...KEYS, `{${D}}to`], ":0"],
+  ];
+  expect(await client.pipeline(steps.map(([command]) => command))).toEqual(steps.map(([, reply]) => reply));
+  for (const [command, reply] of steps) expect(await client.call(...command)).toEqual(reply);
+});
+
+test("below feature level 4, such a node divides what it can, and fails atomic steps as a whole", async () => {
+  using client = await connectWithoutKnowingOfSplit(LEVEL_3);
   const crossSlot = expect.stringMatching(/^-CROSSSLOT/);
   const steps: [command: string[], reply: string][] = [
     [["MSET", A, "1", D, "1"], "+OK"],
@@ -79,7 +108,6 @@ test("commands that are queued during a split are sent in batches for the new gr
   const { entry } = await start(1);
   const { handler } = entry;
   using client = await RespClient.connect(entry.port);
-  using other = await RespClient.connect(entry.port);
   const increments = Array.from({ length: 200 }, (_, i) => ["INCR", i % 2 === 0 ? A : D]);
   const counts = increments.map((_, i) => `:${1 + (i >> 1)}`);
   handler.held = [];
@@ -91,7 +119,7 @@ test("commands that are queued during a split are sent in batches for the new gr
   await eventually(
     "the node knows the split",
     10_000,
-    async () => (await other.call("WATCH", A, B)) !== "+OK",
+    async () => (await handler.ownTopology()).groups?.length === 2,
   );
   const writes = recordWrites(entry);
   handler.release(held[0]!);

@@ -32,16 +32,16 @@ test.each(["SORT", "SORT_RO"])(
   },
 );
 
-test("with several groups, a pattern that leaves the shard fails and stores nothing", async () => {
-  using client = await RespClient.connect((await start({}, { shards: SHARDS, groups: 2 })).port);
-  await client.call("RPUSH", A, B);
-  for (const options of [
-    ["BY", "*"],
-    ["ALPHA", "GET", "*"],
-    ["ALPHA", "GET", "#", "GET", "*", "STORE", `{${A}}to`],
-  ])
-    expect(await client.call("SORT", A, ...options)).toStartWith("-CROSSSLOT");
-  expect(await client.call("EXISTS", `{${A}}to`)).toBe(":0");
+test("with several groups, a pattern may name keys of another group", async () => {
+  const node = await start({}, { shards: SHARDS, groups: SHARDS });
+  using client = await RespClient.connect(node.port);
+  await client.pipeline([
+    ["RPUSH", A, B],
+    ["SET", B, "1"],
+  ]);
+  expect(await client.call("SORT_RO", A, "BY", "*", "GET", "*")).toBe(ONE);
+  expect(await client.call("SORT", A, "GET", "*", "ALPHA", "STORE", `{${A}}to`)).toBe(":1");
+  expect(await client.call("LRANGE", `{${A}}to`, "0", "-1")).toBe(ONE);
 });
 
 test("patterns need permission to read all keys, and the last destination to write", async () => {

@@ -120,16 +120,22 @@ test("a scan continues across scripts and plain commands", async () => {
   expect([found, cursor]).toEqual(["abcdefg", "0"]);
 });
 
-test("a write with a key of another shard changes nothing", async () => {
+test("a script that has caught the error for a key of another group leaves no trace of that run", async () => {
   await client.call("SELECT", "0");
-  await client.call("SET", "a", "1");
-  for (const command of ["RENAME a b", "MSET a 2 b 2", "DEL a b"]) {
-    expect(
-      await client.call("EVAL", "return redis.pcall(unpack(ARGV))", "1", "a", ...command.split(" ")),
-    ).toStartWith("-CROSSSLOT");
+  for (const { port } of nodes) {
+    using admin = await RespClient.connect(port);
+    await admin.call("CONFIG", "RESETSTAT");
   }
-  expect(await client.call("RENAME", "a", "b")).toStartWith("-CROSSSLOT");
-  expect(await client.call("GET", "a")).toBe("$1\r\n1");
+  const script =
+    "redis.call('incr', KEYS[1]); return {redis.pcall('set', 'b', 'x'), redis.call('get', KEYS[1])}";
+  expect(await client.call("EVAL", script, "1", "{a}runs")).toBe("*2\r\n+OK\r\n$1\r\n1");
+  const counts = await Promise.all(
+    nodes.map(async ({ port }) => {
+      using asker = await RespClient.connect(port);
+      return Number(/cmdstat_incr:calls=(\d+)/.exec(await asker.call("INFO", "commandstats"))?.[1] ?? 0);
+    }),
+  );
+  expect(counts.reduce((sum, count) => sum + count)).toBe(1);
 });
 
 test("MGET within a shard never sees part of a write", async () => {

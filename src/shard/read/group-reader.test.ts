@@ -8,6 +8,7 @@ import { systemClock } from "../../env/system-clock.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import { openLsm } from "../../storage/lsm.ts";
 import { DEFAULT_FEED_SIZES } from "../feed/feed-sizes.ts";
+import { LockTable } from "../locks/lock-table.ts";
 import { ApplyBuffer } from "../state/apply-buffer.ts";
 import { EngineKeys } from "../state/engine-keys.ts";
 import { GroupData } from "../state/group-data.ts";
@@ -23,7 +24,7 @@ test("explain reports a value as expired before the leader has deleted it", asyn
   buffer.put(data.engineKey(data.shards.first, undefined, key), utf8("value"), 10, 2);
   const reader = new GroupReader({
     feedSizes: DEFAULT_FEED_SIZES,
-    machine: { data },
+    machine: { data, locks: new LockTable() },
     budget: endlessBudget(),
   } as GroupReaderDependencies);
   const explainAt = (logMs: number) => {

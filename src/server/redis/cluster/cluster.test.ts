@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { nodeId } from "../../../../protocol/ids.ts";
 import type { ClientRequest, ShardPlace, Topology } from "../../../../protocol/messages.ts";
 import { eventually } from "../../../../test/support/eventually.ts";
+import { LEVEL_3 } from "../../../../test/support/server/groups.ts";
 import { RawClient } from "../../../../test/support/server/raw-client.ts";
 import { hasRedis72 } from "../../../../test/support/server/redis-server.ts";
 import { serverPerTest } from "../../../../test/support/server/test-server.ts";
@@ -227,8 +228,8 @@ test("in forward mode the asked node is the only master, and no command is redir
   expect(hello).toContain("standalone");
 });
 
-test("MSET sends one batch per shard, and the last value of a repeated key wins", async () => {
-  const { port, handler } = await start({}, { shards: 2 });
+test("a divided MSET sends one batch per shard, and the last value of a repeated key wins", async () => {
+  const { port, handler } = await start({}, { shards: 2, program: LEVEL_3 });
   const batches: number[] = [];
   const execute = handler.execute.bind(handler);
   handler.execute = (request, sink, requestId, routing) => {

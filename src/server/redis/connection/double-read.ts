@@ -25,24 +25,40 @@ export function doubleRead(context: CommandContext, pending: PendingCommand, fal
   const { command, keys, position } = pending;
   const parts = keysByGroup(context.server.cluster.groupsOf(context.database), keys!);
   const returnsValues = command.name === "mget";
+  let reservedBytes = 0;
+  const collect = (response: ClientResponse): Result => {
+    const result = parse(response);
+    const bytes =
+      typeof result === "object" ? result.values.reduce((sum, value) => sum + (value?.length ?? 0), 0) : 0;
+    reservedBytes += bytes;
+    return bytes === 0 || context.reserve(bytes) ? result : context.tooManyBytes;
+  };
+  const giveUp = (error: string | undefined): void => {
+    context.reserve(-reservedBytes);
+    if (error === undefined) fallBack();
+    else context.error(position, error);
+  };
   const round = (withValues: boolean, done: (reads: readonly VersionedRead[]) => void): void => {
     const stepOf = (own: readonly Uint8Array[]): readonly Uint8Array[] =>
       versionedRead(command, own, withValues);
-    queryGroups(context, parts, { consistency: "linearizable", stepOf, parse }, (results) => {
-      const error = results.find((result) => typeof result === "string");
-      if (error !== undefined) context.error(position, error);
-      else if (results.includes(undefined)) fallBack();
-      else done(results as readonly VersionedRead[]);
+    queryGroups(context, parts, { consistency: "linearizable", stepOf, parse: collect }, (results) => {
+      if (results.every((result) => typeof result === "object")) done(results);
+      else giveUp(results.find((result) => typeof result === "string"));
     });
   };
   round(returnsValues, (first) =>
     round(false, (second) => {
-      const isSame = first.every(
-        ({ version, existing }, i) => version === second[i]!.version && existing === second[i]!.existing,
-      );
-      if (!isSame) fallBack();
-      else if (returnsValues) replyWithValues(context, pending, parts, first);
-      else {
+      if (
+        first.some(
+          ({ version, existing }, i) => version !== second[i]!.version || existing !== second[i]!.existing,
+        )
+      ) {
+        giveUp(undefined);
+      } else if (returnsValues) {
+        const values = inOrder(parts, first);
+        for (const value of values) context.server.times.lookedUp(value !== undefined);
+        context.list(position, values, reservedBytes);
+      } else {
         context.begin(position).integer(first.reduce((sum, { existing }) => sum + existing, 0));
         context.end(position);
       }
@@ -58,24 +74,13 @@ function parse(response: ClientResponse): Result {
   return mayFallBack ? undefined : errorText(response);
 }
 
-function replyWithValues(
-  context: CommandContext,
-  { keys, position }: PendingCommand,
+/** The values of all groups in the order of the command's keys. */
+function inOrder(
   parts: readonly GroupKeys[],
   reads: readonly VersionedRead[],
-): void {
-  const values = new Array<Uint8Array | undefined>(keys!.length);
-  let bytes = 0;
-  for (const [part, { indexes }] of parts.entries()) {
-    for (const [at, value] of reads[part]!.values.entries()) {
-      values[indexes[at]!] = value;
-      bytes += value?.length ?? 0;
-      context.server.times.lookedUp(value !== undefined);
-    }
-  }
-  if (context.reserve(bytes)) context.list(position, values, bytes);
-  else {
-    context.reserve(-bytes);
-    context.error(position, context.tooManyBytes);
-  }
+): readonly (Uint8Array | undefined)[] {
+  const values: (Uint8Array | undefined)[] = new Array(parts.reduce((sum, { keys }) => sum + keys.length, 0));
+  for (const [part, { indexes }] of parts.entries())
+    for (const [at, value] of reads[part]!.values.entries()) values[indexes[at]!] = value;
+  return values;
 }

@@ -1,5 +1,7 @@
 import { expect, test } from "bun:test";
+import { THIS_PROGRAM } from "../../../../protocol/features.ts";
 import { BATCH_KEYS_MAX, KEY_BYTES_MAX, VALUE_BYTES_MAX } from "../../../../protocol/limits.ts";
+import { LEVEL_3 } from "../../../../test/support/server/groups.ts";
 import type { HeldRequest } from "../../../../test/support/server/interceptor.ts";
 import type { MemoryNode } from "../../../../test/support/server/memory-node.ts";
 import { pushableClock } from "../../../../test/support/server/pushable-clock.ts";
@@ -297,27 +299,30 @@ test("a command whose reply would be too large is answered with an error", async
   expect(await client.expect("*1\r\n$60000\r\n")).toBe("*1\r\n$60000\r\n");
 });
 
-test("the limit of gathered bytes applies to all commands of a connection together", async () => {
-  const server = await start({ replyBytesPause: 50_000, gatherBytesMax: 100_000 }, { shards: 2 });
-  await server.handler.put("a", new Uint8Array(60_000));
-  const held = hold(server);
-  const client = await RawClient.connect(server.port);
-  client.write("MGET a {b}none\r\n".repeat(3));
-  await waitFor(() => held.length === 6);
-  for (const executed of held) {
-    if (executed.request.kind === "get" && executed.request.key.length === 1)
+test.each([LEVEL_3, THIS_PROGRAM])(
+  "the limit of gathered bytes applies to all commands of a connection together, at level $featureLevel",
+  async (program) => {
+    const server = await start({ replyBytesPause: 50_000, gatherBytesMax: 100_000 }, { shards: 2, program });
+    await server.handler.put("a", new Uint8Array(60_000));
+    const held = hold(server);
+    const client = await RawClient.connect(server.port);
+    client.write("MGET a {b}none\r\n".repeat(3));
+    await waitFor(() => held.length === 6);
+    server.handler.held = undefined;
+    const isLong = ({ request }: (typeof held)[number]) => "key" in request && request.key.length === 1;
+    for (const executed of [...held.filter(isLong), ...held.filter((read) => !isLong(read))])
       server.handler.release(executed);
-  }
-  for (const executed of held) {
-    if (executed.request.kind === "get" && executed.request.key.length > 1) server.handler.release(executed);
-  }
-  await client.take("*2\r\n$60000\r\n".length + 60_002 + "$-1\r\n".length);
-  const refusal = "-ERR the replies of this connection would be larger than 100000 bytes\r\n";
-  expect(await client.expect(refusal.repeat(2))).toBe(refusal.repeat(2));
-});
+    await client.take("*2\r\n$60000\r\n".length + 60_002 + "$-1\r\n".length);
+    const refusal = "-ERR the replies of this connection would be larger than 100000 bytes\r\n";
+    expect(await client.expect(refusal.repeat(2))).toBe(refusal.repeat(2));
+  },
+);
 
 test("a long MGET that is refused has requested only a part of its values, even after missing keys", async () => {
-  const server = await start({ replyBytesPause: 50_000, gatherBytesMax: 100_000 }, { shards: 2 });
+  const server = await start(
+    { replyBytesPause: 50_000, gatherBytesMax: 100_000 },
+    { shards: 2, program: LEVEL_3 },
+  );
   await server.handler.put("a", new Uint8Array(60_000));
   const held = hold(server);
   const client = await RawClient.connect(server.port);

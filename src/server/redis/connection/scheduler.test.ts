@@ -1,10 +1,12 @@
 /** Which requests a pipeline becomes, and which commands wait for which. With two shards, `a` is in one and `b`, `c` and `f` are in the other. */
 import { describe, expect, spyOn, test } from "bun:test";
+import { isCoordinated } from "../../../../protocol/client/coordinated.ts";
 import { pipelineOf } from "../../../../protocol/client/local-pipeline.ts";
 import { errorResponse } from "../../../../protocol/errors.ts";
 import { THIS_PROGRAM } from "../../../../protocol/features.ts";
 import type { ClientRequest } from "../../../../protocol/messages.ts";
 import { testSeed } from "../../../../test/support/seed.ts";
+import { LEVEL_3 } from "../../../../test/support/server/groups.ts";
 import type { HeldRequest } from "../../../../test/support/server/interceptor.ts";
 import type { MemoryNode } from "../../../../test/support/server/memory-node.ts";
 import { RespClient } from "../../../../test/support/server/resp-client.ts";
@@ -28,7 +30,7 @@ const bulk = (text: string): string => `$${text.length}\r\n${text}`;
 
 function nameOf(request: ClientRequest): string {
   return request.kind === "call" && request.isPipeline
-    ? `call(${pipelineOf(request).steps.length})`
+    ? `${isCoordinated(request) ? "coordinated" : "call"}(${pipelineOf(request).steps.length})`
     : request.kind;
 }
 
@@ -52,6 +54,12 @@ async function roundsOf({ port, handler }: MemoryNode, pipeline: string): Promis
 }
 
 test.each([
+  [4, "SET a 1; MSET a 2 b 2; GET b", "put, coordinated(2)"],
+  [4, "SET c 1; MSET a 2 b 2; INCR a; GET f", "coordinated(2)+get+put"],
+  [4, "RENAME a b; RENAME b a; MGET a b", "coordinated(3)"],
+  [4, "SET a 1; MGET a b", "put, query"],
+  [4, "SET a 1; EVAL return 0; SET b 1", "put, coordinated(2)"],
+  [4, `EVAL return(redis.call('incr','b')) 1 a; INCR a`, "call(2), coordinated(1), increment"],
   [3, "SET a 1; INCR b", "increment+put"],
   [3, "SET a 1; INCR b; GET a; GET b; SET c 1", "call(2)+call(3)"],
   [3, "SET b 1; GET c", "get+put"],
@@ -69,18 +77,18 @@ test.each([
 ])("requests at feature level %d: case %#", async (level, pipeline, rounds) => {
   const node = await start(
     {},
-    { shards: 2, clock: turnClock(), program: level === 2 ? LEVEL_2 : THIS_PROGRAM },
+    { shards: 2, clock: turnClock(), program: [LEVEL_2, LEVEL_3, THIS_PROGRAM][level - 2]! },
   );
   expect(await roundsOf(node, pipeline)).toBe(rounds);
 });
 
-describe.each([THIS_PROGRAM, LEVEL_2])("at feature level $featureLevel", (program) => {
+describe.each([THIS_PROGRAM, LEVEL_3, LEVEL_2])("at feature level $featureLevel", (program) => {
   test("writes that span groups keep their order on a common key, however their requests are reordered", async () => {
     const { port, handler } = await start({}, { shards: 2, program });
     using client = await RespClient.connect(port);
     handler.held = [];
     const replies = client.pipeline(parse("MSET a 1 b 1; MSET c 1 d 1; MSET a 2 b 2"));
-    await waitFor(() => handler.held!.length >= 4);
+    await waitFor(() => handler.held!.length >= (program === THIS_PROGRAM ? 1 : 4));
     const held = handler.held;
     handler.held = undefined;
     for (const request of held.reverse()) handler.release(request);

@@ -17,9 +17,10 @@ const gets = maybe(
 const store = maybe(word("STORE"), one("sorted", "sorted", "sort:1"));
 const numeric = all(maybe(word("BY"), one("w:*", "h:*->f", "none:*")), limit, direction, gets);
 
-/** Redis leaves the order of equal weights with ALPHA, and that of an unsorted set, unspecified. A script keeps mistakes from exposing it. */
+/** Redis leaves the order of equal weights with ALPHA, and that of an unsorted set, unspecified. A script keeps mistakes from exposing it.
+ * It declares no key, because otherwise a pipeline would not keep its order on the keys that the patterns name. */
 const fixed = (...options: readonly string[]): Part =>
-  word(`return redis.pcall('sort', KEYS[1], '${options.join("', '")}', unpack(ARGV))`, "1");
+  word(`return redis.pcall('sort', ARGV[1], '${options.join("', '")}', unpack(ARGV, 2))`, "0");
 
 export const SORT_SHAPES: readonly Shape[] = [
   ["RPUSH", one("sort:0", "sort:1"), many(id)],
