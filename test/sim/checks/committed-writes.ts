@@ -2,87 +2,45 @@
  * Collects the records that replicas have applied, straight from their Raft logs. Watchers and restored clusters are compared with
  * these, so this file uses no code of the change feed or of backups.
  */
-import { type GroupId, groupOfShard, logIndex, shardId } from "../../../protocol/ids.ts";
 import type { Mutation } from "../../../protocol/log/mutations.ts";
-import type { Entry } from "../../../protocol/peer/peer-messages.ts";
-import { type ShardRange, shardRange } from "../../../protocol/shard-range.ts";
-import { CommandBatchReader } from "../../../src/shard/state/command-batch.ts";
 import type { SimulatedMachine } from "../world/machine.ts";
+import { AppliedLogs, type EntryPlace } from "./applied-logs.ts";
 
-export interface CommittedWrite {
+export interface CommittedWrite extends Readonly<EntryPlace> {
   /** The place among all writes. It rises along each group's log, and from a parent to its child. */
   readonly number: number;
-  /** The shards of the group at that time. */
-  readonly shards: ShardRange;
-  readonly index: number;
-  /** The log time, which never falls. */
-  readonly timeMs: number;
+  /** When the write was decided: the log time of the commit for a part of a transaction across groups, and otherwise `timeMs`. */
+  readonly commitMs: number;
   readonly revision: number;
   readonly mutations: readonly Mutation[];
 }
 
-interface KnownLog {
-  shards: ShardRange;
-  index: number;
-  timeMs: number;
-}
-
 export class CommittedWrites {
   readonly #writes: CommittedWrite[] = [];
-  readonly #logs = new Map<GroupId, KnownLog>();
-  readonly #reader = new CommandBatchReader();
+  readonly #logs: AppliedLogs;
 
   /** `groups`: the number of initial groups. */
   constructor(shards: number, groups: number) {
-    const width = shards / groups;
-    // The log of a new group with several shards begins after entry 1.
-    const index = width > 1 ? 1 : 0;
-    for (let first = 0; first < shards; first += width)
-      this.#logs.set(groupOfShard(shardId(first)), {
-        shards: shardRange(first, first + width),
-        index,
-        timeMs: 0,
-      });
+    let batchMs: number | undefined;
+    this.#logs = new AppliedLogs(shards, groups, (command, place) => {
+      if (command.kind === "effects" && command.mutations.length > 0) {
+        const { revision, mutations } = command;
+        const commitMs = batchMs ?? place.timeMs;
+        this.#writes.push({ ...place, number: this.#writes.length, commitMs, revision, mutations });
+      }
+      batchMs =
+        command.kind === "batchCommand" && command.command.kind === "commitTime"
+          ? command.command.timeMs
+          : undefined;
+    });
   }
 
   get all(): readonly CommittedWrite[] {
     return this.#writes;
   }
 
-  /** To be called after each turn of a node and before it sends anything, so that no client learns of a write first. */
+  /** See `AppliedLogs.observe`. */
   observe(machine: SimulatedMachine): void {
-    const { components } = machine;
-    if (components === undefined) return;
-    for (const [group, known] of this.#logs) {
-      const applied = components.host.group(group)?.appliedIndex ?? 0;
-      if (applied <= known.index) continue;
-      const log = components.logStore.group(group);
-      if (log.firstIndex > known.index + 1 || log.lastIndex < applied) continue;
-      let entries: readonly Entry[] = [];
-      try {
-        entries = log.entries(logIndex(known.index + 1), logIndex(applied + 1), Number.POSITIVE_INFINITY);
-      } catch (error) {
-        if (!machine.hasBadDisk) throw error;
-      }
-      for (const entry of entries) this.#add(known, entry);
-    }
-  }
-
-  #add(known: KnownLog, { kind, index, data }: Entry): void {
-    known.index = index;
-    if (kind !== "commands") return;
-    const reader = this.#reader;
-    reader.open(new Uint8Array(data));
-    known.timeMs = Math.max(known.timeMs, reader.timeMs);
-    for (let command = reader.next(); command !== undefined; command = reader.next()) {
-      if (command.kind === "split") {
-        const { first, end } = known.shards;
-        this.#logs.set(groupOfShard(command.at), { ...known, shards: shardRange(command.at, end) });
-        known.shards = shardRange(first, command.at);
-      } else if (command.kind === "effects" && command.mutations.length > 0) {
-        const { revision, mutations } = command;
-        this.#writes.push({ ...known, number: this.#writes.length, revision, mutations });
-      }
-    }
+    this.#logs.observe(machine);
   }
 }
