@@ -55,7 +55,7 @@ export const ERRORS = {
   COMPACTED: { code: 30, retryable: false, outcome: "notDone" },
   /**
    * A transaction across groups cannot proceed, and the request waits for it. Unlike with UNAVAILABLE, the node that has forwarded the
-   * request neither retries it nor doubts the leader. Clients of the binary protocol get UNAVAILABLE instead.
+   * request neither retries it nor doubts the leader. Clients get UNAVAILABLE instead: see `errorForClients`.
    */
   BLOCKED: { code: 31, retryable: true, outcome: "notDone" },
   INTERNAL: { code: 16, retryable: false, outcome: "unknown" },
@@ -75,6 +75,19 @@ export function errorName(code: number): ErrorName {
 /** `leader`: with NOT_LEADER, the leader, if it is known. */
 export function errorResponse(error: ErrorName, message: string, leader?: LeaderHint): ErrorResponse {
   return { kind: "error", error, message, leader };
+}
+
+const BLOCKED_PREFIX = "blocked: ";
+
+/** Released clients would take the code BLOCKED for an unknown outcome. So it becomes UNAVAILABLE, and the message marks it. */
+export function errorForClients(response: ErrorResponse): ErrorResponse {
+  if (response.error !== "BLOCKED") return response;
+  return errorResponse("UNAVAILABLE", BLOCKED_PREFIX + response.message);
+}
+
+/** Whether the message of an UNAVAILABLE says that only this request cannot proceed. The node and the leader are then available. */
+export function isBlockedMessage(message: string): boolean {
+  return message.startsWith(BLOCKED_PREFIX);
 }
 
 /** A message breaks the protocol or exceeds its limits. */

@@ -40,7 +40,7 @@ export type KeyOperation =
 export interface TransactionResult {
   /** Whether all comparisons held, so that `success` ran instead of `failure`. */
   readonly succeeded: boolean;
-  /** The revision of the transaction's writes; 0 if it changed nothing. */
+  /** The revision of the transaction's writes; 0 if it changed nothing, or if its keys belong to several groups. */
   readonly revision: number;
   /** One for each operation of the list that ran. */
   readonly results: readonly OperationResult[];

@@ -1,6 +1,8 @@
+import { coordinated } from "../../protocol/client/coordinated.ts";
 import { changesCluster, REQUEST_KINDS } from "../../protocol/client/request-kinds.ts";
+import type { TransactionRequest } from "../../protocol/client/transaction-messages.ts";
 import type { ErrorName } from "../../protocol/errors.ts";
-import type { ClientRequest, ClientResponse } from "../../protocol/messages.ts";
+import { type Batch, type ClientRequest, type ClientResponse, NO_SESSION } from "../../protocol/messages.ts";
 import type { Timer } from "../env/env.ts";
 import type { Deadlined } from "./deadlines.ts";
 
@@ -15,12 +17,15 @@ export type Outgoing<R extends ClientRequest = ClientRequest> = { -readonly [Fie
 
 /**
  * The node for a request. `slot`: the leader of the slot's shard, or with `isLeaderless` any of its replicas; `address`: only this
- * node; `any`: any node.
+ * node; `any`: any node. A request with a `span` is atomic, and goes to the coordinator if its keys belong to several groups.
  */
 export type Route =
-  | { readonly slot: number; readonly isLeaderless?: boolean }
+  | { readonly slot: number; readonly isLeaderless?: boolean; readonly span?: SlotSpan }
   | { readonly address: string }
   | "any";
+
+/** The lowest and the highest slot of a request's keys. A group that holds both holds all slots between them. */
+export type SlotSpan = readonly [lowest: number, highest: number];
 
 /** A `NodeConnection`, as seen from a call that it carries. */
 interface CallConnection {
@@ -37,14 +42,20 @@ interface CallWindow {
 /** A `ShardSession`, as seen from a call that it has admitted. */
 export interface CallSession extends CallWindow {
   expired(session: number): void;
+  blocked(call: Call): void;
 }
+
+/** The first slot of the coordinator's shard. */
+const COORDINATOR_SLOT = 0;
 
 /** A request in flight, with its promise and the state of its attempts. All parts of the client share this object. */
 export class Call implements Deadlined {
-  readonly request: Outgoing;
+  request: Outgoing;
   readonly answer: Answer<unknown>;
   /** -1: the request does not belong to a slot. */
-  readonly slot: number;
+  slot: number;
+  /** Set while the request may still be rerouted to the coordinator. */
+  span: SlotSpan | undefined;
   /** The only node to ask, if the caller named one. */
   readonly address: string | undefined;
   /** Whether it changes data. */
@@ -92,6 +103,7 @@ export class Call implements Deadlined {
     this.request = request;
     this.answer = answer;
     this.slot = route !== "any" && "slot" in route ? route.slot : -1;
+    this.span = route !== "any" && "slot" in route ? route.span : undefined;
     this.address = route !== "any" && "address" in route ? route.address : undefined;
     this.isLeaderless = route !== "any" && "slot" in route && route.isLeaderless === true;
     this.isWrite = REQUEST_KINDS[request.kind].retry === "withSession";
@@ -99,6 +111,20 @@ export class Call implements Deadlined {
     this.canRepeat = !this.isWrite || (this.isLeaderless && request.kind !== "increment");
     this.resolve = resolve;
     this.reject = reject;
+  }
+
+  /** Makes this a new request, without a stamp, for the coordinator. No earlier attempt may have been executed, or be executed later. */
+  reroute(): void {
+    this.session?.finished(this);
+    this.request = coordinated({ ...(this.request as Batch | TransactionRequest), stamp: NO_SESSION });
+    this.slot = COORDINATOR_SLOT;
+    this.span = undefined;
+    this.session = undefined;
+    this.mayHaveHappened = false;
+    this.attempts = 0;
+    this.redirects = 0;
+    this.problem = "";
+    this.problemCode = "UNAVAILABLE";
   }
 
   /** Whether it changes data or the cluster, so that an attempt without an answer has an unknown outcome. */

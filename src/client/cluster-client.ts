@@ -324,8 +324,8 @@ export class Client {
   }
 
   /**
-   * Runs `success` if all comparisons hold, and otherwise `failure`, as one atomic step. In a cluster with several groups, all keys must
-   * belong to one shard.
+   * Runs `success` if all comparisons hold, and otherwise `failure`, as one atomic step. If the keys belong to several groups, the
+   * result has the revision 0.
    */
   compareAndRun(request: ConditionalOperations): Promise<TransactionResult> {
     // `checkMethods` has converted the argument.
@@ -359,7 +359,7 @@ export class Client {
       );
     }
     const parts = isAtomic && all.length > 0 ? [all] : byShard(all, this.#keys);
-    const results = await Promise.allSettled(parts.map((part) => putBatch(this.#keys, part)));
+    const results = await Promise.allSettled(parts.map((part) => putBatch(this.#keys, part, isAtomic)));
     throwFirst(results, "shard", "written");
   }
 

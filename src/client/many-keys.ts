@@ -1,11 +1,12 @@
 /**
  * Calls with many keys. The keys belong to many shards, so each call sends many requests at once, each to the leader of its shard.
- * The requests to one node are sent together. Nothing is atomic across shards.
+ * The requests to one node are sent together. Only an atomic batch is not divided.
  */
 import { BATCH_KEYS_MAX } from "../../protocol/limits.ts";
 import { type Consistency, type KeyValue, NO_SESSION } from "../../protocol/messages.ts";
 import { shardOfSlot } from "../../protocol/slots.ts";
 import { BOOLEAN, VALUE } from "./answers.ts";
+import type { Route } from "./call.ts";
 import { FlotillaError } from "./errors.ts";
 import type { KeyRunner } from "./keyspace-runner.ts";
 
@@ -46,7 +47,7 @@ export async function deleteMany(runner: KeyRunner, keys: readonly Uint8Array[])
   return results.filter((result) => result.status === "fulfilled" && result.value).length;
 }
 
-/** Divides entries by shard, since a batch over several shards would pin its Raft group or fail. The order within a shard stays. */
+/** Divides entries by shard, since a batch over several shards would pin its Raft group or need the coordinator. The order within a shard stays. */
 export function byShard(
   entries: readonly KeyValue[],
   runner: Pick<KeyRunner, "shards" | "slotOf">,
@@ -72,11 +73,22 @@ export async function putMany(runner: KeyRunner, entries: readonly KeyValue[]): 
   throwFirst(results, "shard", "written in full");
 }
 
-/** Writes all `entries` or none. They must fit into one request, which uses the session of the first key. */
-export function putBatch(runner: KeyRunner, entries: readonly KeyValue[]): Promise<boolean> {
-  return runner.run({ kind: "batch", stamp: NO_SESSION, entries }, BOOLEAN, {
-    slot: runner.slotOf(entries[0]!.key),
-  });
+/** Writes all `entries` or none. They must fit into one request, and without `mayCross` into one shard. */
+export function putBatch(
+  runner: KeyRunner,
+  entries: readonly KeyValue[],
+  mayCross = false,
+): Promise<boolean> {
+  const route = mayCross ? atomicRoute(runner, entries) : { slot: runner.slotOf(entries[0]!.key) };
+  return runner.run({ kind: "batch", stamp: NO_SESSION, entries }, BOOLEAN, route);
+}
+
+/** The route of an atomic request. Within a group, it uses the session of the first key. */
+export function atomicRoute(runner: KeyRunner, items: readonly { readonly key: Uint8Array }[]): Route {
+  const slots = items.map(({ key }) => runner.slotOf(key));
+  const lowest = slots.reduce((a, b) => Math.min(a, b));
+  const highest = slots.reduce((a, b) => Math.max(a, b));
+  return { slot: slots[0]!, span: [lowest, highest] };
 }
 
 /** Throws the first error of several requests, with the number of those that succeeded. */

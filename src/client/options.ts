@@ -80,14 +80,14 @@ export interface KeyspaceOptions {
    * disk. Default false.
    */
   readonly sloppy?: boolean;
-  /** All keys lie in one shard, so any of them can be written in one atomic batch. Not of a leaderless keyspace. Default false. */
+  /** All keys lie in one shard, so its transactions never need the coordinator. Not of a leaderless keyspace. Default false. */
   readonly colocated?: boolean;
 }
 
 export interface BatchOptions {
   /**
-   * Write all entries or none. While the cluster has one Raft group, any keys work, and keys of several shards pin the group: it no
-   * longer splits by itself. With several groups, such keys fail with CROSS_SHARD. Default false.
+   * Write all entries or none. While the cluster has one Raft group, keys of several shards pin the group: it no longer splits by itself.
+   * With several groups, the batch is fastest if its keys share a hash tag. Default false.
    */
   readonly atomic?: boolean;
 }

@@ -7,13 +7,16 @@
  *   same stamp, so the shard executes it once;
  * - any write to a leaderless keyspace but an increment: what an earlier attempt does late loses against all that came after it.
  *
+ * An atomic request whose keys belong to several groups goes to the coordinator. If the client does not know of a split yet, the group
+ * answers CROSS_SHARD. Its session has stored that answer, so no other attempt will run there. Only then may the route change.
+ *
  * Every call is in the list of deadlines until it ends, so each promise settles, whatever the network does.
  */
 
 import { clockOf, limitOf, setClock, setLimit, timeOf } from "../../protocol/client/causal-clock.ts";
 import { describeRequest } from "../../protocol/client/request-kinds.ts";
 import { withoutSiblings } from "../../protocol/client/siblings.ts";
-import { ERRORS, type ErrorName, type ProtocolError } from "../../protocol/errors.ts";
+import { ERRORS, type ErrorName, isBlockedMessage, type ProtocolError } from "../../protocol/errors.ts";
 import { shardId } from "../../protocol/ids.ts";
 import { SLOTS } from "../../protocol/limits.ts";
 import type { ClientResponse, ErrorResponse, Topology } from "../../protocol/messages.ts";
@@ -382,7 +385,13 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     if (call.slot >= 0) this.#routed++;
     call.deadlineMs = this.#env.clock.nowMs() + this.#options.requestTimeoutMs;
     this.#deadlines.add(call);
+    if (this.#spansGroups(call)) call.reroute();
     this.#admit(call);
+  }
+
+  #spansGroups({ span }: Call): boolean {
+    if (span === undefined || !this.#topology.hasCoordinator) return false;
+    return this.#topology.areApart(shardOfSlot(span[0], this.shards), shardOfSlot(span[1], this.shards));
   }
 
   #admit(call: Call): void {
@@ -503,6 +512,14 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
       this.#connectionTo(first).send(call);
       return;
     }
+    if (error === "CROSS_SHARD" && call.span !== undefined) {
+      this.#refreshSoon();
+      if (this.#topology.hasCoordinator) {
+        call.reroute();
+        this.#admit(call);
+        return;
+      }
+    }
     if (error === "TOO_LATE") {
       // The answer has told the time.
       if (call.lateAttempts++ === 0) this.#dispatch(call);
@@ -524,7 +541,8 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
       this.#fail(call, error);
       return;
     }
-    if (error !== "OVERLOADED" && error !== "READ_ONLY") {
+    if (error === "UNAVAILABLE" && isBlockedMessage(response.message)) call.session?.blocked(call);
+    else if (error !== "OVERLOADED" && error !== "READ_ONLY") {
       // It knows no leader, or has lost its leadership: another node may know more.
       if (call.slot >= 0) this.#topology.forgetLeader(this.#shardOf(call), address);
       this.#refreshSoon();

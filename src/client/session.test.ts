@@ -107,3 +107,18 @@ test("numbers are dense, within the window, and acknowledged only when answered,
   const given = new Set([...answered, ...waitingAnswer.map((call) => stampOf(call).sequence)]);
   expect(given.size).toBe(sequences);
 });
+
+test("a blocked write that fills the window keeps its stamp, and later writes get a new session", () => {
+  const { session, admitted, first, openings } = opened(2);
+  const [second, third] = [write(), write()];
+  session.admit(second);
+  session.finished(second);
+  expect([session.admit(third), openings()]).toEqual([false, 1]);
+  session.blocked(first);
+  expect(openings()).toBe(2);
+  session.opened(8);
+  expect(admitted.map(stampOf)).toEqual([
+    { session: 7, sequence: 1, acknowledgedBelow: 1 },
+    { session: 8, sequence: 1, acknowledgedBelow: 1 },
+  ]);
+});

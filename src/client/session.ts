@@ -4,7 +4,8 @@
  * shard answers it with the result that it remembers.
  *
  * The shard remembers results until the client confirms them: each write confirms all numbers below its `acknowledgedBelow`. To
- * bound that memory, at most `window` numbers may be unconfirmed. Further writes wait here.
+ * bound that memory, at most `window` numbers may be unconfirmed. Further writes wait here. If the oldest one is blocked by a lock,
+ * further writes open a new session instead, and the blocked write keeps its stamp of the old one.
  */
 import { assert } from "../lib/assert.ts";
 import type { Call } from "./call.ts";
@@ -17,6 +18,10 @@ export interface SessionOwner {
   admitted(call: Call): void;
 }
 
+const UNANSWERED = 0;
+const ANSWERED = 1;
+const BLOCKED = 2;
+
 export class ShardSession {
   readonly shard: number;
   readonly #owner: SessionOwner;
@@ -26,8 +31,8 @@ export class ShardSession {
   #opening = false;
   #nextSequence = 1;
   #acknowledgedBelow = 1;
-  /** For each number from `#acknowledgedBelow` on, at the index `number % #window`: 1 if it is answered. */
-  readonly #answered: Uint8Array;
+  /** For each number from `#acknowledgedBelow` on, at the index `number % #window`: `UNANSWERED`, `ANSWERED` or `BLOCKED`. */
+  readonly #states: Uint8Array;
   #waiting: Call[] = [];
   #waitingFrom = 0;
 
@@ -35,7 +40,7 @@ export class ShardSession {
     this.shard = shard;
     this.#window = window;
     this.#owner = owner;
-    this.#answered = new Uint8Array(window);
+    this.#states = new Uint8Array(window);
   }
 
   /** Stamps a write. `false`: it waits for the session or for room in the window, and `admitted` is called later. */
@@ -46,24 +51,26 @@ export class ShardSession {
       return true;
     }
     this.#waiting.push(call);
-    if (this.#id === 0) this.#open();
+    if (this.#id === 0 || this.#isStuck()) this.#open();
     return false;
   }
 
   /** A call has ended, with a result or with an error. It will not be sent again. */
   finished(call: Call): void {
-    if (!("stamp" in call.request)) return;
-    const { session, sequence } = call.request.stamp;
-    if (session === 0 || session !== this.#id) return;
-    this.#answered[sequence % this.#window] = 1;
+    if (!this.#mark(call, ANSWERED)) return;
     while (
       this.#acknowledgedBelow < this.#nextSequence &&
-      this.#answered[this.#acknowledgedBelow % this.#window] === 1
+      this.#states[this.#acknowledgedBelow % this.#window] === ANSWERED
     ) {
-      this.#answered[this.#acknowledgedBelow % this.#window] = 0;
+      this.#states[this.#acknowledgedBelow % this.#window] = UNANSWERED;
       this.#acknowledgedBelow++;
     }
     this.#drain();
+  }
+
+  /** A transaction across groups blocks the call, which may now be retried until its deadline. */
+  blocked(call: Call): void {
+    if (this.#mark(call, BLOCKED)) this.#drain();
   }
 
   opened(id: number): void {
@@ -71,7 +78,7 @@ export class ShardSession {
     this.#id = id;
     this.#nextSequence = 1;
     this.#acknowledgedBelow = 1;
-    this.#answered.fill(0);
+    this.#states.fill(UNANSWERED);
     this.#drain();
   }
 
@@ -89,7 +96,21 @@ export class ShardSession {
     if (this.#id === id) this.#id = 0;
   }
 
+  /** `false`: the call has no stamp of the current session. */
+  #mark({ request }: Call, state: number): boolean {
+    if (!("stamp" in request)) return false;
+    const { session, sequence } = request.stamp;
+    if (session === 0 || session !== this.#id) return false;
+    this.#states[sequence % this.#window] = state;
+    return true;
+  }
+
+  #isStuck(): boolean {
+    return !this.#hasRoom() && this.#states[this.#acknowledgedBelow % this.#window] === BLOCKED;
+  }
+
   #open(): void {
+    this.#id = 0;
     if (this.#opening) return;
     this.#opening = true;
     this.#owner.openSession(this);
@@ -109,11 +130,12 @@ export class ShardSession {
   }
 
   #drain(): void {
-    while (this.#waitingFrom < this.#waiting.length && this.#hasRoom()) {
-      if (this.#id === 0) {
+    while (this.#waitingFrom < this.#waiting.length) {
+      if (this.#id === 0 || this.#isStuck()) {
         this.#open();
         return;
       }
+      if (!this.#hasRoom()) return;
       const call = this.#waiting[this.#waitingFrom++]!;
       if (call.settled) continue;
       this.#stamp(call);

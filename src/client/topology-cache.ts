@@ -51,8 +51,18 @@ export class TopologyCache {
     return (this.#topology?.featureLevel ?? 0) >= levelOf("collections").level;
   }
 
+  /** Whether the cluster runs atomic requests across groups. */
+  get hasCoordinator(): boolean {
+    return (this.#topology?.featureLevel ?? 0) >= levelOf("coordinator").level;
+  }
+
   get addresses(): readonly string[] {
     return this.#addresses;
+  }
+
+  /** Whether two shards belong to different groups. Groups never merge, so `true` is never outdated. */
+  areApart(first: number, second: number): boolean {
+    return !this.#groups.some((group) => hasShard(group, first) && hasShard(group, second));
   }
 
   leaderOf(shard: number): string | undefined {

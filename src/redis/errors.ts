@@ -13,7 +13,7 @@
  * | NOT_AN_INTEGER | ERR | with Redis' own texts |
  * | all others | ERR | |
  */
-import { ERRORS, type ErrorName } from "../../protocol/errors.ts";
+import { ERRORS, type ErrorName, errorForClients } from "../../protocol/errors.ts";
 import type { ClientResponse } from "../../protocol/messages.ts";
 
 /** Fails one command. The message is the error reply, and begins with its code. */
@@ -25,7 +25,6 @@ const CODES: Partial<Record<ErrorName, string>> = {
   NOT_LEADER: "CLUSTERDOWN",
   UNAVAILABLE: "CLUSTERDOWN",
   SHUTTING_DOWN: "CLUSTERDOWN",
-  BLOCKED: "CLUSTERDOWN",
   TIMEOUT: "TIMEOUT",
   OVERLOADED: "TRYAGAIN",
   READ_ONLY: "MISCONF",
@@ -41,7 +40,7 @@ export const SYNTAX_ERROR = "ERR syntax error";
 export const CROSS_SLOT = "CROSSSLOT Keys in request don't hash to the same slot";
 /** While the node does not know the shards yet, because it has just started or joined. Clients wait and try again. */
 export const LOADING = "LOADING Redis is loading the dataset in memory";
-export const OTHER_SHARD = `${CROSS_SLOT}; give them a common {hash tag}, or use a database from 1 to 15 (redis://host:port/1) or a cluster created with --groups 1`;
+export const OTHER_SHARD = `${CROSS_SLOT}; keys of several shards need feature level 4 and --redirect forward. Give them a common {hash tag}, or use a database from 1 to 15 (redis://host:port/1)`;
 export const WRONG_TYPE = "WRONGTYPE Operation against a key holding the wrong kind of value";
 export const NO_SUCH_KEY = "ERR no such key";
 export const OVERFLOW = "ERR increment or decrement would overflow";
@@ -49,7 +48,7 @@ export const OVERFLOW = "ERR increment or decrement would overflow";
 /** The error line, without its `-`, for a response that is an error, or of a kind that the command did not expect. */
 export function errorText(response: ClientResponse): string {
   if (response.kind !== "error") return `ERR the node responded with an unexpected ${response.kind}`;
-  const { error, message } = response;
+  const { error, message } = errorForClients(response);
   if (error === "NOT_AN_INTEGER") return message.includes("overflow") ? OVERFLOW : NOT_AN_INTEGER;
   if (error === "CROSS_SHARD") return OTHER_SHARD;
   if (error === "WRONG_TYPE") return WRONG_TYPE;

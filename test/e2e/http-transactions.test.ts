@@ -1,5 +1,5 @@
 import { beforeAll, expect, test } from "bun:test";
-import { KEY_BYTES_MAX, TRANSACTION_ITEMS_MAX } from "../../protocol/limits.ts";
+import { KEY_BYTES_MAX, TRANSACTION_ITEMS_MAX, VALUE_BYTES_MAX } from "../../protocol/limits.ts";
 import { HttpClient, type HttpResult } from "../support/http-client.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
 
@@ -54,7 +54,6 @@ test.each([
   ["a revision as text", { compare: [{ key: "k", revision: "1" }] }, 400],
   ["a misspelled option", { success: [{ put: "k", value: "v", ttl: 1 }] }, 400],
   ["a time to live of 0", { success: [{ put: "k", value: "v", ttlMs: 0 }] }, 400],
-  ["keys of several groups", { success: [{ get: "a" }, { get: "b" }] }, 400],
   ["a long key", { success: [{ get: "k".repeat(KEY_BYTES_MAX + 1) }] }, 413],
   ["a long list", { success: new Array(TRANSACTION_ITEMS_MAX + 1).fill({ get: "k" }) }, 413],
   ["deep nesting", "[".repeat(100_000), 413],
@@ -76,4 +75,44 @@ test("collections and leaderless keyspaces are refused", async () => {
   expect((await post({ success: [{ get: "set" }] })).status).toBe(409);
   await (await cluster().connect()).createKeyspace("carts", { mode: "quorum" });
   expect((await post({ success: [{ get: "k" }] }, "?keyspace=carts")).json.detail).toContain("leaderless");
+});
+
+// The keys a and b belong to different groups, as do all keys with these hash tags.
+test.each(["", "?redirect=true"])("a transaction uses keys of several groups (%s)", async (search) => {
+  const move = {
+    compare: [{ key: "a", value: "token" }],
+    success: [{ delete: "a" }, { put: "b", value: "token" }],
+    failure: [{ get: "b" }],
+  };
+  await http.command(["MSET", "a", "token", "b", "none"]);
+  expect((await post(move, search)).json).toEqual({
+    succeeded: true,
+    revision: 0,
+    results: [{ kind: "delete", existed: true }, { kind: "put" }],
+  });
+  const revision = Number(JSON.parse((await http.send("GET /v1/keys/b")).headers.get("etag")!));
+  expect((await post(move, search)).json.results).toEqual([{ kind: "get", value: "token", revision }]);
+});
+
+test("a transaction across groups whose result is too large writes nothing", async () => {
+  const keys = ["{a}1", "{a}2", "{b}1", "{b}2"];
+  for (const key of keys) await http.send(`PUT /v1/keys/${key}`, new Uint8Array(VALUE_BYTES_MAX).fill(120));
+  const { json } = await post({ success: [{ put: "{b}mark", value: "1" }, ...keys.map((get) => ({ get }))] });
+  expect(json).toMatchObject({ status: 413, outcome: "notDone" });
+  expect((await http.send("GET /v1/keys/{b}mark")).status).toBe(404);
+});
+
+test("a user needs the permissions for the keys of all groups", async () => {
+  const admin = await cluster().connect();
+  await admin.setUser("default", ["on", "nopass", "+@all", "~*", "&*"]);
+  await admin.setUser("app", ["on", ">any", "+@all", "~{a}*", "%R~{b}*"]);
+  const asApp = (success: object[]) =>
+    http.as("app").send("POST /v1/transaction", JSON.stringify({ success }));
+  expect((await asApp([{ put: "{a}x", value: "1" }, { get: "{b}x" }])).json.succeeded).toBe(true);
+  expect((await asApp([{ delete: "{a}x" }, { put: "{b}x", value: "1" }])).status).toBe(403);
+  expect(await admin.getMany(["{a}x", "{b}x"])).toEqual([Uint8Array.of(49), undefined]);
+
+  const app = await cluster().connect({ user: "app", password: "any" });
+  const write = app.batch(Object.entries({ "{a}x": "2", "{b}x": "2" }), { atomic: true });
+  await expect(write).rejects.toMatchObject({ code: "DENIED" });
 });

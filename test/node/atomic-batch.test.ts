@@ -30,12 +30,8 @@ test("an atomic batch takes any keys and pins the group, until a forced split", 
   await store.batch(entriesOf("1"), { atomic: true });
   await expect(store.splitGroup(4)).rejects.toThrow("pinned");
   await store.splitGroup(4, { force: true });
-  await expect(store.batch(entriesOf("2"), { atomic: true })).rejects.toMatchObject({
-    code: "CROSS_SHARD",
-    outcome: "notDone",
-    message: expect.stringMatching(/hash tag.*colocated.*--groups 1/),
-  });
-  expect(await values()).toEqual(["1"]);
+  await store.batch(entriesOf("2"), { atomic: true });
+  expect(await values()).toEqual(["2"]);
 });
 
 test("requests that also work after a split do not pin the group", async () => {

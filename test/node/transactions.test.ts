@@ -134,15 +134,15 @@ describe("compareAndRun", () => {
     );
   });
 
-  test("keys of several shards pin one group, and are refused by several, even in the list that does not run", async () => {
+  test("keys of several shards pin one group, and need the coordinator of several, even in the list that does not run", async () => {
     const { client } = await start();
     const tagged = { success: [{ put: "{a}1", value: "1" }], failure: [{ get: "{a}2" }] };
     const spread = { ...tagged, failure: [{ get: "b" }] };
     await client.compareAndRun(spread);
     await expect(client.splitGroup(4)).rejects.toThrow("pinned");
     await client.splitGroup(4, { force: true });
-    await expect(client.compareAndRun(spread)).rejects.toMatchObject(refusal("CROSS_SHARD", "{hash tag}"));
-    expect((await client.compareAndRun(tagged)).succeeded).toBe(true);
+    expect(await client.compareAndRun(spread)).toMatchObject({ succeeded: true, revision: 0 });
+    expect((await client.compareAndRun(tagged)).revision).toBeGreaterThan(0);
   });
 
   test.each([1, 1000])("a retry gets the first result, with a value of %d bytes", async (bytes) => {

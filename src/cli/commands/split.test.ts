@@ -6,6 +6,7 @@ import type { ClusterStatus } from "../../../protocol/messages.ts";
 import { eventually } from "../../../test/support/eventually.ts";
 import { startMemoryNodes } from "../../../test/support/server/memory-node.ts";
 import { connect } from "../../client/client.ts";
+import { failureText } from "../failure.ts";
 import { Repl } from "../repl.ts";
 import { ringReply } from "../views/ring.ts";
 import { statusReply } from "../views/status.ts";
@@ -136,8 +137,12 @@ test("ring lists the groups even if there are too many for status", async () => 
   expect(ringReply({ ...(await store.topology()), groups }).text(look)).toMatch(/62-63 +15872-16383/);
 });
 
-test("a refused atomic write names each remedy once", async () => {
-  const text = await run("mput a 1 b 2 --atomic");
+test("an atomic write takes keys of several groups; a refused one names each remedy once", async () => {
+  await run("mput a 1 b 2 --atomic");
+  expect([await store.getText("a"), await store.getText("b")]).toEqual(["1", "2"]);
+  await store.createKeyspace("carts", { mode: "quorum" });
+  const refused = (await store.keyspace("carts")).batch(Object.entries({ a: "1", b: "2" }), { atomic: true });
+  const text = await refused.then(() => "", failureText);
   expect(text.match(/tag\}/g)).toHaveLength(1);
   expect(text).toContain("omit --atomic");
 });

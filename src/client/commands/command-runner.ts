@@ -3,7 +3,7 @@
  * and executes it once even if the leader changes. The client cannot know what a node did before it died, so it repeats a command only if
  * that was not sent, was refused, or only reads.
  */
-import { ERRORS } from "../../../protocol/errors.ts";
+import { ERRORS, isBlockedMessage } from "../../../protocol/errors.ts";
 import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
 import type { Keyspace } from "../../../protocol/messages.ts";
 import type { RespCommand } from "../../../protocol/resp/resp.ts";
@@ -75,7 +75,7 @@ export class CommandRunner {
       redirect = isScript ? undefined : redirectOf(result);
       if (redirect !== undefined && !wasRedirected) continue;
       let error = failureOf(result, address, isScript);
-      const isAtFault = result.kind === "lost" || result.kind === "expired" || error.code === "UNAVAILABLE";
+      const isAtFault = result.kind === "lost" || result.kind === "expired" || isNodeUnavailable(error);
       if (isAtFault) failed = address;
       if (isAtFault && connections.home === address) connections.home = undefined;
       const isFinal = this.#isClosed || result.kind === "aborted" || !(error.retryable || redirect);
@@ -191,6 +191,11 @@ export class CommandRunner {
     }
     return isReadOnly;
   }
+}
+
+/** If a transaction across groups blocks the command, another node would not help. */
+function isNodeUnavailable({ code, message }: FlotillaError): boolean {
+  return code === "UNAVAILABLE" && !isBlockedMessage(message.slice(message.indexOf(" ") + 1));
 }
 
 /** The address in a MOVED error, which nodes with `--redirect moved` send. */

@@ -2,6 +2,7 @@
 
 import { decodeTransactionResult } from "../../../protocol/client/transaction-codec.ts";
 import {
+  itemsOf,
   type KeyComparison,
   type KeyOperation,
   type TransactionLists,
@@ -27,6 +28,7 @@ import { rejectionFor } from "../checked-methods.ts";
 import { FlotillaError, outcomeInWords } from "../errors.ts";
 import { type ExpiryOptions, expiryOf } from "../expiry.ts";
 import type { KeyRunner } from "../keyspace-runner.ts";
+import { atomicRoute } from "../many-keys.ts";
 
 export interface ConditionalOperations {
   readonly compare?: readonly Comparison[];
@@ -60,7 +62,7 @@ export async function compareAndRun(
 ): Promise<TransactionResult> {
   try {
     const request = transactionRequest(lists, NO_SESSION);
-    return decodeTransactionResult(await keys.run(request, VALUE, { slot: keys.slotOf(request.key) }));
+    return decodeTransactionResult(await keys.run(request, VALUE, atomicRoute(keys, itemsOf(lists))));
   } catch (error) {
     if (!(error instanceof FlotillaError) || error.outcome === "notDone" || writesOf(lists).length > 0)
       throw rejectionFor(method, error);

@@ -11,7 +11,7 @@ import { decodeRequest } from "../../../protocol/client/request-codec.ts";
 import type { ReplySink, RequestHandler, Routing } from "../../../protocol/client/request-handler.ts";
 import { REQUEST_KINDS } from "../../../protocol/client/request-kinds.ts";
 import { encodeResponse } from "../../../protocol/client/response-codec.ts";
-import { type ErrorName, errorResponse, ProtocolError } from "../../../protocol/errors.ts";
+import { type ErrorName, errorForClients, errorResponse, ProtocolError } from "../../../protocol/errors.ts";
 import { type Frame, FrameReader } from "../../../protocol/frame.ts";
 import { CLIENT_FRAME_BYTES_MAX } from "../../../protocol/limits.ts";
 import type {
@@ -291,12 +291,8 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
     return result === "busy" ? LATER : WRONG;
   }
 
-  #respond(requestId: number, response: ClientResponse): void {
-    if (response.kind === "error" && response.error === "BLOCKED") {
-      // Released clients would take the code for an unknown outcome.
-      this.#respondError(requestId, "UNAVAILABLE", response.message);
-      return;
-    }
+  #respond(requestId: number, found: ClientResponse): void {
+    const response = found.kind === "error" ? errorForClients(found) : found;
     if (response.kind === "error") this.#parts.handler.countError?.(response.error);
     if (this.connection.isClosed) return;
     const { output } = this.connection;

@@ -2,6 +2,7 @@ import { type Caller, setCaller } from "../../../protocol/client/caller.ts";
 import type { Routing } from "../../../protocol/client/request-handler.ts";
 import { isWrite, REQUEST_KINDS } from "../../../protocol/client/request-kinds.ts";
 import { withoutSiblings } from "../../../protocol/client/siblings.ts";
+import { errorForClients } from "../../../protocol/errors.ts";
 import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
 import type { ClientRequest, ClientResponse, Keyspace } from "../../../protocol/messages.ts";
 import type { Connection } from "../../env/env.ts";
@@ -59,6 +60,9 @@ export class Exchange {
       if (origin?.startsWith(this.client.encryption === undefined ? "http:" : "https:"))
         throw new Redirect(origin);
       response = await this.#send(request, "forward", expected);
+    } else if (redirects && response.kind === "error" && response.error === "CROSS_SHARD") {
+      // Only a request that may be forwarded reaches the coordinator.
+      response = await this.#send(request, "forward", expected);
     }
     return this.#expect(response, request, expected);
   }
@@ -113,8 +117,9 @@ export class Exchange {
 
   #expect<Kind>(response: ClientResponse, request: ClientRequest, expected: Kind): ResponseOf<Kind> {
     if (response.kind === "error") {
-      this.node.handler.countError?.(response.error);
-      throw new Problem(response.error, response.message);
+      const { error, message } = errorForClients(response);
+      this.node.handler.countError?.(error);
+      throw new Problem(error, message);
     }
     if (response.kind !== expected)
       throw new Error(`unexpected ${response.kind} in response to ${request.kind}`);

@@ -47,7 +47,8 @@ export const TRANSACTION_ROUTE: Route = {
   },
   responses: {
     200: {
-      description: "Which list ran, the revision of its writes (0: none), and a result for each operation.",
+      description:
+        "Which list ran, the revision of its writes (0: none, or keys of several groups), and a result for each operation.",
       type: "application/json",
       schema: objectOf({ succeeded: BOOLEAN, revision: REVISION, results: RESULTS }),
     },
@@ -66,7 +67,10 @@ async function runTransaction(exchange: Exchange): Promise<HttpResponse> {
   try {
     return exchange.json({ succeeded, revision, results: results.map(resultAsJson) }, value!.length);
   } catch (error) {
-    if (!(error instanceof Problem) || revision === 0) throw error;
+    const hasWritten = results.some(
+      (result) => result.kind === "put" || ("existed" in result && result.existed),
+    );
+    if (!(error instanceof Problem) || !hasWritten) throw error;
     // OVERLOADED would claim that nothing was done.
     return problemResponse(
       "TIMEOUT",

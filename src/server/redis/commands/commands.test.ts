@@ -323,9 +323,9 @@ test("every error of the node has its code", async () => {
     UNAUTHENTICATED: "NOAUTH why",
     DENIED: "NOPERM why",
     CROSS_SHARD:
-      "CROSSSLOT Keys in request don't hash to the same slot; give them a common {hash tag}, " +
-      "or use a database from 1 to 15 (redis://host:port/1) or a cluster created with --groups 1",
-    BLOCKED: "CLUSTERDOWN why",
+      "CROSSSLOT Keys in request don't hash to the same slot; keys of several shards need feature level 4 and --redirect forward. " +
+      "Give them a common {hash tag}, or use a database from 1 to 15 (redis://host:port/1)",
+    BLOCKED: "CLUSTERDOWN blocked: why",
     NOT_AN_INTEGER: "ERR value is not an integer or out of range",
     WRONG_TYPE: "WRONGTYPE Operation against a key holding the wrong kind of value",
   };
