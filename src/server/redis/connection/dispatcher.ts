@@ -16,6 +16,7 @@ import type { Script } from "../../../redis/lua/script.ts";
 import { SHAPE, writeResponse } from "../../../redis/reply-shapes.ts";
 import type { Translate } from "../../../redis/translation.ts";
 import { BlockedCommand } from "../blocking/blocked-command.ts";
+import { SEVERAL_GROUPS } from "../cluster/group-map.ts";
 import { publishToAll } from "../cluster/other-nodes.ts";
 import { findCommand } from "../commands/command-table.ts";
 import { prepareCall } from "../commands/scripts.ts";
@@ -230,7 +231,7 @@ export class Dispatcher implements ReplySink {
       pending.orderedRead = this.#readOrder.add(
         complete as ReadRequest,
         pending.position,
-        this.#scheduler.groupOf(pending),
+        pending.route === "coordinated" ? SEVERAL_GROUPS : this.#scheduler.groupOf(pending),
       );
     }
     this.send(complete, pending.position);

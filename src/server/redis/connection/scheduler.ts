@@ -21,8 +21,9 @@ const WAITING_BYTES_MAX = 2 * 1024 * 1024;
  * other command is sent directly, once no pending command conflicts with it. A lone command needs neither a queue nor a record of its
  * keys, and gets them only if another command arrives before its reply.
  *
- * Writes across groups have one more queue, for the coordinator. A command that depends on one of them joins that queue, because the
- * coordinator can execute any step. Otherwise the queues wait for each other where their commands may share a key.
+ * Steps across groups have one more queue, for the coordinator. A command that depends on one of them joins that queue, because the
+ * coordinator can execute any step. Otherwise the queues wait for each other where their commands may share a key. `ReadOrder` orders only the
+ * reads of one group, so a read across groups and other reads of its keys wait for each other too.
  *
  * After a split, the pending commands finish in the queue of the former group, and new commands wait for them. That queue still works,
  * because each batch goes to the group of its first key, whose leader ends it before the first step of another group.
@@ -37,6 +38,8 @@ export class Scheduler {
   #coordinated: ConflictTracker | undefined;
   /** How many commands in the coordinator's queue need the coordinator. Without them no other may join, or the queue might never drain. */
   #spanning = 0;
+  /** The direct reads that span groups. */
+  #spanningReads: Set<PendingCommand> | undefined;
   /** Of the direct writes to Raft groups. */
   readonly #written = new WrittenKeys();
   /** By group, and then the coordinator's. A queue exists while it has commands. */
@@ -91,9 +94,10 @@ export class Scheduler {
         return isAlone ? "direct" : undefined;
       default:
         if (this.#direct.conflictsWith(next) || this.#mayOvertakeWrite(next)) return undefined;
-        if (this.#coordinated?.sharesKeyWith(next) || (next.plan === "coordinated" && next.writes))
+        if (this.#coordinated?.sharesKeyWith(next) || next.plan === "coordinated")
           return this.#mayJoinCoordinator(next) ? "coordinated" : undefined;
         if (next.writes && this.#canQueue(next)) return "queued";
+        if (this.#mayOvertakeRead(next)) return undefined;
         if (!this.#queued.sharesKeyWith(next)) return "direct";
         return this.#canQueue(next) && !this.#direct.sharesKeyWith(next) ? "queued" : undefined;
     }
@@ -106,6 +110,10 @@ export class Scheduler {
     else if (pending.access !== "none" && pending.access !== "afterWrites") {
       this.#direct.add(pending);
       if (this.#mayBeRetried(pending)) this.#written.add(pending);
+      else if (pending.plan === "doubleRead" || pending.plan === "coordinated") {
+        this.#spanningReads ??= new Set();
+        this.#spanningReads.add(pending);
+      }
     }
   }
 
@@ -149,6 +157,7 @@ export class Scheduler {
     else if (pending.route === "direct") {
       this.#direct.remove(pending);
       if (this.#mayBeRetried(pending)) this.#written.remove(pending);
+      else this.#spanningReads?.delete(pending);
     } else if (pending.route !== undefined) {
       const index = this.#queueIndexOf(pending);
       if (pending.route === "coordinated" && pending.group === SEVERAL_GROUPS) this.#spanning--;
@@ -189,6 +198,11 @@ export class Scheduler {
     if (!this.#direct.hasWrites || !this.#mayBeRetried(next)) return false;
     const areNamed = next.homeKey === undefined && next.key !== undefined && !this.#direct.hasUnnamed;
     return areNamed ? this.#written.hasKeyOf(next) : this.#direct.sharesKeyWith(next);
+  }
+
+  #mayOvertakeRead(next: PendingCommand): boolean {
+    const spans = next.plan === "doubleRead" || (this.#spanningReads?.size ?? 0) > 0;
+    return spans && this.#direct.sharesKeyWith(next);
   }
 
   /** The database changes only while no command is pending. */
