@@ -22,6 +22,7 @@ import { DEFAULT_TIMING_OPTIONS, DEFAULT_TIMINGS } from "../../src/settings/timi
 import { show } from "../support/history.ts";
 import { assertLinearizable } from "../support/linearizability.ts";
 import { VirtualClock } from "../support/virtual-clock.ts";
+import { BatchChecks, remainderOf } from "./checks/batch-checks.ts";
 import { ElectionChecks } from "./checks/election-checks.ts";
 import { ExpiryChecks } from "./checks/expiry-checks.ts";
 import type { SplitCounts } from "./checks/split-checks.ts";
@@ -38,6 +39,7 @@ import { RedisClient } from "./clients/redis-client.ts";
 import { SplitRequests } from "./clients/split-requests.ts";
 import { TransactionClients } from "./clients/transaction-clients.ts";
 import { WatchWorkload } from "./clients/watch-workload.ts";
+import { BatchFaults } from "./faults/batch-faults.ts";
 import { FAULT_KINDS } from "./faults/fault-kinds.ts";
 import { SimulatedFaults } from "./faults/faults.ts";
 import { MemberChanges } from "./faults/member-changes.ts";
@@ -89,6 +91,8 @@ const CONTENT_MS = 150;
 const POLL_MS = 50;
 const SCAN_LIMIT = 1000;
 const TRANSACTION_CLIENTS_MAX = 3;
+/** In the scenario `transactions`, the clients that flush use these keyspaces, which span all groups. */
+const OWN_KEYSPACES = { transactions: "lists", collections: "collections" };
 /** Most clients of leaderless keyspaces. */
 const LEADERLESS_CLIENTS_MAX = 3;
 /** The same where they are what a run is about. */
@@ -111,7 +115,7 @@ export interface RunResult {
   readonly operations: number;
   readonly snapshots: number;
   readonly splits?: SplitCounts;
-  /** What watchers and backups have done. */
+  /** What the coordinator, watchers and backups have done. */
   readonly counts?: Readonly<Record<string, number>>;
   /** The number of planned faults, with those that `only` left out. */
   readonly planned: number;
@@ -150,12 +154,14 @@ class Simulation {
   readonly #faults: SimulatedFaults;
   readonly #snapshotFaults: InterruptedSnapshots;
   readonly #splitFaults: SplitFaults | undefined;
+  readonly #batchFaults: BatchFaults | undefined;
   readonly #splitRequests: SplitRequests;
   readonly #figure8: Figure8 | undefined;
   readonly #leaderLoss: LeaderLoss | undefined;
   readonly #upgrade: RollingUpgrade | undefined;
   readonly #idleLearners: IdleLearners;
   readonly #checks: StateChecks;
+  readonly #batches: BatchChecks | undefined;
   readonly #elections: ElectionChecks;
   readonly #expiry: ExpiryChecks;
   readonly #problems: string[] = [];
@@ -211,6 +217,13 @@ class Simulation {
       hasLeases: profile.leaseDriftPercent > 0,
       fail: (problem) => this.#problems.push(problem),
     });
+    if (profile.spansShards || profile.groups !== undefined) {
+      const { shards, groups = shards } = profile;
+      this.#batches = new BatchChecks(shards, groups === "auto" ? 1 : groups, (problem) =>
+        this.#problems.push(problem),
+      );
+    }
+    const ownKeyspaces = profile.scenario === "transactions" ? OWN_KEYSPACES : undefined;
     this.#network.onSend = (from, to, bytes) => this.#sends(from, to, bytes);
     this.#keyspaces = new SimulatedKeyspaces({
       clock: this.#clock,
@@ -219,12 +232,13 @@ class Simulation {
       names: allKeys(profile.keys, profile.rows)
         .filter((key) => !isInSecondKeyspace(key))
         .map((key) => nameOf(key)),
+      lasting: Object.values(ownKeyspaces ?? {}),
       fail: (problem) => this.#problems.push(problem),
     });
     const hasOneWrongClock = profile.scenario === "wrong-clock";
     this.#expiry = hasOneWrongClock
       ? new ExpiryChecks(true, 2 * TRUSTED_MS)
-      : new ExpiryChecks(!profile.kinds.includes("jump"));
+      : new ExpiryChecks(!profile.kinds.includes("jump"), profile.skewMsMax ? 2 * TRUSTED_MS : undefined);
     this.#clients = new SimulatedClients({
       keyspaces: this.#keyspaces,
       clock: this.#clock,
@@ -246,6 +260,7 @@ class Simulation {
       networkOf: (host) => this.#networkOf(host),
       transactionsMax: options.operationsMax,
       flushesOften: profile.scenario === "writes",
+      ownKeyspace: ownKeyspaces?.transactions,
       spanning: profile.spansShards ? { shards: profile.shards, checks: this.#checks.splits } : undefined,
       isUpgraded: this.#isUpgraded,
       observe: (transaction) => this.#observe("transaction", transaction),
@@ -258,6 +273,8 @@ class Simulation {
         networkOf: (host) => this.#networkOf(host),
         operationsMax: options.operationsMax,
         bytesMax: profile.collectionBytes,
+        spansShards: profile.spansShards === true,
+        ownKeyspace: ownKeyspaces?.collections,
         isUpgraded: this.#isUpgraded,
         observe: (operation) => this.#observe("collection", operation),
       },
@@ -318,8 +335,14 @@ class Simulation {
       faults: () => this.#faults,
       trace: this.#traceEvent,
     });
-    const faultsFromMs = profile.scenario === "splits" ? SPLITS_FROM_MS : 0;
-    const planned = planFaults(streamOf(seed, "faults"), profile.kinds, faultsFromMs, profile.faultsMs);
+    const faultsFromMs = this.#isShort ? SPLITS_FROM_MS : 0;
+    const planned = planFaults(
+      streamOf(seed, "faults"),
+      profile.kinds,
+      faultsFromMs,
+      profile.faultsMs,
+      profile.faultPauseMs,
+    );
     const { only } = options;
     this.#plan = planned;
     this.#faults = new SimulatedFaults({
@@ -358,8 +381,17 @@ class Simulation {
       shards: profile.shards,
       checks: this.#checks.splits,
     });
-    if (profile.groups !== undefined && options.faults?.length !== 0)
+    if (profile.groups !== undefined && options.faults?.length !== 0 && !profile.sparesSplits)
       this.#splitFaults = new SplitFaults({ ...splitting, network: this.#network, faults: this.#faults });
+    if (profile.scenario === "transactions" && options.faults?.length !== 0) {
+      const aimed = {
+        ...splitting,
+        random: streamOf(seed, "batches"),
+        network: this.#network,
+        faults: this.#faults,
+      };
+      this.#batchFaults = new BatchFaults(aimed);
+    }
     this.#idleLearners = new IdleLearners({
       clock: this.#clock,
       random: streamOf(seed, "quiet"),
@@ -425,16 +457,24 @@ class Simulation {
       operations: this.#clients.history.length,
       snapshots: this.#snapshots,
       splits: this.#checks.splits.counts,
-      counts: { ...this.#watches?.counts, ...this.#backups?.counts },
+      counts: {
+        ...(this.#batches && { batches: this.#batches.batches }),
+        ...this.#watches?.counts,
+        ...this.#backups?.counts,
+      },
       planned: this.#plan.length,
       profile: this.#profile,
     };
   }
 
   async #run(): Promise<void> {
-    const { faultsMs, clients, kinds, scenario, nodes, groups } = this.#profile;
-    const isShort = scenario === "splits";
+    const { faultsMs, clients, kinds, scenario, nodes, groups, skewMsMax } = this.#profile;
+    const isShort = this.#isShort;
     this.#traceEvent(`profile ${JSON.stringify(this.#profile)}`);
+    if (skewMsMax) {
+      const random = streamOf(this.#options.seed, "skew");
+      for (const machine of this.#machines) machine.setWallClock(random.below(2 * skewMsMax) - skewMsMax);
+    }
     for (const machine of this.#machines) machine.boot();
     if (scenario === "bootstrap") {
       const random = streamOf(this.#options.seed, "founding");
@@ -462,7 +502,8 @@ class Simulation {
     this.#watches?.start();
     this.#backups?.start();
     this.#clients.start(clients);
-    this.#transactions.start(isShort ? 1 : Math.min(clients, TRANSACTION_CLIENTS_MAX));
+    const transactionClients = scenario === "transactions" ? TRANSACTION_CLIENTS_MAX : isShort ? 1 : clients;
+    this.#transactions.start(Math.min(transactionClients, TRANSACTION_CLIENTS_MAX));
     // Without client operations the cluster must be quiescent.
     if (this.#options.operationsMax > 0) {
       this.#keyspaces.start();
@@ -521,6 +562,7 @@ class Simulation {
     if (!isShort && this.#profile.lostAfterMs === DEFAULT_TIMING_OPTIONS.lostAfterMs)
       await this.#cutOffQuiescedLeader();
     await this.#compareReplicas();
+    if (this.#batches !== undefined) await this.#checkBatches(this.#batches);
     await this.#poll(() => !this.#hasOverdueKeys(), EQUAL_MS, "all overdue keys are deleted");
     if (this.#watches !== undefined) await this.#compareCopies(this.#watches);
     const isClean = (machine: SimulatedMachine) =>
@@ -537,6 +579,26 @@ class Simulation {
     assertLinearizable(this.#clients.history);
     assertStrictlySerializable(this.#transactions.history);
     if (this.#backups !== undefined) await this.#restore(this.#backups);
+  }
+
+  /** Whether the run has few clients and few steps after the faults, so that thousands of them are affordable. */
+  get #isShort(): boolean {
+    return ["splits", "transactions"].includes(this.#profile.scenario);
+  }
+
+  async #checkBatches(checks: BatchChecks): Promise<void> {
+    const remainder = () => this.healthy.map(remainderOf).find(Boolean);
+    const giveUpMs = this.#clock.nowMs() + EQUAL_MS;
+    const isOver = () => remainder() === undefined || this.#clock.nowMs() > giveUpMs;
+    await this.#poll(isOver, 2 * EQUAL_MS, "all transactions across groups are finished");
+    if (remainder() !== undefined) throw new Error(`after the faults, ${remainder()}`);
+    for (const machine of this.#machines) checks.observe(machine);
+    checks.checkOutcomes();
+  }
+
+  #observeLogs(machine: SimulatedMachine): void {
+    this.#watches?.committed.observe(machine);
+    this.#batches?.observe(machine);
   }
 
   #stopClients(): void {
@@ -755,7 +817,7 @@ class Simulation {
     const deadlineMs = this.#clock.nowMs() + limitMs;
     const check = (): void => {
       this.#checks.checkAll();
-      for (const machine of this.#machines) this.#watches?.committed.observe(machine);
+      for (const machine of this.#machines) this.#observeLogs(machine);
     };
     while (!condition()) {
       this.#throwProblems();
@@ -824,8 +886,7 @@ class Simulation {
 
   /** Passes a node's messages to the checks, and to the faults that wait for messages. */
   #sends(from: string, to: string, bytes: Uint8Array): void {
-    for (const machine of this.#machines)
-      if (machine.name === from) this.#watches?.committed.observe(machine);
+    for (const machine of this.#machines) if (machine.name === from) this.#observeLogs(machine);
     visitMessages(from, to, bytes, (group, message) => {
       this.#trace.detail(() => messageLine(group, message));
       this.#checks.sent(group, message);
@@ -833,6 +894,7 @@ class Simulation {
       this.#faults.onMessage(message);
       this.#snapshotFaults.onMessage(group, message);
       this.#splitFaults?.onMessage(group, message);
+      this.#batchFaults?.onMessage(group, message);
       this.#figure8?.onMessage(group, message);
       this.#leaderLoss?.onMessage(group, message);
       this.#idleLearners.onMessage(group, message);

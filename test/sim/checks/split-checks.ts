@@ -99,9 +99,10 @@ export class SplitChecks {
     if (machine.components?.host.group(FIRST_GROUP)?.isPinned) this.counts.pins = 1;
   }
 
-  /** Called when a client has the reply to an atomic step over several shards. */
+  /** Called when a client has the reply to an atomic step over several shards. Only a group with all shards is pinned by it. */
   usedSeveralShards(what: string): void {
-    if (this.counts.pins === 0)
+    const { pins, splits } = this.counts;
+    if (pins === 0 && splits === 0 && this.#innerShards.size === this.#options.shards - 1)
       this.#options.fail(`no group is pinned after a step over several shards: ${what}`);
   }
 

@@ -4,7 +4,7 @@
  */
 import { COLLECTION_FORMS, type CollectionForm, type Words } from "./collection-forms.ts";
 import { type CollectionChange, CollectionModel, type CollectionState } from "./collection-model.ts";
-import type { CollectionClientOptions } from "./collection-options.ts";
+import { type CollectionClientOptions, drawPrefix } from "./collection-options.ts";
 import type { RedisConnection } from "./redis-connection.ts";
 import { exchange, prepare, RedisLoops } from "./redis-loops.ts";
 import { ErrorReply, type Reply } from "./redis-replies.ts";
@@ -36,10 +36,10 @@ export class CollectionClients {
 
   constructor(options: CollectionClientOptions) {
     const { random, bytesMax } = options;
-    const prefix = `a-{${random.below(100)}}`;
+    const prefix = drawPrefix(options);
     const mayFlush = random.below(3) === 0;
     this.#options = options;
-    this.#loops = new RedisLoops(random, mayFlush ? OWN_DATABASE : 0);
+    this.#loops = new RedisLoops(random, mayFlush ? (options.ownKeyspace ?? OWN_DATABASE) : 0);
     this.#form = COLLECTION_FORMS[random.below(COLLECTION_FORMS.length)]!;
     this.#model = new CollectionModel({ random, form: this.#form, prefix, bytesMax, mayFlush });
     this.#versionKey = `${prefix}version`;

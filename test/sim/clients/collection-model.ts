@@ -16,7 +16,7 @@ export interface CollectionChange {
 export interface CollectionModelOptions {
   readonly random: Random;
   readonly form: CollectionForm;
-  /** The prefix of all keys, with a hash tag. */
+  /** The prefix of all keys. */
   readonly prefix: string;
   readonly bytesMax: number;
   readonly mayFlush: boolean;

@@ -12,7 +12,17 @@ export interface CollectionClientOptions {
   readonly bytesMax: number;
   /** Whether the nodes use the newest feature level. */
   readonly isUpgraded: () => boolean;
+  /** Whether the keys of a client belong to any shards. Otherwise they share a hash tag. */
+  readonly spansShards: boolean;
+  /** A keyspace of all shards that a client may flush. Without it, the client uses a colocated database. */
+  readonly ownKeyspace: string | undefined;
   readonly observe: (operation: string) => void;
+}
+
+/** The common prefix of a client's keys. */
+export function drawPrefix({ random, spansShards }: CollectionClientOptions): string {
+  const number = random.below(100);
+  return spansShards ? `a-${number}` : `a-{${number}}`;
 }
 
 /** Lengths that a page holds as key and value, only as value, and not at all. */

@@ -2,17 +2,19 @@ import { CollectionClients } from "./collection-clients.ts";
 import type { CollectionClientOptions } from "./collection-options.ts";
 import { LastingWaiter } from "./lasting-waiter.ts";
 import { QueueClients } from "./queue-clients.ts";
+import { TokenClients } from "./token-clients.ts";
 
 /** All clients of collections. Most runs have either a queue or versioned collections, which halves their cost. */
 export class CollectionWorkload {
   /** It outlasts the other clients, so `stop` and `isDone` ignore it. */
   readonly waiter: LastingWaiter;
-  readonly #clients: readonly (QueueClients | CollectionClients)[];
+  readonly #clients: (QueueClients | CollectionClients | TokenClients)[];
 
   constructor(options: CollectionClientOptions, hasBoth: boolean) {
     this.waiter = new LastingWaiter(options);
     const kinds = [QueueClients, CollectionClients];
     this.#clients = (hasBoth ? kinds : [kinds[options.random.below(2)]!]).map((Kind) => new Kind(options));
+    if (options.spansShards && options.random.below(2) === 0) this.#clients.push(new TokenClients(options));
   }
 
   get isDone(): boolean {

@@ -17,6 +17,8 @@ export interface KeyspacesOptions {
   readonly machines: readonly SimulatedMachine[];
   /** Key names that exist in the other keyspaces too. */
   readonly names: readonly string[];
+  /** Further keyspaces to create, for other clients. */
+  readonly lasting: readonly string[];
   readonly fail: (problem: string) => void;
 }
 
@@ -50,13 +52,14 @@ export class SimulatedKeyspaces {
 
   start(): void {
     this.#run(this.#begin());
+    for (const name of this.#options.lasting) this.#run(this.#create(name));
   }
 
   stop(): void {
     this.#isStopped = true;
   }
 
-  #run(work: Promise<void>): void {
+  #run(work: Promise<unknown>): void {
     this.#running++;
     work.then(() => this.#running--);
   }

@@ -14,6 +14,7 @@ export class LastingWaiter {
   #connection: RedisConnection | undefined;
   /** Set once the faults have ended. */
   #healthy: readonly string[] | undefined;
+  #isReady = false;
   #isOver = false;
 
   constructor(options: CollectionClientOptions) {
@@ -57,7 +58,11 @@ export class LastingWaiter {
       connection.close();
       return;
     }
-    const { outcome, reply } = await exchange(connection, [["BLPOP", this.#key, "0"]], NO_TIMEOUT_MS);
+    const { spansShards, isUpgraded } = this.#options;
+    this.#isReady ||= !spansShards || isUpgraded();
+    if (!this.#isReady) return;
+    const keys = spansShards ? [`${this.#key}.empty`, this.#key] : [this.#key];
+    const { outcome, reply } = await exchange(connection, [["BLPOP", ...keys, "0"]], NO_TIMEOUT_MS);
     if (outcome !== "committed") return;
     if (this.#healthy === undefined || String(reply) !== `${this.#key},wake`)
       throw new Error(`BLPOP without a timeout returned ${reply}`);

@@ -23,12 +23,12 @@ const TTL_MS_MAX = 100;
 export class ListCommands {
   /** All keys so far. They sort before the ranges that other clients scan. */
   readonly keys: string[] = [];
-  /** Whether reads may use MGET, which is not atomic at the first feature level. */
-  readsSeveralKeys = false;
+  /** Whether to use MGET, EXISTS, MSET and DEL with several keys, which are not atomic at all feature levels. */
+  usesSeveralKeys = false;
   readonly #random: Random;
   readonly #active: { readonly key: string; elements: number }[];
   #serial = 0;
-  #hasHashTag: boolean;
+  readonly #hasHashTag: boolean;
 
   constructor(random: Random, hasHashTag: boolean) {
     this.#hasHashTag = hasHashTag;
@@ -36,16 +36,12 @@ export class ListCommands {
     this.#active = Array.from({ length: ACTIVE_KEYS }, () => this.#newKey());
   }
 
-  /** Continues with new keys that share a hash tag. */
-  useHashTag(): void {
-    if (this.#hasHashTag) return;
-    this.#hasHashTag = true;
-    for (const at of this.#active.keys()) this.#active[at] = this.#newKey();
-  }
-
   read(): ListCommand {
-    const count = this.#random.below(3) === 0 && this.readsSeveralKeys && this.#hasHashTag ? 2 : 1;
-    return readOf(Array.from({ length: count }, () => this.#active[this.#random.below(ACTIVE_KEYS)]!.key));
+    const random = this.#random;
+    const choice = this.usesSeveralKeys ? random.below(9) : undefined;
+    const count = choice === undefined || choice > 3 ? 1 : 2 + random.below(2);
+    const keys = Array.from({ length: count }, () => this.#active[random.below(ACTIVE_KEYS)]!.key);
+    return choice === 0 ? existenceOf(keys) : readOf(keys);
   }
 
   readOrWrite(): ListCommand {
@@ -76,12 +72,30 @@ export class ListCommands {
         return exchange(["GETSET", key, element], set);
       case 7:
         return exchange(["GETDEL", key], { kind: "delete", key });
+      case 8:
+      case 9:
+        return this.#overwriteBoth(set);
       default: {
         const append = { kind: "append", key, element } as const;
         const operationsOf = (reply: Reply) => [{ ...append, length: Number(reply) }];
         return { ...blindWrite(["APPEND", key, element], append), operationsOf };
       }
     }
+  }
+
+  /** Sets or deletes a key together with the other one that may be overwritten. */
+  #overwriteBoth(set: Extract<ListOperation, { kind: "set" }>): ListCommand {
+    const other = this.#active.find(({ key }, at) => at % 2 === 1 && key !== set.key)!.key;
+    if (!this.usesSeveralKeys) return blindWrite(["SET", set.key, set.element], set);
+    const keys = [set.key, other];
+    if (this.#random.below(3) === 0)
+      return blindWrite(["DEL", ...keys], ...keys.map((key) => ({ kind: "delete", key }) as const));
+    const element = this.#newElement(false);
+    return blindWrite(["MSET", set.key, set.element, other, element], set, {
+      kind: "set",
+      key: other,
+      element,
+    });
   }
 
   #newKey(): { readonly key: string; elements: number } {
@@ -106,8 +120,19 @@ export function readOf(keys: readonly string[]): ListCommand {
   };
 }
 
+/** Each key is named twice as often as the one before it, so the count shows which ones are missing. */
+function existenceOf(keys: readonly string[]): ListCommand {
+  return {
+    words: ["EXISTS", ...keys.flatMap((key, at) => Array<string>(1 << at).fill(key))],
+    keys,
+    writes: [],
+    operationsOf: (reply) =>
+      keys.filter((_, at) => (Number(reply) & (1 << at)) === 0).map((key) => parseList(key, undefined)),
+  };
+}
+
 function blindWrite(words: readonly string[], ...writes: readonly ListOperation[]): ListCommand {
-  return { words, keys: [writes[0]!.key], writes, operationsOf: () => writes };
+  return { words, keys: [...new Set(writes.map(({ key }) => key))], writes, operationsOf: () => writes };
 }
 
 /** A write that returns the old value. */

@@ -1,7 +1,7 @@
 /** Producers and blocking consumers of one queue, which record a history of their operations. */
 import type { Random } from "../../../src/lib/prng.ts";
 import { problemOfQueue, type QueueOperation } from "../checks/queue-history.ts";
-import { type CollectionClientOptions, drawPadding } from "./collection-options.ts";
+import { type CollectionClientOptions, drawPadding, drawPrefix } from "./collection-options.ts";
 import { elementsOf, QUEUE_FORMS, type QueueForm } from "./queue-forms.ts";
 import type { RedisConnection } from "./redis-connection.ts";
 import { exchange, RedisLoops } from "./redis-loops.ts";
@@ -30,8 +30,8 @@ export class QueueClients {
     this.#random = random;
     this.#loops = new RedisLoops(random, 0);
     this.#form = QUEUE_FORMS[random.below(QUEUE_FORMS.length)]!;
-    this.#key = `a-{${random.below(100)}}queue`;
-    this.#isCreated = this.#form.create === undefined;
+    this.#key = `${drawPrefix(options)}queue`;
+    this.#isCreated = this.#form.create === undefined && !options.spansShards;
   }
 
   get isDone(): boolean {
@@ -75,8 +75,9 @@ export class QueueClients {
 
   async #create(connection: RedisConnection): Promise<void> {
     if (!this.#options.isUpgraded()) return;
-    const { outcome } = await exchange(connection, [this.#form.create!(this.#key)]);
-    this.#isCreated ||= outcome === "committed";
+    const command = this.#form.create?.(this.#key);
+    if (command === undefined || (await exchange(connection, [command])).outcome === "committed")
+      this.#isCreated = true;
   }
 
   async #push(connection: RedisConnection): Promise<void> {

@@ -23,12 +23,12 @@ export interface QueueForm {
 const ELEMENT = /^\.*(e\d+)$/;
 /** XGROUP CREATE fails if the group exists, and `pcall` ignores that. */
 const CREATE_GROUP =
-  "redis.pcall('XGROUP', 'CREATE', KEYS[1], 'g', '0', 'MKSTREAM') return redis.call('XPENDING', KEYS[1], 'g')";
+  "for _, key in ipairs(KEYS) do redis.pcall('XGROUP', 'CREATE', key, 'g', '0', 'MKSTREAM') end return redis.call('XPENDING', KEYS[1], 'g')";
 
 const seconds = (timeoutMs: number): string => String(timeoutMs / 1000);
-const readGroup = (key: string, options: Words, id: string): Words => [
+const readGroup = (keys: Words, options: Words, id: string): Words => [
   ...["XREADGROUP", "GROUP", "g", "c", ...options],
-  ...["STREAMS", key, id],
+  ...["STREAMS", ...keys, ...keys.map(() => id)],
 ];
 
 const LIST: QueueForm = {
@@ -54,7 +54,7 @@ const SORTED_SET: QueueForm = {
     ["ZADD", key, ...numbers.flatMap((number, at) => [String(number), `${paddings[at]}e${number}`])],
   ],
   pops: [
-    { kind: "take", command: (key, timeoutMs) => ["BZPOPMIN", key, seconds(timeoutMs)] },
+    { kind: "take", command: (key, timeoutMs) => ["BZPOPMIN", key, `${key}.empty`, seconds(timeoutMs)] },
     { kind: "take", command: (key, timeoutMs) => ["BZMPOP", seconds(timeoutMs), "1", key, "MIN"] },
   ],
   contents: (key) => [
@@ -69,14 +69,15 @@ const STREAM: QueueForm = {
   pops: [
     {
       kind: "keep",
-      command: (key, timeoutMs) => readGroup(key, ["COUNT", "1", "BLOCK", `${timeoutMs}`], ">"),
+      command: (key, timeoutMs) =>
+        readGroup([`${key}.empty`, key], ["COUNT", "1", "BLOCK", `${timeoutMs}`], ">"),
     },
     {
       kind: "take",
-      command: (key, timeoutMs) => readGroup(key, ["COUNT", "1", "BLOCK", `${timeoutMs}`, "NOACK"], ">"),
+      command: (key, timeoutMs) => readGroup([key], ["COUNT", "1", "BLOCK", `${timeoutMs}`, "NOACK"], ">"),
     },
   ],
-  create: (key) => ["EVAL", CREATE_GROUP, "1", key],
+  create: (key) => ["EVAL", CREATE_GROUP, "2", key, `${key}.empty`],
   // MULTI undoes nothing, so the group is copied: a read whose reply is lost can then be repeated.
   contents: (key) => [
     [
@@ -84,7 +85,7 @@ const STREAM: QueueForm = {
       "redis.call('COPY', KEYS[1], KEYS[2], 'REPLACE') return redis.call('XREADGROUP', 'GROUP', 'g', 'c', 'STREAMS', KEYS[2], '>')",
       ...["2", key, `${key}.copy`],
     ],
-    readGroup(key, [], "0"),
+    readGroup([key], [], "0"),
   ],
 };
 

@@ -10,10 +10,11 @@ const PAUSE_MS_MAX = 130;
 /** Runs Redis clients of one database. Each repeats a step, and reconnects when its connection is lost. */
 export class RedisLoops {
   readonly #random: Random;
-  readonly #database: number;
+  readonly #database: number | string;
   #running = 0;
 
-  constructor(random: Random, database: number) {
+  /** `database`: a number, or the name of a keyspace. The clients wait until that exists. */
+  constructor(random: Random, database: number | string) {
     this.#random = random;
     this.#database = database;
   }
@@ -44,7 +45,12 @@ export class RedisLoops {
   }
 
   async #connect(connection: RedisConnection): Promise<boolean> {
-    return (await connection.open()) && (await prepare(connection, ["SELECT", String(this.#database)]));
+    if (!(await connection.open())) return false;
+    const select = ["SELECT", String(this.#database)];
+    if (typeof this.#database === "number") return await prepare(connection, select);
+    const [reply] = await connection.send([select]);
+    if (reply !== "OK") connection.close();
+    return connection.isOpen;
   }
 }
 

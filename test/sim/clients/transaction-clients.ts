@@ -27,7 +27,9 @@ export interface TransactionClientsOptions {
   readonly flushesOften: boolean;
   /** Whether the nodes use the newest feature level. Earlier levels may lose a long reply. */
   readonly isUpgraded: () => boolean;
-  /** If present, the keys have no hash tag until a split separates them. */
+  /** A keyspace of all shards that the clients may flush. Without it, they use a colocated database for that. */
+  readonly ownKeyspace: string | undefined;
+  /** If present, the keys have no hash tag. */
   readonly spanning:
     | { readonly shards: number; readonly checks: Pick<SplitChecks, "counts" | "usedSeveralShards"> }
     | undefined;
@@ -35,6 +37,9 @@ export interface TransactionClientsOptions {
   readonly fail: (problem: string) => void;
 }
 
+const COLOCATED = 1;
+/** These are atomic across groups, but do not pin a single one. */
+const UNPINNING = ["MGET", "EXISTS", "MSET", "DEL"];
 const PIPELINE_MAX = 10;
 const COMMANDS_MAX = 4;
 /** Longest wait between two transactions of a pipeline. */
@@ -44,8 +49,8 @@ export class TransactionClients {
   readonly #options: TransactionClientsOptions;
   readonly #commands: ListCommands;
   readonly #history: ListTransaction[] = [];
-  /** Database 0 is shared with other clients, so only database 1 is flushed. */
-  readonly #database: number;
+  /** Database 0 is shared with other clients, so it is not flushed. */
+  readonly #database: number | string;
   readonly #loops: RedisLoops;
   #isStopped = false;
   #isUpgraded = false;
@@ -53,7 +58,8 @@ export class TransactionClients {
   constructor(options: TransactionClientsOptions) {
     this.#options = options;
     this.#commands = new ListCommands(options.random, options.spanning === undefined);
-    this.#database = options.flushesOften || options.random.below(3) === 0 ? 1 : 0;
+    this.#database =
+      options.flushesOften || options.random.below(3) === 0 ? (options.ownKeyspace ?? COLOCATED) : 0;
     this.#loops = new RedisLoops(options.random, this.#database);
   }
 
@@ -71,7 +77,7 @@ export class TransactionClients {
     const isOver = () => this.#isStopped || this.#history.length >= transactionsMax;
     for (let number = 0; number < clients; number++) {
       void this.#loops.repeat(networkOf(`t${number}`), isOver, (connection) =>
-        random.below(4) === 0 ? this.#watch(connection) : this.#pipeline(connection),
+        random.below(4) === 0 && this.#mayUseAnyKeys ? this.#watch(connection) : this.#pipeline(connection),
       );
     }
   }
@@ -93,7 +99,7 @@ export class TransactionClients {
       () => unread.size === 0,
       async (connection) => {
         // A cluster that loses a founder early stays at the first feature level, which has no MULTI.
-        if (this.#isUpgraded && this.#options.spanning === undefined) await read(connection, [...unread]);
+        if (this.#isUpgraded) await read(connection, [...unread]);
         else await Promise.all([...unread].map((key) => read(connection, [key])));
       },
     );
@@ -123,6 +129,7 @@ export class TransactionClients {
 
   #draw(): TransactionRequest {
     const { random, flushesOften } = this.#options;
+    if (!this.#mayUseAnyKeys) return single(this.#commands.readOrWrite());
     if (this.#database !== 0 && random.below(flushesOften ? 20 : 60) === 0) return FLUSH;
     if (random.below(2) === 0) return single(this.#commands.readOrWrite());
     // Reads must pin a group too, which shows only as long as no write has pinned it.
@@ -131,17 +138,24 @@ export class TransactionClients {
       isReadOnly ? this.#commands.read() : this.#commands.readOrWrite(),
     );
     if (random.below(2) === 0) return multi(commands);
-    // A script keeps its earlier writes when an undeclared key gets CROSSSLOT, and a history has no such outcome.
-    const mayFailHalfway =
-      spansShards(
-        commands.flatMap(({ keys }) => keys),
-        this.#options.spanning?.shards ?? 1,
-      ) && commands.slice(0, -1).some(({ writes }) => writes.length > 0);
     return script(
       commands,
-      random.below(2) === 0 || mayFailHalfway,
+      random.below(2) === 0,
       random.below(isReadOnly ? 2 : 12) === 0 ? LONG_REPLY_BYTES : 0,
+      random.below(2) === 0 ? "call" : "pcall",
     );
+  }
+
+  /** Below feature level 4, a transaction must stay in one shard unless the cluster has one group. */
+  get #mayUseAnyKeys(): boolean {
+    return this.#isUpgraded || this.#options.spanning === undefined;
+  }
+
+  /** A pipelined command for another group may overtake the undeclared keys of a script, or fall behind them. */
+  #unorderedKeysOf({ undeclared = [] }: TransactionRequest): readonly string[] {
+    const { spanning } = this.#options;
+    if (spanning === undefined || this.#database === COLOCATED) return [];
+    return undeclared.filter((key) => spansShards([key, undeclared[0]!], spanning.shards));
   }
 
   async #execute(
@@ -150,11 +164,17 @@ export class TransactionClients {
     watched?: readonly ListOperation[],
   ): Promise<ListTransaction> {
     const { clock, observe } = this.#options;
-    const sent = { connection: connection.name, form: request.form, invokedAtMs: clock.nowMs() };
+    const unorderedKeys = this.#unorderedKeysOf(request);
+    const sent = {
+      connection: connection.name,
+      form: request.form,
+      invokedAtMs: clock.nowMs(),
+      unorderedKeys,
+    };
     const position =
       this.#history.push({ ...sent, returnedAtMs: 0, outcome: "unknown", operations: request.writes }) - 1;
     this.#isUpgraded ||= this.#options.isUpgraded();
-    this.#commands.readsSeveralKeys = this.#isUpgraded;
+    this.#commands.usesSeveralKeys = this.#isUpgraded;
     const mayLoseReply = !this.#isUpgraded;
     const replies = await connection.send(request.commands);
     // The error of a queued command explains the EXECABORT that follows it.
@@ -175,10 +195,10 @@ export class TransactionClients {
     return transaction;
   }
 
-  /** Database 1 is colocated, so its keys share a shard. */
   #checkPin(transaction: ListTransaction): void {
     const { spanning } = this.#options;
-    if (spanning === undefined || this.#database !== 0) return;
+    if (spanning === undefined || this.#database === COLOCATED || UNPINNING.includes(transaction.form))
+      return;
     if (
       spansShards(
         transaction.operations.map(({ key }) => key),
@@ -191,11 +211,6 @@ export class TransactionClients {
   /** Throws for an error that no fault explains. */
   #outcomeOf(reply: Reply | typeof NO_REPLY, mayLoseReply = false): ListTransaction["outcome"] {
     if (!(reply instanceof ErrorReply) || reply.code !== "INTERNAL") return outcomeOf(reply);
-    const hasSplit = this.#database === 0 && (this.#options.spanning?.checks.counts.splits ?? 0) > 0;
-    if (hasSplit && reply.message.includes("CROSSSLOT")) {
-      this.#commands.useHashTag();
-      return "aborted";
-    }
     if (mayLoseReply && reply.message.includes("its reply was lost")) return "unknown";
     return outcomeOf(reply);
   }

@@ -6,6 +6,8 @@ import { ErrorReply, type Reply } from "./redis-replies.ts";
 export interface TransactionRequest {
   readonly form: string;
   readonly commands: readonly (readonly string[])[];
+  /** For a script that names only its first key: all keys that it uses. */
+  readonly undeclared?: readonly string[];
   /** The operations if the reply is unknown. */
   readonly writes: readonly ListOperation[];
   /** The operations, given the reply to the last command. Throws if the reply is malformed. */
@@ -15,9 +17,9 @@ export interface TransactionRequest {
 /** Longer than the replies that the session table holds itself. */
 export const LONG_REPLY_BYTES = 17_000;
 
-/** Runs the commands in ARGV[1], and adds ARGV[2] bytes to their replies. */
+/** Runs the commands in ARGV[1] with the function ARGV[3], and adds ARGV[2] bytes to their replies. */
 const SCRIPT = `
-local rcall, replies = redis.call, {}
+local rcall, replies = redis[ARGV[3]], {}
 for i, words in ipairs(cjson.decode(ARGV[1])) do replies[i] = rcall(unpack(words)) end
 table.insert(replies, string.rep('x', ARGV[2]))
 return replies`;
@@ -43,19 +45,22 @@ export function multi(commands: readonly ListCommand[]): TransactionRequest {
   };
 }
 
-/** Without `declaresKeys`, the script names only its first key. */
+/** Without `declaresKeys`, the script names only its first key. With `pcall`, it must not get to see a lock or an unfetched key as an error. */
 export function script(
   commands: readonly ListCommand[],
   declaresKeys: boolean,
   paddingBytes: number,
+  call: "call" | "pcall",
 ): TransactionRequest {
-  const keys = commands.flatMap((command) => command.keys).slice(0, declaresKeys ? undefined : 1);
+  const used = commands.flatMap((command) => command.keys);
+  const keys = declaresKeys ? used : used.slice(0, 1);
   const writes = commands.flatMap((command) => command.writes);
   const name = writes.length === 0 && declaresKeys ? "EVAL_RO" : "EVAL";
-  const argv = [JSON.stringify(commands.map(({ words }) => words)), String(paddingBytes)];
+  const argv = [JSON.stringify(commands.map(({ words }) => words)), String(paddingBytes), call];
   return {
     form: declaresKeys ? name : `${name} with undeclared keys`,
     commands: [[name, SCRIPT, String(keys.length), ...keys, ...argv]],
+    ...(!declaresKeys && { undeclared: used }),
     writes,
     operationsOf: (reply) => {
       if (!Array.isArray(reply) || reply.at(-1) !== "x".repeat(paddingBytes)) throw malformed(reply);

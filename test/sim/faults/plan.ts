@@ -17,16 +17,17 @@ export interface PlannedFault {
   readonly seed: number;
 }
 
-/** Draws how often each of `kinds` happens, and when. */
+/** Draws how often each of `kinds` happens, and when. By default, the mean pause between two faults is drawn too. */
 export function planFaults(
   random: Random,
   kinds: readonly FaultKind[],
   fromMs: number,
   untilMs: number,
+  pauseMs?: number,
 ): PlannedFault[] {
   const weights = FAULT_KINDS.map(() => 1 + random.below(1 << random.below(4)));
   const chosen = kinds.filter((kind) => kind !== "members");
-  const meanPauseMs = 100 << random.below(4);
+  const meanPauseMs = pauseMs ?? 100 << random.below(4);
   const planned: PlannedFault[] = [];
   if (chosen.length === 0) return planned;
   const bag = chosen.flatMap((kind) => Array<FaultKind>(weights[FAULT_KINDS.indexOf(kind)]!).fill(kind));

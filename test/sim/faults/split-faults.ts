@@ -1,44 +1,27 @@
 /** Faults that are aimed at the steps of a split. Each step takes milliseconds, so planned faults rarely hit one. */
 import { type GroupId, groupOfShard, SYSTEM_GROUP } from "../../../protocol/ids.ts";
 import type { GroupMessage } from "../../../protocol/peer/peer-messages.ts";
-import type { Random } from "../../../src/lib/prng.ts";
 import { splitIn } from "../../../src/shard/state/command-batch.ts";
-import type { VirtualClock } from "../../support/virtual-clock.ts";
 import type { SimulatedMachine } from "../world/machine.ts";
-import type { MemoryNetwork, MessageFilter } from "../world/network.ts";
-import type { SimulatedFaults } from "./faults.ts";
+import { AimedFaults, type AimedFaultsOptions, type Target } from "./aimed-faults.ts";
 
-export interface SplitFaultsOptions {
-  readonly clock: VirtualClock;
-  readonly random: Random;
-  readonly network: Pick<MemoryNetwork, "filters" | "latencyMsMax">;
-  readonly machines: readonly SimulatedMachine[];
-  readonly faults: SimulatedFaults;
-  readonly trace: (event: string) => void;
-}
-
-/** A split whose entry is leaving the leader. */
-interface Target {
-  readonly parent: GroupId;
+/** `group` is the parent. */
+interface SplitTarget extends Target {
   readonly child: GroupId;
-  readonly leader: SimulatedMachine;
-  readonly follower: SimulatedMachine;
-  readonly durationMs: number;
 }
 
-const FLUSH_MS = 100;
-/** Logs are compacted once a second. */
-const COMPACTION_MS = 1100;
 const DURATION_MS_MIN = 700;
 const DURATION_MS_MAX = 1800;
 const FAULTS_PER_SPLIT_MAX = 2;
 
 export class SplitFaults {
-  readonly #options: SplitFaultsOptions;
+  readonly #options: AimedFaultsOptions;
+  readonly #aimed: AimedFaults;
   readonly #proposals = new Set<string>();
 
-  constructor(options: SplitFaultsOptions) {
+  constructor(options: AimedFaultsOptions) {
     this.#options = options;
+    this.#aimed = new AimedFaults(options);
   }
 
   /** Called for each Raft message before it is sent. */
@@ -65,13 +48,13 @@ export class SplitFaults {
     if (dice === 4) for (const each of machines) faults.after(delayMs, () => faults.end(each));
   }
 
-  #aim(parent: GroupId, child: GroupId, { from, to }: GroupMessage): void {
-    const { random, machines, trace } = this.#options;
-    const leader = machines.find(({ name }) => name === from)!;
-    const follower = machines.find(({ name }) => name === to)!;
+  #aim(parent: GroupId, child: GroupId, message: GroupMessage): void {
+    const { random, trace } = this.#options;
+    const { from, to } = message;
+    const target = this.#aimed.targetOf(parent, message);
     if (random.below(3) === 0) {
       trace(`${from} sends a split to ${to}, which will need a snapshot`);
-      this.#forceSkip(parent, follower);
+      this.#aimed.forceSnapshot(parent, target.follower);
       if (random.below(2) === 0) return;
     }
     const all = Object.entries(this.#faults);
@@ -79,32 +62,32 @@ export class SplitFaults {
       const [name, fault] = all[random.below(all.length)]!;
       const durationMs = DURATION_MS_MIN + random.below(DURATION_MS_MAX - DURATION_MS_MIN);
       trace(`${from} sends a split to ${to}: ${name} (${durationMs} ms)`);
-      fault({ parent, child, leader, follower, durationMs });
+      fault({ ...target, child, durationMs });
     }
   }
 
-  readonly #faults: Readonly<Record<string, (target: Target) => void>> = {
+  readonly #faults: Readonly<Record<string, (target: SplitTarget) => void>> = {
     "the follower is down": ({ follower, durationMs }) => {
       const { faults } = this.#options;
-      this.#withinRoundTrip(() => {
+      this.#aimed.withinRoundTrip(() => {
         if (faults.takeDown(follower)) faults.after(durationMs, () => faults.bringUp(follower));
       });
     },
-    "the follower does not hear the parent": ({ parent, follower, durationMs }) =>
-      this.#lose(durationMs, (group, _from, to) => group === parent && to === follower.name),
+    "the follower does not hear the parent": ({ group: parent, follower, durationMs }) =>
+      this.#aimed.lose(durationMs, (group, _from, to) => group === parent && to === follower.name),
     "the follower hears neither the parent nor the system group": ({ child, follower, durationMs }) =>
-      this.#lose(durationMs, (group, _from, to) => group !== child && to === follower.name),
+      this.#aimed.lose(durationMs, (group, _from, to) => group !== child && to === follower.name),
     "the follower does not hear the system group": ({ follower, durationMs }) =>
-      this.#lose(durationMs, (group, _from, to) => group === SYSTEM_GROUP && to === follower.name),
-    "the leader gets no acknowledgements": ({ parent, leader, durationMs }) =>
-      this.#lose(durationMs, (group, _from, to) => group === parent && to === leader.name),
-    "the leader crashes": ({ leader }) => this.#withinRoundTrip(() => this.#options.faults.end(leader)),
+      this.#aimed.lose(durationMs, (group, _from, to) => group === SYSTEM_GROUP && to === follower.name),
+    "the leader gets no acknowledgements": ({ group: parent, leader, durationMs }) =>
+      this.#aimed.lose(durationMs, (group, _from, to) => group === parent && to === leader.name),
+    "the leader crashes": ({ leader }) => this.#aimed.withinRoundTrip(() => this.#options.faults.end(leader)),
     "the leader is cut off": ({ leader, durationMs }) =>
-      this.#withinRoundTrip(() => this.#options.faults.cutOff([leader], durationMs)),
+      this.#aimed.withinRoundTrip(() => this.#options.faults.cutOff([leader], durationMs)),
     "the child has no majority": ({ child, durationMs }) =>
-      this.#lose(durationMs, (group) => group === child),
+      this.#aimed.lose(durationMs, (group) => group === child),
     "the system group has no majority": ({ durationMs }) =>
-      this.#lose(durationMs, (group) => group === SYSTEM_GROUP),
+      this.#aimed.lose(durationMs, (group) => group === SYSTEM_GROUP),
     "a disk is full": ({ leader, follower, durationMs }) => {
       const { random, faults } = this.#options;
       const machine = random.below(2) === 0 ? leader : follower;
@@ -112,28 +95,4 @@ export class SplitFaults {
       faults.after(durationMs, () => machine.limitDisk(undefined));
     },
   };
-
-  /** The follower hears nothing from the parent while the others flush their engines and compact their logs. */
-  #forceSkip(parent: GroupId, follower: SimulatedMachine): void {
-    const { machines, faults } = this.#options;
-    this.#lose(FLUSH_MS + COMPACTION_MS, (group, _from, to) => group === parent && to === follower.name);
-    faults.after(FLUSH_MS, () => {
-      // The node itself reports a flush that an injected fault fails.
-      for (const machine of machines) {
-        if (machine !== follower && !machine.isStopping)
-          machine.process?.run(() => machine.components?.engine.flush().catch(() => {}));
-      }
-    });
-  }
-
-  #withinRoundTrip(action: () => void): void {
-    const { random, network, faults } = this.#options;
-    faults.after(random.float() * 3 * network.latencyMsMax, action);
-  }
-
-  #lose(durationMs: number, filter: MessageFilter): void {
-    const { network, clock } = this.#options;
-    network.filters.add(filter);
-    clock.timer(durationMs, () => network.filters.delete(filter));
-  }
 }

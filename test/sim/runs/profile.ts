@@ -6,6 +6,7 @@ import { DAMAGING, FAULT_KINDS, type FaultKind } from "../faults/fault-kinds.ts"
 import type { Scenario } from "../scenarios/scenarios.ts";
 import type { SimulationOptions } from "./options.ts";
 import { drawSplits } from "./splits-profile.ts";
+import { drawTransactions } from "./transactions-profile.ts";
 import { drawBackup, drawWatch, FEW_WATCHERS, type WatchProfile } from "./watch-profile.ts";
 
 /** The properties of a run, except for the single faults. */
@@ -19,14 +20,20 @@ export interface Profile {
   readonly shards: number;
   /** The number of initial groups, which split on request. `auto`: the cluster decides. `undefined`: one group per shard. */
   readonly groups?: number | "auto" | undefined;
-  /** Whether clients use keys of several shards atomically, which pins a single group. */
+  /** Whether clients use keys of several shards atomically, which pins a single group, and needs the coordinator among several. */
   readonly spansShards?: boolean;
+  /** The wall clock of each node is off by up to this much from the start. */
+  readonly skewMsMax?: number;
   readonly clients: number;
   readonly keys: number;
   readonly rows: number;
   /** Longest value, in bytes. */
   readonly valueBytesMax: number;
   readonly faultsMs: number;
+  /** The mean time between two planned faults, if it is not drawn. */
+  readonly faultPauseMs?: number;
+  /** Whether no faults are aimed at splits. */
+  readonly sparesSplits?: boolean;
   /** Longest delays of disks and network without faults. Longer delays put more requests in flight. */
   readonly normal: { readonly syncMs: number; readonly latencyMs: number };
   /** The kinds of faults that happen. */
@@ -134,9 +141,10 @@ export function drawProfile(random: Random, scenarioRandom: Random, options: Sim
   };
 }
 
-/** Lets the groups split in two thirds of the runs whose scenario does not depend on one group per shard. */
+/** Lets the groups split in two thirds of the runs whose scenario does not depend on one group per shard. Upgrades begin with those. */
 function drawGroups(random: Random, { scenario, shards }: Profile): Partial<Profile> {
-  if (!["any", "churn", "snapshots"].includes(scenario) || random.below(3) === 0) return {};
+  if (!["any", "churn", "snapshots", "upgrade"].includes(scenario)) return {};
+  if (scenario === "upgrade" || random.below(3) === 0) return { spansShards: random.below(2) === 0 };
   return { shards: Math.max(2, shards), groups: 1, spansShards: random.below(3) === 0 };
 }
 
@@ -150,14 +158,14 @@ function drawScenario(random: Random, kinds: readonly FaultKind[], nodes: number
   if (random.below(5) === 0) return "snapshots";
   if (random.below(12) === 0) return "leader-loss";
   if (random.below(8) === 0) return "upgrade";
-  if (random.below(4) === 0) return "splits";
+  if (random.below(4) === 0) return random.below(2) === 0 ? "splits" : "transactions";
   if (random.below(4) > 0) return "any";
   return random.below(3) === 0 ? "backup" : "watch";
 }
 
 /** A third of the runs of these scenarios have watchers. */
 const WITH_FEW_WATCHERS: readonly Scenario[] = ["any", "churn", "upgrade"];
-const WITH_FEW_CLIENTS: readonly Scenario[] = ["splits", "watch", "backup", "writes"];
+const WITH_FEW_CLIENTS: readonly Scenario[] = ["splits", "transactions", "watch", "backup", "writes"];
 
 /** The fault kinds that a scenario needs. */
 const FAULTS_NEEDED: Readonly<Record<Scenario, readonly FaultKind[]>> = {
@@ -174,6 +182,7 @@ const FAULTS_NEEDED: Readonly<Record<Scenario, readonly FaultKind[]>> = {
   "late-return": [],
   upgrade: [],
   splits: [],
+  transactions: [],
   watch: [],
   backup: [],
   writes: [],
@@ -192,6 +201,7 @@ const PROFILE_CHANGES: Readonly<Record<Scenario, (random: Random, drawn: Profile
   // It has a simulation of its own.
   "lost-majority": () => ({}),
   splits: drawSplits,
+  transactions: drawTransactions,
   watch: drawWatch,
   backup: drawBackup,
   writes: (random, { sizes }) => ({

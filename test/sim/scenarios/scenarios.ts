@@ -28,6 +28,8 @@ export const SCENARIOS = [
   "lost-majority",
   /** A short run in which groups split, with faults and moves at the steps of each split. It fails unless a group splits. */
   "splits",
+  /** Like `splits`, with transactions across groups, skewed clocks, and faults between their locks, commits and finishes. */
+  "transactions",
   /** Watchers follow conditional transactions, flushes and expiry in small pages, and resume from any token, while groups split. */
   "watch",
   /** The same writes are backed up, and restored into new clusters. */
@@ -36,7 +38,7 @@ export const SCENARIOS = [
   "writes",
 ] as const;
 
-/** In the scenario `splits`, the cluster has data by this time, and splits and faults begin. */
+/** In the scenarios `splits` and `transactions`, the cluster has data by this time, and splits and faults begin. */
 export const SPLITS_FROM_MS = 900;
 
 export type Scenario = (typeof SCENARIOS)[number];
