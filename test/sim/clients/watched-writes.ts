@@ -1,6 +1,7 @@
 /**
  * The writes that watchers follow. Every value begins with a unique id, so the committed writes show whether a request took effect
  * once. Transfers between the accounts of one hash tag are conditional transactions, and keep the sum at 0. A missing account has 0.
+ * Each tag also has one shared account, and transfers between those span shards.
  */
 import type { Client } from "../../../src/client/cluster-client.ts";
 import { nameOfBytes } from "../../../src/lib/bytes.ts";
@@ -14,9 +15,10 @@ export const WATCHED_PREFIX = "b.";
 export const WATCHED_TAGS = ["{a}", "{b}", "{c}", "{d}"].map((tag) => WATCHED_PREFIX + tag);
 const STRINGS = ["s0", "s1", "s2"];
 const ACCOUNTS = ["account0", "account1", "account2"];
+const SHARED_ACCOUNT = "shared";
 const HASH = "hash";
 /** What follows a tag. */
-export const WATCHED_NAMES = [...STRINGS, ...ACCOUNTS, HASH];
+export const WATCHED_NAMES = [...STRINGS, ...ACCOUNTS, SHARED_ACCOUNT, HASH];
 
 const PADDING_MAX = 60;
 const SHORT_TTL_MS_MAX = 500;
@@ -28,7 +30,7 @@ export class WatchedWrites {
   readonly #spansShards: boolean;
   readonly #outcomes = new Map<string, ActionResult["outcome"]>();
 
-  /** `spansShards`: batches may use several shards, which pins a single group. */
+  /** `spansShards`: batches and transfers may use several shards, which pins a single group. */
   constructor(random: Random, spansShards: boolean) {
     this.#random = random;
     this.#spansShards = spansShards;
@@ -53,24 +55,30 @@ export class WatchedWrites {
   problemOf(writes: readonly CommittedWrite[]): string | undefined {
     const model = new StoreModel();
     const committed = new Set<string>();
-    for (const { mutations, revision } of writes) {
-      const ids = new Set<string>();
-      let hasAccounts = false;
+    const changes = new Set<string>();
+    // This brings the parts of a transaction across groups together, and keeps the order of each key's writes.
+    const ordered = writes.toSorted((a, b) => a.commitMs - b.commitMs);
+    let hasAccounts = false;
+    for (const [at, { mutations, revision, commitMs }] of ordered.entries()) {
+      const ids = new Map<string, string>();
       for (const mutation of mutations) {
         const key = "key" in mutation ? nameOfBytes(mutation.key) : undefined;
         if (key?.startsWith(WATCHED_PREFIX) !== true && mutation.kind !== "clear") continue;
         model.apply(mutation, revision);
         hasAccounts ||= key !== undefined && isAccount(key);
         const isString = "value" in mutation && !key?.endsWith(HASH);
-        if (isString && mutation.value.length > 0) ids.add(nameOfBytes(mutation.value).split(" ")[0]!);
+        if (isString && mutation.value.length > 0) ids.set(key!, nameOfBytes(mutation.value).split(" ")[0]!);
       }
-      for (const id of ids) {
-        if (committed.has(id)) return `the write ${id} causes events again at revision ${revision}`;
+      for (const [key, id] of ids) {
+        if (changes.has(`${id} ${key}`)) return `the write ${id} causes events again at revision ${revision}`;
         if (this.#outcomes.get(id) === "failed") return `the write ${id} was refused, but causes events`;
         committed.add(id);
+        changes.add(`${id} ${key}`);
       }
+      if (ordered[at + 1]?.commitMs === commitMs) continue;
       const unbalanced = hasAccounts ? unbalancedAccounts(model.keys) : undefined;
       if (unbalanced !== undefined) return `${unbalanced} at revision ${revision}`;
+      hasAccounts = false;
     }
     const lost = [...this.#outcomes].find(([id, outcome]) => outcome === "done" && !committed.has(id));
     return lost && `the write ${lost[0]} was acknowledged, but causes no event`;
@@ -85,8 +93,12 @@ export class WatchedWrites {
     const newValue = (): string => `${newId()} ${"x".repeat(random.below(PADDING_MAX))}`;
     const ttlMs = random.below(3) === 0 ? LONG_TTL_MS : 1 + random.below(SHORT_TTL_MS_MAX);
     const drawn = random.below(40);
-    if (drawn < 10) await this.#transfer(client, tag, newId);
-    else if (drawn < 12) await this.#audit(client, tag);
+    const isShared = this.#spansShards && random.below(2) === 0;
+    const accounts = isShared
+      ? WATCHED_TAGS.map((each) => each + SHARED_ACCOUNT)
+      : ACCOUNTS.map((name) => tag + name);
+    if (drawn < 10) await this.#transfer(client, accounts, newId);
+    else if (drawn < 12) await this.#audit(client, accounts);
     else if (drawn < 18) await client.put(key, newValue(), random.below(2) === 0 ? { ttlMs } : {});
     else if (drawn < 22) {
       const compare = [{ key, exists: random.below(2) === 0 }];
@@ -110,9 +122,9 @@ export class WatchedWrites {
     return true;
   }
 
-  #transfer(client: Client, tag: string, newId: () => string): Promise<void> {
-    const skipped = this.#random.below(ACCOUNTS.length);
-    const keys = ACCOUNTS.filter((_, at) => at !== skipped).map((name) => tag + name);
+  #transfer(client: Client, accounts: readonly string[], newId: () => string): Promise<void> {
+    const keys = [...accounts];
+    while (keys.length > 2) keys.splice(this.#random.below(keys.length), 1);
     const amount = 1 + this.#random.below(100);
     return client.transaction(
       async (transaction) => {
@@ -126,17 +138,17 @@ export class WatchedWrites {
     );
   }
 
-  async #audit(client: Client, tag: string): Promise<void> {
+  async #audit(client: Client, accounts: readonly string[]): Promise<void> {
     const values = await client.transaction(
       async (transaction) => {
         const read = [];
-        for (const name of ACCOUNTS) read.push(await transaction.getText(tag + name));
+        for (const key of accounts) read.push(await transaction.getText(key));
         return read;
       },
       { attemptsMax: ATTEMPTS_MAX },
     );
     if (values.reduce((sum, value) => sum + balanceOf(value), 0) !== 0)
-      throw new Error(`a transaction has read accounts of ${tag} whose sum is not 0: ${values}`);
+      throw new Error(`a transaction has read the accounts ${accounts}, whose sum is not 0: ${values}`);
   }
 }
 
@@ -145,14 +157,15 @@ export function unbalancedAccounts(keys: readonly ModelKey[]): string | undefine
   const sums = new Map<string, number>();
   for (const { keyspace, key, value } of keys) {
     if (!isAccount(key)) continue;
-    const name = `the accounts ${key.slice(0, -1)} of keyspace ${keyspace ?? 0}`;
+    const set = key.endsWith(SHARED_ACCOUNT) ? "that the tags share" : key.slice(0, -1);
+    const name = `the accounts ${set} of keyspace ${keyspace ?? 0}`;
     sums.set(name, (sums.get(name) ?? 0) + balanceOf(value));
   }
   return [...sums].find(([, sum]) => sum !== 0)?.join(" have the sum ");
 }
 
 function isAccount(key: string): boolean {
-  return key.startsWith(WATCHED_PREFIX) && ACCOUNTS.some((name) => key.endsWith(name));
+  return key.startsWith(WATCHED_PREFIX) && [...ACCOUNTS, SHARED_ACCOUNT].some((name) => key.endsWith(name));
 }
 
 function balanceOf(value: string | undefined): number {
