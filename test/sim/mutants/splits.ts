@@ -42,8 +42,8 @@ export const SPLIT_MUTANTS: readonly Mutant[] = [
   mutant(
     "parent-executes-writes-after-it-proposed-a-split",
     "src/shard/write/write-queue.ts",
-    "if (command !== undefined) this.#barrier",
-    'if (command !== undefined && command.kind !== "split") this.#barrier',
+    "if (command === undefined) return index;\n",
+    'if (command === undefined) return index;\nif (command.kind !== "split") ',
   ),
   mutant(
     "parent-refuses-a-retry-over-several-shards",

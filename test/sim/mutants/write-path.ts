@@ -83,8 +83,8 @@ export const WRITE_PATH_MUTANTS: readonly Mutant[] = [
   mutant(
     "watched-keys-never-change",
     TRANSACTION,
-    "return this.#data\n      .watched(",
-    "return true || this.#data\n      .watched(",
+    "return this.#data.isUnchanged(",
+    "return true || this.#data.isUnchanged(",
   ),
   mutant(
     "splice-edits-an-expired-value",
