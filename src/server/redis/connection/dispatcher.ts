@@ -24,7 +24,7 @@ import { DatabaseScope, validateAtomicKeys } from "../databases/database-scope.t
 import { shardOfDatabase } from "../databases/databases.ts";
 import type { Client } from "./client.ts";
 import { guardState } from "./connection-state.ts";
-import { doubleRead } from "./double-read.ts";
+import { DoubleRead } from "./double-read.ts";
 import { MixedBlock } from "./mixed-block.ts";
 import type { PendingCommand } from "./pending-command.ts";
 import { hasCoordinator } from "./plan.ts";
@@ -207,7 +207,10 @@ export class Dispatcher implements ReplySink {
       if (pending.mayBlock) pending.blocking = this.#startBlocking(pending);
       this.#sendCall([pending], false);
     } else if (plan === "doubleRead") {
-      this.#guard(position, () => doubleRead(this.#client, pending, () => this.#coordinate(pending)));
+      this.#guard(
+        position,
+        () => void new DoubleRead(this.#client, pending, () => this.#coordinate(pending)),
+      );
     } else if (plan === "local") this.#guard(position, () => command.run!(this.#client, args, position));
     else this.#guard(position, () => this.sendParts(command.translate!, args, position));
   }

@@ -32,8 +32,8 @@ export function queryGroups<Result>(
   parts: readonly GroupKeys[],
   query: {
     readonly consistency: Consistency;
-    stepOf(keys: readonly Uint8Array[]): Step;
-    parse(response: ClientResponse): Result;
+    stepOf(keys: readonly Uint8Array[], part: number): Step;
+    parse(response: ClientResponse, part: number): Result;
   },
   done: (results: readonly Result[]) => void,
 ): void {
@@ -41,10 +41,10 @@ export function queryGroups<Result>(
   let left = parts.length;
   const sink: ReplySink = {
     reply: (index, response) => {
-      results[index] = query.parse(response);
+      results[index] = query.parse(response, index);
       if (--left === 0) context.server.later(() => done(results));
     },
   };
   for (const [index, { keys }] of parts.entries())
-    context.execute(requestOf(keys[0]!, query.stepOf(keys), query.consistency), sink, index);
+    context.execute(requestOf(keys[0]!, query.stepOf(keys, index), query.consistency), sink, index);
 }

@@ -303,13 +303,14 @@ test.each([LEVEL_3, THIS_PROGRAM])(
   "the limit of gathered bytes applies to all commands of a connection together, at level $featureLevel",
   async (program) => {
     const server = await start({ replyBytesPause: 50_000, gatherBytesMax: 100_000 }, { shards: 2, program });
-    await server.handler.put("a", new Uint8Array(60_000));
+    const keys = ["{a}1", "{a}2", "{a}3"];
+    for (const key of keys) await server.handler.put(key, new Uint8Array(60_000));
     const held = hold(server);
     const client = await RawClient.connect(server.port);
-    client.write("MGET a {b}none\r\n".repeat(3));
+    client.write(keys.map((key) => `MGET ${key} {b}no${key}\r\n`).join(""));
     await waitFor(() => held.length === 6);
     server.handler.held = undefined;
-    const isLong = ({ request }: (typeof held)[number]) => "key" in request && request.key.length === 1;
+    const isLong = ({ request }: (typeof held)[number]) => "key" in request && request.key.length === 4;
     for (const executed of [...held.filter(isLong), ...held.filter((read) => !isLong(read))])
       server.handler.release(executed);
     await client.take("*2\r\n$60000\r\n".length + 60_002 + "$-1\r\n".length);
