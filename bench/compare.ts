@@ -9,6 +9,8 @@
  *
  * - etcd-http: the same clusters through the HTTP API, beside etcd's HTTP gateway. Needs etcd.
  *
+ * - groups: steps across eight Raft groups, beside one group and beside etcd, and after `kill -9` of the coordinator.
+ *
  * - engines: the embedded engine beside LevelDB and LMDB, which `bun install` brings, and RocksDB if there is db_bench.
  *
  * With `--baseline`, another checkout takes turns with both sides under the loads of the first three peers, and in a few more rows.
@@ -20,6 +22,7 @@
  */
 import { Command, CommanderError, InvalidArgumentError } from "commander";
 import { createProgress } from "../src/bench/progress.ts";
+import { compareAcrossGroups, compareCoordinatorFailovers } from "./compare/across-groups.ts";
 import { besideBaseline, checkoutOf } from "./compare/baseline.ts";
 import { compareFailovers } from "./compare/failover.ts";
 import { besideEtcdGateway } from "./compare/http.ts";
@@ -35,7 +38,7 @@ import {
 import type { EngineName } from "./engine/benchmarks.ts";
 import { rocksdbIsThere } from "./engine/rocksdb.ts";
 
-const PEERS = ["redis", "redis-replicas", "etcd", "etcd-http", "engines"] as const;
+const PEERS = ["redis", "redis-replicas", "etcd", "etcd-http", "groups", "engines"] as const;
 type Peer = (typeof PEERS)[number];
 
 interface Options {
@@ -114,6 +117,7 @@ async function main(args: readonly string[]): Promise<number> {
     if (baseline !== undefined) comparisons.push(...(await besideBaseline(baseline, effort)));
     const hasEtcd = baseline === undefined && peers.includes("etcd") && Bun.which("etcd") !== null;
     const failovers = hasEtcd ? await compareFailovers(kills, effort) : [];
+    if (peers.includes("groups")) failovers.push(...(await compareCoordinatorFailovers(kills, effort)));
     progress.finish();
     const results = comparisons.map(resultOf);
     if (json === true) for (const row of [...results, ...failovers]) console.log(JSON.stringify(row));
@@ -134,6 +138,7 @@ async function main(args: readonly string[]): Promise<number> {
 
 async function compareWith(peer: Peer, effort: Effort): Promise<Comparison[]> {
   if (effort.baseline !== undefined && (peer === "engines" || peer === "etcd-http")) return [];
+  if (peer === "groups") return await compareAcrossGroups(effort);
   if (peer === "engines") {
     const others: EngineName[] = ["classic-level", "lmdb"];
     return await besideEngines(effort, rocksdbIsThere() ? [...others, "rocksdb"] : others);

@@ -37,6 +37,8 @@ export interface FlotillaServers extends Servers {
 interface FlotillaOptions {
   /** This many shards, each with its own Raft group. */
   readonly shards?: number | undefined;
+  /** This many Raft groups, over the default number of shards. */
+  readonly groups?: number;
   /** Another source tree to run. */
   readonly checkout?: string | undefined;
   readonly http?: boolean;
@@ -47,7 +49,7 @@ interface FlotillaOptions {
 /** Starts one node or a cluster, with default flags except for the given options. */
 export async function startFlotilla(
   count: number,
-  { shards, checkout, http, wrapper }: FlotillaOptions = {},
+  { shards, groups, checkout, http, wrapper }: FlotillaOptions = {},
 ): Promise<FlotillaServers> {
   const directory = await mkdtemp(join(tmpdir(), "flotilla-compare-"));
   const ports = freePorts(2 * count);
@@ -65,6 +67,7 @@ export async function startFlotilla(
         join(directory, `n${i + 1}`),
         ...place,
         ...(shards === undefined ? [] : ["--shards", String(shards)]),
+        ...(groups === undefined ? [] : ["--groups", String(groups)]),
         ...(http ? ["--http-port", String(httpPorts[i])] : []),
       ],
       wrapper,

@@ -12,14 +12,26 @@ export async function connectEtcd(servers: Servers): Promise<Store> {
   const port = await eventually("etcd has a leader", ELECTION_MS_MAX, () => leaderOf(servers.ports));
   const writer = new GrpcConnection(port);
   const put = (key: Uint8Array): Uint8Array[] => [field(1, key), field(2, VALUE)];
+  const hasRevision = (key: Uint8Array, revision: number): Uint8Array =>
+    field(1, field(2, COMPARE_MOD_REVISION), field(3, key), field(6, revision));
+  const isUnchanged = async (key: Uint8Array): Promise<Uint8Array> => {
+    const found = decodeFields(await writer.call("KV/Range", field(1, key))).get(2) as Uint8Array | undefined;
+    return hasRevision(key, found === undefined ? 0 : Number(decodeFields(found).get(3)));
+  };
   return {
     servers,
     put: (key) => writer.call("KV/Put", ...put(key)),
     async putAtRevision(key, revision) {
-      const compare = field(1, field(2, COMPARE_MOD_REVISION), field(3, key), field(6, revision));
-      const reply = decodeFields(await writer.call("KV/Txn", compare, field(2, field(2, ...put(key)))));
+      const reply = decodeFields(
+        await writer.call("KV/Txn", hasRevision(key, revision), field(2, field(2, ...put(key)))),
+      );
       if (reply.get(2) !== 1n) throw new Error("a comparison failed on etcd");
       return Number(decodeFields(reply.get(1) as Uint8Array).get(3));
+    },
+    async transfer(from, to) {
+      const compare = await Promise.all([isUnchanged(from), isUnchanged(to)]);
+      const success = [from, to].map((key) => field(2, field(2, ...put(key))));
+      return decodeFields(await writer.call("KV/Txn", ...compare, ...success)).get(2) === 1n;
     },
     watch(key, onEvent) {
       const reader = new GrpcConnection(port);

@@ -7,6 +7,8 @@ export interface Store extends Disposable {
   put(key: Uint8Array): Promise<unknown>;
   /** Writes the key if it has this revision, which is 0 for a missing key. Resolves with the new revision; rejects otherwise. */
   putAtRevision(key: Uint8Array, revision: number): Promise<number>;
+  /** Reads two keys, and writes both if neither has changed. Resolves with whether it did. */
+  transfer(from: Uint8Array, to: Uint8Array): Promise<boolean>;
   /** Watches on another connection than that of the writes. Resolves when the watch has begun. */
   watch(key: Uint8Array, onEvent: () => void): Promise<Disposable>;
 }
@@ -31,6 +33,12 @@ export async function connectFlotilla(servers: Servers): Promise<Store> {
       if (!result.succeeded) throw new Error("a comparison failed on Flotilla");
       return result.revision;
     },
+    transfer: (from, to) =>
+      writer.transaction(async (transaction) => {
+        await Promise.all([transaction.get(from), transaction.get(to)]);
+        for (const key of [from, to]) transaction.put(key, VALUE);
+        return true;
+      }),
     async watch(key, onEvent) {
       const watcher = reader.watch({ key });
       await watcher.ready;
