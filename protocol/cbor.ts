@@ -355,6 +355,13 @@ export class CborReader {
     return true;
   }
 
+  /** Whether the next item is `true`. If so, it is read. */
+  takeTrue(): boolean {
+    if (this.#at >= this.#end || this.#buffer[this.#at] !== TRUE) return false;
+    this.#at++;
+    return true;
+  }
+
   /** Consumes the header of an array of two items, if one comes next. */
   takePair(): boolean {
     if (this.#at >= this.#end || this.#buffer[this.#at] !== ARRAY + 2) return false;

@@ -368,6 +368,7 @@ const requests: Record<string, ClientRequest> = {
     id: { generation: 9, number: 1 },
     shards: [shardId(3)],
     commitMs: 0,
+    isStrict: false,
     mutations: new Uint8Array(),
     waits: [],
   },

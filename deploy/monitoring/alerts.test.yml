@@ -142,6 +142,20 @@ tests:
 
   - interval: 1m
     input_series:
+      - series: 'flotilla_lock_age_seconds{job="flotilla", instance="a"}'
+        values: 0.002+0x29 30+60x70
+    alert_rule_test:
+      - { alertname: FlotillaKeysLocked, eval_time: 30m, exp_alerts: [] }
+      - alertname: FlotillaKeysLocked
+        eval_time: 32m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: flotilla }
+            exp_annotations:
+              summary: A transaction across groups cannot finish, and its keys are unavailable.
+              runbook: docs/monitoring.md#flotillakeyslocked
+
+  - interval: 1m
+    input_series:
       - series: 'flotilla_read_only{job="flotilla", instance="a"}'
         values: 0+0x29 1+0x70
     alert_rule_test:

@@ -38,6 +38,15 @@ groups:
           summary: "Shards have lost their majority, and refuse writes."
           runbook: docs/monitoring.md#flotillamajoritylost
 
+      - alert: FlotillaKeysLocked
+        expr: max by (job) (flotilla_lock_age_seconds) > 10
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "A transaction across groups cannot finish, and its keys are unavailable."
+          runbook: docs/monitoring.md#flotillakeyslocked
+
       - alert: FlotillaNodeNotReady
         expr: flotilla_ready == 0
         for: 5m

@@ -1,26 +1,61 @@
 /** The requests of `flotilla backup`. */
 
+import { errorResponse } from "../errors.ts";
+import type { ShardId } from "../ids.ts";
 import { BOOL, KEY, KEYSPACE, NODE, orNil, SHARD, UINT } from "./body-items.ts";
-import { adminRequest, arrayBody, type RequestOf } from "./declare-request.ts";
+import { adminRequest, arrayBody, type Body, type RequestOf } from "./declare-request.ts";
 
 export const BACKUP_LEASE_MS = 60_000;
+
+/**
+ * The response to a request for a snapshot or for all changes without `knowsBatches`, once the group has had a strict batch (see the log
+ * command `commit`). Nodes of version 0.3.0 cannot decode that field, so a newer program sends it only after this error.
+ */
+export const OLD_BACKUP_PROGRAM = errorResponse(
+  "CROSS_SHARD",
+  "the cluster has transactions across Raft groups, of which this program could save only a part; take backups with version 0.4.0 or later",
+);
 
 /**
  * Makes the leader of the group that begins at `shard` take a snapshot. The response is a CBOR map with the group's state and the `node`
  * that keeps the snapshot. The node releases it when it has not been read for `BACKUP_LEASE_MS`.
  */
-export interface OpenBackup extends RequestOf<typeof openBackup> {}
+export interface OpenBackup {
+  readonly kind: "openBackup";
+  readonly shard: ShardId;
+  /** A random number that names the snapshot. The same request, sent again, opens no second one. */
+  readonly stream: number;
+  readonly forwarded: boolean;
+  readonly knowsBatches?: true;
+}
+const OPEN_BACKUP_BODY: Body<OpenBackup> = {
+  byteFields: {},
+  encode(writer, { shard, stream, forwarded, knowsBatches }) {
+    writer.arrayHeader(knowsBatches ? 4 : 3);
+    writer.uint(shard);
+    writer.uint(stream);
+    writer.bool(forwarded);
+    if (knowsBatches) writer.bool(true);
+  },
+  decode(reader) {
+    const items = reader.arrayHeader();
+    if (items !== 3 && items !== 4) reader.refuse(`an array of ${items} items`);
+    const request = {
+      kind: "openBackup",
+      shard: SHARD.decode(reader),
+      stream: reader.uint(),
+      forwarded: reader.bool(),
+    } as const;
+    return items === 4 && reader.bool() ? { ...request, knowsBatches: true } : request;
+  },
+};
 const openBackup = adminRequest({
   type: 80,
   feature: "backups",
+  featureFor: ({ knowsBatches }) => knowsBatches && "coordinator",
   needsShards: true,
   target: "backup",
-  body: arrayBody("openBackup", {
-    shard: SHARD,
-    /** A random number that names the snapshot. The same request, sent again, opens no second one. */
-    stream: UINT,
-    forwarded: BOOL,
-  }),
+  body: OPEN_BACKUP_BODY,
   describe: ({ shard }) => `snapshot of the group of shard ${shard}`,
 });
 

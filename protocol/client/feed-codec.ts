@@ -55,6 +55,7 @@ export const FEED_REQUESTS = {
   changes: {
     type: 91,
     ...FEED_READ,
+    featureFor: ({ knowsBatches }) => knowsBatches && "coordinator",
     target: "feed",
     byteFields: {},
     encode(writer, request) {
@@ -62,7 +63,8 @@ export const FEED_REQUESTS = {
       beginKeyBody(writer, 8, request);
       writer.text(request.history);
       encodePosition(writer, request.from);
-      if (filters === undefined) writer.nil();
+      if (request.knowsBatches) writer.bool(true);
+      else if (filters === undefined) writer.nil();
       else {
         validateFilterCount(filters.length);
         writer.arrayHeader(2 * filters.length);
@@ -76,11 +78,13 @@ export const FEED_REQUESTS = {
       const more = expectKeyBody(reader, 8);
       const history = reader.text();
       const from = decodePosition(reader);
-      const filters = reader.takeNil() ? undefined : decodeFilters(reader);
+      const knowsBatches = reader.takeTrue();
+      const filters = knowsBatches || reader.takeNil() ? undefined : decodeFilters(reader);
       const waitMs = reader.uint();
       const isFallback = reader.bool();
       const keyspace = decodeKeyspace(reader, more);
-      return { kind: "changes", history, from, filters, waitMs, isFallback, keyspace };
+      const request = { kind: "changes", history, from, filters, waitMs, isFallback, keyspace } as const;
+      return knowsBatches ? { ...request, knowsBatches } : request;
     },
     describe: ({ from }) => `watch of ${formatRange(from.shards)}`,
   } satisfies RequestKind<Changes>,

@@ -36,6 +36,8 @@ export interface Changes extends InKeyspace {
   readonly from: FeedPosition;
   /** `undefined`: the mutations of all keyspaces instead of events, for a backup. */
   readonly filters: readonly KeyFilter[] | undefined;
+  /** Only without filters. See `OLD_BACKUP_PROGRAM`. */
+  readonly knowsBatches?: true;
   readonly waitMs: number;
   /** Any replica may respond. A leader that has compacted the position sends this to the others. */
   readonly isFallback: boolean;
@@ -47,7 +49,7 @@ export interface ChangePage {
   readonly history: string;
   /** The position after the page. If its range is narrower than the requested one, the other shards continue in a new group. */
   readonly next: FeedPosition;
-  /** All changes with a log time up to this one lie before `next`. */
+  /** All changes with a log time up to this one lie before `next`. For a part of a transaction across groups, that of its commit counts. */
   readonly completeMs: number;
   /** The page ends inside a transaction that is too large for one page. */
   readonly isCut: boolean;

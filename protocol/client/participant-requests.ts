@@ -96,6 +96,8 @@ const finishBatch = adminRequest({
     shards: SHARD_LIST,
     /** The log time of the commit; 0: the batch was aborted. */
     commitMs: UINT,
+    /** See the log command `commit`. */
+    isStrict: BOOL,
     /** See `encodeMutations`. */
     mutations: BYTES,
     waits: listOf(KEY_WAIT, ITEMS_MAX, "waits"),

@@ -191,6 +191,28 @@ const engineStatus = {
   filterNegatives: number,
 };
 
+export interface CoordinatorStatus extends RecordOf<typeof coordinatorStatus> {}
+const coordinatorStatus = {
+  /** The requests without a response. */
+  waiting: number,
+  /** The steps that it has committed in the last one to two minutes. */
+  recentSteps: number,
+  /** The shards that have not acknowledged the end of a batch, and for how long. */
+  awaited: list(record({ shard: number, ageMs: number })),
+};
+
+/** The locks in one replica. `shard`: the first one of its group. `ageMs`: that of the oldest lock. `waiting`: the requests that wait for them. */
+export interface LockStatus extends RecordOf<typeof lockStatus> {}
+const lockStatus = { shard: number, count: number, ageMs: number, waiting: number };
+
+/** A node's part in transactions across groups. */
+export interface TransactionStatus extends RecordOf<typeof transactionStatus> {}
+const transactionStatus = {
+  locks: list(record<LockStatus>(lockStatus)),
+  /** Missing unless the node is the coordinator. */
+  coordinator: optional(record<CoordinatorStatus>(coordinatorStatus)),
+};
+
 /** What a node has measured about itself. */
 export interface NodeStatus extends RecordOf<typeof nodeStatus> {}
 const nodeStatus = {
@@ -220,6 +242,8 @@ const nodeStatus = {
   tls: optional(record<TlsStatus>(tlsStatus)),
   /** Missing from nodes without leaderless keyspaces. */
   leaderless: optional(record<LeaderlessStatus>(leaderlessStatus)),
+  /** Missing until a group of the node has heard of a coordinator. */
+  transactions: optional(record<TransactionStatus>(transactionStatus)),
   /** Missing from nodes of earlier versions. */
   clock: optional(record<ClockStatus>(clockStatus)),
   /** All bounded queues, with their limits. */

@@ -6,6 +6,7 @@
 import { xxh32Of } from "../../src/lib/hash.ts";
 import type { ByteWriter, CborReader } from "../cbor.ts";
 import {
+  BOOL,
   BYTES,
   type Item,
   KEYSPACE,
@@ -30,6 +31,14 @@ export const SHARD_LIST = listOf(SHARD, SHARDS_MAX, "shards");
 /** A lock request and a batch of the coordinator are limited by their size, which allows fewer items than this. */
 export const ITEMS_MAX = 1 << 24;
 
+/** The coordinator numbers its runs, and so its collections, from here on. No group reaches such a revision. */
+export const BATCH_REVISIONS = 2 ** 52;
+
+/** The revision from which the id of a collection was taken: one of its own group, or of the coordinator's. */
+export function revisionOfId(id: number): number {
+  return id % BATCH_REVISIONS;
+}
+
 /** Locks in one keyspace of one shard: the results of `lockHashOf`, or `undefined` for all keys. */
 export interface KeyspaceLocks extends ValueOf<typeof KEYSPACE_LOCKS> {}
 const KEYSPACE_LOCKS = tupleOf({
@@ -45,15 +54,18 @@ const BATCH_COMMAND = unionOf("the command of a batch", {
   /** Releases the locks of the shards. They refuse this batch and earlier ones from now on. */
   unlock: { id: BATCH_ID, shards: SHARD_LIST },
   /** The next record of effects is a part of a batch that was committed at this log time. */
-  commitTime: { timeMs: UINT },
-  /** The group was recovered from a replica that may be outdated, so no batch may rely on its locks. */
-  recover: {},
+  commitTime: { timeMs: UINT, isStrict: BOOL },
 
   // In the log of the coordinator's group.
+  /** The group was recovered from a replica that may know nothing of the locks in other groups, so a coordinator must start. */
+  recover: {},
   /** Begins a generation. */
   start: {},
-  /** Decides a batch. `shards`: those that it may have locked. `mutations`: see `encodeMutations`. */
-  commit: { id: BATCH_ID, shards: SHARD_LIST, mutations: BYTES },
+  /**
+   * Decides a batch. `shards`: those that it may have locked. `mutations`: see `encodeMutations`. `isStrict`: a step has written to several
+   * shards, and version 0.3.0 would have refused it instead of dividing it, as it does with MSET.
+   */
+  commit: { id: BATCH_ID, shards: SHARD_LIST, mutations: BYTES, isStrict: BOOL },
   /** All participants have finished these batches. */
   forget: { ids: listOf(BATCH_ID, ITEMS_MAX, "batches") },
 });

@@ -9,9 +9,17 @@ export interface LoggedRecord {
   readonly timeMs: number;
   readonly revision: number;
   readonly mutations: readonly Mutation[];
+  /** For a part of a transaction across groups: the log time of its commit, which all parts share. */
+  readonly commitMs?: number | undefined;
 }
 
+/** A record with this revision holds the commit time of the next one. It has no mutations, so version 0.3.0 skips it. */
+const COMMIT_TIME = 0;
+
 export function encodeLoggedRecord(writer: ByteWriter, record: LoggedRecord): void {
+  const { index, commitMs } = record;
+  if (commitMs !== undefined)
+    encodeLoggedRecord(writer, { index, timeMs: commitMs, revision: COMMIT_TIME, mutations: [] });
   writer.beginArray();
   writer.uint(record.index);
   writer.uint(record.timeMs);
@@ -24,11 +32,15 @@ export function encodeLoggedRecord(writer: ByteWriter, record: LoggedRecord): vo
 export function decodeLoggedRecords(body: Uint8Array): LoggedRecord[] {
   const reader = new CborReader(body);
   const records: LoggedRecord[] = [];
+  let commitMs: number | undefined;
   while (reader.remaining > 0) {
     if (reader.arrayHeader() !== -1) reader.refuse("a record in an array of definite length");
     const mutations: Mutation[] = [];
-    records.push({ index: reader.uint(), timeMs: reader.uint(), revision: reader.uint(), mutations });
+    const record = { index: reader.uint(), timeMs: reader.uint(), revision: reader.uint(), mutations };
     while (!reader.atBreak()) mutations.push(decodeMutation(reader));
+    if (record.revision !== COMMIT_TIME)
+      records.push(commitMs === undefined ? record : { ...record, commitMs });
+    commitMs = record.revision === COMMIT_TIME ? record.timeMs : undefined;
   }
   return records;
 }

@@ -7,6 +7,7 @@ import {
   openBackup,
   openIfReadable,
 } from "./format/backups.ts";
+import { needsArchive } from "./format/manifest.ts";
 import { beforeDamage, type OnBytes } from "./format/reader.ts";
 import { type BackupReport, verifyBackup } from "./format/verify.ts";
 import { type Job, JobError } from "./job.ts";
@@ -97,7 +98,9 @@ async function verdictOn(job: Job, directory: BackupStore): Promise<Verdict> {
 
 async function intactPart(job: Job, backup: Backup): Promise<Verified | undefined> {
   try {
-    return await verified(job, await beforeDamage(backup, beginReading(job, backup)));
+    const part = await beforeDamage(backup, beginReading(job, backup));
+    if (needsArchive(part.manifest) && part.archive!.untilMs < part.fromMs) return undefined;
+    return await verified(job, part);
   } catch (error) {
     if (!isDamage(error)) throw error;
     return undefined;

@@ -9,6 +9,7 @@ import { rangeOf, type ShardRow, shardRow } from "../../protocol/client/shard-ro
 import type { NodeId } from "../../protocol/ids.ts";
 import type { ClusterStatus, ShardStatus } from "../../protocol/messages.ts";
 import { shardsIn } from "../../protocol/shard-range.ts";
+import { hasCoordinator } from "../health/transactions.ts";
 
 export interface RecoveredGroup extends ShardRow {
   /** The shard's number; -1: the system group. */
@@ -33,6 +34,8 @@ export interface RecoveryPlan {
   readonly gone: readonly number[];
   /** Shards that a later plan decides, when the survivors have finished a split. */
   readonly deferred?: readonly number[];
+  /** Set if a transaction across groups may keep its writes in some groups, and lose those in others. */
+  readonly mayDivideTransactions?: true;
   /** The address of the node that leads the system group, now or after its recovery. */
   readonly coordinator: string;
 }
@@ -141,6 +144,9 @@ export function planRecovery(
   );
   const coordinator = groups.find(({ shard }) => shard === SYSTEM_SHARD)?.address ?? leader?.address;
   if (coordinator === undefined) return "the system group is electing a leader. Try again in a few seconds.";
+  const mayLoseWrites =
+    gone.length + deferred.length > 0 ||
+    groups.some(({ shard, isComplete }) => shard !== SYSTEM_SHARD && !isComplete);
   return {
     lost: [...lost].sort(),
     lostAddresses: silent.filter(({ id }) => lost.has(id)).map(({ address }) => address),
@@ -148,6 +154,7 @@ export function planRecovery(
     groups,
     gone,
     ...(deferred.length > 0 && { deferred }),
+    ...(mayLoseWrites && hasCoordinator({ nodes, shards }) && { mayDivideTransactions: true }),
     coordinator,
   };
 }

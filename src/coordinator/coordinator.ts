@@ -17,7 +17,7 @@
 import { type AtomicRequest, COORDINATOR_SHARD } from "../../protocol/client/coordinated.ts";
 import type { ReplySink } from "../../protocol/client/request-handler.ts";
 import { RESTORING } from "../../protocol/client/restore-messages.ts";
-import type { ShardId } from "../../protocol/ids.ts";
+import type { CoordinatorStatus } from "../../protocol/client/status-messages.ts";
 import { failureResponse } from "../net/request-failure.ts";
 import type { Replica } from "../shard/replica.ts";
 import { notLeader } from "../shard/write/write-queue.ts";
@@ -29,18 +29,27 @@ export class Coordinator {
   readonly stats = new CoordinatorStats();
   readonly #deps: CoordinatorDependencies;
   #generation: Generation | undefined;
+  /** `stats.steps` when the previous and the current minute began. */
+  #stepsAtMinutes: readonly [number, number] = [0, 0];
+  #minuteEndMs = 0;
 
   constructor(deps: CoordinatorDependencies) {
     this.#deps = deps;
   }
 
-  /**
-   * The requests without a response, and the shards that have yet to acknowledge the end of a batch, each with the monotonic time since
-   * when. `undefined`: this node is not the coordinator, or no request has ever needed one.
-   */
-  get state(): { readonly waiting: number; readonly awaited: ReadonlyMap<ShardId, number> } | undefined {
+  /** `undefined`: this node is not the coordinator, or no request has ever needed one. */
+  status(): CoordinatorStatus | undefined {
     const generation = this.#generation;
-    return generation && { waiting: generation.waiting, awaited: generation.finisher.awaited };
+    if (generation === undefined) return undefined;
+    const nowMs = this.#deps.env.clock.nowMs();
+    return {
+      waiting: generation.waiting,
+      recentSteps: this.stats.steps - this.#stepsAtMinutes[0],
+      awaited: Array.from(generation.finisher.awaited, ([shard, sinceMs]) => ({
+        shard,
+        ageMs: nowMs - sinceMs,
+      })),
+    };
   }
 
   execute(request: AtomicRequest, sink: ReplySink, requestId: number): void {
@@ -63,16 +72,26 @@ export class Coordinator {
     if (replica !== undefined && this.#deps.machineOf(replica.group)!.commits.generation > 0)
       this.#start(replica);
     this.#generation?.tick();
+    const nowMs = this.#deps.env.clock.nowMs();
+    if (nowMs < this.#minuteEndMs) return;
+    this.#minuteEndMs = nowMs + 60_000;
+    this.#stepsAtMinutes = [this.#stepsAtMinutes[1], this.stats.steps];
   }
 
-  /** This node's replica of shard 0, if it leads. Ends the generation of an earlier term. */
+  /**
+   * This node's replica of shard 0, if it leads. Ends the generation of an earlier term or epoch: a recovered group may have locks of a batch
+   * that it had already finished, and only the fence of a new generation releases those.
+   */
   #leader(): Replica | undefined {
     const replica = this.#deps.host.replicaOf(COORDINATOR_SHARD);
     const leader = replica?.isLeader ? replica : undefined;
     const generation = this.#generation;
     if (
       generation !== undefined &&
-      (generation.isOver || generation.replica !== leader || generation.term !== leader.term)
+      (generation.isOver ||
+        generation.replica !== leader ||
+        generation.term !== leader.term ||
+        generation.epoch !== this.#deps.epoch())
     ) {
       this.#generation = undefined;
       generation.end();

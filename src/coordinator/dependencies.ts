@@ -14,6 +14,8 @@ export interface CoordinatorDependencies {
   readonly machineOf: (group: GroupId) => KeyValueMachine | undefined;
   /** The number of shards. */
   readonly shards: () => number;
+  /** That of the cluster, which each recovery raises. */
+  readonly epoch: () => number;
   /** The shards of a group, as far as this node knows. It may have split since. */
   readonly groupOf: (shard: ShardId) => ShardRange;
   /** Sends a request to the leader of its shard, and retries it for a while if the leader changes. */
@@ -32,9 +34,9 @@ export interface CoordinatorDependencies {
 
 /** Counters since the start of the node. */
 export class CoordinatorStats {
-  /** The committed batches, and their requests. */
+  /** The committed batches, and their steps. */
   batches = 0;
-  requests = 0;
+  steps = 0;
   /** How often batches have fetched from their participants, and have run a request. */
   rounds = 0;
   runs = 0;

@@ -1,12 +1,12 @@
 import type { Found, Need } from "../../protocol/client/participant-requests.ts";
 import type { KeyspaceId, ShardId } from "../../protocol/ids.ts";
+import { BATCH_REVISIONS } from "../../protocol/log/batch-commands.ts";
 import { type ShardRange, shardsIn } from "../../protocol/shard-range.ts";
 import { usageOf } from "../data/collection-header.ts";
 import { TransactionAborted } from "../data/errors.ts";
 import type { KeyEntry, KeyRange, ScanPage } from "../data/transaction.ts";
 import type { KeptPages } from "../data/tree/kept-pages.ts";
 import { nameOfBytes } from "../lib/bytes.ts";
-import { BATCH_REVISIONS } from "../shard/state/group-data.ts";
 import { positionOf } from "../shard/state/positions.ts";
 import type { StoredKeys } from "../shard/write/stored-keys.ts";
 import { FetchedCollection } from "./fetched-collection.ts";

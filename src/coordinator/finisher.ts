@@ -26,7 +26,7 @@ const scratch = new ByteWriter();
 
 /** The record for a batch without a commit. */
 export function abortOf(id: BatchId, shards: readonly ShardId[]): CommitRecord {
-  return { id, shards, mutations: NO_BYTES, timeMs: 0 };
+  return { id, shards, mutations: NO_BYTES, isStrict: false, timeMs: 0 };
 }
 
 /**
@@ -129,6 +129,7 @@ export class Finisher {
       id: record.id,
       shards,
       commitMs: record.timeMs,
+      isStrict: record.isStrict,
       mutations: encodeMutations(
         scratch,
         mutations.filter(({ shard }) => listed.has(shard)),

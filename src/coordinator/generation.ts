@@ -28,12 +28,13 @@ const READ_FAILED = errorResponse(
 const scratch = new ByteWriter();
 
 /**
- * The coordinator from one `start` in the log of its group until it loses its leadership or a write to that log fails. It keeps nothing
+ * The coordinator from one `start` in the log of its group until it loses its leadership, a write to that log fails, or the epoch changes. It keeps nothing
  * for its successor in memory, even if that is on the same node.
  */
 export class Generation {
   readonly replica: Replica;
   readonly term: Term;
+  readonly epoch: number;
   readonly finisher: Finisher;
   readonly #deps: CoordinatorDependencies;
   readonly #machine: KeyValueMachine;
@@ -55,6 +56,7 @@ export class Generation {
     const keptPages = new KeptPages(KEPT_PAGES_BYTES);
     this.replica = replica;
     this.term = replica.term;
+    this.epoch = deps.epoch();
     this.finisher = finisher;
     this.#deps = deps;
     this.#machine = machine;
@@ -133,6 +135,7 @@ export class Generation {
       id,
       shards,
       mutations: encodeMutations(scratch, runs.mutations),
+      isStrict: runs.list.some(({ steps }) => steps.isStrict),
     } as const;
     const error = await this.#log([...this.#forget(), commit], {
       timeMs: batch.timeMs,
@@ -146,7 +149,7 @@ export class Generation {
       return;
     }
     stats.batches++;
-    stats.requests += runs.list.length;
+    for (const { steps } of runs.list) stats.steps += steps.count;
     // A snapshot may have replaced the records since, but then another node leads.
     const record = this.#machine.commits.records.findLast((stored) => compareBatchIds(stored.id, id) === 0);
     if (record !== undefined) this.finisher.add(record, batch.waits, fetcher.silent);

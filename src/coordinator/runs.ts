@@ -2,6 +2,7 @@ import { ByteWriter } from "../../protocol/cbor.ts";
 import { COORDINATOR_SHARD } from "../../protocol/client/coordinated.ts";
 import { decodeTransactionResult, encodeTransactionResult } from "../../protocol/client/transaction-codec.ts";
 import { CALL_BYTES_MAX } from "../../protocol/limits.ts";
+import { BATCH_REVISIONS } from "../../protocol/log/batch-commands.ts";
 import type { WriteResponse } from "../../protocol/log/effects.ts";
 import { encodeMutations, type Mutation } from "../../protocol/log/mutations.ts";
 import { widthOf } from "../../protocol/shard-range.ts";
@@ -12,7 +13,6 @@ import { copiedValue } from "../data/responses.ts";
 import { seededRandom } from "../lib/prng.ts";
 import { failureResponse } from "../net/request-failure.ts";
 import type { KeyLayout } from "../shard/group-scope.ts";
-import { BATCH_REVISIONS } from "../shard/state/group-data.ts";
 import type { KeyValueMachine } from "../shard/state/key-value-machine.ts";
 import { loggedBytesOf } from "../shard/write/compact-mutations.ts";
 import { Overlay } from "../shard/write/overlay.ts";
@@ -32,6 +32,15 @@ export interface Run {
   readonly start: number;
   /** Its share of a full log record. */
   readonly share: number;
+  readonly steps: Readonly<Steps>;
+}
+
+interface Steps {
+  count: number;
+  /** See the log command `commit`. */
+  isStrict: boolean;
+  /** The position after their last mutation. */
+  end: number;
 }
 
 /** A batch ends once its record has this many bytes, or once it edits values of that many. */
@@ -117,7 +126,9 @@ export class Runs {
     const transaction = this.#transaction;
     const start = this.mutations.length;
     const misses = new Misses(guessesMax);
-    const trial = { random: seededRandom(seed), isSingleStep: isAlone, reports: [], waits: [] };
+    const steps = { count: 0, isStrict: false, end: start };
+    const stepEnded = (isDivisible: boolean): void => this.#addStep(steps, isDivisible);
+    const trial = { random: seededRandom(seed), isSingleStep: isAlone, reports: [], waits: [], stepEnded };
     this.#keys.misses = misses;
     transaction.begin(COORDINATOR_SHARD, request.keyspace, this.#revision + 1, this.#layout, CALL_BYTES_MAX);
     let response: WriteResponse | undefined;
@@ -134,8 +145,15 @@ export class Runs {
     for (const { kind, shard, keyspace } of transaction.mutations())
       if (kind === "clear") misses.others.push({ kind: "shard", shard, keyspace });
     const share = Math.max(bytes / FULL_LOGGED_BYTES, transaction.editedBytes / FULL_EDITED_BYTES);
-    this.list.push({ pending, response, trial, misses, start, share });
+    this.list.push({ pending, response, trial, misses, start, share, steps });
     return true;
+  }
+
+  #addStep(steps: Steps, isDivisible: boolean): void {
+    const own = this.mutations.slice(steps.end);
+    steps.count++;
+    steps.isStrict ||= !isDivisible && own.some(({ shard }) => shard !== own[0]!.shard);
+    steps.end += own.length;
   }
 
   #execute({ request }: PendingRequest, trial: Trial): WriteResponse | undefined {
@@ -147,6 +165,7 @@ export class Runs {
     }
     const response = host.budget.work.measure(() => executeWrite(transaction, request));
     transaction.reserve(0);
+    trial.stepEnded(false);
     return response.kind === "value" ? withoutBatchRevisions(response.value, transaction.revision) : response;
   }
 

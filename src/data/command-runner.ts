@@ -39,6 +39,8 @@ export interface Trial {
   readonly reports: (() => void)[];
   /** For the leaders of the keys of a blocking command, without the shards. */
   readonly waits: Omit<KeyWait, "shard">[];
+  /** Called after each step that gets a reply. `isDivisible`: the step is a single command such as MSET, which may also be sent in parts. */
+  stepEnded(isDivisible: boolean): void;
 }
 
 export interface WriteListener {

@@ -5,28 +5,19 @@ import type { ClusterStatus, NodeStatus } from "../../protocol/messages.ts";
 import { counted } from "../lib/counted.ts";
 import { expiryWarning } from "./certificates.ts";
 import { ago, bytes, clockError, percent } from "./figures.ts";
+import { type Finding, finding } from "./finding.ts";
 import { canChangeReplicas, failuresSurvivedBy, isAtomicAcrossGroups, saferReplicaCount } from "./growth.ts";
 import { isRestoring, RESTORING_CAUSE, RESTORING_REMEDY } from "./restoring.ts";
 import { snapshotSpaceWarning } from "./snapshot-space.ts";
+import { checkTransactions } from "./transactions.ts";
 import { upgradeText } from "./upgrade.ts";
-
-/** A `note` needs no action, and does not affect the exit code. */
-export type Severity = "note" | "warning" | "critical";
-
-export interface Finding {
-  readonly severity: Severity;
-  /** `null`: the finding concerns the whole cluster. */
-  readonly node: string | null;
-  readonly cause: string;
-  readonly remedy: string;
-}
 
 type Check = (status: ClusterStatus, nowMs: number) => Iterable<Finding>;
 
 export const CHECKS: Readonly<Record<string, Check>> = {
   nodes: checkNodes,
   redundancy: (status) => [...checkRedundancy(status), ...checkSpares(status)],
-  groups: checkGroups,
+  groups: (status) => [...checkGroups(status), ...checkTransactions(status)],
   disks: checkDisks,
   clocks: onEachNode(checkClock),
   versions: checkVersions,
@@ -42,10 +33,6 @@ const CERTIFICATE_CRITICAL_MS = 7 * 86_400_000;
 const BACKUP_AGE_MS_MAX = 26 * 3_600_000;
 const JOIN = "flotilla node --id <new id> --join <address>";
 const MAKE_SPACE = "Free space or enlarge the volume. Never delete files in the data directory.";
-
-function finding(severity: Severity, node: string | null, cause: string, remedy: string): Finding {
-  return { severity, node, cause, remedy };
-}
 
 function onEachNode(check: (status: NodeStatus, nowMs: number) => Iterable<Finding>): Check {
   return ({ nodes }, nowMs) =>

@@ -1,6 +1,7 @@
 /** The health of a cluster, as `flotilla doctor` and the console show it. */
 import type { ClusterStatus } from "../../protocol/messages.ts";
-import { CHECKS, type Finding } from "./checks.ts";
+import { CHECKS } from "./checks.ts";
+import type { Finding } from "./finding.ts";
 
 export type Health = "ok" | "warning" | "critical";
 

@@ -116,6 +116,7 @@ export function buildRouter(
     host,
     machineOf: (group) => replicas.machineOf(group),
     shards,
+    epoch: () => membership.metadata.epoch,
     groupOf: (shard) => raftMode.groupOf(shard),
     send: (request, sink) => coordinatorRouter.toParticipant(request, sink, 0, "forward"),
     runner: services.server.commandRunner,
@@ -124,7 +125,7 @@ export function buildRouter(
     fail: services.options.onFatal,
   });
   const status: Components["status"] = (listed) =>
-    readNodeStatus(services, dependencies, listed, () => [
+    readNodeStatus(services, { ...dependencies, coordinator }, listed, () => [
       ...services.server.queues,
       forwarder.queue,
       ...router.queues,

@@ -15,6 +15,7 @@ import type { Services } from "./services.ts";
 export function readNodeStatus(
   services: Services,
   {
+    coordinator,
     engine,
     host,
     leaderless,
@@ -24,7 +25,7 @@ export function readNodeStatus(
     restores,
   }: Pick<
     Components,
-    "restores" | "engine" | "host" | "leaderless" | "logStore" | "membership" | "readiness"
+    "coordinator" | "restores" | "engine" | "host" | "leaderless" | "logStore" | "membership" | "readiness"
   >,
   shards: NodeStatus["shards"] | undefined,
   queues: () => NodeStatus["queues"],
@@ -56,6 +57,7 @@ export function readNodeStatus(
     isRestoring: restores.isRestoring,
     disk: services.env.usage?.diskSpace(services.config.dataDirectory),
     memoryUse: services.env.memoryUse,
+    coordinator: coordinator.status(),
     leaderless: () => leaderless.status,
   });
 }

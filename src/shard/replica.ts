@@ -328,6 +328,16 @@ export class Replica {
     return summary && { ...summary, waiting: this.#writes.waitingForLocks + this.#reads.waitingForLocks };
   }
 
+  /** See `LockTable.changedMs`. */
+  get locksChangedMs(): number | undefined {
+    return this.#deps.splits?.machine.locks.changedMs;
+  }
+
+  /** See `KeyValueMachine.hadStrictBatch`. */
+  get hadStrictBatch(): boolean {
+    return this.#deps.splits?.machine.hadStrictBatch === true;
+  }
+
   /**
    * Proposes one command, or none, in an entry of its own. Returns the entry's index; `undefined`: this node does not
    * lead or is handing over, and the command will not be applied.
@@ -556,7 +566,7 @@ export class Replica {
     const revision = revisionAt(this.#writes.timeMs);
     if (this.#deps.executor !== undefined && !this.#deps.legacy?.isRequired)
       this.#writes.proposeAlone({ kind: "effects", revision, completion: undefined, mutations: [] });
-    if (this.#deps.executor?.hasCoordinator)
+    if (this.#deps.executor?.hasCoordinator && this.shards.first === COORDINATOR_SHARD)
       this.#writes.proposeAlone({ kind: "batchCommand", command: { kind: "recover" } });
     this.#idleTicks = 0;
     this.#deps.wake(this);

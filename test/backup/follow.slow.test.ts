@@ -1,6 +1,7 @@
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import { logIndex } from "../../protocol/ids.ts";
 import { type Backup, findBackup } from "../../src/backup/format/backups.ts";
 import { writeJson } from "../../src/backup/format/json-file.ts";
 import { archivedChanges } from "../../src/backup/format/reader.ts";
@@ -153,8 +154,8 @@ test("after a gap, a new snapshot is taken and the missing times are named", asy
   await client.createKeyspace("orders");
   const old = await (await startFollowing(client, store)).stop();
   // The log of a new group begins after entry 1.
-  const positions = old.archive!.positions.map((position) => ({ ...position, index: 1 }));
-  await writeJson(old.files.store, "archive.json", { ...old.archive, positions });
+  const positions = old.archive!.positions.map((position) => ({ ...position, index: logIndex(1) }));
+  await writeJson(old.files.store, "archive.json", { ...old.archive!, positions });
   const missedMs = await moment();
   await client.put("missed", "1");
   await client.dropKeyspace("orders");

@@ -178,6 +178,7 @@ export function requestSamples({ key, keyspace, managed, address }: RequestNames
           id: { generation: 1, number: 1 },
           shards: [],
           commitMs: 0,
+          isStrict: false,
           mutations: new Uint8Array(),
           waits: [],
         },

@@ -10,6 +10,7 @@ import {
   MANIFEST_FILE,
   type Manifest,
   manifestSchema,
+  needsArchive,
   segmentName,
 } from "./manifest.ts";
 
@@ -18,7 +19,7 @@ export interface Backup {
   readonly files: BlockFiles;
   readonly manifest: Manifest;
   readonly archive: Archive | undefined;
-  /** The first and the last log time to which it can be restored. They are equal without an archive. */
+  /** The first and the last log time to which it can be restored. They are equal without `--follow`. */
   readonly fromMs: number;
   readonly untilMs: number;
   /** The size of its data files. */
@@ -141,7 +142,28 @@ export async function missingFileOf({ archive, files, manifest }: Backup): Promi
 
 export function backupOf(files: BlockFiles, manifest: Manifest, archive: Archive | undefined): Backup {
   const { groups, leaderless } = manifest;
-  const fromMs = Math.max(...groups.map(({ clockMs }) => clockMs));
+  const fromMs = earliestTimeOf(manifest);
+  const untilMs = manifest.isOneMoment ? fromMs : Math.max(fromMs, archive?.untilMs ?? 0);
   const bytes = [...groups, ...leaderless].reduce((sum, { file }) => sum + file.bytes, archive?.bytes ?? 0);
-  return { files, manifest, archive, fromMs, untilMs: Math.max(fromMs, archive?.untilMs ?? 0), bytes };
+  return { files, manifest, archive, fromMs, untilMs, bytes };
+}
+
+/** The first log time to which the snapshots can be restored. */
+export function earliestTimeOf(saved: Pick<Manifest, "groups">): number {
+  // A restore may end just before its time, and must still complete every transaction of which a snapshot has a part.
+  const gapMs = needsArchive(saved) ? 1 : 0;
+  return Math.max(...saved.groups.map(({ clockMs, logTimeMs }) => Math.max(clockMs, logTimeMs + gapMs)));
+}
+
+/** Whether the backup was taken with `--follow`. */
+export function isFollowed({ manifest }: Backup): boolean {
+  return manifest.hasArchive && !manifest.isOneMoment;
+}
+
+/** The log time after which a restore must leave the archived writes out, because they may hold only a part of a transaction. */
+export function wholeUntilMs({ manifest, archive, fromMs }: Backup): number {
+  if (manifest.isOneMoment) return fromMs;
+  return archive !== undefined && (archive.commitMs ?? 0) > archive.untilMs
+    ? archive.untilMs
+    : Number.POSITIVE_INFINITY;
 }

@@ -14,7 +14,7 @@ export type Change = ArchivedEffects | { readonly kind: "catalog"; readonly cata
 export interface ArchivedEffects {
   readonly kind: "effects";
   readonly index: LogIndex;
-  /** The log time of the entry. */
+  /** The log time of the entry, or for a part of a transaction across groups that of its commit. */
   readonly timeMs: number;
   readonly revision: number;
   readonly mutations: readonly Mutation[];

@@ -6,9 +6,9 @@ import { xxh64 } from "../../lib/hash.ts";
 import { JobError } from "../job.ts";
 import { type BackupStore, damaged, writeFile } from "../store/store.ts";
 import { count } from "./catalog.ts";
-import { hexOf } from "./manifest.ts";
+import { type Archive, formatOf, hexOf, type Manifest } from "./manifest.ts";
 
-const FORMAT = 1;
+const FORMAT_MAX = 2;
 
 const envelopeSchema = record<{ format: number; checksum: string; content: unknown }>({
   format: count,
@@ -16,12 +16,12 @@ const envelopeSchema = record<{ format: number; checksum: string; content: unkno
   content: (value) => value,
 });
 
-export function writeJson(store: BackupStore, name: string, content: unknown): Promise<void> {
+export function writeJson(store: BackupStore, name: string, content: Manifest | Archive): Promise<void> {
   return writeFile(store, name, false, (sink) => sink.write(encodeJson(content)));
 }
 
 /** Replaces a file that other processes may write too, and returns the new content. `change` gets the content that its result replaces. */
-export function updateJson<T>(
+export function updateJson<T extends Manifest | Archive>(
   store: BackupStore,
   name: string,
   schema: Schema<T>,
@@ -45,10 +45,10 @@ export async function readJson<T>(
   const json = Buffer.concat(await Array.fromAsync(pieces)).toString();
   try {
     const { format, checksum, content } = envelopeSchema(JSON.parse(json), name);
-    if (format !== FORMAT) {
+    if (format < 1 || format > FORMAT_MAX) {
       throw new JobError(
         "NEWER_FORMAT",
-        `the backup ${store.location} has format ${format}, but this version of Flotilla reads format ${FORMAT}; use a later version`,
+        `the backup ${store.location} has format ${format}, but this version of Flotilla reads formats 1 to ${FORMAT_MAX}; use a later version`,
       );
     }
     const found = checksumOf(content);
@@ -59,8 +59,10 @@ export async function readJson<T>(
   }
 }
 
-function encodeJson(content: unknown): Uint8Array {
-  return utf8(`${JSON.stringify({ format: FORMAT, checksum: checksumOf(content), content }, null, 1)}\n`);
+function encodeJson(content: Manifest | Archive): Uint8Array {
+  return utf8(
+    `${JSON.stringify({ format: formatOf(content), checksum: checksumOf(content), content }, null, 1)}\n`,
+  );
 }
 
 function checksumOf(content: unknown): string {

@@ -6,6 +6,7 @@ import {
   boolean,
   keyspaceIdSchema,
   list,
+  optional,
   record,
   type Schema,
   text,
@@ -36,6 +37,8 @@ export interface Manifest {
   readonly leaderless: readonly SavedRecords[];
   /** Whether the backup has an `Archive`. */
   readonly hasArchive: boolean;
+  /** Set for a backup without `--follow` whose archive only brings the snapshots to the same time. */
+  readonly isOneMoment?: boolean;
 }
 
 /** The state of a Raft group at one index of its log. */
@@ -50,6 +53,8 @@ export interface GroupHead {
   /** The highest revision that the group has used. */
   readonly revision: number;
   readonly isPinned: boolean;
+  /** Set if the group has heard of a coordinator. Its snapshot may then hold a part of a transaction that another snapshot lacks. */
+  readonly hasBatches?: boolean;
 }
 
 export interface SavedGroup extends GroupHead {
@@ -81,6 +86,8 @@ export interface Archive {
   readonly checksum: string;
   /** The files hold every change with a log time up to this one. */
   readonly untilMs: number;
+  /** The latest commit time of a transaction across groups in the files. Those after `untilMs` may lack parts. */
+  readonly commitMs?: number;
   /** The cluster and its epoch, as the change feed names them. */
   readonly history: string;
   readonly positions: readonly ArchivePosition[];
@@ -91,8 +98,18 @@ export interface ArchivePosition {
   readonly shards: ShardRange;
   /** The next entry. */
   readonly index: LogIndex;
-  /** No later change of these shards gets an earlier time. */
+  /** No later change of these shards gets an earlier time, except for a part of a transaction across groups. */
   readonly timeMs: number;
+}
+
+/** Whether the snapshots may divide a transaction, so that they can be restored only together with the archive. */
+export function needsArchive({ groups }: Pick<Manifest, "groups">): boolean {
+  return groups.length > 1 && groups.some(({ hasBatches }) => hasBatches);
+}
+
+/** The format of a JSON file. Version 0.3.0 reads only the first one, because it could restore a part of a transaction across groups. */
+export function formatOf(content: Manifest | Archive): number {
+  return ("groups" in content ? needsArchive(content) : content.commitMs !== undefined) ? 2 : 1;
 }
 
 /** The checksum of an archive after one more file. It is empty before the first one. */
@@ -130,6 +147,7 @@ export const GROUP_HEAD_FIELDS = {
   wallMs: count,
   revision: count,
   isPinned: boolean,
+  hasBatches: optional(boolean),
 } as const;
 
 export const manifestSchema: Schema<Manifest> = record<Manifest>({
@@ -141,6 +159,7 @@ export const manifestSchema: Schema<Manifest> = record<Manifest>({
   groups: list(record<SavedGroup>({ ...GROUP_HEAD_FIELDS, file })),
   leaderless: list(record<SavedRecords>({ keyspace: keyspaceIdSchema, file })),
   hasArchive: boolean,
+  isOneMoment: optional(boolean),
 });
 
 export const archiveSchema: Schema<Archive> = record<Archive>({
@@ -150,6 +169,7 @@ export const archiveSchema: Schema<Archive> = record<Archive>({
   writer: count,
   checksum: text,
   untilMs: count,
+  commitMs: optional(count),
   history: text,
   positions: list(record<ArchivePosition>({ shards: GROUP_HEAD_FIELDS.shards, index, timeMs: count })),
 });

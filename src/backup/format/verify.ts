@@ -1,6 +1,8 @@
 import { DEFAULT_KEYSPACE, type KeyspaceId, keyspaceId } from "../../../protocol/ids.ts";
+import { revisionOfId } from "../../../protocol/log/batch-commands.ts";
+import { usageOf } from "../../data/collection-header.ts";
 import { damaged } from "../store/store.ts";
-import type { Backup } from "./backups.ts";
+import { type Backup, wholeUntilMs } from "./backups.ts";
 import type { ArchivedEffects } from "./blocks.ts";
 import type { Catalog } from "./catalog.ts";
 import { PageCheck } from "./page-check.ts";
@@ -11,10 +13,12 @@ export interface BackupReport {
   readonly keys: number;
   /** The archived records of effects. */
   readonly writes: number;
-  /** No revision or collection id in the backup is higher. */
+  /** No revision in the backup is higher, nor one from which the id of a collection was taken. */
   readonly revisionMax: number;
   /** The earliest first. */
   readonly events: readonly DeletionEvent[];
+  /** The times at which shards were flushed. */
+  readonly flushTimes: ReadonlySet<number>;
   /** The catalog at a time that the backup covers. Default: the last one. */
   catalogAt(untilMs?: number): Catalog;
 }
@@ -41,6 +45,7 @@ export function formatEvent({ kind, keyspaces }: DeletionEvent): string {
 export async function verifyBackup(backup: Backup, onBytes?: OnBytes): Promise<BackupReport> {
   const { catalog, groups, leaderless } = backup.manifest;
   const live = new Set<KeyspaceId | undefined>([undefined, ...catalog.keyspaces.live.map(({ id }) => id)]);
+  const history = new History(catalog);
   let keys = 0;
   for (const group of groups) {
     const pages = new PageCheck((finding) => {
@@ -50,6 +55,7 @@ export async function verifyBackup(backup: Backup, onBytes?: OnBytes): Promise<B
       for (const row of rows) {
         if (!live.has(row.keyspace)) continue;
         if (row.kind === "value") keys++;
+        if (row.kind === "value" && row.isCollection) history.addCollection(row.value);
         pages.add(row);
       }
     }
@@ -57,11 +63,11 @@ export async function verifyBackup(backup: Backup, onBytes?: OnBytes): Promise<B
   }
   for (const saved of leaderless)
     for await (const { records } of leaderlessRecords(backup, saved, onBytes)) keys += records.length;
-  const history = new History(catalog);
+  const wholeMs = wholeUntilMs(backup);
   for await (const changes of archivedChanges(backup, onBytes)) {
     for (const change of changes) {
       if (change.kind === "catalog") history.catalogs.push(change.catalog);
-      else history.add(change);
+      else if (change.timeMs <= wholeMs) history.add(change);
     }
   }
   // After a gap, the archive may end with a catalog that is much later than its writes.
@@ -72,6 +78,7 @@ export async function verifyBackup(backup: Backup, onBytes?: OnBytes): Promise<B
     writes: history.writes,
     revisionMax: Math.max(history.revisionMax, ...groups.map(({ revision }) => revision)),
     events: [...history.flushes(), ...drops].sort((a, b) => a.timeMs - b.timeMs),
+    flushTimes: history.flushTimes,
     catalogAt: (untilMs = endMs) => history.catalogAt(Math.min(untilMs, endMs)),
   };
 }
@@ -86,6 +93,7 @@ interface Flush {
 /** What the archived changes say about keyspaces. */
 class History {
   readonly catalogs: Catalog[];
+  readonly flushTimes = new Set<number>();
   writes = 0;
   revisionMax = 0;
   lastWriteMs = 0;
@@ -101,11 +109,18 @@ class History {
     this.writes++;
     this.lastWriteMs = Math.max(this.lastWriteMs, timeMs);
     this.revisionMax = Math.max(this.revisionMax, revision);
-    for (const { keyspace, kind, shard } of mutations) {
+    for (const mutation of mutations) {
+      const { keyspace, kind, shard } = mutation;
+      if (kind === "put" && mutation.isCollection) this.addCollection(mutation.value);
       if (kind === "clear") this.#cleared(keyspace, shard, timeMs);
       if (keyspace !== undefined && timeMs < (this.#firstWriteMs.get(keyspace) ?? Number.POSITIVE_INFINITY))
         this.#firstWriteMs.set(keyspace, timeMs);
     }
+  }
+
+  /** The coordinator takes the id from the revisions of its own group, whose snapshot may be older than the collection. */
+  addCollection(value: Uint8Array): void {
+    this.revisionMax = Math.max(this.revisionMax, revisionOfId(usageOf(value).id));
   }
 
   flushes(): DeletionEvent[] {
@@ -165,6 +180,7 @@ class History {
   }
 
   #cleared(keyspace: KeyspaceId | undefined, shard: number, timeMs: number): void {
+    this.flushTimes.add(timeMs);
     let flush = this.#lastFlushes.get(keyspace);
     if (flush === undefined || flush.shards.has(shard) || Math.abs(timeMs - flush.timeMs) > FLUSH_SPAN_MS) {
       flush = { keyspace, timeMs, endMs: timeMs, shards: new Set() };

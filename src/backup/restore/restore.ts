@@ -5,14 +5,14 @@ import { Client } from "../../client/cluster-client.ts";
 import { FlotillaError, outcomeInWords } from "../../client/errors.ts";
 import { isAtomicAcrossGroups } from "../../health/growth.ts";
 import { DEFAULT_USER, DEFAULT_USER_NAME } from "../../security/user.ts";
-import { type Backup, formatTime } from "../format/backups.ts";
+import { type Backup, formatTime, isFollowed, wholeUntilMs } from "../format/backups.ts";
 import type { Catalog } from "../format/catalog.ts";
 import { type BackupReport, formatEvent } from "../format/verify.ts";
 import { type Job, JobError, pause } from "../job.ts";
 import type { BackupStore } from "../store/store.ts";
 import { beginReading, findVerified, type Verified } from "../verify-all.ts";
 import { MutationSender } from "./mutation-sender.ts";
-import { sendChanges, sendRecords, sendSnapshots, type Transfer } from "./send-data.ts";
+import { type ChangesEnd, sendChanges, sendRecords, sendSnapshots, type Transfer } from "./send-data.ts";
 import { RestoreTarget } from "./target.ts";
 
 export interface RestoreOptions {
@@ -57,12 +57,16 @@ export async function restore(
   });
   const sender = new MutationSender(target, groups);
   const live = new Set([undefined, ...catalog.keyspaces.map(({ id }) => id)]);
-  const counts = await fill({ backup, live, onBytes }, target, sender, catalog, untilMs).catch(
-    (error: unknown) => {
-      target.stop();
-      throw unfinished(error);
-    },
-  );
+  const counts = await fill(
+    { backup, live, onBytes },
+    target,
+    sender,
+    catalog,
+    endOfChanges({ backup, report }, untilMs),
+  ).catch((error: unknown) => {
+    target.stop();
+    throw unfinished(error);
+  });
   await target.finish(catalog, locksOut).catch((error: unknown) => {
     throw unfinished(error);
   });
@@ -81,6 +85,19 @@ export async function restore(
 /** Deletes what an interrupted restore wrote, and opens the cluster to clients. `false`: no restore was running. */
 export function abandonRestore(client: Client, job: Job): Promise<boolean> {
   return new RestoreTarget(Client.runnerOf(client), job).abandonAny();
+}
+
+/**
+ * A restore ends at a flush of exactly `untilMs`, and keeps the writes that the archive lists before it. The parts of a transaction
+ * across groups may lie on both sides, so with those the whole millisecond is left out.
+ */
+function endOfChanges({ backup, report }: Verified, untilMs: number): ChangesEnd {
+  const wholeMs = wholeUntilMs(backup);
+  if (untilMs > wholeMs) return { lastMs: wholeMs };
+  if (!report.flushTimes.has(untilMs)) return { lastMs: untilMs };
+  return (backup.archive!.commitMs ?? 0) >= untilMs
+    ? { lastMs: untilMs - 1 }
+    : { lastMs: untilMs, flushMs: untilMs };
 }
 
 /** Everything that comes before the first write. */
@@ -123,11 +140,11 @@ async function fill(
   target: RestoreTarget,
   sender: MutationSender,
   catalog: RestoreCatalog,
-  untilMs: number,
+  end: ChangesEnd,
 ): Promise<Pick<RestoreResult, "keys" | "writes">> {
   const ids = await target.addKeyspaces(catalog);
   let keys = await sendSnapshots(transfer, sender);
-  const writes = await sendChanges(transfer, sender, untilMs);
+  const writes = await sendChanges(transfer, sender, end);
   await sender.drain();
   for (const saved of transfer.backup.manifest.leaderless) {
     const name = catalog.keyspaces.find(({ id }) => id === saved.keyspace)?.name;
@@ -162,12 +179,12 @@ async function warningsAbout(
 ): Promise<string[]> {
   const warnings: string[] = [];
   const last = events.findLast(({ timeMs }) => timeMs < untilMs);
-  if (last !== undefined) {
+  if (last !== undefined && isFollowed(backup)) {
     warnings.push(
       `this includes ${untilMs <= last.endMs ? "a part of " : ""}the ${formatEvent(last)}; to leave it out, use --until ${formatTime(last.timeMs)}. After this restore, another attempt needs a new cluster`,
     );
   }
-  if (backup.archive !== undefined && saved.keyspaces.live.some(({ mode }) => mode === "quorum"))
+  if (isFollowed(backup) && saved.keyspaces.live.some(({ mode }) => mode === "quorum"))
     warnings.push(`leaderless keyspaces are as old as the snapshot of ${formatTime(backup.fromMs)}`);
   if (isPinned(backup.manifest, saved) && Client.runnerOf(client).scanRanges.length > 1) {
     const { featureLevel } = await client.status({ scope: "node" });

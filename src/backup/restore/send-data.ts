@@ -22,6 +22,13 @@ export interface Transfer {
   readonly onBytes: OnBytes;
 }
 
+export interface ChangesEnd {
+  /** The log time of the last writes. */
+  readonly lastMs: number;
+  /** The first flush at this time ends the writes of that millisecond. */
+  readonly flushMs?: number;
+}
+
 /** Each record is a write of its own between the replicas. */
 const RECORDS_PER_REQUEST = 500;
 const RECORD_REQUEST_BYTES = 256 * 1024;
@@ -46,21 +53,20 @@ export async function sendSnapshots(
   return keys;
 }
 
-/** Sends the archived writes up to the log time `untilMs`, and returns their number. A flush at exactly that time ends them. */
+/** Sends the archived writes, and returns their number. */
 export async function sendChanges(
   { backup, live, onBytes }: Transfer,
   sender: MutationSender,
-  untilMs: number,
+  { lastMs, flushMs }: ChangesEnd,
 ): Promise<number> {
   let writes = 0;
-  let lastMs = untilMs;
   const groups = backup.manifest.groups.flatMap((group) => shardsIn(group.shards).map(() => group));
   sender.beginReplay();
   for await (const changes of archivedChanges(backup, onBytes)) {
     for (const change of changes) {
       if (change.kind !== "effects" || change.timeMs > lastMs) continue;
-      if (change.timeMs === untilMs && change.mutations.some(({ kind }) => kind === "clear")) {
-        lastMs = untilMs - 1;
+      if (change.timeMs === flushMs && change.mutations.some(({ kind }) => kind === "clear")) {
+        lastMs = change.timeMs - 1;
         continue;
       }
       writes++;

@@ -1,4 +1,4 @@
-import { feedSources } from "../../client/watch/feed-source.ts";
+import { FlotillaError } from "../../client/errors.ts";
 import { readLog } from "../../watch/log-reader.ts";
 import { formatTime } from "../format/backups.ts";
 import type { BlockFiles } from "../format/block-file.ts";
@@ -9,6 +9,12 @@ import { type Job, JobError, pause, waited } from "../job.ts";
 import { type ClusterSource, isTransient } from "./cluster-source.ts";
 import { PendingChanges } from "./pending-changes.ts";
 
+export interface Pace {
+  /** How often changes are written to the target. */
+  readonly intervalMs: number;
+  readonly pollMs?: number;
+}
+
 /** More pending changes are written before the interval has passed. */
 const SEGMENT_BYTES = 16 * 1024 * 1024;
 /** How often the catalog is read, and idle groups confirm that nothing has changed. */
@@ -16,12 +22,14 @@ const POLL_MS = 1000;
 const CATCH_UP_MS = 3000;
 const CATCH_UP_POLL_MS = 50;
 const STALLED_MS = 30_000;
+/** `reach` gives up after this long without progress. */
+const PATIENCE_MS = 60_000;
 
 /** Appends the cluster's changes to one backup, from its construction until it is stopped or fails. */
 export class Archiver {
   /** What is durable. */
   archive: Archive;
-  /** Why it has stopped by itself. A `FlotillaError` with the code COMPACTED means that the logs no longer reach back far enough. */
+  /** Why it has stopped by itself. */
   failure: Error | undefined;
   readonly #job: Job;
   readonly #source: ClusterSource;
@@ -46,7 +54,7 @@ export class Archiver {
     source: ClusterSource,
     files: BlockFiles,
     empty: Archive | undefined,
-    intervalMs: number,
+    pace: Pace,
   ): Promise<Archiver> {
     const writer = source.runner.drawToken();
     const archive = await updateJson(files.store, ARCHIVE_FILE, archiveSchema, (stored) => {
@@ -54,7 +62,7 @@ export class Archiver {
       if (from === undefined) throw replaced(files);
       return { ...from, writer };
     });
-    return new Archiver(job, source, files, archive, intervalMs);
+    return new Archiver(job, source, files, archive, pace);
   }
 
   private constructor(
@@ -62,7 +70,7 @@ export class Archiver {
     source: ClusterSource,
     files: BlockFiles,
     archive: Archive,
-    intervalMs: number,
+    { intervalMs, pollMs = Math.min(POLL_MS, intervalMs) }: Pace,
   ) {
     this.#job = job;
     this.#source = source;
@@ -71,7 +79,6 @@ export class Archiver {
     this.#history = archive.history;
     this.#untilMs = archive.untilMs;
     this.#pending = new PendingChanges(archive.positions, archive.untilMs);
-    const pollMs = Math.min(POLL_MS, intervalMs);
     const tasks = [
       this.#readLogs(pollMs),
       this.#repeat(pollMs, () => this.#pollCatalog()),
@@ -79,6 +86,40 @@ export class Archiver {
       this.#warnOfStalls(),
     ];
     this.#running = Promise.all(tasks.map((task) => task.catch((error: Error) => this.#fail(error))));
+  }
+
+  /** Resolves when the durable archive is complete up to the log time `untilMs`. */
+  async reach(untilMs: number): Promise<void> {
+    const { env, signal, warn } = this.#job;
+    let [seenMs, giveUpMs] = [-1, 0];
+    for (
+      let warnAtMs = env.clock.nowMs() + CATCH_UP_MS;
+      this.archive.untilMs < untilMs;
+      await pause(env.clock, CATCH_UP_POLL_MS)
+    ) {
+      signal.throwIfAborted();
+      if (this.#untilMs > seenMs) [seenMs, giveUpMs] = [this.#untilMs, env.clock.nowMs() + PATIENCE_MS];
+      if (this.hasGap || env.clock.nowMs() >= giveUpMs) {
+        const cause = this.hasGap
+          ? "the nodes no longer have the changes since its start (see --history-ms and --history-mib)"
+          : "a group does not respond or has locked keys (see flotilla doctor)";
+        throw new FlotillaError(
+          "UNAVAILABLE",
+          `cannot complete the transactions in the backup: ${cause}`,
+          "notDone",
+        );
+      }
+      if (this.failure !== undefined) throw this.failure;
+      if (this.#untilMs >= untilMs) return await this.#write();
+      if (env.clock.nowMs() < warnAtMs) continue;
+      warnAtMs = Number.POSITIVE_INFINITY;
+      warn(`waiting until the changes of all groups have reached ${formatTime(untilMs)}`);
+    }
+  }
+
+  /** Whether it has stopped because the logs no longer reach back far enough. */
+  get hasGap(): boolean {
+    return this.failure instanceof FlotillaError && this.failure.code === "COMPACTED";
   }
 
   /** Waits a few seconds at most for the changes up to `untilMs`, writes what it has, and stops. */
@@ -109,8 +150,7 @@ export class Archiver {
       history,
       positions: positions.map(({ shards, index }) => ({ shards, index, offset: 0 })),
     };
-    const feed = { ...feedSources(this.#source.runner)(), waitMs };
-    for await (const page of readLog(feed, start, this.#stopped.signal)) {
+    for await (const page of readLog(this.#source.feed(waitMs), start, this.#stopped.signal)) {
       this.#history = page.history;
       this.#pending.addPage(page);
       if (this.#pending.byteLength >= SEGMENT_BYTES) await this.#write();
@@ -141,9 +181,10 @@ export class Archiver {
   #write(): Promise<void> {
     this.#writing = this.#writing.then(async () => {
       const { store } = this.#files;
-      const { lastMs } = this.#pending;
+      const { lastMs, commitMs } = this.#pending;
       const { blocks, positions } = this.#pending.take();
       let archive = { ...this.archive, history: this.#history, positions, untilMs: this.#untilMs };
+      if (commitMs > (archive.commitMs ?? 0)) archive = { ...archive, commitMs };
       if (blocks.length === 0 && archive.untilMs === this.archive.untilMs) return;
       const requireOwn = (stored: Archive | undefined): void => {
         if (stored?.writer !== archive.writer) throw replaced(this.#files);

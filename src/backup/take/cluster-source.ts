@@ -1,15 +1,18 @@
 import { decodeObject } from "../../../protocol/cbor-object.ts";
+import { OLD_BACKUP_PROGRAM } from "../../../protocol/client/backup-requests.ts";
 import { levelOf } from "../../../protocol/features.ts";
-import { type KeyspaceId, type NodeId, type ShardId, shardId } from "../../../protocol/ids.ts";
+import { type KeyspaceId, logIndex, type NodeId, type ShardId, shardId } from "../../../protocol/ids.ts";
 import { SLOTS } from "../../../protocol/limits.ts";
 import { node, record, text } from "../../../protocol/schema.ts";
 import { BOOLEAN, ENTRIES, VALUE } from "../../client/answers.ts";
 import type { Route } from "../../client/call.ts";
 import { FlotillaError } from "../../client/errors.ts";
 import type { RequestRunner } from "../../client/request-runner.ts";
+import { feedSources } from "../../client/watch/feed-source.ts";
+import type { FeedSource } from "../../watch/feed-source.ts";
 import type { RecordBlock } from "../format/blocks.ts";
 import { type Catalog, catalogSchema, count } from "../format/catalog.ts";
-import { GROUP_HEAD_FIELDS, type GroupHead } from "../format/manifest.ts";
+import { type ArchivePosition, GROUP_HEAD_FIELDS, type GroupHead } from "../format/manifest.ts";
 import { type Job, JobError } from "../job.ts";
 import { retrying } from "../retries.ts";
 
@@ -45,6 +48,8 @@ export class ClusterSource {
   readonly runner: RequestRunner;
   readonly clusterId: string;
   readonly #job: Job;
+  /** Empty until a node has asked for it. */
+  #batchFields: { readonly knowsBatches?: true } = {};
 
   private constructor(job: Job, runner: RequestRunner, clusterId: string) {
     this.#job = job;
@@ -86,12 +91,33 @@ export class ClusterSource {
     );
   }
 
+  /** For reading all changes. */
+  feed(waitMs: number): FeedSource {
+    const feed = feedSources(this.runner)();
+    const changes: FeedSource["changes"] = (request, isBusy) =>
+      this.#withBatches(request, (sent) => feed.changes(sent, isBusy));
+    return { ...feed, waitMs, changes };
+  }
+
+  /** Where the log of each group continues now. */
+  async positions(): Promise<readonly ArchivePosition[]> {
+    const positions: ArchivePosition[] = [];
+    for (let first = shardId(0); first < this.shards; first = positions.at(-1)!.shards.end) {
+      await using snapshot = await this.openSnapshot(first);
+      const { shards, index, logTimeMs } = snapshot.head;
+      positions.push({ shards, index: logIndex(index + 1), timeMs: logTimeMs });
+    }
+    return positions;
+  }
+
   /** Takes a snapshot of the group that begins at `shard`. */
   async openSnapshot(shard: ShardId): Promise<OpenSnapshot> {
     const { runner } = this;
     const [route, stream] = [this.#routeTo(shard), runner.drawToken()];
     const opened = await this.#persist(() =>
-      runner.run({ kind: "openBackup", shard, stream, forwarded: false }, VALUE, route),
+      this.#withBatches({ kind: "openBackup", shard, stream, forwarded: false } as const, (request) =>
+        runner.run(request, VALUE, route),
+      ),
     );
     const { node, ...head } = openedSchema(decodeObject(opened!), "snapshot");
     const read = (part: number | undefined): Promise<Uint8Array | undefined> =>
@@ -146,6 +172,17 @@ export class ClusterSource {
       await this.runner.run({ kind: "recordBackup", timeMs, forwarded: false }, BOOLEAN, "any");
     } catch (error) {
       this.#job.warn(`warning: the cluster has not recorded the backup's time: ${(error as Error).message}`);
+    }
+  }
+
+  /** See `OLD_BACKUP_PROGRAM`. */
+  async #withBatches<Request, T>(request: Request, send: (request: Request) => Promise<T>): Promise<T> {
+    try {
+      return await send({ ...request, ...this.#batchFields });
+    } catch (error) {
+      if (!(error instanceof FlotillaError && error.code === OLD_BACKUP_PROGRAM.error)) throw error;
+      this.#batchFields = { knowsBatches: true };
+      return await send({ ...request, ...this.#batchFields });
     }
   }
 

@@ -1,13 +1,17 @@
 /** `flotilla backup --follow`: a series of backups, each of which archives changes until the next one is complete. */
-import { logIndex, shardId } from "../../../protocol/ids.ts";
-import { FlotillaError } from "../../client/errors.ts";
-import { type Backup, backupOf, formatCoverage, formatTime, missingFileOf } from "../format/backups.ts";
-import type { ArchivePosition } from "../format/manifest.ts";
+import {
+  type Backup,
+  backupOf,
+  formatCoverage,
+  formatTime,
+  isFollowed,
+  missingFileOf,
+} from "../format/backups.ts";
 import { type Job, JobError, waited } from "../job.ts";
 import { isStoreFailure } from "../store/store.ts";
 import { Archiver } from "./archiver.ts";
 import { type ClusterSource, isTransient } from "./cluster-source.ts";
-import type { Target } from "./target.ts";
+import type { Followed, Target } from "./target.ts";
 
 export interface FollowOptions {
   /** How often changes are written to the target. */
@@ -15,11 +19,6 @@ export interface FollowOptions {
   /** The age at which a backup is replaced by a new one, so that a restore need not replay more. */
   readonly snapshotEveryMs: number;
   readonly keep: number | undefined;
-}
-
-interface Followed {
-  readonly backup: Backup;
-  readonly archiver: Archiver;
 }
 
 const CHECK_MS = 100;
@@ -34,16 +33,16 @@ export async function follow(
   options: FollowOptions,
 ): Promise<Backup> {
   const { clock } = job.env;
-  let current = (await resume(job, source, target, options)) ?? (await begin(job, source, target, options));
+  let current = (await resume(job, source, target, options)) ?? (await begin(job, target, options));
   let failure: unknown;
   try {
     await prune(job, target, options, current);
     const successors = new Map<string, number>();
     for (let recordAtMs = 0, lookAtMs = 0; await waited(job, CHECK_MS, job.signal); ) {
       const { archiver, backup } = current;
-      if (archiver.failure !== undefined && !isGap(archiver.failure)) break;
+      if (archiver.failure !== undefined && !archiver.hasGap) break;
       if (archiver.failure !== undefined || clock.wallMs() >= backup.fromMs + options.snapshotEveryMs) {
-        current = await replace(job, source, target, options, current);
+        current = await replace(job, target, options, current);
       } else if (clock.nowMs() >= recordAtMs && archiver.archive.untilMs > backup.untilMs) {
         recordAtMs = clock.nowMs() + RECORD_EVERY_MS;
         await source.recordBackup(archiver.archive.untilMs);
@@ -89,82 +88,43 @@ async function resume(
   target: Target,
   { intervalMs }: FollowOptions,
 ): Promise<Followed | undefined> {
-  const [backup] = (await target.backups())
-    .filter(({ archive }) => archive !== undefined)
-    .sort((a, b) => b.untilMs - a.untilMs);
+  const [backup] = (await target.backups()).filter(isFollowed).sort((a, b) => b.untilMs - a.untilMs);
   if (backup === undefined) return undefined;
   const missing = await missingFileOf(backup);
   if (missing !== undefined) {
     job.warn(`warning: taking a new snapshot, because ${backup.files.store.location} lacks ${missing}`);
     return undefined;
   }
-  const archiver = await Archiver.start(job, source, backup.files, undefined, intervalMs);
+  const archiver = await Archiver.start(job, source, backup.files, undefined, { intervalMs });
   job.warn(`following into ${backup.files.store.location}, which covers ${formatCoverage(backup)}`);
   return { backup, archiver };
 }
 
-/** The archive begins before the snapshots, because saving those may take longer than the nodes keep their logs. */
 async function begin(
   job: Job,
-  source: ClusterSource,
   target: Target,
   { intervalMs }: FollowOptions,
   old?: Followed,
 ): Promise<Followed> {
-  const files = await target.newFiles();
-  let archiver: Archiver | undefined;
-  try {
-    const { history } = await source.current();
-    const empty = {
-      id: files.backupId,
-      writer: 0,
-      segments: 0,
-      bytes: 0,
-      checksum: "",
-      untilMs: 0,
-      history,
-    };
-    const positions = await currentPositions(source);
-    const started = await Archiver.start(job, source, files, { ...empty, positions }, intervalMs);
-    archiver = started;
-    const backup = await target.save(files, async () => {
-      // The process that has taken over the old backup must not be displaced by this new one.
-      const failure = old?.archiver.failure;
-      if (failure instanceof JobError && failure.code === "REPLACED") throw failure;
-      // A recovery reuses log indexes, so the archived changes would not fit the snapshots.
-      if ((await source.current()).history === history) return started.archive;
-      throw new FlotillaError(
-        "UNAVAILABLE",
-        "the cluster was recovered or restored during the snapshot",
-        "notDone",
-      );
-    });
-    job.warn(
-      `following into ${files.store.location}, which covers the times from ${formatTime(backup.fromMs)} on`,
-    );
-    return { backup, archiver };
-  } catch (error) {
-    await archiver?.stop(0);
-    await target.discard(files);
-    throw error;
-  }
+  const followed = await target.takeWithArchive({ intervalMs }, () => {
+    // The process that has taken over the old backup must not be displaced by this new one.
+    const failure = old?.archiver.failure;
+    if (failure instanceof JobError && failure.code === "REPLACED") throw failure;
+  });
+  const { files, fromMs } = followed.backup;
+  job.warn(`following into ${files.store.location}, which covers the times from ${formatTime(fromMs)} on`);
+  return followed;
 }
 
 /** Returns `old` if the cluster is unavailable for now. */
-async function replace(
-  job: Job,
-  source: ClusterSource,
-  target: Target,
-  options: FollowOptions,
-  old: Followed,
-): Promise<Followed> {
+async function replace(job: Job, target: Target, options: FollowOptions, old: Followed): Promise<Followed> {
   if (old.archiver.failure !== undefined)
     job.warn(
       "taking a new snapshot: the nodes no longer have all changes since the archive's end (see --history-ms and --history-mib)",
     );
   let next: Followed;
   try {
-    next = await begin(job, source, target, options, old);
+    next = await begin(job, target, options, old);
   } catch (error) {
     if (!isTransient(error)) throw error;
     job.warn(`warning: cannot take a new snapshot yet: ${error.message}`);
@@ -191,20 +151,6 @@ async function prune(job: Job, target: Target, { keep }: FollowOptions, { backup
   }
 }
 
-async function currentPositions(source: ClusterSource): Promise<readonly ArchivePosition[]> {
-  const positions: ArchivePosition[] = [];
-  for (let first = shardId(0); first < source.shards; first = positions.at(-1)!.shards.end) {
-    await using snapshot = await source.openSnapshot(first);
-    const { shards, index, logTimeMs } = snapshot.head;
-    positions.push({ shards, index: logIndex(index + 1), timeMs: logTimeMs });
-  }
-  return positions;
-}
-
 function latest({ archiver, backup }: Followed): Backup {
   return backupOf(backup.files, backup.manifest, archiver.archive);
-}
-
-function isGap(error: Error): boolean {
-  return error instanceof FlotillaError && error.code === "COMPACTED";
 }

@@ -14,10 +14,12 @@ interface Group {
 
 const BLOCK_BYTES = 1024 * 1024;
 
-/** The changes that wait for the archive's next file. They are whole log entries, so a file never ends inside a transaction. */
+/** The changes that wait for the archive's next file. They are whole log entries, so a file never ends inside a record. */
 export class PendingChanges {
   /** The time of the latest change that was added. */
   lastMs = 0;
+  /** The latest commit time of a transaction across groups that was added. */
+  commitMs = 0;
   /** By first shard. */
   readonly #groups = new Map<number, Group>();
   readonly #writer = new ByteWriter();
@@ -46,12 +48,19 @@ export class PendingChanges {
     for (const record of all.slice(0, all.length - partial.length)) {
       // A new leader's clock may be behind. A restore up to a time must get a prefix of each log.
       timeMs = Math.max(timeMs, record.timeMs);
-      if (record.mutations.length > 0)
-        this.add({ ...record, kind: "effects", index: logIndex(record.index), timeMs });
+      if (record.mutations.length === 0) continue;
+      // All parts of a transaction across groups get the same time. Later writes before a part in its log have other keys, because of its locks.
+      this.add({
+        ...record,
+        kind: "effects",
+        index: logIndex(record.index),
+        timeMs: record.commitMs ?? timeMs,
+      });
+      this.commitMs = Math.max(this.commitMs, record.commitMs ?? 0);
     }
     const untilMs = Math.max(
       group.completeMs,
-      Math.min(completeMs, (partial[0]?.timeMs ?? completeMs + 1) - 1),
+      partial.reduce((ms, record) => Math.min(ms, (record.commitMs ?? record.timeMs) - 1), completeMs),
     );
     for (const { shards, index } of next) {
       const position = { shards, index: logIndex(index), timeMs: Math.max(timeMs, untilMs) };

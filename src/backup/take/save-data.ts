@@ -2,6 +2,7 @@
 import { firstShardOf } from "../../../protocol/client/backup-rows.ts";
 import { type ShardId, shardId } from "../../../protocol/ids.ts";
 import type { Keyspace } from "../../../protocol/messages.ts";
+import { widthOf } from "../../../protocol/shard-range.ts";
 import { FlotillaError } from "../../client/errors.ts";
 import type { BlockFiles } from "../format/block-file.ts";
 import { encodeRecords } from "../format/blocks.ts";
@@ -14,8 +15,16 @@ export type SavedData = Pick<Manifest, "catalog" | "groups" | "leaderless">;
 
 const ATTEMPTS_MAX = 5;
 
-export async function saveData(job: Job, source: ClusterSource, files: BlockFiles): Promise<SavedData> {
-  const saver = new GroupSaver(job, source, files);
+/** The cluster has transactions across groups, so its snapshots are of no use without an archive that began before them. */
+export class ArchiveNeeded extends Error {}
+
+export async function saveData(
+  job: Job,
+  source: ClusterSource,
+  files: BlockFiles,
+  hasArchive: boolean,
+): Promise<SavedData> {
+  const saver = new GroupSaver(job, source, files, hasArchive);
   const groups: SavedGroup[] = [];
   job.progress.begin("saving", "bytes");
   // Each snapshot says where its group ends, so a split in between leaves no shard out.
@@ -43,9 +52,11 @@ class GroupSaver {
   readonly #job: Job;
   readonly #source: ClusterSource;
   readonly #files: BlockFiles;
+  readonly #hasArchive: boolean;
   #bytes = 0;
 
-  constructor(job: Job, source: ClusterSource, files: BlockFiles) {
+  constructor(job: Job, source: ClusterSource, files: BlockFiles, hasArchive: boolean) {
+    this.#hasArchive = hasArchive;
     this.#job = job;
     this.#source = source;
     this.#files = files;
@@ -56,6 +67,8 @@ class GroupSaver {
     for (let attempt = 1; ; attempt++) {
       await using snapshot = await this.#source.openSnapshot(first);
       const { head } = snapshot;
+      if (head.hasBatches && !this.#hasArchive && widthOf(head.shards) < this.#source.shards)
+        throw new ArchiveNeeded();
       if (head.shards.end === this.#source.shards) this.catalog = (await this.#source.current()).catalog;
       try {
         const name = `group-${String(first).padStart(4, "0")}`;

@@ -1,9 +1,12 @@
 import { THIS_PROGRAM } from "../../../protocol/features.ts";
+import { FlotillaError } from "../../client/errors.ts";
 import {
   type Backup,
   backupDirectories,
   backupNames,
   backupOf,
+  earliestTimeOf,
+  isFollowed,
   missingFileOf,
   nextBackupName,
   openIfReadable,
@@ -17,11 +20,18 @@ import {
   archiveSchema,
   MANIFEST_FILE,
   type Manifest,
+  needsArchive,
 } from "../format/manifest.ts";
 import { type Job, JobError } from "../job.ts";
 import { type BackupStore, damaged, isDamage } from "../store/store.ts";
+import { Archiver, type Pace } from "./archiver.ts";
 import type { ClusterSource } from "./cluster-source.ts";
-import { saveData } from "./save-data.ts";
+import { ArchiveNeeded, type SavedData, saveData } from "./save-data.ts";
+
+export interface Followed {
+  readonly backup: Backup;
+  readonly archiver: Archiver;
+}
 
 interface Entry {
   readonly directory: BackupStore;
@@ -30,13 +40,15 @@ interface Entry {
 
 /** An archive that ended less than this before a snapshot may still be running. */
 const ARCHIVE_LAG_MS = 3_600_000;
+/** For the archive of a backup without `--follow`, which ends as soon as all groups have reached the time of the last snapshot. */
+const ONE_MOMENT: Pace = { intervalMs: 60_000, pollMs: 250 };
 
 /** The directory or bucket that holds the backups of one cluster. */
 export class Target {
   readonly #job: Job;
   readonly #store: BackupStore;
   readonly #source: ClusterSource;
-  /** The ids of complete backups that are known to have no archive. */
+  /** The ids of complete backups that are known to be taken without `--follow`. */
   readonly #withoutArchive = new Set<string>();
 
   private constructor(job: Job, store: BackupStore, source: ClusterSource) {
@@ -68,52 +80,103 @@ export class Target {
     return (await this.#entries()).flatMap(({ backup }) => (typeof backup === "string" ? [] : [backup]));
   }
 
-  /** The complete backups with an archive that began after the one with this id. */
+  /** The complete backups of `--follow` that began after the one with this id. */
   async archivesAfter(id: string): Promise<readonly Backup[]> {
     const found: Backup[] = [];
     for (const name of backupNames(await this.#store.list())) {
       if (name <= id || this.#withoutArchive.has(name)) continue;
       const backup = await openIfReadable(this.#store.child(name));
       if (typeof backup === "string") continue;
-      if (backup.archive === undefined) this.#withoutArchive.add(name);
+      if (!isFollowed(backup)) this.#withoutArchive.add(name);
       else found.push(backup);
     }
     return found;
   }
 
-  /** Takes a backup without an archive. A failure leaves nothing of it. */
+  /** Takes a backup of one moment. A failure leaves nothing of it. */
   async take(): Promise<Backup> {
-    const files = await this.newFiles();
+    const files = await this.#newFiles();
     try {
-      return await this.save(files);
+      return await this.#complete(files, await saveData(this.#job, this.#source, files, false));
     } catch (error) {
-      await this.discard(files);
+      await this.#discard(files);
+      if (!(error instanceof ArchiveNeeded)) throw error;
+    }
+    return (await this.takeWithArchive(ONE_MOMENT)).backup;
+  }
+
+  /**
+   * Takes a backup whose archive begins before the snapshots, because saving those may take longer than the nodes keep their logs. A failure
+   * leaves nothing of it. `check` may throw to discard it just before it is complete.
+   */
+  async takeWithArchive(pace: Pace, check?: () => void): Promise<Followed> {
+    const [job, source, files] = [this.#job, this.#source, await this.#newFiles()];
+    let archiver: Archiver | undefined;
+    try {
+      const { history } = await source.current();
+      const empty = {
+        id: files.backupId,
+        writer: 0,
+        segments: 0,
+        bytes: 0,
+        checksum: "",
+        untilMs: 0,
+        history,
+      };
+      archiver = await Archiver.start(
+        job,
+        source,
+        files,
+        { ...empty, positions: await source.positions() },
+        pace,
+      );
+      const data = await saveData(job, source, files, true);
+      // A recovery reuses log indexes, so the archived changes would not fit the snapshots.
+      if ((await source.current()).history !== history)
+        throw new FlotillaError(
+          "UNAVAILABLE",
+          "the cluster was recovered or restored during the snapshot",
+          "notDone",
+        );
+      if (needsArchive(data)) await archiver.reach(earliestTimeOf(data));
+      const isOneMoment = pace === ONE_MOMENT;
+      if (isOneMoment) await archiver.stop(0);
+      check?.();
+      const backup = await this.#complete(
+        files,
+        { ...data, ...(isOneMoment && { isOneMoment }) },
+        archiver.archive,
+      );
+      return { backup, archiver };
+    } catch (error) {
+      await archiver?.stop(0);
+      await this.#discard(files);
       throw error;
     }
   }
 
   /** The files of a new backup. Nothing is written yet. */
-  async newFiles(): Promise<BlockFiles> {
+  async #newFiles(): Promise<BlockFiles> {
     const { clock, random } = this.#job.env;
     const id = await nextBackupName(this.#store, Math.floor(clock.wallMs()), random.below(2 ** 16));
     return new BlockFiles(this.#store.child(id), id);
   }
 
-  /** Saves the cluster. `archive`: the state of the backup's archive, if it has one. After a failure, call `discard`. */
-  async save(files: BlockFiles, archive?: () => Promise<Archive>): Promise<Backup> {
+  async #complete(
+    files: BlockFiles,
+    data: SavedData & Pick<Manifest, "isOneMoment">,
+    archive?: Archive,
+  ): Promise<Backup> {
     const { clusterId, shards } = this.#source;
-    const data = await saveData(this.#job, this.#source, files);
-    const archived = await archive?.();
-    const hasArchive = archived !== undefined;
     const manifest: Manifest = {
       id: files.backupId,
       version: THIS_PROGRAM.version,
       clusterId,
       shards,
-      hasArchive,
+      hasArchive: archive !== undefined,
       ...data,
     };
-    const backup = backupOf(files, manifest, archived);
+    const backup = backupOf(files, manifest, archive);
     const missing = await missingFileOf(backup);
     if (missing !== undefined)
       throw damaged(files.store, missing, "was deleted meanwhile, perhaps by another run with --keep");
@@ -123,7 +186,7 @@ export class Target {
   }
 
   /** Frees the space of a backup that has failed. */
-  async discard({ store }: BlockFiles): Promise<void> {
+  async #discard({ store }: BlockFiles): Promise<void> {
     await remove(store).catch((error: Error) => this.#job.warn(`warning: ${error.message}`));
   }
 
@@ -138,18 +201,18 @@ export class Target {
     let isBeforeFollowed = false;
     for (const entry of await this.#entries()) {
       const { backup, directory } = entry;
-      const isFollowed = typeof backup !== "string" && backup.manifest.id === followed;
+      const isOwn = typeof backup !== "string" && backup.manifest.id === followed;
       if (kept.length < keep) {
         if (typeof backup !== "string" && (await missingFileOf(backup)) === undefined) kept.push(backup);
       } else if (
         backup !== "unreadable" &&
-        !isFollowed &&
+        !isOwn &&
         (isBeforeFollowed || (await isSuperseded(entry, kept)))
       ) {
         await remove(directory);
         deleted.push(directory.location);
       }
-      isBeforeFollowed ||= isFollowed;
+      isBeforeFollowed ||= isOwn;
     }
     return deleted;
   }
@@ -164,6 +227,7 @@ export class Target {
 
 /** An incomplete backup with an archive may be that of a `--follow` that is still saving its snapshot. */
 async function isSuperseded({ backup, directory }: Entry, kept: readonly Backup[]): Promise<boolean> {
+  if (typeof backup !== "string" && !isFollowed(backup)) return true;
   const archive = typeof backup === "string" ? await archiveIn(directory) : backup.archive;
   if (archive === undefined) return true;
   const activeMs = Math.max(
@@ -172,7 +236,7 @@ async function isSuperseded({ backup, directory }: Entry, kept: readonly Backup[
   );
   return (
     activeMs + ARCHIVE_LAG_MS <= kept.at(-1)!.fromMs ||
-    kept.some((other) => other.archive !== undefined && other.untilMs >= activeMs)
+    kept.some((other) => isFollowed(other) && other.untilMs >= activeMs)
   );
 }
 

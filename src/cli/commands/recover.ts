@@ -22,7 +22,8 @@ export const RECOVER_COMMAND: Command = {
   details: [
     "Only for nodes whose disks are lost. If a majority can start again, start it.",
     "The newest surviving replica of each shard continues alone. Writes that only the",
-    "lost nodes had are missing. The lost nodes are removed, and can never come back.",
+    "lost nodes had are missing, which may be a part of a transaction across groups.",
+    "The lost nodes are removed, and can never come back.",
   ],
   examples: ["recover --dry-run", "recover", "recover n2 n3"],
   takesKeys: false,
@@ -54,7 +55,7 @@ function planCommand(args: readonly Uint8Array[], options: Options): Action {
       plan = await nextPlan(client, plan.coordinator);
     }
     if (plan === SPLIT_UNFINISHED) return refused(plan);
-    const first = done[0]!;
+    const first = { ...done.find((each) => each.mayDivideTransactions), ...done[0]! };
     const groups = done
       .flatMap((each) => each.groups)
       .filter(({ shard }, at, all) => all.findIndex((row) => row.shard === shard) === at);

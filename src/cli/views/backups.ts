@@ -1,4 +1,4 @@
-import { type Backup, formatCoverage, formatTime } from "../../backup/format/backups.ts";
+import { type Backup, formatCoverage, formatTime, isFollowed } from "../../backup/format/backups.ts";
 import { formatEvent } from "../../backup/format/verify.ts";
 import { adviceAfterDamage, type Verdict } from "../../backup/verify-all.ts";
 import { bytes } from "../../health/figures.ts";
@@ -37,7 +37,8 @@ function linesOf(verdict: Verdict): string[] {
   const heading = verdict.state === "ok" ? `${verdict.location}: ok` : verdict.problem;
   if (verdict.intact === undefined) return [heading];
   const { backup, report } = verdict.intact;
-  const writes = backup.archive === undefined ? "" : ` and ${counted(report.writes, "later write")}`;
+  const writes =
+    isFollowed(backup) || report.writes > 0 ? ` and ${counted(report.writes, "later write")}` : "";
   return [
     verdict.state === "ok" ? heading : `${heading}; the part before it is intact:`,
     `  ${counted(report.keys, "key")}${writes} in ${counted(backup.manifest.shards, "shard")}, ${bytes(backup.bytes)}`,

@@ -5,8 +5,14 @@ import type { Reply } from "../reply.ts";
 import { plainTable } from "../table.ts";
 import { ranges } from "./many-shards.ts";
 
+const DIVIDED_TRANSACTIONS =
+  "A transaction across groups may keep its writes in some groups and lose those in others, so check data that must agree. A restored backup has only whole transactions.";
+
 /** What a recovery does, and what may be missing after it. */
-export function recoveryText({ lost, groups, gone, deferred }: RecoveryPlan, look: Look): string {
+export function recoveryText(
+  { lost, groups, gone, deferred, mayDivideTransactions }: RecoveryPlan,
+  look: Look,
+): string {
   const table = plainTable(["group", "continues from", "complete until"], look);
   // Shards with the same time from the same node share a row.
   const rows = new Map<
@@ -34,6 +40,7 @@ export function recoveryText({ lost, groups, gone, deferred }: RecoveryPlan, loo
       ? "No acknowledged write is missing."
       : "Writes that were acknowledged after these times may be missing.",
   ];
+  if (mayDivideTransactions) lines.push(DIVIDED_TRANSACTIONS);
   if (deferred !== undefined)
     lines.push(
       `Shard ${ranges(deferred)} follows in a second step, because a survivor missed a split. Its keys may be lost.`,
@@ -48,16 +55,23 @@ export function recoveryText({ lost, groups, gone, deferred }: RecoveryPlan, loo
 
 /** The reply to `recover`; `isDone`: it was no dry run. */
 export function recoveredReply(plan: RecoveryPlan, isDone: boolean): Reply {
-  const { lost, groups, gone } = plan;
+  const { lost, groups, gone, mayDivideTransactions } = plan;
   const count = onePerGroup(groups).length;
   const done = [
     `recovered ${count} ${count === 1 ? "group" : "groups"} without ${lost.join(", ")}`,
+    ...(mayDivideTransactions ? [DIVIDED_TRANSACTIONS] : []),
     "Now add nodes until status shows no missing replicas: flotilla node --id <new id> --join <address>",
   ];
   return {
     ok: true,
     text: (look) => (isDone ? done.join("\n") : recoveryText(plan, look)),
-    json: () => ({ recovered: isDone, lost, groups: groups.map(({ address: _, ...group }) => group), gone }),
+    json: () => ({
+      recovered: isDone,
+      lost,
+      groups: groups.map(({ address: _, ...group }) => group),
+      gone,
+      ...(mayDivideTransactions && { mayDivideTransactions }),
+    }),
   };
 }
 

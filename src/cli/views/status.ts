@@ -24,6 +24,7 @@ import {
 } from "../../health/figures.ts";
 import { isRestoring, RESTORING_CAUSE, RESTORING_REMEDY } from "../../health/restoring.ts";
 import { snapshotSpaceWarning } from "../../health/snapshot-space.ts";
+import { coordinatorText } from "../../health/transactions.ts";
 import { levelOf, upgradeText } from "../../health/upgrade.ts";
 import { counted } from "../../lib/counted.ts";
 import type { Look } from "../look.ts";
@@ -47,6 +48,7 @@ export function statusReply(status: ClusterStatus): Reply {
           ...(isRestoring(status) ? [`${RESTORING_CAUSE}. ${RESTORING_REMEDY}`] : []),
           ...redundancyText(status, look),
           ...(status.splitting?.explanation ?? []),
+          ...coordinatorText(status),
           ...leaderlessText(status),
           ...requirementsText(status, look),
         ].join("\n"),

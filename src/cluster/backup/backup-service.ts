@@ -1,7 +1,11 @@
 /** Serves the data of a backup. Any node takes the requests and passes them on, so a client needs only one address. */
 
 import { encodeObject } from "../../../protocol/cbor-object.ts";
-import type { OpenBackup, ReadRecords } from "../../../protocol/client/backup-requests.ts";
+import {
+  OLD_BACKUP_PROGRAM,
+  type OpenBackup,
+  type ReadRecords,
+} from "../../../protocol/client/backup-requests.ts";
 import type { ReplySink } from "../../../protocol/client/request-handler.ts";
 import type { RequestTo } from "../../../protocol/client/request-kinds.ts";
 import { errorResponse } from "../../../protocol/errors.ts";
@@ -95,15 +99,23 @@ export class BackupService {
     replica.read(request.shard, LEADERSHIP_CHECK, { reply: confirmed }, 0, clock.nowMs());
   }
 
-  #takeSnapshot(replica: Replica, { shard, stream }: OpenBackup): ClientResponse {
+  #takeSnapshot(replica: Replica, { shard, stream, knowsBatches }: OpenBackup): ClientResponse {
     const { host, self } = this.#deps;
     if (host.replicaOf(shard) !== replica || !replica.isLeader) return NO_LEADER;
     if (replica.shards.first !== shard)
       return errorResponse("BAD_REQUEST", `no group begins at shard ${shard}`);
+    if (replica.hadStrictBatch && !knowsBatches) return OLD_BACKUP_PROGRAM;
     return this.#streams.open(stream, () => {
       const { shards, appliedIndex: index, logTimeMs, isPinned } = replica;
       const { space, ...state } = replica.stateForBackup();
-      const head: GroupHead = { shards, index, logTimeMs, isPinned, ...state };
+      const head: GroupHead = {
+        shards,
+        index,
+        logTimeMs,
+        isPinned,
+        ...state,
+        ...(replica.locksChangedMs !== undefined && { hasBatches: true }),
+      };
       return {
         opened: { kind: "value", value: new Uint8Array(encodeObject({ ...head, node: self })), ageMs: 0 },
         cursor: new RowCursor(space, logTimeMs),

@@ -1,4 +1,5 @@
 import { onePerShard } from "../../../protocol/client/shard-rows.ts";
+import type { CoordinatorStatus, TransactionStatus } from "../../../protocol/client/status-messages.ts";
 import type {
   AccessStatus,
   EngineStatus,
@@ -41,6 +42,7 @@ export interface StatusSources {
   /** One row per replica, if the caller has read it already. */
   readonly shards?: NodeStatus["shards"] | undefined;
   readonly memoryUse: Env["memoryUse"];
+  readonly coordinator?: CoordinatorStatus | undefined;
   readonly leaderless: () => LeaderlessStatus | undefined;
 }
 
@@ -51,6 +53,7 @@ export function nodeStatus(sources: StatusSources): NodeStatus {
   const cacheReads = engine.blockCacheHits + engine.blockCacheMisses;
   const certificate = sources.certificate();
   const leaderless = sources.leaderless();
+  const transactions = transactionStatus(sources);
   return {
     id: sources.self.id,
     address: sources.self.address,
@@ -95,10 +98,22 @@ export function nodeStatus(sources: StatusSources): NodeStatus {
     access: sources.access(),
     ...(certificate === undefined ? {} : { tls: tlsStatus(certificate, sources.requiresTls) }),
     ...(leaderless === undefined ? {} : { leaderless }),
+    ...(transactions && { transactions }),
     memory: sources.memoryUse(),
     clock: sources.clock.status,
     queues: sources.queues(),
   };
+}
+
+function transactionStatus({ host, coordinator }: StatusSources): TransactionStatus | undefined {
+  if (coordinator === undefined && host.replicas.every(({ locksChangedMs }) => locksChangedMs === undefined))
+    return undefined;
+  const locks = host.replicas.flatMap((replica) => {
+    if (replica.locks === undefined) return [];
+    const { count, sinceMs, waiting } = replica.locks;
+    return { shard: replica.shards.first, count, ageMs: replica.currentTime().clockMs - sinceMs, waiting };
+  });
+  return { locks, ...(coordinator && { coordinator }) };
 }
 
 function engineStatus(name: string, stats: EngineStats): EngineStatus {

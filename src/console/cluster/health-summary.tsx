@@ -1,6 +1,6 @@
 import type { ComponentChildren, JSX } from "preact";
-import type { Finding } from "../../health/checks.ts";
 import { isElecting } from "../../health/electing.ts";
+import type { Finding } from "../../health/finding.ts";
 import type { Overview } from "../../health/overview.ts";
 import { counted } from "../../lib/counted.ts";
 import { Badge } from "../controls.tsx";

@@ -13,6 +13,7 @@ import { processMetrics } from "./process-metrics.ts";
 import { ElectionCounter, raftMetrics } from "./raft-metrics.ts";
 import { requestMetrics } from "./request-metrics.ts";
 import { storageMetrics } from "./storage-metrics.ts";
+import { transactionMetrics } from "./transaction-metrics.ts";
 
 export interface Scrape {
   readonly contentType: string;
@@ -43,6 +44,7 @@ export class Metrics {
       () => [...processMetrics(status, services, components), ...requestMetrics(status, services)],
       () => clusterMetrics(status, membership, isUp),
       () => raftMetrics(status, membership, isUp, this.#elections),
+      () => transactionMetrics(status, components.coordinator.stats),
     ]) {
       for (const metric of read()) registry.registerMetric({ name: metric.name, get: () => metric });
       await nextTurn();

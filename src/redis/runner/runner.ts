@@ -189,6 +189,7 @@ export class RedisRunner implements CommandRunner {
         return obstacle;
       }
       for (const report of this.#reports) report();
+      trial?.stepEnded(!isMultiBlock(step) && commandOf(this.#node, step)?.isDivisible === true);
       const isLast = replies.length === steps.length - 1;
       replies.push(isLast ? this.#reply.view() : this.#reply.copy(replies.at(-1)));
       scriptKeys?.push(execution.scriptKeys!.keys);

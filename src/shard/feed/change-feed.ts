@@ -2,13 +2,15 @@
  * Serves requests for changes from the Raft logs of this node's replicas. The log is the feed: a watch adds no write, and the node keeps
  * nothing for a watcher between its requests. Only applied entries are read, so every replica gives the same changes for a position.
  *
- * A request without changes waits on the leader (`waiting-reads.ts`). Waiting does not wake a quiescent group.
+ * A request without changes waits on the leader (`waiting-reads.ts`). Waiting does not wake a quiescent group, except for
+ * the backup of a group that takes part in transactions across groups.
  *
  * The feed does not find the leader (`src/routing/feed-router.ts`), and does not decide how long entries are kept (`log/log-history.ts`).
  */
 
+import { OLD_BACKUP_PROGRAM } from "../../../protocol/client/backup-requests.ts";
 import { validateHistory } from "../../../protocol/client/feed-history.ts";
-import type { Changes } from "../../../protocol/client/feed-messages.ts";
+import type { Changes, FeedPosition } from "../../../protocol/client/feed-messages.ts";
 import type { ReplySink } from "../../../protocol/client/request-handler.ts";
 import { errorResponse } from "../../../protocol/errors.ts";
 import type { ShardId } from "../../../protocol/ids.ts";
@@ -20,7 +22,7 @@ import { failureResponse } from "../../net/request-failure.ts";
 import type { LogStore } from "../log/log-store.ts";
 import type { Replica } from "../replica.ts";
 import type { FeedSizes } from "./feed-sizes.ts";
-import { LogPages } from "./log-pages.ts";
+import { type LogPage, LogPages } from "./log-pages.ts";
 import { type FeedRead, WaitingReads } from "./waiting-reads.ts";
 
 export interface ChangeFeedDependencies {
@@ -135,7 +137,7 @@ export class ChangeFeed {
       else if (!hasNews && (request.isFallback || this.#deps.ageMs(replica) > AGE_MS_MAX))
         response = NOT_CURRENT;
       else if (hasNews || read.waitMs === 0) {
-        const completeMs = Math.max(0, (isAtEnd ? this.#nextTimeMs(replica) : page.timeMs) - 1);
+        const completeMs = Math.max(0, this.#nextTimeMs(replica, from, page) - 1);
         response = { kind: "changes", history: history(), next, completeMs, isCut, cursor: undefined, body };
       }
     } catch (failure) {
@@ -152,6 +154,8 @@ export class ChangeFeed {
     if (error !== undefined) return error;
     const mayServe = replica.isLeader || request.isFallback;
     if (!mayServe || replica.isInstalling) return NOT_CURRENT;
+    if (request.filters === undefined && !request.knowsBatches && replica.hadStrictBatch)
+      return OLD_BACKUP_PROGRAM;
     const log = this.#deps.logStore.group(replica.group);
     // The log of a removed replica is empty.
     if (from.index > replica.appliedIndex + 1 || log.lastIndex < replica.appliedIndex) return NOT_CURRENT;
@@ -171,13 +175,31 @@ export class ChangeFeed {
       this.#waiting.set(first, waiting);
     }
     waiting.add(read, this.#deps.clock.nowMs());
+    // Only an entry advances the time up to which such a group is complete.
+    const { replica, request } = read;
+    if (request.filters === undefined && replica.locksChangedMs !== undefined && this.#isIdle(replica))
+      replica.proposeRaw(undefined);
   }
 
-  /** The earliest time that an entry after the applied ones can have. */
-  #nextTimeMs(replica: Replica): number {
-    const { logStore, clusterMs, ageMs } = this.#deps;
-    const isIdle = replica.isLeader && logStore.group(replica.group).lastIndex === replica.appliedIndex;
-    return Math.max(replica.logTimeMs, isIdle ? Math.floor(clusterMs() - ageMs(replica)) : 0);
+  /**
+   * The earliest time that a change after the page can have. A part of a transaction across groups has the time of its commit, which is
+   * before that of its entry, but neither before its first lock nor before the commit of the group's previous part.
+   */
+  #nextTimeMs(replica: Replica, from: FeedPosition, page: LogPage): number {
+    const { clusterMs, ageMs } = this.#deps;
+    const { locks, locksChangedMs, logTimeMs } = replica;
+    const isAtEnd = page.next.index > replica.appliedIndex;
+    // The locks at the end of the page are unknown if they have changed since, or if some of its shards have left the group.
+    if (from.shards.end !== replica.shards.end || (!isAtEnd && (locksChangedMs ?? -1) >= page.timeMs))
+      return page.commitMs;
+    const timeMs = Math.min(isAtEnd ? logTimeMs : page.timeMs, locks?.sinceMs ?? Number.POSITIVE_INFINITY);
+    // The clock of the next leader may be behind. That only misdates a local write, but it would divide a transaction.
+    if (!isAtEnd || locksChangedMs !== undefined || !this.#isIdle(replica)) return timeMs;
+    return Math.max(timeMs, Math.floor(clusterMs() - ageMs(replica)));
+  }
+
+  #isIdle({ isLeader, group, appliedIndex }: Replica): boolean {
+    return isLeader && this.#deps.logStore.group(group).lastIndex === appliedIndex;
   }
 }
 

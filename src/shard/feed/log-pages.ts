@@ -5,7 +5,7 @@ import { encodeChange } from "../../../protocol/client/feed-codec.ts";
 import type { Changes, FeedPosition, Flush } from "../../../protocol/client/feed-messages.ts";
 import { logIndex, type ShardId } from "../../../protocol/ids.ts";
 import type { Effects } from "../../../protocol/log/effects.ts";
-import { encodeLoggedRecord } from "../../../protocol/log/logged-record.ts";
+import { encodeLoggedRecord, type LoggedRecord } from "../../../protocol/log/logged-record.ts";
 import { isKeyMutation, type Mutation } from "../../../protocol/log/mutations.ts";
 import type { Entry } from "../../../protocol/peer/peer-messages.ts";
 import { shardRange } from "../../../protocol/shard-range.ts";
@@ -23,14 +23,18 @@ export interface LogPage {
   readonly body: Uint8Array;
   /** The latest time of the entries that were read. */
   readonly timeMs: number;
+  /** The commit time of the last part of a transaction across groups in the page; 0: there is none. */
+  readonly commitMs: number;
   /** The work that the page took, in bytes of entries. */
   readonly cost: number;
 }
 
+type DecodedRecord = Effects & Pick<LoggedRecord, "commitMs">;
+
 interface DecodedEntry {
   readonly data: Uint8Array;
   readonly timeMs: number;
-  readonly records: readonly Effects[];
+  readonly records: readonly DecodedRecord[];
   readonly splitAt: ShardId | undefined;
 }
 
@@ -62,12 +66,14 @@ export class LogPages {
     const entries = log.entries(logIndex(from.index), logIndex(end), READ_BYTES);
     let addRecord = request.filters === undefined ? addMutations : undefined;
     let timeMs = 0;
+    let commitMs = 0;
     let cost = 0;
     const page = (next: FeedPosition, isCut = false): LogPage => ({
       next,
       isCut,
       body: writer.view(),
       timeMs,
+      commitMs,
       cost,
     });
     writer.reset();
@@ -85,6 +91,7 @@ export class LogPages {
         if (offset + length > skipped) {
           if (writer.length >= pageBytes) return page({ shards, index, offset });
           const first = Math.max(0, skipped - offset);
+          commitMs = record.commitMs ?? commitMs;
           addRecord ??= changeAdder(request, now);
           const added = addRecord(writer, record, first, { index, offset, timeMs: decoded.timeMs }, cutBytes);
           if (added < length) return page({ shards, index, offset: offset + added }, true);
@@ -99,12 +106,16 @@ export class LogPages {
     if (kind !== "commands") return NO_ENTRY;
     if (data === this.#last.data) return this.#last;
     const reader = this.#reader;
-    const records: Effects[] = [];
+    const records: DecodedRecord[] = [];
+    let commitMs: number | undefined;
     let splitAt: ShardId | undefined;
     reader.open(data);
     for (let command = reader.next(); command !== undefined; command = reader.next()) {
-      if (command.kind === "effects") records.push(command);
+      if (command.kind === "effects")
+        records.push(commitMs === undefined ? command : { ...command, commitMs });
       else if (command.kind === "split") splitAt = command.at;
+      const batchCommand = command.kind === "batchCommand" ? command.command : undefined;
+      commitMs = batchCommand?.kind === "commitTime" ? batchCommand.timeMs : undefined;
     }
     this.#last = { data, timeMs: reader.timeMs, records, splitAt };
     return this.#last;
@@ -114,17 +125,19 @@ export class LogPages {
 /** Writes a record from its mutation `first` on. Returns the number of the first mutation that did not fit. */
 type RecordAdder = (
   writer: ByteWriter,
-  record: Effects,
+  record: DecodedRecord,
   first: number,
   start: { readonly index: number; readonly offset: number; readonly timeMs: number },
   cutBytes: number,
 ) => number;
 
-const addMutations: RecordAdder = (writer, { revision, mutations }, first, { index, timeMs }, cutBytes) => {
+const addMutations: RecordAdder = (writer, record, first, { index, timeMs }, cutBytes) => {
+  const { revision, mutations } = record;
+  const commitMs = first === 0 ? record.commitMs : undefined;
   let end = first;
   for (let bytes = 0; end < mutations.length && bytes < cutBytes; end++)
     bytes += MUTATION_BYTES + loggedBytesOf(mutations[end]!);
-  encodeLoggedRecord(writer, { index, timeMs, revision, mutations: mutations.slice(first, end) });
+  encodeLoggedRecord(writer, { index, timeMs, revision, mutations: mutations.slice(first, end), commitMs });
   return end;
 };
 

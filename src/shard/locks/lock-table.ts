@@ -15,7 +15,7 @@ export const LOCKED = errorResponse(
 interface ShardLocks {
   /** The lowest batch that may lock. The locks belong to it. */
   id: BatchId;
-  /** The log time of the first lock. */
+  /** The log time of the first lock, or without locks that of their release. */
   sinceMs: number;
   /** By keyspace, 0 for the default one: the hashes of the locked keys, or `null` for all keys. */
   readonly held: Map<number, Set<number> | null>;
@@ -31,7 +31,7 @@ export type PlainLocks = readonly (readonly [
 
 /**
  * The locks that batches of the coordinator hold in the shards of a group. They are replicated state, and have no timeout: only a
- * coordinator or a recovery releases them.
+ * coordinator releases them.
  */
 export class LockTable {
   /** Changes whenever locks may have been released. */
@@ -54,6 +54,11 @@ export class LockTable {
       if (held.size > 0) oldestMs = Math.min(oldestMs, sinceMs);
     }
     return { count, sinceMs: oldestMs };
+  }
+
+  /** No batch has begun or ended in the group after this log time. `undefined`: the group has never heard of a coordinator. */
+  get changedMs(): number | undefined {
+    return this.#shards && Math.max(...Array.from(this.#shards.values(), ({ sinceMs }) => sinceMs));
   }
 
   /** Whether the shard has neither finished the batch nor seen a later one. */
@@ -91,9 +96,7 @@ export class LockTable {
         else for (const hash of hashes) known?.add(hash);
       }
     } else if (command.kind === "unlock") {
-      for (const shard of command.shards) this.#unlock(shard, command.id);
-    } else if (command.kind === "recover") {
-      for (const [shard, { id, held }] of this.#shards ?? []) if (held.size > 0) this.#unlock(shard, id);
+      for (const shard of command.shards) this.#unlock(shard, command.id, timeMs);
     }
   }
 
@@ -129,21 +132,20 @@ export class LockTable {
   /** A later batch replaces the locks of an earlier one. */
   #lock(shard: ShardId, id: BatchId, timeMs: number): ShardLocks {
     if (this.isHeldBy(shard, id)) return this.#shards!.get(shard)!;
-    const locks = this.#reset(shard, id);
-    locks.sinceMs = timeMs;
+    const locks = this.#reset(shard, id, timeMs);
     this.#lockedShards++;
     return locks;
   }
 
-  #unlock(shard: ShardId, { generation, number }: BatchId): void {
-    this.#reset(shard, { generation, number: number + 1 });
+  #unlock(shard: ShardId, { generation, number }: BatchId, timeMs: number): void {
+    this.#reset(shard, { generation, number: number + 1 }, timeMs);
     this.releases++;
   }
 
-  #reset(shard: ShardId, id: BatchId): ShardLocks {
+  #reset(shard: ShardId, id: BatchId, sinceMs: number): ShardLocks {
     this.#shards ??= new Map();
     if (this.#shards.get(shard)?.held.size) this.#lockedShards--;
-    const locks = { id, sinceMs: 0, held: new Map() };
+    const locks = { id, sinceMs, held: new Map() };
     this.#shards.set(shard, locks);
     return locks;
   }

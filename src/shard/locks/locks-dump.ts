@@ -2,13 +2,13 @@
 
 import { ProtocolError } from "../../../protocol/errors.ts";
 import { SHARDS_MAX } from "../../../protocol/limits.ts";
-import { list, type Schema, whole } from "../../../protocol/schema.ts";
+import { boolean, list, type Schema, whole } from "../../../protocol/schema.ts";
 import type { PlainCommits } from "./commit-records.ts";
 import type { PlainLocks } from "./lock-table.ts";
 
-export type LocksDump = readonly [locks: PlainLocks, commits: PlainCommits];
+export type LocksDump = readonly [locks: PlainLocks, commits: PlainCommits, hadStrictBatch: boolean];
 
-export const NO_LOCKS: LocksDump = [[], [0, []]];
+export const NO_LOCKS: LocksDump = [[], [0, []], false];
 
 const count = whole(0, Number.MAX_SAFE_INTEGER);
 const shard = whole(0, SHARDS_MAX - 1);
@@ -19,7 +19,8 @@ const bytes: Schema<Uint8Array> = (value, path) => (value instanceof Uint8Array 
 /** Throws `ProtocolError` (BAD_REQUEST). */
 export const locksDumpSchema: Schema<LocksDump> = tuple(
   list(tuple(shard, count, count, count, list(tuple(count, hashes)))),
-  tuple(count, list(tuple(count, count, list(shard), bytes, count))),
+  tuple(count, list(tuple(count, count, list(shard), bytes, count, boolean))),
+  boolean,
 );
 
 function tuple<Items extends readonly unknown[]>(

@@ -107,7 +107,7 @@ export class Participant {
     return respond(needs, logMs, (need) => this.#readLocked(id, need, logMs));
   }
 
-  finish({ id, shards, commitMs, mutations, waits }: FinishBatch, entry: OpenEntry): WriteResponse {
+  finish({ id, shards, commitMs, isStrict, mutations, waits }: FinishBatch, entry: OpenEntry): WriteResponse {
     const served = shards.filter((shard) => this.#serves(shard));
     const due = new Set(served.filter((shard) => this.locks.accepts(shard, id)));
     const own = this.#withoutLostLocks(
@@ -119,7 +119,7 @@ export class Participant {
     for (const [keyspace, first] of new Map([...ownWaits, ...own].map((part) => [part.keyspace, part]))) {
       if (this.#deps.machine.gate.validate(keyspace) !== undefined) continue;
       const changes = own.filter((mutation) => mutation.keyspace === keyspace);
-      if (changes.length > 0) entry.add({ kind: "commitTime", timeMs: commitMs });
+      if (changes.length > 0) entry.add({ kind: "commitTime", timeMs: commitMs, isStrict });
       entry.write(first.shard, keyspace, (transaction) => {
         for (const wait of ownWaits) if (wait.keyspace === keyspace) this.#deps.waiters.follow(wait);
         for (const mutation of changes) transaction.add(mutation);

@@ -18,8 +18,6 @@ import { WatchedKeys } from "./watched-keys.ts";
 
 /** The revision of a group that has begun to log effects, and of the values that it had stored before. */
 export const FIRST_REVISION = 1;
-/** The coordinator numbers its runs, and so its collections, from here on. No group reaches such a revision. */
-export const BATCH_REVISIONS = 2 ** 52;
 /** Up to this many pages are deleted one by one, because many range tombstones slow down all reads. */
 const SINGLE_DELETES_MAX = 128;
 /** What an edit of a resident page counts toward the next seal, besides its bytes. It stands for the time that its replay takes. */

@@ -59,6 +59,8 @@ export class KeyValueMachine implements StateMachine {
   readonly gate = new KeyspaceGate();
   readonly locks = new LockTable();
   readonly commits = new CommitRecords();
+  /** Whether the group has applied a part of a strict batch. See `OLD_BACKUP_PROGRAM`. */
+  hadStrictBatch = false;
   /** While it is set, the group serves no clients, does not split, and keeps expired keys. */
   activeRestore: GroupRestore | undefined;
   readonly #options: MachineOptions;
@@ -148,6 +150,7 @@ export class KeyValueMachine implements StateMachine {
     const child = new KeyValueMachine(this.data.splitOff(at), this.sessions.splitOff(at), this.#options);
     child.gate.restore(this.gate.dump());
     child.locks.restore(this.locks.splitOff(at));
+    child.hadStrictBatch = this.hadStrictBatch;
     this.#isPinned = false;
     return child;
   }
@@ -158,9 +161,9 @@ export class KeyValueMachine implements StateMachine {
 
   dump(): unknown {
     const { latestDeadlineMs, revision, withDependents } = this.data;
-    const locks: LocksDump = [this.locks.dump(), this.commits.dump()];
+    const locks: LocksDump = [this.locks.dump(), this.commits.dump(), this.hadStrictBatch];
     return encodeDump({
-      locks: locks[0].length > 0 || this.commits.generation > 0 ? locks : undefined,
+      locks: locks[0].length > 0 || this.commits.generation > 0 || this.hadStrictBatch ? locks : undefined,
       sessions: this.sessions.dump(),
       latestDeadlineMs,
       keyspaces: this.gate.dump(),
@@ -206,6 +209,7 @@ export class KeyValueMachine implements StateMachine {
     this.gate.restore(keyspaces);
     this.locks.restore(locks[0]);
     this.commits.restore(locks[1]);
+    this.hadStrictBatch = locks[2];
     this.#isPinned = isPinned;
     this.activeRestore = activeRestore;
     data.latestDeadlineMs = latestDeadlineMs;
@@ -218,6 +222,7 @@ export class KeyValueMachine implements StateMachine {
     const { data, locks } = this;
     const { releases } = locks;
     locks.apply(command, timeMs);
+    if (command.kind === "commitTime") this.hadStrictBatch ||= command.isStrict;
     if (locks.releases !== releases) data.expiry.retrySkipped();
     if (data.shards.first === COORDINATOR_SHARD) this.commits.apply(command, timeMs, data.revision);
   }

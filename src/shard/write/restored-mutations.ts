@@ -1,5 +1,6 @@
 import { KEY_TYPES } from "../../../protocol/key-types.ts";
 import { CALL_BYTES_MAX, VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
+import { revisionOfId } from "../../../protocol/log/batch-commands.ts";
 import {
   isKeyMutation,
   type KeyMutation,
@@ -82,11 +83,16 @@ export class RestoredMutations {
     if (value.length > VALUE_BYTES_MAX) refuse(put, "has a value that is too long");
     if (!put.isCollection) return;
     const hasHeader = value[0]! > 0 && value[0]! < KEY_TYPES.length && value.length > headerBytesOf(value);
-    if (!hasHeader || usageOf(value).id >= this.#baseRevision) refuse(put, "has an invalid collection");
+    if (!hasHeader || this.#isFutureId(usageOf(value).id)) refuse(put, "has an invalid collection");
+  }
+
+  /** Whether this group or the coordinator could give the id to a new collection. */
+  #isFutureId(id: number): boolean {
+    return revisionOfId(id) >= this.#baseRevision;
   }
 
   #onPages(mutation: PageMutation): PageMutation {
-    if (mutation.id >= this.#baseRevision || ("page" in mutation && mutation.page >= PAGE_NUMBER_END))
+    if (this.#isFutureId(mutation.id) || ("page" in mutation && mutation.page >= PAGE_NUMBER_END))
       refuse(mutation, "names an invalid page");
     switch (mutation.kind) {
       case "putPage":
@@ -96,7 +102,7 @@ export class RestoredMutations {
       case "editPage":
         return this.#edited(mutation);
       case "copyPages":
-        if (!hasShard(this.#data.shards, mutation.fromShard) || mutation.fromId >= this.#baseRevision)
+        if (!hasShard(this.#data.shards, mutation.fromShard) || this.#isFutureId(mutation.fromId))
           refuse(mutation, "copies pages that this group does not have");
         this.editedBytes += RANGE_BYTES;
         return mutation;

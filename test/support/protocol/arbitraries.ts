@@ -203,6 +203,16 @@ export const anyRequest: fc.Arbitrary<ClientRequest> = fc.oneof(
     waitMs: wholeNumber,
     isFallback: fc.boolean(),
   }),
+  fc.record({
+    kind: fc.constant("changes" as const),
+    keyspace,
+    history: fc.string(),
+    from: feedPosition,
+    filters: fc.constant(undefined),
+    knowsBatches: fc.constant(true as const),
+    waitMs: wholeNumber,
+    isFallback: fc.boolean(),
+  }),
   fc.record({ kind: fc.constant("closeSnapshot" as const), snapshot: wholeNumber }),
   fc.record({
     kind: fc.constant("redisClients" as const),
@@ -333,6 +343,13 @@ export const anyRequest: fc.Arbitrary<ClientRequest> = fc.oneof(
     forwarded: fc.boolean(),
   }),
   fc.record({
+    kind: fc.constant("openBackup" as const),
+    shard,
+    stream: wholeNumber,
+    forwarded: fc.boolean(),
+    knowsBatches: fc.constant(true as const),
+  }),
+  fc.record({
     kind: fc.constant("readBackup" as const),
     node,
     stream: wholeNumber,
@@ -382,6 +399,7 @@ export const anyRequest: fc.Arbitrary<ClientRequest> = fc.oneof(
     id: batchId,
     shards: fc.array(shard, { maxLength: 3 }),
     commitMs: wholeNumber,
+    isStrict: fc.boolean(),
     mutations: shortBytes,
     waits: fc.array(
       fc.record({

@@ -1,0 +1,166 @@
+/** Backups, restores and watches of a cluster with transactions across groups. */
+import { expect, setDefaultTimeout, test } from "bun:test";
+import { readFileSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { shardId } from "../../protocol/ids.ts";
+import { shardRange } from "../../protocol/shard-range.ts";
+import { findBackup } from "../../src/backup/format/backups.ts";
+import { segmentName } from "../../src/backup/format/manifest.ts";
+import { restore } from "../../src/backup/restore/restore.ts";
+import { ClusterSource } from "../../src/backup/take/cluster-source.ts";
+import { follow } from "../../src/backup/take/follow.ts";
+import { verifyAll } from "../../src/backup/verify-all.ts";
+import { CHANGES, VALUE } from "../../src/client/answers.ts";
+import { connect } from "../../src/client/client.ts";
+import { Client } from "../../src/client/cluster-client.ts";
+import { backupJob, openTarget, savedStrings, TestStore, takeBackup } from "../support/backups.ts";
+import { untilCurrent } from "../support/followed-backup.ts";
+import { keyPerShard } from "../support/server/groups.ts";
+import { startMemoryNodes } from "../support/server/memory-node.ts";
+import { RespClient } from "../support/server/resp-client.ts";
+
+setDefaultTimeout(30_000);
+
+const SHARDS = 4;
+const [A, B, C, D] = keyPerShard(SHARDS) as [string, string, string, string];
+const ITEMS = Array.from({ length: 300 }, (_, n) => `item ${n}`.padEnd(60, "."));
+
+async function startNode(groups = SHARDS) {
+  const { node, port } = (await startMemoryNodes(1, { shards: SHARDS, groups }))[0]!;
+  const client = await connect(`127.0.0.1:${port}`);
+  const redis = await RespClient.connect(port);
+  const multi = async (...commands: string[][]): Promise<void> =>
+    expect((await redis.pipeline([["MULTI"], ...commands, ["EXEC"]])).at(-1)).toStartWith(
+      `*${commands.length}`,
+    );
+  return {
+    client,
+    redis,
+    multi,
+    transfer: () => multi(["DECR", A], ["INCR", D]),
+    balances: () => Promise.all([A, D].map((key) => client.getText(key))),
+    async [Symbol.asyncDispose]() {
+      redis[Symbol.dispose]();
+      await client.close();
+      await node.stop();
+    },
+  };
+}
+
+test.each([
+  ["the first one of the cluster", 0],
+  ["not the first one", 1],
+])("a backup completes a transaction between its snapshots that is %s", async (_, earlier) => {
+  await using original = await startNode();
+  using store = new TestStore();
+  if (earlier > 0) await original.transfer();
+  let transfers = earlier;
+  store.beforeWrite(async (name, writes) => {
+    if (name !== "group-0001" || writes > 0) return;
+    await original.transfer();
+    transfers++;
+  });
+  const backup = await takeBackup(original.client, store);
+  const saved = await savedStrings(backup);
+  expect([saved.get(A), saved.get(D)]).toEqual([`${1 - transfers}`, `${transfers}`]);
+  expect(backup.untilMs).toBe(backup.fromMs);
+  const { location } = backup.files.store;
+  expect(JSON.parse(readFileSync(join(location, "manifest.json"), "utf8")).format).toBe(2);
+
+  await using restored = await startNode(2);
+  await restore(store, restored.client, backupJob());
+  expect(await restored.balances()).toEqual([`${-transfers}`, `${transfers}`]);
+
+  // The snapshots alone are not intact.
+  rmSync(join(location, segmentName(1)));
+  expect(await verifyAll(backupJob(), store)).toMatchObject([{ state: "damaged", intact: undefined }]);
+});
+
+test("collections of the coordinator survive two restores, and new ones get other ids", async () => {
+  const lists = [A, B, C].map((key) => ITEMS.map((item) => key + item));
+  await using first = await startNode();
+  await using second = await startNode();
+  await using third = await startNode(1);
+  for (const [at, [from, to]] of [[first, second] as const, [second, third] as const].entries()) {
+    using store = new TestStore();
+    await from.multi(["RPUSH", `{${A}}${at}`, ...lists[at]!], ["INCR", D]);
+    await takeBackup(from.client, store);
+    await restore(store, to.client, backupJob());
+  }
+  await third.multi(["RPUSH", `{${A}}2`, ...lists[2]!], ["INCR", D]);
+  for (const [at, list] of lists.entries())
+    expect(await third.client.command(["LRANGE", `{${A}}${at}`, "0", "-1"])).toEqual(list);
+});
+
+test("a restore into a cluster that has used the coordinator undoes a flush across groups", async () => {
+  await using original = await startNode();
+  using store = new TestStore();
+  const job = backupJob();
+  const source = await ClusterSource.open(job, Client.runnerOf(original.client));
+  const options = { intervalMs: 100, snapshotEveryMs: 3_600_000, keep: undefined };
+  const following = follow(job, source, await openTarget(original.client, store, job), options);
+  await untilCurrent(store);
+  await original.transfer();
+  await untilCurrent(store);
+  // A backup of one moment in the same target is not continued, and does not displace the archive.
+  const target = await openTarget(original.client, store);
+  await target.take();
+  expect(await target.prune(1)).toEqual([]);
+  await original.multi(["FLUSHDB"], ["SET", A, "after"], ["SET", D, "after"]);
+  job.stop();
+  const { files } = await following;
+  expect((await findBackup(store)).files.backupId).toBe(files.backupId);
+  const [flush, ...others] = (await verifyAll(backupJob(), files.store))[0]!.intact!.report.events;
+  expect([flush!.endMs, others]).toEqual([flush!.timeMs, []]);
+
+  await using restored = await startNode(2);
+  await restored.transfer();
+  await restored.redis.call("DEL", A, D);
+  await restore(store, restored.client, backupJob(), { untilMs: flush!.timeMs });
+  expect(await restored.balances()).toEqual(["-1", "1"]);
+  await restored.transfer();
+  expect(await restored.balances()).toEqual(["-2", "2"]);
+});
+
+test("the requests of version 0.3.0 are refused only after a step that it would have refused", async () => {
+  await using node = await startNode();
+  const runner = Client.runnerOf(node.client);
+  const shard = shardId(0);
+  const outcomes = async (): Promise<readonly unknown[]> => {
+    await node.balances();
+    const { index } = (await (await ClusterSource.open(backupJob(), runner)).positions())[0]!;
+    const from = { shards: shardRange(shard), index, offset: 0 };
+    const requests = [
+      runner.run({ kind: "openBackup", shard, stream: runner.drawToken(), forwarded: false }, VALUE, "any"),
+      runner.run(
+        { kind: "changes", history: "", from, filters: undefined, waitMs: 0, isFallback: false },
+        CHANGES,
+        "any",
+      ),
+    ];
+    return (await Promise.allSettled(requests)).map(
+      (result) => result.status === "fulfilled" || result.reason.message,
+    );
+  };
+  await node.redis.pipeline([["MSET", A, "1", D, "1"], ["INCR", A], ["INCR", D], ["DEL", A, D], ["FLUSHDB"]]);
+  await node.multi(["GET", A], ["GET", D]);
+  expect(await outcomes()).toEqual([true, true]);
+  await node.transfer();
+  const advice = expect.stringContaining("take backups with version 0.4.0 or later");
+  expect(await outcomes()).toEqual([advice, advice]);
+});
+
+test("a watcher gets each group's part as one transaction, with the deadlines of its keys", async () => {
+  await using node = await startNode(2);
+  using watcher = node.client.watch();
+  await watcher.ready;
+  await node.multi(["SET", A, "a"], ["SET", D, "d", "EX", "1000"], ["SET", B, "b"]);
+  const events = [];
+  for await (const event of watcher) if (events.push(event) === 3) break;
+  const byKey = new Map(events.map((event) => [event.keyText, event]));
+  expect([A, B, D].map((key) => byKey.get(key))).toMatchObject([
+    { kind: "put", more: true },
+    { kind: "put", more: false },
+    { kind: "put", more: false, expiresAtMs: await node.client.expiresAt(D) },
+  ]);
+});
