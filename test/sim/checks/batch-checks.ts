@@ -137,9 +137,10 @@ export class BatchChecks {
 /** What a running node still holds of transactions across groups. */
 export function remainderOf({ name, components }: SimulatedMachine): string | undefined {
   if (components === undefined) return `${name} does not run`;
-  const { waiting = 0, awaited } = components.coordinator.state ?? {};
+  const { waiting = 0, awaited = [] } = components.coordinator.status() ?? {};
   if (waiting > 0) return `${waiting} requests wait for the coordinator ${name}`;
-  if (awaited?.size) return `the coordinator ${name} waits for the shards ${[...awaited.keys()]}`;
+  if (awaited.length > 0)
+    return `the coordinator ${name} waits for the shards ${awaited.map(({ shard }) => shard)}`;
   for (const replica of components.host.replicas) {
     const machine = components.replicas.machineOf(replica.group);
     if (machine?.locks.isEmpty === false) return `${name} has locks in ${formatRange(replica.shards)}`;
