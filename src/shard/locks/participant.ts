@@ -150,11 +150,12 @@ export class Participant {
     let found = overlay.get(shard, keyspace, key);
     if (found !== undefined && found.expiresAt !== 0) {
       const { expiresAt, revision } = found;
-      // Expiry would hardly ever get at a key that batch after batch locks.
-      if (hasExpired(expiresAt, entry.timeMs))
+      const isExpired = hasExpired(expiresAt, entry.timeMs);
+      // Expiry would hardly ever get at a key that batch after batch locks. But if the key is locked already, the batch may have seen it alive.
+      if (isExpired && !this.locks.hasKey(shard, keyspace, key))
         entry.write(shard, keyspace, (transaction) => transaction.deleteIfExpired(key));
       // The engine drops a value from before feature level 3 at its deadline, whatever its locks. A revision prevents that.
-      else if (revision <= FIRST_REVISION)
+      else if (!isExpired && revision <= FIRST_REVISION)
         entry.write(shard, keyspace, (transaction) => transaction.setDeadline(key, expiresAt, NO_EVENT));
       found = overlay.get(shard, keyspace, key);
     }
