@@ -20,4 +20,35 @@ export const BACKUP_MUTANTS: readonly Mutant[] = [
     "return Math.min(...[...this.#groups.values()]",
     "return Math.max(...[...this.#groups.values()]",
   ),
+  mutant(
+    "archive-uses-the-time-of-the-entry",
+    "src/backup/take/pending-changes.ts",
+    "timeMs: record.commitMs ?? timeMs",
+    "timeMs",
+  ),
+  mutant(
+    "archive-ignores-locks",
+    "src/shard/feed/change-feed.ts",
+    "locks?.sinceMs ?? Number.POSITIVE_INFINITY",
+    "Number.POSITIVE_INFINITY",
+  ),
+  mutant(
+    "lagging-archive-ignores-released-locks",
+    "src/shard/feed/change-feed.ts",
+    "(locksChangedMs ?? -1) >= page.timeMs",
+    "false",
+  ),
+  mutant(
+    "commit-ignores-the-times-of-locks",
+    "src/coordinator/fetcher.ts",
+    "this.timeMs = Math.max(this.timeMs, response.uint());",
+    "response.uint();",
+  ),
+  mutant("finish-keeps-the-log-time", "src/shard/write/group-write.ts", "? write.commitMs :", "? 0 :"),
+  mutant(
+    "backup-does-not-wait-for-its-archive",
+    "src/backup/take/target.ts",
+    "if (needsArchive(data)) await archiver.reach(earliestTimeOf(data));",
+    "",
+  ),
 ];

@@ -290,6 +290,19 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
     "other-groups-interrupt-a-long-transaction":
       "groups are listed one at a time, and other groups wait for the rest",
   },
+  "test/backup/across-groups.test.ts": {
+    "backup-does-not-wait-for-its-archive": "a backup completes a transaction between its snapshots",
+  },
+  "test/sim/cluster/archived-batches.test.ts": {
+    "archive-uses-the-time-of-the-entry": "is not complete beyond a part that it lacks",
+    "archive-ignores-locks": "is not complete beyond a part that it lacks",
+    "lagging-archive-ignores-released-locks": "is not complete beyond a part that it lacks",
+    "commit-ignores-the-times-of-locks": "the writes of a key keep their order in time",
+    "finish-keeps-the-log-time": "the writes of a key keep their order in time",
+  },
+  "test/sim/cluster/stalled-locks.slow.test.ts": {
+    "recovery-leaves-locks": "has missed the end of a transaction loses its part and its lock",
+  },
   "test/sim/cluster/blocked-client.test.ts": {
     "waiter-ignores-a-new-leader": "blocked at a follower",
   },

@@ -8,4 +8,10 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
     "other.lastIndex - one.lastIndex",
     "one.lastIndex - other.lastIndex",
   ),
+  mutant(
+    "recovery-leaves-locks",
+    "src/coordinator/coordinator.ts",
+    "generation.epoch !== this.#deps.epoch()",
+    "false",
+  ),
 ];

@@ -76,7 +76,8 @@ export function drawWatch(random: Random, drawn: Profile): Partial<Profile> {
 /** Like `watch`, with fewer watchers. Wall clocks stay right, so that the times of an archive are known. */
 export function drawBackup(random: Random, drawn: Profile): Partial<Profile> {
   const changes = drawWatch(random, { ...drawn, kinds: drawn.kinds.filter((kind) => kind !== "jump") });
-  return { ...changes, watch: { ...changes.watch!, watchers: 1 } };
+  const acrossGroups = random.below(2) === 0 && { groups: 2, spansShards: true, faultPauseMs: 1500 };
+  return { ...changes, ...acrossGroups, watch: { ...changes.watch!, watchers: 1 } };
 }
 
 /** Whether a majority of each group keeps all entries of the run. */

@@ -3,6 +3,7 @@
  * and then. In the end every archive is compared with the committed writes, and some backups are restored (`restored-cluster.ts`).
  */
 import type { KeyspaceId } from "../../../protocol/ids.ts";
+import type { Mutation } from "../../../protocol/log/mutations.ts";
 import { hasShard } from "../../../protocol/shard-range.ts";
 import { type Backup, backupDirectories, openBackup } from "../../../src/backup/format/backups.ts";
 import { archivedChanges } from "../../../src/backup/format/reader.ts";
@@ -10,12 +11,14 @@ import { ClusterSource } from "../../../src/backup/take/cluster-source.ts";
 import { follow } from "../../../src/backup/take/follow.ts";
 import { Target } from "../../../src/backup/take/target.ts";
 import { Client } from "../../../src/client/cluster-client.ts";
+import { nameOfBytes } from "../../../src/lib/bytes.ts";
 import type { Random } from "../../../src/lib/prng.ts";
 import type { VirtualClock } from "../../support/virtual-clock.ts";
 import type { CommittedWrite, CommittedWrites } from "../checks/committed-writes.ts";
-import { differenceOf } from "../checks/store-model.ts";
+import { differenceOf, StoreModel } from "../checks/store-model.ts";
 import type { NetworkClientOptions } from "../clients/library-client.ts";
 import { SimulatedJob } from "../clients/simulated-job.ts";
+import { unbalancedAccounts, WATCHED_PREFIX } from "../clients/watched-writes.ts";
 import { MemoryStore } from "../world/memory-store.ts";
 import { RestoredCluster } from "./restored-cluster.ts";
 
@@ -28,6 +31,8 @@ export interface BackupsOptions {
   readonly hasFaults: boolean;
   readonly trace: (event: string) => void;
 }
+
+type DatedWrite = Pick<CommittedWrite, "index" | "timeMs" | "revision" | "mutations">;
 
 const RESTORES = 2;
 const PAUSE_MS_MAX = 1000;
@@ -65,11 +70,14 @@ export class SimulatedBackups {
     const { clock, random, writes, hasFaults, trace, network } = this.#options;
     const backups = await this.#backups();
     this.counts.backups = backups.length;
-    for (const backup of backups) await this.#checkArchive(backup);
+    for (const backup of backups) {
+      await this.#checkArchive(backup);
+      await this.#checkSums(backup);
+    }
     for (; this.counts.restores < RESTORES; this.counts.restores++) {
       const backup = backups[random.below(backups.length)]!;
       const untilMs = this.#drawTime(backup);
-      const isArchived = (write: CommittedWrite) => backup.archive !== undefined && write.timeMs <= untilMs;
+      const isArchived = (write: CommittedWrite) => backup.archive !== undefined && write.commitMs <= untilMs;
       const expected = writes.all.filter((write) => isInSnapshot(backup, write) || isArchived(write));
       trace(`${backup.manifest.id} is restored until ${untilMs}, with ${expected.length} writes`);
       const { shards, id } = backup.manifest;
@@ -109,13 +117,10 @@ export class SimulatedBackups {
     return (await Promise.all(directories.map(openBackup))).filter((backup) => backup !== undefined);
   }
 
-  /** With exactly the committed writes and their times, every `--until` selects a prefix of each log, and divides no transaction. */
+  /** With exactly the committed writes and their times, every `--until` selects a prefix of each key's writes, and divides no transaction. */
   async #checkArchive(backup: Backup): Promise<void> {
     if (backup.archive === undefined) return;
-    const archived: Pick<CommittedWrite, "index" | "timeMs" | "revision" | "mutations">[] = [];
-    for await (const changes of archivedChanges(backup))
-      archived.push(...changes.filter((change) => change.kind === "effects"));
-    const summaryOf = (writes: typeof archived): ReadonlyMap<string, string> => {
+    const summaryOf = (writes: readonly DatedWrite[]): ReadonlyMap<string, string> => {
       const summary = new Map<string, string>();
       for (const { index, timeMs, revision, mutations } of writes) {
         if (timeMs > backup.untilMs) continue;
@@ -127,19 +132,42 @@ export class SimulatedBackups {
       }
       return summary;
     };
-    const expected = summaryOf(this.#options.writes.all.filter((write) => !isInSnapshot(backup, write)));
-    const difference = differenceOf(summaryOf(archived), expected);
+    const later = this.#options.writes.all.filter((write) => !isInSnapshot(backup, write));
+    const expected = summaryOf(later.map((write) => ({ ...write, timeMs: write.commitMs })));
+    const difference = differenceOf(summaryOf(await archivedWrites(backup)), expected);
     if (difference !== undefined)
       throw new Error(`in the archive ${backup.manifest.id} until ${backup.untilMs}, ${difference}`);
     this.counts.archivedWrites += expected.size;
+  }
+
+  /** Transfers, also those across groups, keep their sum at every time that the backup covers. */
+  async #checkSums(backup: Backup): Promise<void> {
+    const { fromMs, untilMs, manifest } = backup;
+    const model = new StoreModel();
+    const apply = ({ mutations, revision }: Pick<DatedWrite, "mutations" | "revision">): void => {
+      for (const mutation of mutations.filter(concernsWatchedKeys)) model.apply(mutation, revision);
+    };
+    const check = (timeMs: number): void => {
+      const problem = unbalancedAccounts(model.keys);
+      if (problem !== undefined) throw new Error(`in the backup ${manifest.id} at ${timeMs}, ${problem}`);
+    };
+    for (const write of this.#options.writes.all) if (isInSnapshot(backup, write)) apply(write);
+    const archived = (await archivedWrites(backup)).filter(({ timeMs }) => timeMs <= untilMs);
+    let reachedMs = fromMs;
+    for (const write of archived.toSorted((a, b) => a.timeMs - b.timeMs)) {
+      if (write.timeMs > reachedMs) check(reachedMs);
+      reachedMs = Math.max(reachedMs, write.timeMs);
+      apply(write);
+    }
+    check(reachedMs);
   }
 
   /** Mostly the time of a write. A restore leaves out a flush at exactly its time, so those are avoided. */
   #drawTime({ fromMs, untilMs }: Backup): number {
     const { random, writes } = this.#options;
     const flushes = writes.all.filter(({ mutations }) => mutations.some(({ kind }) => kind === "clear"));
-    const times = [fromMs, untilMs, ...writes.all.map(({ timeMs }) => timeMs)].filter(
-      (time) => time >= fromMs && time <= untilMs && !flushes.some(({ timeMs }) => timeMs === time),
+    const times = [fromMs, untilMs, ...writes.all.map(({ commitMs }) => commitMs)].filter(
+      (time) => time >= fromMs && time <= untilMs && !flushes.some(({ commitMs }) => commitMs === time),
     );
     return times.length === 0 ? fromMs : times[random.below(times.length)]!;
   }
@@ -147,6 +175,16 @@ export class SimulatedBackups {
   #sleep(delayMs: number): Promise<void> {
     return new Promise((resolve) => this.#options.clock.timer(delayMs, resolve));
   }
+}
+
+async function archivedWrites(backup: Backup): Promise<readonly DatedWrite[]> {
+  return (await Array.fromAsync(archivedChanges(backup)))
+    .flat()
+    .filter((change) => change.kind === "effects");
+}
+
+function concernsWatchedKeys(mutation: Mutation): boolean {
+  return "key" in mutation ? nameOfBytes(mutation.key).startsWith(WATCHED_PREFIX) : mutation.kind === "clear";
 }
 
 function isInSnapshot({ manifest }: Backup, { mutations, index }: CommittedWrite): boolean {
