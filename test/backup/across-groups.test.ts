@@ -64,6 +64,7 @@ test.each([
   const saved = await savedStrings(backup);
   expect([saved.get(A), saved.get(D)]).toEqual([`${1 - transfers}`, `${transfers}`]);
   expect(backup.untilMs).toBe(backup.fromMs);
+  expect(backup.archive!.untilMs).toBeGreaterThanOrEqual(backup.fromMs);
   const { location } = backup.files.store;
   expect(JSON.parse(readFileSync(join(location, "manifest.json"), "utf8")).format).toBe(2);
 
