@@ -1,5 +1,6 @@
 /** A request that may have changed the cluster is never reported as not done. The cases come from the table of requests. */
 import { describe, expect, test } from "bun:test";
+import { PARTICIPANT_REQUESTS } from "../../protocol/client/participant-requests.ts";
 import { REQUEST_KINDS } from "../../protocol/client/request-kinds.ts";
 import { keyspaceId, nodeId } from "../../protocol/ids.ts";
 import type { ClientRequest, ClientResponse } from "../../protocol/messages.ts";
@@ -42,7 +43,10 @@ const SAMPLES: readonly ClientRequest[] = [
   }).map(({ request }) => request),
   { kind: "rebalance", dryRun: false, forwarded: false },
 ];
-const CASES = SAMPLES.filter(({ kind }) => REQUEST_KINDS[kind].access === "admin").map((request) => {
+/** Only the coordinator sends the requests of participants, and repeats them until they are acknowledged. */
+const CASES = SAMPLES.filter(
+  ({ kind }) => REQUEST_KINDS[kind].access === "admin" && !(kind in PARTICIPANT_REQUESTS),
+).map((request) => {
   const isQuery = QUERIES.has(request.kind) || (request.kind === "rebalance" && request.dryRun);
   return [request.kind, isQuery ? "notDone" : "unknown", request] as const;
 });
