@@ -23,6 +23,7 @@ import { REPLICA_MUTANTS } from "./replicas.ts";
 import { SESSION_MUTANTS } from "./sessions.ts";
 import { SNAPSHOT_MUTANTS } from "./snapshots.ts";
 import { SPLIT_MUTANTS } from "./splits.ts";
+import { TRANSACTION_MUTANTS } from "./transactions.ts";
 import { WAITING_MUTANTS } from "./waiting.ts";
 import { WATCH_MUTANTS } from "./watches.ts";
 import { WRITE_PATH_MUTANTS } from "./write-path.ts";
@@ -42,6 +43,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...SNAPSHOT_MUTANTS,
   ...REPLICA_MUTANTS,
   ...SPLIT_MUTANTS,
+  ...TRANSACTION_MUTANTS,
   ...PLACEMENT_MUTANTS,
   ...CLIENT_MUTANTS,
   ...DISK_DAMAGE_MUTANTS,

@@ -1,0 +1,146 @@
+/** Bugs of transactions across groups. */
+import { type Mutant, mutant } from "./mutant.ts";
+
+const GENERATION = "src/coordinator/generation.ts";
+const FETCHED_KEYS = "src/coordinator/fetched-keys.ts";
+const PARTICIPANT = "src/shard/locks/participant.ts";
+const MACHINE = "src/shard/state/key-value-machine.ts";
+const SCOPE = "src/shard/group-scope.ts";
+const SCHEDULER = "src/server/redis/connection/scheduler.ts";
+
+const FINISH_RECORDS = "for (const record of records) this.finisher.add(record);";
+const FENCE = "this.finisher.add(abortOf({ generation, number: 0 },";
+const SERVE = "for (let number = 1; ";
+
+const OF_COORDINATOR: readonly Mutant[] = [
+  {
+    name: "fence-overtakes-a-record",
+    file: GENERATION,
+    edits: [
+      { find: FINISH_RECORDS, replace: "" },
+      { find: SERVE, replace: `${FINISH_RECORDS}\n${SERVE}` },
+    ],
+  },
+  mutant("coordinator-sends-no-fence", GENERATION, FENCE, `if (false) ${FENCE}`),
+  mutant(
+    "coordinator-does-not-wait-for-its-start",
+    GENERATION,
+    'await this.#log([{ kind: "start" }]);',
+    'void this.#log([{ kind: "start" }]);',
+  ),
+  mutant(
+    "deposed-coordinator-uses-a-later-generation",
+    GENERATION,
+    "if (!this.replica.isLeader || this.replica.term !== this.term) this.end();",
+    "",
+  ),
+  mutant(
+    "batch-is-aborted-after-its-proposal",
+    GENERATION,
+    "if (error !== undefined) {",
+    "if (error !== undefined) {\nnew Finisher(this.#deps, () => {}).add(abortOf(id, shards));",
+  ),
+  mutant(
+    "commit-record-is-deleted-too-early",
+    "src/coordinator/finisher.ts",
+    "due.size === 0 && record.timeMs > 0",
+    "record.timeMs > 0",
+  ),
+  mutant(
+    "retry-joins-the-batch-of-its-first-attempt",
+    "src/coordinator/request-queue.ts",
+    "stamps.has(name)",
+    "false",
+  ),
+  mutant(
+    "coordinator-ignores-its-sessions",
+    "src/coordinator/request-queue.ts",
+    "sessions.of(COORDINATOR_SHARD).lookup(stamp)",
+    "undefined",
+  ),
+  mutant(
+    "guessed-key-is-not-locked",
+    FETCHED_KEYS,
+    "if (fetched === undefined) this.#missing()",
+    "if (false) this.#missing()",
+  ),
+  mutant("blind-write-takes-no-lock", FETCHED_KEYS, "has: (): boolean => true", "has: (): boolean => false"),
+  mutant("pcall-hides-a-missing-page", FETCHED_KEYS, "if (hasFailed || ", "if ("),
+  mutant(
+    "batch-ignores-watched-keys",
+    FETCHED_KEYS,
+    "need.tokens.filter((_, index) => unchanged[index])",
+    "need.tokens",
+  ),
+  mutant("commit-ignores-lock-times", GENERATION, "timeMs: batch.timeMs,", "timeMs: 0,"),
+  mutant(
+    "batch-keeps-a-key-that-a-later-lock-outdates",
+    "src/coordinator/batch.ts",
+    "this.#keys.expiresUntil(this.fetcher.timeMs)",
+    "false",
+  ),
+];
+
+const OF_PARTICIPANTS: readonly Mutant[] = [
+  mutant("late-lock-is-accepted", PARTICIPANT, " || !this.locks.accepts(shard, id)) return", ") return"),
+  mutant(
+    "repeated-lock-deletes-an-expired-key",
+    PARTICIPANT,
+    "isExpired && !this.locks.hasKey(shard, keyspace, key)",
+    "isExpired",
+  ),
+  mutant("finish-registers-no-waiter", PARTICIPANT, "if (wait.keyspace === keyspace)", "if (false)"),
+  mutant("finish-keeps-the-log-time", "src/shard/write/group-write.ts", "? write.commitMs :", "? 0 :"),
+  mutant(
+    "split-drops-locks",
+    MACHINE,
+    "child.locks.restore(this.locks.splitOff(at));",
+    "this.locks.splitOff(at);",
+  ),
+  mutant("snapshot-without-locks", MACHINE, "this.locks.restore(locks[0]);", ""),
+  mutant(
+    "snapshot-without-commit-records",
+    MACHINE,
+    "this.commits.restore(locks[1]);",
+    "this.commits.restore([locks[1][0], []]);",
+  ),
+  mutant(
+    "expiry-deletes-a-locked-key",
+    "src/shard/write/executor.ts",
+    "if (!this.locks.hasKey(shard, keyspace, key))",
+    "if (true)",
+  ),
+  mutant("expiry-forgets-a-locked-key", MACHINE, "data.expiry.retrySkipped();", ";"),
+  mutant(
+    "read-ignores-locks",
+    "src/shard/read/group-reader.ts",
+    "        transaction.scope.respect(locks);",
+    "",
+  ),
+  mutant("scan-ignores-locks", SCOPE, "this.#locks?.hasAnyKey(shard, this.#keyspace)", "false"),
+  mutant("pcall-hides-a-lock", SCOPE, "this.#obstacle ??= obstacle;", ""),
+  mutant(
+    "kept-collection-ignores-a-lock",
+    "src/shard/write/write-transaction.ts",
+    "this.#kept.find(this.scope.useKey(key),",
+    "this.#kept.find((this.scope.respect(undefined), this.scope.useKey(key)),",
+  ),
+  mutant(
+    "write-overtakes-one-that-waits-for-a-lock",
+    "src/shard/write/write-queue.ts",
+    "this.#locked?.holdsBack(write)",
+    "false",
+  ),
+];
+
+const OF_READS: readonly Mutant[] = [
+  mutant(
+    "double-read-ignores-deletes",
+    "src/shard/read/read-transaction.ts",
+    "this.#data.watched(shard).deletedAt",
+    "0",
+  ),
+  mutant("read-overtakes-a-double-read", SCHEDULER, "if (this.#mayOvertakeRead(next))", "if (false)"),
+];
+
+export const TRANSACTION_MUTANTS: readonly Mutant[] = [...OF_COORDINATOR, ...OF_PARTICIPANTS, ...OF_READS];
