@@ -874,6 +874,7 @@ class Simulation {
       host,
       nodes: this.#machines.slice(0, this.#profile.nodes).map(({ name }) => name),
       port: 7001,
+      timeoutMsMax: this.#profile.timeoutMsMax,
       ...(keyspace === undefined ? {} : { keyspace }),
       fail: (problem: string) => void this.#problems.push(problem),
     };

@@ -24,6 +24,8 @@ export interface NetworkClientOptions {
   readonly port: number;
   /** The keyspace of the keys, if it is not the default one. */
   readonly keyspace?: string;
+  /** The longest random timeout of a Redis client, if it is not the default. */
+  readonly timeoutMsMax?: number | undefined;
   /** Called with errors that the client's code throws and does not catch. */
   readonly fail: (problem: string) => void;
 }

@@ -51,9 +51,9 @@ export class RedisConnection implements ConnectionHandler {
     timeoutMs?: number,
   ): Promise<readonly (Reply | typeof NO_REPLY)[]> {
     if (this.#connection === undefined) return commands.map(() => NO_REPLY);
-    const { random } = this.#options;
+    const { random, timeoutMsMax = TIMEOUT_MS_MAX } = this.#options;
     this.#connection.send(new Uint8Array(Buffer.from(commands.map(encode).join(""))));
-    timeoutMs ??= random.float() * (random.below(24) === 0 ? SHORT_TIMEOUT_MS_MAX : TIMEOUT_MS_MAX);
+    timeoutMs ??= random.float() * (random.below(24) === 0 ? SHORT_TIMEOUT_MS_MAX : timeoutMsMax);
     return await this.#expect(commands.length, timeoutMs);
   }
 

@@ -9,9 +9,9 @@ import { AimedFaults, type AimedFaultsOptions, type Target } from "./aimed-fault
 const COORDINATOR_GROUP = groupOfShard(COORDINATOR_SHARD);
 const STEPS: readonly BatchCommand["kind"][] = ["lock", "commit", "unlock"];
 /** Up to this many entries with steps pass between two faults, so that batches get through even if each fault stops them for a second. */
-const SPARED_MAX = 100;
+const SPARED_MAX = 200;
 /** Both sides of the time after which the coordinator goes on without a silent group. */
-const DURATION_MS_MIN = 300;
+const DURATION_MS_MIN = 100;
 const DURATION_MS_MAX = 1600;
 
 export class BatchFaults {
@@ -39,7 +39,7 @@ export class BatchFaults {
     if (!isDue && !(steps.includes("start") && random.below(6) === 0)) return;
     const all = Object.entries(this.#faults);
     const [name, fault] = all[random.below(all.length)]!;
-    const durationMs = DURATION_MS_MIN + random.below(DURATION_MS_MAX - DURATION_MS_MIN);
+    const durationMs = DURATION_MS_MIN + random.below((DURATION_MS_MAX - DURATION_MS_MIN) >> random.below(2));
     trace(`${message.from} sends ${steps} of shard ${shardOfGroup(group)}: ${name} (${durationMs} ms)`);
     fault({ ...this.#aimed.targetOf(group, message), durationMs });
     this.#drawNext();

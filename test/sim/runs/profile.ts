@@ -32,6 +32,8 @@ export interface Profile {
   readonly faultsMs: number;
   /** The mean time between two planned faults, if it is not drawn. */
   readonly faultPauseMs?: number;
+  /** See `NetworkClientOptions.timeoutMsMax`. */
+  readonly timeoutMsMax?: number;
   /** Whether no faults are aimed at splits. */
   readonly sparesSplits?: boolean;
   /** Longest delays of disks and network without faults. Longer delays put more requests in flight. */

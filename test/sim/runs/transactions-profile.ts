@@ -19,10 +19,12 @@ export function drawTransactions(random: Random, drawn: Profile): Partial<Profil
     keys: 6,
     // Only the largest size allows trees of three levels.
     collectionBytes: random.below(4) === 0 ? 16_384 : Math.min(drawn.collectionBytes, 8192),
-    faultsMs: SPLITS_FROM_MS + 2500 + random.below(1500),
+    faultsMs: SPLITS_FROM_MS + 3000 + random.below(1500),
     // A batch needs several groups at once, so the usual rate of faults would let hardly any through.
     faultPauseMs: 1500,
     sparesSplits: random.below(4) > 0,
+    // Patient clients would spend most of such a short run on connections to nodes without power.
+    ...(random.below(4) > 0 && { timeoutMsMax: 1500 }),
     normal: { syncMs: 4, latencyMs: 2 << random.below(2) },
     isLeaderless: false,
   };
