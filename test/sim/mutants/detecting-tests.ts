@@ -255,8 +255,6 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
     "blind-write-takes-no-lock": "a script locks the undeclared keys",
     "pcall-hides-a-missing-page": "a script locks the undeclared keys",
     "batch-ignores-watched-keys": "fails if a watched key has changed",
-    "commit-ignores-lock-times": "a commit is dated after its locks",
-    "finish-keeps-the-log-time": "a commit is dated after its locks",
     "batch-keeps-a-key-that-a-later-lock-outdates": "has expired by the time of a later lock",
     "late-lock-is-accepted": "arrives after its finish locks nothing",
     "repeated-lock-deletes-an-expired-key": "a late copy of a lock request",

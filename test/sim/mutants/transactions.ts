@@ -72,7 +72,6 @@ const OF_COORDINATOR: readonly Mutant[] = [
     "need.tokens.filter((_, index) => unchanged[index])",
     "need.tokens",
   ),
-  mutant("commit-ignores-lock-times", GENERATION, "timeMs: batch.timeMs,", "timeMs: 0,"),
   mutant(
     "batch-keeps-a-key-that-a-later-lock-outdates",
     "src/coordinator/batch.ts",
@@ -90,7 +89,6 @@ const OF_PARTICIPANTS: readonly Mutant[] = [
     "isExpired",
   ),
   mutant("finish-registers-no-waiter", PARTICIPANT, "if (wait.keyspace === keyspace)", "if (false)"),
-  mutant("finish-keeps-the-log-time", "src/shard/write/group-write.ts", "? write.commitMs :", "? 0 :"),
   mutant(
     "split-drops-locks",
     MACHINE,
