@@ -52,6 +52,8 @@ import { Waiters } from "./waiters.ts";
 
 /** A pipeline ends after this time, so that other clients get their turn. */
 const PIPELINE_MS_MAX = 5;
+/** At the coordinator, the rest of a pipeline would wait for the next batch, which takes several commits in several groups. */
+const COORDINATED_PIPELINE_MS_MAX = 50;
 /** The log stores the replies of a call. A read with a longer reply is left for a request of its own. */
 const LOGGED_READ_BYTES_MAX = 16 * 1024;
 /** A pipeline ends when its replies reach this size. */
@@ -144,7 +146,8 @@ export class RedisRunner implements CommandRunner {
         ? undefined
         : this.#node.partBytes;
     const { clock } = this.#node;
-    const endMs = steps.length > 1 ? clock.nowMs() + PIPELINE_MS_MAX : 0;
+    const msMax = trial === undefined ? PIPELINE_MS_MAX : COORDINATED_PIPELINE_MS_MAX;
+    const endMs = steps.length > 1 ? clock.nowMs() + msMax : 0;
     const replies: Uint8Array[] = [];
     const scriptKeys: ScriptKeys[] | undefined = pipeline.wantsScriptKeys ? [] : undefined;
     let replyBytes = 0;
