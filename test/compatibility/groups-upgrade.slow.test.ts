@@ -14,6 +14,7 @@ import { restoredNode } from "./restored-node.ts";
 const WAIT_MS_MAX = 30_000;
 /** Their shards are spread over the groups. */
 const LISTS = Array.from({ length: 8 }, (_, n) => `queue:${n}`);
+const SETS = LISTS.map((key) => `${key}:workers`);
 
 /** Appends rising numbers to a list. A Redis command whose node stops has an unknown outcome, and is not repeated. */
 class Appender {
@@ -71,8 +72,18 @@ test.each(await releasedSources([RELEASES[2]]))(
       const areReached = () => appenders.every(({ acknowledged }, at) => acknowledged.length >= goals[at]!);
       return Promise.race([running, eventually("all lists grow", WAIT_MS_MAX, areReached)]);
     };
+    const putAll = () =>
+      client.batch(
+        LISTS.map((key) => [`${key}:owner`, "n1"]),
+        { atomic: true },
+      );
+    const expectRefusals = async (): Promise<void> => {
+      await expect(putAll()).rejects.toMatchObject({ code: "CROSS_SHARD", outcome: "notDone" });
+      await expect(client.command(["SUNION", ...SETS])).rejects.toThrow("CROSSSLOT");
+    };
     try {
       await progress();
+      await expectRefusals();
       await nodes.upgrade(0);
       // n1 is new and n2 is old. The followers of each include a node of the other version.
       for (const [leader, at] of [
@@ -83,6 +94,7 @@ test.each(await releasedSources([RELEASES[2]]))(
         await client.splitGroup(at);
         await progress();
         await checkCollectionData(client);
+        await expectRefusals();
       }
       await takeBackup(client, backup);
       await nodes.upgrade(1);
@@ -95,6 +107,9 @@ test.each(await releasedSources([RELEASES[2]]))(
         WAIT_MS_MAX,
         async () => (await client.status()).featureLevel === THIS_PROGRAM.featureLevel,
       );
+      await eventually("atomic requests cross groups", WAIT_MS_MAX, () => putAll().then(() => true));
+      expect(await client.command(["DEL", ...LISTS.map((key) => `${key}:owner`)])).toBe(LISTS.length);
+      expect(await client.command<string[]>(["SUNION", ...SETS])).toEqual([]);
       await progress();
     } finally {
       stop.abort();

@@ -82,6 +82,18 @@ test.each(await releasedSources())(
     await store.deleteMany(KEYS.slice(-100));
     expect(await keysOf(snapshot)).toEqual(KEYS.slice(1));
     await runPrograms("after-");
+
+    if (featureLevel < 3) return;
+    // Only today's library knows the coordinator. A Redis command is routed by its node.
+    const entries = KEYS.slice(0, 50).map((key) => [key, "2"] as const);
+    const refusal = { code: "CROSS_SHARD", outcome: "notDone", message: expect.stringContaining("0.4.0") };
+    await expect(store.batch(entries, { atomic: true })).rejects.toMatchObject(refusal);
+    const putAll = store.transaction((tx) => {
+      for (const [key, value] of entries) tx.put(key, value);
+    });
+    await expect(putAll).rejects.toMatchObject(refusal);
+    expect(await store.getText(KEYS[0]!)).toBe("1");
+    expect(await store.command(["MSETNX", ...entries.flat()])).toBe(0);
   },
   120_000,
 );

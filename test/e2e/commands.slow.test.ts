@@ -130,14 +130,11 @@ test("batches are written in every shard, and atomically on request", async () =
   for (const [key, value] of entries.filter((_, i) => i % 25 === 0))
     expect(await client.getText(key)).toBe(value);
   await client.batch(
-    [
-      ["{one}a", "1"],
-      ["{one}b", "2"],
-    ],
+    entries.map(([key]) => [key, "atomic"]),
     { atomic: true },
   );
-  expect(await client.getText("{one}b")).toBe("2");
-  expect(await codeOf(client.batch(entries, { atomic: true }))).toBe("CROSS_SHARD notDone");
+  for (const [key] of entries.filter((_, i) => i % 25 === 0))
+    expect(await client.getText(key)).toBe("atomic");
 });
 
 test("a scan returns the keys of all shards in order, within its bounds", async () => {
