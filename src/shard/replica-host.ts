@@ -310,7 +310,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     let writes = 0;
     let reads = { used: 0, max };
     for (const replica of this.#replicas) {
-      writes = Math.max(writes, replica.waitingWrites);
+      writes = Math.max(writes, replica.limitedWrites);
       if (replica.waitingReads / replica.waitingReadsMax >= reads.used / reads.max)
         reads = { used: replica.waitingReads, max: replica.waitingReadsMax };
     }

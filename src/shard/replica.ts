@@ -533,6 +533,11 @@ export class Replica {
     return this.#writes.waiting;
   }
 
+  /** See `WriteQueue.limitedCount`. */
+  get limitedWrites(): number {
+    return this.#writes.limitedCount;
+  }
+
   /** Reads that wait to be answered. */
   get waitingReads(): number {
     return this.#reads.waiting;

@@ -10,8 +10,14 @@ export interface WaitingWrite {
   readonly sink: ReplySink;
   readonly requestId: number;
   readonly startedMs: number;
+  /** Set if the limit of the queue does not apply: for a request of the coordinator, and for a write that has waited for a lock. */
+  readonly isExempt?: boolean;
   /** What the client gets once the entry is applied; `undefined`: the state machine has yet to compute it. */
   response: ClientResponse | undefined;
+}
+
+export function countLimited(writes: readonly WaitingWrite[]): number {
+  return writes.reduce((count, { isExempt }) => (isExempt ? count : count + 1), 0);
 }
 
 /** The requests of one entry that this node proposed, in the order of their execution. An entry that deletes expired keys has none. */
@@ -46,6 +52,10 @@ export class Proposal implements ResponseReceiver {
     return this.#writes.length;
   }
 
+  get limitedCount(): number {
+    return countLimited(this.#writes);
+  }
+
   /** Sets the response of the next request that has none. */
   resolve(response: ClientResponse): void {
     while (this.#writes[this.#resolved]!.response !== undefined) this.#resolved++;
@@ -75,6 +85,11 @@ export class ProposalQueue {
 
   /** The number of waiting requests. */
   waiting = 0;
+
+  /** The number of those that are not exempt. */
+  get limitedCount(): number {
+    return this.#queue.slice(this.#head).reduce((sum, { limitedCount }) => sum + limitedCount, 0);
+  }
 
   push(proposal: Proposal): void {
     this.#queue.push(proposal);

@@ -22,7 +22,7 @@ import { CommandBatch } from "../state/command-batch.ts";
 import { EntryClock } from "./entry-clock.ts";
 import type { EntryBuilder } from "./executor.ts";
 import { earliestTimeOf, type GroupWrite, isBatchWrite } from "./group-write.ts";
-import { Proposal, ProposalQueue, type WaitingWrite } from "./proposals.ts";
+import { countLimited, Proposal, ProposalQueue, type WaitingWrite } from "./proposals.ts";
 
 type Dependencies = Pick<
   ReplicaDependencies,
@@ -143,6 +143,11 @@ export class WriteQueue {
     return this.#proposals.waiting + this.#queue.length + this.waitingForLocks;
   }
 
+  /** The number of those that the limit of the queue applies to. */
+  get limitedCount(): number {
+    return this.#proposals.limitedCount + countLimited(this.#queue);
+  }
+
   get waitingForLocks(): number {
     return this.#locked?.count ?? 0;
   }
@@ -170,6 +175,7 @@ export class WriteQueue {
       request,
       stamp,
       bytes,
+      isExempt: isOfBatch,
     };
     // A node's first writes wait for their session, and must not pass through the queue twice.
     if (request.kind === "openSession") this.#queue.unshift(write);
@@ -329,7 +335,7 @@ export class WriteQueue {
     if (write.response === LOCKED) {
       this.#locked ??= new WaitingWrites(this.#deps.clock, this.#deps.stats);
       // A copy, because it may return to the queue while this one is still there.
-      this.#locked.add({ ...write, response: undefined });
+      this.#locked.add({ ...write, response: undefined, isExempt: true });
     } else if (request.kind === "finishBatch") this.#resumeLocked(next);
   }
 
