@@ -10,7 +10,9 @@ import { diagnose } from "../../src/health/health.ts";
 import { ROOT } from "../house/source-files.ts";
 import { cli } from "../support/cli.ts";
 import { freePorts } from "../support/free-port.ts";
+import { keyOfEachShard } from "../support/keys.ts";
 import { Monitor } from "../support/monitored-cluster.ts";
+import { RespClient } from "../support/server/resp-client.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
 
 const DAY_MS = 86_400_000;
@@ -43,6 +45,33 @@ describe("metrics", () => {
     expect(await redis.send("INFO", ["stats"])).toContain(`flotilla_writes:${requests.writes}\r\n`);
     expect(await monitor.scrape()).not.toContain("private-key");
     redis.close();
+  });
+
+  test("steps across groups are counted, and doctor says what is faster once they are many", async () => {
+    const client = await cluster().connect();
+    using redis = await RespClient.connect(cluster().node("n1").port);
+    const write = (count: number) =>
+      redis.pipeline(
+        Array.from({ length: count }, () => ["MSET", ...keyOfEachShard(2, "k").flatMap((key) => [key, "v"])]),
+      );
+    const advice = async () =>
+      diagnose(await client.status(), Date.now()).checks.find(({ name }) => name === "groups")!;
+    expect(await monitor.samples()).toMatchObject({ coordinator: 0, coordinator_steps_total: 0 });
+    await write(1);
+    expect(await monitor.samples()).toMatchObject({
+      coordinator: 1,
+      coordinator_batches_total: 1,
+      coordinator_steps_total: 1,
+      coordinator_runs_total: 1,
+      coordinator_aborts_total: 0,
+      coordinator_waiting_requests: 0,
+    });
+    expect((await advice()).findings).toEqual([]);
+    await write(999);
+    expect(await monitor.samples()).toMatchObject({ coordinator_steps_total: 1000 });
+    expect((await advice()).findings).toMatchObject([
+      { severity: "note", remedy: expect.stringMatching(/hash tag.*database from 1 to 15/) },
+    ]);
   });
 
   test("requests to leaderless keyspaces are counted", async () => {

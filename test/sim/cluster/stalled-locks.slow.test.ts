@@ -8,6 +8,7 @@ import { recoveryText } from "../../../src/cli/views/recovery.ts";
 import { statusReply } from "../../../src/cli/views/status.ts";
 import { diagnose } from "../../../src/health/health.ts";
 import { seededRandom } from "../../../src/lib/prng.ts";
+import { transactionMetrics } from "../../../src/node/metrics/transaction-metrics.ts";
 import { testSeed } from "../../support/seed.ts";
 import { keyPerShard } from "../../support/server/groups.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
@@ -104,6 +105,24 @@ class Cluster {
     );
   }
 
+  /** The sums over the running nodes of the metrics that tell what locks wait for. */
+  gauges(): Readonly<Record<string, number>> {
+    const metrics = this.#machines
+      .filter(({ isRunning }) => isRunning)
+      .flatMap((machine) => transactionMetrics(machine.status()!, machine.components!.coordinator.stats));
+    const sumOf = (suffix: string): number =>
+      metrics
+        .filter(({ name }) => name === `flotilla_${suffix}`)
+        .reduce((sum, { values }) => sum + values[0]!.value, 0);
+    const isOld = Number(sumOf("lock_age_seconds") > 10);
+    return {
+      locks: sumOf("locks"),
+      isOld,
+      coordinators: sumOf("coordinator"),
+      awaited: sumOf("coordinator_awaited_shards"),
+    };
+  }
+
   async recover(): Promise<void> {
     const plan = planRecovery(await this.status(), []);
     if (typeof plan === "string") throw new Error(plan);
@@ -182,6 +201,7 @@ test(
     expect(await cluster.findings()).toEqual([
       `critical: 1 lock held for T in shard ${participant}; the coordinator ${coordinator.name} has waited T for shard ${participant}, without a leader. Start ${namesOf(lost)}`,
     ]);
+    expect(cluster.gauges()).toMatchObject({ coordinators: 1, awaited: 1 });
     await cluster.recover();
     expect(await cluster.values()).toEqual(["2", "2"]);
   },
@@ -222,6 +242,7 @@ test.each([
     expect(await cluster.findings()).toEqual([
       `critical: 1 lock held for T in shard ${cluster.participant}; transactions across groups wait for the coordinator's group (shard 0), which has no leader. Start ${namesOf(lost)}`,
     ]);
+    expect(cluster.gauges()).toEqual({ locks: 1, isOld: 1, coordinators: 0, awaited: 0 });
     await cluster.recover();
     expect(await cluster.values()).toEqual([value, "1"]);
     await cluster.wait(cluster.increment());
