@@ -324,7 +324,7 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
     "other-groups-interrupt-a-long-transaction":
       "groups are listed one at a time, and other groups wait for the rest",
   },
-  "test/backup/across-groups.test.ts": {
+  "test/backup/across-groups.slow.test.ts": {
     "backup-does-not-wait-for-its-archive": "a backup completes a transaction between its snapshots",
   },
   "test/sim/cluster/archived-batches.test.ts": {

@@ -4,8 +4,9 @@ import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { shardId } from "../../protocol/ids.ts";
 import { shardRange } from "../../protocol/shard-range.ts";
-import { findBackup } from "../../src/backup/format/backups.ts";
-import { segmentName } from "../../src/backup/format/manifest.ts";
+import { type Backup, findBackup } from "../../src/backup/format/backups.ts";
+import { writeJson } from "../../src/backup/format/json-file.ts";
+import { ARCHIVE_FILE, segmentName } from "../../src/backup/format/manifest.ts";
 import { restore } from "../../src/backup/restore/restore.ts";
 import { ClusterSource } from "../../src/backup/take/cluster-source.ts";
 import { follow } from "../../src/backup/take/follow.ts";
@@ -93,14 +94,37 @@ test("collections of the coordinator survive two restores, and new ones get othe
     expect(await third.client.command(["LRANGE", `{${A}}${at}`, "0", "-1"])).toEqual(list);
 });
 
+/** Resolves when the backup covers the present. The result stops it. */
+async function startFollowing(client: Client, store: TestStore): Promise<() => Promise<Backup>> {
+  const job = backupJob();
+  const source = await ClusterSource.open(job, Client.runnerOf(client));
+  const options = { intervalMs: 100, snapshotEveryMs: 3_600_000, keep: undefined };
+  const following = follow(job, source, await openTarget(client, store, job), options);
+  await untilCurrent(store);
+  return () => {
+    job.stop();
+    return following;
+  };
+}
+
+test("a restore without a time leaves out a transaction that is later than the end of the slowest group", async () => {
+  await using original = await startNode();
+  using store = new TestStore();
+  const stop = await startFollowing(original.client, store);
+  await original.transfer();
+  await untilCurrent(store);
+  await original.transfer();
+  const { archive, files } = await stop();
+  await writeJson(files.store, ARCHIVE_FILE, { ...archive!, untilMs: archive!.commitMs! - 1 });
+  await using restored = await startNode();
+  await restore(store, restored.client, backupJob());
+  expect(await restored.balances()).toEqual(["-1", "1"]);
+});
+
 test("a restore into a cluster that has used the coordinator undoes a flush across groups", async () => {
   await using original = await startNode();
   using store = new TestStore();
-  const job = backupJob();
-  const source = await ClusterSource.open(job, Client.runnerOf(original.client));
-  const options = { intervalMs: 100, snapshotEveryMs: 3_600_000, keep: undefined };
-  const following = follow(job, source, await openTarget(original.client, store, job), options);
-  await untilCurrent(store);
+  const stop = await startFollowing(original.client, store);
   await original.transfer();
   await untilCurrent(store);
   // A backup of one moment in the same target is not continued, and does not displace the archive.
@@ -108,8 +132,7 @@ test("a restore into a cluster that has used the coordinator undoes a flush acro
   await target.take();
   expect(await target.prune(1)).toEqual([]);
   await original.multi(["FLUSHDB"], ["SET", A, "after"], ["SET", D, "after"]);
-  job.stop();
-  const { files } = await following;
+  const { files } = await stop();
   expect((await findBackup(store)).files.backupId).toBe(files.backupId);
   const [flush, ...others] = (await verifyAll(backupJob(), files.store))[0]!.intact!.report.events;
   expect([flush!.endMs, others]).toEqual([flush!.timeMs, []]);
