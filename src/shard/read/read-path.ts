@@ -22,10 +22,10 @@ import { reachedByMajority } from "../../raft/quorum.ts";
 import type { Output, RaftCore } from "../../raft/types.ts";
 import type { AppliedState } from "../applied-state.ts";
 import { LOCKED } from "../locks/lock-table.ts";
-import { LockWaits, lockDeadlineOf } from "../locks/lock-waits.ts";
+import { LockWaits, lockDeadlineOf, type WaitingRequest } from "../locks/lock-waits.ts";
 import type { ReplicaDependencies } from "../replica-dependencies.ts";
 import { notLeader, type WriteQueue } from "../write/write-queue.ts";
-import { ReadQueue, type ReadyReads, type WaitingRead } from "./read-queue.ts";
+import { ReadQueue, type WaitingRead } from "./read-queue.ts";
 import type { ReadTime } from "./read-transaction.ts";
 import { continuationOf, SKIPPED_KEYS_PER_TURN } from "./scan-page.ts";
 import { Staleness } from "./staleness.ts";
@@ -53,6 +53,11 @@ interface PostponedRead {
   readonly preparations?: number;
 }
 
+/** It keeps its progress, because batches may follow each other so closely that it could never start again and finish between two. */
+interface LockedRead extends WaitingRequest {
+  readonly ready: PostponedRead;
+}
+
 /** After this many, a scan sorts the rest at once. Otherwise writes that arrive faster than they are sorted could starve it. */
 const PREPARATIONS_MAX = 256;
 
@@ -72,7 +77,7 @@ export class ReadPath {
   /** Scans and reads of long values, in the order in which `servePostponed` answers them. */
   readonly #postponed: PostponedRead[] = [];
   /** `releases`: see `LockTable.releases`. */
-  #locked: { readonly waits: LockWaits<WaitingRead>; readonly releases: number } | undefined;
+  #locked: { readonly waits: LockWaits<LockedRead>; readonly releases: number } | undefined;
   readonly #staleness = new Staleness();
   /** On a leader, by member: when it last followed this node in `#followedTerm`. */
   readonly #heardAtMs = new Map<NodeId, number>();
@@ -261,8 +266,9 @@ export class ReadPath {
    * the log the leader's current time; `undefined`: this node does not lead.
    */
   serve(nowMs: number, turn: ReadTurn, moveLogTime: () => LogIndex | undefined): void {
+    this.#serveUnlocked(nowMs, turn, moveLogTime);
     for (;;) {
-      const ready = this.#takeUnlocked() ?? this.#queue.takeReady(this.#state.index);
+      const ready = this.#queue.takeReady(this.#state.index);
       if (ready === undefined) return;
       const late = this.#serve(ready.reads, !ready.hasWaited, nowMs, turn);
       if (late !== undefined) this.#serveLater(late, moveLogTime);
@@ -289,7 +295,7 @@ export class ReadPath {
     if (response === undefined) {
       this.#serveLater([read], moveLogTime);
     } else if (response === LOCKED) {
-      this.#waitForLocks(read);
+      this.#waitForLocks(postponed);
     } else if (request !== undefined) {
       turn.bytesLeft = 0;
       this.#postponed.push({ ...postponed, read: { ...read, request } });
@@ -313,17 +319,23 @@ export class ReadPath {
     for (const { sink, requestId } of this.#locked?.waits.resume() ?? []) sink.reply(requestId, notLeader());
   }
 
-  #waitForLocks(read: WaitingRead): void {
+  #waitForLocks(ready: PostponedRead): void {
+    const { sink, requestId, startedMs } = ready.read;
     this.#locked ??= { waits: new LockWaits(this.#deps.stats), releases: this.#deps.machine.locks!.releases };
-    this.#locked.waits.add(read);
+    this.#locked.waits.add({ sink, requestId, startedMs, ready });
   }
 
-  /** The reads that have met a lock, if any lock was released since. They remain confirmed, even if this node no longer leads. */
-  #takeUnlocked(): Omit<ReadyReads, "index"> | undefined {
+  /** Serves the reads that have met a lock, if any lock was released since. They remain confirmed, even if this node no longer leads. */
+  #serveUnlocked(nowMs: number, turn: ReadTurn, moveLogTime: () => LogIndex | undefined): void {
     const locked = this.#locked;
-    if (locked === undefined || locked.releases === this.#deps.machine.locks!.releases) return undefined;
+    if (locked === undefined || locked.releases === this.#deps.machine.locks!.releases) return;
     this.#locked = undefined;
-    return { reads: locked.waits.resume(), hasWaited: false };
+    const late: WaitingRead[] = [];
+    for (const { ready } of locked.waits.resume()) {
+      if (isScan(ready.read.request)) this.#postponed.push(ready);
+      else late.push(...(this.#serve([ready.read], ready.checksClockExpiry, nowMs, turn) ?? []));
+    }
+    if (late.length > 0) this.#serveLater(late, moveLogTime);
   }
 
   /** Makes reads wait until an entry has moved the log's time. */
@@ -376,7 +388,7 @@ export class ReadPath {
         continue;
       }
       if (response === LOCKED) {
-        this.#waitForLocks(read);
+        this.#waitForLocks({ read, checksClockExpiry, isStale: false });
         continue;
       }
       const cost = costOf(response);
