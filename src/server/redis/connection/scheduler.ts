@@ -21,8 +21,8 @@ const WAITING_BYTES_MAX = 2 * 1024 * 1024;
  * other command is sent directly, once no pending command conflicts with it. A lone command needs neither a queue nor a record of its
  * keys, and gets them only if another command arrives before its reply.
  *
- * Steps across groups have one more queue, for the coordinator. A command that depends on one of them joins that queue, because the
- * coordinator can execute any step. Otherwise the queues wait for each other where their commands may share a key. `ReadOrder` orders only the
+ * Steps across groups have one more queue, for the coordinator. A command that depends on one of them joins that queue if it
+ * suits the coordinator. Otherwise the queues wait for each other where their commands may share a key. `ReadOrder` orders only the
  * reads of one group, so a read across groups and other reads of its keys wait for each other too.
  *
  * After a split, the pending commands finish in the queue of the former group, and new commands wait for them. That queue still works,
@@ -179,8 +179,7 @@ export class Scheduler {
   }
 
   #mayJoinCoordinator(next: PendingCommand): boolean {
-    const isStep =
-      next.plan === "coordinated" || (this.#spanning > 0 && next.plan !== "local" && next.plan !== "parts");
+    const isStep = next.plan === "coordinated" || (this.#spanning > 0 && suitsCoordinator(next));
     return isStep && !this.#queued.sharesKeyWith(next) && !this.#direct.sharesKeyWith(next);
   }
 
@@ -219,4 +218,13 @@ export class Scheduler {
     pending.group ??= pending.groupIn(this.#groups);
     return pending.group;
   }
+}
+
+/**
+ * Whether the coordinator may execute a command that does not need it. Its limits are lower than those of a group, so it must not get
+ * commands such as LRANGE and RENAME, which may read whole collections.
+ */
+function suitsCoordinator({ plan, command, keys, homeKey, writes }: PendingCommand): boolean {
+  if (plan === "local" || plan === "parts") return false;
+  return command.translate !== undefined || homeKey !== undefined || (writes && keys === undefined);
 }
