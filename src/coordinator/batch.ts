@@ -30,6 +30,8 @@ const SHARED_ROUNDS_MAX = 8;
 const GUESSES_MAX = 1000;
 /** The runs pause after this time, so that other clients get their turn. */
 const SLICE_MS = 5;
+/** A round starts no further run after this share of the time for which other requests wait for the locks of the batch. */
+const ROUND_SHARE = 1 / 10;
 
 /**
  * Brings a batch to the point where it can be committed: its requests have run in order, and all that they have used is locked.
@@ -105,6 +107,7 @@ export class Batch {
     const { deps, stats } = this.#context;
     const { clock } = deps.env;
     const { runs } = this;
+    const endMs = clock.nowMs() + deps.timings.waitMs * ROUND_SHARE;
     for (let pausedMs = clock.nowMs(); runs.list.length < this.#requests.length && !runs.isFull; ) {
       if (clock.nowMs() - pausedMs >= SLICE_MS) {
         await pause(deps, 0);
@@ -114,6 +117,7 @@ export class Batch {
       const index = runs.list.length;
       if (!runs.add(this.#requests[index]!, guessesMax))
         this.postponed.push(...this.#requests.splice(index, 1));
+      if (clock.nowMs() >= endMs) break;
     }
     this.#postponeRemaining();
   }

@@ -78,6 +78,11 @@ export class Coordinator {
     this.#stepsAtMinutes = [this.#stepsAtMinutes[1], this.stats.steps];
   }
 
+  /** To be called after the last tick and request. Otherwise the coordinator would repeat its requests forever. */
+  stop(): void {
+    this.#generation?.end();
+  }
+
   /**
    * This node's replica of shard 0, if it leads. Ends the generation of an earlier term or epoch: a recovered group may have locks of a batch
    * that it had already finished, and only the fence of a new generation releases those.

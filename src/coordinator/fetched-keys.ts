@@ -9,7 +9,7 @@ import type { KeptPages } from "../data/tree/kept-pages.ts";
 import { nameOfBytes } from "../lib/bytes.ts";
 import { positionOf } from "../shard/state/positions.ts";
 import type { StoredKeys } from "../shard/write/stored-keys.ts";
-import { FetchedCollection } from "./fetched-collection.ts";
+import { FetchedCollection, readWhole } from "./fetched-collection.ts";
 import { FetchedScans } from "./fetched-scans.ts";
 import { Misses } from "./misses.ts";
 
@@ -45,6 +45,8 @@ export class FetchedKeys implements StoredKeys {
   bytes = 0;
   /** The time of the batch, for scans. */
   #nowMs = 0;
+  /** How many rounds have missed pages. */
+  #pageRounds = 0;
   readonly #keys = new Map<string, FetchedKey>();
   readonly #collections = new Map<string, FetchedCollection>();
   readonly #scans = new Map<string, FetchedScans>();
@@ -104,14 +106,12 @@ export class FetchedKeys implements StoredKeys {
 
   /** Further pages to fetch with those among `needs`. */
   readAhead(needs: readonly Need[]): Need[] {
-    if (this.bytes > FETCHED_BYTES_MAX / 2) return [];
     const pages = needs.filter((need) => need.kind === "page");
-    return [...Map.groupBy(pages, (need) => this.#collectionOf(need, need.id))].flatMap(
-      ([collection, missed]) =>
-        collection
-          .readAhead(new Set(missed.map(({ page }) => page)))
-          .map((page) => ({ ...missed[0]!, page })),
+    if (pages.length === 0 || this.bytes > FETCHED_BYTES_MAX / 2) return [];
+    const neighbors = [...Map.groupBy(pages, (need) => this.#collectionOf(need, need.id))].flatMap(
+      ([collection, missed]) => collection.readAhead(new Set(missed.map(({ page }) => page))),
     );
+    return [...neighbors, ...readWhole(this.#collections.values(), this.#pageRounds++)];
   }
 
   get(shard: ShardId, keyspace: KeyspaceId | undefined, key: Uint8Array): KeyEntry | undefined {
@@ -175,7 +175,7 @@ export class FetchedKeys implements StoredKeys {
     this.bytes += need.key.length + (entry?.value.length ?? 0);
     const id = entry?.isCollection ? usageOf(entry.value).id : 0;
     if (id === 0) return;
-    const collection = new FetchedCollection(entry!.value);
+    const collection = new FetchedCollection(need, entry!.value);
     this.#collections.set(`${positionOf(need.shard, need.keyspace)} ${id}`, collection);
     for (const { page, value } of pages) this.#addPage(collection, page, value);
   }

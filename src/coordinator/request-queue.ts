@@ -12,13 +12,14 @@ import { type ErrorResponse, NO_SESSION, type SessionStamp } from "../../protoco
 import { formatRange } from "../../protocol/shard-range.ts";
 import { shardOfSlot, slotOf } from "../../protocol/slots.ts";
 import type { DeclaredKey } from "../data/command-runner.ts";
+import { withoutPop } from "../shard/locks/waiting-writes.ts";
 import type { GroupSessions } from "../shard/state/group-sessions.ts";
 import type { CoordinatorDependencies } from "./dependencies.ts";
 import type { Finisher } from "./finisher.ts";
 
 /** A request from its arrival at the coordinator to its response. */
 export interface PendingRequest {
-  readonly request: AtomicRequest;
+  request: AtomicRequest;
   /** A copy, because the forwarder reuses the object in the request. */
   readonly stamp: SessionStamp;
   readonly sink: ReplySink;
@@ -129,7 +130,14 @@ export class RequestQueue {
       if (pending.remembered !== undefined) {
         pending.declared = [];
         bytes += pending.remembered.kind === "value" ? (pending.remembered.value?.length ?? 0) : 0;
-      } else if (this.#behindOf(pending) !== undefined) return false;
+      } else {
+        const behind = this.#behindOf(pending);
+        pending.awaited ??= behind?.shard;
+        if (behind !== undefined) return false;
+        // The client of a blocking command may have left while the group was unavailable.
+        if (pending.awaited !== undefined && pending.request.kind === "call")
+          pending.request = withoutPop(pending.request);
+      }
       stamps.add(name);
       bytes += pending.bytes;
       taken.push(pending);

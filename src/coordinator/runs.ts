@@ -48,7 +48,10 @@ const FULL_LOGGED_BYTES = 512 * 1024;
 const FULL_EDITED_BYTES = 16 * 1024 * 1024;
 /** An upper bound of what a mutation takes besides `loggedBytesOf`. */
 const MUTATION_BYTES = 80;
-/** With the earlier runs, the mutations and the response of a run must fit into one frame. */
+/** An upper bound of what a waiter takes besides its key, queue and names, and of a character of a name. */
+const WAIT_BYTES = 128;
+const CHARACTER_BYTES = 3;
+/** With the earlier runs, the mutations, the waiters and the response of a run must fit into one frame. */
 const RUN_BYTES_MAX = 14 * 1024 * 1024;
 
 const scratch = new ByteWriter();
@@ -135,9 +138,10 @@ export class Runs {
     let bytes = 0;
     try {
       response = remembered ?? this.#machine.gate.validate(request.keyspace) ?? this.#execute(pending, trial);
-      bytes = this.#measure(response);
+      bytes = this.#measure(response, trial);
     } catch (error) {
       response = failureResponse(error, this.#deps.env.log);
+      trial.waits.length = 0;
     }
     this.#revision = transaction.finalRevision;
     if (response === undefined || response.kind === "error") transaction.abort();
@@ -169,18 +173,24 @@ export class Runs {
     return response.kind === "value" ? withoutBatchRevisions(response.value, transaction.revision) : response;
   }
 
-  /** The size of the current run in the log. Throws `TransactionAborted` if that is too large. */
-  #measure(response: WriteResponse | undefined): number {
+  /** The size of the current run in the log and in the requests that finish it. Throws `TransactionAborted` if that is too large. */
+  #measure(response: WriteResponse | undefined, { waits }: Trial): number {
     const mutations = this.#transaction.mutations();
     const replyBytes = response?.kind === "value" ? (response.value?.length ?? 0) : 0;
+    const otherBytes = waits.reduce((sum, wait) => sum + bytesOfWait(wait), replyBytes);
     const estimate = mutations.reduce(
       (sum, mutation) => sum + MUTATION_BYTES + loggedBytesOf(mutation),
-      replyBytes,
+      otherBytes,
     );
-    if (estimate > RUN_BYTES_MAX && replyBytes + encodeMutations(scratch, mutations).length > RUN_BYTES_MAX)
+    if (estimate > RUN_BYTES_MAX && otherBytes + encodeMutations(scratch, mutations).length > RUN_BYTES_MAX)
       throw transactionTooLarge(CALL_BYTES_MAX);
     return estimate;
   }
+}
+
+function bytesOfWait({ key, user = "", ticket, wait }: Trial["waits"][number]): number {
+  const nameBytes = CHARACTER_BYTES * (user.length + ticket.node.length);
+  return WAIT_BYTES + key.length + (wait?.queue?.length ?? 0) + nameBytes;
 }
 
 /** Replaces the transaction's own revision in its result with 0. `undefined`: the result holds that of an earlier run. */

@@ -147,6 +147,7 @@ class Node implements FlotillaNode {
     this.#services.peers.stop();
     this.#isDisconnected = true;
     await components.host.stop();
+    components.coordinator.stop();
     await components.leaderless.stop();
     components.replicas.readings.closeAll();
     components.backups.stop();

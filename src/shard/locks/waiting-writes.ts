@@ -75,7 +75,7 @@ export class WaitingWrites<Queued extends Write> {
 }
 
 /** Empties the call of a blocking command. Its node then sends the command again, unless the client has left and would lose the element. */
-function withoutPop<Request extends LocalCall>(call: Request): Request {
+export function withoutPop<Request extends LocalCall>(call: Request): Request {
   if (!call.isPipeline || pipelineOf(call).ticket === undefined) return call;
   return { ...call, pipeline: { database: undefined, scripts: [], steps: [], bytes: 0 } };
 }
