@@ -5,9 +5,8 @@ import { Redis } from "ioredis";
 import { type TestCluster, withCluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
 
-const JOBS = 10_000;
-const ROUND = JOBS / 4;
 const ROUND_MS_MAX = 120_000;
+const LAG_MAX = 5;
 const PREFIX = "bull:numbers";
 /** BullMQ needs up to 90 seconds to find a job whose assignment never reached a worker. */
 const STALLED_MS_MAX = 150_000;
@@ -34,55 +33,79 @@ function jobsOf(n: number): string[] {
   return [`left-${n} ${n ** 2}`, `right-${n} ${(n + 1) ** 2}`, `job-${n} ${n ** 2 + (n + 1) ** 2}`];
 }
 
-test("every acknowledged job completes while each node is killed in turn", async () => {
-  await withCluster({ shards: "default" }, async (cluster) => {
-    using results = run(cluster, "results.ts");
-    using producer = run(cluster, "producer.ts");
-    using _first = run(cluster, "worker.ts");
-    using _second = run(cluster, "worker.ts");
-    const alive = new Set(cluster.nodes);
-    let sent = 0;
-    const sendRound = () => {
-      producer.child.stdin.write(`${numbers(sent + 1, ROUND).join("\n")}\n`);
-      producer.child.stdin.flush();
-      sent += ROUND;
-    };
-    while (alive.size > 0) {
-      // The clients use the leader, so its death interrupts their commands.
-      const leader = await cluster.busiestLeader();
-      const node = alive.has(leader) ? leader : [...alive][0]!;
-      alive.delete(node);
-      sendRound();
-      await eventually(
-        "the round has begun",
-        ROUND_MS_MAX,
-        () => results.lines().length > sent - ROUND + 200,
-      );
-      await node.kill();
-      await eventually("two nodes accept the rest", ROUND_MS_MAX, () => producer.lines().length === sent);
-      await node.start();
-      await cluster.untilCaughtUp(node);
-    }
-    sendRound();
-    producer.child.stdin.end();
-    expect(await producer.child.exited).toBe(0);
-    expect(producer.lines().length).toBe(JOBS);
+/** Like `untilCaughtUp`, for a node that holds only some of the groups. */
+async function untilFollowing(cluster: TestCluster, id: string): Promise<void> {
+  const isBehind = ({ node, entries }: { node: string; entries: number | null }): boolean =>
+    node === id && (entries === null || entries > LAG_MAX);
+  const follows = async () => !(await cluster.untilServing()).shards.some(({ lag }) => lag.some(isBehind));
+  await eventually(`${id} follows its leaders`, ROUND_MS_MAX, follows, 200);
+}
 
-    const expected = numbers(1, JOBS).flatMap(jobsOf).sort();
-    const redis = new Redis(cluster.nodes[0]!.port);
-    try {
-      const isDone = async () => (await redis.zcard(`${PREFIX}:completed`)) === expected.length;
-      await eventually("all jobs have completed", STALLED_MS_MAX, isDone, 200);
-      const ids = await redis.zrange(`${PREFIX}:completed`, "0", "-1");
-      const stored = ids.map(async (id) => `${id} ${await redis.hget(`${PREFIX}:${id}`, "returnvalue")}`);
-      expect((await Promise.all(stored)).sort()).toEqual(expected);
-      expect(
-        await redis.exists(["wait", "active", "delayed", "failed"].map((key) => `${PREFIX}:${key}`)),
-      ).toBe(0);
-      expect(await redis.hget(`${PREFIX}:job-7`, "failedReason")).toContain("fail once");
-      await eventually("the last job is reported", 10_000, () => results.lines().includes(jobsOf(JOBS)[2]!));
-    } finally {
-      redis.disconnect();
-    }
-  });
-}, 600_000);
+// With 16 groups, the keys of the queue are spread over the groups, and every script of BullMQ needs the coordinator.
+test.each([
+  { nodes: 3, groups: 1, round: 2500 },
+  { nodes: 6, groups: 16, round: 100 },
+])(
+  "every acknowledged job completes while each of $nodes nodes is killed in turn",
+  async ({ nodes, groups, round }) => {
+    const jobs = (nodes + 1) * round;
+    await withCluster({ nodes, shards: "default" }, async (cluster) => {
+      expect((await (await cluster.connect()).topology()).groups).toHaveLength(groups);
+      using results = run(cluster, "results.ts");
+      using producer = run(cluster, "producer.ts");
+      using _first = run(cluster, "worker.ts");
+      using _second = run(cluster, "worker.ts");
+      const alive = new Set(cluster.nodes);
+      let sent = 0;
+      const sendRound = () => {
+        producer.child.stdin.write(`${numbers(sent + 1, round).join("\n")}\n`);
+        producer.child.stdin.flush();
+        sent += round;
+      };
+      while (alive.size > 0) {
+        // The clients use the leader of shard 0, which is also the coordinator, so its death interrupts their commands.
+        const leader = cluster.node((await cluster.untilServing()).shards[0]!.leader!);
+        const node = alive.has(leader) ? leader : [...alive][0]!;
+        alive.delete(node);
+        sendRound();
+        await eventually(
+          "the round has begun",
+          ROUND_MS_MAX,
+          () => results.lines().length > sent - round + round / 10,
+        );
+        await node.kill();
+        await eventually(
+          "the other nodes accept the rest",
+          ROUND_MS_MAX,
+          () => producer.lines().length === sent,
+        );
+        await node.start();
+        await (nodes === 3 ? cluster.untilCaughtUp(node) : untilFollowing(cluster, node.id));
+      }
+      sendRound();
+      producer.child.stdin.end();
+      expect(await producer.child.exited).toBe(0);
+      expect(producer.lines().length).toBe(jobs);
+
+      const expected = numbers(1, jobs).flatMap(jobsOf).sort();
+      const redis = new Redis(cluster.nodes[0]!.port);
+      try {
+        const isDone = async () => (await redis.zcard(`${PREFIX}:completed`)) === expected.length;
+        await eventually("all jobs have completed", STALLED_MS_MAX, isDone, 200);
+        const ids = await redis.zrange(`${PREFIX}:completed`, "0", "-1");
+        const stored = ids.map(async (id) => `${id} ${await redis.hget(`${PREFIX}:${id}`, "returnvalue")}`);
+        expect((await Promise.all(stored)).sort()).toEqual(expected);
+        expect(
+          await redis.exists(["wait", "active", "delayed", "failed"].map((key) => `${PREFIX}:${key}`)),
+        ).toBe(0);
+        expect(await redis.hget(`${PREFIX}:job-7`, "failedReason")).toContain("fail once");
+        await eventually("the last job is reported", 10_000, () =>
+          results.lines().includes(jobsOf(jobs)[2]!),
+        );
+      } finally {
+        redis.disconnect();
+      }
+    });
+  },
+  600_000,
+);
