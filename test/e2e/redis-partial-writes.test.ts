@@ -1,37 +1,44 @@
 /** `CLUSTERDOWN` promises that nothing was done, so a write that reached only some of its shards must not reply with it. */
 import { expect, test } from "bun:test";
 import { RedisClient } from "bun";
+import { BATCH_KEYS_MAX } from "../../protocol/limits.ts";
 import { withCluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
 import { keyOfEachShard } from "../support/keys.ts";
 
-test("a write to an available and an unavailable shard reports that it was applied in part", () =>
-  withCluster({ nodes: 3, flags: ["--replicas", "1", "--request-timeout-ms", "2000"] }, async (cluster) => {
-    const { shards } = await cluster.untilServing();
-    const keys = keyOfEachShard(shards.length, "k");
-    const leaderOf = (key: string) => shards[keys.indexOf(key)]!.leader!;
-    const up = keys[0]!;
-    const down = keys.find((key) => leaderOf(key) !== leaderOf(up))!;
-    const send = async (name: string, ...args: string[]): Promise<string> => {
-      const redis = new RedisClient(`redis://${cluster.node(leaderOf(up)).address}`);
-      const reply = await redis.send(name, args).catch((error) => error.message);
-      redis.close();
-      return String(reply);
-    };
-    await cluster.node(leaderOf(down)).kill();
-    await eventually("the shard is down", 15_000, async () => /^CLUSTERDOWN/.test(await send("DEL", down)));
+test(
+  "a write to an available and an unavailable group does nothing, unless it is divided for its size",
+  () =>
+    withCluster({ nodes: 3, flags: ["--replicas", "1", "--request-timeout-ms", "2000"] }, async (cluster) => {
+      const { shards } = await cluster.untilServing();
+      const keys = keyOfEachShard(shards.length, "k");
+      const leaderOf = (key: string) => shards[keys.indexOf(key)]!.leader!;
+      const up = keys[0]!;
+      const down = keys.find((key) => leaderOf(key) !== leaderOf(up))!;
+      const send = async (name: string, ...args: string[]): Promise<string> => {
+        const redis = new RedisClient(`redis://${cluster.node(leaderOf(up)).address}`);
+        const reply = await redis.send(name, args).catch((error) => error.message);
+        redis.close();
+        return String(reply);
+      };
+      await cluster.node(leaderOf(down)).kill();
+      await eventually("the shard is down", 15_000, async () => /^CLUSTERDOWN/.test(await send("DEL", down)));
 
-    const partial = /^TIMEOUT the command may have been applied in part: /;
-    expect(await send("MSET", up, "1", down, "1")).toMatch(partial);
-    expect(await send("GET", up)).toBe("1");
-    const [read, unapplied, ...applied] = await Promise.all([
-      send("MGET", up, down),
-      send("DEL", down, down),
-      send("DEL", up, down),
-      send("UNLINK", up, down),
-      send("FLUSHDB"),
-    ]);
-    expect(read).toStartWith("CLUSTERDOWN");
-    expect(unapplied).toStartWith("CLUSTERDOWN");
-    for (const reply of applied) expect(reply).toMatch(partial);
-  }));
+      const atomic = await Promise.all([
+        send("MSET", up, "1", down, "1"),
+        send("MGET", up, down),
+        send("DEL", down, down),
+        send("UNLINK", up, down),
+        send("FLUSHDB"),
+      ]);
+      for (const reply of atomic) expect(reply).toStartWith("CLUSTERDOWN");
+      expect(await send("GET", up)).toBe("null");
+
+      const partial = /^TIMEOUT the command may have been applied in part: /;
+      const tooMany = [up, down, ...Array.from({ length: BATCH_KEYS_MAX }, (_, n) => `{${up}}${n}`)];
+      expect(await send("MSET", ...tooMany.flatMap((key) => [key, "1"]))).toMatch(partial);
+      expect(await send("GET", up)).toBe("1");
+      expect(await send("DEL", ...tooMany)).toMatch(partial);
+    }),
+  30_000,
+);

@@ -70,7 +70,7 @@ test("the first SELECT creates a database whose keys can be written together", a
   const admin = await cluster().connect();
   const database = await admin.keyspace("8");
   await database.batch(entries, { atomic: true });
-  expect(admin.batch(entries, { atomic: true })).rejects.toThrow("shard");
+  expect(await admin.listKeyspaces()).toContainEqual(expect.objectContaining({ name: "8", colocated: true }));
   expect(await clients[2]!.dbsize()).toBe(nodes.length + SHARDS);
   await clients[0]!.send("FLUSHDB", []);
   expect(await clients[1]!.dbsize()).toBe(0);
