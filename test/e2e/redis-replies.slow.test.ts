@@ -6,29 +6,21 @@ import { withCluster } from "../support/cluster.ts";
 import { RawConnection } from "../support/raw-connection.ts";
 import { compareWithRedis } from "../support/server/random/compare.ts";
 import { REDIS_CASES } from "../support/server/redis-cases.ts";
-import { SCRIPT_CASES } from "../support/server/redis-script-cases.ts";
 import { startRedisServer } from "../support/server/redis-server.ts";
-import { STRING_CASES } from "../support/server/redis-string-cases.ts";
-import { TRANSACTION_CASES } from "../support/server/redis-transaction-cases.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
 
 const cluster = sharedCluster({ shards: 8 });
 
 /** WAIT tells the number of replicas. */
 const CLUSTER_CASES = REDIS_CASES.filter(([line]) => !line.startsWith("wait "));
-/** They need all their keys in one shard. */
-const OF_ONE_SHARD = new Set([...STRING_CASES, ...TRANSACTION_CASES, ...SCRIPT_CASES]);
 
-test.each([
-  [1, CLUSTER_CASES],
-  [4, CLUSTER_CASES.filter((each) => !OF_ONE_SHARD.has(each))],
-])(
+test.each([1, 4])(
   "every command replies like Redis, with %i shards",
-  async (shards, cases) => {
+  async (shards) => {
     await withCluster({ shards }, async (fresh) => {
       const connection = await RawConnection.open(fresh.nodes[1]!.port);
       let before = 0;
-      for (const [line, reply] of cases) {
+      for (const [line, reply] of CLUSTER_CASES) {
         connection.send(utf8(`${line}\r\n`));
         const received = await connection.untilReceived(before + reply.length);
         expect([line, fromUtf8(received.subarray(before))]).toEqual([line, reply]);
