@@ -29,8 +29,8 @@ const NEED = unionOf("the need", {
   key: { ...PLACE, key: KEY, tokens: listOf(TEXT, ITEMS_MAX, "tokens") },
   /** Locks all keys of the keyspace in the shard. */
   shard: PLACE,
-  /** A page of a collection whose key is locked. */
-  page: { ...PLACE, id: UINT, page: UINT },
+  /** A page of a collection whose key is locked, and has this hash. */
+  page: { ...PLACE, lockHash: UINT, id: UINT, page: UINT },
   /** Up to `limit` keys from `start` on that are alive at the log time `nowMs`. The shard must be locked. */
   scan: { ...PLACE, start: KEY, limit: UINT, keysOnly: BOOL, nowMs: UINT },
 });

@@ -1,4 +1,5 @@
 import type { Need } from "../../protocol/client/participant-requests.ts";
+import { lockHashOf } from "../../protocol/log/batch-commands.ts";
 import { headerBytesOf, pageBytesOf, usageOf } from "../data/collection-header.ts";
 import { type PageReference, referencesIn } from "../data/tree/references.ts";
 
@@ -26,16 +27,20 @@ export class FetchedCollection {
   readonly #metadata: Uint8Array;
   #rounds = 0;
 
-  constructor({ shard, keyspace }: Need, metadata: Uint8Array) {
+  constructor({ shard, keyspace, key }: Extract<Need, { kind: "key" }>, metadata: Uint8Array) {
     const usage = usageOf(metadata);
     this.bytes = pageBytesOf(usage);
-    this.#place = { kind: "page", shard, keyspace, id: usage.id };
+    this.#place = { kind: "page", shard, keyspace, lockHash: lockHashOf(key), id: usage.id };
     this.#metadata = metadata;
+  }
+
+  needOf(page: number): PageNeed {
+    return { ...this.#place, page };
   }
 
   /** All unfetched pages whose numbers are known. */
   remaining(): PageNeed[] {
-    return this.#updateFrontier().map(({ page }) => ({ ...this.#place, page }));
+    return this.#updateFrontier().map(({ page }) => this.needOf(page));
   }
 
   /** The neighbors of the pages that a round has missed, on both sides. To be called once for each such round. */
@@ -52,7 +57,7 @@ export class FetchedCollection {
         for (let at = index + step, bytes = 0; frontier[at] !== undefined; at += step) {
           bytes += frontier[at]!.overflowBytes ?? TREE_PAGE_BYTES;
           if (bytes > bytesMax) break;
-          neighbors.push({ ...this.#place, page: frontier[at]!.page });
+          neighbors.push(this.needOf(frontier[at]!.page));
         }
       }
     }

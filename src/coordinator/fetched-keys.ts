@@ -122,8 +122,8 @@ export class FetchedKeys implements StoredKeys {
   }
 
   getPage(shard: ShardId, keyspace: KeyspaceId | undefined, id: number, page: number): Uint8Array {
-    const value = this.#collectionOf({ shard, keyspace }, id).pages.get(page);
-    return value ?? this.#missing().fail({ kind: "page", shard, keyspace, id, page });
+    const collection = this.#collectionOf({ shard, keyspace }, id);
+    return collection.pages.get(page) ?? this.#missing().fail(collection.needOf(page));
   }
 
   readonly findPage = this.getPage;

@@ -73,8 +73,12 @@ export class LockTable {
   }
 
   hasKey(shard: ShardId, keyspace: KeyspaceId | undefined, key: Uint8Array): boolean {
+    return this.hasAnyKey(shard, keyspace) && this.hasHash(shard, keyspace, lockHashOf(key));
+  }
+
+  hasHash(shard: ShardId, keyspace: KeyspaceId | undefined, hash: number): boolean {
     const hashes = this.#hashesIn(shard, keyspace);
-    return hashes !== undefined && (hashes === null || hashes.has(lockHashOf(key)));
+    return hashes !== undefined && (hashes === null || hashes.has(hash));
   }
 
   hasAnyKey(shard: ShardId, keyspace: KeyspaceId | undefined): boolean {

@@ -102,9 +102,15 @@ export class Participant {
     return response;
   }
 
-  /** Responds to a request that needs no further lock, and so no entry: locked data cannot change, even if another node leads by now. */
+  /**
+   * Responds to a request that needs no further lock, and so no entry. Another node may lead by now, and may have changed the data before it
+   * locked them. So only a lock that this replica has applied proves that its data are current.
+   */
   read({ id, needs }: LockKeys, logMs: number): WriteResponse {
-    return respond(needs, logMs, (need) => this.#readLocked(id, need, logMs));
+    const applied = this.#deps.machine.locks;
+    return respond(needs, logMs, (need) =>
+      covers(applied, id, need) ? this.#readLocked(id, need, logMs) : undefined,
+    );
   }
 
   finish({ id, shards, commitMs, isStrict, mutations, waits }: FinishBatch, entry: OpenEntry): WriteResponse {
@@ -167,12 +173,9 @@ export class Participant {
 
   #readLocked(id: BatchId, need: Need, logMs: number): Found | undefined {
     const { overlay } = this.#deps;
-    const { shard, keyspace } = need;
-    if (!this.#serves(shard) || !this.locks.isHeldBy(shard, id)) return undefined;
+    if (!this.#serves(need.shard) || !covers(this.locks, id, need)) return undefined;
     if (need.kind === "page") return readPage(overlay, need);
-    return need.kind === "scan" && this.locks.hasAllKeys(shard, keyspace)
-      ? readScan(overlay, need, logMs)
-      : undefined;
+    return need.kind === "scan" ? readScan(overlay, need, logMs) : undefined;
   }
 
   /** A group that was recovered from an outdated replica may lack the locks, and the values that the mutations edit. */
@@ -194,6 +197,15 @@ export class Participant {
     );
     return mutations.filter(({ shard }) => !lost.has(shard));
   }
+}
+
+/** Whether the batch has locked the data that `need` reads. */
+function covers(locks: LockTable, id: BatchId, need: Need): boolean {
+  const { shard, keyspace } = need;
+  if (!locks.isHeldBy(shard, id)) return false;
+  return need.kind === "page"
+    ? locks.hasHash(shard, keyspace, need.lockHash)
+    : locks.hasAllKeys(shard, keyspace);
 }
 
 /** `find` may return borrowed bytes. */

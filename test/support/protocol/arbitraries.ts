@@ -380,7 +380,13 @@ export const anyRequest: fc.Arbitrary<ClientRequest> = fc.oneof(
           tokens: fc.array(fc.string(), { maxLength: 2 }),
         }),
         fc.record({ kind: fc.constant("shard" as const), ...place }),
-        fc.record({ kind: fc.constant("page" as const), ...place, id: wholeNumber, page: wholeNumber }),
+        fc.record({
+          kind: fc.constant("page" as const),
+          ...place,
+          lockHash: wholeNumber,
+          id: wholeNumber,
+          page: wholeNumber,
+        }),
         fc.record({
           kind: fc.constant("scan" as const),
           ...place,
