@@ -98,9 +98,9 @@ async function timeCoordinatorFailover(
   servers: FlotillaServers,
 ): Promise<readonly [across: number, within: number]> {
   const library = await connect(servers.processes.map(({ address }) => address));
-  const { shards } = await eventually("shard 0 has a leader", FAILOVER_MS_MAX, async () => {
+  const { shards } = await eventually("all groups have leaders", FAILOVER_MS_MAX, async () => {
     const status = await library.status();
-    return status.shards.every(({ leader }) => leader !== null) && (await library.topology());
+    return status.shards.every(({ leader }) => leader !== null) && status;
   }).finally(() => library.close());
   const coordinator = servers.processes.find(({ id }) => id === shards[0]!.leader)!;
   const { port } = servers.processes.find((node) => node !== coordinator)!;
