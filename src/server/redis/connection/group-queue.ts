@@ -42,15 +42,20 @@ export class GroupQueue {
     return waiting;
   }
 
-  /** Like `take`, but skips the commands of other groups, at each of which the leader would end the batch. */
+  /**
+   * Like `take`, but skips the commands of other groups, at each of which the leader would end the batch. A script or transaction may use
+   * any key of the former group, so it keeps its place.
+   */
   takeAfterSplit(groups: GroupMap): readonly PendingCommand[] {
     const first = this.#waiting[0]!;
-    const group = first.groupIn(groups);
+    const groupOf = (pending: PendingCommand): number =>
+      pending.homeKey === undefined ? pending.groupIn(groups) : SEVERAL_GROUPS;
+    const group = groupOf(first);
     // A separate read must not skip commands, because a long reply waits for all earlier ones.
     if (!first.writes || group === SEVERAL_GROUPS) return this.take();
     const batch: PendingCommand[] = [];
     for (const pending of this.#waiting) {
-      const next = pending.groupIn(groups);
+      const next = groupOf(pending);
       if (next === SEVERAL_GROUPS) break;
       if (next === group) batch.push(pending);
     }
