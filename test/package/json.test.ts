@@ -47,6 +47,7 @@ const COMMANDS_OF: Readonly<Record<string, readonly string[]>> = {
   explain: ["explain k"],
   rebalance: ["rebalance --dry-run"],
   split: ["split", "split --at 999"],
+  replicas: ["replicas", "replicas 3"],
   "transfer-leader": ["transfer-leader n1"],
   "user set": ["user set app off"],
   "user list": ["user list"],
