@@ -440,6 +440,7 @@ class Simulation {
     } catch (error) {
       problem = (error as Error).message;
     }
+    this.#trace.end();
     const faults: Record<string, number> = { ...this.#faults.counts };
     if (this.#members.changes > 0) faults.members = this.#members.changes;
     const ordered = Object.fromEntries(

@@ -7,7 +7,7 @@ const EVENTS_KEPT = 40;
  */
 export class Trace {
   readonly #nowMs: () => number;
-  readonly #show: ((line: string) => void) | undefined;
+  #show: ((line: string) => void) | undefined;
   readonly #last: string[] = [];
   #low = 0x9e3779b9;
   #high = 0x85ebca6b;
@@ -54,6 +54,11 @@ export class Trace {
     this.#last.push(line);
     if (this.#last.length > EVENTS_KEPT) this.#last.shift();
     this.#show?.(line);
+  }
+
+  /** Shows nothing more. Clients of a failed run may still report the requests that it has ended. */
+  end(): void {
+    this.#show = undefined;
   }
 
   /** Shows a detail if every event is shown. It does not change the hash. */
