@@ -59,11 +59,18 @@ export const uniteScored: ScoredOperation = function* (operands, aggregate, work
 
 export const intersectScored: ScoredOperation = function* (operands, aggregate) {
   const [smallest, ...others] = bySize(operands);
+  // A repeated key is searched once, because each search copies the member.
+  const firstIndexes = new Map<Operand["members"], number>();
+  for (const [i, { members }] of others.entries())
+    if (!firstIndexes.has(members)) firstIndexes.set(members, i);
+  const firstOf = others.map(({ members }) => firstIndexes.get(members)!);
+  const scores: (number | undefined)[] = [];
   for (const item of hashedItems(smallest!)) {
     const member = item.key.slice(HASH_BYTES);
     let total: number | undefined = zeroIfNaN(item.score * smallest!.weight);
     for (let i = 0; i < others.length && total !== undefined; i++) {
-      const score = scoreIn(others[i]!, member);
+      const score = firstOf[i] === i ? scoreIn(others[i]!, member) : scores[firstOf[i]!];
+      scores[i] = score;
       total = score === undefined ? undefined : aggregate(total, score * others[i]!.weight);
       yield;
     }
