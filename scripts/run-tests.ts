@@ -12,6 +12,8 @@ import { join } from "node:path";
 const TEST_MS_MAX = 20_000;
 /** The same for tests that run with low priority. */
 const LOW_PRIORITY_MS_MAX = 600_000;
+const FAILURE_LENGTH_MAX = 2000;
+const ENTITIES: Readonly<Record<string, string>> = { lt: "<", gt: ">", amp: "&", quot: '"', apos: "'" };
 
 /**
  * Tests that tolerate delays. Each group runs in its own process with low priority, while the other tests wait for real clusters. The
@@ -34,6 +36,8 @@ const SUITES = new Map<string, (file: string) => boolean>([
 interface Counts {
   readonly passed: number;
   readonly failed: number;
+  /** The file, name and error of each failed test. */
+  readonly failures: readonly string[];
 }
 
 interface Part {
@@ -55,11 +59,13 @@ const asked = process.argv.slice(2);
 const suite = SUITES.get(asked.join());
 const parts = suite === undefined ? [runPart(asked)] : runSuite(suite);
 const done = await Promise.all(parts);
-for (const { output } of done) await Bun.write(Bun.stdout, output);
+for (const { output } of done) await new Promise((resolve) => process.stdout.write(output, resolve));
 rmSync(directory, { recursive: true });
 
 const exitCode = done.find((part) => part.exitCode !== 0)?.exitCode ?? 0;
 const counts = done.map((part) => part.counts).filter((each) => each !== undefined);
+// The output is long, and logs often keep only its end.
+for (const { failures } of counts) for (const failure of failures) console.log(failure);
 if (counts.length < done.length) console.log("the tests ended without a report");
 const passed = counts.reduce((sum, each) => sum + each.passed, 0);
 const counted = counts.reduce((sum, each) => sum + each.failed, 0);
@@ -119,5 +125,24 @@ function readCounts(path: string): Counts | undefined {
   if (totals === undefined) return undefined;
   const count = (name: string): number => Number(new RegExp(` ${name}="(\\d+)"`).exec(totals)?.[1] ?? 0);
   const failed = count("failures") + count("errors");
-  return { passed: count("tests") - failed - count("skipped"), failed };
+  return { passed: count("tests") - failed - count("skipped"), failed, failures: failuresIn(xml) };
+}
+
+function failuresIn(xml: string): readonly string[] {
+  return Array.from(
+    xml.matchAll(/<testcase ([^>]*)>\s*<failure ([^>]*)>([^<]*)/g),
+    ([, test, failure, text]) => {
+      const attribute = (tag: string, name: string): string =>
+        new RegExp(`\\b${name}="([^"]*)"`).exec(tag)?.[1] ?? "";
+      const error = text!.trim() || attribute(failure!, "message");
+      const report = `failed: ${attribute(test!, "file")}:${attribute(test!, "line")}: ${attribute(test!, "name")}\n${error}`;
+      return withoutEntities(report).slice(0, FAILURE_LENGTH_MAX);
+    },
+  );
+}
+
+function withoutEntities(text: string): string {
+  return text.replace(/&#(\d+);|&(\w+);/g, (entity, code, name) =>
+    code === undefined ? (ENTITIES[name] ?? entity) : String.fromCodePoint(Number(code)),
+  );
 }
