@@ -1,4 +1,5 @@
 import { clearClock } from "../../protocol/client/causal-clock.ts";
+import { isCoordinated } from "../../protocol/client/coordinated.ts";
 import type { ReplySink } from "../../protocol/client/request-handler.ts";
 import { isWrite } from "../../protocol/client/request-kinds.ts";
 import { unpinned } from "../../protocol/client/request-memory.ts";
@@ -12,6 +13,9 @@ import type { Mode } from "./mode.ts";
 import { insertInOrder, PendingRequest, RequestsInFlight } from "./pending-requests.ts";
 import { isOvertaken, isRejection, OVERTAKEN, UNKNOWN_OUTCOME, WITHDRAWN } from "./write-outcomes.ts";
 import type { WriteSession } from "./write-session.ts";
+
+const NEEDS_COORDINATOR =
+  "a step across Raft groups needs the coordinator, which is the leader of shard 0 (see flotilla doctor)";
 
 export interface QueueLimits {
   /** How long a request may wait for a node that accepts it. */
@@ -342,13 +346,20 @@ export class ForwardingQueue {
     const waiting = this.#waiting;
     this.#failsFast &&= this.#isCutOff;
     if (this.#failsFast || waiting.length >= this.#deps.limits.waitingMax * widthOf(this.#shards)) {
-      this.#finish(pending, this.#mode.unavailable(this.#shards.first));
+      this.#giveUp(pending);
       return;
     }
     // The requests that arrived in the same buffer may be answered long before this one.
     pending.request = unpinned(pending.request);
     insertInOrder(waiting, pending);
     this.#deps.scheduleRetry();
+  }
+
+  #giveUp(pending: PendingRequest): void {
+    const response = this.#mode.unavailable(this.#shards.first);
+    if (isCoordinated(pending.request))
+      this.#finish(pending, { ...response, message: `${NEEDS_COORDINATOR}: ${response.message}` });
+    else this.#finish(pending, response);
   }
 
   #failWaiting(matches: (pending: PendingRequest) => boolean, response: ClientResponse): void {
@@ -363,7 +374,7 @@ export class ForwardingQueue {
     const startedBeforeMs = this.#deps.clock.nowMs() - this.#deps.limits.waitMs;
     while (this.#waiting.length > 0 && this.#waiting[0]!.startedMs <= startedBeforeMs) {
       this.#failsFast = this.#isCutOff;
-      this.#finish(this.#waiting.shift()!, this.#mode.unavailable(this.#shards.first));
+      this.#giveUp(this.#waiting.shift()!);
     }
   }
 

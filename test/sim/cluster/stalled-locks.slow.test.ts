@@ -243,6 +243,9 @@ test.each([
       `critical: 1 lock held for T in shard ${cluster.participant}; transactions across groups wait for the coordinator's group (shard 0), which has no leader. Start ${namesOf(lost)}`,
     ]);
     expect(cluster.gauges()).toEqual({ locks: 1, isOld: 1, coordinators: 0, awaited: 0 });
+    expect(await cluster.wait(cluster.increment())).toContainEqual(
+      expect.objectContaining({ message: expect.stringContaining("needs the coordinator") }),
+    );
     await cluster.recover();
     expect(await cluster.values()).toEqual([value, "1"]);
     await cluster.wait(cluster.increment());
