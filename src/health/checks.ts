@@ -9,6 +9,7 @@ import { type Finding, finding } from "./finding.ts";
 import { canChangeReplicas, failuresSurvivedBy, isAtomicAcrossGroups, saferReplicaCount } from "./growth.ts";
 import { isRestoring, RESTORING_CAUSE, RESTORING_REMEDY } from "./restoring.ts";
 import { snapshotSpaceWarning } from "./snapshot-space.ts";
+import { isSystemGroupAtRisk, SYSTEM_GROUP_AT_RISK } from "./system-group.ts";
 import { checkTransactions } from "./transactions.ts";
 import { upgradeText } from "./upgrade.ts";
 
@@ -174,6 +175,8 @@ function* checkRedundancy(cluster: ClusterStatus): Iterable<Finding> {
         ? `To survive a failure, ${members.length < 3 ? "add a node and " : ""}run: flotilla replicas 3`
         : "To survive a failure, a cluster needs --replicas 3.",
     );
+  } else if (isSystemGroupAtRisk(cluster) && down !== "") {
+    yield finding("warning", null, SYSTEM_GROUP_AT_RISK, `Start, replace or remove ${down}.`);
   } else if (redundancy.toleratedFailures === 0) {
     yield finding(
       "warning",

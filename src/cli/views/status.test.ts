@@ -194,6 +194,10 @@ describe("status", () => {
   test.each([
     [{ missing: 0, toleratedFailures: 1, toleratedLosses: 1 }, "all 6 replicas work; 1 more node may fail"],
     [
+      { missing: 0, toleratedFailures: 0, toleratedLosses: 1 },
+      "all 6 replicas work; if one more node fails, the system group may lose its majority, and members, keyspaces and users cannot change",
+    ],
+    [
       { missing: 2, toleratedFailures: 0, toleratedLosses: 1 },
       "2 of 6 replicas missing; if one more node fails, shards are not served",
     ],
@@ -203,7 +207,7 @@ describe("status", () => {
     ],
   ])("says what may still fail: %p", (redundancy, expected) => {
     const shards = clusterStatus.shards.map((shard) => ({ ...shard, leader: n1 }));
-    const status = { ...clusterStatus, shards, redundancy: { replicas: 3, ...redundancy } };
+    const status = { ...clusterStatus, shards, moves: [], redundancy: { replicas: 3, ...redundancy } };
     expect(statusReply(status).text(PLAIN).split("\n")[1]).toBe(`redundancy: ${expected}`);
   });
 

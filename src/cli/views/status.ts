@@ -24,6 +24,7 @@ import {
 } from "../../health/figures.ts";
 import { isRestoring, RESTORING_CAUSE, RESTORING_REMEDY } from "../../health/restoring.ts";
 import { snapshotSpaceWarning } from "../../health/snapshot-space.ts";
+import { isSystemGroupAtRisk, SYSTEM_GROUP_AT_RISK } from "../../health/system-group.ts";
 import { coordinatorText } from "../../health/transactions.ts";
 import { levelOf, upgradeText } from "../../health/upgrade.ts";
 import { counted } from "../../lib/counted.ts";
@@ -87,7 +88,8 @@ function summary(status: ClusterStatus, look: Look): string {
 }
 
 /** How many replicas are missing, and what may still fail. */
-function redundancyText({ nodes, redundancy, shards }: ClusterStatus, look: Look): readonly string[] {
+function redundancyText(status: ClusterStatus, look: Look): readonly string[] {
+  const { nodes, redundancy, shards } = status;
   if (redundancy === undefined) return [];
   const { replicas, toleratedFailures, toleratedLosses } = redundancy;
   const missing = redundancy.missingInGroups ?? redundancy.missing;
@@ -118,6 +120,7 @@ function redundancyText({ nodes, redundancy, shards }: ClusterStatus, look: Look
     const may = `${text}${toleratedFailures} more ${toleratedFailures === 1 ? "node" : "nodes"} may fail`;
     return [missing === 0 ? may : colors.yellow(may)];
   }
+  if (isSystemGroupAtRisk(status)) return [colors.yellow(`${text}${SYSTEM_GROUP_AT_RISK}`)];
   const loss = toleratedLosses > 0 ? "shards are not served" : "data may be lost";
   return [colors.yellow(`${text}if one more node fails, ${loss}`)];
 }

@@ -56,6 +56,13 @@ test.each([
   expect(explanation(cluster)).toEndWith(text);
 });
 
+test("spare nodes of a pinned group can hold more replicas, if that survives more failures", () => {
+  expect(explanation({ isPinned: true, nodes: 5 })).toContain(
+    "to survive 2 failures, run: flotilla replicas 5",
+  );
+  expect(explanation({ isPinned: true, nodes: 4 })).not.toContain("flotilla replicas");
+});
+
 test("a cluster has no groups before its bootstrap", () => {
   expect(splittingStatus(NO_METADATA, () => true)).toBeUndefined();
 });

@@ -1,6 +1,6 @@
 import type { NodeId } from "../../../protocol/ids.ts";
 import type { SplittingStatus } from "../../../protocol/messages.ts";
-import { isAtomicAcrossGroups } from "../../health/growth.ts";
+import { failuresSurvivedBy, isAtomicAcrossGroups, saferReplicaCount } from "../../health/growth.ts";
 import { counted } from "../../lib/counted.ts";
 import { type SplitChoice, splitChoice } from "../placement/split-policy.ts";
 import { type ClusterMetadata, currentSettings, groupsOf } from "../system/cluster-metadata.ts";
@@ -15,17 +15,20 @@ export function splittingStatus(
   const choice = splitChoice(metadata, isUp);
   const facts = { groups, isPinned: metadata.shards.some(({ isPinned }) => isPinned), reason: choice.reason };
   const isSafe = isAtomicAcrossGroups(metadata.featureLevel.level);
-  const several = isSafe
-    ? "atomic steps are fastest on keys with the same {hash tag}"
-    : "keys need the same {hash tag} to be used atomically";
-  const scope = groups === 1 ? "any keys can be used atomically" : several;
   return {
     ...facts,
     explanation: [
-      `groups: ${groups}, so ${scope}`,
+      `groups: ${groups}, so ${consequence(groups, isSafe)}`,
       ...outlook(facts, choice, currentSettings(metadata), isSafe),
     ],
   };
+}
+
+function consequence(groups: number, isSafe: boolean): string {
+  if (groups === 1) return isSafe ? "every atomic step takes one commit" : "any keys can be used atomically";
+  return isSafe
+    ? "atomic steps are fastest on keys with the same {hash tag}"
+    : "keys need the same {hash tag} to be used atomically";
 }
 
 const PINNED = "splits: none; the group is pinned, as clients use several shards atomically";
@@ -48,13 +51,20 @@ function outlook(
       return groups === 1
         ? [`splits: automatic and permanent, with more than ${counted(settings.replicas, "node")}`]
         : [`splits: automatic; none is needed for ${counted(nodes, "node")}`];
-    case "pinned":
+    case "pinned": {
+      const safer = isSafe ? saferReplicaCount(nodes, settings.replicas) : undefined;
       return [
         PINNED,
+        ...(safer === undefined
+          ? []
+          : [
+              `  to survive ${counted(failuresSurvivedBy(safer), "failure")}, run: flotilla replicas ${safer}`,
+            ]),
         isSafe
           ? `  to use all ${nodes} nodes, run: flotilla split; steps across groups are slower`
           : `  to use all ${nodes} nodes, give related keys a {hash tag}, then run: flotilla split`,
       ];
+    }
     case "memberDown":
       return [`splits: waiting for all replicas; start or replace ${down.join(", ")}`];
     case "splitting":

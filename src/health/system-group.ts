@@ -1,0 +1,13 @@
+import type { ClusterStatus } from "../../protocol/messages.ts";
+
+export const SYSTEM_GROUP_AT_RISK =
+  "if one more node fails, the system group may lose its majority, and members, keyspaces and users cannot change";
+
+/** The system group has up to five voters, so it can be the weakest group although no replica of a shard is missing. */
+export function isSystemGroupAtRisk({
+  redundancy,
+  moves,
+}: Pick<ClusterStatus, "redundancy" | "moves">): boolean {
+  if (redundancy === undefined || moves.length > 0) return false;
+  return redundancy.toleratedFailures === 0 && redundancy.missing === 0 && redundancy.replicas >= 3;
+}
