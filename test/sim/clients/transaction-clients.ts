@@ -151,26 +151,13 @@ export class TransactionClients {
     return this.#isUpgraded || this.#options.spanning === undefined;
   }
 
-  /** A pipelined command for another group may overtake the undeclared keys of a script, or fall behind them. */
-  #unorderedKeysOf({ undeclared = [] }: TransactionRequest): readonly string[] {
-    const { spanning } = this.#options;
-    if (spanning === undefined || this.#database === COLOCATED) return [];
-    return undeclared.filter((key) => spansShards([key, undeclared[0]!], spanning.shards));
-  }
-
   async #execute(
     connection: RedisConnection,
     request: TransactionRequest,
     watched?: readonly ListOperation[],
   ): Promise<ListTransaction> {
     const { clock, observe } = this.#options;
-    const unorderedKeys = this.#unorderedKeysOf(request);
-    const sent = {
-      connection: connection.name,
-      form: request.form,
-      invokedAtMs: clock.nowMs(),
-      unorderedKeys,
-    };
+    const sent = { connection: connection.name, form: request.form, invokedAtMs: clock.nowMs() };
     const position =
       this.#history.push({ ...sent, returnedAtMs: 0, outcome: "unknown", operations: request.writes }) - 1;
     this.#isUpgraded ||= this.#options.isUpgraded();

@@ -6,8 +6,6 @@ import { ErrorReply, type Reply } from "./redis-replies.ts";
 export interface TransactionRequest {
   readonly form: string;
   readonly commands: readonly (readonly string[])[];
-  /** For a script that names only its first key: all keys that it uses. */
-  readonly undeclared?: readonly string[];
   /** The operations if the reply is unknown. */
   readonly writes: readonly ListOperation[];
   /** The operations, given the reply to the last command. Throws if the reply is malformed. */
@@ -60,7 +58,6 @@ export function script(
   return {
     form: declaresKeys ? name : `${name} with undeclared keys`,
     commands: [[name, SCRIPT, String(keys.length), ...keys, ...argv]],
-    ...(!declaresKeys && { undeclared: used }),
     writes,
     operationsOf: (reply) => {
       if (!Array.isArray(reply) || reply.at(-1) !== "x".repeat(paddingBytes)) throw malformed(reply);

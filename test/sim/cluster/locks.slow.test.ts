@@ -197,3 +197,16 @@ test.each([
   cluster.network.healAll();
   expect((await cluster.run(replies)).slice(-2)).toEqual([["new", "new"], "new"]);
 });
+
+test("pipelined commands keep their order on the undeclared key of a script", async () => {
+  const cluster = await SeveralGroups.start(SEED);
+  const append = ["EVAL", "return redis.call('APPEND', ARGV[1], 'b')", "1", A, B];
+  const replies = cluster.pipeline(
+    cluster.machines[1],
+    ["SET", B, "a"],
+    append,
+    ["APPEND", B, "c"],
+    ["GET", B],
+  );
+  expect(await cluster.run(replies)).toEqual(["OK", "2", "3", "abc"]);
+});

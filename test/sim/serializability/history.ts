@@ -26,8 +26,6 @@ export interface ListTransaction {
   readonly outcome: "committed" | "aborted" | "unknown";
   /** Reads without a reply are left out. */
   readonly operations: readonly ListOperation[];
-  /** On these keys it need not keep its order with the other transactions of its connection. */
-  readonly unorderedKeys?: readonly string[];
 }
 
 /** A violation of strict serializability. */

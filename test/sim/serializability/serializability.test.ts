@@ -135,9 +135,3 @@ test("the checker accepts serial executions", () => {
   for (let run = 0; run < 200; run++)
     expect(() => assertStrictlySerializable(serialHistory(random))).not.toThrow();
 });
-
-test("a transaction may leave the order of its pipeline on its unordered keys only", () => {
-  const script: Sample = ["append x 1, append y 2", { connection: "p", unorderedKeys: ["y"] }];
-  check([script, ...pipelined("read y")]);
-  expect(() => check([script, ...pipelined("read x")])).toThrow("pipeline x");
-});

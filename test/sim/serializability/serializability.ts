@@ -113,15 +113,11 @@ function mayDelete({ transaction, operation }: Access): boolean {
 
 function orderPipelines(graph: Graph, accesses: readonly Access[]): void {
   const lastOfConnection = new Map<string, ListTransaction>();
-  for (const { transaction, operation } of accesses.filter(keepsPipelineOrder)) {
+  for (const { transaction, operation } of accesses) {
     const last = lastOfConnection.get(transaction.connection);
     if (last !== undefined && last !== transaction) graph.add(last, transaction, `pipeline ${operation.key}`);
     if (transaction.outcome === "committed") lastOfConnection.set(transaction.connection, transaction);
   }
-}
-
-function keepsPipelineOrder({ transaction, operation }: Access): boolean {
-  return transaction.unorderedKeys?.includes(operation.key) !== true;
 }
 
 /** Leaves out dependencies that follow from others. */
@@ -147,10 +143,7 @@ function returnsBefore(a: ListTransaction, b: ListTransaction): boolean {
 function precedes(a: Access, b: Access): boolean {
   const isSequential =
     a.transaction === b.transaction ||
-    (a.transaction.connection === b.transaction.connection &&
-      a.transaction.outcome === "committed" &&
-      keepsPipelineOrder(a) &&
-      keepsPipelineOrder(b));
+    (a.transaction.connection === b.transaction.connection && a.transaction.outcome === "committed");
   return isSequential ? a.position < b.position : returnsBefore(a.transaction, b.transaction);
 }
 

@@ -91,6 +91,7 @@ export class ConflictTracker {
   }
 
   #mayShareGroup(a: PendingCommand, b: PendingCommand): boolean {
+    if (a.mayLeaveGroup || b.mayLeaveGroup) return true;
     const first = this.#deps.groupOf(a);
     const second = this.#deps.groupOf(b);
     return first === second || first === SEVERAL_GROUPS || second === SEVERAL_GROUPS;

@@ -34,6 +34,8 @@ export class PendingCommand {
   access: Access;
   /** Set for scripts and EXEC, which may use any key in the group of this one. */
   homeKey: Uint8Array | undefined = undefined;
+  /** Whether such a step may also use keys of other groups, which only its execution reveals. */
+  mayLeaveGroup = false;
   /** The Raft group of the keys, once it was needed. */
   group: number | undefined = undefined;
   /** `queued`: through the `GroupQueue` of its group. `coordinated`: through that of the coordinator. `undefined`: the command takes no part in conflicts. */

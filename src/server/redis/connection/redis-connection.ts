@@ -29,6 +29,7 @@ import { answerGet, GET } from "./quick-get.ts";
 import { ReplyQueue } from "./reply-queue.ts";
 import { scoped } from "./requests.ts";
 import { Scheduler } from "./scheduler.ts";
+import { mayLeaveGroup } from "./undeclared-keys.ts";
 
 /** How often a command that waits for the node to start is tried again. */
 const START_CHECK_MS = 20;
@@ -197,6 +198,7 @@ export class RedisConnection implements ConnectionProtocol, Client {
     }
     const groups = this.server.cluster.groupsOf(this.database);
     pending.plan = plan(pending, this, groups);
+    if (pending.homeKey !== undefined) pending.mayLeaveGroup = mayLeaveGroup(pending, this, groups);
     const route = this.#scheduler.routeOf(pending, groups, this.input.bufferedBytes === 0);
     if (route === undefined || this.#waitsForFunctions(pending)) return false;
     this.#lastCommand = pending.command;

@@ -24,6 +24,15 @@ const LONG = "x".repeat(20_000);
 const MANY_KEYS = Array.from({ length: SENT_AT_ONCE + 1 }, (_, i) => `k${i}`).join(" ");
 /** Writes a key that it does not declare. */
 const SCRIPT = "return(redis.call('incr','{'..KEYS[1]..'}z'))";
+const DECLARING = "return(redis.call('incr',KEYS[1]))";
+/** These may use an undeclared key of another group. */
+const ACROSS_GROUPS = [
+  "EVAL return(redis.call('append',ARGV[1],'3')) 1 ? ?",
+  "EVAL_RO return(redis.call('get',ARGV[1])) 1 ? ?",
+  "MULTI; INCR ?; EVAL return(redis.call('incr',ARGV[1])) 0 ?; EXEC",
+  "MULTI; INCR ?; DBSIZE; EXEC",
+  "MULTI; FLUSHDB; INCR ?; EXEC",
+];
 
 const parse = (text: string): string[][] => text.split("; ").map((command) => command.split(" "));
 const bulk = (text: string): string => `$${text.length}\r\n${text}`;
@@ -60,6 +69,10 @@ test.each([
   [4, "SET a 1; MGET a b", "put, query"],
   [4, "SET a 1; EVAL return 0; SET b 1", "put, coordinated(2)"],
   [4, `EVAL return(redis.call('incr','b')) 1 a; INCR a`, "call(2), coordinated(1), increment"],
+  [4, `EVAL return(redis.call('incr','b')) 1 a; INCR b`, "call(1), coordinated(1), increment"],
+  [4, `INCR b; EVAL ${SCRIPT} 1 a; INCR a`, "increment, call(2)"],
+  [4, `GET b; EVAL_RO return(redis.call('get','b')) 1 a; GET b`, "get, query, get"],
+  [4, `SCRIPT LOAD ${DECLARING}; EVAL ${DECLARING} 1 a; INCR b`, "call(1)+increment"],
   [3, "SET a 1; INCR b", "increment+put"],
   [3, "SET a 1; INCR b; GET a; GET b; SET c 1", "call(2)+call(3)"],
   [3, "SET b 1; GET c", "get+put"],
@@ -113,9 +126,11 @@ describe.each([THIS_PROGRAM, LEVEL_3, LEVEL_2])("at feature level $featureLevel"
       ...[
         `SET ? ${LONG}`,
         `EVAL ${SCRIPT} 1 a`,
+        `EVAL ${DECLARING} 1 ?`,
         "MULTI; INCR ?; GET ?; EXEC",
         "WATCH a; INCR ?; MULTI; GET a; EXEC",
       ],
+      ...(program === THIS_PROGRAM ? ACROSS_GROUPS : []),
       ...["RENAME ? ?", "DBSIZE", "SELECT 1; INCR ?; GET ?; SELECT 0", "READONLY; INCR ?; GET ?; READWRITE"],
     ];
     const commands = Array.from({ length: 300 }, () =>

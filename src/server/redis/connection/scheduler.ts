@@ -25,6 +25,9 @@ const WAITING_BYTES_MAX = 2 * 1024 * 1024;
  * suits the coordinator. Otherwise the queues wait for each other where their commands may share a key. `ReadOrder` orders only the
  * reads of one group, so a read across groups and other reads of its keys wait for each other too.
  *
+ * A script goes to the group of its declared keys, and from there to the coordinator if it needs more. While a script that may do so is
+ * pending, the connection sends nothing to other groups.
+ *
  * After a split, the pending commands finish in the queue of the former group, and new commands wait for them. That queue still works,
  * because each batch goes to the group of its first key, whose leader ends it before the first step of another group.
  */
@@ -40,6 +43,9 @@ export class Scheduler {
   #spanning = 0;
   /** The direct reads that span groups. */
   #spanningReads: Set<PendingCommand> | undefined;
+  /** How many direct and queued commands may leave their group, and that group. */
+  #mayLeave = 0;
+  #soleGroup = 0;
   /** Of the direct writes to Raft groups. */
   readonly #written = new WrittenKeys();
   /** By group, and then the coordinator's. A queue exists while it has commands. */
@@ -96,6 +102,7 @@ export class Scheduler {
         if (this.#direct.conflictsWith(next) || this.#mayOvertakeWrite(next)) return undefined;
         if (this.#coordinated?.sharesKeyWith(next) || next.plan === "coordinated")
           return this.#mayJoinCoordinator(next) ? "coordinated" : undefined;
+        if (this.#mayMeetInOtherGroup(next)) return undefined;
         if (next.writes && this.#canQueue(next)) return "queued";
         if (this.#mayOvertakeRead(next)) return undefined;
         if (!this.#queued.sharesKeyWith(next)) return "direct";
@@ -109,6 +116,7 @@ export class Scheduler {
     else if (route === "lone") this.#lone = pending;
     else if (pending.access !== "none" && pending.access !== "afterWrites") {
       this.#direct.add(pending);
+      this.#confine(pending);
       if (this.#mayBeRetried(pending)) this.#written.add(pending);
       else if (pending.plan === "doubleRead" || pending.plan === "coordinated") {
         this.#spanningReads ??= new Set();
@@ -118,8 +126,10 @@ export class Scheduler {
   }
 
   enqueue(pending: PendingCommand, route: "queued" | "coordinated"): void {
-    if (route === "queued") this.#queued.add(pending);
-    else {
+    if (route === "queued") {
+      this.#queued.add(pending);
+      this.#confine(pending);
+    } else {
       if (this.groupOf(pending) === SEVERAL_GROUPS) this.#spanning++;
       pending.plan = "coordinated";
       this.#coordinated ??= this.#newTracker(route);
@@ -152,6 +162,7 @@ export class Scheduler {
   }
 
   replied(pending: PendingCommand): void {
+    if (pending.mayLeaveGroup && goesToGroups(pending)) this.#mayLeave--;
     if (pending === this.#lone) this.#lone = undefined;
     else if (pending === this.#barrier) this.#barrier = undefined;
     else if (pending.route === "direct") {
@@ -176,6 +187,19 @@ export class Scheduler {
       this.enqueue(lone, lone.plan === "coordinated" ? "coordinated" : "queued");
       this.takeBatch();
     } else this.track(lone, "direct");
+  }
+
+  #confine(pending: PendingCommand): void {
+    if (!pending.mayLeaveGroup) return;
+    this.#mayLeave++;
+    this.#soleGroup = this.groupOf(pending);
+  }
+
+  #mayMeetInOtherGroup(next: PendingCommand): boolean {
+    if (this.#mayLeave > 0) return this.groupOf(next) !== this.#soleGroup;
+    if (!next.mayLeaveGroup) return false;
+    const group = this.groupOf(next);
+    return this.#replies.some((other) => goesToGroups(other) && this.groupOf(other) !== group);
   }
 
   #mayJoinCoordinator(next: PendingCommand): boolean {
@@ -218,6 +242,10 @@ export class Scheduler {
     pending.group ??= pending.groupIn(this.#groups);
     return pending.group;
   }
+}
+
+function goesToGroups({ route }: PendingCommand): boolean {
+  return route === "direct" || route === "queued";
 }
 
 /**
