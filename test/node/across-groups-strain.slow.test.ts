@@ -67,6 +67,21 @@ test("a pop that has waited for a silent group takes nothing for a client that h
   expect(await popped).toEndWith("job");
 });
 
+test("a group with one voter answers no GET between a commit and its finish", async () => {
+  const connect = await start(1, { timings: TIMINGS });
+  using client = await connect();
+  await client.call("MSET", A, "old", B, "old");
+  expect(await client.call("GET", B)).toEndWith("old");
+  let isSilent = true;
+  const requests = intercept(({ kind, shard }) => isSilent && kind === "finishBatch" && shard === 1);
+  expect(await client.call("MSET", A, "new", B, "new")).toBe("+OK");
+  const read = client.call("GET", B);
+  const sent = requests.length;
+  await eventually("further attempts to finish", 10_000, () => requests.length > sent + 2);
+  isSilent = false;
+  expect(await read).toEndWith("new");
+});
+
 test("a node that has stopped sends no further request to a silent group", async () => {
   const clock = systemClock();
   const connect = await start(1, { timings: TIMINGS, clock });

@@ -59,6 +59,27 @@ test("while a participant has no majority, steps across the other groups go on",
   expect(await cluster.ask(machines[0], ["MGET", A, B, C])).toEqual(["a", "b", undefined]);
 });
 
+test("a step of one group whose outcome is unknown is not repeated by the coordinator", async () => {
+  const cluster = await SeveralGroups.start(SEED, 2);
+  const [n1, n2, n3] = cluster.machines;
+  const lastIndexOn = (machine: typeof n1) => machine.describe(shardId(2), 0)!.lastIndex;
+  // This opens the sessions, so that the next entry is that of the step.
+  await cluster.ask(n3, ...multi(["DEL", B], ["DEL", C]));
+  await cluster.wait(100);
+  const before = lastIndexOn(n2);
+  // All replicas get the entry, but their leader cannot commit it.
+  cluster.stall(2, (_from, to) => to === n2.name);
+  const reply = cluster.send(n3, ...multi(["APPEND", B, "b"], ["APPEND", C, "c"]));
+  await cluster.until(() => cluster.machines.every((machine) => lastIndexOn(machine) > before));
+  cluster.stall(2);
+  await cluster.until(
+    () => Bun.peek.status(reply) !== "pending" || n1.components!.coordinator.status()!.waiting > 0,
+  );
+  cluster.network.filters.clear();
+  expect(await cluster.run(reply)).toStartWith("TIMEOUT");
+  expect(await cluster.ask(n1, ["MGET", B, C])).toEqual(["b", "c"]);
+});
+
 test("a request that reaches the coordinator twice runs once", async () => {
   const cluster = await SeveralGroups.start(SEED);
   const [n1, n2, n3] = cluster.machines;

@@ -239,6 +239,7 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
     "answers-for-another-leaders-entry": "in the order of their commands",
   },
   "test/sim/cluster/coordinator-failures.slow.test.ts": {
+    "retry-changes-its-route": "is not repeated by the coordinator",
     "fence-overtakes-a-record": "a new coordinator finishes a committed batch",
     "coordinator-ignores-its-sessions": "a new coordinator finishes a committed batch",
     "coordinator-sends-no-fence": "releases the locks of a batch without a commit",
@@ -268,6 +269,7 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
     "write-overtakes-one-that-waits-for-a-lock": "does not overtake an earlier write of its key",
     "double-read-ignores-deletes": "MGET finds a value that moves away",
     "read-overtakes-a-double-read": "no older value than the MGET across groups",
+    "write-overtakes-an-undeclared-key": "keep their order on the undeclared key of a script",
   },
   "test/sim/cluster/page-caches.test.ts": {
     "seal-lacks-resident-pages": "after a power loss behind a seal",
@@ -311,6 +313,9 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
     "table-is-not-synced": "a crash at any operation of such a recovery",
     "table-is-deleted-before-its-manifest-edit-is-durable":
       "a dropped table survives a start with a power loss while the edit",
+  },
+  "test/node/across-groups-strain.slow.test.ts": {
+    "lone-voter-ignores-locks": "a group with one voter answers no GET",
   },
   "test/node/restore-state.test.ts": {
     "restore-uses-collection-ids-again":

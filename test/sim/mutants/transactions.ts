@@ -13,6 +13,12 @@ const FENCE = "this.finisher.add(abortOf({ generation, number: 0 },";
 const SERVE = "for (let number = 1; ";
 
 const OF_COORDINATOR: readonly Mutant[] = [
+  mutant(
+    "retry-changes-its-route",
+    "src/server/redis/connection/dispatcher.ts",
+    'else if (error !== "CROSS_SHARD") return false;',
+    'else if (error !== "CROSS_SHARD" && error !== "TIMEOUT") return false;',
+  ),
   {
     name: "fence-overtakes-a-record",
     file: GENERATION,
@@ -115,6 +121,12 @@ const OF_PARTICIPANTS: readonly Mutant[] = [
     "        transaction.scope.respect(locks);",
     "",
   ),
+  mutant(
+    "lone-voter-ignores-locks",
+    "src/shard/read/read-path.ts",
+    "this.#read(home, request, 0, this.#timeOfRead(true))",
+    'this.#read(home, { ...request, consistency: "stale" }, 0, this.#timeOfRead(true))',
+  ),
   mutant("scan-ignores-locks", SCOPE, "this.#locks?.hasAnyKey(shard, this.#keyspace)", "false"),
   mutant("pcall-hides-a-lock", SCOPE, "this.#obstacle ??= obstacle;", ""),
   mutant(
@@ -139,6 +151,12 @@ const OF_READS: readonly Mutant[] = [
     "0",
   ),
   mutant("read-overtakes-a-double-read", SCHEDULER, "if (this.#mayOvertakeRead(next))", "if (false)"),
+  mutant(
+    "write-overtakes-an-undeclared-key",
+    SCHEDULER,
+    "if (this.#mayMeetInOtherGroup(next))",
+    "if (false)",
+  ),
 ];
 
 export const TRANSACTION_MUTANTS: readonly Mutant[] = [...OF_COORDINATOR, ...OF_PARTICIPANTS, ...OF_READS];
