@@ -14,16 +14,31 @@ export type CallArgument = { readonly text: string } | "key" | "other";
 
 /** Parsing a longer script would delay other clients. */
 const TEXT_BYTES_MAX = 32 * 1024;
-/** With these, a script may change KEYS, get parameters or call commands unnoticed. */
-const GUARDED = new Set(["KEYS", "redis", "self", "_G", "getfenv", "setfenv", "load", "loadstring"]);
+/** The parser needs quadratic time for a long bracket with many equals signs. */
+const LONG_BRACKET = `[${"=".repeat(100)}`;
+/** The names of the library that calls commands. */
+const LIBRARY = ["redis", "server"];
+/** With these, a script may change KEYS, get a value without an assignment, or call commands unnoticed. */
+const GUARDED = new Set([
+  ...LIBRARY,
+  "KEYS",
+  "self",
+  "_G",
+  "_VERSION",
+  "getfenv",
+  "setfenv",
+  "load",
+  "loadstring",
+]);
 
 /** The arguments of each `redis.call` and `redis.pcall`. `undefined`: the script may make other calls. */
 export function callsOf(text: Uint8Array): readonly (readonly CallArgument[])[] | undefined {
   const source = parseShebang(text);
   if (typeof source === "string" || text.length > TEXT_BYTES_MAX) return undefined;
+  const code = Buffer.from(source.code).toString("latin1");
+  if (code.includes(LONG_BRACKET)) return undefined;
   const analysis = new Analysis();
   try {
-    const code = Buffer.from(source.code).toString("latin1");
     analysis.visit(parse(code, { luaVersion: "5.1", comments: false, encodingMode: "pseudo-latin1" }));
   } catch (error) {
     // The parser rejects a few things that Lua accepts, and a long chain of operators can overflow the stack.
@@ -77,7 +92,7 @@ class Analysis {
         this.visit(node.index);
         return;
       case "MemberExpression":
-        if (isNamed(node.base, "redis") && !isCommandFunction(node)) return;
+        if (isNamed(node.base, ...LIBRARY) && !isCommandFunction(node)) return;
         break;
       case "CallExpression":
         if (isCommandFunction(node.base)) {
@@ -124,7 +139,7 @@ function isKey(node: Node | undefined): boolean {
 function isCommandFunction(node: Node): boolean {
   return (
     node.type === "MemberExpression" &&
-    isNamed(node.base, "redis") &&
+    isNamed(node.base, ...LIBRARY) &&
     isNamed(node.identifier, "call", "pcall")
   );
 }

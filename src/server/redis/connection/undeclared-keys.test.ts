@@ -8,6 +8,7 @@ test.each([
   "return 1",
   "#!lua flags=no-writes\nreturn redis.call('GET', KEYS[1]) -- redis.call('GET', 'é')",
   "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.pcall('del', KEYS[1]) end",
+  "server.call('get', KEYS[1]) return server.status_reply([==[OK]==])",
   "local a, b = KEYS[1], KEYS[#KEYS] redis.call('smove', a, b, ARGV[1]) return redis.status_reply('OK')",
   "for i, key in ipairs(KEYS) do redis.call('set', key, ARGV[i], 'PX', redis.call('time')[1]) end",
   "redis.call('del', unpack(KEYS)) redis.call('hset', KEYS[1], unpack(ARGV))",
@@ -37,6 +38,9 @@ test.each([
   "pcall(redis.call, 'get', 'k')",
   "redis['call']('get', 'k')",
   "local r = redis r.call('get', 'k')",
+  "server.call('get', 'k')",
+  "local s = server s.call('get', 'k')",
+  "do local _VERSION = KEYS[1] end redis.call('get', _VERSION)",
   "_G.redis.call('get', 'k')",
   "loadstring(ARGV[1])()",
   "KEYS[1] = 'k' redis.call('get', KEYS[1])",
@@ -55,5 +59,6 @@ test.each([
 test("a script that is too long, too deep or malformed may use other keys", () => {
   expect(isDeclaring(`return '${"x".repeat(40_000)}'`)).toBe(false);
   expect(isDeclaring(`return ${"(".repeat(16_000)}1${")".repeat(16_000)}`)).toBe(false);
+  expect(isDeclaring(`return [${"=".repeat(100)}[]${"=".repeat(100)}]`)).toBe(false);
   expect(isDeclaring("return (")).toBe(false);
 });
