@@ -23,11 +23,13 @@ import type { Replica } from "../shard/replica.ts";
 import { notLeader } from "../shard/write/write-queue.ts";
 import { type CoordinatorDependencies, CoordinatorStats } from "./dependencies.ts";
 import { Generation } from "./generation.ts";
+import { KeptWaits } from "./kept-waits.ts";
 
 /** Exists on every node, and works while the node leads shard 0. */
 export class Coordinator {
   readonly stats = new CoordinatorStats();
   readonly #deps: CoordinatorDependencies;
+  readonly #waits = new KeptWaits();
   #generation: Generation | undefined;
   /** `stats.steps` when the previous and the current minute began. */
   #stepsAtMinutes: readonly [number, number] = [0, 0];
@@ -110,6 +112,7 @@ export class Coordinator {
       replica,
       this.#deps.machineOf(replica.group)!,
       this.stats,
+      this.#waits,
     );
     return this.#generation;
   }

@@ -8,10 +8,14 @@ import type { CommitRecord } from "../shard/locks/commit-records.ts";
 import type { CoordinatorDependencies } from "./dependencies.ts";
 import { byGroup, exchange, pause, RETRY_MS } from "./participants.ts";
 
-interface Finish {
-  readonly record: CommitRecord;
-  readonly mutations: readonly Mutation[];
+/** What the participants of a batch must learn. */
+export interface Outcome extends CommitRecord {
   readonly waits: readonly KeyWait[];
+}
+
+interface Finish {
+  readonly record: Outcome;
+  readonly mutations: readonly Mutation[];
   /** The shards that have not acknowledged it. */
   readonly due: Set<ShardId>;
   readonly inFlight: Set<ShardId>;
@@ -24,9 +28,9 @@ const NO_SHARDS: ReadonlySet<ShardId> = new Set();
 const NO_BYTES = new Uint8Array(0);
 const scratch = new ByteWriter();
 
-/** The record for a batch without a commit. */
-export function abortOf(id: BatchId, shards: readonly ShardId[]): CommitRecord {
-  return { id, shards, mutations: NO_BYTES, isStrict: false, timeMs: 0 };
+/** The outcome of a batch without a commit. */
+export function abortOf(id: BatchId, shards: readonly ShardId[]): Outcome {
+  return { id, shards, mutations: NO_BYTES, isStrict: false, timeMs: 0, waits: [] };
 }
 
 /**
@@ -77,13 +81,12 @@ export class Finisher {
     return undefined;
   }
 
-  add(record: CommitRecord, waits: readonly KeyWait[] = [], silent = NO_SHARDS): void {
+  add(record: Outcome, silent = NO_SHARDS): void {
     const mutations = decodeMutations(record.mutations);
     const sinceMs = this.#deps.env.clock.nowMs();
     this.#finishes.push({
       record,
       mutations,
-      waits,
       due: new Set(record.shards),
       inFlight: new Set(),
       silent,
@@ -117,10 +120,7 @@ export class Finisher {
     }
   }
 
-  async #sendTo(
-    shards: readonly ShardId[],
-    { record, mutations, waits, due, inFlight }: Finish,
-  ): Promise<void> {
+  async #sendTo(shards: readonly ShardId[], { record, mutations, due, inFlight }: Finish): Promise<void> {
     const listed = new Set(shards);
     for (const shard of shards) inFlight.add(shard);
     const response = await exchange(this.#deps, {
@@ -134,7 +134,7 @@ export class Finisher {
         scratch,
         mutations.filter(({ shard }) => listed.has(shard)),
       ),
-      waits: waits.filter(({ shard }) => listed.has(shard)),
+      waits: record.waits.filter(({ shard }) => listed.has(shard)),
     });
     // After a split, the group names only its own shards.
     const acknowledged = response === undefined ? [] : SHARD_LIST.decode(new CborReader(response));

@@ -9,6 +9,7 @@ import type { Replica } from "../shard/replica.ts";
 import type { KeyValueMachine } from "../shard/state/key-value-machine.ts";
 import { type CoordinatorDependencies, CoordinatorStats } from "./dependencies.ts";
 import { Generation } from "./generation.ts";
+import { KeptWaits } from "./kept-waits.ts";
 
 /** The generations that a coordinator tells its participants, if its replica has this state when its `start` is applied. */
 async function generationsSentAs(state: { isLeader: boolean; term: number }): Promise<readonly number[]> {
@@ -32,6 +33,7 @@ async function generationsSentAs(state: { isLeader: boolean; term: number }): Pr
     replica as unknown as Replica,
     { commits } as KeyValueMachine,
     new CoordinatorStats(),
+    new KeptWaits(),
   );
   Object.assign(replica, state);
   for (let term = 1; term <= state.term; term++) commits.apply({ kind: "start" }, 0, 0);

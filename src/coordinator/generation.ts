@@ -15,6 +15,7 @@ import { notLeader } from "../shard/write/write-queue.ts";
 import { Batch, type BatchContext } from "./batch.ts";
 import type { CoordinatorDependencies, CoordinatorStats } from "./dependencies.ts";
 import { abortOf, Finisher } from "./finisher.ts";
+import type { KeptWaits } from "./kept-waits.ts";
 import { type PendingRequest, RequestQueue } from "./request-queue.ts";
 
 /** The commit records are part of the head of a snapshot. No batch starts while unfinished ones exceed this size. */
@@ -28,8 +29,8 @@ const READ_FAILED = errorResponse(
 const scratch = new ByteWriter();
 
 /**
- * The coordinator from one `start` in the log of its group until it loses its leadership, a write to that log fails, or the epoch changes. It keeps nothing
- * for its successor in memory, even if that is on the same node.
+ * The coordinator from one `start` in the log of its group until it loses its leadership, a write to that log fails, or the epoch changes. A successor
+ * on the same node inherits nothing from its memory but `KeptWaits`.
  */
 export class Generation {
   readonly replica: Replica;
@@ -40,6 +41,7 @@ export class Generation {
   readonly #machine: KeyValueMachine;
   readonly #context: BatchContext;
   readonly #queue: RequestQueue;
+  readonly #waits: KeptWaits;
   #isOver = false;
   /** Resumes `#serve` while it waits for work. */
   #wake: (() => void) | undefined;
@@ -51,6 +53,7 @@ export class Generation {
     replica: Replica,
     machine: KeyValueMachine,
     stats: CoordinatorStats,
+    waits: KeptWaits,
   ) {
     const finisher = new Finisher(deps, () => this.#wake?.());
     const keptPages = new KeptPages(KEPT_PAGES_BYTES);
@@ -60,6 +63,7 @@ export class Generation {
     this.finisher = finisher;
     this.#deps = deps;
     this.#machine = machine;
+    this.#waits = waits;
     this.#context = { deps, replica, machine, finisher, keptPages, stats, isOver: () => this.#isOver };
     this.#queue = new RequestQueue(deps, finisher);
     this.#serve().catch(deps.fail);
@@ -101,7 +105,8 @@ export class Generation {
     // Together with this start, the replica may have applied that of a later leader, whose generation must not be used here.
     if (!this.replica.isLeader || this.replica.term !== this.term) this.end();
     if (this.#isOver) return;
-    const { generation, records } = this.#machine.commits;
+    const { generation } = this.#machine.commits;
+    const records = this.#machine.commits.records.map((record) => this.#waits.outcomeOf(record));
     for (const record of records) this.finisher.add(record);
     // The fence: it releases the locks of batches that were never committed, and makes all shards refuse earlier coordinators.
     this.finisher.add(abortOf({ generation, number: 0 }, shardsIn(shardRange(0, this.#deps.shards()))));
@@ -124,7 +129,7 @@ export class Generation {
     const shards = [...fetcher.shards];
     if (runs.list.length === 0) {
       stats.aborts++;
-      this.finisher.add(abortOf(id, shards), [], fetcher.silent);
+      this.finisher.add(abortOf(id, shards), fetcher.silent);
       return;
     }
     const completions = runs.list
@@ -137,6 +142,8 @@ export class Generation {
       mutations: encodeMutations(scratch, runs.mutations),
       isStrict: runs.list.some(({ steps }) => steps.isStrict),
     } as const;
+    // An ended generation must not discard the waits of a commit that its successor has in flight.
+    if (!this.#isOver) this.#waits.add(id, batch.waits, this.#machine.commits.records);
     const error = await this.#log([...this.#forget(), commit], {
       timeMs: batch.timeMs,
       revision: runs.revision,
@@ -152,7 +159,7 @@ export class Generation {
     for (const { steps } of runs.list) stats.steps += steps.count;
     // A snapshot may have replaced the records since, but then another node leads.
     const record = this.#machine.commits.records.findLast((stored) => compareBatchIds(stored.id, id) === 0);
-    if (record !== undefined) this.finisher.add(record, batch.waits, fetcher.silent);
+    if (record !== undefined) this.finisher.add(this.#waits.outcomeOf(record), fetcher.silent);
     for (const { pending, response, trial } of runs.list) {
       for (const report of trial.reports) report();
       pending.sink.reply(pending.requestId, response);

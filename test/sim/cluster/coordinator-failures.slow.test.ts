@@ -1,5 +1,6 @@
 /** Transactions across groups while the coordinator or a participant fails. The tests hold a batch at one of its steps. */
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
+import { errorResponse } from "../../../protocol/errors.ts";
 import { groupId, nodeId, shardId } from "../../../protocol/ids.ts";
 import { testSeed } from "../../support/seed.ts";
 import { keyIn, multi, SeveralGroups } from "../world/several-groups.ts";
@@ -199,4 +200,39 @@ test("after a recovery from one node, no key stays locked, and steps across grou
   // The survivor has the commit and both locks, so nothing is lost.
   await cluster.settle();
   expect(await cluster.ask(n2, ...APPEND_BOTH)).toEqual(["2", "2"]);
+});
+
+test("a blocked client is woken although the coordinator has restarted within its term before the finish", async () => {
+  const cluster = await SeveralGroups.start(SEED);
+  const [n1, n2, n3] = cluster.machines;
+  for (const shard of [1, 2]) await cluster.lead(shard, n1);
+  const { group } = cluster.replicaOn(n1, 0)!;
+  const { commits } = n1.components!.replicas.machineOf(group)!;
+  const { generation } = commits;
+  const reply = cluster.send(n1, ["BLPOP", A, B, "0"]);
+  await cluster.until(() => cluster.hasLocks(n1, 2));
+  const refusal = spyOn(cluster.replicaOn(n1, 2)!, "writeForBatch").mockImplementation((_write, sink, id) =>
+    sink.reply(id, errorResponse("READ_ONLY", "the disk is full")),
+  );
+  await cluster.wait(1500);
+  // The next commit times out, but the followers still answer heartbeats.
+  for (const follower of [n2, n3]) follower.holdLog(6000);
+  void cluster.send(n1, ["EVAL", "return 1", "0"]);
+  await cluster.until(() => commits.generation > generation);
+  refusal.mockRestore();
+  await cluster.settle();
+  await cluster.ask(n1, ["RPUSH", B, "element"]);
+  const pushedMs = cluster.clock.nowMs();
+  expect(await cluster.run(reply)).toEqual([B, "element"]);
+  expect(cluster.clock.nowMs() - pushedMs).toBeLessThan(PROMPT_MS);
+});
+
+test("a participant whose disk is full hands over, and the next leader releases the locks", async () => {
+  const cluster = await SeveralGroups.start(SEED);
+  const [n1, n2] = cluster.machines;
+  const { release } = await cluster.holdCommit(n1, ...APPEND_BOTH);
+  n2.limitDisk(0);
+  release();
+  await cluster.until(() => !cluster.hasLocks(n1, 1));
+  expect(await cluster.ask(n1, ["GET", A])).toBe("a");
 });
