@@ -210,3 +210,17 @@ test("pipelined commands keep their order on the undeclared key of a script", as
   );
   expect(await cluster.run(replies)).toEqual(["OK", "2", "3", "abc"]);
 });
+
+test("a pipelined GET returns no older value than an MGET that a split sends on to the coordinator", async () => {
+  const cluster = await SeveralGroups.start(SEED, 2);
+  const [n1, n2, n3] = cluster.machines;
+  const other = keyIn(3, "key");
+  const { release } = await cluster.holdCommit(n1, ["EVAL", "redis.call('SET', ARGV[1], 'b')", "0", B]);
+  const replies = cluster.pipeline(n3, ["MGET", B, other], ["GET", other]);
+  await cluster.wait(10);
+  await cluster.execute(n2, { kind: "splitGroup", at: shardId(3), isForced: true, forwarded: false });
+  await cluster.until(() => cluster.replicaOn(n2, 3)?.shards.first === 3);
+  await cluster.ask(n2, ["SET", other, "new"]);
+  release();
+  expect(await cluster.run(replies)).toEqual([["b", "new"], "new"]);
+});
