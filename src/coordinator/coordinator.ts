@@ -9,6 +9,7 @@
  * 3. The command runs on the fetched keys, as it would in a single group (`runs.ts`). If it needs more, steps 2 and 3 repeat (`batch.ts`).
  * 4. One entry in the coordinator's log holds the mutations and the reply. It decides, and the client gets its reply (`generation.ts`).
  * 5. Each group applies its part and releases its lock (`finisher.ts`). A read of `b` that arrives earlier waits for that.
+ *    The next batch may already be in step 2.
  *
  * A new coordinator repeats step 5 for the committed batches, and aborts all others. Locks have no timeout, so while the coordinator's
  * group has no majority, locked keys stay locked.

@@ -35,20 +35,20 @@ export class Fetcher {
     await this.#fetchAll(withoutDuplicates(needs), this.#deps.env.clock.nowMs());
   }
 
-  /** `progressMs`: when these needs last made progress. */
-  async #fetchAll(needs: readonly Need[], progressMs: number): Promise<void> {
+  /** `progressMs`: when these needs last made progress. `isRetry`: an attempt has failed since. */
+  async #fetchAll(needs: readonly Need[], progressMs: number, isRetry = false): Promise<void> {
     const isFull = this.#keys.bytes > FETCHED_BYTES_MAX;
     const allowed = needs.filter(
       ({ kind, shard }) => !this.silent.has(shard) && (!isFull || kind === "shard"),
     );
     await Promise.all(
       byGroup(this.#deps, allowed, ({ shard }) => shard).map((part) =>
-        this.#fetchFromGroup(part, progressMs),
+        this.#fetchFromGroup(part, progressMs, isRetry),
       ),
     );
   }
 
-  async #fetchFromGroup(needs: readonly Need[], progressMs: number): Promise<void> {
+  async #fetchFromGroup(needs: readonly Need[], progressMs: number, isRetry: boolean): Promise<void> {
     const { clock } = this.#deps.env;
     const sent = firstRequestOf(needs);
     for (const { shard } of sent) this.shards.add(shard);
@@ -65,8 +65,9 @@ export class Fetcher {
       }
       return;
     }
-    await pause(this.#deps, RETRY_MS);
-    await this.#fetchAll(rest, progressMs);
+    // A group that has declined because of the previous batch has usually finished that batch by the time of its response.
+    if (isRetry || response === undefined) await pause(this.#deps, RETRY_MS);
+    await this.#fetchAll(rest, progressMs, true);
   }
 
   /** Returns the needs that the response leaves out. */

@@ -56,12 +56,10 @@ export class Finisher {
     return this.#finishes.reduce((sum, { record }) => sum + record.mutations.length, 0);
   }
 
-  /** Whether a group that is not known to be silent has yet to acknowledge a recent outcome. */
+  /** Whether the acknowledgement of the last outcome is expected soon. */
   get isBusy(): boolean {
     const last = this.#finishes.at(-1);
-    if (last === undefined || this.#deps.env.clock.nowMs() >= last.sinceMs + this.#deps.timings.silentMs)
-      return false;
-    return [...last.due].some((shard) => !last.silent.has(shard));
+    return last !== undefined && [...last.due].some((shard) => !this.#isOverdue(last, shard));
   }
 
   /** The shards that have not acknowledged an outcome, each with the time of the oldest one. */
@@ -72,12 +70,14 @@ export class Finisher {
     return awaited;
   }
 
-  /** Since when the shard's group has an outcome to acknowledge. `undefined`: it has none, so a batch may lock its keys. */
+  /** Since when the shard's group has had an outcome whose acknowledgement is overdue. `undefined`: a batch may ask it for locks. */
   behindSinceMs(shard: ShardId): number | undefined {
-    if (this.#finishes.length === 0) return undefined;
-    const group = this.#deps.groupOf(shard);
-    for (const { due, sinceMs } of this.#finishes)
-      for (const other of due) if (hasShard(group, other)) return sinceMs;
+    for (const finish of this.#finishes) {
+      if (finish.silent.size === 0 && !this.#isOld(finish)) continue;
+      const group = this.#deps.groupOf(shard);
+      for (const other of finish.due)
+        if (hasShard(group, other) && this.#isOverdue(finish, other)) return finish.sinceMs;
+    }
     return undefined;
   }
 
@@ -104,6 +104,14 @@ export class Finisher {
 
   stop(): void {
     this.#isStopped = true;
+  }
+
+  #isOld({ sinceMs }: Finish): boolean {
+    return this.#deps.env.clock.nowMs() >= sinceMs + this.#deps.timings.silentMs;
+  }
+
+  #isOverdue(finish: Finish, shard: ShardId): boolean {
+    return finish.silent.has(shard) || this.#isOld(finish);
   }
 
   #send(): void {

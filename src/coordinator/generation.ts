@@ -110,16 +110,25 @@ export class Generation {
     for (const record of records) this.finisher.add(record);
     // The fence: it releases the locks of batches that were never committed, and makes all shards refuse earlier coordinators.
     this.finisher.add(abortOf({ generation, number: 0 }, shardsIn(shardRange(0, this.#deps.shards()))));
+    // After a commit, the locks of waiting requests travel with its finish, and share an entry with it. Requests that arrive later wait for
+    // the acknowledgements, and so form a larger batch.
+    let mayOverlap = false;
     for (let number = 1; !this.#isOver; ) {
-      const isReady = !this.finisher.isBusy && this.finisher.bytes <= RECORD_BYTES_MAX;
-      const requests = isReady ? this.#queue.take(this.#machine.sessions) : [];
+      const requests = this.#takeRequests(mayOverlap);
       this.#running = requests.length;
-      if (requests.length > 0) await this.#runBatch({ generation, number: number++ }, requests);
-      else await this.#work();
+      mayOverlap = false;
+      if (requests.length === 0) await this.#work();
+      else if (await this.#runBatch({ generation, number: number++ }, requests)) mayOverlap = true;
     }
   }
 
-  async #runBatch(id: BatchId, requests: PendingRequest[]): Promise<void> {
+  #takeRequests(mayOverlap: boolean): PendingRequest[] {
+    const isReady = (mayOverlap || !this.finisher.isBusy) && this.finisher.bytes <= RECORD_BYTES_MAX;
+    return isReady ? this.#queue.take(this.#machine.sessions) : [];
+  }
+
+  /** Resolves to whether the batch was committed. */
+  async #runBatch(id: BatchId, requests: PendingRequest[]): Promise<boolean> {
     const { stats } = this.#context;
     const batch = new Batch(this.#context, id, requests);
     await batch.prepare();
@@ -130,7 +139,7 @@ export class Generation {
     if (runs.list.length === 0) {
       stats.aborts++;
       this.finisher.add(abortOf(id, shards), fetcher.silent);
-      return;
+      return false;
     }
     const completions = runs.list
       .filter(({ pending }) => pending.stamp.session !== 0 && pending.remembered === undefined)
@@ -153,7 +162,7 @@ export class Generation {
       stats.aborts++;
       for (const { request, sink, requestId } of runs.list.map(({ pending }) => pending))
         sink.reply(requestId, request.kind === "query" && error.error === "TIMEOUT" ? READ_FAILED : error);
-      return;
+      return false;
     }
     stats.batches++;
     for (const { steps } of runs.list) stats.steps += steps.count;
@@ -164,6 +173,7 @@ export class Generation {
       for (const report of trial.reports) report();
       pending.sink.reply(pending.requestId, response);
     }
+    return true;
   }
 
   /**

@@ -311,15 +311,20 @@ export class Replica {
   writeForBatch(request: BatchWrite, sink: ReplySink, requestId: number, nowMs: number): void {
     const response = request.kind === "lockKeys" ? this.#writes.readLocked(request) : undefined;
     if (response !== undefined) sink.reply(requestId, response);
-    else
-      this.#writes.add(
-        request.kind === "coordinatorWrite" ? COORDINATOR_SHARD : request.shard,
-        request,
-        sink,
-        requestId,
-        nowMs,
-      );
+    else {
+      const home = request.kind === "coordinatorWrite" ? COORDINATOR_SHARD : request.shard;
+      this.#writes.add(home, this.#behindWaitingReads(request), sink, requestId, nowMs);
+    }
     this.#deps.wake(this);
+  }
+
+  /**
+   * A read sees only applied entries, so it could wait forever if each finish shared its entry with the next locks. While reads wait, such
+   * a request locks nothing. Its response follows the finish, and the coordinator then asks again.
+   */
+  #behindWaitingReads(request: BatchWrite): BatchWrite {
+    if (request.kind !== "lockKeys" || this.#reads.waitingForLocks === 0) return request;
+    return this.#deps.splits!.machine.locks.isHeldByOther(request.id) ? { ...request, needs: [] } : request;
   }
 
   /** The applied locks of a data group, and the requests that wait for them. `undefined`: there are no locks. */

@@ -72,6 +72,12 @@ export class LockTable {
     return locks !== undefined && locks.held.size > 0 && compareBatchIds(id, locks.id) === 0;
   }
 
+  /** Whether any shard has locks of another batch. */
+  isHeldByOther(id: BatchId): boolean {
+    if (this.isEmpty) return false;
+    return this.#shards!.values().some((locks) => locks.held.size > 0 && compareBatchIds(id, locks.id) !== 0);
+  }
+
   hasKey(shard: ShardId, keyspace: KeyspaceId | undefined, key: Uint8Array): boolean {
     return this.hasAnyKey(shard, keyspace) && this.hasHash(shard, keyspace, lockHashOf(key));
   }
@@ -133,7 +139,6 @@ export class LockTable {
     return this.#shards?.get(shard)?.held.get(keyspace ?? 0);
   }
 
-  /** A later batch replaces the locks of an earlier one. */
   #lock(shard: ShardId, id: BatchId, timeMs: number): ShardLocks {
     if (this.isHeldBy(shard, id)) return this.#shards!.get(shard)!;
     const locks = this.#reset(shard, id, timeMs);

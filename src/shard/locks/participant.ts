@@ -76,6 +76,8 @@ export class Participant {
 
   /** The response holds pending writes, so it must not be sent before the entry is committed. */
   lock({ id, needs }: LockKeys, entry: OpenEntry): WriteResponse {
+    // This request has overtaken the finish of the previous batch, which may be committed. The coordinator asks again.
+    if (this.locks.isHeldByOther(id)) return respond([], entry.timeMs, () => undefined);
     const locks = new Map<
       number,
       { shard: ShardId; keyspace: KeyspaceId | undefined; hashes: number[] | undefined }

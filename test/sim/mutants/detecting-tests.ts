@@ -271,6 +271,10 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
     "read-overtakes-a-double-read": "no older value than the MGET across groups",
     "write-overtakes-an-undeclared-key": "keep their order on the undeclared key of a script",
   },
+  "test/sim/cluster/overlapping-batches.test.ts": {
+    "lock-overtakes-a-finish": "a lock request that overtakes the finish",
+    "batches-starve-a-read": "reads and writes of a key get their turn",
+  },
   "test/sim/cluster/page-caches.test.ts": {
     "seal-lacks-resident-pages": "after a power loss behind a seal",
     "raft-snapshot-lacks-resident-pages": "after a follower has installed a snapshot",

@@ -94,6 +94,13 @@ const OF_PARTICIPANTS: readonly Mutant[] = [
     "isExpired && !this.locks.hasKey(shard, keyspace, key)",
     "isExpired",
   ),
+  mutant("lock-overtakes-a-finish", PARTICIPANT, "if (this.locks.isHeldByOther(id))", "if (false)"),
+  mutant(
+    "batches-starve-a-read",
+    "src/shard/replica.ts",
+    "this.#behindWaitingReads(request), sink",
+    "request, sink",
+  ),
   mutant("finish-registers-no-waiter", PARTICIPANT, "if (wait.keyspace === keyspace)", "if (false)"),
   mutant(
     "split-drops-locks",
