@@ -60,6 +60,7 @@ export class WatchedWrites {
     const ordered = writes.toSorted((a, b) => a.commitMs - b.commitMs);
     let hasAccounts = false;
     for (const [at, { mutations, revision, commitMs }] of ordered.entries()) {
+      // The steps of a batch across groups share a record, and several of them may write a key.
       const ids = new Map<string, string>();
       for (const mutation of mutations) {
         const key = "key" in mutation ? nameOfBytes(mutation.key) : undefined;
@@ -67,13 +68,14 @@ export class WatchedWrites {
         model.apply(mutation, revision);
         hasAccounts ||= key !== undefined && isAccount(key);
         const isString = "value" in mutation && !key?.endsWith(HASH);
-        if (isString && mutation.value.length > 0) ids.set(key!, nameOfBytes(mutation.value).split(" ")[0]!);
+        const id = isString ? nameOfBytes(mutation.value).split(" ")[0]! : "";
+        if (id !== "") ids.set(`${id} ${key}`, id);
       }
-      for (const [key, id] of ids) {
-        if (changes.has(`${id} ${key}`)) return `the write ${id} causes events again at revision ${revision}`;
+      for (const [change, id] of ids) {
+        if (changes.has(change)) return `the write ${id} causes events again at revision ${revision}`;
         if (this.#outcomes.get(id) === "failed") return `the write ${id} was refused, but causes events`;
         committed.add(id);
-        changes.add(`${id} ${key}`);
+        changes.add(change);
       }
       if (ordered[at + 1]?.commitMs === commitMs) continue;
       const unbalanced = hasAccounts ? unbalancedAccounts(model.keys) : undefined;

@@ -6,6 +6,7 @@ import type { KeyspaceId } from "../../../protocol/ids.ts";
 import type { Mutation } from "../../../protocol/log/mutations.ts";
 import { hasShard } from "../../../protocol/shard-range.ts";
 import { type Backup, backupDirectories, openBackup } from "../../../src/backup/format/backups.ts";
+import { needsArchive } from "../../../src/backup/format/manifest.ts";
 import { archivedChanges } from "../../../src/backup/format/reader.ts";
 import { ClusterSource } from "../../../src/backup/take/cluster-source.ts";
 import { follow } from "../../../src/backup/take/follow.ts";
@@ -74,9 +75,11 @@ export class SimulatedBackups {
       await this.#checkArchive(backup);
       await this.#checkSums(backup);
     }
-    for (; this.counts.restores < RESTORES; this.counts.restores++) {
+    for (let attempt = 0; attempt < RESTORES; attempt++) {
       const backup = backups[random.below(backups.length)]!;
       const untilMs = this.#drawTime(backup);
+      if (untilMs === undefined) continue;
+      this.counts.restores++;
       const isArchived = (write: CommittedWrite) => backup.archive !== undefined && write.commitMs <= untilMs;
       const expected = writes.all.filter((write) => isInSnapshot(backup, write) || isArchived(write));
       trace(`${backup.manifest.id} is restored until ${untilMs}, with ${expected.length} writes`);
@@ -123,7 +126,7 @@ export class SimulatedBackups {
     const summaryOf = (writes: readonly DatedWrite[]): ReadonlyMap<string, string> => {
       const summary = new Map<string, string>();
       for (const { index, timeMs, revision, mutations } of writes) {
-        if (timeMs > backup.untilMs) continue;
+        if (timeMs > completeMsOf(backup)) continue;
         const name = `revision ${revision} of shard ${mutations[0]!.shard}`;
         summary.set(
           name,
@@ -163,18 +166,27 @@ export class SimulatedBackups {
   }
 
   /** Mostly the time of a write. A restore leaves out a flush at exactly its time, so those are avoided. */
-  #drawTime({ fromMs, untilMs }: Backup): number {
+  #drawTime(backup: Backup): number | undefined {
     const { random, writes } = this.#options;
+    const [fromMs, untilMs] = [backup.fromMs, completeMsOf(backup)];
     const flushes = writes.all.filter(({ mutations }) => mutations.some(({ kind }) => kind === "clear"));
     const times = [fromMs, untilMs, ...writes.all.map(({ commitMs }) => commitMs)].filter(
       (time) => time >= fromMs && time <= untilMs && !flushes.some(({ commitMs }) => commitMs === time),
     );
-    return times.length === 0 ? fromMs : times[random.below(times.length)]!;
+    return times.length === 0 ? undefined : times[random.below(times.length)]!;
   }
 
   #sleep(delayMs: number): Promise<void> {
     return new Promise((resolve) => this.#options.clock.timer(delayMs, resolve));
   }
+}
+
+/**
+ * Without transactions across groups, a backup is complete as soon as its snapshots are. If the command is killed then, the archive may end
+ * before the last snapshot, and the groups are saved at different moments, as without `--follow`.
+ */
+function completeMsOf({ archive, manifest, untilMs }: Backup): number {
+  return archive === undefined || needsArchive(manifest) ? untilMs : archive.untilMs;
 }
 
 async function archivedWrites(backup: Backup): Promise<readonly DatedWrite[]> {
