@@ -9,7 +9,12 @@ import { type Finding, finding } from "./finding.ts";
 import { canChangeReplicas, failuresSurvivedBy, isAtomicAcrossGroups, saferReplicaCount } from "./growth.ts";
 import { isRestoring, RESTORING_CAUSE, RESTORING_REMEDY } from "./restoring.ts";
 import { snapshotSpaceWarning } from "./snapshot-space.ts";
-import { isSystemGroupAtRisk, SYSTEM_GROUP_AT_RISK } from "./system-group.ts";
+import {
+  hasSystemLeader,
+  isSystemGroupAtRisk,
+  NO_SYSTEM_LEADER,
+  SYSTEM_GROUP_AT_RISK,
+} from "./system-group.ts";
 import { checkTransactions } from "./transactions.ts";
 import { upgradeText } from "./upgrade.ts";
 
@@ -118,15 +123,8 @@ function* checkRedundancy(cluster: ClusterStatus): Iterable<Finding> {
       `no leader for ${unavailable} of ${counted(shards.length, "shard")}: writes and linearizable reads fail`,
       restoreMajority,
     );
-  } else if (
-    !nodes.some(({ status }) => status?.shards.some(({ shard, role }) => shard < 0 && role === "leader"))
-  ) {
-    yield finding(
-      "critical",
-      null,
-      "no leader for the system group: members, keyspaces and users cannot change",
-      restoreMajority,
-    );
+  } else if (!hasSystemLeader(cluster)) {
+    yield finding("critical", null, NO_SYSTEM_LEADER, restoreMajority);
   } else if (redundancy === undefined) {
     yield finding(
       "note",

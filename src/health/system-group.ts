@@ -1,7 +1,12 @@
 import type { ClusterStatus } from "../../protocol/messages.ts";
 
+export const NO_SYSTEM_LEADER = "no leader for the system group: members, keyspaces and users cannot change";
 export const SYSTEM_GROUP_AT_RISK =
   "if one more node fails, the system group may lose its majority, and members, keyspaces and users cannot change";
+
+export function hasSystemLeader({ nodes }: Pick<ClusterStatus, "nodes">): boolean {
+  return nodes.some(({ status }) => status?.shards.some(({ shard, role }) => shard < 0 && role === "leader"));
+}
 
 /** The system group has up to five voters, so it can be the weakest group although no replica of a shard is missing. */
 export function isSystemGroupAtRisk({

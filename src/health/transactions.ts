@@ -115,7 +115,7 @@ function remedyFor({ nodes, shards }: ClusterStatus, groups: readonly Group[]): 
   const down = nodes.filter(
     ({ id, standing, status }) => status === null && standing !== "removed" && mayHold(id),
   );
-  const rest = "The locks then end by themselves; keys without a lock are not affected.";
+  const rest = "Any locks then end by themselves.";
   if (down.length > 0 && groups.some(({ leader }) => leader === null))
     return `Start ${down.map(({ id }) => id).join(", ")}. ${rest} Only if the disks are lost for good, see: flotilla recover --dry-run`;
   const involved = new Set([shards[COORDINATOR_SHARD]!.leader ?? [], ...holders].flat());

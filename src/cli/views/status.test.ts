@@ -207,8 +207,20 @@ describe("status", () => {
     ],
   ])("says what may still fail: %p", (redundancy, expected) => {
     const shards = clusterStatus.shards.map((shard) => ({ ...shard, leader: n1 }));
-    const status = { ...clusterStatus, shards, moves: [], redundancy: { replicas: 3, ...redundancy } };
+    const leading = {
+      ...nodeStatus,
+      shards: nodeStatus.shards.map((row) => ({ ...row, role: "leader" as const })),
+    };
+    const nodes = clusterStatus.nodes.map((node) => ({ ...node, status: node.status && leading }));
+    const status = { ...clusterStatus, nodes, shards, moves: [], redundancy: { replicas: 3, ...redundancy } };
     expect(statusReply(status).text(PLAIN).split("\n")[1]).toBe(`redundancy: ${expected}`);
+  });
+
+  test("names a system group without a leader while all shards are served", () => {
+    const redundancy = { replicas: 3, missing: 2, toleratedFailures: 0, toleratedLosses: 1 };
+    const shards = clusterStatus.shards.map((shard) => ({ ...shard, leader: n1 }));
+    const text = statusReply({ ...clusterStatus, shards, redundancy }).text(PLAIN);
+    expect(text.split("\n")[1]).toContain("2 of 6 replicas missing; no leader for the system group");
   });
 
   test("does not say that all replicas work during an election", () => {

@@ -24,7 +24,12 @@ import {
 } from "../../health/figures.ts";
 import { isRestoring, RESTORING_CAUSE, RESTORING_REMEDY } from "../../health/restoring.ts";
 import { snapshotSpaceWarning } from "../../health/snapshot-space.ts";
-import { isSystemGroupAtRisk, SYSTEM_GROUP_AT_RISK } from "../../health/system-group.ts";
+import {
+  hasSystemLeader,
+  isSystemGroupAtRisk,
+  NO_SYSTEM_LEADER,
+  SYSTEM_GROUP_AT_RISK,
+} from "../../health/system-group.ts";
 import { coordinatorText } from "../../health/transactions.ts";
 import { levelOf, upgradeText } from "../../health/upgrade.ts";
 import { counted } from "../../lib/counted.ts";
@@ -115,6 +120,8 @@ function redundancyText(status: ClusterStatus, look: Look): readonly string[] {
     return [colors.red(`${text}${advice}`)];
   }
   if (unled > 0) return [colors.red(`${text}no leader for ${counted(unled, "shard")} yet`)];
+  if (down.length > 0 && !hasSystemLeader(status))
+    return [colors.red(`${text}${NO_SYSTEM_LEADER}; see flotilla doctor`)];
   if (nodes.length === 1) return [colors.yellow("one node, no redundancy")];
   if (toleratedFailures > 0) {
     const may = `${text}${toleratedFailures} more ${toleratedFailures === 1 ? "node" : "nodes"} may fail`;
