@@ -24,9 +24,11 @@ interface Piece {
   readonly isLeaderless: boolean;
   /** It reports the members of groups. */
   readonly isReport: boolean;
+  /** It is a part of a long frame. */
+  readonly isPart: boolean;
 }
 
-const OTHER = { isRaft: false, isGossip: false, isLeaderless: false, isReport: false };
+const OTHER = { isRaft: false, isGossip: false, isLeaderless: false, isReport: false, isPart: false };
 const LENGTH_BYTES = 4;
 /** Length, type, flags and request id, and the checksum at the end. */
 const HEADER_BYTES = 10;
@@ -51,10 +53,32 @@ export function messageFrames(bytes: Uint8Array): Piece[] {
       isGossip: type === PEER_TYPES.gossip,
       isLeaderless: type === PEER_TYPES.replicas,
       isReport: type === PEER_TYPES.report,
+      isPart: type === PEER_TYPES.part,
     });
     start = end;
   }
   return pieces;
+}
+
+/** Joins the parts of the long frames in one direction of a connection. */
+export class LongFrames {
+  #joined = Buffer.alloc(0);
+
+  /** The frames whose last part is in `bytes`. */
+  completedBy(bytes: Uint8Array): Uint8Array[] {
+    const frames: Uint8Array[] = [];
+    for (const { start, end, isPart } of messageFrames(bytes)) {
+      if (!isPart) continue;
+      this.#joined = Buffer.concat([
+        this.#joined,
+        bytes.subarray(start + HEADER_BYTES, end - CHECKSUM_BYTES),
+      ]);
+      if (this.#joined.length < LENGTH_BYTES + this.#joined.readUInt32BE(0)) continue;
+      frames.push(this.#joined);
+      this.#joined = Buffer.alloc(0);
+    }
+    return frames;
+  }
 }
 
 /** Visits the Raft messages in what `from` sends to `to`. Their data are views of `bytes`. */

@@ -18,7 +18,7 @@ import {
 } from "../../../src/env/env.ts";
 import type { Random } from "../../../src/lib/prng.ts";
 import type { VirtualClock } from "../../support/virtual-clock.ts";
-import { messageFrames, singleMessages } from "./message-frames.ts";
+import { LongFrames, messageFrames, singleMessages } from "./message-frames.ts";
 import type { SimulatedProcess } from "./process.ts";
 
 /** The state of one direction between two machines. */
@@ -241,6 +241,7 @@ class Endpoint implements Connection {
   #arriving: { readonly atMs: number; readonly item: Item }[] = [];
   #arrivingBytes = 0;
   #isScheduled = false;
+  readonly #longFrames = new LongFrames();
   /** A message that the next one overtakes. */
   #overtaken: Uint8Array | undefined;
 
@@ -278,7 +279,10 @@ class Endpoint implements Connection {
 
   send(bytes: Uint8Array): void {
     if (this.#phase !== "open" || this.#process.isDead) return;
-    this.#network.onSend?.(this.host, this.otherHost, bytes);
+    const { onSend } = this.#network;
+    if (onSend !== undefined)
+      for (const sent of [bytes, ...this.#longFrames.completedBy(bytes)])
+        onSend(this.host, this.otherHost, sent);
     // The observer may have ended this process.
     if (this.#process.isDead) return;
     if (!this.#network.isUnreliable && this.#overtaken === undefined) {
