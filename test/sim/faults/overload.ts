@@ -27,6 +27,8 @@ export interface OverloadOptions {
 /** Keys that do not exist. */
 const KEYS = 16;
 const EXPECTED_BYTES_MAX = 500;
+/** A single request may exceed the bound of the forwarder. The largest of any client changes a collection three times, by 16 KiB each. */
+const SINGLE_REQUEST_BYTES_MAX = 64 * 1024;
 
 /** Sends requests in waves until the time is over. The trace then gets the number of rejected requests. */
 export function overload(options: OverloadOptions): void {
@@ -62,7 +64,7 @@ function request(random: Random): ClientRequest {
 
 function checkQueues(machine: SimulatedMachine): void {
   for (const { name, used, max } of machine.status()?.queues ?? []) {
-    if (used > max)
+    if (used > (name === "forwardedRequests" ? Math.max(max, SINGLE_REQUEST_BYTES_MAX) : max))
       machine.failures.push(`${machine.name} has a queue over its bound: ${name} holds ${used} of ${max}`);
   }
 }
