@@ -21,6 +21,8 @@ import { type PendingRequest, RequestQueue } from "./request-queue.ts";
 /** The commit records are part of the head of a snapshot. No batch starts while unfinished ones exceed this size. */
 const RECORD_BYTES_MAX = 16 * 1024 * 1024;
 const KEPT_PAGES_BYTES = 4 * 1024 * 1024;
+/** A longer batch is not overlapped. Blocking commands that have waited for it are sent again (`withoutPop`), and must find their keys free. */
+const OVERLAPPED_MS_MAX = 50;
 const READ_FAILED = errorResponse(
   "UNAVAILABLE",
   "the coordinator lost its leadership before a majority confirmed this read",
@@ -113,12 +115,15 @@ export class Generation {
     // After a commit, the locks of waiting requests travel with its finish, and share an entry with it. Requests that arrive later wait for
     // the acknowledgements, and so form a larger batch.
     let mayOverlap = false;
+    const { clock } = this.#deps.env;
     for (let number = 1; !this.#isOver; ) {
       const requests = this.#takeRequests(mayOverlap);
       this.#running = requests.length;
+      const startedMs = clock.nowMs();
       mayOverlap = false;
       if (requests.length === 0) await this.#work();
-      else if (await this.#runBatch({ generation, number: number++ }, requests)) mayOverlap = true;
+      else if (await this.#runBatch({ generation, number: number++ }, requests))
+        mayOverlap = clock.nowMs() - startedMs < OVERLAPPED_MS_MAX;
     }
   }
 

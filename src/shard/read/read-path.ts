@@ -321,6 +321,12 @@ export class ReadPath {
 
   #waitForLocks(ready: PostponedRead): void {
     const { sink, requestId, startedMs } = ready.read;
+    // Only the leader holds back the next batch for waiting reads, so on any other node the key may never be free.
+    if (this.#core.role !== "leader") {
+      this.#deps.stats.errors++;
+      sink.reply(requestId, notLeader());
+      return;
+    }
     this.#locked ??= { waits: new LockWaits(this.#deps.stats), releases: this.#deps.machine.locks!.releases };
     this.#locked.waits.add({ sink, requestId, startedMs, ready });
   }

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { shardId } from "../../../protocol/ids.ts";
 import { utf8 } from "../../../src/lib/bytes.ts";
 import { testSeed } from "../../support/seed.ts";
-import { keyIn, multi, SeveralGroups } from "../world/several-groups.ts";
+import { keyIn, multi, SeveralGroups, type Words } from "../world/several-groups.ts";
 
 const SEED = testSeed("overlapping-batches");
 const [A, B] = [1, 2].map((shard) => keyIn(shard, "key")) as [string, string];
@@ -28,6 +28,18 @@ function load(cluster: SeveralGroups): { stop(): Promise<number> } {
       return count;
     },
   };
+}
+
+/** Sends a step at fixed intervals, and delays each commit, so that requests wait at every one. */
+function loadSlowCommits(cluster: SeveralGroups, delayMs: number, commands: Words[]): void {
+  const { clock, machines } = cluster;
+  const replica = cluster.replicaOn(machines[0], 0)!;
+  const write = replica.writeForBatch.bind(replica);
+  replica.writeForBatch = (...args) => {
+    if (args[0].kind === "coordinatorWrite") clock.timer(delayMs, () => write(...args));
+    else write(...args);
+  };
+  for (let at = 0; at < 300; at++) clock.timer(at * 10, () => void cluster.send(machines[0], ...commands));
 }
 
 test("under load, a participant logs fewer than two entries per batch", async () => {
@@ -72,4 +84,34 @@ test("a lock request that overtakes the finish of a committed batch locks nothin
   release();
   await cluster.settle();
   expect(await cluster.ask(n2, ["MGET", A, B])).toEqual(["a", "b"]);
+});
+
+test("reads that wait for a lock are answered soon after their leader has handed over", async () => {
+  const cluster = await SeveralGroups.start(SEED);
+  const [, n2, n3] = cluster.machines;
+  const { clock } = cluster;
+  loadSlowCommits(cluster, 15, multi(["INCR", A], ["INCR", B]));
+  await cluster.wait(100);
+  const startedMs = clock.nowMs();
+  const reads = Array.from({ length: 30 }, async (_, at) => {
+    await new Promise<void>((resolve) => clock.timer(at, resolve));
+    return await cluster.send(n2, ["GET", A]);
+  });
+  await cluster.wait(5);
+  await cluster.until(() => cluster.replicaOn(n2, 1)!.locks?.waiting);
+  await cluster.lead(1, n3);
+  for (const reply of await cluster.run(Promise.all(reads))) expect(reply).toMatch(/^\d+$/);
+  expect(clock.nowMs() - startedMs).toBeLessThan(1000);
+});
+
+test("a blocking pop gets an element although every batch holds its key for long", async () => {
+  const cluster = await SeveralGroups.start(SEED);
+  loadSlowCommits(cluster, 130, multi(["RPUSH", A, "job"], ["INCR", B]));
+  await cluster.wait(500);
+  // The reply comes at the end of a batch, so the next command waits for most of the following one.
+  await cluster.ask(cluster.machines[1], ["LPOP", A]);
+  await cluster.wait(10);
+  const startedMs = cluster.clock.nowMs();
+  expect(await cluster.ask(cluster.machines[1], ["BLPOP", A, "5"])).toEqual([A, "job"]);
+  expect(cluster.clock.nowMs() - startedMs).toBeLessThan(1000);
 });
