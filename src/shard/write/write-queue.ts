@@ -74,6 +74,8 @@ export class WriteQueue {
   readonly #clock: EntryClock;
   #queue: QueuedWrite[] = [];
   #queuedBytes = 0;
+  /** How many of the queued writes are in the entry that is being built. A write may wake a blocked client, which then adds another. */
+  #executed = 0;
   #locked: WaitingWrites<QueuedWrite> | undefined;
   /** The term to which the executor's pending writes belong. */
   #term: Term | undefined;
@@ -178,7 +180,7 @@ export class WriteQueue {
       isExempt: isOfBatch,
     };
     // A node's first writes wait for their session, and must not pass through the queue twice.
-    if (request.kind === "openSession") this.#queue.unshift(write);
+    if (request.kind === "openSession") this.#queue.splice(this.#executed, 0, write);
     else this.#queue.push(write);
   }
 
@@ -314,7 +316,7 @@ export class WriteQueue {
     const { limits } = this.#deps;
     let count = 0;
     for (const write of this.#queue) {
-      count++;
+      this.#executed = ++count;
       this.#executeOne(executor, write, count);
       if (
         this.#batch.byteLength >= limits.entryBytesMax ||
@@ -323,6 +325,7 @@ export class WriteQueue {
       )
         break;
     }
+    this.#executed = 0;
     return count;
   }
 
