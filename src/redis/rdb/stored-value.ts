@@ -22,17 +22,21 @@ export interface NewValue {
   save(event: string): void;
 }
 
-/** `undefined`: the key does not exist. A string is borrowed from the transaction. Throws `CommandError` beyond the limit. */
-export function loadValue(transaction: Transaction, key: Uint8Array): RdbValue | undefined {
+/** `undefined`: the key does not exist. A string is borrowed from the transaction. Throws `CommandError` beyond `bytesMax`. */
+export function loadValue(
+  transaction: Transaction,
+  key: Uint8Array,
+  bytesMax = LOADED_BYTES_MAX,
+): RdbValue | undefined {
   const entry = transaction.get(key);
   if (entry === undefined) return undefined;
   const type = typeOf(entry);
   if (type === "string") return { type, bytes: entry.value };
   const collection = Collection.open(transaction, key, type)!;
   const { tree } = collection;
-  if (collection.bytes > LOADED_BYTES_MAX) {
+  if (collection.bytes > bytesMax) {
     throw new CommandError(
-      `ERR the value has about ${collection.bytes} bytes, at most ${LOADED_BYTES_MAX} can be serialized`,
+      `ERR the value has about ${collection.bytes} bytes, at most ${bytesMax} can be serialized`,
     );
   }
   const map = new FieldMap(collection);
