@@ -13,6 +13,7 @@ import type { Reply } from "../reply.ts";
 export type CollectionRow = Omit<CommandRow, "group">;
 
 export const NOT_POSITIVE = "ERR value is out of range, must be positive";
+export const NOVALUES_NEEDS_HSCAN = "ERR NOVALUES option can only be used in HSCAN";
 /** The most elements that SRANDMEMBER, HRANDFIELD and ZRANDMEMBER return with repetitions. */
 const REPEATED_PICKS_MAX = 1_000_000;
 const SCAN_COUNT = 10;
@@ -110,7 +111,7 @@ export interface Scannable {
   fieldOf(cursor: Cursor): Uint8Array;
 }
 
-/** Executes `key cursor [MATCH pattern] [COUNT count]`. `valueAt` returns what follows each field in the reply. */
+/** Executes `key cursor [MATCH pattern] [COUNT count] [NOVALUES]`. `valueAt` returns what follows each field in the reply. */
 export function* scanCollection(
   work: Work,
   args: Arguments,
@@ -122,7 +123,8 @@ export function* scanCollection(
   if (!/^[+-]?\d{1,20}$/.test(text) || Math.abs(Number(text)) > 2 ** 64)
     throw new CommandError("ERR invalid cursor");
   const collection = open();
-  const { pattern, count } = parseScanOptions(collection === undefined ? [] : args);
+  const { pattern, count, omitsValues } = parseScanOptions(collection === undefined ? [] : args);
+  const hasValues = valueAt !== undefined && !omitsValues;
   const { ranges, cursor } = collection?.scan(Math.abs(Number(text)), count) ?? { ranges: [], cursor: 0 };
   const total = ranges.reduce((sum, { from, to }) => sum + to - from, 0);
   // The items may be long, so they are read again instead of being kept until their number is known.
@@ -135,27 +137,39 @@ export function* scanCollection(
   }
   reply.arrayHeader(2);
   reply.text(String(cursor));
-  reply.arrayHeader((total - skipped.size) * (valueAt === undefined ? 1 : 2));
+  reply.arrayHeader((total - skipped.size) * (hasValues ? 2 : 1));
   for (const { from, to } of ranges) {
     for (let rank = from, item = collection!.range(from, to); item.next(); rank++) {
       if (skipped.has(rank)) continue;
       reply.bulk(collection!.fieldOf(item));
-      if (valueAt !== undefined) reply.bulk(valueAt(item));
+      if (hasValues) reply.bulk(valueAt(item));
       yield;
     }
   }
 }
 
-function parseScanOptions(args: Arguments): { pattern: Uint8Array | undefined; count: number } {
+interface ScanOptions {
+  readonly pattern: Uint8Array | undefined;
+  readonly count: number;
+  readonly omitsValues: boolean;
+}
+
+function parseScanOptions(args: Arguments): ScanOptions {
   let pattern: Uint8Array | undefined;
   let count = SCAN_COUNT;
-  for (let i = 3; i < args.length; i += 2) {
+  let omitsValues = false;
+  for (let i = 3; i < args.length; i++) {
     const option = optionName(args[i]!);
-    const value = args[i + 1];
+    if (option === "NOVALUES") {
+      if (optionName(args[0]!) !== "HSCAN") throw new CommandError(NOVALUES_NEEDS_HSCAN);
+      omitsValues = true;
+      continue;
+    }
+    const value = args[++i];
     if (value !== undefined && option === "MATCH") pattern = value;
     else if (value !== undefined && option === "COUNT" && integer(value) >= 1)
       count = Math.min(integer(value), SCAN_COUNT_MAX);
     else throw new CommandError(SYNTAX_ERROR);
   }
-  return { pattern, count };
+  return { pattern, count, omitsValues };
 }

@@ -159,7 +159,7 @@ export const HASH_COMMANDS = collectionCommands("hash", "hash", [
     keys: READ,
     tips: ["nondeterministic_output"],
     summary: "Returns the fields and values of a hash in steps.",
-    syntax: "key cursor:integer [MATCH pattern:pattern] [COUNT count:integer]",
+    syntax: "key cursor:integer [MATCH pattern:pattern] [COUNT count:integer] [NOVALUES]",
     execute: (transaction, args, reply) =>
       scanCollection(
         transaction.work,

@@ -14,6 +14,7 @@ import { writeItems } from "../reply.ts";
 import { MergedKeys } from "../scan/merged-keys.ts";
 import { ALL_KEYS, scanFrom, scanListed, scanRange, scanSeries } from "../scan/scan.ts";
 import type { Scope, Translation } from "../translation.ts";
+import { NOVALUES_NEEDS_HSCAN } from "./collection-parts.ts";
 
 export const SCAN_COMMANDS: readonly CommandRow[] = [
   {
@@ -87,6 +88,7 @@ function scan(args: Arguments, scope: Scope): Translation {
   for (let i = 2; i < args.length; i += 2) {
     const option = optionName(args[i]!);
     const value = args[i + 1];
+    if (option === "NOVALUES") throw new CommandError(NOVALUES_NEEDS_HSCAN);
     if (value === undefined) throw new CommandError(SYNTAX_ERROR);
     if (option === "MATCH") pattern = value;
     else if (option === "TYPE") wanted = optionName(value).toLowerCase();

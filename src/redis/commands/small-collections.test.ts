@@ -62,3 +62,14 @@ test("a long value makes HSCAN honor COUNT, and leaves the order of the fields",
   expect(stringsOf(await client.call("HSCAN", "h", "0", "COUNT", "5"))).toHaveLength(1 + 2 * 5);
   expect(stringsOf(await client.call("HKEYS", "h"))).toEqual(numbers(30));
 });
+
+test("HSCAN with NOVALUES returns only fields, and the other scans refuse the option", async () => {
+  using client = await RespClient.connect((await start()).port);
+  await client.call("HSET", "h", "a1", "x", "b1", "y", "a2", "z");
+  await client.call("ZADD", "z", "1", "a");
+  expect(await client.call("HSCAN", "h", "0", "novalues", "MATCH", "a*")).toBe(
+    "*2\r\n$1\r\n0\r\n*2\r\n$2\r\na1\r\n$2\r\na2",
+  );
+  for (const command of ["ZSCAN z 0 NOVALUES", "SCAN 0 NOVALUES"])
+    expect(await client.call(...command.split(" "))).toBe("-ERR NOVALUES option can only be used in HSCAN");
+});

@@ -430,9 +430,13 @@ function optionsOf(docs: unknown): string[] {
   return (JSON.stringify(docs).match(/(?<="token":")\w+/g) ?? []).sort();
 }
 
-/** The arguments in an entry of COMMAND DOCS, without their history and the names of groups. */
+/** Options that Redis added after 7.2. */
+const NEWER_OPTIONS: readonly unknown[] = ["NOVALUES"];
+
+/** The arguments in an entry of COMMAND DOCS, without their history, the names of groups, and newer options. */
 function argumentsOf(docs: { arguments?: readonly Record<string, unknown>[] }): unknown {
-  return docs.arguments?.map((argument) => ({
+  const known = docs.arguments?.filter(({ token }) => !NEWER_OPTIONS.includes(token));
+  return known?.map((argument) => ({
     name: argument.arguments === undefined ? argument.name : undefined,
     type: argument.type,
     token: argument.token,
