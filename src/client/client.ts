@@ -28,7 +28,7 @@ export type { TextReply } from "./commands/text-reply.ts";
 export { connect } from "./connect.ts";
 export { FlotillaError, type Outcome } from "./errors.ts";
 export type { ExpiryOptions, PutOptions } from "./expiry.ts";
-export type { Lock, LockOptions } from "./locks/lock.ts";
+export type { Lock, LockOptions, TryLockOptions } from "./locks/lock.ts";
 export type {
   BatchOptions,
   ClientOptions,

@@ -53,7 +53,7 @@ import { FlotillaError } from "./errors.ts";
 import { CLEAR, type ExpiryOptions, expiryOf, type PutOptions } from "./expiry.ts";
 import { type KeyRunner, KeyspaceRunner, refuseLevel } from "./keyspace-runner.ts";
 import { changeKeyspace, createKeyspace, dropKeyspace, findKeyspace, listKeyspaces } from "./keyspaces.ts";
-import { type Lock, type LockOptions, LockRequest } from "./locks/lock.ts";
+import { type Lock, type LockOptions, LockRequest, type TryLockOptions } from "./locks/lock.ts";
 import { byShard, deleteMany, getMany, putBatch, putMany, throwFirst } from "./many-keys.ts";
 import type {
   BatchOptions,
@@ -343,6 +343,11 @@ export class Client {
   /** Waits for the lock `name`, and renews it until it is released: `await using lock = await store.lock("report")`. */
   async lock(name: string, options?: LockOptions): Promise<Lock> {
     return await new LockRequest(this, this.#runner, name, options).acquire();
+  }
+
+  /** Like `lock`, but resolves with `undefined` at once if another client holds the lock or waits for it. */
+  async tryLock(name: string, options?: TryLockOptions): Promise<Lock | undefined> {
+    return await new LockRequest(this, this.#runner, name, options).tryAcquire();
   }
 
   /**

@@ -33,7 +33,7 @@ import {
   value,
 } from "./argument-types.ts";
 import type { ExpiryOptions, PutOptions } from "./expiry.ts";
-import type { LockOptions } from "./locks/lock.ts";
+import type { LockOptions, TryLockOptions } from "./locks/lock.ts";
 import type { BatchOptions, CommandOptions, KeyspaceOptions, ReadOptions, WriteOptions } from "./options.ts";
 import type { ScanOptions, SnapshotOptions } from "./scan.ts";
 import { comparison, conditionalOperations } from "./transactions/compare-and-run.ts";
@@ -120,6 +120,10 @@ export const SIGNATURES = {
   lock: {
     name: text,
     options: optionsOf<LockOptions>({ ttlMs: integer(LOCK_TTL_MS_MIN, LOCK_TTL_MS_MAX), signal }, SYNONYMS),
+  },
+  tryLock: {
+    name: text,
+    options: optionsOf<TryLockOptions>({ ttlMs: integer(LOCK_TTL_MS_MIN, LOCK_TTL_MS_MAX) }, SYNONYMS),
   },
   batch: { entries: listOf(entry), options: optionsOf<BatchOptions>({ atomic: flag }) },
   getMany: { keys: listOf(key), options: read.options },

@@ -200,6 +200,7 @@ export function clusterSamples(address: string): ClusterSamples {
     command: [["SADD", "sample", 1], { signal: new AbortController().signal }],
     commandBytes: [["SMEMBERS", "sample"]],
     lock: ["sample", { ttlMs: 60_000, signal: new AbortController().signal }],
+    tryLock: ["sample", { ttlMs: 60_000 }],
     ping: [address],
     topology: [],
     status: [{ scope: "node", address }],
@@ -227,7 +228,7 @@ export function invoke(client: Client, method: string, args: readonly unknown[])
   const result = Reflect.apply(client[method as MethodName], client, args);
   if (method === "watch") return currentKeysOf(result);
   // Other calls wait for the same lock.
-  if (method === "lock") return result.then((lock: Lock) => lock.release());
+  if (method === "lock" || method === "tryLock") return result.then((lock?: Lock) => lock?.release());
   return Symbol.asyncIterator in result ? Array.fromAsync(result) : result;
 }
 

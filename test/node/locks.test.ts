@@ -257,3 +257,40 @@ test("a user needs only get, set and del on the prefix of the name, and every ke
       code: "DENIED",
     });
 });
+
+test("tryLock takes a free lock, and a refusal writes nothing", async () => {
+  const attempts = await Promise.all(Array.from({ length: 5 }, () => store.tryLock("try", LONG)));
+  const granted = attempts.filter((lock) => lock !== undefined);
+  expect([granted.length, await keysOf("try")]).toEqual([1, 1]);
+  await granted[0]!.release();
+  await using next = await store.tryLock("try", LONG);
+  expect(next!.fencingToken).toBeGreaterThan(granted[0]!.fencingToken);
+});
+
+test("tryLock does not overtake a waiter", async () => {
+  const holder = await store.lock("fair", LONG);
+  const { granted } = await enqueue("fair");
+  const [, attempt] = await Promise.all([holder.release(), store.tryLock("fair", LONG)]);
+  expect(attempt).toBeUndefined();
+  await (await granted).release();
+});
+
+test("tryLock gives the lock back if its reply is lost", async () => {
+  using client = await open();
+  const send = client.compareAndRun.bind(client);
+  spyOn(client, "compareAndRun").mockImplementationOnce(async (request) => {
+    await send(request);
+    throw new Error("no reply");
+  });
+  await expect(client.tryLock("lost", LONG)).rejects.toThrow("no reply");
+  expect(await keysOf("lost")).toBe(0);
+});
+
+test("tryLock does not use a grant that arrives after the time to live", async () => {
+  const { client, pause } = await pausable();
+  using _ = client;
+  const granted = client.tryLock("late try", LONG);
+  pause(LONG.ttlMs);
+  await using lock = await granted;
+  expect(lock!.signal.aborted).toBe(false);
+});

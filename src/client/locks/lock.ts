@@ -6,6 +6,7 @@
  * watches that of its predecessor; only the first one watches the lock. A waiter that gives up leaves the id of its predecessor in its key.
  * If a waiter dies, its key expires, and its successor competes with the first one.
  */
+import type { TransactionResult } from "../../../protocol/client/transaction-messages.ts";
 import { FlotillaError } from "../errors.ts";
 import type { RequestRunner } from "../request-runner.ts";
 import type { Comparison, Operation } from "../transactions/compare-and-run.ts";
@@ -23,9 +24,12 @@ export interface Lock extends AsyncDisposable {
   release(): Promise<void>;
 }
 
-export interface LockOptions {
+export interface TryLockOptions {
   /** How long the lock outlasts a holder that has stopped renewing it. Default 10,000. */
   readonly ttlMs?: number | undefined;
+}
+
+export interface LockOptions extends TryLockOptions {
   /** Ends the wait with TIMEOUT. It has no effect on a lock that is held. */
   readonly signal?: AbortSignal | undefined;
 }
@@ -40,7 +44,7 @@ const WAITING = "";
 /** How often a lock may arrive with less than half of its time left. */
 const LATE_GRANTS_MAX = 3;
 
-/** One call of `lock`. */
+/** One call of `lock` or `tryLock`. */
 export class LockRequest {
   readonly #store: LockStore;
   readonly #runner: Runner;
@@ -82,6 +86,23 @@ export class LockRequest {
     return acquiring;
   }
 
+  /** `undefined`: another client holds the lock or waits for it. Nothing is written then. */
+  async tryAcquire(): Promise<Lock | undefined> {
+    try {
+      for (;;) {
+        const sentMs = this.#runner.nowMs();
+        const { succeeded, revision } = await this.#takeIfFree([]);
+        if (!succeeded) return undefined;
+        const lock = await this.#granted(revision, sentMs);
+        if (lock !== undefined) return lock;
+      }
+    } catch (error) {
+      // A request that failed may still have taken the lock. If this fails too, the key expires.
+      await this.#deleteIfOwn(this.#key).catch(() => undefined);
+      throw error;
+    }
+  }
+
   async #acquire(): Promise<Lock> {
     try {
       return (await this.#takeOrEnqueue()) ?? (await this.#wait());
@@ -94,19 +115,28 @@ export class LockRequest {
 
   async #takeOrEnqueue(): Promise<Lock | undefined> {
     const sentMs = this.#runner.nowMs();
-    const { succeeded, revision, results } = await this.#store.compareAndRun({
-      compare: [
-        { key: this.#key, exists: false },
-        { key: this.#lastKey, exists: false },
-      ],
-      success: [this.#put(this.#key, this.#id)],
-      failure: [{ get: this.#lastKey }, this.#put(this.#lastKey, this.#id), this.#put(this.#ownKey, WAITING)],
-    });
+    const { succeeded, revision, results } = await this.#takeIfFree([
+      { get: this.#lastKey },
+      this.#put(this.#lastKey, this.#id),
+      this.#put(this.#ownKey, WAITING),
+    ]);
     if (succeeded) return await this.#granted(revision, sentMs);
     const [last] = results;
     if (last?.kind === "get" && last.value !== undefined)
       this.#predecessor = new TextDecoder().decode(last.value);
     return undefined;
+  }
+
+  /** Takes the lock if it has neither a holder nor a waiter, and otherwise runs `failure`. */
+  #takeIfFree(failure: readonly Operation[]): Promise<TransactionResult> {
+    return this.#store.compareAndRun({
+      compare: [
+        { key: this.#key, exists: false },
+        { key: this.#lastKey, exists: false },
+      ],
+      success: [this.#put(this.#key, this.#id)],
+      failure,
+    });
   }
 
   async #wait(): Promise<Lock> {
