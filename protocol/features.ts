@@ -71,6 +71,8 @@ export const LEVELS = [
     features: [
       /** A leader bounds the reply of a pipeline query that has no cursor. Earlier ones do so only for the single-step form. */
       "boundedQueries",
+      /** Every node knows the options that Redis 7.4 added, and the conditions on values of SET and DELEX. */
+      "redis74",
       /** The system group stores a number of replicas that may differ from the one at the cluster's creation. */
       "replicaCount",
       /** A coordinator runs the atomic steps whose keys belong to several groups, with locks in the logs of those groups. */

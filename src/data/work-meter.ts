@@ -107,20 +107,20 @@ export class WorkMeter implements Work {
       this.#current = outer;
       this.measuredMs += inner.elapsedMs;
       if (outer !== undefined && inner.startMs !== undefined)
-        outer.startCpuMs += this.#cpuMs() - inner.startCpuMs;
+        outer.startCpuMs += this.cpuMs() - inner.startCpuMs;
     }
   }
 
   /** Runs `work` without a limit. Its time does not count toward the current measurement. */
   exempt<Result>(work: () => Result): Result {
     const outer = this.#current;
-    const startCpuMs = this.#cpuMs();
+    const startCpuMs = this.cpuMs();
     this.#current = undefined;
     try {
       return work();
     } finally {
       this.#current = outer;
-      if (outer !== undefined) outer.startCpuMs += this.#cpuMs() - startCpuMs;
+      if (outer !== undefined) outer.startCpuMs += this.cpuMs() - startCpuMs;
     }
   }
 
@@ -167,13 +167,13 @@ export class WorkMeter implements Work {
     if (current === undefined) return;
     if (current.startMs === undefined) {
       current.startMs = nowMs;
-      current.startCpuMs = this.#cpuMs();
+      current.startCpuMs = this.cpuMs();
     }
     current.elapsedMs = nowMs - current.startMs;
     const limitMs = this.#limitMs(current);
     // CPU time never exceeds elapsed time, and reading it takes a system call.
     if (current.elapsedMs <= limitMs && current.allowanceMs === 0) return;
-    const usedMs = this.#cpuMs() - current.startCpuMs;
+    const usedMs = this.cpuMs() - current.startCpuMs;
     current.allowanceMs = Math.min(current.allowanceMs, usedMs);
     if (usedMs - current.allowanceMs > limitMs)
       throw new CpuLimitExceeded(current.subject, Math.floor(limitMs));
@@ -185,7 +185,8 @@ export class WorkMeter implements Work {
     return commandCpuMs + Math.min(items * ITEM_CPU_MS, commandCpuMs * ITEMS_SHARE_MAX);
   }
 
-  #cpuMs(): number {
+  /** The CPU time of the node so far. */
+  cpuMs(): number {
     return this.#clock.cpuMs?.() ?? this.#clock.nowMs();
   }
 }

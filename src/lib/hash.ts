@@ -3,6 +3,11 @@ export function xxh64(bytes: Uint8Array, seed = 0n): bigint {
   return Bun.hash.xxHash64(bytes, seed);
 }
 
+/** The 64-bit XXH3 of `bytes`. */
+export function xxh3(bytes: Uint8Array): bigint {
+  return Bun.hash.xxHash3(bytes);
+}
+
 /** XXH32 of `bytes`, for uses where 32 bits are enough. Never the only checksum of data on disk. */
 export function xxh32(bytes: Uint8Array, seed = 0): number {
   return Bun.hash.xxHash32(bytes, seed);

@@ -59,6 +59,8 @@ export interface CommandRow {
    * keyspaces that hold nothing but strings.
    */
   readonly translate?: Translate;
+  /** For a command with `translate` whose native requests cannot express some options. */
+  readonly variant?: Variant;
   /** For a command with the flag `blocking` that blocks only with certain arguments. */
   readonly mayBlock?: (args: Arguments) => boolean;
   /** See `Command.isDivisible`. `translate` implies it. */
@@ -69,6 +71,11 @@ export interface CommandRow {
   readonly feature?: FeatureName;
   /** For a command that MULTI can queue only with certain arguments. `database`: the name of the connection's keyspace. */
   readonly allowsMulti?: (args: Arguments, database: string) => boolean;
+}
+
+/** With arguments that match, a command behaves as if its row had this `execute` and `feature`, and no `translate`. */
+export interface Variant extends Required<Pick<CommandRow, "execute" | "feature">> {
+  readonly matches: (args: Arguments) => boolean;
 }
 
 /**
@@ -180,9 +187,11 @@ export interface Command {
   readonly translate: Translate | undefined;
   /** By name in upper case. */
   readonly subcommands: ReadonlyMap<string, this>;
+  /** The command for the arguments that match the row's `variant`. */
+  readonly variant: this | undefined;
 }
 
-export function defineCommand(row: Command["row"], name: string): Omit<Command, "subcommands"> {
+export function defineCommand(row: Command["row"], name: string): Omit<Command, "subcommands" | "variant"> {
   const { keys = [], flags, execute, translate } = row;
   const fixed = keys.filter((spec) => !isMovable(spec));
   const { first = 0, last = 0 } = fixed.at(-1) ?? {};
@@ -221,8 +230,9 @@ export function keysIn({ row }: Command, args: Arguments): readonly Uint8Array[]
   return keys;
 }
 
-/** The subcommand that `args` are valid for, or else the command itself. */
+/** The subcommand or variant that `args` are valid for, or else the command itself. */
 export function commandIn<Found extends Command>(command: Found, args: Arguments): Found {
+  if (command.variant !== undefined) return command.row.variant!.matches(args) ? command.variant : command;
   if (command.subcommands.size === 0 || args.length === 1) return command;
   const subcommand = command.subcommands.get(optionName(args[1]!));
   return subcommand !== undefined && hasArity(args, subcommand.arity) ? subcommand : command;
@@ -266,5 +276,6 @@ export function internalCommand(row: CommandRow): Command {
   return {
     ...defineCommand({ ...row, group: "generic", flags: [...row.flags, "noscript"] }, row.name),
     subcommands: new Map(),
+    variant: undefined,
   };
 }

@@ -1,4 +1,5 @@
 /** What a command sample replies and leaves in its keys, on Flotilla and on a Redis server. */
+import { levelOf } from "../../protocol/features.ts";
 import { eventually } from "../support/eventually.ts";
 import type { RespClient, Word } from "../support/server/resp-client.ts";
 import { commandPaths } from "./command-paths.ts";
@@ -17,7 +18,7 @@ export interface CommandCase {
 }
 
 const READ_OR_DELETE =
-  /^(get|mget|exists|touch|type|strlen|p?ttl|p?expiretime|del|delete|unlink|memory) |^getex <both>$/;
+  /^(get|mget|exists|touch|type|strlen|p?ttl|p?expiretime|del|delete|unlink|memory) |^getex <both>$|^delex <write>$/;
 const PUT = /^(set|put) <write> 7$|^(mset|p?setex) /;
 /** The samples that leaderless keyspaces must execute. They must refuse the others. */
 const SUPPORTED: Partial<Record<KeyspaceKind, readonly RegExp[]>> = {
@@ -26,7 +27,7 @@ const SUPPORTED: Partial<Record<KeyspaceKind, readonly RegExp[]>> = {
   counter: [READ_OR_DELETE, /^(incr|decr)(by)? /],
 };
 
-/** Flotilla's own commands, as Redis can execute them. */
+/** The commands of Flotilla and Valkey, as Redis can execute them. */
 const ifEqual = (action: string): string[] => [
   "EVAL",
   `if redis.call('get', KEYS[1]) ~= ARGV[1] then return 0 end redis.call(${action}) return 1`,
@@ -37,9 +38,15 @@ const IN_REDIS: Readonly<Record<string, readonly string[]>> = {
   delete: ["DEL"],
   cas: ifEqual("'set', KEYS[1], ARGV[2]"),
   cad: ifEqual("'del', KEYS[1]"),
+  delifeq: ifEqual("'del', KEYS[1]"),
 };
 /** Of these replies only the type and the sign are compared, since the rest depends on the time or on the storage format. */
 const INEXACT = /^(p?ttl|dump|memory|object) /;
+
+/** Whether Redis 7.2 lacks the command or an option of the sample. */
+export function isNewer({ command: { row }, text }: CommandSample): boolean {
+  return (row.feature !== undefined && levelOf(row.feature).level > 3) || / IF(EQ|NE) /.test(text);
+}
 
 export const usedKeys = ({ keys, sample }: CommandCase): string[] => keys.slice(0, sample.keyUses.length);
 

@@ -51,10 +51,17 @@ export const LOAD_SAMPLE_CODE = [
 
 /** The arguments by command names. `<read>`, `<write>`, `<both>` and `<some>` stand for the next key. */
 const ARGUMENTS: Readonly<Record<string, readonly string[]>> = {
-  "get dump ttl pttl expiretime pexpiretime bitcount": ["<read>"],
-  "set put": ["<write> 7", "<write> 7 XX EX 1000", "<both> 7 GET"],
+  "get digest dump ttl pttl expiretime pexpiretime bitcount": ["<read>"],
+  "set put": [
+    "<write> 7",
+    "<write> 7 XX EX 1000",
+    "<both> 7 GET",
+    "<both> 8 IFEQ 7",
+    "<both> 8 IFNE 7 EX 1000",
+  ],
+  delex: ["<write>", "<both> IFEQ 7", "<both> IFNE 7"],
   "setnx append": ["<write> 7"],
-  "getset incrby decrby incrbyfloat cad": ["<both> 7"],
+  "getset incrby decrby incrbyfloat cad delifeq": ["<both> 7"],
   "mget lcs": ["<read> <read>"],
   "mset msetnx": ["<write> 7 <write> 8"],
   "strlen type memory|usage object|encoding object|refcount object|idletime object|freq": ["<some>"],

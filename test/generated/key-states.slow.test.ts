@@ -4,6 +4,7 @@
  */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import type { Client, FlotillaError } from "../../src/client/client.ts";
+import { peerNamed } from "../support/server/redis-peers.ts";
 import { hasRedis72, type RedisServer, startRedisServer } from "../support/server/redis-server.ts";
 import { RespClient } from "../support/server/resp-client.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
@@ -14,6 +15,7 @@ import {
   contentsAndExpiry,
   execute,
   expectedOf,
+  isNewer,
   prepareKeys,
   usedKeys,
 } from "./command-outcomes.ts";
@@ -38,16 +40,19 @@ const TIMEOUTS = { requestTimeoutMs: 30_000, quietMs: 30_000, silenceMs: 30_000 
 const cluster = sharedCluster({ nodes: 3, shards: 2 });
 recordedWarnings();
 const program = Bun.which("redis-server");
+const newerProgram = peerNamed("Redis 8.8");
 let redis: RedisServer | undefined;
+let newerRedis: RedisServer | undefined;
 beforeAll(async () => {
   if (program === null) return;
   redis = await startRedisServer(program);
+  newerRedis = newerProgram && (await startRedisServer(newerProgram.path));
   for (const { port } of [redis, ...cluster().nodes]) {
     using connection = await RespClient.connect(port);
     await connection.pipeline(LOAD_SAMPLE_CODE);
   }
 });
-afterAll(() => redis?.stop());
+afterAll(() => Promise.all([redis?.stop(), newerRedis?.stop()]));
 
 /** The keys to check after the crash in the last test. */
 const written: [keyspace: string, keys: string[]][] = [];
@@ -93,11 +98,16 @@ describe.each(KEYSPACE_KINDS)("in the keyspace %s", (kind) => {
       typesFor(sample, index).map((type): CommandCase => {
         const tag = `{${kind} ${title} ${type} ${index}}`;
         // The three kinds of Raft keyspace together send a command on collections in every way.
+        // Redis 7.2 refuses the option BLOCK in scripts.
+        const paths = sample.text.includes(" BLOCK ") ? PATHS.slice(0, -1) : PATHS;
         const path =
-          isRaft && sample.type !== "string" ? PATHS[(index + kindIndex) % PATHS.length]! : "alone";
+          isRaft && sample.type !== "string" ? paths[(index + kindIndex) % paths.length]! : "alone";
         return { sample, kind, keys: [`${tag}a`, `${tag}b`], type, state, path };
       }),
-    ).filter(({ sample, type }) => hasRedis72 || (type === "string" && sample.type === "string"));
+    )
+      .filter(({ sample, type }) => hasRedis72 || (type === "string" && sample.type === "string"))
+      // The newer server describes a stream with more fields.
+      .filter(({ sample, type }) => !isNewer(sample) || (newerRedis !== undefined && type !== "stream"));
     if (isRaft && state === "expiring")
       written.push([kind, cases.filter(({ sample }) => sample.command.isWrite).flatMap(usedKeys)]);
     const differences = cases.map(async (each, index) => {
@@ -108,7 +118,7 @@ describe.each(KEYSPACE_KINDS)("in the keyspace %s", (kind) => {
       else await Promise.all(usedKeys(each).map((key) => prepareKey(client, key, state)));
       const reply = await execute(connection, each);
       const stored = await contentsAndExpiry(connection, each.keys);
-      using reference = await RespClient.connect(redis!.port);
+      using reference = await RespClient.connect((isNewer(each.sample) ? newerRedis : redis)!.port);
       const [found, expected] = [[reply, ...stored], await expectedOf(reference, each)];
       return Bun.deepEquals(found, expected)
         ? []

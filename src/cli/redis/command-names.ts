@@ -2,9 +2,8 @@
 
 /** By the groups of Redis' documentation. */
 export const REDIS_COMMAND_GROUPS: Readonly<Record<string, readonly string[]>> = {
-  strings:
-    words(`append cad cas decr decrby get getdel getex getrange getset incr incrby incrbyfloat lcs mget mset
-    msetnx psetex set setex setnx setrange strlen substr`),
+  strings: words(`append cad cas decr decrby delex delifeq digest get getdel getex getrange getset incr incrby
+    incrbyfloat lcs mget mset msetnx psetex set setex setnx setrange strlen substr`),
   bits: words("bitcount bitfield bitfield_ro bitop bitpos getbit setbit"),
   hashes:
     words(`hdel hexists hget hgetall hincrby hincrbyfloat hkeys hlen hmget hmset hrandfield hscan hset hsetnx

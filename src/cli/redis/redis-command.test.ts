@@ -114,7 +114,7 @@ test("help and Tab know Redis commands", async () => {
   const { repl, say } = prompt();
   await say("sadd tab:set m");
   expect(await say("help hset")).toStartWith("HSET key field value [field value ...]\n  ");
-  expect(await say("help redis set")).toStartWith("SET key value [NX | XX]");
+  expect(await say("help redis set")).toStartWith("SET key value [NX | XX | IFEQ");
   expect(await repl.complete("hgeta")).toEqual([["hgetall "], "hgeta"]);
   expect(await repl.complete("smembers tab")).toEqual([["tab:set "], "tab"]);
 });

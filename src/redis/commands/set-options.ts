@@ -3,10 +3,13 @@ import type { Clock } from "../../env/env.ts";
 import { type Arguments, optionName } from "../arguments.ts";
 import { SYNTAX_ERROR } from "../errors.ts";
 import { CLEAR, type ExpiryChange, isUnit, KEEP, parseTime, type Unit } from "./expiry-options.ts";
+import { conditionOption, type ValueCondition } from "./value-conditions.ts";
 
 /** The options of `SET key value`. */
 export interface SetOptions extends ExpiryChange {
   readonly condition: PutCondition;
+  /** As in Redis, NX or XX may follow it but not precede it. Both conditions must then hold. */
+  readonly valueCondition: ValueCondition | undefined;
   readonly returnsOld: boolean;
 }
 
@@ -16,12 +19,18 @@ export function parseSetOptions(
   clock: Pick<Clock, "wallMs">,
 ): SetOptions | { readonly error: string } {
   let condition: PutCondition = "always";
+  let valueCondition: ValueCondition | undefined;
   let returnsOld = false;
   let expiry: Unit | "KEEPTTL" | undefined;
   let time: Uint8Array | undefined;
   for (let i = 3; i < args.length; i++) {
     const option = optionName(args[i]!);
-    if (option === "NX" || option === "XX") {
+    const comparison = conditionOption(args[i]!);
+    if (comparison !== undefined) {
+      const isOnly = condition === "always" && (valueCondition?.option ?? comparison) === comparison;
+      if (!isOnly || i + 1 === args.length) return { error: SYNTAX_ERROR };
+      valueCondition = { option: comparison, operand: args[++i]! };
+    } else if (option === "NX" || option === "XX") {
       const wanted = option === "NX" ? "ifAbsent" : "ifPresent";
       if (condition !== "always" && condition !== wanted) return { error: SYNTAX_ERROR };
       condition = wanted;
@@ -46,5 +55,5 @@ export function parseSetOptions(
         : parseTime(expiry, time!, "positive", "set", clock);
   return "error" in change
     ? change
-    : { condition, returnsOld, expiry: change.expiry, expiryMs: change.expiryMs };
+    : { condition, valueCondition, returnsOld, expiry: change.expiry, expiryMs: change.expiryMs };
 }

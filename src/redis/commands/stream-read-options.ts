@@ -1,4 +1,4 @@
-import { type Arguments, integer, optionName, parseCount, shownText } from "../arguments.ts";
+import { type Arguments, integer, optionName, parseCount } from "../arguments.ts";
 import { CommandError, SYNTAX_ERROR } from "../errors.ts";
 
 /** The arguments of XREAD and XREADGROUP. */
@@ -18,7 +18,7 @@ export interface ReadOptions {
 export const GROUP_KEYS_FROM = 4;
 const TIMEOUT_MS_MAX = 2 ** 63 - 2 ** 41;
 
-export function parseReadOptions(args: Arguments, isGroup: boolean, isInScript: boolean): ReadOptions {
+export function parseReadOptions(args: Arguments, isGroup: boolean): ReadOptions {
   let count = Number.POSITIVE_INFINITY;
   let timeoutMs: number | undefined;
   let group: Uint8Array | undefined;
@@ -27,13 +27,8 @@ export function parseReadOptions(args: Arguments, isGroup: boolean, isInScript: 
   for (let i = 1; i < args.length; i++) {
     const option = optionName(args[i]!);
     const left = args.length - i - 1;
-    if (option === "BLOCK" && left > 0) {
-      if (isInScript)
-        throw new CommandError(
-          `ERR ${shownText(args[0]!)} command is not allowed with BLOCK option from scripts`,
-        );
-      timeoutMs = parseMilliseconds(args[++i]!);
-    } else if (option === "COUNT" && left > 0)
+    if (option === "BLOCK" && left > 0) timeoutMs = parseMilliseconds(args[++i]!);
+    else if (option === "COUNT" && left > 0)
       count = Math.max(0, integer(args[++i]!)) || Number.POSITIVE_INFINITY;
     else if (option === "STREAMS" && left > 0) {
       if (left % 2 === 1) throw unbalanced(isGroup);

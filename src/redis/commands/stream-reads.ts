@@ -56,7 +56,8 @@ export const STREAM_READ_COMMANDS = collectionCommands("stream", "stream", [
     flags: ["readonly", "blocking", "movablekeys"],
     keys: keysAfterStreams(1),
     mayBlock: hasBlockOption,
-    summary: "Returns the entries of streams after the given ids, or waits for one.",
+    summary:
+      "Returns the entries of streams after the given ids, or the last entry for the id +, or waits for one.",
     syntax: "[COUNT count:integer] [BLOCK milliseconds:integer] (STREAMS key ... id ...)",
     execute: read,
   },
@@ -78,33 +79,28 @@ function hasBlockOption(args: Arguments): boolean {
   return args.some((argument) => argument.length === 5 && optionName(argument) === "BLOCK");
 }
 
-/** Only a script gives a command another reply than the client's. */
-function isInScript(reply: Reply, { output }: Environment): boolean {
-  return reply !== output;
-}
-
 function* read(transaction: Transaction, args: Arguments, reply: Reply, environment: Environment): Steps {
-  const { keys, ids, count, timeoutMs } = parseReadOptions(args, false, isInScript(reply, environment));
+  const { keys, ids, count, timeoutMs } = parseReadOptions(args, false);
   const found: { key: Uint8Array; stream: Stream; span: Span }[] = [];
   const open = sharedOpener(transaction.work, keys.length, (key) =>
     environment.isRetry && !isStream(transaction, key) ? undefined : Stream.open(transaction, key),
   );
-  const starts = keys.map((key, i) => {
+  // A client that waits repeats the command with these ids.
+  const resolved = keys.map((key, i) => {
     const stream = open(key);
-    if (isSymbol(ids[i]!, "$")) return stream?.lastId ?? MIN_ID;
-    if (isSymbol(ids[i]!, ">"))
+    const id = ids[i]!;
+    if (isSymbol(id, "$")) return utf8(formatId(stream?.lastId ?? MIN_ID));
+    if (isSymbol(id, ">"))
       throw new CommandError(
         "ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.",
       );
-    const start = exactId(ids[i]!);
-    const span = stream?.entries.after(start, count);
+    const start = isSymbol(id, "+") ? undefined : exactId(id);
+    const span = stream && (start === undefined ? lastEntryOf(stream) : stream.entries.after(start, count));
     if (span !== undefined && span.to > span.from) found.push({ key, stream: stream!, span });
-    return start;
+    return id;
   });
-  if (found.length === 0 && timeoutMs !== undefined) {
-    const resolved = [...args.slice(0, -keys.length), ...starts.map((id) => utf8(formatId(id)))];
-    environment.block({ keys, timeoutMs, args: resolved });
-  }
+  if (found.length === 0 && timeoutMs !== undefined)
+    environment.block({ keys, timeoutMs, args: [...args.slice(0, -keys.length), ...resolved] });
   writeHeader(reply, found.length);
   for (const { key, stream, span } of found) {
     writeKey(reply, key);
@@ -112,8 +108,13 @@ function* read(transaction: Transaction, args: Arguments, reply: Reply, environm
   }
 }
 
+function lastEntryOf(stream: Stream): Span {
+  const { from, to } = stream.entries.all();
+  return { from: Math.max(from, to - 1), to };
+}
+
 function readGroup(transaction: Transaction, args: Arguments, reply: Reply, environment: Environment): void {
-  const options = parseReadOptions(args, true, isInScript(reply, environment));
+  const options = parseReadOptions(args, true);
   const { keys, ids, timeoutMs } = options;
   const name = options.group!;
   // A key may be named twice, and must be changed through one object.
@@ -124,10 +125,11 @@ function readGroup(transaction: Transaction, args: Arguments, reply: Reply, envi
   const groups: Group[] = [];
   const starts = keys.map((key, i) => {
     groups.push(open(key).group);
-    if (!isSymbol(ids[i]!, "$")) return isSymbol(ids[i]!, ">") ? MAX_ID : exactId(ids[i]!);
+    const symbol = (["$", "+"] as const).find((one) => isSymbol(ids[i]!, one));
+    if (symbol === undefined) return isSymbol(ids[i]!, ">") ? MAX_ID : exactId(ids[i]!);
     throw new CommandError(
-      "ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by specifying " +
-        "a proper ID, or use the > ID to get new messages. The $ ID would just return an empty result set.",
+      `ERR The ${symbol} ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by specifying ` +
+        `a proper ID, or use the > ID to get new messages. The ${symbol} ID would just return an empty result set.`,
     );
   });
   const found: { key: Uint8Array; deliveries: Delivery[] }[] = [];

@@ -164,3 +164,11 @@ test("long entries of many streams, or of many claims, are delivered in several 
   const claimed = await redis("XAUTOCLAIM a g second 0 -");
   expect([claimed.slice(0, 3), entriesIn(claimed)]).toEqual(["2-0", 1]);
 });
+
+test("XREAD with + waits while its streams are empty, and then returns the last entry", async () => {
+  const redis = await connect((await start({}, { shards: 64, groups: 8 })).port);
+  await redis("XADD a 5-0 f deleted", "XDEL a 5-0");
+  const { reply } = await block(redis, "XREAD BLOCK 0 STREAMS a b + +");
+  await redis("MULTI", "XADD b 1-0 f first", "XADD b 2-0 f last", "EXEC");
+  expect(await reply).toBe("b 2-0 f last");
+});

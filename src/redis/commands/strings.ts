@@ -1,20 +1,28 @@
 import { BATCH_KEYS_MAX } from "../../../protocol/limits.ts";
-import { type KeyValue, NO_SESSION, type PutCondition } from "../../../protocol/messages.ts";
+import { type KeyValue, NO_SESSION, type PutCondition, type PutWith } from "../../../protocol/messages.ts";
 import { slotOf } from "../../../protocol/slots.ts";
 import { parseInt64 } from "../../data/integer.ts";
+import { put as executePut } from "../../data/string.ts";
+import type { Transaction } from "../../data/transaction.ts";
 import type { KeyUse } from "../../security/permissions.ts";
 import { type Arguments, optionName } from "../arguments.ts";
-import type { CommandRow } from "../command.ts";
+import type { CommandRow, Variant } from "../command.ts";
 import { CommandError, NOT_AN_INTEGER, wrongArity } from "../errors.ts";
 import { keyAt, keysFrom } from "../key-specs.ts";
-import { SHAPE, type Shape } from "../reply-shapes.ts";
+import { type Reply, writeValue } from "../reply.ts";
+import { SHAPE, type Shape, writeResponse } from "../reply-shapes.ts";
 import type { Scope, Translation } from "../translation.ts";
 import { fanOut, writeOk } from "../translation.ts";
-import { parseSetOptions } from "./set-options.ts";
+import { parseSetOptions, type SetOptions } from "./set-options.ts";
+import { getString } from "./string-value.ts";
+import { CONDITION_SYNTAX, conditionHolds, conditionOption } from "./value-conditions.ts";
 
 const SET_SYNTAX =
-  "key value [NX | XX] [GET] [EX seconds:integer | PX milliseconds:integer | " +
+  `key value [NX | XX | ${CONDITION_SYNTAX}] [GET] [EX seconds:integer | PX milliseconds:integer | ` +
   "EXAT unix-time-seconds:unix-time | PXAT unix-time-milliseconds:unix-time | KEEPTTL]";
+
+/** No native request carries a condition on the value together with the other options. An older leader replies with a syntax error. */
+const SET_IF: Variant = { matches: hasValueCondition, feature: "redis74", execute: setIf };
 
 export const STRING_COMMANDS: readonly CommandRow[] = [
   {
@@ -33,9 +41,10 @@ export const STRING_COMMANDS: readonly CommandRow[] = [
     keys: [keyAt(1, "RW", "access", "update", "variable_flags")],
     keyUse: useBySet,
     summary:
-      "Sets the value of a key: with NX only if it does not exist, with XX only if it does; with EX, PX, EXAT or PXAT until a time.",
+      "Sets the value of a key: with NX only if it does not exist, with XX only if it does, with IFEQ only if it has that value; with EX, PX, EXAT or PXAT until a time.",
     syntax: SET_SYNTAX,
     translate: set,
+    variant: SET_IF,
   },
   {
     name: "put",
@@ -48,6 +57,7 @@ export const STRING_COMMANDS: readonly CommandRow[] = [
     summary: "The same as SET.",
     syntax: SET_SYNTAX,
     translate: set,
+    variant: SET_IF,
   },
   {
     name: "setnx",
@@ -162,9 +172,16 @@ export const STRING_COMMANDS: readonly CommandRow[] = [
 const BATCH_BYTES = 4 * 1024 * 1024;
 const INT64_MIN = -(1n << 63n);
 
-/** With GET, the client learns the old value. */
+/** With GET, the client learns the old value, and with a condition on the value something about it. */
 function useBySet(args: Arguments): KeyUse {
-  return args.some((arg, i) => i > 2 && optionName(arg) === "GET") ? "both" : "write";
+  return hasValueCondition(args) || args.some((arg, i) => i > 2 && optionName(arg) === "GET")
+    ? "both"
+    : "write";
+}
+
+function hasValueCondition(args: Arguments): boolean {
+  for (let i = 3; i < args.length; i++) if (conditionOption(args[i]!) !== undefined) return true;
+  return false;
 }
 
 function get(args: Arguments): Translation {
@@ -177,10 +194,30 @@ function set(args: Arguments, scope: Scope): Translation {
   }
   const options = parseSetOptions(args, scope.node.clock);
   if ("error" in options) throw new CommandError(options.error);
-  const { condition, expiry, expiryMs, returnsOld } = options;
-  if (expiry === "clear" && !returnsOld) {
-    return put(args, condition, SHAPE.okOrNull);
+  if (options.expiry === "clear" && !options.returnsOld) {
+    return put(args, options.condition, SHAPE.okOrNull);
   }
+  return putWith(args, options);
+}
+
+function setIf(transaction: Transaction, args: Arguments, reply: Reply, { node }: Scope): void {
+  const options = parseSetOptions(args, node.clock);
+  if ("error" in options) throw new CommandError(options.error);
+  const { condition, returnsOld } = options;
+  // The put fails without a comparison if NX meets a key of any type.
+  const failsAnyway = condition === "ifAbsent" && transaction.get(args[1]!) !== undefined;
+  const valueCondition = failsAnyway ? undefined : options.valueCondition;
+  const old = valueCondition && getString(transaction, args[1]!);
+  if (valueCondition === undefined || conditionHolds(valueCondition, old)) {
+    const { request, shape } = putWith(args, options);
+    writeResponse(reply, shape, executePut(transaction, request));
+  } else writeValue(reply, returnsOld ? old : undefined);
+}
+
+function putWith(
+  args: Arguments,
+  { condition, expiry, expiryMs, returnsOld }: SetOptions,
+): { readonly request: PutWith; readonly shape: Shape } {
   return {
     request: {
       kind: "putWith",
@@ -227,7 +264,7 @@ function addArgument(args: Arguments, sign: 1n | -1n): Translation {
   return add(args, amount * sign);
 }
 
-function compareAndSet(args: Arguments, value: Uint8Array | undefined): Translation {
+export function compareAndSet(args: Arguments, value: Uint8Array | undefined): Translation {
   return {
     request: { kind: "compareAndSet", stamp: NO_SESSION, key: args[1]!, expected: args[2]!, value },
     shape: SHAPE.flag,

@@ -111,7 +111,7 @@ describe("scripts share no writable state", () => {
       end
       collectgarbage() visit(_G) visit(getmetatable(''))
       return refused`;
-    expect(run(script)).toBe(":12");
+    expect(run(script)).toBe(":13");
   });
 
   test.each([
@@ -138,8 +138,18 @@ describe("scripts share no writable state", () => {
     expect(next).not.toBe(last!);
   });
 
+  test("the library os has only a clock, which advances while a script runs", () => {
+    expect(run("local names = {} for name in pairs(os) do names[#names + 1] = name end return names")).toBe(
+      `*1\r\n${bulk("clock")}`,
+    );
+    expect(run("local start = os.clock() while os.clock() == start do end return type(start)")).toBe(
+      bulk("number"),
+    );
+    expect(run("os.clock = nil")).toContain("readonly table");
+  });
+
   test("environments, finalizers, files and bytecode are not available", () => {
-    for (const name of "getfenv setfenv newproxy debug io os dofile loadfile require print".split(" ")) {
+    for (const name of "getfenv setfenv newproxy debug io dofile loadfile require print".split(" ")) {
       expect(run(`return ${name}`)).toContain(`nonexistent global variable '${name}'`);
     }
     expect(run("return type((loadstring(string.dump(function() end))))")).toBe(bulk("nil"));

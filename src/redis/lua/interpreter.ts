@@ -9,7 +9,7 @@ import { BASE_OVERRIDES, CollectorSettings, READ_ONLY_TABLE } from "./base-libra
 import { BIT_LIBRARY } from "./bits.ts";
 import { commandLibrary, type RunningScript, type ScriptCaller } from "./command-library.ts";
 import { JsonLibrary } from "./json.ts";
-import { overrideFunctions, setFunctions } from "./library.ts";
+import { type Library, overrideFunctions, setFunctions } from "./library.ts";
 import { LuaHeap } from "./lua-heap.ts";
 import { LuaInstance } from "./lua-instance.ts";
 import { GLOBALS, LUA_TYPE, REGISTRY } from "./lua-module.ts";
@@ -50,6 +50,14 @@ export const NO_FUNCTION = "ERR Function not found";
 /** WebAssembly memory never shrinks, so an instance that has grown beyond this is replaced. */
 const INSTANCE_BYTES_MAX = 96 * 1024 * 1024;
 const WRITE_FLAG = "ERR Can not execute a script with write flag using *_ro command.";
+
+/** As in Redis, scripts get nothing else of Lua's library `os`. */
+const OS_LIBRARY: Library = {
+  clock: (stack) => {
+    stack.pushNumber(stack.work.cpuMs() / 1000);
+    return 1;
+  },
+};
 
 export class LuaInterpreter {
   readonly #limits: ScriptLimits;
@@ -238,7 +246,13 @@ export class LuaInterpreter {
     stack.pushCopy(GLOBALS);
     overrideFunctions(stack, { ...BASE_OVERRIDES, ...this.#collector.overrides });
     const redis = { ...REDIS_LIBRARY, ...commandLibrary(() => this.#running!) };
-    const libraries = { redis, bit: BIT_LIBRARY, cmsgpack: MSGPACK_LIBRARY, struct: STRUCT_LIBRARY };
+    const libraries = {
+      redis,
+      os: OS_LIBRARY,
+      bit: BIT_LIBRARY,
+      cmsgpack: MSGPACK_LIBRARY,
+      struct: STRUCT_LIBRARY,
+    };
     for (const [name, library] of Object.entries(libraries)) {
       stack.setField(name, () => {
         stack.pushTable();

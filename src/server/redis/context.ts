@@ -100,6 +100,8 @@ export interface ConnectedClient extends CommandContext {
   readonly remote: string;
   /** `host:port` that the client has connected to; empty for a command that came through HTTP. */
   readonly local: string;
+  /** The whole seconds since the client has connected. */
+  readonly ageSeconds: number;
   /** Closes the connection at once. */
   kill(): void;
 }

@@ -38,6 +38,14 @@ export function furtherPeers(): PeerProgram[] {
   return [...new Map(programs.map((program) => [program.name, program])).values()];
 }
 
+/** `name`: as in `PeerProgram`. Says so if the program is not installed. */
+export function peerNamed(name: string): PeerProgram | undefined {
+  const program = furtherPeers().find((found) => found.name === name);
+  if (program === undefined)
+    console.log(`${name} is not in FLOTILLA_TEST_PEERS: nothing is compared with it`);
+  return program;
+}
+
 export interface Peer extends AsyncDisposable {
   readonly port: number;
   readonly url: string;

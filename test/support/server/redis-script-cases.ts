@@ -117,10 +117,6 @@ export const SCRIPT_CASES: readonly TextCase[] = [
   ["eval 'return string.format(\"%05.2f\",3.14159)' 0", "$5\r\n03.14\r\n"],
   ["eval 'return math.floor(3.7)' 0", ":3\r\n"],
   ['eval \'return table.concat({"a","b"},",")\' 0', "$3\r\na,b\r\n"],
-  [
-    "eval 'return type(os.clock())' 0",
-    "-ERR user_script:1: Script attempted to access nonexistent global variable 'os' script: 9cb747080dced7677254b1b2a90673ffa0fd9ead, on @user_script:1.\r\n",
-  ],
   ["eval 'return type(loadstring(\"return 1\"))' 0", "$8\r\nfunction\r\n"],
   ["eval 'return unpack({1,2})' 0", ":1\r\n"],
   ["eval 'return redis.setresp' 0", "$-1\r\n"],

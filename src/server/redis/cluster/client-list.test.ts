@@ -1,7 +1,9 @@
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { eventually } from "../../../../test/support/eventually.ts";
+import { LEVEL_3 } from "../../../../test/support/server/groups.ts";
 import { type MemoryNodeOptions, startMemoryNodes } from "../../../../test/support/server/memory-node.ts";
 import { RespClient } from "../../../../test/support/server/resp-client.ts";
+import { systemClock } from "../../../env/system-clock.ts";
 
 /** Runs `body` with one client on each of three nodes, named `c0` to `c2`. */
 async function withClients(
@@ -57,6 +59,25 @@ test("CLIENT KILL LADDR closes the clients that are connected to one address", (
     await second!.raw.end();
     expect(await first!.call("CLIENT", "KILL", "LADDR", own, "SKIPME", "no")).toBe(":1");
     expect(await third!.call("PING")).toBe("+PONG");
+  }));
+
+test("CLIENT KILL MAXAGE closes the old clients of all nodes", () => {
+  const clock = systemClock();
+  return withClients({ clock }, async ([first, second, third]) => {
+    await eventually("all clients are listed", 5_000, async () => (await listed(first!)).length === 3);
+    expect(await first!.call("CLIENT", "KILL", "MAXAGE", "0")).toBe("-ERR maxage should be greater than 0");
+    expect(await first!.call("CLIENT", "KILL", "MAXAGE", "3600")).toBe(":0");
+    const nowMs = clock.nowMs.bind(clock);
+    spyOn(clock, "nowMs").mockImplementation(() => nowMs() + 1000);
+    await eventually("all clients are listed", 5_000, async () => (await listed(first!)).length === 3);
+    expect(await first!.call("CLIENT", "KILL", "MAXAGE", "1")).toBe(":2");
+    await Promise.all([second!.raw.end(), third!.raw.end()]);
+  });
+});
+
+test("CLIENT KILL refuses MAXAGE while older nodes would ignore the command", () =>
+  withClients({ program: LEVEL_3 }, async ([first]) => {
+    expect(await first!.call("CLIENT", "KILL", "MAXAGE", "1")).toContain("needs feature level 4");
   }));
 
 test("with redirects, they cover only the asked node", () =>

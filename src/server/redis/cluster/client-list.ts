@@ -17,9 +17,11 @@ interface Filter {
   readonly skipsCaller?: boolean;
   /** The users that the filter names. */
   readonly users?: readonly string[];
+  readonly hasMaxAge?: boolean;
 }
 
 const TYPES = ["NORMAL", "MASTER", "REPLICA", "SLAVE", "PUBSUB"];
+const NEEDS_LEVEL = "ERR CLIENT KILL MAXAGE needs feature level 4; upgrade all nodes of the cluster";
 const NOTHING = new Uint8Array(0);
 
 export function listClients(context: CommandContext, args: Arguments, position: number): void {
@@ -41,6 +43,8 @@ export function killClients(context: CommandContext, args: Arguments, position: 
   const options = args.slice(2);
   const filter = killFilter(options);
   if (typeof filter === "string") throw new CommandError(filter);
+  // An older node would keep its clients, and the reply would not say so.
+  if (filter.hasMaxAge && !server.features.isActive("redis74")) throw new CommandError(NEEDS_LEVEL);
   const unknown = filter.users?.find(
     (user) => user !== DEFAULT_USER_NAME && !server.access.users.some(({ name }) => name === user),
   );
@@ -136,6 +140,11 @@ function killFilter(options: Arguments): Filter | string {
       const wanted = parseCount(bytes);
       if (wanted === undefined || wanted < 1) return "ERR client-id should be greater than 0";
       tests.set(option, ({ id }) => id === wanted);
+    } else if (option === "MAXAGE") {
+      const seconds = parseCount(bytes);
+      if (seconds === undefined) return "ERR maxage is not an integer or out of range";
+      if (seconds < 1) return "ERR maxage should be greater than 0";
+      tests.set(option, ({ ageSeconds }) => ageSeconds >= seconds);
     } else if (option === "TYPE") {
       if (!TYPES.includes(word)) return `ERR Unknown client type '${shownText(bytes)}'`;
       tests.set(option, ({ isSubscribed }) => word === (isSubscribed ? "PUBSUB" : "NORMAL"));
@@ -150,5 +159,5 @@ function killFilter(options: Arguments): Filter | string {
       skipsCaller = word === "YES";
     } else return SYNTAX_ERROR;
   }
-  return { tests: [...tests.values()], skipsCaller, users };
+  return { tests: [...tests.values()], skipsCaller, users, hasMaxAge: tests.has("MAXAGE") };
 }

@@ -376,9 +376,9 @@ describe.skipIf(Bun.which("redis-server") === null)("redis-server in cluster mod
       const own = new Bun.RedisClient(`redis://127.0.0.1:${(await start()).port}`);
       try {
         const ownDocs = await own.send("COMMAND", ["DOCS"]);
-        // MONITOR takes filters only here.
+        // MONITOR takes filters only here, and scripts may call WAITAOF since Redis 7.4.
         const names = Object.keys(ownDocs).filter(
-          (name) => ownDocs[name].subcommands === undefined && name !== "monitor",
+          (name) => ownDocs[name].subcommands === undefined && name !== "monitor" && name !== "waitaof",
         );
         const docs = await theirs.send("COMMAND", ["DOCS", ...names]);
         const infos = await theirs.send("COMMAND", ["INFO", ...names]);
@@ -431,7 +431,7 @@ function optionsOf(docs: unknown): string[] {
 }
 
 /** Options that Redis added after 7.2. */
-const NEWER_OPTIONS: readonly unknown[] = ["NOVALUES"];
+const NEWER_OPTIONS: readonly unknown[] = ["NOVALUES", "IFEQ", "IFNE", "IFDEQ", "IFDNE"];
 
 /** The arguments in an entry of COMMAND DOCS, without their history, the names of groups, and newer options. */
 function argumentsOf(docs: { arguments?: readonly Record<string, unknown>[] }): unknown {

@@ -75,7 +75,7 @@ export const CLIENT_COMMAND: CommandRow = {
       summary: "Closes Redis connections on all nodes.",
       syntax:
         "(address | [ID client-id:integer] [TYPE (NORMAL | MASTER | REPLICA | PUBSUB)] [USER username] [ADDR address] " +
-        "[LADDR address] [SKIPME (YES | NO)])",
+        "[LADDR address] [SKIPME (YES | NO)] [MAXAGE maxage:integer])",
       run: killClients,
     },
     UNBLOCK,

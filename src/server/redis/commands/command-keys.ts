@@ -56,5 +56,6 @@ function usedKeys(find: FindCommand, args: Arguments): readonly UsedKey[] | stri
 function flagsOf({ flags }: KeySpec, use: string | undefined): readonly string[] {
   if (!flags.includes("variable_flags")) return flags;
   if (use === "read") return ["RO", "access"];
-  return use === "write" ? ["OW", "update"] : flags.filter((flag) => flag !== "variable_flags");
+  if (use === "write") return flags.includes("delete") ? ["RM", "delete"] : ["OW", "update"];
+  return flags.filter((flag) => flag !== "variable_flags");
 }

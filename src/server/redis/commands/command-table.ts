@@ -5,6 +5,7 @@ import { type Arguments, shownText } from "../../../redis/arguments.ts";
 import { BITFIELD_COMMANDS } from "../../../redis/commands/bitfield.ts";
 import { BIT_COMMANDS } from "../../../redis/commands/bits.ts";
 import { COLLECTION_COMMANDS } from "../../../redis/commands/collection-commands.ts";
+import { CONDITIONAL_DELETE_COMMANDS } from "../../../redis/commands/conditional-deletes.ts";
 import { COPY_COMMANDS } from "../../../redis/commands/copies.ts";
 import { DUMP_COMMANDS } from "../../../redis/commands/dump.ts";
 import { EVAL_COMMANDS } from "../../../redis/commands/eval.ts";
@@ -35,7 +36,11 @@ import { type Command, defineCommands } from "./server-command.ts";
 import { TRANSACTION_COMMANDS } from "./transaction-commands.ts";
 
 export const COMMANDS: readonly Command[] = [
-  ...defineCommands("string", ["string"], [...STRING_COMMANDS, ...SUBSTRING_COMMANDS]),
+  ...defineCommands(
+    "string",
+    ["string"],
+    [...STRING_COMMANDS, ...SUBSTRING_COMMANDS, ...CONDITIONAL_DELETE_COMMANDS],
+  ),
   ...defineCommands("bitmap", ["bitmap"], [...BIT_COMMANDS, ...BITFIELD_COMMANDS]),
   ...defineCommands("hyperloglog", ["hyperloglog"], HYPERLOGLOG_COMMANDS),
   ...defineCommands("generic", [], COLLECTION_COMMANDS),

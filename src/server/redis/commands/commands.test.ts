@@ -6,6 +6,10 @@ import type { MemoryNode } from "../../../../test/support/server/memory-node.ts"
 import { pushableClock } from "../../../../test/support/server/pushable-clock.ts";
 import { HASH_SHAPES, LIST_SHAPES, SET_SHAPES } from "../../../../test/support/server/random/collections.ts";
 import { GEO_SHAPES } from "../../../../test/support/server/random/geo.ts";
+import {
+  conditionPipelines,
+  valkeyPipelines,
+} from "../../../../test/support/server/random/newer-commands.ts";
 import { SORT_SHAPES } from "../../../../test/support/server/random/sort.ts";
 import { LEX_SHAPES, SORTED_SET_SHAPES } from "../../../../test/support/server/random/sorted-sets.ts";
 import { streamPipelines } from "../../../../test/support/server/random/streams.ts";
@@ -64,8 +68,10 @@ test("every command has a case", async () => {
   const names = all.filter((name) => !name.includes("|"));
   const cases = [...REDIS_CASES, ...OWN_CASES].map(([command]) => command.split(" ")[0]!);
   // The random commands on collections are compared with redis-server.
-  const [nextPipeline, random] = [streamPipelines(), seededRandom(1)];
-  const onStreams = Array.from({ length: 200 }, () => nextPipeline(random)).flat();
+  const random = seededRandom(1);
+  const drawn = [streamPipelines(), conditionPipelines, valkeyPipelines].flatMap((next) =>
+    Array.from({ length: 200 }, () => next(random)).flat(),
+  );
   const compared = [
     HASH_SHAPES,
     LIST_SHAPES,
@@ -74,7 +80,7 @@ test("every command has a case", async () => {
     LEX_SHAPES,
     GEO_SHAPES,
     SORT_SHAPES,
-    onStreams,
+    drawn,
   ].flat();
   const tested = new Set([...cases, ...compared.map(([name]) => name)].map((name) => name.toLowerCase()));
   // QUIT ends the connection, and STATUS replies with a text that changes: they have tests of their own.

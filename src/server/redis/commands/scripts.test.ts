@@ -28,3 +28,10 @@ test("as in Redis 7.2, WAIT returns at once in scripts and transactions", async 
   expect([await wait("0"), await wait("-1")]).toEqual([":0", "-ERR timeout is negative"]);
   expect((await client.pipeline([["MULTI"], ["WAIT", "1", "0"], ["EXEC"]]))[2]).toBe("*1\r\n:0");
 });
+
+test("as in Redis 7.4, WAITAOF and XREAD with BLOCK return at once in scripts", async () => {
+  using client = await RespClient.connect((await start()).port);
+  const call = (...args: string[]) => client.call("EVAL", "return redis.pcall(unpack(ARGV))", "0", ...args);
+  expect(await call("WAITAOF", "1", "1", "0")).toBe("*2\r\n:0\r\n:0");
+  expect(await call("XREAD", "BLOCK", "0", "STREAMS", "s", "$")).toBe("$-1");
+});

@@ -57,11 +57,16 @@ export function defineCommands(
       ...defineCommand(row, prefix + row.name),
       row,
       subcommands,
+      variant: defineCommands(group, categories, variantRows(row), prefix)[0],
       run,
       prepare: row.prepare,
     };
     return command;
   });
+}
+
+function variantRows({ variant, translate: _, ...row }: CommandRow): readonly CommandRow[] {
+  return variant === undefined ? [] : [{ ...row, execute: variant.execute, feature: variant.feature }];
 }
 
 /** Runs a command with subcommands whose arguments name none of them. */

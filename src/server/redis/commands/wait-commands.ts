@@ -29,7 +29,7 @@ export const WAIT_COMMANDS: readonly CommandRow[] = [
   {
     name: "waitaof",
     arity: 4,
-    flags: ["noscript"],
+    flags: [],
     isBarrier: true,
     group: "generic",
     categories: ["connection"],
@@ -38,6 +38,14 @@ export const WAIT_COMMANDS: readonly CommandRow[] = [
       "Returns 1 and the result of WAIT, because acknowledged writes are on disk. It never has to wait.",
     syntax: "numlocal:integer numreplicas:integer timeout:integer",
     run: waitForDisks,
+    execute: (_transaction, args, reply) => {
+      const error = validateWaitForDisks(args);
+      if (error !== undefined) throw new CommandError(error);
+      // No disk has the writes of the running script.
+      reply.arrayHeader(2);
+      reply.integer(0);
+      reply.integer(0);
+    },
   },
 ];
 
@@ -50,11 +58,7 @@ function wait(context: CommandContext, args: Arguments, position: number): void 
 }
 
 function waitForDisks(context: CommandContext, args: Arguments, position: number): void {
-  const local = parseInt64(args[1]!);
-  let error = timeoutError(args[3]!);
-  if (local === undefined) error = NOT_AN_INTEGER;
-  else if (local !== 0n && local !== 1n) error = "ERR value is out of range, value must between 0 and 1";
-  else if ((parseInt64(args[2]!) ?? -1n) < 0n) error = "ERR value is out of range, must be positive";
+  const error = validateWaitForDisks(args);
   const writer = context.begin(position);
   if (error === undefined) {
     writer.arrayHeader(2);
@@ -66,6 +70,14 @@ function waitForDisks(context: CommandContext, args: Arguments, position: number
 
 function validateWait(args: Arguments): string | undefined {
   return parseInt64(args[1]!) === undefined ? NOT_AN_INTEGER : timeoutError(args[2]!);
+}
+
+function validateWaitForDisks(args: Arguments): string | undefined {
+  const local = parseInt64(args[1]!);
+  if (local === undefined) return NOT_AN_INTEGER;
+  if (local !== 0n && local !== 1n) return "ERR value is out of range, value must between 0 and 1";
+  if ((parseInt64(args[2]!) ?? -1n) < 0n) return "ERR value is out of range, must be positive";
+  return timeoutError(args[3]!);
 }
 
 function timeoutError(argument: Uint8Array): string | undefined {

@@ -14,8 +14,10 @@ const AFFECTS_BLOCK = /^(client\|(reply|caching)|script\|flush)$/;
 
 /** Whether the command can run after the rest of its block. A barrier uses the data, or changes how the connection works. */
 export function isLocalInMulti({ name, row, access, isTransactional }: Command): boolean {
+  // Only a script executes WAITAOF on its transaction.
+  if (name === "waitaof") return true;
   if (isTransactional || row.flags.includes("no_multi") || AFFECTS_BLOCK.test(name)) return false;
-  return access !== "barrier" || name === "waitaof";
+  return access !== "barrier";
 }
 
 /** Builds the reply to the EXEC of a block with local commands. No other command of the connection is pending meanwhile. */

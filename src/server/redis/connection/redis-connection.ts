@@ -335,17 +335,19 @@ export class RedisConnection implements ConnectionProtocol, Client {
     this.connection.disconnect("another client asked for it with CLIENT KILL");
   }
 
+  get ageSeconds(): number {
+    return Math.floor((this.server.clock.nowMs() - this.#connectedMs) / 1000);
+  }
+
   describe(): string {
     const { monitors, subscriptions } = this.server;
     const flags = `${monitors.has(this) ? "O" : ""}${this.isSubscribed ? "P" : ""}${this.server.blocked.get(this.id)?.hasBlocked ? "b" : ""}${this.tracker?.clientFlags ?? ""}`;
-    const nowMs = this.server.clock.nowMs();
-    const seconds = (sinceMs: number): number => Math.floor((nowMs - sinceMs) / 1000);
     return [
       `id=${this.id}`,
       `addr=${this.connection.remote}`,
       `name=${this.name}`,
-      `age=${seconds(this.#connectedMs)}`,
-      `idle=${seconds(this.connection.lastReceivedMs)}`,
+      `age=${this.ageSeconds}`,
+      `idle=${Math.floor((this.server.clock.nowMs() - this.connection.lastReceivedMs) / 1000)}`,
       `flags=${flags || "N"}`,
       `db=${this.database?.name ?? 0}`,
       `sub=${subscriptions.countOf("channels", this)}`,
@@ -361,6 +363,7 @@ export class RedisConnection implements ConnectionProtocol, Client {
       `resp=${this.protocolVersion}`,
       `lib-name=${this.libraryName}`,
       `lib-ver=${this.libraryVersion}`,
+      `watch=${this.watched.length}`,
     ].join(" ");
   }
 }

@@ -88,6 +88,7 @@ function allSections(
   const { requests, memory, storage, shards, peers } = status;
   const { subscriptions, times, traffic, trafficPerSecond: rates } = server;
   const peak = memoryPeakBytes(server, status);
+  const clients = [...server.connections()];
   const processor = process.cpuUsage();
   const held = shards.filter(({ shard }) => shard >= 0);
   const led = held.filter(({ role }) => role === "leader");
@@ -118,7 +119,8 @@ function allSections(
         ["maxclients", server.limits.connectionsMax],
         ["blocked_clients", server.blocked.count],
         ["tracking_clients", server.tracking.clients],
-        ["pubsub_clients", [...server.connections()].filter(({ isSubscribed }) => isSubscribed).length],
+        ["pubsub_clients", clients.filter(({ isSubscribed }) => isSubscribed).length],
+        ["watching_clients", clients.filter(({ watched }) => watched.length > 0).length],
       ],
     ],
     [

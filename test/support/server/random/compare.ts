@@ -1,6 +1,7 @@
 import { expect } from "bun:test";
 import type { Random } from "../../../../src/lib/prng.ts";
 import { RawClient } from "../raw-client.ts";
+import type { EventPair } from "./events.ts";
 import { type Command, randomPipeline, randomSpreadPipeline } from "./pipeline.ts";
 import { endOfReply, withoutTimes } from "./replies.ts";
 import { SCRIPTS } from "./scripts.ts";
@@ -21,7 +22,7 @@ const sortedLines = (reply: string): string => reply.split("\r\n").sort().join()
 
 /**
  * Sends random pipelines to a real redis-server and to ours, one after the other, and expects the same replies, byte for byte. `version`: that
- * of the protocol. `ourPorts`: one for each connection.
+ * of the protocol. `ourPorts`: one for each connection. With `events`, it expects the same keyspace notifications too.
  */
 export async function compareWithRedis(
   random: Random,
@@ -31,6 +32,7 @@ export async function compareWithRedis(
   pipelines: number,
   database: "0" | "1" = "1",
   next = database === "0" ? randomSpreadPipeline : randomPipeline,
+  events?: EventPair,
 ): Promise<void> {
   const pairs: Pair[] = [];
   for (const port of ourPorts) {
@@ -40,6 +42,8 @@ export async function compareWithRedis(
     pairs.push(pair);
   }
   const history: string[] = [];
+  const showHistory = (): void =>
+    console.log(`the last commands, by connection:\n${history.slice(-SHOWN).join("\n")}`);
   for (let i = 0; i < pipelines; i++) {
     const at = random.below(pairs.length);
     const pipeline = next(random);
@@ -56,9 +60,13 @@ export async function compareWithRedis(
       const isAlike = (names: RegExp, normalize: (reply: string) => string): boolean =>
         words.some((word) => names.test(word)) && normalize(found[j]!) === normalize(expected[j]!);
       if (isAlike(UNORDERED, sortedLines) || isAlike(TIMED, withoutTimes)) continue;
-      console.log(`the last commands, by connection:\n${history.slice(-SHOWN).join("\n")}`);
+      showHistory();
       expect(found[j]).toBe(expected[j]!);
     }
+    if (events === undefined) continue;
+    const [expectedEvents, foundEvents] = await events.take();
+    if (!Bun.deepEquals(foundEvents, expectedEvents)) showHistory();
+    expect(foundEvents).toEqual(expectedEvents);
   }
   for (const { theirs, ours } of pairs) {
     theirs.close();

@@ -252,8 +252,6 @@ export const LIBRARY_SCRIPTS: readonly string[] = [
   "return type(module)",
   "return type(setfenv)",
   "return type(getfenv)",
-  "return type(os)",
-  "return type(os.clock)",
   "return type(io)",
   "return type(debug)",
   "return type(math.random)",

@@ -55,7 +55,7 @@ export function streamPipelines(): (random: Random) => readonly Command[] {
     block,
     streams(either(word(">"), word(">"), word(">"), word("0"), id)),
   ] as const;
-  return collectionPipelines("stream", [
+  const pipelines = collectionPipelines("stream", [
     ...Array.from({ length: 10 }, () => added),
     ["XADD", stream, maybe(word("NOMKSTREAM")), maybe(threshold), either(next, id), many(element, value)],
     [
@@ -111,4 +111,11 @@ export function streamPipelines(): (random: Random) => readonly Command[] {
     ["XINFO", word("GROUPS"), stream],
     ["XINFO", word("CONSUMERS"), stream, group],
   ]);
+  return (random) => pipelines(random).filter((command) => !needsRedis74(command));
+}
+
+/** Redis 7.2 refuses the id `+` in these reads, and their option BLOCK in scripts. */
+function needsRedis74(command: Command): boolean {
+  const isRead = command.includes("XREAD") || command.includes("XREADGROUP");
+  return isRead && (command.includes("+") || (command[0] === "EVAL" && command.includes("BLOCK")));
 }
