@@ -5,7 +5,7 @@
 import { mkdtempSync, readdirSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { Command, InvalidArgumentError } from "commander";
+import { Command, InvalidArgumentError, Option } from "commander";
 import { createProgress } from "../src/bench/progress.ts";
 import { connect } from "../src/client/client.ts";
 import { CLI } from "../test/support/cli.ts";
@@ -21,13 +21,19 @@ const KEY_BYTES = 16;
 const PROBES = 8;
 const USUAL_MS = 3000;
 
-const { mib, nodes, valueBytes } = new Command("bench:backup")
+const { mib, nodes, valueBytes, prefix } = new Command("bench:backup")
   .description("Measure backup, restore, export and import.")
   .option("--mib <n>", "size of all keys and values", positive, 200)
   .option("--nodes <n>", "nodes of each cluster", positive, 1)
   .option("--value-bytes <n>", "length of a value", positive, 200)
+  .addOption(
+    new Option("--prefix <data>", "measure only restore --prefix, of all strings or of one hash").choices([
+      "strings",
+      "hash",
+    ]),
+  )
   .parse()
-  .opts<{ mib: number; nodes: number; valueBytes: number }>();
+  .opts<{ mib: number; nodes: number; valueBytes: number; prefix?: "strings" | "hash" }>();
 const keys = Math.ceil((mib * MIB) / (KEY_BYTES + valueBytes));
 const directory = mkdtempSync(join(tmpdir(), "flotilla-bench-backup-"));
 const [commands, backups, archive, rdb] = ["commands", "backups", "data.tar.zst", "dump.rdb"].map((name) =>
@@ -35,7 +41,7 @@ const [commands, backups, archive, rdb] = ["commands", "backups", "data.tar.zst"
 ) as [string, string, string, string];
 const progress = createProgress(process.stderr);
 try {
-  const report = await measure();
+  const report = await (prefix === undefined ? measure() : measurePrefix());
   progress.finish();
   console.log(report);
 } finally {
@@ -45,10 +51,7 @@ try {
 async function measure(): Promise<string> {
   progress.show("writing the commands");
   await writeCommands();
-  const [pipe, saved] = await load(
-    ({ ports }) => run(["redis-cli", "-p", String(ports[0]), "--pipe"], commands),
-    measureSaving,
-  );
+  const [pipe, saved] = await load(pipeCommands, measureSaving);
   const [restore] = await load((servers) => flotilla(servers, "restore", backups));
   const [imported] = await load((servers) => flotilla(servers, "import", rdb));
   const { tar, backup, exported, usualMs, duringMs } = saved!;
@@ -76,6 +79,24 @@ async function measure(): Promise<string> {
   ].join("\n");
 }
 
+async function measurePrefix(): Promise<string> {
+  progress.show("writing the commands");
+  await writeCommands();
+  await load(pipeCommands, (servers) => flotilla(servers, "backup", backups));
+  rmSync(commands);
+  const [{ seconds, peakMib }] = await load((servers) =>
+    flotilla(servers, "restore", backups, "--prefix", "key:", "--yes"),
+  );
+  return tableOf(
+    ["command", "MiB", "seconds", "peak memory, MiB"],
+    [[`restore --prefix, ${prefix}`, mib, seconds, peakMib]],
+  );
+}
+
+function pipeCommands({ ports }: FlotillaServers): Promise<Measured> {
+  return run(["redis-cli", "-p", String(ports[0]), "--pipe"], commands);
+}
+
 /** Fills a new cluster, checks its number of keys, and passes it on. */
 async function load<T>(
   fill: (servers: FlotillaServers) => Promise<Measured>,
@@ -84,7 +105,7 @@ async function load<T>(
   await using servers = await startFlotilla(nodes);
   const measured = await fill(servers);
   const client = await connect({ addresses: [servers.processes[0]!.address], requestTimeoutMs: 600_000 });
-  const found = Number(await client.command(["DBSIZE"]));
+  const found = Number(await client.command(prefix === "hash" ? ["HLEN", "key:hash"] : ["DBSIZE"]));
   client.close();
   if (found !== keys) throw new Error(`the cluster has ${found} keys instead of ${keys}`);
   return [measured, await use?.(servers)];
@@ -146,10 +167,9 @@ async function run(command: readonly string[], input?: string): Promise<Measured
 
 async function writeCommands(): Promise<void> {
   const file = Bun.file(commands).writer();
+  const head = prefix === "hash" ? "*4\r\n$4\r\nHSET\r\n$8\r\nkey:hash" : "*3\r\n$3\r\nSET";
   for (let index = 0; index < keys; index++) {
-    void file.write(
-      `*3\r\n$3\r\nSET\r\n$${KEY_BYTES}\r\n${keyAt(index)}\r\n$${valueBytes}\r\n${newValue()}\r\n`,
-    );
+    void file.write(`${head}\r\n$${KEY_BYTES}\r\n${keyAt(index)}\r\n$${valueBytes}\r\n${newValue()}\r\n`);
     if (index % 4096 === 0) await file.flush();
   }
   await file.end();

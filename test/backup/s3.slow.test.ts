@@ -2,6 +2,7 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
 import { findBackup } from "../../src/backup/format/backups.ts";
 import { verifyBackup } from "../../src/backup/format/verify.ts";
+import { restorePrefix } from "../../src/backup/prefix/restore-prefix.ts";
 import { restore } from "../../src/backup/restore/restore.ts";
 import { openStore } from "../../src/backup/store/open-store.ts";
 import { PIECE_BYTES } from "../../src/backup/store/store.ts";
@@ -55,6 +56,15 @@ describe.skipIf(WEED === null)("S3", () => {
         expect((await verifyBackup(await findBackup(store))).keys).toBe(1);
         await client.delete("k");
         await restore(store, client, testJob());
+        expect(Buffer.from((await client.get("k"))!).equals(value)).toBe(true);
+        await client.put("k", "changed");
+        const options = {
+          keyspace: "default",
+          prefix: Buffer.from("k"),
+          untilMs: undefined,
+          confirm: () => true,
+        };
+        await restorePrefix(store, client, testJob(), options);
         expect(Buffer.from((await client.get("k"))!).equals(value)).toBe(true);
       } finally {
         await only!.node.stop();

@@ -1,6 +1,7 @@
 /** Today's code opens everything that released versions stored, changes it, and opens it again. */
 import { expect, test } from "bun:test";
 import { join } from "node:path";
+import { restorePrefix } from "../../src/backup/prefix/restore-prefix.ts";
 import { DirectoryStore } from "../../src/backup/store/directory-store.ts";
 import { connect } from "../../src/client/client.ts";
 import { fromUtf8, utf8 } from "../../src/lib/bytes.ts";
@@ -10,6 +11,7 @@ import { eventually } from "../support/eventually.ts";
 import { freePorts } from "../support/free-port.ts";
 import { NodeProcess } from "../support/node-process.ts";
 import { RespClient } from "../support/server/resp-client.ts";
+import { testJob } from "../support/test-job.ts";
 import { RELEASES } from "./earlier-release.ts";
 import { ReleasedCluster } from "./released-cluster.ts";
 import { checkCollectionData, TYPES_PORT } from "./released-collections.ts";
@@ -71,6 +73,16 @@ test("a backup of what 0.2.0 stored can be restored", async () => {
 test("a backup of 0.3.0 with archived changes and a split can be restored", async () => {
   using data = await unpackReleased("f69d13a");
   await using copy = await restoredNode(new DirectoryStore(join(data.directory, "backup")));
+  await checkCollectionData(copy.client);
+}, 60_000);
+
+test("the keys of that backup can be put back into a cluster in use", async () => {
+  using data = await unpackReleased("f69d13a");
+  const store = new DirectoryStore(join(data.directory, "backup"));
+  await using copy = await restoredNode(store);
+  await copy.client.command(["FLUSHDB"]);
+  const options = { keyspace: "default", prefix: utf8(""), untilMs: undefined, confirm: () => true };
+  await restorePrefix(store, copy.client, testJob(), options);
   await checkCollectionData(copy.client);
 }, 60_000);
 

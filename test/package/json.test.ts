@@ -58,7 +58,12 @@ const COMMANDS_OF: Readonly<Record<string, readonly string[]>> = {
   recover: ["recover --dry-run"],
 };
 /** These run only in a shell. The second word is a path. */
-const LONG_COMMANDS = ["backup saved", "export all.jsonl", "import all.jsonl --replace --dry-run"];
+const LONG_COMMANDS = [
+  "backup saved",
+  "restore saved --prefix k --dry-run",
+  "export all.jsonl",
+  "import all.jsonl --replace --dry-run",
+];
 /** These need more nodes or an empty cluster, and have one short answer each. */
 const WITH_MORE_NODES = ["drain", "remove", "replace", "member", "restore"];
 

@@ -1,5 +1,6 @@
 import { DEFAULT_KEYSPACE, type KeyspaceId, keyspaceId } from "../../../protocol/ids.ts";
 import { revisionOfId } from "../../../protocol/log/batch-commands.ts";
+import type { Keyspace } from "../../../protocol/messages.ts";
 import { usageOf } from "../../data/collection-header.ts";
 import { damaged } from "../store/store.ts";
 import { type Backup, wholeUntilMs } from "./backups.ts";
@@ -17,6 +18,10 @@ export interface BackupReport {
   readonly revisionMax: number;
   /** The earliest first. */
   readonly events: readonly DeletionEvent[];
+  /** The flushes of each keyspace, which `events` combines. */
+  readonly flushes: readonly Readonly<Pick<Flush, "keyspace" | "timeMs">>[];
+  /** The keyspaces of all catalogs, with repetitions. */
+  readonly keyspaces: readonly Keyspace[];
   /** The times at which shards were flushed. */
   readonly flushTimes: ReadonlySet<number>;
   /** The catalog at a time that the backup covers. Default: the last one. */
@@ -77,7 +82,9 @@ export async function verifyBackup(backup: Backup, onBytes?: OnBytes): Promise<B
     keys,
     writes: history.writes,
     revisionMax: Math.max(history.revisionMax, ...groups.map(({ revision }) => revision)),
-    events: [...history.flushes(), ...drops].sort((a, b) => a.timeMs - b.timeMs),
+    events: [...history.flushEvents(), ...drops].sort((a, b) => a.timeMs - b.timeMs),
+    flushes: history.flushes,
+    keyspaces: history.keyspaces(),
     flushTimes: history.flushTimes,
     catalogAt: (untilMs = endMs) => history.catalogAt(Math.min(untilMs, endMs)),
   };
@@ -94,10 +101,10 @@ interface Flush {
 class History {
   readonly catalogs: Catalog[];
   readonly flushTimes = new Set<number>();
+  readonly flushes: Flush[] = [];
   writes = 0;
   revisionMax = 0;
   lastWriteMs = 0;
-  readonly #flushes: Flush[] = [];
   readonly #lastFlushes = new Map<KeyspaceId | undefined, Flush>();
   readonly #firstWriteMs = new Map<KeyspaceId, number>();
 
@@ -123,12 +130,14 @@ class History {
     this.revisionMax = Math.max(this.revisionMax, revisionOfId(usageOf(value).id));
   }
 
-  flushes(): DeletionEvent[] {
-    const names = new Map(
-      this.catalogs.flatMap(({ keyspaces }) => keyspaces.live.map(({ id, name }) => [id, name])),
-    );
+  keyspaces(): Keyspace[] {
+    return this.catalogs.flatMap(({ keyspaces }) => keyspaces.live);
+  }
+
+  flushEvents(): DeletionEvent[] {
+    const names = new Map(this.keyspaces().map(({ id, name }) => [id, name]));
     const events: DeletionEvent[] = [];
-    for (const { keyspace, timeMs, endMs } of this.#flushes.toSorted((a, b) => a.timeMs - b.timeMs)) {
+    for (const { keyspace, timeMs, endMs } of this.flushes.toSorted((a, b) => a.timeMs - b.timeMs)) {
       const name = keyspace === undefined ? DEFAULT_KEYSPACE : (names.get(keyspace) ?? `#${keyspace}`);
       const last = events.at(-1);
       if (
@@ -184,7 +193,7 @@ class History {
     let flush = this.#lastFlushes.get(keyspace);
     if (flush === undefined || flush.shards.has(shard) || Math.abs(timeMs - flush.timeMs) > FLUSH_SPAN_MS) {
       flush = { keyspace, timeMs, endMs: timeMs, shards: new Set() };
-      this.#flushes.push(flush);
+      this.flushes.push(flush);
       this.#lastFlushes.set(keyspace, flush);
     }
     flush.shards.add(shard);

@@ -5,14 +5,15 @@ import { Client } from "../../client/cluster-client.ts";
 import { FlotillaError, outcomeInWords } from "../../client/errors.ts";
 import { isAtomicAcrossGroups } from "../../health/growth.ts";
 import { DEFAULT_USER, DEFAULT_USER_NAME } from "../../security/user.ts";
-import { type Backup, formatTime, isFollowed, wholeUntilMs } from "../format/backups.ts";
+import { type Backup, formatTime, isFollowed } from "../format/backups.ts";
 import type { Catalog } from "../format/catalog.ts";
 import { type BackupReport, formatEvent } from "../format/verify.ts";
 import { type Job, JobError, pause } from "../job.ts";
 import type { BackupStore } from "../store/store.ts";
 import { beginReading, findVerified, type Verified } from "../verify-all.ts";
+import { type ChangesEnd, catalogUntil, endOfChanges } from "./moment.ts";
 import { MutationSender } from "./mutation-sender.ts";
-import { type ChangesEnd, sendChanges, sendRecords, sendSnapshots, type Transfer } from "./send-data.ts";
+import { sendChanges, sendRecords, sendSnapshots, type Transfer } from "./send-data.ts";
 import { RestoreTarget } from "./target.ts";
 
 export interface RestoreOptions {
@@ -87,19 +88,6 @@ export function abandonRestore(client: Client, job: Job): Promise<boolean> {
   return new RestoreTarget(Client.runnerOf(client), job).abandonAny();
 }
 
-/**
- * A restore ends at a flush of exactly `untilMs`, and keeps the writes that the archive lists before it. The parts of a transaction
- * across groups may lie on both sides, so with those the whole millisecond is left out.
- */
-function endOfChanges({ backup, report }: Verified, untilMs: number): ChangesEnd {
-  const wholeMs = wholeUntilMs(backup);
-  if (untilMs > wholeMs) return { lastMs: wholeMs };
-  if (!report.flushTimes.has(untilMs)) return { lastMs: untilMs };
-  return (backup.archive!.commitMs ?? 0) >= untilMs
-    ? { lastMs: untilMs - 1 }
-    : { lastMs: untilMs, flushMs: untilMs };
-}
-
 /** Everything that comes before the first write. */
 async function prepare(
   source: BackupStore,
@@ -113,8 +101,7 @@ async function prepare(
     target.check(catalogFor(found, found.manifest.catalog, options)),
   );
   job.progress.end();
-  const dropsAtEnd = report.events.some(({ kind, timeMs }) => kind === "drop" && timeMs === untilMs);
-  const saved = report.catalogAt(dropsAtEnd ? untilMs - 1 : untilMs);
+  const saved = catalogUntil({ backup, report }, untilMs);
   const warnings = await warningsAbout(client, backup, report, saved, untilMs);
   const closes = !options.skipsUsers && (await restrictsDefaultUser(client, saved));
   if (closes) {
@@ -204,7 +191,7 @@ async function warningsAbout(
 }
 
 /** Marks the failure of a step that has changed nothing. The client reports an unknown outcome for any request that it had to send again. */
-function withoutEffect(cause: unknown): unknown {
+export function withoutEffect(cause: unknown): unknown {
   if (cause instanceof JobError)
     return new JobError(cause.code, cause.message, { cause, outcome: "notDone" });
   if (!(cause instanceof FlotillaError)) return cause;

@@ -10,7 +10,8 @@ import { deadlineOnWall } from "../../data/deadlines.ts";
 import { NO_EVENT } from "../../data/transaction.ts";
 import type { Backup } from "../format/backups.ts";
 import type { GroupHead, SavedRecords } from "../format/manifest.ts";
-import { archivedChanges, leaderlessRecords, type OnBytes, snapshotRows } from "../format/reader.ts";
+import { leaderlessRecords, type OnBytes, snapshotRows } from "../format/reader.ts";
+import { type ChangesEnd, writesUntil } from "./moment.ts";
 import type { MutationSender } from "./mutation-sender.ts";
 import { SendWindow } from "./send-window.ts";
 import type { RestoreTarget } from "./target.ts";
@@ -20,13 +21,6 @@ export interface Transfer {
   /** The keyspaces that exist at the restored time, with `undefined` for the default one. */
   readonly live: ReadonlySet<KeyspaceId | undefined>;
   readonly onBytes: OnBytes;
-}
-
-export interface ChangesEnd {
-  /** The log time of the last writes. */
-  readonly lastMs: number;
-  /** The first flush at this time ends the writes of that millisecond. */
-  readonly flushMs?: number;
 }
 
 /** Each record is a write of its own between the replicas. */
@@ -57,18 +51,13 @@ export async function sendSnapshots(
 export async function sendChanges(
   { backup, live, onBytes }: Transfer,
   sender: MutationSender,
-  { lastMs, flushMs }: ChangesEnd,
+  end: ChangesEnd,
 ): Promise<number> {
   let writes = 0;
   const groups = backup.manifest.groups.flatMap((group) => shardsIn(group.shards).map(() => group));
   sender.beginReplay();
-  for await (const changes of archivedChanges(backup, onBytes)) {
+  for await (const changes of writesUntil(backup, end, onBytes)) {
     for (const change of changes) {
-      if (change.kind !== "effects" || change.timeMs > lastMs) continue;
-      if (change.timeMs === flushMs && change.mutations.some(({ kind }) => kind === "clear")) {
-        lastMs = change.timeMs - 1;
-        continue;
-      }
       writes++;
       for (const mutation of change.mutations) {
         if (mutation.kind === "notify" || !live.has(mutation.keyspace)) continue;
@@ -113,7 +102,7 @@ function onWallClock(mutation: Mutation, { clockMs, wallMs }: GroupHead): Mutati
   return { ...mutation, deadline: deadlineOnWall(mutation.deadline, clockMs, wallMs) };
 }
 
-function mutationOf(row: SnapshotRow): Mutation {
+export function mutationOf(row: SnapshotRow): Mutation {
   if (row.kind === "page") return { ...row, kind: "putPage" };
   const { shard, keyspace, key, value, deadline, isCollection } = row;
   return {

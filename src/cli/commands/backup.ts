@@ -1,11 +1,13 @@
 /** The command that saves a running cluster, and checks backups. */
 
+import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
 import { type Backup, formatCoverage } from "../../backup/format/backups.ts";
+import { findKeyChanges, type KeyChanges, type KeyFilter } from "../../backup/prefix/key-changes.ts";
 import { openStore } from "../../backup/store/open-store.ts";
 import { ClusterSource } from "../../backup/take/cluster-source.ts";
 import { type FollowOptions, follow } from "../../backup/take/follow.ts";
 import { Target } from "../../backup/take/target.ts";
-import { verifyAll } from "../../backup/verify-all.ts";
+import { type Verdict, verifyAll } from "../../backup/verify-all.ts";
 import { Client } from "../../client/cluster-client.ts";
 import { bytes } from "../../health/figures.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
@@ -15,6 +17,8 @@ import { type Reply, textReply } from "../reply.ts";
 import { backupJson, verifyReply } from "../views/backups.ts";
 import { bytesOf, numberOf } from "./arguments.ts";
 import { parseDuration } from "./duration.ts";
+import { ESCAPED, keyOption } from "./escaped-key.ts";
+import { chosenKeyspace } from "./file-formats.ts";
 
 type Periods = Omit<FollowOptions, "keep">;
 
@@ -32,6 +36,9 @@ export const BACKUP_COMMAND: Command<JobAction> = {
     { flags: "--interval <time>", summary: "--follow: how often to write changes; default 5s" },
     { flags: "--snapshot-every <time>", summary: "--follow: how often to begin a new backup; default 1d" },
     { flags: "--verify", summary: "check the target's backups; needs no cluster" },
+    { flags: "--key <key>", summary: "--verify: list when this key changed" },
+    { flags: "--prefix <prefix>", summary: "--verify: list when keys with this prefix changed" },
+    ESCAPED,
   ],
   summary: "save the running cluster, or check backups",
   details: [
@@ -44,22 +51,26 @@ export const BACKUP_COMMAND: Command<JobAction> = {
     "backup /mnt/backups --keep 7",
     "backup s3://backups/orders --follow",
     "backup /mnt/backups --verify",
+    "backup /mnt/backups --verify --prefix user:",
   ],
   takesKeys: false,
   plan: ([target], options) => {
     const location = fromUtf8(target!);
+    if (options.key !== undefined && options.prefix !== undefined)
+      throw new UsageError("--key and --prefix exclude each other.");
+    const prefix = keyOption(options.key ?? options.prefix, options);
     if (options.verify === true) {
       if (
         [options.keep, options.follow, options.interval, options.snapshotEvery].some(
           (given) => given !== undefined,
         )
       )
-        throw new UsageError("--verify changes nothing, and takes no other options.");
-      return {
-        job: async (context) =>
-          verifyReply(await verifyAll(context, openStore(location, context.variables, context))),
-      };
+        throw new UsageError("--verify changes nothing, and takes no other options than --key or --prefix.");
+      const keys = prefix && { prefix, isExact: options.key !== undefined };
+      return { job: (context) => verify(context, location, keys) };
     }
+    if (prefix !== undefined)
+      throw new UsageError("--key and --prefix need --verify; a backup has all keys.");
     const count = bytesOf(options.keep);
     const keep = count && numberOf(count, "--keep");
     if (keep === 0) throw new UsageError("--keep must be at least 1.");
@@ -81,6 +92,21 @@ function periodsOf({ follow: follows, interval, snapshotEvery }: Options): Perio
   const intervalMs = period(interval, "--interval", INTERVAL_MS);
   const snapshotEveryMs = period(snapshotEvery, "--snapshot-every", DAY_MS);
   return follows === true ? { intervalMs, snapshotEveryMs } : undefined;
+}
+
+async function verify(
+  context: JobContext,
+  location: string,
+  keys: Omit<KeyFilter, "keyspace"> | undefined,
+): Promise<Reply> {
+  const verdicts = await verifyAll(context, openStore(location, context.variables, context));
+  if (keys === undefined) return verifyReply(verdicts);
+  const filter = { ...keys, keyspace: chosenKeyspace(context) ?? DEFAULT_KEYSPACE };
+  const changes = new Map<Verdict, readonly KeyChanges[]>();
+  for (const verdict of verdicts)
+    if (verdict.intact !== undefined)
+      changes.set(verdict, await findKeyChanges(context, verdict.intact, filter));
+  return verifyReply(verdicts, { filter, changes });
 }
 
 async function backUp(

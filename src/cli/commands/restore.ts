@@ -9,24 +9,35 @@ import { type Command, type JobAction, type Options, UsageError } from "../comma
 import { quote } from "../quoting.ts";
 import { type Reply, textReply } from "../reply.ts";
 import { isConfirmed } from "./consent.ts";
+import { ESCAPED, keyOption } from "./escaped-key.ts";
+import { planPrefixRestore } from "./restore-prefix.ts";
 
 export const RESTORE_COMMAND: Command<JobAction> = {
   name: "restore",
   arguments: [{ syntax: "[source]", summary: "the backup: a directory or s3://bucket/prefix" }],
   options: [
     { flags: "--until <time>", summary: "restore this moment; needs a backup with --follow" },
+    { flags: "--prefix <prefix>", summary: "put only these keys back, into a cluster in use" },
+    ESCAPED,
+    { flags: "--dry-run", summary: "--prefix: count the keys, and write nothing" },
     { flags: "--skip-users", summary: "do not restore users" },
-    { flags: "--yes", summary: "do not ask after a warning" },
+    { flags: "--yes", summary: "do not ask for confirmation" },
     { flags: "--abandon", summary: "delete what an interrupted restore wrote" },
   ],
-  summary: "fill an empty cluster from a backup",
+  summary: "bring back a cluster or keys from a backup",
   details: [
-    "The cluster must have as many shards as the original, and refuses clients until",
-    "the restore is complete. After an interruption, run the command again.",
+    "Without --prefix, the cluster must be empty and have as many shards as the",
+    "original, and refuses clients until the restore is complete. With --prefix, the",
+    "command creates or replaces those keys in one keyspace, and deletes none. It",
+    "asks first; scripts need --yes. After an interruption, run the command again.",
     "A time is in ISO 8601, and local if it has no zone. backup --verify lists the",
     "times of flushes and drops; such a time restores the moment before.",
   ],
-  examples: ["restore /var/backups/flotilla", "restore s3://backups/prod --until 2026-03-01T14:30:00Z"],
+  examples: [
+    "restore /var/backups/flotilla",
+    "restore s3://backups/prod --until 2026-03-01T14:30:00Z",
+    "restore archive --prefix user: --until 2026-03-01T14:30:00Z",
+  ],
   takesKeys: false,
   plan: ([source], options) =>
     options.abandon === undefined ? planRestore(source, options) : planAbandon(source, options),
@@ -36,6 +47,9 @@ function planRestore(source: Uint8Array | undefined, options: Options): JobActio
   if (source === undefined)
     throw new UsageError("restore needs the backup: a directory or s3://bucket/prefix");
   const untilMs = options.until instanceof Uint8Array ? untilOf(options.until) : undefined;
+  const prefix = keyOption(options.prefix, options);
+  if (prefix !== undefined) return planPrefixRestore(fromUtf8(source), prefix, untilMs, options);
+  if (options.dryRun !== undefined) throw new UsageError("--dry-run needs --prefix");
   const skipsUsers = options.skipUsers !== undefined;
   return {
     job: async (context) => {
@@ -51,7 +65,9 @@ function planRestore(source: Uint8Array | undefined, options: Options): JobActio
   };
 }
 
-function planAbandon(source: Uint8Array | undefined, { until }: Options): JobAction {
+function planAbandon(source: Uint8Array | undefined, { until, prefix, dryRun }: Options): JobAction {
+  if (prefix !== undefined || dryRun !== undefined)
+    throw new UsageError("--abandon takes neither --prefix nor --dry-run");
   if (source !== undefined || until !== undefined)
     throw new UsageError("--abandon takes no backup and no time");
   return {

@@ -1,10 +1,23 @@
 import { type Backup, formatCoverage, formatTime, isFollowed } from "../../backup/format/backups.ts";
 import { formatEvent } from "../../backup/format/verify.ts";
+import type { KeyChanges, KeyFilter } from "../../backup/prefix/key-changes.ts";
 import { adviceAfterDamage, type Verdict } from "../../backup/verify-all.ts";
 import { bytes } from "../../health/figures.ts";
 import { counted } from "../../lib/counted.ts";
+import { bytesAsJson } from "../../lib/json-bytes.ts";
 import { escapeControls } from "../../lib/printable-text.ts";
+import { quoteWithin } from "../layout.ts";
+import { quote } from "../quoting.ts";
 import { type Reply, textReply } from "../reply.ts";
+import { plainTable } from "../table.ts";
+
+/** What `--key` or `--prefix` has found in each backup that is at least partly intact. */
+export interface Search {
+  readonly filter: KeyFilter;
+  readonly changes: ReadonlyMap<Verdict, readonly KeyChanges[]>;
+}
+
+const KEY_COLUMNS = 60;
 
 export function backupJson({ bytes: size, files, fromMs, manifest, untilMs }: Backup): object {
   return {
@@ -19,16 +32,48 @@ export function backupJson({ bytes: size, files, fromMs, manifest, untilMs }: Ba
 }
 
 /** An incomplete backup may still be running, so only damage fails the check. */
-export function verifyReply(verdicts: readonly Verdict[]): Reply {
+export function verifyReply(verdicts: readonly Verdict[], search?: Search): Reply {
   const ok = verdicts.every(({ state }) => state !== "damaged");
   const latest = verdicts
     .flatMap(({ intact }) => intact?.backup ?? [])
     .sort((a, b) => b.untilMs - a.untilMs)[0];
   const advice = ok || latest === undefined ? [] : [adviceAfterDamage(latest)];
-  return textReply(ok, [...verdicts.flatMap(linesOf), ...advice].map(escapeControls).join("\n"), {
-    ok,
-    backups: verdicts.map(jsonOf),
+  const lines = verdicts.flatMap((verdict) => {
+    const changes = search?.changes.get(verdict);
+    return [...linesOf(verdict), ...(changes === undefined ? [] : changeLines(search!.filter, changes))];
   });
+  return textReply(ok, [...lines, ...advice].map(escapeControls).join("\n"), {
+    ok,
+    backups: verdicts.map((verdict) => ({
+      ...jsonOf(verdict),
+      changes: search?.changes.get(verdict)?.map(changeJson),
+    })),
+  });
+}
+
+function changeLines({ keyspace, prefix, isExact }: KeyFilter, changes: readonly KeyChanges[]): string[] {
+  const subject = `changes of ${isExact ? "key" : "prefix"} ${quote(prefix)} in keyspace ${keyspace}`;
+  if (changes.length === 0) return [`  no ${subject}`];
+  const table = plainTable(["changed at", "to undo, use --until", "change"], {});
+  for (const { event, key, timeMs, beforeMs, count } of changes) {
+    const what = key === undefined ? `${event} of the keyspace` : `${event} ${quoteWithin(key, KEY_COLUMNS)}`;
+    table.push([
+      formatTime(timeMs),
+      formatTime(beforeMs),
+      count === 1 ? what : `${what} and ${count - 1} more`,
+    ]);
+  }
+  return [`${subject}:`, ...table.toString().split("\n")].map((line) => `  ${line}`);
+}
+
+function changeJson({ event, key, timeMs, beforeMs, count }: KeyChanges): object {
+  return {
+    time: formatTime(timeMs),
+    before: formatTime(beforeMs),
+    event,
+    key: key && bytesAsJson(key),
+    count,
+  };
 }
 
 function linesOf(verdict: Verdict): string[] {

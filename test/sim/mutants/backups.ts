@@ -10,7 +10,7 @@ export const BACKUP_MUTANTS: readonly Mutant[] = [
   ),
   mutant(
     "restore-leaves-out-writes-at-its-time",
-    "src/backup/restore/send-data.ts",
+    "src/backup/restore/moment.ts",
     "change.timeMs > lastMs",
     "change.timeMs >= lastMs",
   ),

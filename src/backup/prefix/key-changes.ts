@@ -1,0 +1,111 @@
+/** Lists when an archive saw some keys change, so that a user can choose the time for a restore. */
+import { DEFAULT_KEYSPACE, type KeyspaceId } from "../../../protocol/ids.ts";
+import { isKeyMutation } from "../../../protocol/log/mutations.ts";
+import { NO_EVENT } from "../../data/transaction.ts";
+import { startsWith } from "../../lib/bytes.ts";
+import { checkpoints, type Job } from "../job.ts";
+import { writesUntil } from "../restore/moment.ts";
+import { beginReading, type Verified } from "../verify-all.ts";
+
+export interface KeyFilter {
+  readonly keyspace: string;
+  readonly prefix: Uint8Array;
+  /** Whether only the key that equals the prefix counts. */
+  readonly isExact: boolean;
+}
+
+/** One change, or several of the same kind in a short time. */
+export interface KeyChanges {
+  /** The name of the keyspace event, `flush` or `drop`. */
+  readonly event: string;
+  /** The key and the time of the first one. A flush or a drop has no key. */
+  readonly key: Uint8Array | undefined;
+  readonly timeMs: number;
+  /** A restore to this time has none of them. */
+  readonly beforeMs: number;
+  readonly count: number;
+}
+
+/** An event has a row for each millisecond up to this many rows. Then it has one for each second, and beyond `ROWS_MAX` for longer periods. */
+const PREFIX_EXACT_ROWS_MAX = 10;
+const ROWS_MAX = 1000;
+const SECOND_MS = 1000;
+
+/** The changes that a restore from this backup can undo, the earliest first. Throws `JobError`. */
+export async function findKeyChanges(job: Job, verified: Verified, filter: KeyFilter): Promise<KeyChanges[]> {
+  const { backup, report } = verified;
+  const { keyspace: name, prefix, isExact } = filter;
+  const named = report.keyspaces.filter((keyspace) => keyspace.name === name);
+  const ids = new Set<KeyspaceId | undefined>(
+    name === DEFAULT_KEYSPACE ? [undefined] : named.map(({ id }) => id),
+  );
+  if (named.some(({ mode }) => mode === "quorum"))
+    job.warn(`the keyspace ${name} is leaderless, so its writes are not archived`);
+  const byEvent = new Map<string, EventRows>();
+  const checkpoint = checkpoints(job);
+  const onBytes = beginReading(job, backup, `searching ${backup.manifest.id}`);
+  onBytes(backup.bytes - (backup.archive?.bytes ?? 0));
+  for await (const writes of writesUntil(backup, { lastMs: backup.untilMs }, onBytes)) {
+    for (const { mutations, timeMs } of writes) {
+      if (timeMs <= backup.fromMs) continue;
+      for (const mutation of mutations) {
+        if (!isKeyMutation(mutation) || mutation.event === NO_EVENT || !ids.has(mutation.keyspace)) continue;
+        const { key, event } = mutation;
+        if (!startsWith(key, prefix) || (isExact && key.length > prefix.length)) continue;
+        if (!byEvent.has(event))
+          byEvent.set(event, new EventRows(isExact ? ROWS_MAX : PREFIX_EXACT_ROWS_MAX));
+        byEvent.get(event)!.add({ event, key, timeMs, beforeMs: timeMs - 1, count: 1 });
+      }
+    }
+    await checkpoint();
+  }
+  const deletions = [
+    ...report.flushes
+      .filter(({ keyspace }) => ids.has(keyspace))
+      .map(({ timeMs }) => ({ kind: "flush", timeMs })),
+    ...report.events.filter(({ kind, keyspaces }) => kind === "drop" && keyspaces.includes(name)),
+  ]
+    .filter(({ timeMs }) => backup.fromMs <= timeMs && timeMs <= backup.untilMs)
+    // A restore leaves out a flush or a drop at exactly its time.
+    .map(({ kind, timeMs }) => ({ event: kind, key: undefined, timeMs, beforeMs: timeMs, count: 1 }));
+  return [...[...byEvent.values()].flatMap((rows) => rows.all()), ...deletions].sort(
+    (a, b) => a.timeMs - b.timeMs,
+  );
+}
+
+/** The changes with one event. Each event has its own period, so that frequent writes do not blur the time of a rare deletion. */
+class EventRows {
+  readonly #exactRowsMax: number;
+  #periodMs = 1;
+  #rows = new Map<number, { -readonly [Field in keyof KeyChanges]: KeyChanges[Field] }>();
+
+  constructor(exactRowsMax: number) {
+    this.#exactRowsMax = exactRowsMax;
+  }
+
+  /** Borrows the key. */
+  add(changes: KeyChanges): void {
+    this.#merge(changes);
+    while (this.#rows.size > (this.#periodMs === 1 ? this.#exactRowsMax : ROWS_MAX)) {
+      const rows = this.all();
+      this.#rows = new Map();
+      this.#periodMs = Math.max(SECOND_MS, 2 * this.#periodMs);
+      for (const row of rows) this.#merge(row);
+    }
+  }
+
+  all(): KeyChanges[] {
+    return [...this.#rows.values()];
+  }
+
+  /** The times of different groups interleave, so the first change of a period may come last. */
+  #merge(changes: KeyChanges): void {
+    const period = Math.floor(changes.timeMs / this.#periodMs);
+    const row = this.#rows.get(period);
+    if (row !== undefined && row.timeMs <= changes.timeMs) row.count += changes.count;
+    else {
+      const count = changes.count + (row?.count ?? 0);
+      this.#rows.set(period, { ...changes, key: new Uint8Array(changes.key!), count });
+    }
+  }
+}

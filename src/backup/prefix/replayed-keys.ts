@@ -1,0 +1,167 @@
+/**
+ * Computes the state of some keys at one time from a snapshot and the archived writes.
+ *
+ * The value of a key depends only on the mutations of that key. The pages of a collection are named by an id instead, and may have come from
+ * any other key through RENAME or COPY. So a first pass replays the values, and notes which collection was copied from which. A second
+ * pass replays the pages of the remaining collections and of their origins.
+ */
+import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
+import { type Edit, isKeyMutation, type Mutation } from "../../../protocol/log/mutations.ts";
+import { usageOf } from "../../data/collection-header.ts";
+import { writeUint } from "../../lib/big-endian.ts";
+import { startsWith } from "../../lib/bytes.ts";
+import type { Backup } from "../format/backups.ts";
+import { ARCHIVE_FILE } from "../format/manifest.ts";
+import { snapshotRows } from "../format/reader.ts";
+import { checkpoints, type Job } from "../job.ts";
+import { type ChangesEnd, writesUntil } from "../restore/moment.ts";
+import { mutationOf } from "../restore/send-data.ts";
+import { damaged } from "../store/store.ts";
+import { beginReading } from "../verify-all.ts";
+import type { ScratchEntry, ScratchFile, ScratchMap } from "./scratch-file.ts";
+
+export interface Selection {
+  readonly backup: Backup;
+  readonly end: ChangesEnd;
+  readonly keyspace: KeyspaceId | undefined;
+  readonly prefix: Uint8Array;
+}
+
+const SHARD_BYTES = 2;
+const ID_BYTES = 7;
+const PAGE_NUMBER_BYTES = 6;
+const NO_BYTES = new Uint8Array(0);
+
+export class ReplayedKeys {
+  readonly #selection: Selection;
+  /** By shard and key. */
+  readonly #values: ScratchMap;
+  /** By collection and page number. A collection is named by its shard and its id. */
+  readonly #pages: ScratchMap;
+  /** By collection: the one from which it was copied. */
+  readonly #origins: ScratchMap;
+  /** The collections whose pages are replayed. */
+  readonly #needed: ScratchMap;
+  #hasPages = false;
+
+  static async replay(job: Job, file: ScratchFile, selection: Selection): Promise<ReplayedKeys> {
+    const keys = new ReplayedKeys(file, selection);
+    await keys.#read(job, "reading keys", (mutation) => keys.#applyToValues(mutation));
+    await keys.#findNeeded(job);
+    if (keys.#hasPages)
+      await keys.#read(job, "reading collections", (mutation) => keys.#applyToPages(mutation));
+    return keys;
+  }
+
+  private constructor(file: ScratchFile, selection: Selection) {
+    this.#selection = selection;
+    this.#values = file.createMap();
+    this.#pages = file.createMap();
+    this.#origins = file.createMap();
+    this.#needed = file.createMap();
+  }
+
+  /** Includes keys that have expired. */
+  *entries(shard: ShardId): Generator<readonly [key: Uint8Array, entry: ScratchEntry], void> {
+    for (const [name, entry] of this.#values.entries(valueName(shard, NO_BYTES)))
+      yield [name.subarray(SHARD_BYTES), entry];
+  }
+
+  page(shard: ShardId, id: number, page: number): Uint8Array {
+    return (this.#pages.get(pageName(shard, id, page)) ?? this.#refuse()).value;
+  }
+
+  /** Passes on the snapshot and the writes of the keyspace. */
+  async #read(job: Job, phase: string, apply: (mutation: Mutation) => void): Promise<void> {
+    const { backup, end, keyspace } = this.#selection;
+    const onBytes = beginReading(job, backup, phase);
+    const checkpoint = checkpoints(job);
+    for (const { file } of backup.manifest.leaderless) onBytes(file.bytes);
+    for (const group of backup.manifest.groups) {
+      for await (const rows of snapshotRows(backup, group, onBytes)) {
+        for (const row of rows) if (row.keyspace === keyspace) apply(mutationOf(row));
+        await checkpoint();
+      }
+    }
+    for await (const writes of writesUntil(backup, end, onBytes)) {
+      for (const { mutations } of writes)
+        for (const mutation of mutations) if (mutation.keyspace === keyspace) apply(mutation);
+      await checkpoint();
+    }
+  }
+
+  #applyToValues(mutation: Mutation): void {
+    const { kind, shard } = mutation;
+    const values = this.#values;
+    if (kind === "clear") values.deletePrefix(valueName(shard, NO_BYTES));
+    if (kind === "copyPages")
+      this.#origins.put(
+        collectionName(shard, mutation.id),
+        collectionName(mutation.fromShard, mutation.fromId),
+      );
+    if (!isKeyMutation(mutation) || !startsWith(mutation.key, this.#selection.prefix)) return;
+    const name = valueName(shard, mutation.key);
+    if (mutation.kind === "put") values.put(name, mutation.value, mutation.deadline, mutation.isCollection);
+    else if (mutation.kind === "delete") values.delete(name);
+    else if (mutation.kind !== "notify") this.#edit(values, name, mutation);
+  }
+
+  async #findNeeded(job: Job): Promise<void> {
+    const checkpoint = checkpoints(job);
+    for (let shard = 0 as ShardId; shard < this.#selection.backup.manifest.shards; shard++) {
+      for (const [, { value, isCollection }] of this.entries(shard)) {
+        const id = isCollection ? usageOf(value).id : 0;
+        let name = id === 0 ? undefined : collectionName(shard, id);
+        for (
+          ;
+          name !== undefined && this.#needed.get(name) === undefined;
+          name = this.#origins.get(name)?.value
+        )
+          this.#needed.put(name, NO_BYTES);
+        this.#hasPages ||= id !== 0;
+        const turn = checkpoint();
+        if (turn !== undefined) await turn;
+      }
+    }
+  }
+
+  /** Ids are never reused, so the pages that a flush has deleted can stay. */
+  #applyToPages(mutation: Mutation): void {
+    if (!("id" in mutation)) return;
+    const { shard, id } = mutation;
+    const collection = collectionName(shard, id);
+    if (this.#needed.get(collection) === undefined) return;
+    const pages = this.#pages;
+    if (mutation.kind === "putPage") pages.put(pageName(shard, id, mutation.page), mutation.value);
+    else if (mutation.kind === "editPage") this.#edit(pages, pageName(shard, id, mutation.page), mutation);
+    else if (mutation.kind === "deletePage") pages.delete(pageName(shard, id, mutation.page));
+    else if (mutation.kind === "deletePages") pages.deletePrefix(collection);
+    else pages.copyPrefix(collectionName(mutation.fromShard, mutation.fromId), collection);
+  }
+
+  #edit(map: ScratchMap, name: Uint8Array, edit: Edit): void {
+    if (!map.edit(name, edit)) this.#refuse();
+  }
+
+  #refuse(): never {
+    throw damaged(this.#selection.backup.files.store, ARCHIVE_FILE, "lists changes of a missing key or page");
+  }
+}
+
+function valueName(shard: ShardId, key: Uint8Array): Uint8Array {
+  const name = new Uint8Array(SHARD_BYTES + key.length);
+  name.set(key, writeUint(name, 0, SHARD_BYTES, shard));
+  return name;
+}
+
+function collectionName(shard: ShardId, id: number, spareBytes = 0): Uint8Array {
+  const name = new Uint8Array(SHARD_BYTES + ID_BYTES + spareBytes);
+  writeUint(name, writeUint(name, 0, SHARD_BYTES, shard), ID_BYTES, id);
+  return name;
+}
+
+function pageName(shard: ShardId, id: number, page: number): Uint8Array {
+  const name = collectionName(shard, id, PAGE_NUMBER_BYTES);
+  writeUint(name, SHARD_BYTES + ID_BYTES, PAGE_NUMBER_BYTES, page);
+  return name;
+}

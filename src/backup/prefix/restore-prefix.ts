@@ -1,0 +1,146 @@
+/**
+ * Puts the keys with one prefix back into a cluster that is in use. The command replays them into a temporary file, and imports that twice:
+ * as a dry run for the preview, and then for real. `docs/decisions/restore.md` has the reasons.
+ */
+import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
+import type { Keyspace } from "../../../protocol/messages.ts";
+import type { Client } from "../../client/cluster-client.ts";
+import type { KeyspaceOptions } from "../../client/options.ts";
+import { counted } from "../../lib/counted.ts";
+import { formatTime } from "../format/backups.ts";
+import { importItems } from "../import/import.ts";
+import { ImportTally } from "../import/import-tally.ts";
+import type { Batch } from "../import/source.ts";
+import type { KeyItem, KeyspaceItem } from "../items.ts";
+import { type Job, JobError } from "../job.ts";
+import type { Refusals } from "../refusals.ts";
+import { catalogUntil, endOfChanges } from "../restore/moment.ts";
+import { withoutEffect } from "../restore/restore.ts";
+import type { BackupStore } from "../store/store.ts";
+import { findVerified, type Verified } from "../verify-all.ts";
+import { ReplayedKeys } from "./replayed-keys.ts";
+import { leaderlessItems, replayedItems } from "./saved-items.ts";
+import { ScratchFile, withScratchAdvice } from "./scratch-file.ts";
+
+export interface PrefixOptions {
+  readonly keyspace: string;
+  readonly prefix: Uint8Array;
+  /** As in `RestoreOptions`. */
+  readonly untilMs: number | undefined;
+  /** Whether to write the keys. It is called only if there are any. */
+  confirm(preview: Preview): boolean | Promise<boolean>;
+}
+
+export interface Preview {
+  /** The id of the backup, and the time of the keys. */
+  readonly backup: string;
+  readonly untilMs: number;
+  /** The keys that the cluster lacks, and those that it has. */
+  readonly create: number;
+  readonly replace: number;
+  /** The keys that are left out because their deadline has passed. */
+  readonly expired: number;
+  readonly refusals: Refusals;
+}
+
+export interface PrefixResult extends Preview {
+  /** `undefined`: there were no keys, or `confirm` has declined. */
+  readonly written: number | undefined;
+}
+
+type Keys = () => Iterable<Iterable<KeyItem>> | AsyncIterable<Iterable<KeyItem>>;
+type Import = (isDryRun: boolean, tally: ImportTally) => Promise<void>;
+
+/** Throws `JobError` or `FlotillaError`. */
+export async function restorePrefix(
+  source: BackupStore,
+  client: Client,
+  job: Job,
+  options: PrefixOptions,
+): Promise<PrefixResult> {
+  using file = new ScratchFile();
+  const { preview, run } = await prepare(source, client, job, options, file).catch((cause: unknown) => {
+    throw withoutEffect(withScratchAdvice(cause));
+  });
+  job.progress.end();
+  const total = preview.create + preview.replace;
+  if (total === 0 || !(await options.confirm(preview))) return { ...preview, written: undefined };
+  const tally = new ImportTally(job);
+  job.progress.begin("restoring", "keys", total + preview.expired);
+  await run(false, tally).catch((cause: unknown) => {
+    job.warn(
+      `at least ${counted(tally.written, "key")} of ${total} had been restored when the command stopped`,
+    );
+    throw withScratchAdvice(cause);
+  });
+  return { ...preview, expired: tally.expired, refusals: tally.refusals, written: tally.written };
+}
+
+/** Everything that comes before the first write. */
+async function prepare(
+  source: BackupStore,
+  client: Client,
+  job: Job,
+  { keyspace: name, prefix, untilMs: wantedMs }: PrefixOptions,
+  file: ScratchFile,
+): Promise<{ readonly preview: Preview; readonly run: Import }> {
+  const verified = await findVerified(job, source, wantedMs, async () => {});
+  const { backup } = verified;
+  const endMs = wantedMs ?? Number.POSITIVE_INFINITY;
+  const saved = savedKeyspace(verified, name, endMs);
+  const selection = { backup, end: endOfChanges(verified, endMs), keyspace: saved?.id, prefix };
+  let untilMs = wantedMs ?? backup.untilMs;
+  let keys: Keys;
+  if (saved?.mode === "quorum") {
+    if (untilMs > backup.fromMs)
+      job.warn(`the keyspace ${name} is leaderless, so it is as old as the snapshot`);
+    untilMs = backup.fromMs;
+    keys = () => leaderlessItems(job, selection, name);
+  } else {
+    const replayed = await ReplayedKeys.replay(job, file, selection);
+    keys = () => [replayedItems(job, backup, replayed, name, untilMs)];
+  }
+  const run: Import = (isDryRun, tally) => {
+    // A dry run that replaces nothing counts the existing keys.
+    const settings = { keyspace: DEFAULT_KEYSPACE, replaces: !isDryRun, isDryRun };
+    return importItems(job, client, batchesOf(job, saved, keys), settings, tally);
+  };
+  const tally = new ImportTally(job);
+  job.progress.begin("comparing", "keys");
+  await run(true, tally);
+  const { written: create, existing: replace, expired, refusals } = tally;
+  return { preview: { backup: backup.manifest.id, untilMs, create, replace, expired, refusals }, run };
+}
+
+/** `undefined`: the default keyspace. */
+function savedKeyspace(verified: Verified, name: string, untilMs: number): Keyspace | undefined {
+  if (name === DEFAULT_KEYSPACE) return undefined;
+  const saved = catalogUntil(verified, untilMs).keyspaces.live.find((keyspace) => keyspace.name === name);
+  if (saved !== undefined) return saved;
+  const drop = verified.report.events.findLast(
+    ({ kind, keyspaces, timeMs }) => kind === "drop" && keyspaces.includes(name) && timeMs < untilMs,
+  );
+  const advice =
+    drop === undefined
+      ? ""
+      : `; to restore it as it was before its drop, use --until ${formatTime(drop.timeMs)}`;
+  const time = formatTime(Math.min(untilMs, verified.backup.untilMs));
+  throw new JobError("NO_KEYSPACE", `the backup has no keyspace ${JSON.stringify(name)} at ${time}${advice}`);
+}
+
+/** Begins with the keyspace, so that the importer creates one that was dropped. */
+async function* batchesOf(job: Job, saved: Keyspace | undefined, keys: Keys): AsyncGenerator<Batch, void> {
+  if (saved !== undefined) yield [keyspaceItem(saved)];
+  for await (const batch of keys()) yield withProgress(job, batch);
+}
+
+function keyspaceItem({ name, mode, colocated, quorum }: Keyspace): KeyspaceItem {
+  return { kind: "keyspace", name, options: { mode, colocated, ...quorum } as KeyspaceOptions };
+}
+
+function* withProgress({ progress }: Job, items: Iterable<KeyItem>): Generator<KeyItem, void> {
+  for (const item of items) {
+    yield item;
+    progress.advance(1);
+  }
+}

@@ -1,0 +1,94 @@
+/** Turns the keys of a backup into items for the importer. */
+import type { ShardId } from "../../../protocol/ids.ts";
+import { shardsIn } from "../../../protocol/shard-range.ts";
+import { newBuffer } from "../../data/buffer-pool.ts";
+import { deadlineInLog, deadlineOnWall, hasExpired } from "../../data/deadlines.ts";
+import type { Transaction } from "../../data/transaction.ts";
+import { UNMETERED } from "../../data/work-meter.ts";
+import { startsWith } from "../../lib/bytes.ts";
+import { decodeRecord } from "../../quorum/core/record-format.ts";
+import { liveValueOf } from "../../quorum/read-results.ts";
+import { loadValue } from "../../redis/rdb/stored-value.ts";
+import type { Backup } from "../format/backups.ts";
+import { leaderlessRecords } from "../format/reader.ts";
+import type { KeyItem } from "../items.ts";
+import type { Job } from "../job.ts";
+import type { ReplayedKeys, Selection } from "./replayed-keys.ts";
+import type { ScratchEntry } from "./scratch-file.ts";
+
+/** The keys that existed at the log time `atMs`. The importer leaves out those that have expired since. */
+export function* replayedItems(
+  { env: { clock } }: Job,
+  { manifest }: Backup,
+  keys: ReplayedKeys,
+  keyspace: string,
+  atMs: number,
+): Generator<KeyItem, void> {
+  for (const group of manifest.groups) {
+    for (const shard of shardsIn(group.shards)) {
+      for (const [key, entry] of keys.entries(shard)) {
+        if (hasExpired(entry.expiresAt, atMs)) continue;
+        const wallMs = clock.wallMs();
+        // The original's log is ahead of the wall clock after its clock was set back.
+        const nowMs = deadlineInLog(wallMs, group.clockMs, group.wallMs);
+        const value = loadValue(readerOf(keys, shard, entry, nowMs, wallMs), key, Number.POSITIVE_INFINITY)!;
+        const expiresAtMs =
+          entry.expiresAt === 0 ? undefined : deadlineOnWall(entry.expiresAt, nowMs, wallMs);
+        yield { kind: "key", keyspace, key, value, expiresAtMs };
+      }
+    }
+  }
+}
+
+/** The part of a transaction that reading one key needs. */
+function readerOf(
+  keys: ReplayedKeys,
+  shard: ShardId,
+  entry: ScratchEntry,
+  nowMs: number,
+  wallMs: number,
+): Transaction {
+  const reader: Partial<Transaction> = {
+    scope: { shardOf: (_key) => shard } as Transaction["scope"],
+    buffers: { take: newBuffer },
+    work: UNMETERED,
+    nowMs,
+    wallMs,
+    get: () => ({ ...entry, revision: 0 }),
+    getPage: (_shard, id, page) => keys.page(shard, id, page),
+    findKept: () => undefined,
+    keep: () => {},
+  };
+  return reader as Transaction;
+}
+
+/** The keys of a leaderless keyspace, as the snapshot has them. */
+export async function* leaderlessItems(
+  { env: { clock } }: Job,
+  { backup, keyspace: id, prefix }: Selection,
+  keyspace: string,
+): AsyncGenerator<KeyItem[], void> {
+  const saved = backup.manifest.leaderless.find((records) => records.keyspace === id);
+  if (saved === undefined) return;
+  for await (const { records } of leaderlessRecords(backup, saved)) {
+    const nowMs = clock.wallMs();
+    yield records.flatMap(({ key, value }): KeyItem | [] => {
+      if (!startsWith(key, prefix)) return [];
+      const record = decodeRecord(value);
+      // An expired key is passed on, so that the importer counts it.
+      const newest = liveValueOf(record, nowMs) ?? liveValueOf(record, 0);
+      if (newest === undefined) return [];
+      const others = (record.kind === "siblings" ? record.values : []).filter(
+        (sibling) => sibling !== newest && !hasExpired(sibling.expiresAt, nowMs),
+      );
+      return {
+        kind: "key",
+        keyspace,
+        key,
+        value: { type: "string", bytes: newest.value },
+        expiresAtMs: newest.expiresAt || undefined,
+        siblings: others.length === 0 ? undefined : others.map((sibling) => sibling.value),
+      };
+    });
+  }
+}

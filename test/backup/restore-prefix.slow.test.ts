@@ -1,0 +1,425 @@
+/** `restore --prefix` and `backup --verify --prefix` against nodes in the test's process. */
+import { expect, setDefaultTimeout, test } from "bun:test";
+import { join } from "node:path";
+import { DEFAULT_KEYSPACE } from "../../protocol/ids.ts";
+import { findBackup } from "../../src/backup/format/backups.ts";
+import { findKeyChanges, type KeyChanges } from "../../src/backup/prefix/key-changes.ts";
+import {
+  type PrefixOptions,
+  type PrefixResult,
+  restorePrefix,
+} from "../../src/backup/prefix/restore-prefix.ts";
+import type { BackupStore } from "../../src/backup/store/store.ts";
+import { verifyAll } from "../../src/backup/verify-all.ts";
+import type { CommandArgument } from "../../src/client/bytes.ts";
+import { type Client, connect } from "../../src/client/client.ts";
+import { fromUtf8, utf8 } from "../../src/lib/bytes.ts";
+import { type Random, seededRandom } from "../../src/lib/prng.ts";
+import { TestStore, takeBackup } from "../support/backups.ts";
+import { CLI, cli } from "../support/cli.ts";
+import { withCluster } from "../support/cluster.ts";
+import { CommandProcess } from "../support/command-process.ts";
+import { eventually } from "../support/eventually.ts";
+import { followBackup, untilCurrent } from "../support/followed-backup.ts";
+import { interrupt, restoreJobThat } from "../support/restore-job.ts";
+import { testSeed } from "../support/seed.ts";
+import { startMemoryNodes } from "../support/server/memory-node.ts";
+import { canMount, onSmallDisk } from "../support/small-disk.ts";
+import { testJob } from "../support/test-job.ts";
+
+setDefaultTimeout(120_000);
+
+const SEED = testSeed("restore --prefix");
+const LATER_MS = 4_000_000_000_000;
+const TYPES = ["string", "list", "set", "hash", "zset", "stream"] as const;
+const REFUSED = /^(WRONGTYPE|NOGROUP|BUSYGROUP|ERR (no such key|index out of range|source and destination))/;
+
+async function startNode(shards: number, groups: number) {
+  const { node, port } = (await startMemoryNodes(1, { shards, groups }))[0]!;
+  const addresses = [`127.0.0.1:${port}`];
+  const client = await connect({ addresses, requestTimeoutMs: 30_000 });
+  const stop = async (): Promise<void> => {
+    client.close();
+    await node.stop();
+  };
+  return { client, addresses, [Symbol.asyncDispose]: stop };
+}
+
+function restored(
+  store: BackupStore,
+  client: Client,
+  options: Partial<PrefixOptions>,
+  job = testJob(),
+): Promise<PrefixResult> {
+  const all = { keyspace: DEFAULT_KEYSPACE, prefix: utf8(""), untilMs: undefined, confirm: () => true };
+  return restorePrefix(store, client, job, { ...all, ...options });
+}
+
+async function changesOf(
+  store: BackupStore,
+  prefix: string,
+  isExact: boolean,
+  keyspace = DEFAULT_KEYSPACE,
+): Promise<KeyChanges[]> {
+  const [verdict] = await verifyAll(testJob(), store);
+  return findKeyChanges(testJob(), verdict!.intact!, { keyspace, prefix: utf8(prefix), isExact });
+}
+
+/** A time after all earlier writes, and before all later ones. */
+async function moment(): Promise<number> {
+  const timeMs = Date.now() + 2;
+  await eventually("the moment has passed", 10_000, () => Date.now() > timeMs + 2, 1);
+  return timeMs;
+}
+
+/** The keys with their types, deadlines and content. */
+async function stateOf(client: Client, prefix: string): Promise<Record<string, unknown>> {
+  const state: Record<string, unknown> = {};
+  for await (const entry of client.scan({ prefix, keysOnly: true, withTypes: true })) {
+    const key = fromUtf8(entry.key);
+    const read = <Reply>(name: string, ...args: CommandArgument[]) =>
+      client.command<Reply>([name, key, ...args]);
+    const content = {
+      string: () => read("GET"),
+      list: () => read("LRANGE", 0, -1),
+      set: async () => [...(await read<string[]>("SMEMBERS"))].sort(),
+      hash: () => read("HGETALL"),
+      zset: () => read("ZRANGE", 0, -1, "WITHSCORES"),
+      stream: async () => {
+        const info = await client.command<object>(["XINFO", "STREAM", key, "FULL", "COUNT", 0]);
+        return Object.entries(info).filter(([name]) => !name.startsWith("radix-tree"));
+      },
+    }[entry.type ?? "string"];
+    state[key] = [entry.type, await read("PEXPIRETIME"), await content()];
+  }
+  return state;
+}
+
+/** Keys inside and outside of the prefix `in:`. Those with a hash tag keep their pages in a rename. */
+function randomCommand(random: Random): CommandArgument[] {
+  const pick = <Item>(items: readonly Item[]): Item => items[random.below(items.length)]!;
+  const type = pick(TYPES);
+  const keyOf = (): string => `${pick(["in:", "out:"])}${type}:${pick(["{t}", "a", "b"])}`;
+  const key = keyOf();
+  const member = (): string => `member ${random.below(600)}`;
+  const text = (): string => `${random.below(1000)},`.repeat(pick([0, 1, 1, 5, 5, 20, 20, 600]));
+  const many = (make: () => CommandArgument[]): CommandArgument[] =>
+    Array.from({ length: pick([1, 5, 200]) }, make).flat();
+  const ofType: Record<typeof type, CommandArgument[][]> = {
+    string: [
+      ["SET", key, text()],
+      ["APPEND", key, text()],
+      ["SETRANGE", key, random.below(5000), text()],
+      ["MSET", key, text(), keyOf(), text()],
+    ],
+    list: [
+      ["RPUSH", key, ...many(() => [text()])],
+      ["LPUSH", key, ...many(() => [text()])],
+      ["LPOP", key, 60],
+      ["LSET", key, 7, text()],
+      ["LMOVE", key, keyOf(), "LEFT", "RIGHT"],
+    ],
+    set: [
+      ["SADD", key, ...many(() => [member()])],
+      ["SREM", key, ...many(() => [member()])],
+      ["SUNIONSTORE", key, key, keyOf()],
+    ],
+    hash: [
+      ["HSET", key, ...many(() => [member(), text()])],
+      ["HDEL", key, ...many(() => [member()])],
+    ],
+    zset: [
+      ["ZADD", key, ...many(() => [random.below(99) / 4, member()])],
+      ["ZPOPMIN", key, 40],
+    ],
+    stream: [
+      ["XADD", key, "*", "field", text()],
+      ["XADD", key, "MAXLEN", 5, "*", "f", "x".repeat(3000)],
+      ["XGROUP", "CREATE", key, pick(["g", "h"]), 0, "MKSTREAM"],
+      ["XREADGROUP", "GROUP", "g", pick(["c", "d"]), "COUNT", 2, "STREAMS", key, ">"],
+    ],
+  };
+  const ofAny: CommandArgument[][] = [
+    ["RENAME", key, keyOf()],
+    ["COPY", key, keyOf(), "REPLACE"],
+    ["COPY", key, keyOf()],
+    ["PEXPIREAT", key, LATER_MS + random.below(1000)],
+    pick([
+      ["DEL", key],
+      ["PERSIST", key],
+    ]),
+  ];
+  return pick(random.below(4) === 0 ? ofAny : ofType[type]);
+}
+
+test.each([
+  [1, 4],
+  [4, 1],
+])(
+  "keys of %d groups return as they were at several times, into %d groups with other shards",
+  async (groups, liveGroups) => {
+    const random = seededRandom(SEED + groups);
+    using store = new TestStore();
+    await using original = await startNode(8, groups);
+    await using live = await startNode(4, liveGroups);
+    const write = async (count: number): Promise<void> => {
+      for (let left = count; left > 0; left--)
+        await original.client
+          .command(randomCommand(random))
+          .catch((error: Error) => expect(error.message).toMatch(REFUSED));
+    };
+    await write(300);
+    await using _following = followBackup(original.addresses, store);
+    await untilCurrent(store);
+    const moments: [number, Record<string, unknown>][] = [];
+    for (const round of [0, 1, 2, 3, 4]) {
+      if (round === 4) await original.client.command(["FLUSHDB"]);
+      await write(round === 0 ? 0 : 200);
+      moments.push([await moment(), await stateOf(original.client, "in:")]);
+    }
+    await untilCurrent(store);
+
+    await live.client.putMany([
+      ["in:only live", "1"],
+      ["out:string:a", "2"],
+    ]);
+    let before = await stateOf(live.client, "");
+    for (const [untilMs, state] of moments) {
+      const keys = Object.keys(state);
+      const replace = keys.filter((key) => key in before).length;
+      expect(keys.length).toBeGreaterThan(0);
+      expect(await restored(store, live.client, { prefix: utf8("in:"), untilMs })).toMatchObject({
+        create: keys.length - replace,
+        replace,
+        written: keys.length,
+      });
+      const after = await stateOf(live.client, "");
+      expect(after).toEqual({ ...before, ...state });
+      before = after;
+    }
+  },
+);
+
+test("each listed time undoes its change", async () => {
+  using store = new TestStore();
+  await using node = await startNode(4, 2);
+  const { client } = node;
+  await client.put("k", "first");
+  await using _following = followBackup(node.addresses, store);
+  await untilCurrent(store);
+  const steps: [event: string, command: CommandArgument[], before: string | undefined][] = [
+    ["append", ["APPEND", "k", "+"], "first"],
+    ["rename_from", ["RENAME", "k", "k2"], "first+"],
+    ["rename_to", ["RENAME", "k2", "k"], undefined],
+    ["del", ["DEL", "k"], "first+"],
+    ["set", ["SET", "k", "second"], undefined],
+    ["flush", ["FLUSHALL"], "second"],
+    ["set", ["SET", "k", "third"], undefined],
+    ["expire", ["PEXPIRE", "k", 100], "third"],
+  ];
+  for (const [, command] of steps) {
+    await client.command(command);
+    await moment();
+  }
+  const changes = await eventually("the expiry is archived", 30_000, async () => {
+    const found = await changesOf(store, "k", true);
+    return found.at(-1)?.event === "expired" && found;
+  });
+  expect(changes.map(({ event }) => event)).toEqual([...steps.map(([event]) => event), "expired"]);
+  for (const [at, [, , before]] of steps.entries()) {
+    await client.delete("k");
+    await restored(store, client, { prefix: utf8("k"), untilMs: changes[at]!.beforeMs });
+    expect(await client.getText("k")).toBe(before);
+  }
+  const expiring = await restored(store, client, { prefix: utf8("k"), untilMs: changes.at(-2)!.timeMs });
+  expect(expiring).toMatchObject({ create: 0, replace: 0, expired: 1, written: undefined });
+  expect(await client.getText("k")).toBe("third");
+
+  const keys = Array.from({ length: 100 }, (_, n) => `many:${n}`);
+  await client.putMany(keys.map((key) => [key, "x"]));
+  for (const [at, key] of keys.entries()) {
+    if (at % 4 === 0) await moment();
+    await client.delete(key);
+  }
+  await untilCurrent(store);
+  const deletions = (await changesOf(store, "many:", false)).filter(({ event }) => event === "del");
+  expect(new Set(deletions.map(({ timeMs }) => Math.floor(timeMs / 1000))).size).toBe(deletions.length);
+  expect(deletions.reduce((sum, { count }) => sum + count, 0)).toBe(100);
+  expect(
+    await restored(store, client, { prefix: utf8("many:"), untilMs: deletions[0]!.beforeMs }),
+  ).toMatchObject({ create: 100 });
+});
+
+test("databases, dropped keyspaces and leaderless keyspaces return one at a time", async () => {
+  using store = new TestStore();
+  await using node = await startNode(4, 2);
+  const { client } = node;
+  const kinds = {
+    "1": { colocated: true },
+    named: {},
+    lww: { mode: "quorum" },
+    siblings: { mode: "quorum", conflicts: "siblings" },
+    counter: { mode: "quorum", conflicts: "counter" },
+  } as const;
+  for (const [name, options] of Object.entries(kinds)) {
+    await client.createKeyspace(name, options);
+    const keyspace = await client.keyspace(name);
+    for (const key of ["in", "out"]) {
+      if (name === "counter") await keyspace.increment(key, 7n);
+      else await keyspace.put(key, name, { expiresAtMs: LATER_MS });
+      if (name === "siblings") await keyspace.put(key, "concurrent", { expiresAtMs: LATER_MS });
+    }
+  }
+  const settings = async () => (await client.listKeyspaces()).map(({ id: _, ...rest }) => rest);
+  const original = await settings();
+  await using _following = followBackup(node.addresses, store);
+  await untilCurrent(store);
+  await moment();
+  for (const name of Object.keys(kinds)) await client.dropKeyspace(name);
+  await moment();
+  await untilCurrent(store);
+
+  await expect(restored(store, client, { keyspace: "named" })).rejects.toMatchObject({
+    message: expect.stringMatching(/no keyspace "named" at .* before its drop, use --until/),
+    outcome: "notDone",
+  });
+  for (const [at, name] of Object.keys(kinds).entries()) {
+    const changes = await changesOf(store, "in", false, name);
+    expect(changes).toMatchObject([{ event: "drop" }]);
+    const options = { keyspace: name, prefix: utf8("in"), untilMs: changes[0]!.beforeMs };
+    expect(await restored(store, client, { ...options, confirm: () => false })).toMatchObject({ create: 1 });
+    expect(await settings()).toEqual(original.slice(0, at));
+    expect(await restored(store, client, options)).toMatchObject({ create: 1, written: 1 });
+    expect(await restored(store, client, options)).toMatchObject({ replace: 1, written: 1 });
+    const keyspace = await client.keyspace(name);
+    expect(await keyspace.exists("out")).toBe(false);
+    if (name !== "counter") expect(await keyspace.expiresAt("in")).toBe(LATER_MS);
+    if (name === "siblings")
+      expect((await keyspace.getSiblings("in")).values.map(fromUtf8)).toEqual([name, "concurrent"]);
+    else expect(await keyspace.getText("in")).toBe(name === "counter" ? "7" : name);
+  }
+  expect(await settings()).toEqual(original);
+  expect(await client.exists("in")).toBe(false);
+});
+
+test("the command line takes binary and empty prefixes, and refuses options that it would ignore", async () => {
+  using store = new TestStore();
+  await using node = await startNode(4, 2);
+  const { client } = node;
+  const binary = Uint8Array.of(0xff, 0, 1);
+  await client.putMany([
+    [binary, "binary"],
+    ["", ""],
+  ]);
+  await takeBackup(client, store);
+  await client.command(["FLUSHDB"]);
+  const run = (...args: string[]) => cli(node.addresses, "restore", store.location, ...args);
+  for (const args of [["--dry-run"], ["--escaped"], ["--prefix", "a", "--skip-users"]])
+    expect(await run(...args)).toMatchObject({ code: 2 });
+  expect(await cli(node.addresses, "backup", store.location, "--prefix", "a")).toMatchObject({ code: 2 });
+  expect(await run("--prefix", "\\xff", "--yes")).toMatchObject({
+    code: 1,
+    output: expect.stringContaining("no keys to restore"),
+  });
+  expect(await run("--prefix", "")).toMatchObject({
+    code: 1,
+    errors: expect.stringContaining("2 keys to create, 0 to replace"),
+    output: "nothing was changed: that takes --yes\n",
+  });
+  const dry = await run("--prefix", "", "--dry-run", "--yes", "--json");
+  expect([dry.code, JSON.parse(dry.output)]).toMatchObject([0, { dryRun: true, create: 2, written: 0 }]);
+  expect(await client.command<number>(["DBSIZE"])).toBe(0);
+  expect(await run("--prefix", "\\xff\\x00", "--escaped", "--yes")).toMatchObject({
+    code: 0,
+    output: "restored 1 key\n",
+  });
+  expect([await client.getText(binary), await client.getText("")]).toEqual(["binary", undefined]);
+  expect(await run("--prefix", "", "--yes")).toMatchObject({ code: 0, output: "restored 2 keys\n" });
+  expect(await client.getText("")).toBe("");
+});
+
+test("a watch sees the restored keys as writes", async () => {
+  using store = new TestStore();
+  await using node = await startNode(4, 2);
+  const { client } = node;
+  await client.command(["SADD", "in:set", "a"]);
+  await client.putMany([
+    ["in:string", "1"],
+    ["out", "1"],
+  ]);
+  await takeBackup(client, store);
+  await client.command(["FLUSHDB"]);
+  const command = [process.execPath, CLI, "--addr", node.addresses.join(), "--json", "watch", "--initial"];
+  const watch = new CommandProcess(command, store.location);
+  await using _killing = { [Symbol.asyncDispose]: () => watch.kill() };
+  await watch.says(/"ready"/);
+  await restored(store, client, { prefix: utf8("in:") });
+  await Promise.all([watch.says(/"in:set"/), watch.says(/"in:string"/)]);
+});
+
+test.skipIf(!canMount())("a full temporary directory ends the command before it writes", async () => {
+  using store = new TestStore();
+  await using node = await startNode(4, 2);
+  for (let n = 0; n < 12; n++) await node.client.put(`k${n}`, "x".repeat(1024 * 1024));
+  await takeBackup(node.client, store);
+  await node.client.command(["FLUSHDB"]);
+  const small = join(store.location, "small");
+  const program = [
+    "env",
+    `TMPDIR=${small}`,
+    process.execPath,
+    CLI,
+    "--addr",
+    node.addresses.join(),
+    "--json",
+  ];
+  const args = ["restore", ".", "--prefix", "k", "--yes"];
+  const command = new CommandProcess(
+    [...onSmallDisk(small, 1024 * 1024), ...program, ...args],
+    store.location,
+  );
+  await using _killing = { [Symbol.asyncDispose]: () => command.kill() };
+  expect(await command.exitCode()).toBe(1);
+  expect(JSON.parse(command.out).error).toMatchObject({
+    message: expect.stringMatching(/disk is full\. Set TMPDIR/),
+    outcome: "notDone",
+  });
+  expect(await node.client.command<number>(["DBSIZE"])).toBe(0);
+});
+
+test("a second run completes an interrupted one across a failover, and a large key appears at once", async () => {
+  const count = 30_000;
+  using store = new TestStore();
+  await withCluster({ shards: 4, groups: 2 }, async (cluster) => {
+    const client = await cluster.connect({ requestTimeoutMs: 30_000 });
+    await client.putMany(Array.from({ length: count }, (_, n) => [`in:${n}`, String(n)]));
+    // The list exceeds the limit of DUMP.
+    for (let n = 0; n < 18; n++)
+      await client.command(["RPUSH", "list", ...Array<string>(1000).fill(`${n}`.padEnd(1000))]);
+    await takeBackup(client, store);
+    await client.command(["FLUSHDB"]);
+
+    const options = { prefix: utf8("in:") };
+    await expect(restored(store, client, options, restoreJobThat(interrupt))).rejects.toThrow("interrupted");
+    const done = await client.command<number>(["DBSIZE"]);
+    expect(done).toBeWithin(1, count);
+    const leader = await cluster.busiestLeader();
+    const failing = restoreJobThat(() => void leader.kill("SIGKILL"));
+    expect(await restored(store, client, options, failing)).toMatchObject({ replace: done, written: count });
+    expect(leader.isAlive).toBe(false);
+    const entries = await Array.fromAsync(client.scan({ prefix: "" }));
+    expect(entries.filter(({ key, value }) => fromUtf8(key) === `in:${fromUtf8(value)}`)).toHaveLength(count);
+
+    await client.command(["RPUSH", "list", "live"]);
+    const restoring = restored(store, client, {
+      prefix: utf8("list"),
+      untilMs: (await findBackup(store)).fromMs,
+    });
+    const lengths = new Set<number>();
+    while (Bun.peek.status(restoring) === "pending")
+      lengths.add(await client.command<number>(["LLEN", "list"]));
+    await restoring;
+    expect([...lengths.add(await client.command<number>(["LLEN", "list"]))]).toEqual([1, 18_000]);
+    expect(await client.command<number>(["DBSIZE"])).toBe(count + 1);
+  });
+});

@@ -1,0 +1,137 @@
+/** Follows "Undo a mistake" in `docs/backup.md` on a terminal, in the shell that `docs/security.md` sets up. */
+import { expect, test } from "bun:test";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { connect } from "../../src/client/client.ts";
+import { ROOT } from "../house/source-files.ts";
+import { TestStore } from "../support/backups.ts";
+import { documented } from "../support/deploy/image.ts";
+import { untilCurrent } from "../support/followed-backup.ts";
+import { freePorts } from "../support/free-port.ts";
+import { NodeProcess } from "../support/node-process.ts";
+import { commandsOf, isShown, type ShownCommand } from "../support/shell-session.ts";
+
+const WAIT_MS = 30_000;
+const PASSWORD = "a long password";
+const KEYS = 5000;
+const PROGRAM = `flotilla() { exec ${process.execPath} ${join(ROOT, "src/bin/flotilla.ts")} "$@"; }`;
+const [LIST, RESTORE] = [
+  ...readFileSync(join(ROOT, "docs/backup.md"), "utf8").matchAll(/^```console\n(.*?)^```$/gms),
+].flatMap(([, block]) => commandsOf(block!)) as [ShownCommand, ShownCommand];
+
+interface Running extends AsyncDisposable {
+  /** The exit code, and what the terminal has shown. */
+  readonly ended: Promise<{ readonly code: number; readonly shown: string }>;
+}
+
+/** Types the password whenever it is asked for, and `answer` after any other question. */
+function onTerminal(script: string, cwd: string, answer: string): Running {
+  let shown = "";
+  let answered = 0;
+  const closed = Promise.withResolvers<void>();
+  const child = Bun.spawn(["bash", "-c", `${PROGRAM}\n${script}`], {
+    cwd,
+    env: { PATH: process.env.PATH, HOME: cwd },
+    terminal: {
+      cols: 200,
+      data(terminal, bytes) {
+        shown += Buffer.from(bytes).toString();
+        const questions = shown.match(/password of \w+: |again: |\(y\/N\) /g) ?? [];
+        for (; answered < questions.length; answered++)
+          terminal.write(`${questions[answered]!.includes("y/N") ? answer : PASSWORD}\r`);
+      },
+      exit: () => closed.resolve(),
+    },
+  });
+  const ended = Promise.all([child.exited, closed.promise]).then(([code]) => {
+    child.terminal!.close();
+    // A line of progress ends with a carriage return, and is overwritten.
+    return {
+      code,
+      shown: Bun.stripANSI(shown)
+        .replaceAll(/\r+\n/g, "\n")
+        .replaceAll(/^[^\n]*\r/gm, ""),
+    };
+  });
+  return {
+    ended,
+    [Symbol.asyncDispose]: async () => {
+      child.kill("SIGKILL");
+      await ended;
+    },
+  };
+}
+
+test("the manual's steps undo a deletion in a secure cluster", async () => {
+  using store = new TestStore();
+  await using cleanup = new AsyncDisposableStack();
+  const [port] = freePorts(1) as [number];
+  const address = `127.0.0.1:${port}`;
+  let exports = "";
+  const start = (line: string, answer = "y"): Running =>
+    cleanup.use(onTerminal(exports + line, store.location, answer));
+  const run = async (line: string, code = 0, answer = "y"): Promise<string> => {
+    const ended = await start(line, answer).ended;
+    expect(ended.code, ended.shown).toBe(code);
+    return ended.shown;
+  };
+  await run("flotilla certs init");
+  await run("flotilla certs node n1 --host 127.0.0.1");
+  const [ca, cert, key] = ["ca.crt", "n1.crt", "n1.key"].map((name) => join(store.location, "certs", name));
+  const flags = ["--tls-ca", ca!, "--tls-cert", cert!, "--tls-key", key!, "--require-tls", "--require-auth"];
+  const node = new NodeProcess("n1", port, ["--data", join(store.location, "n1"), "--groups", "2", ...flags]);
+  cleanup.defer(async () => void (await node.kill()));
+  await node.start();
+  const setup = documented("user set admin", "security.md") + documented("user set shop", "security.md");
+  for (const line of setup.replace("10.0.0.1:7001", address).replace("ca.crt", ca!).trim().split("\n")) {
+    if (line.startsWith("export")) exports += `${line}\n`;
+    else await run(line);
+  }
+  const tls = { ca: readFileSync(ca!, "utf8") };
+  const client = cleanup.use(
+    await connect({
+      addresses: [address],
+      tls,
+      user: "admin",
+      password: PASSWORD,
+      requestTimeoutMs: WAIT_MS,
+    }),
+  );
+  await client.putMany(Array.from({ length: KEYS - 1 }, (_, n) => [`customer:${n}`, `name ${n}`]));
+  for (const name of ["customer:hash", "shop:cart"]) await client.command(["HSET", name, "a", "1"]);
+  await client.put("other", "old");
+  start(`${documented("--follow", "backup.md").trim()} --interval 200ms`);
+  await untilCurrent(store.child("archive"));
+
+  await client.put("customer:7", "changed");
+  await client.put("other", "new");
+  await run("flotilla delete --prefix customer: --yes");
+  await client.put("customer:1", "written since");
+  await untilCurrent(store.child("archive"));
+  const listed = await run(LIST.command);
+  // The keys, and the numbers of rows, vary.
+  expect(isShown(listed, LIST.output.replace(/del .*/, "del ..."), true), listed).toBe(true);
+  const until = /^ +\S+ +(\S+) +del /m.exec(listed)![1]!;
+  const withTime = (text: string): string => text.replace(/\d{4}-\S+Z/, until);
+  expect(await run(withTime(RESTORE.command), 1, "n")).toContain("nothing was changed");
+  expect(await client.exists("customer:7")).toBe(false);
+  const restored = await run(withTime(RESTORE.command));
+  expect(isShown(restored, `...\n${withTime(RESTORE.output)}`, false), restored).toBe(true);
+  expect(await client.command<string[]>(["MGET", "customer:1", "customer:7", "other"])).toEqual([
+    "name 1",
+    "changed",
+    "new",
+  ]);
+  expect(await client.command<string>(["HGET", "customer:hash", "a"])).toBe("1");
+
+  // The application's user has neither RESTORE nor the keys of others.
+  await client.command(["DEL", "shop:cart", "other"]);
+  const asShop = (prefix: string): string =>
+    `flotilla restore archive --user shop --until ${until} --prefix ${prefix}`;
+  expect(await run(asShop("other"), 1)).toContain('skipped key "other"');
+  await run(asShop("shop:"));
+  expect([await client.command(["HGET", "shop:cart", "a"]), await client.exists("other")]).toEqual([
+    "1",
+    false,
+  ]);
+}, 120_000);
