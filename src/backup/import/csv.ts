@@ -1,18 +1,21 @@
-/** CSV with a header, as spreadsheets and databases write it. Each row is a string. */
+/** CSV with a header, as spreadsheets and databases write it. Each row is a string, or a hash of its cells. */
 import { type CsvError, Parser } from "csv-parse";
 import { parse } from "csv-parse/sync";
 import { VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import { shorten } from "../../lib/printable-text.ts";
-import type { Item } from "../items.ts";
+import type { Item, Value } from "../items.ts";
 import type { Job, JobError } from "../job.ts";
-import type { Batch, SourceOptions } from "./source.ts";
+import { type Batch, mayHaveRows, type SourceOptions } from "./source.ts";
 import { badInput, lineBreaksIn, peek, readText, startingWith } from "./text-file.ts";
 
 interface Header {
   readonly names: readonly string[];
   readonly keyAt: number;
-  readonly valueAt: number;
+  /** `undefined`: whole rows become hashes. */
+  readonly valueAt: number | undefined;
+  /** The positions of the columns that are imported. */
+  readonly used: readonly number[];
   readonly delimiter: string;
   /** Whether spaces surround the names, and so the cells. */
   readonly isPadded: boolean;
@@ -44,46 +47,62 @@ export async function* csvSource(
   try {
     const start = await peek(pieces, ({ length }) => length >= HEADER_CHARACTERS_MAX);
     const header = findHeader(start, options);
-    const unused = header.names.filter(
-      (name, at) => name !== "" && at !== header.keyAt && at !== header.valueAt,
-    );
-    if (unused.length > 0) job.warn(`these columns are not imported: ${shorten(unused.join(", "))}`);
+    const used = new Set(header.used);
+    const unused = header.names.filter((name, at) => name !== "" && !used.has(at));
+    if (unused.length > 0)
+      job.warn(`without --whole-rows, these columns are not imported: ${shorten(unused.join(", "))}`);
     yield* readRows(startingWith(start.slice(header.end), pieces), header, job);
   } finally {
     await pieces.return();
   }
 }
 
-/** The header is the first line that has both columns, with any delimiter. Lines above it are titles. */
-function findHeader(
-  start: string,
-  { keyColumn = "key", valueColumn = "value", delimiter }: SourceOptions,
-): Header {
+/**
+ * The header is the first line that has both columns, with any delimiter. That of whole rows has the column of the keys and any other.
+ * Lines above it are titles.
+ */
+function findHeader(start: string, options: SourceOptions): Header {
+  const { keyColumn = "key", valueColumn = "value", delimiter, hasWholeRows } = options;
   let widest = { names: [] as string[], line: 1 };
+  let ofRows: Header | undefined;
   let line = 0;
   for (const { 0: text, index } of start.matchAll(/[^\r\n]*(?:\r\n?|\n|$)/g)) {
     if (++line > HEADER_LINES_MAX) break;
     for (const candidate of delimiter === undefined ? DELIMITERS : [delimiter]) {
       const names = cellsOf(text, candidate);
       if (names.length > widest.names.length) widest = { names, line };
-      const [keyAt, valueAt] = [keyColumn, valueColumn].map((name) => columnOf(names, name, line)) as [
-        number,
-        number,
-      ];
-      if (keyAt < 0 || valueAt < 0) continue;
+      const keyAt = columnOf(names, keyColumn, line);
+      if (keyAt < 0) continue;
       const unquoted = text.replaceAll(/"[^"]*"/g, '""');
       const isPadded = unquoted.includes(`${candidate} `) || unquoted.includes(` ${candidate}`);
-      return { names, keyAt, valueAt, delimiter: candidate, isPadded, line, end: index + text.length };
+      const header = { names, keyAt, delimiter: candidate, isPadded, line, end: index + text.length };
+      const valueAt = hasWholeRows ? -1 : columnOf(names, valueColumn, line);
+      if (valueAt >= 0) return { ...header, valueAt, used: [keyAt, valueAt] };
+      const used = [...names.keys()].filter((at) => names[at] !== "");
+      if (used.length > 1) ofRows ??= { ...header, valueAt: undefined, used };
+      if (ofRows !== undefined && hasWholeRows) return withDistinctNames(ofRows);
     }
   }
+  if (ofRows !== undefined && mayHaveRows(options)) return withDistinctNames(ofRows);
   const found =
     widest.names.length === 0
       ? "the file is empty"
       : `this line has ${shorten(JSON.stringify(widest.names))}`;
+  const second = hasWholeRows || mayHaveRows(options) ? "at least one other" : `"${valueColumn}"`;
   throw badInput(
     widest.line,
-    `found no header with the columns "${keyColumn}" and "${valueColumn}"; ${found}. Add a header, or name the columns with --key-column and --value-column`,
+    `found no header with the columns "${keyColumn}" and ${second}; ${found}. Add a header, or name the column of the keys with --key-column. Each row then becomes a hash, unless --value-column names one column`,
   );
+}
+
+function withDistinctNames(header: Header): Header {
+  const seen = new Set<string>();
+  for (const name of header.used.map((at) => header.names[at]!)) {
+    if (seen.has(name))
+      throw badInput(header.line, `two columns have the name "${shorten(name)}"; rename one of them`);
+    seen.add(name);
+  }
+  return header;
 }
 
 function cellsOf(line: string, delimiter: string): string[] {
@@ -110,6 +129,8 @@ async function* readRows(
   const items: Item[] = [];
   let line = header.line + 1;
   let hasSpacedKey = false;
+  // Lines often end with delimiters, so a column without a name is reported only once it has text.
+  const unnamed = new Set([...header.names.keys()].filter((at) => header.names[at] === ""));
   let last: { readonly cells: readonly string[]; readonly line: number } | undefined;
   let failure: JobError | undefined;
   const parser = new Parser({
@@ -137,6 +158,11 @@ async function* readRows(
       if (!hasSpacedKey && item?.kind === "key" && /^\s|\s$/.test(record[header.keyAt]!)) {
         hasSpacedKey = true;
         job.warn(`line ${line}: the key begins or ends with a space; spaces are kept, also in later keys`);
+      }
+      for (const at of header.valueAt === undefined && item?.kind === "key" ? unnamed : []) {
+        if (!record[at]?.trim()) continue;
+        unnamed.delete(at);
+        job.warn(`line ${line}: column ${at + 1} has no name in the header, so it is not imported`);
       }
       line++;
       for (const cell of record) line += lineBreaksIn(cell);
@@ -177,30 +203,31 @@ function problemOf({ code }: CsvError): string {
   return code === "CSV_QUOTE_NOT_CLOSED" ? OPEN_QUOTE : "text follows the closing quote of a cell";
 }
 
-function itemOf(
-  cells: readonly string[],
-  { names, keyAt, valueAt, delimiter }: Header,
-  line: number,
-): Item | undefined {
-  const key = cells[keyAt];
-  const value = cells[valueAt];
+function itemOf(cells: readonly string[], header: Header, line: number): Item | undefined {
+  const { names, keyAt, used, delimiter } = header;
   if (cells.every((cell) => cell.trim() === "")) return undefined;
   // Files that were joined repeat the header.
-  if (key?.trim() === names[keyAt] && value?.trim() === names[valueAt]) return undefined;
+  if (used.every((at) => cells[at]?.trim() === names[at])) return undefined;
   const refused = (reason: string): Item => ({ kind: "refused", line, reason });
   const counts = `the row has ${cells.length} of the header's ${names.length} cells`;
-  if (key === undefined || value === undefined) return refused(counts);
+  if (used.some((at) => at >= cells.length)) return refused(counts);
   if (cells.length > names.length && cells.slice(names.length).some((cell) => cell !== ""))
     return refused(
       `the row has ${cells.length} cells, but the header has ${names.length}; put quotes around a cell that contains ${JSON.stringify(delimiter)}`,
     );
+  const key = cells[keyAt]!;
   if (key === "") return refused("the key is empty");
   return {
     kind: "key",
     keyspace: undefined,
     key: utf8(key),
-    value: { type: "string", bytes: utf8(value) },
+    value: valueOfRow(cells, header),
     expiresAtMs: undefined,
     line,
   };
+}
+
+function valueOfRow(cells: readonly string[], { names, valueAt, used }: Header): Value {
+  if (valueAt !== undefined) return { type: "string", bytes: utf8(cells[valueAt]!) };
+  return { type: "hash", elements: used.map((at) => [utf8(names[at]!), utf8(cells[at]!)] as const) };
 }

@@ -3,7 +3,8 @@ import { shorten } from "../../lib/printable-text.ts";
 import { type Item, Refusal } from "../items.ts";
 import type { Job } from "../job.ts";
 import { plainName } from "./csv.ts";
-import { type JsonRecord, RecordReader } from "./json-records.ts";
+import type { JsonRecord } from "./json-records.ts";
+import { recordsOrRows } from "./json-rows.ts";
 import { longValuesOf, Oversized, refuseOversized } from "./json-size.ts";
 import { fieldOf, MemberScanner } from "./json-text.ts";
 import { bytesOf, exactValue } from "./json-values.ts";
@@ -23,9 +24,9 @@ export function jsonSource(format: "json" | "jsonl"): Source {
       const start = await peek(file, (text) => text.length >= START_CHARACTERS || hasSecondLine(text));
       if (start.trim() === "") throw badInput(1, "the file is empty");
       const pieces = startingWith(start, file);
-      if (/^\s*\[/.test(start)) yield* new RecordReader(job, membersOfFile(pieces), options).batches();
+      if (/^\s*\[/.test(start)) yield* recordsOrRows(job, membersOfFile(pieces), options);
       else if (format === "json" && !LINES.test(start)) yield* keysOfObject(pieces, job, options);
-      else yield* new RecordReader(job, linesOf(pieces), options).batches();
+      else yield* recordsOrRows(job, linesOf(pieces), options);
     } finally {
       await file.return();
     }
@@ -41,8 +42,10 @@ function hasSecondLine(text: string): boolean {
 async function* keysOfObject(
   pieces: AsyncIterable<string>,
   job: Job,
-  { keyColumn, valueColumn }: SourceOptions,
+  { keyColumn, valueColumn, hasWholeRows }: SourceOptions,
 ): AsyncGenerator<Batch, void> {
+  if (hasWholeRows)
+    throw badInput(1, "the file is one object; to import rows, make their array the whole file");
   const hasColumns = keyColumn !== undefined || valueColumn !== undefined;
   if (hasColumns)
     job.warn(

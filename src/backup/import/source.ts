@@ -18,8 +18,15 @@ export interface SourceOptions {
   /** The names of the columns of CSV, or of the fields of JSON records. */
   readonly keyColumn?: string | undefined;
   readonly valueColumn?: string | undefined;
+  /** Each row or record becomes a hash of all its columns or fields. */
+  readonly hasWholeRows?: boolean | undefined;
   /** The separator of CSV. */
   readonly delimiter?: string | undefined;
   /** The encoding of a text file. */
   readonly encoding?: string | undefined;
+}
+
+/** Whether a file without a column `value` is imported in whole rows: the user has named only the column of the keys. */
+export function mayHaveRows({ keyColumn, valueColumn }: SourceOptions): boolean {
+  return keyColumn !== undefined && valueColumn === undefined;
 }

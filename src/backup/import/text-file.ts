@@ -74,10 +74,10 @@ export async function peek(
   return start;
 }
 
-export async function* startingWith(
-  start: string,
-  rest: AsyncIterable<string>,
-): AsyncGenerator<string, void> {
+export async function* startingWith<Piece>(
+  start: Piece,
+  rest: AsyncIterable<Piece>,
+): AsyncGenerator<Piece, void> {
   yield start;
   yield* rest;
 }

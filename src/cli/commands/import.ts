@@ -2,6 +2,7 @@ import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
 import { IMPORT_FORMATS } from "../../backup/import/formats.ts";
 import { importItems } from "../../backup/import/import.ts";
 import { ImportTally, type SampleKey } from "../../backup/import/import-tally.ts";
+import { withKeyPrefix } from "../../backup/import/key-prefix.ts";
 import { isRedisUrl } from "../../backup/import/redis/redis-url.ts";
 import type { SourceOptions } from "../../backup/import/source.ts";
 import { expandHome } from "../../env/home-path.ts";
@@ -24,8 +25,10 @@ export const IMPORT_COMMAND: Command<JobAction> = {
     formatOption(IMPORT_FORMATS),
     { flags: "--replace", summary: "overwrite existing keys and function libraries" },
     { flags: "--dry-run", summary: "show what would be written, and write nothing" },
+    { flags: "--key-prefix <prefix>", summary: "put this before every key" },
     { flags: "--key-column <name>", summary: "column or field of the keys (default: key)" },
     { flags: "--value-column <name>", summary: "column or field of the values (default: value)" },
+    { flags: "--whole-rows", summary: "store each row of CSV or JSON as a hash" },
     { flags: "--delimiter <character>", summary: "separator of CSV (default: that of the header)" },
     { flags: "--encoding <name>", summary: "encoding of a text file (default: detected)" },
     ...SERVER_OPTIONS,
@@ -42,22 +45,26 @@ export const IMPORT_COMMAND: Command<JobAction> = {
     "import dump.rdb",
     "import redis://127.0.0.1:6379",
     "import users.csv --key-column id --value-column email --dry-run",
+    "import users.csv --key-column id --whole-rows --key-prefix user:",
   ],
   takesKeys: false,
   plan: ([argument], options) => {
     const location = fromUtf8(argument!);
     // A URL may hold a password, so it must never be taken for a path and appear in a message.
-    const source = isRedisUrl(location)
-      ? serverSource(options)
-      : chosenFormat(IMPORT_FORMATS, location, options).source;
+    const format = isRedisUrl(location) ? undefined : chosenFormat(IMPORT_FORMATS, location, options);
+    const source = format?.source ?? serverSource(options);
     const sourceOptions = sourceOptionsOf(options);
+    if (sourceOptions.hasWholeRows && (format === undefined || format.name === "rdb"))
+      throw new UsageError("--whole-rows needs a CSV or JSON file.");
+    const keyPrefix = bytesOf(options.keyPrefix);
     const isDryRun = options.dryRun === true;
     return {
       job: async (job) => {
         const client = await job.connect();
         const keyspace = chosenKeyspace(job) ?? DEFAULT_KEYSPACE;
         const tally = new ImportTally(job);
-        const batches = source(expandHome(location), job, sourceOptions);
+        const found = source(expandHome(location), job, sourceOptions);
+        const batches = keyPrefix === undefined ? found : withKeyPrefix(found, keyPrefix);
         try {
           await importItems(
             job,
@@ -82,7 +89,10 @@ function sourceOptionsOf(options: Options): SourceOptions {
   const delimiter = text("delimiter")?.replace(/^(\\t|tab)$/i, "\t");
   if (delimiter !== undefined && !/^[^"\r\n]$/u.test(delimiter))
     throw new UsageError("--delimiter must be one character other than a quote, or the word tab.");
+  if (options.wholeRows === true && options.valueColumn !== undefined)
+    throw new UsageError("--whole-rows imports every column, so it cannot be combined with --value-column.");
   return {
+    hasWholeRows: options.wholeRows === true,
     keyColumn: text("keyColumn"),
     valueColumn: text("valueColumn"),
     delimiter,
