@@ -62,9 +62,8 @@ export class ReplayedKeys {
   }
 
   /** Includes keys that have expired. */
-  *entries(shard: ShardId): Generator<readonly [key: Uint8Array, entry: ScratchEntry], void> {
-    for (const [name, entry] of this.#values.entries(valueName(shard, NO_BYTES)))
-      yield [name.subarray(SHARD_BYTES), entry];
+  entries(shard: ShardId): Iterable<readonly [key: Uint8Array, entry: ScratchEntry]> {
+    return this.#values.entries(valueName(shard, NO_BYTES));
   }
 
   page(shard: ShardId, id: number, page: number): Uint8Array {
@@ -109,8 +108,8 @@ export class ReplayedKeys {
   async #findNeeded(job: Job): Promise<void> {
     const checkpoint = checkpoints(job);
     for (let shard = 0 as ShardId; shard < this.#selection.backup.manifest.shards; shard++) {
-      for (const [, { value, isCollection }] of this.entries(shard)) {
-        const id = isCollection ? usageOf(value).id : 0;
+      for (const [, { value }] of this.#values.entries(valueName(shard, NO_BYTES), true)) {
+        const { id } = usageOf(value);
         let name = id === 0 ? undefined : collectionName(shard, id);
         for (
           ;
@@ -119,8 +118,7 @@ export class ReplayedKeys {
         )
           this.#needed.put(name, NO_BYTES);
         this.#hasPages ||= id !== 0;
-        const turn = checkpoint();
-        if (turn !== undefined) await turn;
+        await checkpoint();
       }
     }
   }
