@@ -32,6 +32,8 @@ export interface WriteSettings {
   failed(destination: Destination, write: SmallWrite, error: unknown): void;
 }
 
+/** A request for a single key takes several kilobytes while it is in flight. */
+const SINGLE_REQUESTS_MAX = 1024;
 const RESTORE = utf8("RESTORE");
 const NEVER = utf8("0");
 const ABSTTL = utf8("ABSTTL");
@@ -50,7 +52,8 @@ export async function writeAll(
     );
   const { keys, conflicts } = destination;
   if (keys === undefined || settings.isDryRun || conflicts !== undefined) {
-    await settled(Array.from(writes, one));
+    const waiting = Array.from(writes);
+    while (waiting.length > 0) await settled(waiting.splice(0, SINGLE_REQUESTS_MAX).map(one));
     return;
   }
   const putAll = async (batch: SmallWrite[]): Promise<void> => {

@@ -78,7 +78,9 @@ export class ScratchMap {
     this.#put = prepare(`REPLACE INTO ${table} VALUES (?, ?, ?, ?)`);
     this.#delete = prepare(`DELETE FROM ${table} WHERE key = ?`);
     this.#deleteRange = prepare(`DELETE ${range}`);
-    this.#range = prepare(`SELECT substr(key, length(?1) + 1) AS key, value, expiresAt, isCollection ${range} AND isCollection >= ?3 ORDER BY ${table}.key`);
+    this.#range = prepare(
+      `SELECT substr(key, length(?1) + 1) AS key, value, expiresAt, isCollection ${range} AND isCollection >= ?3 ORDER BY ${table}.key`,
+    );
     this.#copyRange = prepare(
       `REPLACE INTO ${table} SELECT CAST(?3 || substr(key, length(?1) + 1) AS BLOB), value, expiresAt, isCollection ${range}`,
     );
@@ -129,9 +131,13 @@ export class ScratchMap {
   }
 
   /** The keys come without the prefix. The map must not change meanwhile, and can serve one iteration at a time. */
-  *entries(prefix: Uint8Array, onlyCollections = false): Generator<readonly [key: Uint8Array, entry: ScratchEntry], void> {
+  *entries(
+    prefix: Uint8Array,
+    onlyCollections = false,
+  ): Generator<readonly [key: Uint8Array, entry: ScratchEntry], void> {
     this.#writeEdits();
-    for (const row of this.#range.iterate(prefix, prefixEnd(prefix), Number(onlyCollections))) yield [row.key, entryOf(row)];
+    for (const row of this.#range.iterate(prefix, prefixEnd(prefix), Number(onlyCollections)))
+      yield [row.key, entryOf(row)];
   }
 
   #read(key: Uint8Array): ScratchEntry | undefined {
