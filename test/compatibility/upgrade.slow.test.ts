@@ -19,6 +19,8 @@ const startServer = serverPerTest();
 
 /** Commands that 0.1.0 refused, and that work today. */
 const ADDED = new Set(["select 1", "config set save x"]);
+/** The announced version, and a function that scripts lacked. */
+const CHANGED_BY_REDIS_74 = /^lolwut|os\.clock/;
 
 /** Replies in which 0.2.0 formatted numbers unlike Redis 7.2. */
 const CORRECTED = new Map([
@@ -58,7 +60,7 @@ describe.each(await releasedSources())("$version", ({ commit, root, main, redisC
       expect(released[list].length).toBeGreaterThan(30);
       using client = await RespClient.connect((await startServer()).port);
       for (const [command, reply] of released[list]) {
-        if (featureLevel === 1 && ADDED.has(command)) continue;
+        if ((featureLevel === 1 && ADDED.has(command)) || CHANGED_BY_REDIS_74.test(command)) continue;
         client.raw.write(`${command}\r\n`);
         // A command such as SUBSCRIBE has several replies.
         const expected = Buffer.from(reply);
