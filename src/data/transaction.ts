@@ -54,6 +54,13 @@ export interface Transaction extends PageStore {
   /** Reports a further event for a key that the transaction has written. */
   notify(key: Uint8Array, event: string): void;
 
+  /** The import mark of a shard (`src/shard/state/import-mark.ts`), borrowed like an entry. Only in a read-write transaction. */
+  importMark(shard: ShardId): Uint8Array | undefined;
+  /** `undefined` deletes the mark, as does `clear` in the default keyspace. */
+  setImportMark(shard: ShardId, value: Uint8Array | undefined): void;
+  /** While this is on, `nowMs` precedes all deadlines that a client can name, and `wallMs` stays as it is. So nothing has expired. */
+  ignoreDeadlines(isOn: boolean): void;
+
   /** The collection that the leader has kept since an earlier command, unless it has expired. A read-only transaction has none. */
   findKept(key: Uint8Array): DecodedCollection | undefined;
   /** Offers the current state of a collection to `findKept`. */

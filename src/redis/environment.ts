@@ -17,6 +17,11 @@ export interface Environment extends Scope, Blocking {
   readonly output: RespWriter;
   /** Whether the user may read every key, which a command needs for keys that it derives from data. */
   mayReadAllKeys(): boolean;
+  /** Whether the user may run a command. `undefined`: there is no such command. */
+  mayRun(args: Arguments): boolean | undefined;
+  /** For the rest of the step, no key or field has expired, and an error of any command rolls back the whole step. */
+  beginImport(): void;
+  readonly isImport: boolean;
   /** Publishes a message after the commit. Returns how many clients of this node will receive it. */
   publish(message: PublishedMessage): number;
   /** A script that the client's node has cached, by its hash in either case. */

@@ -7,6 +7,7 @@ import { shardOfSlot, slotOf } from "../../protocol/slots.ts";
 import { DataError, TransactionAborted } from "../data/errors.ts";
 import type { ShardScope } from "../data/transaction.ts";
 import { LOCKED, type LockTable } from "./locks/lock-table.ts";
+import { MARK_KEY, MARK_KEYSPACE } from "./state/import-mark.ts";
 
 /** How the cluster maps keys to shards. */
 export interface KeyLayout {
@@ -146,6 +147,18 @@ export class GroupScope implements ShardScope {
   useShard(shard: ShardId): ShardId {
     this.use(shard);
     if (this.#locks?.hasAnyKey(shard, this.#keyspace)) throw this.#meet(LOCKED);
+    return shard;
+  }
+
+  /** Like `useKey`, for the import mark of a shard. */
+  useMark(shard: ShardId): ShardId {
+    if (!this.#layout?.hasCoordinator())
+      throw new DataError(
+        "BAD_REQUEST",
+        "import marks need feature level 4; upgrade all nodes of the cluster",
+      );
+    this.use(shard);
+    if (this.#locks?.hasKey(shard, MARK_KEYSPACE, MARK_KEY)) throw this.#meet(LOCKED);
     return shard;
   }
 

@@ -68,6 +68,14 @@ export function countElements(transaction: Transaction, keys: readonly Uint8Arra
   return estimate(ranks);
 }
 
+/** Stores the result of `countElements` for one key, as PFCOUNT does in Redis. */
+export function cacheCount(transaction: Transaction, key: Uint8Array, count: bigint): void {
+  if (getSketch(transaction, key) === undefined) return;
+  const bytes = new Uint8Array(8);
+  new DataView(bytes.buffer).setBigInt64(0, count, true);
+  transaction.splice(key, CACHE_OFFSET, bytes.length, bytes, NO_EVENT);
+}
+
 /** Stores the union of the keys in the first. The result is dense if any of them is. */
 export function mergeSketches(transaction: Transaction, keys: readonly Uint8Array[]): void {
   const ranks = new Uint8Array(REGISTERS);

@@ -1,5 +1,11 @@
 import { CorruptSketch } from "../../data/hyperloglog/format.ts";
-import { addElements, countElements, mergeSketches, NotASketch } from "../../data/hyperloglog/hyperloglog.ts";
+import {
+  addElements,
+  cacheCount,
+  countElements,
+  mergeSketches,
+  NotASketch,
+} from "../../data/hyperloglog/hyperloglog.ts";
 import type { CommandRow, Execute } from "../command.ts";
 import { CommandError } from "../errors.ts";
 import { keyAt, keysFrom } from "../key-specs.ts";
@@ -25,9 +31,12 @@ export const HYPERLOGLOG_COMMANDS: readonly CommandRow[] = [
     keys: [keysFrom(1, 1, "RW", "access")],
     summary: "Estimates the number of distinct elements in the union of HyperLogLogs.",
     syntax: "key ...",
-    execute: withSketchErrors((transaction, args, reply) =>
-      reply.integer(countElements(transaction, args.slice(1))),
-    ),
+    execute: withSketchErrors((transaction, args, reply, { isImport }) => {
+      const count = countElements(transaction, args.slice(1));
+      // A copy must have the bytes of its source.
+      if (isImport && args.length === 2) cacheCount(transaction, args[1]!, count);
+      reply.integer(count);
+    }),
   },
   {
     ...COMMON,

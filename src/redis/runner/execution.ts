@@ -80,6 +80,8 @@ export class Execution implements Environment, ScriptCaller {
   #savedMessages = 0;
   #messageBytes = 0;
   #pauseBytes: number | undefined;
+  /** Set during a step of an import: the number of its commands so far, and the first error. */
+  #import: { commands: number; failure?: string } | undefined;
 
   constructor(node: RunnerDependencies, lua: LuaHost, output: RespWriter, input: ExecutionInput) {
     const { request, pipeline, transaction } = input;
@@ -126,6 +128,31 @@ export class Execution implements Environment, ScriptCaller {
       output.truncate(start);
       output.error(error);
     }
+    if (this.#import === undefined) return;
+    if (error !== undefined)
+      this.#import.failure ??= `command ${this.#import.commands} of the import failed: ${error}`;
+    this.#import.commands++;
+  }
+
+  get isImport(): boolean {
+    return this.#import !== undefined;
+  }
+
+  beginImport(): void {
+    this.#transaction.ignoreDeadlines(true);
+    this.#import ??= { commands: 0 };
+  }
+
+  /**
+   * Must follow each step, however it ends. Returns the error for which a step of an import must be rolled back. The commands after the
+   * failed one have still run, so that the coordinator learns all the data that they need.
+   */
+  endStep(): string | undefined {
+    if (this.#import === undefined) return undefined;
+    const { failure } = this.#import;
+    this.#import = undefined;
+    this.#transaction.ignoreDeadlines(false);
+    return failure;
   }
 
   call(args: Arguments, reply: Reply, isReadOnly: boolean): string | undefined {

@@ -179,6 +179,7 @@ export class RedisRunner implements CommandRunner {
       } catch (error) {
         abort = this.#node.failureResponse(error);
         execution.paused = undefined;
+        execution.endStep();
         execution.rollBack();
         execution.scriptKeys &&= new ScriptKeyLog();
         this.#reply.reset();
@@ -270,6 +271,8 @@ export class RedisRunner implements CommandRunner {
       this.#writer.arrayHeader(step.commands.length);
       for (const args of step.commands) execution.run(args, "multi");
     } else this.#writer.nullArray();
+    const failure = execution.endStep();
+    if (failure !== undefined) throw new TransactionAborted("BAD_REQUEST", failure);
     this.#checkReply(this.#reply.length);
   }
 

@@ -3,6 +3,7 @@ import { hasExpired } from "../../data/deadlines.ts";
 import { FLUSH_EVENT, type KeyEvent, type KeyObserver } from "../../data/key-events.ts";
 import { nameOfBytes } from "../../lib/bytes.ts";
 import type { GroupData } from "../state/group-data.ts";
+import { MARK_KEYSPACE } from "../state/import-mark.ts";
 import type { ExpiringKeys } from "./expiring-keys.ts";
 
 /**
@@ -33,6 +34,7 @@ export function keyEventReader(
     const events: KeyEvent[] = [];
     const isNew = observer.wantsNewKeys ? newKeyDetector(data, timeMs) : undefined;
     for (const mutation of mutations) {
+      if (mutation.keyspace === MARK_KEYSPACE) continue;
       expiring.committed(mutation, revision === 0);
       const { shard, keyspace } = mutation;
       if (isKeyMutation(mutation)) {

@@ -32,6 +32,7 @@ import { hasExpired } from "../../data/deadlines.ts";
 import { NO_EVENT } from "../../data/transaction.ts";
 import type { Log } from "../../env/env.ts";
 import { FIRST_REVISION } from "../state/group-data.ts";
+import { hasImportMark, MARK_KEYSPACE } from "../state/import-mark.ts";
 import type { KeyValueMachine } from "../state/key-value-machine.ts";
 import { positionOf } from "../state/positions.ts";
 import type { Overlay } from "../write/overlay.ts";
@@ -123,6 +124,9 @@ export class Participant {
       decodeMutations(mutations).filter(({ shard }) => due.has(shard)),
     );
     if (due.size > 0) this.#log({ kind: "unlock", id, shards: [...due] }, entry);
+    const marked = new Set(
+      own.filter(({ keyspace }) => keyspace === MARK_KEYSPACE).map(({ shard }) => shard),
+    );
     const ownWaits = waits.filter(({ shard }) => due.has(shard));
     for (const [keyspace, first] of new Map([...ownWaits, ...own].map((part) => [part.keyspace, part]))) {
       if (this.#deps.machine.gate.validate(keyspace) !== undefined) continue;
@@ -131,6 +135,8 @@ export class Participant {
       entry.write(first.shard, keyspace, (transaction) => {
         for (const wait of ownWaits) if (wait.keyspace === keyspace) this.#deps.waiters.follow(wait);
         for (const mutation of changes) transaction.add(mutation);
+        for (const { kind, shard } of changes)
+          if (kind === "clear" && keyspace === undefined && !marked.has(shard)) transaction.endImport(shard);
       });
     }
     SHARD_LIST.encode(scratch, served);
@@ -160,7 +166,7 @@ export class Participant {
       const { expiresAt, revision } = found;
       const isExpired = hasExpired(expiresAt, entry.timeMs);
       // Expiry would hardly ever get at a key that batch after batch locks. But if the key is locked already, the batch may have seen it alive.
-      if (isExpired && !this.locks.hasKey(shard, keyspace, key))
+      if (isExpired && !this.locks.hasKey(shard, keyspace, key) && !hasImportMark(overlay, shard))
         entry.write(shard, keyspace, (transaction) => transaction.deleteIfExpired(key));
       // The engine drops a value from before feature level 3 at its deadline, whatever its locks. A revision prevents that.
       else if (!isExpired && revision <= FIRST_REVISION)

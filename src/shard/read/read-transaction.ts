@@ -144,6 +144,9 @@ export class ReadTransaction implements Transaction {
   readonly delete = refuseWrite;
   readonly clear = refuseWrite;
   readonly notify = refuseWrite;
+  readonly importMark = refuseWrite;
+  readonly setImportMark = refuseWrite;
+  readonly ignoreDeadlines = refuseWrite;
 
   // Kept collections include pending writes.
   findKept(): undefined {}

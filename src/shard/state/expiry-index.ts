@@ -30,6 +30,7 @@ const DUE_BYTES_MAX = 128 * 1024;
 const BYTES_PER_KEY = 128;
 /** After this many deleted rows, the search for the next deadline is left for the next call. */
 const DELETED_ROWS_MAX = 256;
+const HELD_RETRY_MS = 1000;
 
 export class ExpiryIndex {
   /** No row that `takeDue` has yet to return has an earlier deadline. */
@@ -81,13 +82,17 @@ export class ExpiryIndex {
       if (matches(position)) this.#skipped!.delete(position);
   }
 
-  /** Some of the keys that have expired at `nowMs`. Each is returned once. */
-  takeDue(nowMs: number): readonly DueKeys[] {
+  /** Some of the keys that have expired at `nowMs`. Each is returned once. The keys of a shard that `isHeld` wait for a later call. */
+  takeDue(nowMs: number, isHeld: (shard: ShardId) => boolean): readonly DueKeys[] {
     const due: DueKeys[] = [];
     const budget = { bytes: DUE_BYTES_MAX };
     this.nextDeadline = Number.POSITIVE_INFINITY;
     for (const [position, cursor] of this.#cursors) {
       if (cursor.deadline <= nowMs && budget.bytes > 0) {
+        if (isHeld(shardAt(position))) {
+          this.nextDeadline = Math.min(this.nextDeadline, nowMs + HELD_RETRY_MS);
+          continue;
+        }
         const found = this.#read(shardAt(position), keyspaceAt(position), cursor, nowMs, budget);
         if (found.keys.length > 0) due.push(found);
       }

@@ -34,6 +34,7 @@ import { type OpenEntry, Participant } from "../locks/participant.ts";
 import type { CommandBatch } from "../state/command-batch.ts";
 import type { DueKeys } from "../state/expiry-index.ts";
 import { FIRST_REVISION } from "../state/group-data.ts";
+import { hasImportMark } from "../state/import-mark.ts";
 import type { KeyValueMachine } from "../state/key-value-machine.ts";
 import { positionOf } from "../state/positions.ts";
 import type { ClusterRestore } from "../state/restore-state.ts";
@@ -199,7 +200,9 @@ export class Executor implements EntryBuilder {
   /** Some of the keys that have expired at `nowMs`. The caller must pass them to `expire`. */
   takeDueKeys(nowMs: number): readonly DueKeys[] {
     const { activeRestore, data } = this.#deps.machine;
-    return activeRestore === undefined ? data.expiry.takeDue(nowMs) : [];
+    return activeRestore === undefined
+      ? data.expiry.takeDue(nowMs, (shard) => hasImportMark(this.#overlay, shard))
+      : [];
   }
 
   /** Adds the deletion of expired keys to the current entry. */

@@ -19,6 +19,7 @@ import type { KeptPages } from "../../data/tree/kept-pages.ts";
 import { UNMETERED, type Work } from "../../data/work-meter.ts";
 import { GroupScope, type KeyLayout } from "../group-scope.ts";
 import { FIRST_REVISION } from "../state/group-data.ts";
+import { hasImportMark, MARK_KEY, MARK_KEYSPACE, markMutation } from "../state/import-mark.ts";
 import { positionOf } from "../state/positions.ts";
 import { hashOfPage } from "../state/resident-pages.ts";
 import { compactMutations, loggedBytesOf } from "./compact-mutations.ts";
@@ -34,6 +35,8 @@ const REWRITTEN_PAGE_BYTES_MAX = 128 * 1024 * 1024;
 const EDITED_PAGE_BYTES = 2048;
 const EXPIRED = "expired";
 const ANY_ID = -1;
+/** The earliest deadline, which commands give a key in order to delete it. */
+const FIRST_DEADLINE = 1;
 const NO_BYTES = new Uint8Array(0);
 
 /**
@@ -55,6 +58,7 @@ export class WriteTransaction implements Transaction {
   readonly #kept: KeptCollections;
   /** The hashes of the pages that the transaction has written. */
   #writtenPages: Set<number> | undefined;
+  #logMs = 0;
   #revision = 0;
   #newIds = 0;
   #bytesMax = 0;
@@ -80,8 +84,13 @@ export class WriteTransaction implements Transaction {
   }
 
   setTime(nowMs: number, wallMs: number): void {
+    this.#logMs = nowMs;
     this.nowMs = nowMs;
     this.wallMs = wallMs;
+  }
+
+  ignoreDeadlines(isOn: boolean): void {
+    this.nowMs = isOn ? FIRST_DEADLINE : this.#logMs;
   }
 
   /** Starts the transaction of a request, whose writes get `revision`. */
@@ -280,6 +289,21 @@ export class WriteTransaction implements Transaction {
 
   clear(shard: ShardId): void {
     this.add({ kind: "clear", shard: this.scope.useShard(shard), keyspace: this.keyspace });
+    // The coordinator leaves this to the participants, because it would have to fetch the marks.
+    if (this.keyspace === undefined && this.scope.isOneGroup) this.endImport(shard);
+  }
+
+  importMark(shard: ShardId): Uint8Array | undefined {
+    return this.#overlay.get(this.scope.useMark(shard), MARK_KEYSPACE, MARK_KEY)?.value;
+  }
+
+  setImportMark(shard: ShardId, value: Uint8Array | undefined): void {
+    this.add(markMutation(this.scope.useMark(shard), value));
+  }
+
+  /** Deletes the import mark of a shard that a client has flushed, so that the import cannot continue on missing data. */
+  endImport(shard: ShardId): void {
+    if (hasImportMark(this.#overlay, shard)) this.add(markMutation(shard, undefined));
   }
 
   notify(key: Uint8Array, event: string): void {

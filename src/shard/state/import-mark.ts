@@ -1,0 +1,28 @@
+/**
+ * The import mark of a shard: an opaque value in which `flotilla import --follow` stores its position (`docs/decisions/following-redis.md`).
+ * While a shard has a mark, its leader does not delete expired keys.
+ *
+ * The mark is an ordinary value in a keyspace whose number the cluster never assigns. So the log, snapshots and splits carry it, no client
+ * can name it, and a restore leaves it out.
+ */
+import { keyspaceId, type ShardId } from "../../../protocol/ids.ts";
+import { KEYSPACE_ID_MAX } from "../../../protocol/limits.ts";
+import type { Mutation } from "../../../protocol/log/mutations.ts";
+import { NO_EVENT } from "../../data/transaction.ts";
+import { utf8 } from "../../lib/bytes.ts";
+import type { GroupData } from "./group-data.ts";
+
+export const MARK_KEYSPACE = keyspaceId(KEYSPACE_ID_MAX);
+export const MARK_KEY = utf8("import");
+
+export function hasImportMark(data: Pick<GroupData, "get">, shard: ShardId): boolean {
+  return data.get(shard, MARK_KEYSPACE, MARK_KEY) !== undefined;
+}
+
+/** Sets the mark of a shard, or deletes it. */
+export function markMutation(shard: ShardId, value: Uint8Array | undefined): Mutation {
+  const place = { shard, keyspace: MARK_KEYSPACE, key: MARK_KEY, event: NO_EVENT, indexedDeadline: 0 };
+  return value === undefined
+    ? { kind: "delete", ...place }
+    : { kind: "put", ...place, value, deadline: 0, isCollection: false };
+}
