@@ -77,6 +77,8 @@ export const LEVELS = [
       "replicaCount",
       /** A coordinator runs the atomic steps whose keys belong to several groups, with locks in the logs of those groups. */
       "coordinator",
+      /** Fields of hashes may have deadlines. */
+      "fieldExpiry",
     ],
   },
 ] as const satisfies readonly {

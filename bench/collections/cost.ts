@@ -20,7 +20,7 @@ const PIPELINE = 50;
 const ROUNDS = 200;
 const WARM_UP_ROUNDS = 100;
 
-interface Operation {
+export interface Operation {
   readonly name: string;
   readonly type: CollectionType;
   /** `index` is random, and below the size of the collection. */
@@ -112,7 +112,7 @@ export const measureCosts: Part = async (share, tell) => {
 };
 
 /** The sizes take turns, so that a disturbance affects both. */
-async function costsOf(
+export async function costsOf(
   node: BenchNode,
   { type, command, undo }: Operation,
   sizes: readonly [number, number],

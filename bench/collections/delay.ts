@@ -43,7 +43,7 @@ export const measureDelays: Part = async (share, tell) => {
   return `${table}\nOne client reads ${formatNumber(size)} elements ${READS} times, while another sends one GET after the other.`;
 };
 
-async function longestDelayMs(node: BenchNode, until: Promise<unknown>): Promise<number> {
+export async function longestDelayMs(node: BenchNode, until: Promise<unknown>): Promise<number> {
   let longestMs = 0;
   const probe = async (): Promise<void> => {
     while (Bun.peek.status(until) === "pending") {

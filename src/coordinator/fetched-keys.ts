@@ -4,6 +4,7 @@ import { BATCH_REVISIONS } from "../../protocol/log/batch-commands.ts";
 import { type ShardRange, shardsIn } from "../../protocol/shard-range.ts";
 import { usageOf } from "../data/collection-header.ts";
 import { TransactionAborted } from "../data/errors.ts";
+import { fieldExpiryOf, mayExpireBetween } from "../data/field-expiry.ts";
 import type { KeyEntry, KeyRange, ScanPage } from "../data/transaction.ts";
 import type { KeptPages } from "../data/tree/kept-pages.ts";
 import { nameOfBytes } from "../lib/bytes.ts";
@@ -64,10 +65,13 @@ export class FetchedKeys implements StoredKeys {
     this.#scans.clear();
   }
 
-  /** Whether a key that is alive at the time of the batch has expired at `laterMs`. */
+  /** Whether a key or field that is alive at the time of the batch may have expired at `laterMs`. */
   expiresUntil(laterMs: number): boolean {
-    for (const { entry } of this.#keys.values())
-      if (entry !== undefined && entry.expiresAt > this.#nowMs && entry.expiresAt <= laterMs) return true;
+    for (const { entry } of this.#keys.values()) {
+      if (entry === undefined) continue;
+      if (entry.expiresAt > this.#nowMs && entry.expiresAt <= laterMs) return true;
+      if (mayExpireBetween(fieldExpiryOf(entry), this.#nowMs, laterMs)) return true;
+    }
     return false;
   }
 

@@ -26,8 +26,9 @@ export interface PageUsage {
   overflowBytes: number;
 }
 
+/** The byte before the state is its length. */
+export const STATE_OFFSET = 3;
 const HAS_ID = 1;
-const FIXED_BYTES = 3;
 const USAGE_BYTES = 24;
 /** Tree pages hold between 1 and 2 KiB. */
 const PAGE_BYTES = 1536;
@@ -43,20 +44,20 @@ export function typeOf(entry: { readonly isCollection: boolean; readonly value: 
 
 /** The offset of the root page. */
 export function headerBytesOf(metadata: Uint8Array): number {
-  return FIXED_BYTES + metadata[2]! + (metadata[1]! & HAS_ID ? USAGE_BYTES : 0);
+  return STATE_OFFSET + metadata[2]! + (metadata[1]! & HAS_ID ? USAGE_BYTES : 0);
 }
 
 /** The caller owns the result. */
 export function decodeHeader(metadata: Uint8Array): CollectionHeader {
   const type = KEY_TYPES[metadata[0]!] as CollectionType;
-  const end = FIXED_BYTES + metadata[2]!;
-  const state = end === FIXED_BYTES ? NO_STATE : new Uint8Array(metadata.subarray(FIXED_BYTES, end));
+  const end = STATE_OFFSET + metadata[2]!;
+  const state = end === STATE_OFFSET ? NO_STATE : new Uint8Array(metadata.subarray(STATE_OFFSET, end));
   return { type, state, usage: usageOf(metadata) };
 }
 
 export function usageOf(metadata: Uint8Array): PageUsage {
   if (!(metadata[1]! & HAS_ID)) return noPages();
-  const at = FIXED_BYTES + metadata[2]!;
+  const at = STATE_OFFSET + metadata[2]!;
   return {
     id: readUint(metadata, at, 7),
     nextPage: readUint(metadata, at + 7, 6),
@@ -72,12 +73,12 @@ export function encodeMetadata(
   rootBytes = root.length,
 ): Uint8Array {
   const { id, nextPage, treePages, overflowBytes } = usage;
-  let at = FIXED_BYTES + state.length;
+  let at = STATE_OFFSET + state.length;
   const metadata = new Uint8Array(at + (id === 0 ? 0 : USAGE_BYTES) + rootBytes);
   metadata[0] = KEY_TYPES.indexOf(type);
   metadata[1] = id === 0 ? 0 : HAS_ID;
   metadata[2] = state.length;
-  metadata.set(state, FIXED_BYTES);
+  metadata.set(state, STATE_OFFSET);
   if (id !== 0) {
     at = writeUint(metadata, at, 7, id);
     at = writeUint(metadata, at, 6, nextPage);

@@ -6,7 +6,7 @@
  *
  *     const hash = openHash(transaction, key);   // finds the root, decoded if the leader has kept it
  *     hash.set(field, value);                    // edits the decoded pages from the root to one leaf
- *     hash.collection.save("hset");              // hands those edits to the transaction, which logs them
+ *     hash.save("hset");                         // hands those edits to the transaction, which logs them
  */
 import { equalBytes } from "../lib/bytes.ts";
 import {
@@ -20,6 +20,7 @@ import {
 } from "./collection-header.ts";
 import { DecodedCollection } from "./decoded-collection.ts";
 import { wrongType } from "./errors.ts";
+import { fieldExpiryIn, firstDeadlineOfKey } from "./field-expiry.ts";
 import type { Transaction } from "./transaction.ts";
 import { NO_BYTES, Page, ROOT } from "./tree/page.ts";
 import { PageCache } from "./tree/page-cache.ts";
@@ -95,6 +96,16 @@ export class Collection {
     else this.#saveMetadata(event);
   }
 
+  /** Like `save` for a stored collection that has become empty, although its tree still has items. */
+  discard(event: string): void {
+    this.notify(event);
+    this.#transaction.delete(this.#key, "del");
+  }
+
+  notify(event: string): void {
+    this.#transaction.notify(this.#key, event);
+  }
+
   #delete(event: string): void {
     const transaction = this.#transaction;
     const isNew = this.#decoded.headerBytes === 0;
@@ -115,10 +126,13 @@ export class Collection {
     const { headerBytes, deadline } = decoded;
     const isHeaderSame = isSameUsage(decoded.header.usage, usage) && isSame(decoded.header.state, state);
     const header = isHeaderSame ? decoded.header : { type, state, usage: { ...usage } };
-    if (edits === undefined || edits.length > ROOT_EDITS_MAX || root.size <= WHOLE_BYTES_MAX) {
+    const before = fieldExpiryIn(decoded.header);
+    // A splice cannot move the key's row in the expiry index.
+    const movesRow = !isHeaderSame && before?.first !== fieldExpiryIn(header)?.first;
+    if (edits === undefined || edits.length > ROOT_EDITS_MAX || root.size <= WHOLE_BYTES_MAX || movesRow) {
       const metadata = encodeMetadata(header, root.bytes, root.size);
       if (headerBytes === 0) transaction.putCollection(key, metadata, deadline, event);
-      else transaction.replaceMetadata(key, metadata, deadline, event);
+      else transaction.replaceMetadata(key, metadata, deadline, firstDeadlineOfKey(deadline, before), event);
       decoded.headerBytes = metadata.length - root.size;
     } else {
       const splices = edits.map(({ offset, length, value }) => ({

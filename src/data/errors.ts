@@ -2,6 +2,8 @@ import { type ErrorName, errorResponse } from "../../protocol/errors.ts";
 import type { ErrorResponse } from "../../protocol/messages.ts";
 
 export const NEEDS_COLLECTIONS = "collections need feature level 3; upgrade all nodes of the cluster";
+export const NEEDS_FIELD_EXPIRY =
+  "expiry of hash fields needs feature level 4; upgrade all nodes of the cluster";
 
 /** Fails one command. The other commands of its transaction still take effect, as in Redis. */
 export class DataError extends Error {

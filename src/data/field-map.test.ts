@@ -14,7 +14,7 @@ test.each([
     const response = run((transaction) => {
       const hash = openHash(transaction, KEY) ?? createHash(transaction, KEY);
       hash.set(utf8(String(field)), new Uint8Array(length));
-      hash.collection.save("hset");
+      hash.save("hset");
     });
     apply();
     return response;

@@ -1,6 +1,7 @@
 import type { Collection } from "./collection.ts";
 import {
   HASH_BYTES,
+  HASHED,
   hashedKey,
   hashOf,
   type ScanStep,
@@ -11,10 +12,9 @@ import {
 import type { Cursor } from "./tree/cursor.ts";
 
 /** Redis keeps the order of hashes and integer sets up to this size, and programs have come to rely on that. */
-const COMPACT_FIELDS_MAX = 512;
+export const COMPACT_FIELDS_MAX = 512;
 /** Sorting by hash rewrites all items, which must leave room in the size limit of the command that causes it. */
 const COMPACT_BYTES_MAX = 256 * 1024;
-const HASHED = Uint8Array.of(1);
 /** Hashing all fields costs about as much as this many linear searches. */
 const LINEAR_SEARCHES_MAX = 4;
 
@@ -56,7 +56,7 @@ export class FieldMap {
     const { collection } = this;
     const { tree } = collection;
     if (this.isCompact && collection.bytes + field.length + value.length > COMPACT_BYTES_MAX)
-      this.#sortByHash();
+      this.sortByHash();
     if (!this.isCompact) return tree.set(hashedKey(field), value);
     const rank = this.#rankOf(field);
     if (rank >= 0) tree.setValueAt(rank, value);
@@ -69,7 +69,7 @@ export class FieldMap {
     const { tree } = this.collection;
     tree.insertAt(rank, field, value);
     this.#hashes?.splice(rank, 0, hashOf(field));
-    if (tree.size > COMPACT_FIELDS_MAX) this.#sortByHash();
+    if (tree.size > COMPACT_FIELDS_MAX) this.sortByHash();
   }
 
   /** Returns whether the field existed. */
@@ -136,7 +136,8 @@ export class FieldMap {
     return -1;
   }
 
-  #sortByHash(): void {
+  /** Converts a compact map. */
+  sortByHash(): void {
     const { tree } = this.collection;
     const items: (readonly [Uint8Array, Uint8Array])[] = [];
     for (const cursor = this.range(); cursor.next(); ) items.push([hashedKey(cursor.key()), cursor.value()]);

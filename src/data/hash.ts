@@ -1,14 +1,325 @@
+/**
+ * A hash: a `FieldMap`, whose fields may have deadlines (`docs/decisions/field-expiry.md`). With its first deadline, a hash is sorted by
+ * `hashedKey`, and its tree has three sections:
+ *
+ *     hashed key               -> value      every field
+ *     80, hashed key           -> deadline   the fields with a deadline, in the same order
+ *     81, deadline, hashed key -> nothing    the same fields, by deadline
+ *
+ * An expired field stays in the tree until the leader removes it. All methods treat it as missing. The expired fields are at the start
+ * of the third section, so one search counts them.
+ */
+import { KEY_BYTES_MAX } from "../../protocol/limits.ts";
+import { readUint, writeUint } from "../lib/big-endian.ts";
+import { concatBytes } from "../lib/bytes.ts";
 import { Collection } from "./collection.ts";
-import { FieldMap } from "./field-map.ts";
+import { hasExpired } from "./deadlines.ts";
+import { DataError } from "./errors.ts";
+import { DEADLINE_BYTES, encodeFieldExpiry, fieldExpiryIn } from "./field-expiry.ts";
+import { COMPACT_FIELDS_MAX, FieldMap } from "./field-map.ts";
+import { HASHED, hashedKey, type ScanStep, scanHashed } from "./hashed-keys.ts";
 import type { Transaction } from "./transaction.ts";
+import type { Cursor } from "./tree/cursor.ts";
+import { NO_BYTES } from "./tree/page.ts";
+
+export const FIELDS_EXPIRED = "hexpired";
+
+const BY_FIELD = Uint8Array.of(0x80);
+const BY_DEADLINE = Uint8Array.of(0x81);
+/** A hash with deadlines is never compact, but programs expect one call of HSCAN to return a small hash whole. */
+const WHOLE_SCAN_BYTES_MAX = 128 * 1024;
+/** A removal counts as one more field for each this many bytes of the field's name. */
+const NAME_BYTES_PER_REMOVAL = 1024;
+const RANK_BYTES = 8;
+
+/** How many more expired fields may be removed without a pause. */
+export interface RemovalBudget {
+  fields: number;
+}
+
+/** What one log entry may remove. Each field changes up to three pages. */
+export function removalBudget(): RemovalBudget {
+  return { fields: 256 };
+}
 
 /** See `Collection.open`. */
-export function openHash(transaction: Transaction, key: Uint8Array): FieldMap | undefined {
+export function openHash(transaction: Transaction, key: Uint8Array): Hash | undefined {
   const collection = Collection.open(transaction, key, "hash");
-  return collection && new FieldMap(collection);
+  return collection && new Hash(collection, transaction.expiredMs);
 }
 
 /** See `Collection.create`. */
-export function createHash(transaction: Transaction, key: Uint8Array, deadline = 0): FieldMap {
-  return new FieldMap(Collection.create(transaction, key, "hash", deadline));
+export function createHash(transaction: Transaction, key: Uint8Array, deadline = 0): Hash {
+  return new Hash(Collection.create(transaction, key, "hash", deadline), transaction.expiredMs);
+}
+
+/** Throws `DataError` if the name is too long for a field with a deadline. */
+export function validateExpiringField({ length }: Uint8Array): void {
+  if (length <= KEY_BYTES_MAX) return;
+  throw new DataError(
+    "TOO_LARGE",
+    `the name of a field with an expiry time may have at most ${KEY_BYTES_MAX} bytes, but one has ${length}`,
+  );
+}
+
+export class Hash {
+  readonly collection: Collection;
+  readonly #map: FieldMap;
+  readonly #expiredMs: number;
+  /** The number of stored fields with a deadline. */
+  #expiring: number;
+  /** The number of stored fields that have expired, once it was needed. */
+  #expired: number | undefined;
+  #areDeadlinesChanged = false;
+  #hasRemovedExpired = false;
+
+  constructor(collection: Collection, expiredMs: number) {
+    const fields = fieldExpiryIn(collection);
+    this.collection = collection;
+    this.#map = new FieldMap(collection);
+    this.#expiredMs = expiredMs;
+    this.#expiring = fields?.count ?? 0;
+    this.#expired = fields !== undefined && fields.first <= expiredMs ? undefined : 0;
+  }
+
+  get size(): number {
+    return this.#stored - this.#countExpired();
+  }
+
+  /** Whether a field that has not expired has a deadline. */
+  get hasDeadlines(): boolean {
+    return this.#expiring > this.#countExpired();
+  }
+
+  has(field: Uint8Array): boolean {
+    return this.#map.has(field) && !this.#isExpired(field);
+  }
+
+  get(field: Uint8Array): Uint8Array | undefined {
+    return this.#isExpired(field) ? undefined : this.#map.get(field);
+  }
+
+  /** Of a field that exists, in log time; 0: none. */
+  deadlineOf(field: Uint8Array): number {
+    if (this.#expiring === 0) return 0;
+    const found = this.collection.tree.get(concatBytes([BY_FIELD, hashedKey(field)]));
+    return found === undefined ? 0 : readUint(found, 0, DEADLINE_BYTES);
+  }
+
+  /** Returns whether the field is new. */
+  set(field: Uint8Array, value: Uint8Array, keepsDeadline = false): boolean {
+    const wasExpired = (!keepsDeadline || this.#isExpired(field)) && this.#clearDeadline(field);
+    return this.#map.set(field, value) || wasExpired;
+  }
+
+  /** The field must exist, and the cluster must have the feature `fieldExpiry`. `deadline` must not have passed; 0: none. */
+  setDeadline(field: Uint8Array, deadline: number): void {
+    if (deadline === 0) {
+      this.#clearDeadline(field);
+      return;
+    }
+    validateExpiringField(field);
+    if (this.#map.isCompact) this.#map.sortByHash();
+    const { tree } = this.collection;
+    const key = hashedKey(field);
+    const before = this.deadlineOf(field);
+    if (before === 0) this.#expiring++;
+    else tree.delete(deadlineKey(before, key));
+    tree.set(concatBytes([BY_FIELD, key]), encodeDeadline(deadline));
+    tree.set(deadlineKey(deadline, key), NO_BYTES);
+    this.#areDeadlinesChanged = true;
+  }
+
+  /** Returns whether the field existed. An expired field is left to `removeExpired`. */
+  delete(field: Uint8Array): boolean {
+    if (this.#isExpired(field)) return false;
+    this.#clearDeadline(field);
+    return this.#map.delete(field);
+  }
+
+  /** Removes expired fields, the oldest first, until the budget is spent. Returns whether any are left. Some field must still be alive. */
+  removeExpired(budget: RemovalBudget): boolean {
+    const { tree } = this.collection;
+    const count = this.#countExpired();
+    const keys: Uint8Array[] = [];
+    const start = this.#byDeadline;
+    for (const item = tree.range(start, start + count); budget.fields > 0 && item.next(); ) {
+      keys.push(item.key(BY_DEADLINE.length + DEADLINE_BYTES));
+      budget.fields -= 1 + Math.floor(keys.at(-1)!.length / NAME_BYTES_PER_REMOVAL);
+    }
+    if (keys.length === 0) return count > 0;
+    tree.removeRange(start, start + keys.length);
+    for (const key of keys) {
+      tree.delete(concatBytes([BY_FIELD, key]));
+      tree.delete(key);
+    }
+    this.#expiring -= keys.length;
+    this.#expired = count - keys.length;
+    this.#areDeadlinesChanged = true;
+    this.save(FIELDS_EXPIRED);
+    return keys.length < count;
+  }
+
+  /** See `Collection.save`. */
+  save(event: string): void {
+    const { collection } = this;
+    if (this.#hasRemovedExpired) collection.notify(FIELDS_EXPIRED);
+    this.#hasRemovedExpired = false;
+    if (this.#expiring > 0 && this.size === 0) {
+      collection.discard(event);
+      return;
+    }
+    if (this.#expiring > 0 || this.#areDeadlinesChanged) collection.state = this.#state();
+    this.#areDeadlinesChanged = false;
+    collection.save(event);
+  }
+
+  /** The stored fields by rank, including expired ones: see `liveFilter`. Pass the cursor to `fieldOf`. */
+  range(from = 0, to = this.#stored): Cursor {
+    return this.#map.range(from, to);
+  }
+
+  fieldOf(cursor: Cursor): Uint8Array {
+    return this.#map.fieldOf(cursor);
+  }
+
+  fieldAt(rank: number): Uint8Array {
+    return this.#map.fieldAt(rank);
+  }
+
+  /** The result must be called for each item of `range(from)` in turn, and tells whether it has not expired. */
+  liveFilter(from = 0): (item: Cursor) => boolean {
+    if (this.#countExpired() === 0) return isAlwaysLive;
+    const deadlineAt = this.#deadlinesFrom(from);
+    return (item) => !hasExpired(deadlineAt(item), this.#expiredMs);
+  }
+
+  /** The fields that have not expired. A deadline is a log time; 0: none. */
+  *entries(): Generator<readonly [field: Uint8Array, value: Uint8Array, deadline: number], void> {
+    const deadlineAt = this.#deadlinesFrom(0);
+    for (const item = this.range(); item.next(); ) {
+      const deadline = deadlineAt(item);
+      if (!hasExpired(deadline, this.#expiredMs)) yield [this.fieldOf(item), item.value(), deadline];
+    }
+  }
+
+  /** Returns a function from a number below `size` to the rank of that live field in `range`. Yields once for each expired field. */
+  *liveRanks(): Generator<void, (index: number) => number> {
+    const { tree, work } = this.collection;
+    const count = this.#countExpired();
+    if (count === 0) return (index) => index;
+    work.hold(count * RANK_BYTES);
+    const expired = new Float64Array(count);
+    const item = tree.range(this.#byDeadline, this.#byDeadline + count);
+    for (let i = 0; item.next(); i++) {
+      expired[i] = tree.rankOf(item.key(BY_DEADLINE.length + DEADLINE_BYTES));
+      yield;
+    }
+    expired.sort();
+    return (index) => {
+      let skipped = 0;
+      for (let high = count; skipped < high; ) {
+        const middle = (skipped + high) >>> 1;
+        // The left side is the number of live fields before this expired one.
+        if (expired[middle]! - middle <= index) skipped = middle + 1;
+        else high = middle;
+      }
+      return index + skipped;
+    };
+  }
+
+  scan(cursor: number, count: number): ScanStep {
+    if (this.#expiring === 0) return this.#map.scan(cursor, count);
+    const stored = this.#stored;
+    const isSmall = stored <= COMPACT_FIELDS_MAX && this.collection.bytes <= WHOLE_SCAN_BYTES_MAX;
+    const step = scanHashed(this.collection.tree, stored, cursor, isSmall ? stored : count);
+    if (this.#countExpired() === 0) return step;
+    const { from, to } = step.ranges[0]!;
+    const ranges: { from: number; to: number }[] = [];
+    const isLive = this.liveFilter(from);
+    for (let rank = from, item = this.range(from, to); item.next(); rank++) {
+      if (!isLive(item)) continue;
+      if (ranges.at(-1)?.to === rank) ranges.at(-1)!.to++;
+      else ranges.push({ from: rank, to: rank + 1 });
+    }
+    return { ranges, cursor: step.cursor };
+  }
+
+  /** The number of fields in the tree, which is also the rank at which the second section begins. */
+  get #stored(): number {
+    return this.collection.tree.size - 2 * this.#expiring;
+  }
+
+  /** The rank at which the third section begins. */
+  get #byDeadline(): number {
+    return this.collection.tree.size - this.#expiring;
+  }
+
+  #countExpired(): number {
+    this.#expired ??=
+      this.collection.tree.rankOf(deadlineKey(this.#expiredMs + 1, NO_BYTES)) - this.#byDeadline;
+    return this.#expired;
+  }
+
+  #isExpired(field: Uint8Array): boolean {
+    return this.#expired !== 0 && hasExpired(this.deadlineOf(field), this.#expiredMs);
+  }
+
+  /** Returns whether the deadline had passed. */
+  #clearDeadline(field: Uint8Array): boolean {
+    const deadline = this.deadlineOf(field);
+    if (deadline === 0) return false;
+    const { tree } = this.collection;
+    const key = hashedKey(field);
+    tree.delete(concatBytes([BY_FIELD, key]));
+    tree.delete(deadlineKey(deadline, key));
+    this.#expiring--;
+    this.#areDeadlinesChanged = true;
+    if (deadline > this.#expiredMs) return false;
+    if (this.#expired !== undefined) this.#expired--;
+    this.#hasRemovedExpired = true;
+    return true;
+  }
+
+  /** Walks the second section along with the first. The result must be called for each item of `range(from)` in turn. */
+  #deadlinesFrom(from: number): (item: Cursor) => number {
+    if (this.#expiring === 0 || from === this.#stored) return () => 0;
+    const { tree } = this.collection;
+    const deadlines = tree.range(tree.rankOf(concatBytes([BY_FIELD, tree.keyAt(from)])), this.#byDeadline);
+    const advance = (): Uint8Array | undefined =>
+      deadlines.next() ? deadlines.key(BY_FIELD.length) : undefined;
+    let next = advance();
+    return (item) => {
+      if (next === undefined || !item.hasKey(next)) return 0;
+      const deadline = readUint(deadlines.value(), 0, DEADLINE_BYTES);
+      next = advance();
+      return deadline;
+    };
+  }
+
+  #state(): Uint8Array {
+    const count = this.#expiring;
+    if (count === 0) return HASHED;
+    const { tree } = this.collection;
+    const deadlineAt = (rank: number): number =>
+      readUint(tree.keyAt(rank), BY_DEADLINE.length, DEADLINE_BYTES);
+    const { first, last } = this.#areDeadlinesChanged
+      ? { first: deadlineAt(this.#byDeadline), last: deadlineAt(tree.size - 1) }
+      : fieldExpiryIn(this.collection)!;
+    return encodeFieldExpiry({ first, last, count, hasPersistentFields: this.#stored > count });
+  }
+}
+
+function isAlwaysLive(): boolean {
+  return true;
+}
+
+function encodeDeadline(deadline: number): Uint8Array {
+  const bytes = new Uint8Array(DEADLINE_BYTES);
+  writeUint(bytes, 0, DEADLINE_BYTES, deadline);
+  return bytes;
+}
+
+function deadlineKey(deadline: number, key: Uint8Array): Uint8Array {
+  return concatBytes([BY_DEADLINE, encodeDeadline(deadline), key]);
 }

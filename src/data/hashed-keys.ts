@@ -6,6 +6,8 @@ import { readUint, writeUint } from "../lib/big-endian.ts";
 import { xxh32Of } from "../lib/hash.ts";
 import type { Tree } from "./tree/tree.ts";
 
+/** The state of a hash or set with such keys begins with this byte. */
+export const HASHED: Uint8Array = Uint8Array.of(1);
 export const HASH_BYTES = 4;
 const HASH_END = 2 ** 31;
 

@@ -30,6 +30,8 @@ export interface Transaction extends PageStore {
   readonly nowMs: number;
   /** The wall-clock time at `nowMs`. Clients use this time; `deadlines.ts` converts. */
   readonly wallMs: number;
+  /** Fields with a deadline up to this log time have expired. In a read it may be before `nowMs`, because only a log entry can expire them. */
+  readonly expiredMs: number;
 
   /** `undefined`: the key is missing or has expired. The entry and its value are borrowed until the next call of any method. */
   get(key: Uint8Array): KeyEntry | undefined;
@@ -65,8 +67,17 @@ export interface Transaction extends PageStore {
   findKept(key: Uint8Array): DecodedCollection | undefined;
   /** Offers the current state of a collection to `findKept`. */
   keep(key: Uint8Array, decoded: DecodedCollection): void;
-  /** Like `putCollection`, for a collection that the command has opened. The transaction need not read what it replaces. */
-  replaceMetadata(key: Uint8Array, metadata: Uint8Array, deadline: number, event: string): void;
+  /**
+   * Like `putCollection`, for a collection that the command has opened. The transaction need not read what it replaces.
+   * `indexedDeadline`: the `firstDeadlineOf` the key so far.
+   */
+  replaceMetadata(
+    key: Uint8Array,
+    metadata: Uint8Array,
+    deadline: number,
+    indexedDeadline: number,
+    event: string,
+  ): void;
   /** Like `splice`, for a collection that the command has opened. `editedBytes`: what this adds to the length of the edited values. */
   editMetadata(key: Uint8Array, splices: readonly Splice[], editedBytes: number, event: string): void;
 
@@ -74,7 +85,7 @@ export interface Transaction extends PageStore {
   watch(key: Uint8Array): string;
   /** For a key that is missing: a revision that is not below that of its deletion or expired value. Only in a read-only transaction. */
   versionOfMissing(key: Uint8Array): number;
-  /** Whether the key was neither written nor has expired since the token was issued. */
+  /** Whether the key was neither written nor has expired since the token was issued, and holds no expired field. */
   isUnchanged(key: Uint8Array, token: string): boolean;
 
   /** Keeps the current state for a long read that continues in a later transaction. Only in a read-only transaction. */

@@ -1,4 +1,5 @@
 import type { PublishedMessage } from "../../protocol/client/call-codec.ts";
+import type { Features } from "../../protocol/features.ts";
 import { DEFAULT_KEYSPACE } from "../../protocol/ids.ts";
 import type { RespWriter } from "../../protocol/resp/resp.ts";
 import { fromUtf8 } from "../lib/bytes.ts";
@@ -10,7 +11,7 @@ import type { Scope } from "./translation.ts";
 
 /** What a command can use besides its transaction. Few commands need it. */
 export interface Environment extends Scope, Blocking {
-  readonly node: Scope["node"] & { info(sections: Arguments): string };
+  readonly node: Scope["node"] & { readonly features: Features; info(sections: Arguments): string };
   /** The name of the transaction's keyspace, "0" for the default one. `undefined`: unknown below feature level 3. */
   readonly database: string | undefined;
   /** The reply of a command that scripts cannot call. */

@@ -6,8 +6,8 @@ export const REDIS_COMMAND_GROUPS: Readonly<Record<string, readonly string[]>> =
     incrbyfloat lcs mget mset msetnx psetex set setex setnx setrange strlen substr`),
   bits: words("bitcount bitfield bitfield_ro bitop bitpos getbit setbit"),
   hashes:
-    words(`hdel hexists hget hgetall hincrby hincrbyfloat hkeys hlen hmget hmset hrandfield hscan hset hsetnx
-    hstrlen hvals`),
+    words(`hdel hexists hexpire hexpireat hexpiretime hget hgetall hgetdel hgetex hincrby hincrbyfloat hkeys hlen
+    hmget hmset hpersist hpexpire hpexpireat hpexpiretime hpttl hrandfield hscan hset hsetex hsetnx hstrlen httl hvals`),
   lists:
     words(`blmove blmpop blpop brpop brpoplpush lindex linsert llen lmove lmpop lpop lpos lpush lpushx lrange
     lrem lset ltrim rpop rpoplpush rpush rpushx`),

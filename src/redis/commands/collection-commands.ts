@@ -1,4 +1,5 @@
 import type { CommandRow } from "../command.ts";
+import { FIELD_EXPIRY_COMMANDS } from "./field-expiry.ts";
 import { GEO_COMMANDS } from "./geo.ts";
 import { GEO_SEARCH_COMMANDS } from "./geo-searches.ts";
 import { HASH_COMMANDS } from "./hashes.ts";
@@ -20,6 +21,7 @@ import { STREAM_COMMANDS } from "./streams.ts";
 
 export const COLLECTION_COMMANDS: readonly CommandRow[] = [
   ...HASH_COMMANDS,
+  ...FIELD_EXPIRY_COMMANDS,
   ...LIST_COMMANDS,
   ...LIST_POP_COMMANDS,
   ...SET_COMMANDS,

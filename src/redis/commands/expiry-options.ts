@@ -16,7 +16,7 @@ export const KEEP: ExpiryChange<"keep"> = { expiry: "keep", expiryMs: 0 };
 /** A time in the past, which deletes the key at once. */
 export const EXPIRED: ExpiryTime = { expiry: "at", expiryMs: 0 };
 
-const UNITS = {
+export const UNITS = {
   EX: { expiry: "after", ms: 1000 },
   PX: { expiry: "after", ms: 1 },
   EXAT: { expiry: "at", ms: 1000 },

@@ -1,5 +1,4 @@
-import type { FieldMap } from "../../data/field-map.ts";
-import { createHash, openHash } from "../../data/hash.ts";
+import { createHash, type Hash, openHash } from "../../data/hash.ts";
 import { formatInt64, isInt64, parseInt64 } from "../../data/integer.ts";
 import type { Transaction } from "../../data/transaction.ts";
 import { fromUtf8, utf8 } from "../../lib/bytes.ts";
@@ -89,8 +88,12 @@ export const HASH_COMMANDS = collectionCommands("hash", "hash", [
     keys: [keyAt(1, "RW", "delete")],
     summary: "Deletes fields of a hash, and returns how many existed.",
     syntax: "key field ...",
-    execute: (transaction, args, reply) =>
-      reply.integer(deleteFields(openHash(transaction, args[1]!), args, "hdel")),
+    execute: (transaction, args, reply) => {
+      const hash = openHash(transaction, args[1]!);
+      const deleted = deleteFields(hash, args);
+      if (deleted > 0) hash!.save("hdel");
+      reply.integer(deleted);
+    },
   },
   {
     name: "hexists",
@@ -172,21 +175,21 @@ export const HASH_COMMANDS = collectionCommands("hash", "hash", [
 ]);
 
 /** Deletes the fields from the third argument on, and returns how many existed. */
-export function deleteFields(map: FieldMap | undefined, args: Arguments, event: string): number {
+export function deleteFields(map: Pick<Hash, "delete"> | undefined, args: Arguments): number {
   if (map === undefined) return 0;
   let deleted = 0;
   for (let i = 2; i < args.length; i++) if (map.delete(args[i]!)) deleted++;
-  if (deleted > 0) map.collection.save(event);
   return deleted;
 }
 
-function openOrCreate(transaction: Transaction, key: Uint8Array): FieldMap {
+function openOrCreate(transaction: Transaction, key: Uint8Array): Hash {
   return openHash(transaction, key) ?? createHash(transaction, key);
 }
 
-function setField(hash: FieldMap, field: Uint8Array, value: Uint8Array, event: string): void {
-  hash.set(field, value);
-  hash.collection.save(event);
+/** Keeps the deadline of the field. */
+function setField(hash: Hash, field: Uint8Array, value: Uint8Array, event: string): void {
+  hash.set(field, value, true);
+  hash.save(event);
 }
 
 function setFields(transaction: Transaction, args: Arguments, name: string): number {
@@ -194,7 +197,7 @@ function setFields(transaction: Transaction, args: Arguments, name: string): num
   const hash = openOrCreate(transaction, args[1]!);
   let added = 0;
   for (let i = 2; i < args.length; i += 2) if (hash.set(args[i]!, args[i + 1]!)) added++;
-  hash.collection.save("hset");
+  hash.save("hset");
   return added;
 }
 
@@ -205,7 +208,9 @@ function listing(name: string, summary: string, hasFields: boolean, hasValues: b
     else reply.arrayHeader(hash?.size ?? 0);
     if (hash === undefined) return;
     const cursor = hash.range();
+    const isLive = hash.liveFilter();
     return writeEach(cursor, () => {
+      if (!isLive(cursor)) return;
       if (hasFields) reply.bulk(hash.fieldOf(cursor));
       if (hasValues) cursor.writeValue(reply);
     });
@@ -259,14 +264,17 @@ function* randomFields(
   const withValues = args.length === 4 && optionName(args[3]!) === "WITHVALUES";
   if (args.length > 3 && !withValues) throw new CommandError(SYNTAX_ERROR);
   const hash = openHash(transaction, args[1]!);
-  if (count === undefined) return writeValue(reply, hash?.fieldAt(node.random.below(hash.size)));
-  const size = hash?.size ?? 0;
+  if (hash === undefined) return count === undefined ? reply.nullBulk() : reply.arrayHeader(0);
+  const { size } = hash;
+  const rankOf = yield* hash.liveRanks();
+  if (count === undefined) return reply.bulk(hash.fieldAt(rankOf(node.random.below(size))));
   const isNested = withValues && reply.protocolVersion === 3;
   reply.arrayHeader(pickedCount(count, size) * (withValues && !isNested ? 2 : 1));
-  for (const rank of pickRanks(node.random, count, size)) {
+  for (const index of pickRanks(node.random, count, size)) {
+    const rank = rankOf(index);
     if (isNested) reply.arrayHeader(2);
-    reply.bulk(hash!.fieldAt(rank));
-    if (withValues) reply.bulk(hash!.collection.tree.valueAt(rank));
+    reply.bulk(hash.fieldAt(rank));
+    if (withValues) reply.bulk(hash.collection.tree.valueAt(rank));
     yield;
   }
 }

@@ -46,8 +46,12 @@ export const SET_COMMANDS = collectionCommands("set", "set", [
     keys: [keyAt(1, "RW", "delete")],
     summary: "Removes members from a set, and returns how many existed.",
     syntax: "key member ...",
-    execute: (transaction, args, reply) =>
-      reply.integer(deleteFields(openSet(transaction, args[1]!), args, "srem")),
+    execute: (transaction, args, reply) => {
+      const set = openSet(transaction, args[1]!);
+      const deleted = deleteFields(set, args);
+      if (deleted > 0) set!.collection.save("srem");
+      reply.integer(deleted);
+    },
   },
   {
     name: "scard",

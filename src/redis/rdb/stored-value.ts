@@ -2,7 +2,7 @@
 import { Collection } from "../../data/collection.ts";
 import { typeOf } from "../../data/collection-header.ts";
 import { FieldMap } from "../../data/field-map.ts";
-import { createHash } from "../../data/hash.ts";
+import { createHash, Hash } from "../../data/hash.ts";
 import { createList, pushElement } from "../../data/list.ts";
 import { addMember, createSet } from "../../data/set.ts";
 import { createSortedSet, SortedSet } from "../../data/sorted-set.ts";
@@ -46,7 +46,12 @@ export function loadValue(
     case "set":
       return { type, elements: each(map.range(), (cursor) => map.fieldOf(cursor)) };
     case "hash":
-      return { type, elements: each(map.range(), (cursor) => [map.fieldOf(cursor), cursor.value()]) };
+      return {
+        type,
+        elements: new Hash(collection, transaction.expiredMs)
+          .entries()
+          .map(([field, value]) => [field, value] as const),
+      };
     case "zset":
       return { type, elements: new SortedSet(collection).entries() };
     case "stream":
@@ -82,7 +87,7 @@ export function buildValue(
       const hash = createHash(transaction, key, deadline);
       for (const [field, content] of limit.take(value.elements))
         if (!hash.set(checked(field), checked(content))) malformed("a field occurs twice");
-      return hash.collection;
+      return hash;
     }
     case "zset": {
       const set = createSortedSet(transaction, key, deadline);

@@ -1,4 +1,5 @@
 import type { PublishedMessage } from "../../../protocol/client/call-codec.ts";
+import type { Features } from "../../../protocol/features.ts";
 import type { ErrorResponse } from "../../../protocol/messages.ts";
 import type { KeyObserver } from "../../data/key-events.ts";
 import type { Clock, Random } from "../../env/env.ts";
@@ -16,6 +17,7 @@ export type Nesting = "multi" | "lua";
 export interface RunnerDependencies extends WaitersDependencies {
   readonly clock: Pick<Clock, "nowMs" | "wallMs" | "timer">;
   readonly random: Random;
+  readonly features: Features;
   readonly cursors: ScanCursors;
   readonly replyBytesMax: number;
   /** The memory that paused reads may hold together. */

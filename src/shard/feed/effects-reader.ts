@@ -1,5 +1,6 @@
 import { isKeyMutation, type KeyMutation, type Mutation } from "../../../protocol/log/mutations.ts";
 import { hasExpired } from "../../data/deadlines.ts";
+import { endOf } from "../../data/field-expiry.ts";
 import { FLUSH_EVENT, type KeyEvent, type KeyObserver } from "../../data/key-events.ts";
 import { nameOfBytes } from "../../lib/bytes.ts";
 import type { GroupData } from "../state/group-data.ts";
@@ -61,6 +62,6 @@ function newKeyDetector(data: Pick<GroupData, "get">, timeMs: number): (mutation
     if (kind === "delete") return false;
     if (existed !== undefined) return !existed;
     const entry = data.get(shard, keyspace, key);
-    return entry === undefined || hasExpired(entry.expiresAt, timeMs);
+    return entry === undefined || hasExpired(endOf(entry), timeMs);
   };
 }

@@ -13,6 +13,7 @@ import { hasShard, type ShardRange, shardRange } from "../../../protocol/shard-r
 import { shardOfSlot } from "../../../protocol/slots.ts";
 import { typeOf } from "../../data/collection-header.ts";
 import { deadlineOnWall, hasExpired } from "../../data/deadlines.ts";
+import { endOf } from "../../data/field-expiry.ts";
 import { NO_EVENT } from "../../data/transaction.ts";
 import { compareBytes, prefixEnd } from "../../lib/bytes.ts";
 import type { EngineIterator, Snapshot } from "../../storage/engine.ts";
@@ -122,7 +123,7 @@ function list(
     while (iterator.next()) {
       const key = iterator.keyBytes.slice(iterator.keyStart + prefixBytesOf(keyspace), iterator.keyEnd);
       if (keys++ === PAGE_KEYS_MAX || writer.length >= deps.feedSizes.pageBytes) return { shard, key };
-      if (!hasExpired(iterator.expiresAt, logMs)) encodeKey(writer, key, iterator, now);
+      if (!hasExpired(endOf(iterator), logMs)) encodeKey(writer, key, iterator, now);
       last = key;
     }
     const rest = last === undefined ? start : keyAfter(last);

@@ -29,6 +29,8 @@ import { decodeMutations, isKeyMutation, type Mutation } from "../../../protocol
 import { hasShard } from "../../../protocol/shard-range.ts";
 import type { WriteListener } from "../../data/command-runner.ts";
 import { hasExpired } from "../../data/deadlines.ts";
+import { firstDeadlineOf } from "../../data/field-expiry.ts";
+import { type RemovalBudget, removalBudget } from "../../data/hash.ts";
 import { NO_EVENT } from "../../data/transaction.ts";
 import type { Log } from "../../env/env.ts";
 import { FIRST_REVISION } from "../state/group-data.ts";
@@ -83,6 +85,7 @@ export class Participant {
       number,
       { shard: ShardId; keyspace: KeyspaceId | undefined; hashes: number[] | undefined }
     >();
+    const budget = removalBudget();
     const response = respond(needs, entry.timeMs, (need) => {
       const { shard, keyspace } = need;
       if (!this.#serves(shard) || !this.locks.accepts(shard, id)) return undefined;
@@ -94,7 +97,7 @@ export class Participant {
       if (need.kind === "key") {
         if (!locks.has(position)) locks.set(position, { shard, keyspace, hashes: [] });
         locks.get(position)!.hashes?.push(lockHashOf(need.key));
-        return this.#readKey(need, entry);
+        return this.#readKey(need, entry, budget);
       }
       const locksAll = locks.has(position) && locks.get(position)!.hashes === undefined;
       return need.kind === "scan" && locksAll
@@ -152,7 +155,7 @@ export class Participant {
     this.locks.apply(command, entry.timeMs);
   }
 
-  #readKey(need: Extract<Need, { kind: "key" }>, entry: OpenEntry): Found {
+  #readKey(need: Extract<Need, { kind: "key" }>, entry: OpenEntry, budget: RemovalBudget): Found {
     const { overlay } = this.#deps;
     const { shard, keyspace, key, tokens } = need;
     let unchanged: boolean[] = [];
@@ -162,12 +165,12 @@ export class Participant {
       });
     }
     let found = overlay.get(shard, keyspace, key);
-    if (found !== undefined && found.expiresAt !== 0) {
+    if (found !== undefined && firstDeadlineOf(found) !== 0) {
       const { expiresAt, revision } = found;
-      const isExpired = hasExpired(expiresAt, entry.timeMs);
+      const isExpired = hasExpired(firstDeadlineOf(found), entry.timeMs);
       // Expiry would hardly ever get at a key that batch after batch locks. But if the key is locked already, the batch may have seen it alive.
       if (isExpired && !this.locks.hasKey(shard, keyspace, key) && !hasImportMark(overlay, shard))
-        entry.write(shard, keyspace, (transaction) => transaction.deleteIfExpired(key));
+        entry.write(shard, keyspace, (transaction) => transaction.removeExpired(key, budget));
       // The engine drops a value from before feature level 3 at its deadline, whatever its locks. A revision prevents that.
       else if (!isExpired && revision <= FIRST_REVISION)
         entry.write(shard, keyspace, (transaction) => transaction.setDeadline(key, expiresAt, NO_EVENT));

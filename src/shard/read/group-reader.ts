@@ -8,6 +8,7 @@ import { storedBytesOf, typeOf } from "../../data/collection-header.ts";
 import type { CommandRunner } from "../../data/command-runner.ts";
 import { deadlineOnWall, hasExpired } from "../../data/deadlines.ts";
 import { DataError } from "../../data/errors.ts";
+import { endOf } from "../../data/field-expiry.ts";
 import { executeRead } from "../../data/requests.ts";
 import type { FeedSizes } from "../feed/feed-sizes.ts";
 import { startWatch } from "../feed/key-listing.ts";
@@ -154,8 +155,9 @@ export class GroupReader {
     const { data } = this.#deps.machine;
     const { steps, valueBytes, expiresAt } = data.trace(shard, keyspace, key, time.logMs);
     // The engine keeps a value with a revision until the leader has logged its deletion.
-    const isExpired = hasExpired(expiresAt, time.logMs);
-    const entry = isExpired ? undefined : data.get(shard, keyspace, key);
+    const stored = data.get(shard, keyspace, key);
+    const isExpired = hasExpired(stored === undefined ? expiresAt : endOf(stored), time.logMs);
+    const entry = isExpired ? undefined : stored;
     return {
       kind: "explanation",
       explanation: {

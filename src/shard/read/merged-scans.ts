@@ -2,6 +2,7 @@ import { shardId } from "../../../protocol/ids.ts";
 import type { Scan } from "../../../protocol/messages.ts";
 import { type ShardRange, widthOf } from "../../../protocol/shard-range.ts";
 import { hasExpired } from "../../data/deadlines.ts";
+import { endOf } from "../../data/field-expiry.ts";
 import type { ScanPage } from "../../data/transaction.ts";
 import { Heap } from "../../lib/heap.ts";
 import type { EngineIterator } from "../../storage/engine.ts";
@@ -85,7 +86,7 @@ function merge(
       if (page.isExhausted) return page.finish(true);
     } else {
       if (page.isFull) return page.finish(true);
-      if (hasExpired(first.expiresAt, overdueMs)) return undefined;
+      if (hasExpired(endOf(first), overdueMs)) return undefined;
       page.add(first);
     }
     if (first.next()) heap.topChanged();

@@ -2,6 +2,7 @@ import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
 import type { BufferPool } from "../../data/buffer-pool.ts";
 import { hasExpired } from "../../data/deadlines.ts";
 import { DataError } from "../../data/errors.ts";
+import { endOf, fieldExpiryOf, firstDeadlineOf, mayExpireBetween } from "../../data/field-expiry.ts";
 import type { KeyEntry, KeyRange, ReadSnapshot, ScanPage, Transaction } from "../../data/transaction.ts";
 import type { Work } from "../../data/work-meter.ts";
 import type { Snapshot } from "../../storage/engine.ts";
@@ -49,6 +50,10 @@ export class ReadTransaction implements Transaction {
     this.#data = data;
   }
 
+  get expiredMs(): number {
+    return this.#logMs;
+  }
+
   /** Starts the next transaction. See `GroupScope.begin` and `readScanPage`. */
   begin(
     home: ShardId,
@@ -93,8 +98,11 @@ export class ReadTransaction implements Transaction {
   get(key: Uint8Array): KeyEntry | undefined {
     const entry = this.#data.get(this.scope.useKey(key), this.keyspace, key, this.#snapshot);
     this.work.charge(entry?.value.length);
-    if (entry === undefined || !hasExpired(entry.expiresAt, this.#overdueMs)) return entry;
-    if (entry.expiresAt > this.#logMs) this.metOverdueKey = true;
+    if (entry === undefined) return undefined;
+    if (mayExpireBetween(fieldExpiryOf(entry), this.#logMs, this.#overdueMs)) this.metOverdueKey = true;
+    const endMs = endOf(entry);
+    if (!hasExpired(endMs, this.#overdueMs)) return entry;
+    if (endMs > this.#logMs) this.metOverdueKey = true;
     return undefined;
   }
 
@@ -126,8 +134,9 @@ export class ReadTransaction implements Transaction {
   }
 
   isUnchanged(key: Uint8Array, token: string): boolean {
-    const exists = this.get(key) !== undefined;
-    return this.#data.isUnchanged(this.scope.shardOf(key), this.keyspace, key, exists, token);
+    const entry = this.get(key);
+    if (entry !== undefined && hasExpired(firstDeadlineOf(entry), this.#logMs)) return false;
+    return this.#data.isUnchanged(this.scope.shardOf(key), this.keyspace, key, entry !== undefined, token);
   }
 
   readonly put = refuseWrite;

@@ -1,6 +1,7 @@
 import { keyAfter } from "../../../protocol/key-after.ts";
 import type { KeyValue } from "../../../protocol/messages.ts";
 import { hasExpired } from "../../data/deadlines.ts";
+import { endOf } from "../../data/field-expiry.ts";
 import { collectionEntry, PAGE_BYTES_MAX, PAGE_ENTRIES_MAX } from "../../data/scan-pages.ts";
 import type { KeyRange, ScanPage } from "../../data/transaction.ts";
 import { concatBytes } from "../../lib/bytes.ts";
@@ -44,7 +45,7 @@ export function readScanPage(
       continue;
     }
     if (page.isFull) return page.finish(true);
-    if (isOverdue(iterator.expiresAt)) return undefined;
+    if (isOverdue(endOf(iterator))) return undefined;
     page.add(iterator);
   }
   return page.finish(iterator.isInterrupted);
@@ -90,7 +91,7 @@ export class PageBuilder {
   /** Whether the scan leaves the entry out. The engine keeps an expired value with a revision until the leader has logged its deletion. */
   skips(entry: EngineIterator): boolean {
     const isWanted = !entry.isCollection || this.#range.withTypes === true;
-    if (isWanted && !hasExpired(entry.expiresAt, this.#logMs)) return false;
+    if (isWanted && !hasExpired(endOf(entry), this.#logMs)) return false;
     this.#skipsLeft -= 1 + (entry.valueEnd - entry.valueStart) / SKIPPED_BYTES_PER_KEY;
     if (this.#entries.length === 0) this.#lastSkipped = this.#keyOf(entry);
     return true;

@@ -1,12 +1,13 @@
 /**
- * Lists the keys of a group by their deadline, so that the leader can delete them when they expire (`docs/decisions/expiry.md`).
+ * Lists the keys of a group by their deadline, so that the leader can delete them when they expire (`docs/decisions/time-to-live.md`). A hash
+ * is listed under the first deadline of the key or of a field.
  *
  * The rows are engine keys without a value. They are replicated state, and exact: each mutation names the row that it replaces. The cursors
  * are local, and only tell the leader where to search.
  */
 import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
 import type { KeyMutation } from "../../../protocol/log/mutations.ts";
-import { concatBytes } from "../../lib/bytes.ts";
+import { compareBytes, concatBytes } from "../../lib/bytes.ts";
 import type { ApplyBuffer } from "./apply-buffer.ts";
 import { type EngineKeys, parseExpiryRow, SECTIONS } from "./engine-keys.ts";
 import { keyspaceAt, positionOf, shardAt } from "./positions.ts";
@@ -62,6 +63,11 @@ export class ExpiryIndex {
     this.#skipped.set(position, Math.min(deadline, this.#skipped.get(position) ?? deadline));
   }
 
+  /** A due hash still has expired fields. `takeDue` returns it again. */
+  putBack(position: number, deadline: number, key: Uint8Array): void {
+    this.#moveBack(position, deadline, key);
+  }
+
   retrySkipped(): void {
     for (const [position, deadline] of this.#skipped ?? []) this.#moveBack(position, deadline);
     this.#skipped = undefined;
@@ -102,9 +108,10 @@ export class ExpiryIndex {
     return due;
   }
 
-  #moveBack(position: number, deadline: number): void {
-    if (deadline > (this.#cursors.get(position)?.deadline ?? deadline)) return;
-    this.#cursors.set(position, { deadline, key: NO_BYTES });
+  #moveBack(position: number, deadline: number, key: Uint8Array = NO_BYTES): void {
+    const cursor = this.#cursors.get(position);
+    if (cursor !== undefined && (deadline - cursor.deadline || compareBytes(key, cursor.key)) > 0) return;
+    this.#cursors.set(position, { deadline, key });
     this.nextDeadline = Math.min(this.nextDeadline, deadline);
   }
 

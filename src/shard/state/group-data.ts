@@ -3,6 +3,7 @@ import type { Edit, KeyMutation, Mutation, PageMutation } from "../../../protoco
 import { formatRange, hasShard, type ShardRange, shardsIn, widthOf } from "../../../protocol/shard-range.ts";
 import type { BufferPool } from "../../data/buffer-pool.ts";
 import { EditedEntry } from "../../data/edited-entry.ts";
+import { type FieldExpiry, fieldExpiryOf, firstDeadlineOfKey } from "../../data/field-expiry.ts";
 import type { KeyEntry, KeyRange, ScanPage } from "../../data/transaction.ts";
 import type { KeptPages } from "../../data/tree/kept-pages.ts";
 import { broken, unreachable } from "../../lib/assert.ts";
@@ -37,7 +38,7 @@ export class GroupData {
   readonly #edited = new Map<string, EditedEntry>();
   /** The revision of the last applied write; 0: the group has applied no record of feature level 3. */
   revision = 0;
-  /** The latest deadline that any key was ever given; 0: none. */
+  /** The latest deadline that any key or field was ever given; 0: none. */
   latestDeadlineMs = 0;
   /** Counts the bytes that edits have written to the engine. A short log entry may rewrite long values. */
   rewrittenBytes = 0;
@@ -238,7 +239,7 @@ export class GroupData {
           this.revision,
           isCollection,
         );
-        this.#moveDeadline(mutation, mutation.indexedDeadline, deadline);
+        this.#moveDeadline(mutation, mutation.indexedDeadline, deadline, fieldExpiryOf(mutation));
         return;
       }
       case "delete":
@@ -247,11 +248,12 @@ export class GroupData {
         this.#moveDeadline(mutation, mutation.indexedDeadline, 0);
         return;
       case "splice":
-      case "setDeadline":
-        this.#edit(this.#changing(mutation), mutation);
+      case "setDeadline": {
+        const edited = this.#edit(this.#changing(mutation), mutation);
         if (mutation.kind === "setDeadline")
-          this.#moveDeadline(mutation, mutation.indexedDeadline, mutation.deadline);
+          this.#moveDeadline(mutation, mutation.indexedDeadline, mutation.deadline, fieldExpiryOf(edited));
         return;
+      }
       case "clear":
         this.deleteKeyspaces(mutation.shard, mutation.keyspace, mutation.keyspace);
         return;
@@ -266,7 +268,9 @@ export class GroupData {
   flushEdits(): void {
     this.#buffer.residentPages.trim();
     if (this.#edited.size === 0) return;
-    for (const [name, { value, expiresAt, revision, isCollection }] of this.#edited) {
+    for (const [name, entry] of this.#edited) {
+      const { value, expiresAt, revision, isCollection } = entry;
+      this.#noteDeadline(fieldExpiryOf(entry)?.last ?? 0);
       this.#buffer.put(bytesOfName(name), value, expiresAt, revision, isCollection);
       this.rewrittenBytes += value.length;
     }
@@ -361,7 +365,7 @@ export class GroupData {
     return engineKey;
   }
 
-  #edit(engineKey: Uint8Array, edit: Edit): void {
+  #edit(engineKey: Uint8Array, edit: Edit): EditedEntry {
     const name = nameOfBytes(engineKey);
     let entry = this.#edited.get(name);
     if (entry === undefined) {
@@ -375,10 +379,16 @@ export class GroupData {
       this.#edited.set(name, entry);
     }
     entry.apply(edit, this.revision);
+    return entry;
   }
 
-  #moveDeadline(mutation: KeyMutation, indexed: number, deadline: number): void {
+  #noteDeadline(deadline: number): void {
     if (deadline > this.latestDeadlineMs) this.latestDeadlineMs = deadline;
+  }
+
+  #moveDeadline(mutation: KeyMutation, indexed: number, keyDeadline: number, fields?: FieldExpiry): void {
+    this.#noteDeadline(Math.max(keyDeadline, fields?.last ?? 0));
+    const deadline = firstDeadlineOfKey(keyDeadline, fields);
     // Below feature level 3, the engine expires values by itself.
     if (indexed === deadline || this.revision === 0) return;
     this.withDependents.add(positionOf(mutation.shard, mutation.keyspace));

@@ -23,6 +23,8 @@ import type { Mutation } from "../../../protocol/log/mutations.ts";
 import { type Call, NO_SESSION, type RestoreData, type SessionStamp } from "../../../protocol/messages.ts";
 import type { CommandRunner } from "../../data/command-runner.ts";
 import { transactionTooLarge } from "../../data/errors.ts";
+import { firstDeadlineOf } from "../../data/field-expiry.ts";
+import { removalBudget } from "../../data/hash.ts";
 import { type DataWrite, executeWrite } from "../../data/requests.ts";
 import { copiedValue, TRUE } from "../../data/responses.ts";
 import type { Log } from "../../env/env.ts";
@@ -205,18 +207,23 @@ export class Executor implements EntryBuilder {
       : [];
   }
 
-  /** Adds the deletion of expired keys to the current entry. */
-  expire({ shard, keyspace, keys }: DueKeys, batch: CommandBatch): void {
-    this.#transaction.begin(shard, keyspace, this.#revision + 1, undefined, Number.POSITIVE_INFINITY);
-    for (const key of keys) {
-      if (!this.locks.hasKey(shard, keyspace, key)) this.#transaction.deleteIfExpired(key);
-      else {
-        const deadline = this.#overlay.get(shard, keyspace, key)?.expiresAt;
-        if (deadline) this.#deps.machine.data.expiry.skip(positionOf(shard, keyspace), deadline);
+  /** Adds the deletion of expired keys and fields to the current entry. */
+  expire(due: readonly DueKeys[], batch: CommandBatch): void {
+    const { expiry } = this.#deps.machine.data;
+    const budget = removalBudget();
+    for (const { shard, keyspace, keys } of due) {
+      this.#transaction.begin(shard, keyspace, this.#revision + 1, undefined, Number.POSITIVE_INFINITY);
+      for (const key of keys) {
+        const isLocked = this.locks.hasKey(shard, keyspace, key);
+        if (!isLocked && !this.#transaction.removeExpired(key, budget)) continue;
+        const entry = this.#overlay.get(shard, keyspace, key);
+        const deadline = entry === undefined ? 0 : firstDeadlineOf(entry);
+        if (!isLocked) expiry.putBack(positionOf(shard, keyspace), deadline, key);
+        else if (deadline !== 0) expiry.skip(positionOf(shard, keyspace), deadline);
       }
+      this.#log(NO_SESSION, TRUE, batch);
+      this.#announce();
     }
-    this.#log(NO_SESSION, TRUE, batch);
-    this.#announce();
   }
 
   endEntry(index: LogIndex | undefined): void {

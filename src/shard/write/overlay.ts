@@ -3,6 +3,7 @@ import { isKeyMutation, type KeyMutation, type Mutation } from "../../../protoco
 import type { KeyValue } from "../../../protocol/messages.ts";
 import { BufferPool } from "../../data/buffer-pool.ts";
 import { hasExpired } from "../../data/deadlines.ts";
+import { endOf, fieldExpiryOf } from "../../data/field-expiry.ts";
 import { collectionEntry, PAGE_ENTRIES_MAX } from "../../data/scan-pages.ts";
 import type { KeyEntry, KeyRange, ScanPage } from "../../data/transaction.ts";
 import { broken } from "../../lib/assert.ts";
@@ -68,7 +69,9 @@ export class Overlay {
     this.#revisions.push(revision);
     const { kind } = mutation;
     const hasDeadline = (kind === "put" || kind === "setDeadline") && mutation.deadline !== 0;
-    if (hasDeadline || kind === "putPage" || kind === "copyPages") this.#dependentsRevision = revision;
+    const hasFieldDeadlines = kind === "put" && fieldExpiryOf(mutation) !== undefined;
+    if (hasDeadline || hasFieldDeadlines || kind === "putPage" || kind === "copyPages")
+      this.#dependentsRevision = revision;
   }
 
   /** Whether a key of the keyspace may have pages or a row of the expiry index, which a write that replaces it must delete. */
@@ -245,7 +248,7 @@ export class Overlay {
     for (let at = lowerBound(names, nameOfBytes(start)); at < stop && found.length < limit; at++) {
       const key = new Uint8Array(bytesOfName(names[at]!));
       const entry = this.#read(pending.entries.get(names[at]!) ?? 0, shard, keyspace, key);
-      if (entry === undefined || hasExpired(entry.expiresAt, now)) continue;
+      if (entry === undefined || hasExpired(endOf(entry), now)) continue;
       if (!entry.isCollection) found.push({ key, value: keysOnly ? NO_BYTES : new Uint8Array(entry.value) });
       else if (withTypes) found.push(collectionEntry(key, entry.value));
     }

@@ -11,6 +11,7 @@ import { hasShard } from "../../../protocol/shard-range.ts";
 import { headerBytesOf, usageOf } from "../../data/collection-header.ts";
 import { EditedEntry, lengthAfterSplice, plainEntry } from "../../data/edited-entry.ts";
 import { DataError } from "../../data/errors.ts";
+import { firstDeadlineOf } from "../../data/field-expiry.ts";
 import { NO_EVENT } from "../../data/transaction.ts";
 import type { GroupData } from "../state/group-data.ts";
 import { loggedBytesOf } from "./compact-mutations.ts";
@@ -64,7 +65,8 @@ export class RestoredMutations {
       if (kind === "put") this.#validateValue(mutation);
       const isBlind = this.#areKeysNew || !this.#overlay.mayHaveDependents(shard, keyspace);
       // Unlike the original, this group also indexes the deadlines from before feature level 3.
-      const indexedDeadline = isBlind ? 0 : (this.#overlay.get(shard, keyspace, key)?.expiresAt ?? 0);
+      const replaced = isBlind ? undefined : this.#overlay.get(shard, keyspace, key);
+      const indexedDeadline = replaced === undefined ? 0 : firstDeadlineOf(replaced);
       return indexedDeadline === mutation.indexedDeadline ? mutation : { ...mutation, indexedDeadline };
     }
     const entry = this.#overlay.get(shard, keyspace, key) ?? refuse(mutation, "edits a missing key");
@@ -75,7 +77,7 @@ export class RestoredMutations {
     }
     if (!(entry instanceof EditedEntry)) this.editedBytes += entry.value.length;
     this.editedBytes += Math.max(0, length - entry.value.length);
-    return kind === "splice" ? mutation : { ...mutation, indexedDeadline: entry.expiresAt };
+    return kind === "splice" ? mutation : { ...mutation, indexedDeadline: firstDeadlineOf(entry) };
   }
 
   #validateValue(put: Extract<Mutation, { kind: "put" }>): void {

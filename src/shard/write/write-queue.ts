@@ -222,7 +222,7 @@ export class WriteQueue {
     const due = executor.takeDueKeys(timeMs);
     if (due.length === 0) return false;
     executor.beginEntry(timeMs, wallMs);
-    for (const keys of due) executor.expire(keys, this.#batch);
+    executor.expire(due, this.#batch);
     const startedMs = this.#queue[0]?.startedMs ?? this.#deps.clock.nowMs();
     this.#expiryIndex = this.#proposeEntry(executor, timeMs, startedMs, []);
     return executor.nextDeadline <= timeMs;

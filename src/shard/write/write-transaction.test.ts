@@ -3,8 +3,7 @@ import { shardId } from "../../../protocol/ids.ts";
 import { testSeed } from "../../../test/support/seed.ts";
 import { laggingLeader } from "../../../test/support/shard/lagging-leader.ts";
 import { workMeter } from "../../../test/support/work-meters.ts";
-import type { FieldMap } from "../../data/field-map.ts";
-import { createHash, openHash } from "../../data/hash.ts";
+import { createHash, type Hash, openHash } from "../../data/hash.ts";
 import { copyKey, renameKey } from "../../data/keys.ts";
 import { createList, openList, popElement, pushElement } from "../../data/list.ts";
 import type { Transaction } from "../../data/transaction.ts";
@@ -277,11 +276,11 @@ test("the node sends heartbeats during a long change of a collection", () => {
 test("removals from many pages are logged as edits, not as whole pages", () => {
   const { run, apply, log } = laggingLeader();
   const fields = Array.from({ length: 5000 }, (_, i) => utf8(`field ${i}`));
-  const change = (edit: (hash: FieldMap) => void) =>
+  const change = (edit: (hash: Hash) => void) =>
     run((transaction) => {
       const hash = openHash(transaction, KEY) ?? createHash(transaction, KEY);
       edit(hash);
-      hash.collection.save("changed");
+      hash.save("changed");
     });
   change((hash) => fields.map((field) => hash.set(field, KEY)));
   apply();

@@ -8,6 +8,8 @@ import { hasExpired } from "../../data/deadlines.ts";
 import type { DecodedCollection } from "../../data/decoded-collection.ts";
 import { lengthAfterSplice } from "../../data/edited-entry.ts";
 import { DataError, TransactionAborted, transactionTooLarge } from "../../data/errors.ts";
+import { endOf, endOfKey, fieldExpiryIn, firstDeadlineOf } from "../../data/field-expiry.ts";
+import { FIELDS_EXPIRED, openHash, type RemovalBudget } from "../../data/hash.ts";
 import {
   type KeyEntry,
   type KeyRange,
@@ -34,6 +36,7 @@ const FULL_EDITED_BYTES = 16 * 1024 * 1024;
 const REWRITTEN_PAGE_BYTES_MAX = 128 * 1024 * 1024;
 const EDITED_PAGE_BYTES = 2048;
 const EXPIRED = "expired";
+const DELETED = "del";
 const ANY_ID = -1;
 /** The earliest deadline, which commands give a key in order to delete it. */
 const FIRST_DEADLINE = 1;
@@ -136,6 +139,10 @@ export class WriteTransaction implements Transaction {
     return this.#overlay.mutations.slice(this.#start);
   }
 
+  get expiredMs(): number {
+    return this.nowMs;
+  }
+
   get revision(): number {
     return this.#revision;
   }
@@ -165,7 +172,7 @@ export class WriteTransaction implements Transaction {
   get(key: Uint8Array): KeyEntry | undefined {
     const entry = this.#overlay.get(this.scope.useKey(key), this.keyspace, key);
     this.work.charge(entry?.value.length);
-    return entry === undefined || hasExpired(entry.expiresAt, this.nowMs) ? undefined : entry;
+    return entry === undefined || hasExpired(endOf(entry), this.nowMs) ? undefined : entry;
   }
 
   scan(shard: ShardId, range: KeyRange): ScanPage {
@@ -183,7 +190,10 @@ export class WriteTransaction implements Transaction {
   findKept(key: Uint8Array): DecodedCollection | undefined {
     const decoded = this.#kept.find(this.scope.useKey(key), this.keyspace, key);
     this.work.charge();
-    return decoded === undefined || hasExpired(decoded.deadline, this.nowMs) ? undefined : decoded;
+    if (decoded === undefined) return undefined;
+    return hasExpired(endOfKey(decoded.deadline, fieldExpiryIn(decoded.header)), this.nowMs)
+      ? undefined
+      : decoded;
   }
 
   keep(key: Uint8Array, decoded: DecodedCollection): void {
@@ -194,7 +204,13 @@ export class WriteTransaction implements Transaction {
     this.#kept.clear();
   }
 
-  replaceMetadata(key: Uint8Array, value: Uint8Array, deadline: number, event: string): void {
+  replaceMetadata(
+    key: Uint8Array,
+    value: Uint8Array,
+    deadline: number,
+    indexedDeadline: number,
+    event: string,
+  ): void {
     const { keyspace } = this;
     const shard = this.scope.useKey(key);
     this.#log({
@@ -206,7 +222,7 @@ export class WriteTransaction implements Transaction {
       value,
       deadline,
       isCollection: true,
-      indexedDeadline: deadline,
+      indexedDeadline,
     });
   }
 
@@ -249,10 +265,18 @@ export class WriteTransaction implements Transaction {
     this.add({ kind: "delete", shard, keyspace: this.keyspace, key, event, indexedDeadline });
   }
 
-  /** Deletes a key of the expiry index, unless a pending write has changed it. */
-  deleteIfExpired(key: Uint8Array): void {
+  /**
+   * Deletes a key of the expiry index or its expired fields, unless a pending write has changed it. Returns whether expired fields are left,
+   * because the budget is spent.
+   */
+  removeExpired(key: Uint8Array, budget: RemovalBudget): boolean {
     const entry = this.#overlay.get(this.scope.useKey(key), this.keyspace, key);
-    if (entry !== undefined && hasExpired(indexedDeadlineOf(entry), this.nowMs)) this.delete(key, EXPIRED);
+    if (entry === undefined || !hasExpired(indexedDeadlineOf(entry), this.nowMs)) return false;
+    const endMs = endOf(entry);
+    if (!hasExpired(endMs, this.nowMs))
+      return budget.fields <= 0 || openHash(this, key)!.removeExpired(budget);
+    this.delete(key, endMs === entry.expiresAt ? EXPIRED : DELETED);
+    return false;
   }
 
   newCollectionId(): number {
@@ -323,7 +347,9 @@ export class WriteTransaction implements Transaction {
   }
 
   isUnchanged(key: Uint8Array, token: string): boolean {
-    const exists = this.get(key) !== undefined;
+    const entry = this.get(key);
+    if (entry !== undefined && hasExpired(firstDeadlineOf(entry), this.nowMs)) return false;
+    const exists = entry !== undefined;
     const shard = this.scope.shardOf(key);
     // Tokens are issued on the applied state, so every pending write is later.
     if (this.#overlay.changes(shard, this.keyspace, key)) return false;
@@ -388,10 +414,15 @@ export class WriteTransaction implements Transaction {
     this.work.charge(entry?.value.length);
     if (entry === undefined) return 0;
     const deadline = indexedDeadlineOf(entry);
+    const endMs = deadline === 0 ? 0 : endOf(entry);
+    const isOwnDeadline = endMs === entry.expiresAt;
     const usage = entry.isCollection && keptId !== ANY_ID ? usageOf(entry.value) : undefined;
     if (usage !== undefined && usage.id !== keptId && pageBytesOf(usage) > 0)
       this.add({ kind: "deletePages", shard, keyspace, id: usage.id, end: usage.nextPage });
-    if (hasExpired(deadline, this.nowMs) && event !== EXPIRED) this.notify(key, EXPIRED);
+    if (hasExpired(endMs, this.nowMs) && event !== EXPIRED) {
+      this.notify(key, isOwnDeadline ? EXPIRED : FIELDS_EXPIRED);
+      if (!isOwnDeadline && event !== DELETED) this.notify(key, DELETED);
+    }
     return deadline;
   }
 
@@ -444,8 +475,8 @@ export class WriteTransaction implements Transaction {
 }
 
 /** A value from before feature level 3 is not in the expiry index. */
-function indexedDeadlineOf({ revision, expiresAt }: KeyEntry): number {
-  return revision > FIRST_REVISION ? expiresAt : 0;
+function indexedDeadlineOf(entry: KeyEntry): number {
+  return entry.revision > FIRST_REVISION ? firstDeadlineOf(entry) : 0;
 }
 
 function validateLength(bytes: number): void {

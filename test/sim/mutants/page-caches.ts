@@ -79,8 +79,8 @@ export const PAGE_CACHE_MUTANTS: readonly Mutant[] = [
   mutant(
     "kept-collection-never-expires",
     TRANSACTION,
-    "decoded === undefined || hasExpired(decoded.deadline, this.nowMs) ? undefined : decoded",
-    "decoded",
+    "endOfKey(decoded.deadline, fieldExpiryIn(decoded.header))",
+    "0",
   ),
   mutant("damaged-collection-is-used-again", KEPT, " || found.isEdited", ""),
   mutant(

@@ -118,8 +118,8 @@ const OF_PARTICIPANTS: readonly Mutant[] = [
   mutant(
     "expiry-deletes-a-locked-key",
     "src/shard/write/executor.ts",
-    "if (!this.locks.hasKey(shard, keyspace, key))",
-    "if (true)",
+    "const isLocked = this.locks.hasKey(shard, keyspace, key);",
+    "const isLocked = false;",
   ),
   mutant("expiry-forgets-a-locked-key", MACHINE, "data.expiry.retrySkipped();", ";"),
   mutant(

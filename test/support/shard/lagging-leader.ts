@@ -63,7 +63,7 @@ export function laggingLeader(level = 3, work = workMeter(), pageCacheBytes?: nu
   /** Logs the deletion of some expired keys. */
   const expire = () => {
     executor.beginEntry(clock.nowMs, clock.nowMs);
-    for (const due of executor.takeDueKeys(clock.nowMs)) executor.expire(due, batch);
+    executor.expire(executor.takeDueKeys(clock.nowMs), batch);
     endEntry(executor);
   };
   return { expire, machine, engine, buffer, events, executor, log, clock, apply, run };

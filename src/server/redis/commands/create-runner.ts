@@ -20,6 +20,7 @@ export function createRunner(server: ServerContext, log: Log): CommandRunner {
     access,
     clock,
     cursors,
+    features: server.features,
     // Nodes that start in the same millisecond must not share a sequence.
     random: seededRandom(Bun.hash.crc32(`${server.info.node} ${clock.wallMs()}`)),
     replyBytesMax: server.limits.gatherBytesMax,

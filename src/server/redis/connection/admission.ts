@@ -1,4 +1,4 @@
-import { NEEDS_COLLECTIONS } from "../../../data/errors.ts";
+import { NEEDS_COLLECTIONS, NEEDS_FIELD_EXPIRY } from "../../../data/errors.ts";
 import { authorize, isAllowedInMulti, permissionError, validate } from "../../../redis/admission.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
 import { commandIn, subcommandError } from "../../../redis/command.ts";
@@ -80,6 +80,8 @@ export class Admission {
     if (client.server.isLoading && !row.flags.includes("loading")) return LOADING;
     if (row.feature === "collections" && !client.server.features.isActive(row.feature))
       return `ERR ${NEEDS_COLLECTIONS}`;
+    if (row.feature === "fieldExpiry" && !client.server.features.isActive(row.feature))
+      return `ERR ${NEEDS_FIELD_EXPIRY}`;
     if (!client.isSubscribed || client.protocolVersion === 3 || WHILE_SUBSCRIBED.test(name)) return undefined;
     return `ERR Can't execute '${name}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context`;
   }

@@ -4,7 +4,7 @@ const CLASSES: Readonly<Record<string, string>> = {
   $: "append incrby incrbyfloat pfadd set setbit setrange",
   l: "linsert lpop lpush lrem lset ltrim rpop rpush sortstore",
   s: "sadd sdiffstore sinterstore spop srem sunionstore",
-  h: "hdel hincrby hincrbyfloat hset",
+  h: "hdel hexpire hexpired hincrby hincrbyfloat hpersist hset",
   z:
     "georadiusstore geosearchstore zadd zdiffstore zincr zinterstore zpopmax zpopmin zrangestore zrem " +
     "zremrangebylex zremrangebyrank zremrangebyscore zunionstore",

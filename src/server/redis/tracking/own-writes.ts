@@ -115,7 +115,7 @@ export class OwnWrites {
 
   #isOwn(held: HeldChange): boolean {
     const { key, change } = held;
-    if (change.name === "expired") return false;
+    if (change.name === "expired" || change.name === "hexpired") return false;
     const record = `${change.shard} ${change.revision}`;
     const order = this.#records.get(record) ?? this.#olderRecords.get(record);
     if (order === undefined) return this.#isPredicted(held);

@@ -1,0 +1,95 @@
+/**
+ * What the metadata of a hash says about the deadlines of its fields. That is enough to decide, without reading a page, whether the key still
+ * exists and when the leader must remove fields. `hash.ts` keeps the deadlines themselves.
+ *
+ *     state = 01, u56 first deadline, u56 last deadline, u48 fields with a deadline, u8 whether other fields exist
+ */
+import { KEY_TYPES } from "../../protocol/key-types.ts";
+import { readUint, writeUint } from "../lib/big-endian.ts";
+import { type CollectionHeader, STATE_OFFSET } from "./collection-header.ts";
+import { HASHED } from "./hashed-keys.ts";
+
+/** Covers the stored fields, including those that have expired and wait for their removal. */
+export interface FieldExpiry {
+  readonly first: number;
+  readonly last: number;
+  readonly count: number;
+  readonly hasPersistentFields: boolean;
+}
+
+interface Stored {
+  readonly isCollection: boolean;
+  readonly value: Uint8Array;
+}
+
+interface StoredWithDeadline extends Stored {
+  readonly expiresAt: number;
+}
+
+export const DEADLINE_BYTES = 7;
+const COUNT_BYTES = 6;
+const STATE_BYTES = 2 + 2 * DEADLINE_BYTES + COUNT_BYTES;
+const HASH = KEY_TYPES.indexOf("hash");
+
+/** The log time at which a key ceases to exist: its own deadline, or that of its last field. 0: never. */
+export function endOf(entry: StoredWithDeadline): number {
+  return entry.isCollection ? endOfKey(entry.expiresAt, fieldExpiryOf(entry)) : entry.expiresAt;
+}
+
+export function endOfKey(deadline: number, fields: FieldExpiry | undefined): number {
+  return fields === undefined || fields.hasPersistentFields ? deadline : earlier(deadline, fields.last);
+}
+
+/** The first deadline of a key or of one of its fields, under which the expiry index lists the key. 0: none. */
+export function firstDeadlineOf(entry: StoredWithDeadline): number {
+  return firstDeadlineOfKey(entry.expiresAt, fieldExpiryOf(entry));
+}
+
+export function firstDeadlineOfKey(deadline: number, fields: FieldExpiry | undefined): number {
+  return fields === undefined ? deadline : earlier(deadline, fields.first);
+}
+
+/** Whether a field may have a deadline after `fromMs`, up to and including `toMs`. */
+export function mayExpireBetween(fields: FieldExpiry | undefined, fromMs: number, toMs: number): boolean {
+  return fields !== undefined && fromMs < toMs && fields.first <= toMs && fields.last > fromMs;
+}
+
+/** `undefined` unless the value is a hash in which a field has a deadline. */
+export function fieldExpiryOf(stored: Stored): FieldExpiry | undefined {
+  if (!stored.isCollection) return undefined;
+  const { value } = stored;
+  return value[0] === HASH && value[STATE_OFFSET - 1] === STATE_BYTES
+    ? decode(value, STATE_OFFSET)
+    : undefined;
+}
+
+export function fieldExpiryIn({
+  type,
+  state,
+}: Pick<CollectionHeader, "type" | "state">): FieldExpiry | undefined {
+  return state.length === STATE_BYTES && type === "hash" ? decode(state, 0) : undefined;
+}
+
+export function encodeFieldExpiry({ first, last, count, hasPersistentFields }: FieldExpiry): Uint8Array {
+  const state = new Uint8Array(STATE_BYTES);
+  state.set(HASHED);
+  let at = writeUint(state, HASHED.length, DEADLINE_BYTES, first);
+  at = writeUint(state, at, DEADLINE_BYTES, last);
+  at = writeUint(state, at, COUNT_BYTES, count);
+  state[at] = Number(hasPersistentFields);
+  return state;
+}
+
+function decode(bytes: Uint8Array, stateOffset: number): FieldExpiry {
+  const at = stateOffset + HASHED.length;
+  return {
+    first: readUint(bytes, at, DEADLINE_BYTES),
+    last: readUint(bytes, at + DEADLINE_BYTES, DEADLINE_BYTES),
+    count: readUint(bytes, at + 2 * DEADLINE_BYTES, COUNT_BYTES),
+    hasPersistentFields: bytes[stateOffset + STATE_BYTES - 1] === 1,
+  };
+}
+
+function earlier(deadline: number, fieldDeadline: number): number {
+  return deadline === 0 ? fieldDeadline : Math.min(deadline, fieldDeadline);
+}

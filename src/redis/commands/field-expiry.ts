@@ -1,0 +1,254 @@
+/** The commands on the deadlines of hash fields. */
+import { deadlineAllows, deadlineOf, deadlineOnWall, hasExpired } from "../../data/deadlines.ts";
+import { NEEDS_FIELD_EXPIRY } from "../../data/errors.ts";
+import { createHash, type Hash, openHash, validateExpiringField } from "../../data/hash.ts";
+import type { Transaction } from "../../data/transaction.ts";
+import type { Arguments } from "../arguments.ts";
+import type { Execute, Steps } from "../command.ts";
+import type { Environment } from "../environment.ts";
+import { CommandError } from "../errors.ts";
+import { keyAt } from "../key-specs.ts";
+import { type Reply, writeValue } from "../reply.ts";
+import { type CollectionRow, collectionCommands } from "./collection-parts.ts";
+import type { ExpiryChange, Unit } from "./expiry-options.ts";
+import { parseExpire, parseFieldOptions, parseFields } from "./field-options.ts";
+
+/** The replies for one field. */
+const NO_FIELD = -2;
+const NO_DEADLINE = -1;
+const REFUSED = 0;
+const CHANGED = 1;
+const DELETED = 2;
+
+const UPDATE = [keyAt(1, "RW", "update")];
+const FIELDS = "FIELDS numfields:integer field ...";
+const TIMES =
+  "EX seconds:integer | PX milliseconds:integer | EXAT unix-time-seconds:unix-time | PXAT unix-time-milliseconds:unix-time";
+
+const ROWS: readonly CollectionRow[] = [
+  expiring("hexpire", "EX", "seconds:integer", "Lets fields of a hash expire after some seconds."),
+  expiring("hpexpire", "PX", "milliseconds:integer", "Lets fields of a hash expire after some milliseconds."),
+  expiring(
+    "hexpireat",
+    "EXAT",
+    "unix-time-seconds:unix-time",
+    "Lets fields of a hash expire at a Unix time.",
+  ),
+  expiring(
+    "hpexpireat",
+    "PXAT",
+    "unix-time-milliseconds:unix-time",
+    "Lets fields of a hash expire at a Unix time in milliseconds.",
+  ),
+  reporting("httl", "EX", "Returns the seconds until fields of a hash expire."),
+  reporting("hpttl", "PX", "Returns the milliseconds until fields of a hash expire."),
+  reporting("hexpiretime", "EXAT", "Returns the Unix time at which fields of a hash expire."),
+  reporting(
+    "hpexpiretime",
+    "PXAT",
+    "Returns the Unix time in milliseconds at which fields of a hash expire.",
+  ),
+  {
+    name: "hpersist",
+    arity: -5,
+    flags: ["write", "fast"],
+    keys: UPDATE,
+    summary: "Removes the expiry times of fields of a hash.",
+    syntax: `key ${FIELDS}`,
+    execute: persist,
+  },
+  {
+    name: "hgetex",
+    arity: -5,
+    flags: ["write", "fast"],
+    keys: [keyAt(1, "RW", "access", "update")],
+    summary: "Returns fields of a hash, and sets or removes their expiry times.",
+    syntax: `key [${TIMES} | PERSIST] ${FIELDS}`,
+    execute: getAndExpire,
+  },
+  {
+    name: "hsetex",
+    arity: -6,
+    flags: ["write", "denyoom", "fast"],
+    keys: UPDATE,
+    summary: "Sets fields of a hash with their expiry time. Returns 0 if FNX or FXX prevents that.",
+    syntax: `key [FNX | FXX] [${TIMES} | KEEPTTL] FIELDS numfields:integer (field value) ...`,
+    execute: setAndExpire,
+  },
+  {
+    name: "hgetdel",
+    arity: -5,
+    flags: ["write", "fast"],
+    keys: [keyAt(1, "RW", "access", "delete")],
+    summary: "Returns fields of a hash, and deletes them.",
+    syntax: `key ${FIELDS}`,
+    execute: (transaction, args, reply) => {
+      const hash = openHash(transaction, args[1]!);
+      return getAndChange(transaction, hash, parseFields(args), transaction.nowMs, reply);
+    },
+  },
+];
+
+export const FIELD_EXPIRY_COMMANDS = collectionCommands(
+  "hash",
+  "hash",
+  ROWS.map((row) => ({ ...row, feature: "fieldExpiry" })),
+);
+
+/** Throws `CommandError` while a replica may run a version that would misread a hash with deadlines. */
+export function expectFieldExpiry({ node }: Environment): void {
+  if (!node.features.isActive("fieldExpiry")) throw new CommandError(`ERR ${NEEDS_FIELD_EXPIRY}`);
+}
+
+function expiring(name: string, unit: Unit, time: string, summary: string): CollectionRow {
+  const execute: Execute = (transaction, args, reply, environment) => {
+    const hash = openHash(transaction, args[1]!);
+    const { time, condition, fields } = parseExpire(args, unit, transaction.wallMs);
+    const deadline = newDeadline(transaction, time, fields, environment)!;
+    const isOver = hasExpired(deadline, transaction.nowMs);
+    let isChanged = false;
+    reply.arrayHeader(fields.length);
+    for (const field of fields) {
+      if (!hash?.has(field)) reply.integer(NO_FIELD);
+      else if (!deadlineAllows(condition, hash.deadlineOf(field), deadline)) reply.integer(REFUSED);
+      else {
+        changeDeadline(transaction, hash, field, deadline);
+        isChanged = true;
+        reply.integer(isOver ? DELETED : CHANGED);
+      }
+    }
+    if (isChanged) hash!.save(eventOf(transaction, deadline));
+  };
+  const syntax = `key ${time} [NX | XX | GT | LT] ${FIELDS}`;
+  return { name, arity: -6, flags: ["write", "fast"], keys: UPDATE, summary, syntax, execute };
+}
+
+function reporting(name: string, unit: Unit, summary: string): CollectionRow {
+  const isRelative = unit === "EX" || unit === "PX";
+  const unitMs = unit === "EX" || unit === "EXAT" ? 1000 : 1;
+  function* execute(transaction: Transaction, args: Arguments, reply: Reply): Steps {
+    const { nowMs, wallMs } = transaction;
+    const hash = openHash(transaction, args[1]!);
+    const fields = parseFields(args);
+    reply.arrayHeader(fields.length);
+    for (const field of fields) {
+      const deadline = hash?.has(field) ? hash.deadlineOf(field) : undefined;
+      if (!deadline) reply.integer(deadline === undefined ? NO_FIELD : NO_DEADLINE);
+      else {
+        const ms = deadlineOnWall(deadline, nowMs, wallMs) - (isRelative ? wallMs : 0);
+        reply.integer(Math.ceil(Math.max(0, ms) / unitMs));
+      }
+      yield;
+    }
+  }
+  return {
+    name,
+    arity: -5,
+    flags: ["readonly", "fast"],
+    keys: [keyAt(1, "RO", "access")],
+    ...(isRelative && { tips: ["nondeterministic_output"] }),
+    summary,
+    syntax: `key ${FIELDS}`,
+    execute,
+  };
+}
+
+function persist(transaction: Transaction, args: Arguments, reply: Reply): void {
+  const hash = openHash(transaction, args[1]!);
+  const fields = parseFields(args);
+  let isChanged = false;
+  reply.arrayHeader(fields.length);
+  for (const field of fields) {
+    if (!hash?.has(field)) reply.integer(NO_FIELD);
+    else if (!changeDeadline(transaction, hash, field, 0)) reply.integer(NO_DEADLINE);
+    else {
+      isChanged = true;
+      reply.integer(CHANGED);
+    }
+  }
+  if (isChanged) hash!.save("hpersist");
+}
+
+function getAndExpire(
+  transaction: Transaction,
+  args: Arguments,
+  reply: Reply,
+  environment: Environment,
+): Steps {
+  const hash = openHash(transaction, args[1]!);
+  const { change, items } = parseFieldOptions(args, "hgetex", transaction.wallMs);
+  return getAndChange(transaction, hash, items, newDeadline(transaction, change, items, environment), reply);
+}
+
+/** `deadline`: as for `changeDeadline`; `undefined` changes nothing. */
+function* getAndChange(
+  transaction: Transaction,
+  hash: Hash | undefined,
+  fields: Arguments,
+  deadline: number | undefined,
+  reply: Reply,
+): Steps {
+  let isChanged = false;
+  reply.arrayHeader(fields.length);
+  for (const field of fields) {
+    const value = hash?.get(field);
+    yield writeValue(reply, value);
+    if (value !== undefined && deadline !== undefined && changeDeadline(transaction, hash!, field, deadline))
+      isChanged = true;
+  }
+  if (isChanged) hash!.save(eventOf(transaction, deadline!));
+}
+
+function setAndExpire(
+  transaction: Transaction,
+  args: Arguments,
+  reply: Reply,
+  environment: Environment,
+): void {
+  const key = args[1]!;
+  const { change, condition, items } = parseFieldOptions(args, "hsetex", transaction.wallMs);
+  const fields = items.filter((_, index) => index % 2 === 0);
+  const deadline = newDeadline(transaction, change, fields, environment);
+  const hash = openHash(transaction, key) ?? createHash(transaction, key);
+  if (condition !== undefined && fields.some((field) => hash.has(field) !== (condition === "FXX"))) {
+    reply.integer(REFUSED);
+    return;
+  }
+  const keepsDeadlines = change !== undefined;
+  for (let i = 0; i < items.length; i += 2) hash.set(items[i]!, items[i + 1]!, keepsDeadlines);
+  // Fields that expire at once are saved first, so that a new key is reported before it is deleted.
+  const isOver = deadline !== undefined && hasExpired(deadline, transaction.nowMs);
+  if (isOver) hash.save("hset");
+  if (deadline !== undefined) for (const field of fields) changeDeadline(transaction, hash, field, deadline);
+  hash.save(isOver ? "hdel" : "hset");
+  if (deadline !== undefined && !isOver) transaction.notify(key, "hexpire");
+  reply.integer(CHANGED);
+}
+
+/** The log time that `change` gives to `fields`; 0: none. `undefined`: their deadlines stay. */
+function newDeadline(
+  { nowMs, wallMs }: Transaction,
+  change: ExpiryChange | undefined,
+  fields: Arguments,
+  environment: Environment,
+): number | undefined {
+  if (change === undefined || change.expiry === "keep") return undefined;
+  const deadline = deadlineOf(change.expiry, change.expiryMs, nowMs, wallMs);
+  if (deadline > nowMs) {
+    expectFieldExpiry(environment);
+    for (const field of fields) validateExpiringField(field);
+  }
+  return deadline;
+}
+
+/** 0 removes the deadline, and one that has passed deletes the field. Returns whether that is a change. */
+function changeDeadline({ nowMs }: Transaction, hash: Hash, field: Uint8Array, deadline: number): boolean {
+  if (hasExpired(deadline, nowMs)) return hash.delete(field);
+  if (deadline === 0 && hash.deadlineOf(field) === 0) return false;
+  hash.setDeadline(field, deadline);
+  return true;
+}
+
+function eventOf({ nowMs }: Transaction, deadline: number): string {
+  return deadline === 0 ? "hpersist" : deadline <= nowMs ? "hdel" : "hexpire";
+}
