@@ -1,6 +1,6 @@
 import type { PageRow, SnapshotRow } from "../../../protocol/client/backup-rows.ts";
 import { quoteKey } from "../../../protocol/quote-key.ts";
-import { newBuffer } from "../../data/buffer-pool.ts";
+import { BufferPool } from "../../data/buffer-pool.ts";
 import { headerBytesOf, usageOf } from "../../data/collection-header.ts";
 import { overflowPageOf } from "../../data/tree/fields.ts";
 import { Page, ROOT } from "../../data/tree/page.ts";
@@ -19,6 +19,7 @@ interface Root {
 
 /** A longer page is an overflow page. */
 const TREE_PAGE_BYTES_MAX = 64 * 1024;
+const WORD_BITS = 30;
 const PLAIN_LEAF: Links = { height: 0, children: [], overflows: [] };
 
 /**
@@ -27,12 +28,15 @@ const PLAIN_LEAF: Links = { height: 0, children: [], overflows: [] };
  */
 export class PageCheck {
   readonly #refuse: (finding: string) => never;
+  readonly #buffers = new BufferPool();
   #shard: number | undefined;
   /** The collections whose pages have not been checked, by keyspace and id. */
   readonly #roots = new Map<string, Root>();
   #current = "";
   /** The pages of the current collection. Only the tree tells which of them are overflow pages, whose links mean nothing. */
-  readonly #pages = new Map<number, Links | undefined>();
+  readonly #pages = new PageSet();
+  readonly #plainLeaves = new PageSet();
+  readonly #links = new Map<number, Links>();
 
   constructor(refuse: (finding: string) => never) {
     this.#refuse = refuse;
@@ -44,7 +48,7 @@ export class PageCheck {
     this.#shard = row.shard;
     if (row.kind === "page") this.#addPage(row);
     else if (row.isCollection) {
-      const links = linksOf(row.value.subarray(headerBytesOf(row.value)));
+      const links = linksOf(this.#buffers, row.value.subarray(headerBytesOf(row.value)));
       if (links !== PLAIN_LEAF)
         this.#roots.set(`${row.keyspace}/${usageOf(row.value).id}`, { key: new Uint8Array(row.key), links });
     }
@@ -60,7 +64,10 @@ export class PageCheck {
     const name = `${keyspace}/${id}`;
     if (name !== this.#current) this.#check(this.#current);
     this.#current = name;
-    this.#pages.set(page, value.length > TREE_PAGE_BYTES_MAX ? undefined : linksOf(value));
+    this.#pages.add(page);
+    const links = value.length > TREE_PAGE_BYTES_MAX ? undefined : linksOf(this.#buffers, value);
+    if (links === PLAIN_LEAF) this.#plainLeaves.add(page);
+    else if (links !== undefined) this.#links.set(page, links);
   }
 
   #check(name: string): void {
@@ -69,6 +76,8 @@ export class PageCheck {
       this.#refuse(`lacks a valid page of the collection ${quoteKey(root.key)}`);
     this.#roots.delete(name);
     this.#pages.clear();
+    this.#plainLeaves.clear();
+    this.#links.clear();
   }
 
   /** Takes each page that it visits, because a tree refers to a page only once. */
@@ -76,15 +85,42 @@ export class PageCheck {
     const pages = this.#pages;
     if (links?.height !== height || !links.overflows.every((number) => pages.has(number))) return false;
     return links.children.every((number) => {
-      const child = pages.get(number);
+      const child = this.#plainLeaves.has(number) ? PLAIN_LEAF : this.#links.get(number);
       return pages.delete(number) && this.#isComplete(child, height - 1);
     });
   }
 }
 
+/** A sparse bitmap. A `Set` would take hundreds of megabytes for the pages of a collection of some gigabytes. */
+class PageSet {
+  readonly #words = new Map<number, number>();
+
+  add(page: number): void {
+    this.#words.set(wordOf(page), (this.#words.get(wordOf(page)) ?? 0) | bitOf(page));
+  }
+
+  has(page: number): boolean {
+    return ((this.#words.get(wordOf(page)) ?? 0) & bitOf(page)) !== 0;
+  }
+
+  delete(page: number): boolean {
+    if (!this.has(page)) return false;
+    this.#words.set(wordOf(page), this.#words.get(wordOf(page))! ^ bitOf(page));
+    return true;
+  }
+
+  clear(): void {
+    this.#words.clear();
+  }
+}
+
+const wordOf = (page: number): number => Math.floor(page / WORD_BITS);
+const bitOf = (page: number): number => 1 << (page % WORD_BITS);
+
 /** `undefined`: the bytes are not a page of a tree. */
-function linksOf(bytes: Uint8Array): Links | undefined {
-  const page = Page.load({ take: newBuffer }, ROOT, bytes);
+function linksOf(buffers: BufferPool, bytes: Uint8Array): Links | undefined {
+  buffers.reset();
+  const page = Page.load(buffers, ROOT, bytes);
   if (page.size !== bytes.length) return undefined;
   const { height } = page;
   const children: number[] = [];
@@ -94,5 +130,7 @@ function linksOf(bytes: Uint8Array): Links | undefined {
     for (const at of [page.keyAt(item), page.valueAt(item)])
       if (page.isOverflow(at)) overflows.push(overflowPageOf(page, at));
   }
-  return height === 0 && overflows.length === 0 ? PLAIN_LEAF : { height, children, overflows };
+  if (height === 0 && overflows.length === 0) return PLAIN_LEAF;
+  // A copy has no spare capacity.
+  return { height, children: children.slice(), overflows: overflows.slice() };
 }
