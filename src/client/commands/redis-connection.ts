@@ -36,7 +36,7 @@ export class RedisConnection implements ConnectionHandler {
   readonly #reader = new RespReplyReader<Uint8Array>((bulk) => bulk.slice());
   #unsent: Attempt[] = [];
   /** In the order of sending. */
-  readonly #sent = new Set<Attempt>();
+  readonly #sent: Attempt[] = [];
   #greetingRepliesLeft: number;
   #timer: Timer | undefined;
   #isReady = false;
@@ -83,8 +83,7 @@ export class RedisConnection implements ConnectionHandler {
     }
     for (const reply of replies) {
       if (this.#greetingRepliesLeft === 0) {
-        const [attempt] = this.#sent;
-        this.#sent.delete(attempt!);
+        const attempt = this.#sent.shift();
         attempt?.done({ kind: "reply", reply });
       } else if (reply instanceof Error) this.#end(() => ({ kind: "refused", error: reply.message }));
       else if (--this.#greetingRepliesLeft === 0) this.#finishGreeting();
@@ -118,7 +117,7 @@ export class RedisConnection implements ConnectionHandler {
     if (attempts.length === 0) return;
     for (const attempt of attempts) {
       attempt.wasSent = true;
-      this.#sent.add(attempt);
+      this.#sent.push(attempt);
     }
     this.#connection!.send(concatBytes(attempts.map(({ command }) => command)));
     if (this.#timer === undefined) this.#watchSilence();
@@ -129,7 +128,7 @@ export class RedisConnection implements ConnectionHandler {
     const { clock, ping, quietMs, silenceMs } = this.#setup;
     this.#timer?.cancel();
     this.#timer = undefined;
-    if (this.#isClosed || (this.#sent.size === 0 && this.#greetingRepliesLeft === 0)) return;
+    if (this.#isClosed || (this.#sent.length === 0 && this.#greetingRepliesLeft === 0)) return;
     const probe = (): void => {
       const timer = clock.timer(silenceMs, () => this.close(`the node was silent for ${silenceMs} ms`));
       this.#timer = timer;
@@ -149,8 +148,7 @@ export class RedisConnection implements ConnectionHandler {
     this.#timer?.cancel();
     this.#timer = undefined;
     this.#connection?.destroy();
-    const attempts = [...this.#sent, ...this.#unsent.splice(0)];
-    this.#sent.clear();
+    const attempts = [...this.#sent.splice(0), ...this.#unsent.splice(0)];
     for (const attempt of attempts) attempt.done(deliveryOf(attempt));
   }
 }
