@@ -3,7 +3,7 @@ import type { DeadlineCondition } from "../../../protocol/messages.ts";
 import { parseInt64 } from "../../data/integer.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
 import { type Arguments, optionName } from "../arguments.ts";
-import { CommandError, NOT_AN_INTEGER } from "../errors.ts";
+import { CommandError, NOT_AN_INTEGER, wrongArity } from "../errors.ts";
 import { quotedArgument } from "../without-secrets.ts";
 import { integerFrom } from "./collection-parts.ts";
 import { type ExpiryChange, type ExpiryTime, isUnit, UNITS, type Unit } from "./expiry-options.ts";
@@ -13,7 +13,6 @@ export const FIELD_DEADLINE_MS_MAX = 2 ** 46 - 1;
 
 const REPEATED_FIELDS = "ERR FIELDS keyword specified multiple times";
 const MISSING_FIELDS = "ERR missing FIELDS argument";
-const WRONG_NUMBER = "ERR wrong number of arguments";
 const CONDITIONS = { NX: "ifNone", XX: "ifSome", GT: "ifLater", LT: "ifEarlier" } as const;
 
 /** Parses `key FIELDS numfields field ...`. */
@@ -32,7 +31,7 @@ export function parseExpire(
   wallMs: number,
 ): { readonly time: ExpiryTime; readonly condition: DeadlineCondition; readonly fields: Arguments } {
   const time = parseFieldTime(args, 2, unit, wallMs);
-  let flag: (typeof CONDITIONS)[keyof typeof CONDITIONS] | undefined;
+  const condition = { ifNone: false, ifSome: false, ifLater: false, ifEarlier: false };
   let fields: Arguments | undefined;
   for (let i = 3; i < args.length; i++) {
     const option = optionName(args[i]!);
@@ -43,14 +42,12 @@ export function parseExpire(
       fields = takeItems(args, i, 1, "ERR Parameter `numFields` should be greater than 0");
       i += 1 + fields.length;
     } else if (option === "NX" || option === "XX" || option === "GT" || option === "LT") {
-      if ((flag ?? CONDITIONS[option]) !== CONDITIONS[option])
-        throw new CommandError("ERR Multiple condition flags specified");
-      flag = CONDITIONS[option];
+      condition[CONDITIONS[option]] = true;
     } else throw unknownArgument(args, i);
   }
   if (fields === undefined) throw new CommandError(MISSING_FIELDS);
-  const condition = { ifNone: false, ifSome: false, ifLater: false, ifEarlier: false };
-  if (flag !== undefined) condition[flag] = true;
+  if (Object.values(condition).filter(Boolean).length > 1)
+    throw new CommandError("ERR Multiple condition flags specified");
   return { time, condition, fields };
 }
 
@@ -77,7 +74,7 @@ export function parseFieldOptions(
     const option = optionName(args[i]!);
     if (option === "FIELDS") {
       if (items !== undefined) throw new CommandError(REPEATED_FIELDS);
-      if (i + 2 >= args.length) throw new CommandError(WRONG_NUMBER);
+      if (i + 1 === args.length) throw new CommandError(wrongArity(command));
       items = takeItems(args, i, isSet ? 2 : 1, "ERR invalid number of fields");
       i += 1 + items.length;
     } else if (isUnit(option) || option === word) {
@@ -99,7 +96,7 @@ export function parseFieldOptions(
 /** `at`: the index of the word FIELDS. `width`: the number of arguments for each field. */
 function takeItems(args: Arguments, at: number, width: number, invalidNumber: string): Arguments {
   const end = at + 2 + width * integerFrom(1, args[at + 1]!, invalidNumber);
-  if (end > args.length) throw new CommandError(WRONG_NUMBER);
+  if (end > args.length) throw new CommandError("ERR wrong number of arguments");
   return args.slice(at + 2, end);
 }
 

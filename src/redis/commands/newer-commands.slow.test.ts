@@ -1,10 +1,32 @@
+/** The commands and options that Redis 7.2 lacks, compared with newer servers. */
+import { expect, test } from "bun:test";
 import { describeLikePeer } from "../../../test/support/server/random/like-redis.ts";
 import {
   conditionPipelines,
+  fieldExpiryPipelines,
   lastEntryPipelines,
   valkeyPipelines,
 } from "../../../test/support/server/random/newer-commands.ts";
+import { peerNamed, startPeer } from "../../../test/support/server/redis-peers.ts";
+import { serverPerTest } from "../../../test/support/server/test-server.ts";
+import { FIELD_EXPIRY_COMMANDS } from "./field-expiry.ts";
 
 describeLikePeer("Redis 8.8", "conditions", conditionPipelines);
 describeLikePeer("Valkey 9.1", "conditions", valkeyPipelines);
 describeLikePeer("Redis 8.8", "the last entries of streams", lastEntryPipelines);
+describeLikePeer("Redis 8.8", "expiring fields", fieldExpiryPipelines);
+
+const start = serverPerTest();
+const program = peerNamed("Redis 8.8");
+
+test.skipIf(program === undefined)("COMMAND INFO describes them as Redis 8.8 does", async () => {
+  await using redis = await startPeer(program!);
+  const names = ["delex", "digest", ...FIELD_EXPIRY_COMMANDS.map(({ name }) => name)];
+  const infoAt = async (port: number): Promise<unknown> => {
+    const client = new Bun.RedisClient(`redis://127.0.0.1:${port}`);
+    const info = await client.send("COMMAND", ["INFO", ...names]);
+    client.close();
+    return JSON.parse(JSON.stringify(info, (name, value) => (name === "notes" ? undefined : value)));
+  };
+  expect(await infoAt((await start()).port)).toEqual(await infoAt(redis.port));
+});

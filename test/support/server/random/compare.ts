@@ -14,11 +14,27 @@ export interface Pair {
 
 /** How many commands before a difference are shown. */
 const SHOWN = 25;
-/** The order of these replies depends on Redis' hash tables. */
-const UNORDERED = /^(HGETALL|HKEYS|HVALS|[HSZ]SCAN|.RAND(FIELD|MEMBER)|SMEMBERS|SPOP|SINTER|SUNION|SDIFF)$/;
-const TIMED = /^(XINFO|XPENDING)$/;
+/** What two servers may disagree on, by the names of the commands. */
+const NORMALIZERS: readonly (readonly [names: RegExp, normalize: (reply: string) => string])[] = [
+  [/^(XINFO|XPENDING)$/, withoutTimes],
+  // Of a long time to live, only the number of digits is compared.
+  [/^HP?TTL$/, (reply) => reply.replace(/(?<=\n:)\d{6,}/g, (digits) => "9".repeat(digits.length))],
+  // Flotilla repeats at most 128 bytes of an unknown argument, and only valid UTF-8.
+  [/^H(P?EXPIRE(AT)?|[GS]ETEX)$/, (reply) => reply.replace(/(unknown argument: [ -~]{0,128}).*/g, "$1")],
+  // The order of these replies depends on Redis' hash tables.
+  [
+    /^(HGETALL|HKEYS|HVALS|[HSZ]SCAN|.RAND(FIELD|MEMBER)|SMEMBERS|SPOP|SINTER|SUNION|SDIFF)$/,
+    (reply) => reply.split("\r\n").sort().join(),
+  ],
+];
 
-const sortedLines = (reply: string): string => reply.split("\r\n").sort().join();
+/** `words`: those of the commands that the reply belongs to. */
+function normalized(reply: string, words: readonly string[]): string {
+  return NORMALIZERS.reduce(
+    (text, [names, normalize]) => (words.some((word) => names.test(word)) ? normalize(text) : text),
+    reply,
+  );
+}
 
 /**
  * Sends random pipelines to a real redis-server and to ours, one after the other, and expects the same replies, byte for byte. `version`: that
@@ -57,9 +73,7 @@ export async function compareWithRedis(
       );
       if (found[j] === expected[j]) continue;
       const words = command[0] === "EXEC" ? pipeline.flat() : command;
-      const isAlike = (names: RegExp, normalize: (reply: string) => string): boolean =>
-        words.some((word) => names.test(word)) && normalize(found[j]!) === normalize(expected[j]!);
-      if (isAlike(UNORDERED, sortedLines) || isAlike(TIMED, withoutTimes)) continue;
+      if (normalized(found[j]!, words) === normalized(expected[j]!, words)) continue;
       showHistory();
       expect(found[j]).toBe(expected[j]!);
     }

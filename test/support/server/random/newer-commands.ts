@@ -2,6 +2,7 @@
 import { xxh3 } from "../../../../src/lib/hash.ts";
 import type { Random } from "../../../../src/lib/prng.ts";
 import { collectionPipelines, count, keyOf } from "./collections.ts";
+import { FIELD_EXPIRY_SHAPES } from "./field-expiry.ts";
 import { all, either, maybe, one, type Part, type Shape, several, value, word } from "./parts.ts";
 import type { Command } from "./pipeline.ts";
 
@@ -65,6 +66,7 @@ const LAST_ENTRY_SHAPES: readonly Shape[] = [
 
 export const conditionPipelines = newerPipelines("string", REDIS_CONDITION_SHAPES, hasOneReply);
 export const valkeyPipelines = newerPipelines("string", VALKEY_CONDITION_SHAPES, isSameInValkey);
+export const fieldExpiryPipelines = newerPipelines("hash", FIELD_EXPIRY_SHAPES);
 export const lastEntryPipelines = newerPipelines("stream", LAST_ENTRY_SHAPES);
 
 /** Redis 8.8 sends both the old value and an error for a SET with GET and a digest of the wrong length. */
