@@ -492,7 +492,7 @@ export const OWN_CASES: readonly TextCase[] = [
     `${ERR}MOVE is not supported: databases lie on different nodes; use COPY with DB, then delete the key\r\n`,
   ],
   ["config set requirepass x", notSet("requirepass", "can't set immutable config")],
-  ["lolwut version 5", "$17\r\nRedis ver. 7.2.0\n\r\n"],
+  ["lolwut version 5", "$17\r\nRedis ver. 7.4.0\n\r\n"],
   ["monitor match", SYNTAX],
   ["client no-touch x", SYNTAX],
   ["client no-touch on", OK],

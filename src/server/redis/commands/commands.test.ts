@@ -156,7 +156,7 @@ test("HELLO describes the server, and changes how null is written", async () => 
   client.write("CLIENT ID\r\n");
   const id = await client.take(await client.until(() => client.received.indexOf("\n") + 1 || undefined));
   const fields = (version: number): string =>
-    `$6\r\nserver\r\n$5\r\nredis\r\n$7\r\nversion\r\n$5\r\n7.2.0\r\n$5\r\nproto\r\n:${version}\r\n` +
+    `$6\r\nserver\r\n$5\r\nredis\r\n$7\r\nversion\r\n$5\r\n7.4.0\r\n$5\r\nproto\r\n:${version}\r\n` +
     `$2\r\nid\r\n${id}$4\r\nmode\r\n$10\r\nstandalone\r\n$4\r\nrole\r\n$6\r\nmaster\r\n$7\r\nmodules\r\n*0\r\n`;
   for (const [command, reply] of [
     ["HELLO", `*14\r\n${fields(2)}`],
@@ -186,7 +186,7 @@ test("INFO returns the requested sections", async () => {
   const text = client.received.toString();
   expect(text).toMatch(/uptime_in_seconds:\d+\r\n.*used_memory_rss_human:\d+\.\d\d[MG]\r\n/s);
   for (const line of [
-    "redis_version:7.2.0",
+    "redis_version:7.4.0",
     "redis_mode:standalone",
     `tcp_port:${port}`,
     `flotilla_version:${THIS_PROGRAM.version}`,

@@ -6,7 +6,7 @@ import { fromUtf8 } from "../../../lib/bytes.ts";
 import { type Arguments, optionName } from "../../../redis/arguments.ts";
 import { CommandError, SYNTAX_ERROR, wrongArity } from "../../../redis/errors.ts";
 import type { Translation } from "../../../redis/translation.ts";
-import { REDIS_VERSION } from "../../../redis/version.ts";
+import { announcedVersion } from "../../../redis/version.ts";
 import { quotedArgument } from "../../../redis/without-secrets.ts";
 import { DEFAULT_USER_NAME } from "../../../security/user.ts";
 import type { CommandContext } from "../context.ts";
@@ -210,7 +210,7 @@ function writeHello(writer: RespWriter, { id, protocolVersion, server }: Command
   writer.text("server");
   writer.text("redis");
   writer.text("version");
-  writer.text(REDIS_VERSION);
+  writer.text(announcedVersion(server.features));
   writer.text("proto");
   writer.integer(protocolVersion);
   writer.text("id");

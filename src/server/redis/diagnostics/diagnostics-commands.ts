@@ -7,7 +7,7 @@ import { CommandError, NOT_AN_INTEGER, SYNTAX_ERROR } from "../../../redis/error
 import { keyAt } from "../../../redis/key-specs.ts";
 import type { Reply } from "../../../redis/reply.ts";
 import { fanOut, type Translation } from "../../../redis/translation.ts";
-import { REDIS_VERSION } from "../../../redis/version.ts";
+import { announcedVersion } from "../../../redis/version.ts";
 import type { CommandRow } from "../commands/server-command.ts";
 import type { CommandContext } from "../context.ts";
 import { MEMORY_STATS } from "./memory-stats.ts";
@@ -140,7 +140,7 @@ export const DIAGNOSTIC_COMMANDS: readonly CommandRow[] = [
     summary: "Returns the version of Redis that the node follows.",
     syntax: "[VERSION version:integer]",
     run: (context, _args, position) => {
-      context.begin(position).verbatim(`Redis ver. ${REDIS_VERSION}\n`);
+      context.begin(position).verbatim(`Redis ver. ${announcedVersion(context.server.features)}\n`);
       context.end(position);
     },
   },

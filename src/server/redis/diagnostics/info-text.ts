@@ -1,7 +1,7 @@
 import { machine, release, totalmem, type } from "node:os";
 import { onePerGroup } from "../../../../protocol/client/shard-rows.ts";
 import type { NodeStatus } from "../../../../protocol/messages.ts";
-import { REDIS_VERSION } from "../../../redis/version.ts";
+import { announcedVersion } from "../../../redis/version.ts";
 import type { ServerContext } from "../context.ts";
 import { percentile } from "./command-times.ts";
 import type { DatabaseCount } from "./key-counts.ts";
@@ -60,7 +60,7 @@ function clusterSection({ info }: ServerContext): Section {
 
 function versionFields(server: ServerContext): readonly Field[] {
   return [
-    ["redis_version", REDIS_VERSION],
+    ["redis_version", announcedVersion(server.features)],
     ["redis_mode", server.redirect === "moved" ? "cluster" : "standalone"],
     ["arch_bits", 64],
     ["process_id", server.info.processId],
