@@ -52,7 +52,10 @@ export interface Payload {
   readonly payload: Uint8Array;
 }
 
-/** A collection in one or more parts of the same type. Only the last part of a stream is asked for its `state`. */
+/**
+ * A collection in one or more parts of the same type. Only the last part of a stream is asked for its `state`. The parts of an export
+ * can be iterated again, which reads the collection anew.
+ */
 export interface Parts {
   readonly type: "parts";
   readonly parts: AsyncIterable<Collection>;

@@ -1,8 +1,8 @@
 /** Converts between the forms of a value. */
 import { VALUE_BYTES_MAX } from "../../protocol/limits.ts";
-import { bodyOf } from "../redis/rdb/dump-payload.ts";
+import { bodyOf, isOfValkey } from "../redis/rdb/dump-payload.ts";
 import { RdbInput } from "../redis/rdb/primitives.ts";
-import { RDB_TYPE, type RdbEntry, type RdbValue } from "../redis/rdb/value.ts";
+import { RDB_TYPE, type RdbEntry, type RdbField, type RdbValue } from "../redis/rdb/value.ts";
 import { readValue } from "../redis/rdb/value-reader.ts";
 import { type Collection, type Payload, Refusal, type Value } from "./items.ts";
 
@@ -38,7 +38,7 @@ const CHUNK_ELEMENTS = 5000;
 export function unpack({ payload }: Payload): RdbValue {
   const source = bodyOf(payload);
   if (source === undefined) throw new Refusal("the version or the checksum of the payload is wrong");
-  return readValue(new RdbInput(source, Number.POSITIVE_INFINITY), source.byte());
+  return readValue(new RdbInput(source, Number.POSITIVE_INFINITY), source.byte(), isOfValkey(payload));
 }
 
 /** Reads only the first byte of the common encodings. */
@@ -56,13 +56,17 @@ export function partsOf(value: Value): Iterable<Collection> | AsyncIterable<Coll
 export async function* chunksOf(value: Value): AsyncGenerator<Chunk, void> {
   let elements: ElementOf<Collection>[] = [];
   let bytes = 0;
+  const chunk = (type: Collection["type"], isLast: boolean): Chunk => {
+    const hasDeadlines = type === "hash" && (elements as RdbField[]).some((field) => field[2] !== undefined);
+    return { type, elements, bytes, isLast, hasDeadlines } as Chunk;
+  };
   let last: Collection | undefined;
   for await (const part of partsOf(value)) {
     last = part;
     for (const element of part.elements) {
       const size = sizeOf(element);
       if (elements.length === CHUNK_ELEMENTS || (elements.length > 0 && bytes + size > CHUNK_BYTES)) {
-        yield { type: part.type, elements, bytes, isLast: false } as Chunk;
+        yield chunk(part.type, false);
         elements = [];
         bytes = 0;
       }
@@ -74,7 +78,7 @@ export async function* chunksOf(value: Value): AsyncGenerator<Chunk, void> {
     const state = last.state();
     yield { type: "stream", elements: elements as RdbEntry[], state: () => state, bytes, isLast: true };
   } else if (last === undefined || elements.length === 0) throw new Refusal("the collection is empty");
-  else yield { type: last.type, elements, bytes, isLast: true } as Chunk;
+  else yield chunk(last.type, true);
 }
 
 /** A score as ZADD takes it. */
@@ -90,7 +94,8 @@ export function checkedSize({ length }: Uint8Array, what: string): number {
 function sizeOf(element: ElementOf<Collection>): number {
   if (element instanceof Uint8Array) return checkedSize(element, "an element");
   if ("member" in element) return sizeOf(element.member);
+  if (!("fields" in element)) return 2 + sizeOf(element[0]) + sizeOf(element[1]);
   let sum = 0;
-  for (const bytes of "fields" in element ? element.fields : element) sum += 1 + sizeOf(bytes);
+  for (const bytes of element.fields) sum += 1 + sizeOf(bytes);
   return sum;
 }

@@ -141,6 +141,10 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     return this.#topology.hasCollections;
   }
 
+  get hasFieldExpiry(): boolean {
+    return this.#topology.hasFieldExpiry;
+  }
+
   slotOf(key: Uint8Array): number {
     return slotOf(key);
   }

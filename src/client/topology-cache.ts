@@ -56,6 +56,11 @@ export class TopologyCache {
     return (this.#topology?.featureLevel ?? 0) >= levelOf("coordinator").level;
   }
 
+  /** Whether the fields of hashes may have deadlines. */
+  get hasFieldExpiry(): boolean {
+    return (this.#topology?.featureLevel ?? 0) >= levelOf("fieldExpiry").level;
+  }
+
   get addresses(): readonly string[] {
     return this.#addresses;
   }

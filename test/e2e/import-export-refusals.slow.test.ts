@@ -75,7 +75,7 @@ test.each([1, 2000, 6000])(
     });
     const stream = { type: "stream", elements, state } as const;
     const payload = withFooter((writer) => {
-      const collection = new CollectionWriter();
+      const collection = new CollectionWriter(RDB_TYPE.streamWithCounters);
       const body = new ByteWriter();
       resultOf(collection.writeElements(body, stream));
       writer.u8(RDB_TYPE.streamWithCounters);

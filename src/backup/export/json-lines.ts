@@ -9,13 +9,15 @@ import { type Chunk, chunksOf, scoreText } from "../values.ts";
 import type { Output } from "./output.ts";
 
 export const EXPORT_FORMAT = "flotilla-export";
-export const EXPORT_VERSION = 1;
+/** An export has the lowest version that holds its data, so that earlier programs read it if they can, and refuse it otherwise. */
+export const EXPORT_VERSIONS = { first: 1, withFieldDeadlines: 2 } as const;
 
 const BUFFERED_CHARACTERS = 256 * 1024;
 
 export function jsonLinesOutput(file: FileHandle): Output {
   const lines = new LineWriter(file);
-  lines.add({ format: EXPORT_FORMAT, version: EXPORT_VERSION });
+  const header = { format: EXPORT_FORMAT, version: EXPORT_VERSIONS.first as number };
+  lines.add(header);
   return {
     reasonToOmit: () => undefined,
     write: (item) => {
@@ -24,7 +26,11 @@ export function jsonLinesOutput(file: FileHandle): Output {
         return item.name === DEFAULT_KEYSPACE
           ? undefined
           : lines.add({ keyspace: item.name, options: item.options });
-      if (item.value.type !== "string") return writeCollection(lines, item);
+      if (item.value.type !== "string") {
+        return writeCollection(lines, item).then((hasDeadlines) => {
+          if (hasDeadlines) header.version = EXPORT_VERSIONS.withFieldDeadlines;
+        });
+      }
       const { keyspace, key, expiresAtMs } = headOf(item);
       const value = bytesAsJson(item.value.bytes);
       return lines.add({ keyspace, key, value, expiresAtMs, siblings: item.siblings?.map(bytesAsJson) });
@@ -32,6 +38,9 @@ export function jsonLinesOutput(file: FileHandle): Output {
     finish: () => {
       lines.add({ format: EXPORT_FORMAT, end: true });
       lines.flush();
+      // The header has the same length with each version.
+      const bytes = Buffer.from(JSON.stringify(header));
+      file.write(bytes, 0, bytes.length, 0);
     },
   };
 }
@@ -44,16 +53,20 @@ function headOf({ keyspace, key, expiresAtMs }: KeyItem) {
   };
 }
 
-async function writeCollection(lines: LineWriter, item: KeyItem): Promise<void> {
+/** Returns whether a field has a deadline. */
+async function writeCollection(lines: LineWriter, item: KeyItem): Promise<boolean> {
   const head = headOf(item);
   let start: number | undefined;
+  let hasDeadlines = false;
   try {
     for await (const chunk of chunksOf(item.value)) {
       const { type, isLast } = chunk;
       if (!isLast) start ??= lines.flush();
       const stream = type === "stream" && isLast ? stateAsJson(chunk.state()) : undefined;
       lines.add({ ...head, type, value: elementsAsJson(chunk), stream, more: isLast ? undefined : true });
+      hasDeadlines ||= type === "hash" && chunk.hasDeadlines === true;
     }
+    return hasDeadlines;
   } catch (error) {
     if (start !== undefined) lines.truncate(start);
     throw error;
@@ -66,7 +79,11 @@ function elementsAsJson(chunk: Chunk): unknown[] {
     case "set":
       return chunk.elements.map(bytesAsJson);
     case "hash":
-      return chunk.elements.map((pair) => pair.map(bytesAsJson));
+      return chunk.elements.map(([field, value, ...deadline]) => [
+        bytesAsJson(field),
+        bytesAsJson(value),
+        ...deadline,
+      ]);
     case "zset":
       return chunk.elements.map(({ member, score }) => [
         bytesAsJson(member),

@@ -6,8 +6,9 @@ import { testJob } from "../../../test/support/test-job.ts";
 import { MAX_ID, MIN_ID } from "../../data/stream/id.ts";
 import { fromUtf8, utf8 } from "../../lib/bytes.ts";
 import { checkFile } from "../../redis/rdb/file-check.ts";
-import { RdbFileReader } from "../../redis/rdb/file-reader.ts";
+import { RdbFileReader, type RdbKey } from "../../redis/rdb/file-reader.ts";
 import { openValue } from "../../redis/rdb/found-value.ts";
+import type { RdbHash } from "../../redis/rdb/value.ts";
 import { type Collection, type KeyItem, Refusal } from "../items.ts";
 import { RdbOutput } from "./rdb-output.ts";
 
@@ -51,6 +52,43 @@ test("a collection gets its count afterwards, or is taken back, whether it is bu
     [1, "large", 5, 24],
   ]);
   expect(reader.source.bytes(8)).not.toEqual(new Uint8Array(8));
+  file.close();
+});
+
+/** Each part has one field of 600 kB, with one of these deadlines. */
+function hash(deadlines: readonly (number | undefined)[], failure?: Error): KeyItem {
+  async function* parts(): AsyncGenerator<Collection> {
+    for (const [at, deadlineMs] of deadlines.entries()) {
+      const field = [utf8(`${at}`), new Uint8Array(600_000)] as const;
+      yield {
+        type: "hash",
+        elements: [deadlineMs === undefined ? field : ([...field, deadlineMs] as const)],
+        hasDeadlines: deadlineMs !== undefined,
+      };
+    }
+    if (failure !== undefined) throw failure;
+  }
+  return { ...list("h", "default", 0), value: { type: "parts", parts: { [Symbol.asyncIterator]: parts } } };
+}
+
+test.each([
+  [[undefined, undefined], 10],
+  [[7, undefined], 12],
+  [[undefined, undefined, undefined, 2 ** 45, undefined], 12],
+])("a hash in parts with the deadlines %j makes a file of version %d", async (deadlines, version) => {
+  const { job, file, output } = newOutput();
+  const failure = new Refusal("the key changed");
+  await expect(output.write(hash([undefined, 7], failure))).rejects.toBe(failure);
+  await output.write(hash(deadlines));
+  await output.finish();
+
+  Array.from(checkFile(file));
+  const reader = new RdbFileReader(file);
+  expect(reader.header.version).toBe(version);
+  const { elements } = openValue((reader.next() as RdbKey).value) as RdbHash;
+  expect(Array.from(elements, (field) => field[2])).toEqual([...deadlines]);
+  expect(reader.next()).toBeUndefined();
+  expect(job.warnings).toEqual(version === 10 ? [] : [expect.stringContaining("needs Redis 7.4")]);
   file.close();
 });
 

@@ -1,17 +1,21 @@
-/** Writes databases 0 to 15 and the function libraries as an RDB file of version 10, which Redis 7.0 and later and Valkey load. */
+/**
+ * Writes databases 0 to 15 and the function libraries as an RDB file of version 10, which Redis 7.0 and later and Valkey load. If a field of a
+ * hash has a deadline, the file gets version 12 of Redis 7.4 when it is finished.
+ */
 import { ByteWriter } from "../../../protocol/cbor.ts";
 import { DATABASES, isDatabase } from "../../../protocol/databases.ts";
 import type { Keyspace } from "../../../protocol/messages.ts";
 import { quoteKey } from "../../../protocol/quote-key.ts";
 import type { FileHandle } from "../../env/env.ts";
 import { assert } from "../../lib/assert.ts";
+import { utf8 } from "../../lib/bytes.ts";
 import { CHECKSUM_BYTES } from "../../redis/rdb/crc64.ts";
 import { FOOTER_BYTES, resultOf } from "../../redis/rdb/dump-payload.ts";
 import { OPCODE } from "../../redis/rdb/file-header.ts";
 import { checksumOfFile } from "../../redis/rdb/file-source.ts";
 import { writeCount, writeLittleEndian, writeString, writeWideCount } from "../../redis/rdb/primitives.ts";
 import { RDB_TYPE } from "../../redis/rdb/value.ts";
-import { CollectionWriter, typeByteOf } from "../../redis/rdb/value-writer.ts";
+import { CollectionWriter, typeByteOf, versionFor } from "../../redis/rdb/value-writer.ts";
 import { type Collection, type KeyItem, type KeyspaceItem, type LibraryItem, Refusal } from "../items.ts";
 import { checkpoints, type Job } from "../job.ts";
 import type { Output } from "./output.ts";
@@ -19,17 +23,20 @@ import type { Output } from "./output.ts";
 const VERSION = 10;
 const BUFFER_BYTES = 1024 * 1024;
 
+const headerOf = (version: number): string => `REDIS00${version}`;
+
 export class RdbOutput implements Output {
   readonly #file: FileHandle;
   readonly #job: Job;
   readonly #buffer = new ByteWriter(2 * BUFFER_BYTES);
   #flushedBytes = 0;
+  #version: number = VERSION;
   #keyspace: string | undefined;
 
   constructor(file: FileHandle, job: Job) {
     this.#file = file;
     this.#job = job;
-    this.#buffer.ascii(`REDIS00${VERSION}`);
+    this.#buffer.ascii(headerOf(VERSION));
   }
 
   reasonToOmit({ name }: Keyspace): string | undefined {
@@ -55,15 +62,23 @@ export class RdbOutput implements Output {
     } else if (value.type === "payload") {
       this.#beginKey(item, value.payload[0]!);
       buffer.appendRange(value.payload, 1, value.payload.length - FOOTER_BYTES);
+      this.#version = versionFor(value.payload[0]!, this.#version);
     } else return this.#writeCollection(item, value.type === "parts" ? value.parts : [value]);
   }
 
-  /** Counts were filled in after their elements, so the checksum comes from a second pass over the file. */
+  /** The version and the counts are filled in afterwards, so the checksum comes from a second pass over the file. */
   async finish(): Promise<void> {
     const { progress } = this.#job;
     const checkpoint = checkpoints(this.#job);
     this.#buffer.u8(OPCODE.end);
     this.#flush();
+    if (this.#version !== VERSION) {
+      const header = utf8(headerOf(this.#version));
+      this.#file.write(header, 0, header.length, 0);
+      this.#job.warn(
+        "the file has hash fields that expire, so it needs Redis 7.4 or later; Valkey cannot load it",
+      );
+    }
     progress.begin("computing the checksum", "bytes", this.#flushedBytes);
     const steps = checksumOfFile(this.#file, this.#flushedBytes);
     let step = steps.next();
@@ -91,18 +106,28 @@ export class RdbOutput implements Output {
     writeString(this.#buffer, key);
   }
 
+  /** The first part decides the `type`. If only a later part of a hash has deadlines, the hash is read again and written with their type. */
   async #writeCollection(
     item: KeyItem,
     parts: AsyncIterable<Collection> | Iterable<Collection>,
+    type?: number,
   ): Promise<void> {
     const start = this.#position();
-    const collection = new CollectionWriter();
+    let collection: CollectionWriter | undefined;
     let countPosition = 0;
     let last: Collection | undefined;
     try {
       for await (const part of parts) {
-        if (last === undefined) {
-          this.#beginKey(item, typeByteOf(part, VERSION));
+        const needed = typeByteOf(part, VERSION);
+        type ??= needed;
+        if (needed === RDB_TYPE.hashWithDeadlines && type !== needed) {
+          this.#truncate(start);
+          return await this.#writeCollection(item, parts, needed);
+        }
+        if (collection === undefined) {
+          this.#beginKey(item, type);
+          collection = new CollectionWriter(type);
+          collection.writeStart(this.#buffer);
           countPosition = this.#position();
           writeWideCount(this.#buffer, 0);
         }
@@ -111,12 +136,13 @@ export class RdbOutput implements Output {
           if (this.#buffer.length >= BUFFER_BYTES) this.#flush();
         }
       }
-      assert(last !== undefined, "cannot write a collection without parts");
+      assert(collection !== undefined && last !== undefined, "cannot write a collection without parts");
       resultOf(collection.writeEnd(this.#buffer, last, VERSION));
     } catch (error) {
       this.#truncate(start);
       throw error;
     }
+    this.#version = versionFor(type!, this.#version);
     if (collection.hasDisputedString) {
       this.#job.warn(
         `the stream ${quoteKey(item.key)} has a field or value of 16,378 or 2,097,146 bytes, which Redis 7.0 to 8.6 read, ` +

@@ -2,9 +2,10 @@
 import type { KeyValue } from "../../../protocol/messages.ts";
 import { quoteKey } from "../../../protocol/quote-key.ts";
 import type { CommandArgument } from "../../client/bytes.ts";
-import type { Client } from "../../client/cluster-client.ts";
+import { Client } from "../../client/cluster-client.ts";
 import { equalBytes, fromUtf8 } from "../../lib/bytes.ts";
 import { parseDouble } from "../../redis/arguments.ts";
+import type { RdbField } from "../../redis/rdb/value.ts";
 import { type Collection, Refusal, type Value } from "../items.ts";
 import type { Job } from "../job.ts";
 import { isRejection, retrying } from "../retries.ts";
@@ -21,6 +22,9 @@ type Run = <Reply>(...command: CommandArgument[]) => Promise<Reply>;
 export const DUMPED_BYTES_MAX = 4 * 1024 * 1024;
 
 const SCAN_COMMANDS = { set: "SSCAN", hash: "HSCAN", zset: "ZSCAN" } as const;
+/** The replies of HPEXPIRETIME that are not times. */
+const NO_FIELD = -2;
+const NO_DEADLINE = -1;
 
 /** A key was deleted while its pages were read. */
 export class Vanished extends Error {
@@ -35,7 +39,10 @@ export async function readCollection(
   type: CollectionType,
   bytes: number,
 ): Promise<Value | undefined> {
-  const inPages = (): Value => ({ type: "parts", parts: pagesOf(job, client, key, type, bytes) });
+  const inPages = (): Value => ({
+    type: "parts",
+    parts: { [Symbol.asyncIterator]: () => pagesOf(job, client, key, type, bytes) },
+  });
   if (bytes > DUMPED_BYTES_MAX) return inPages();
   let payload: Uint8Array | null;
   try {
@@ -71,8 +78,9 @@ async function* pagesOf(
     if (type === "stream") yield* streamParts(job, client, key, count);
     else {
       let isEmpty = true;
-      const pages =
-        type === "list" ? listPages(job, run, key, length, count) : scanned(run, key, type, count);
+      let pages = type === "list" ? listPages(job, run, key, length, count) : scanned(run, key, type, count);
+      if (type === "hash" && Client.runnerOf(client).hasFieldExpiry)
+        pages = withDeadlines(job, run, key, pages);
       for await (const page of pages) {
         isEmpty &&= page.elements.length === 0;
         yield page;
@@ -133,6 +141,36 @@ async function* scanned(
     if (type === "hash") yield { type, elements: pairs };
     else yield { type, elements: pairs.map(([member, score]) => ({ member, score: parseDouble(score)! })) };
   } while (cursor !== "0");
+}
+
+/** Adds the deadlines to the pages of a hash, and leaves out the fields that have expired or were deleted since the scan. */
+async function* withDeadlines(
+  job: Job,
+  run: Run,
+  key: Uint8Array,
+  pages: AsyncIterable<Page>,
+): AsyncGenerator<Page, void> {
+  let isDenied = false;
+  for await (const page of pages) {
+    const fields = page.elements as readonly RdbField[];
+    let times: number[] | undefined;
+    try {
+      if (!isDenied && fields.length > 0)
+        times = await run("HPEXPIRETIME", key, "FIELDS", fields.length, ...fields.map(([name]) => name));
+    } catch (error) {
+      if (!isReply(error, "NOPERM")) throw error;
+      isDenied = true;
+      job.warn(
+        `the hash ${quoteKey(key)} is exported without any deadlines of its fields, because the user may not run HPEXPIRETIME`,
+      );
+    }
+    const elements = fields.flatMap(([name, value], at): RdbField[] => {
+      const time = times?.[at] ?? NO_DEADLINE;
+      if (time === NO_FIELD) return [];
+      return [time === NO_DEADLINE ? [name, value] : [name, value, time]];
+    });
+    yield { type: "hash", elements, hasDeadlines: elements.some((field) => field.length === 3) };
+  }
 }
 
 function pairsOf(items: readonly Uint8Array[]): [Uint8Array, Uint8Array][] {

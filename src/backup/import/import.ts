@@ -4,7 +4,7 @@
  */
 import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
 import { KEY_BYTES_MAX } from "../../../protocol/limits.ts";
-import type { Client } from "../../client/cluster-client.ts";
+import { Client } from "../../client/cluster-client.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
 import { encodePayload, resultOf } from "../../redis/rdb/dump-payload.ts";
 import { RDB_TYPE } from "../../redis/rdb/value.ts";
@@ -15,6 +15,7 @@ import { type Chunk, checkedSize, chunksOf, typeOfPayload, unpack } from "../val
 import { type Destination, Destinations } from "./destinations.ts";
 import type { ImportTally } from "./import-tally.ts";
 import { warnOfWrongLength, writeInChunks } from "./large-collection.ts";
+import { AllFieldsExpired, withLiveFields } from "./live-fields.ts";
 import { isKept, type WriteSettings } from "./small-writes.ts";
 import type { Batch } from "./source.ts";
 import { WriteQueue } from "./write-queue.ts";
@@ -135,13 +136,18 @@ class Importer {
     if (destination.conflicts !== undefined) throw new Refusal("a leaderless keyspace holds only strings");
     if (value.type === "payload" && value.payload.length <= PAYLOAD_BYTES_MAX)
       return this.#queue.add(destination, { item, type: typeOfPayload(value), value });
-    const chunks = chunksOf(value);
+    const { hasFieldExpiry } = Client.runnerOf(this.#client);
+    const parts = withLiveFields(value, this.#job.env.clock.wallMs(), hasFieldExpiry);
+    const chunks = chunksOf({ type: "parts", parts });
     try {
       const first = (await chunks.next()).value as Chunk;
       if (!first.isLast) return await this.#takeLarge(destination, item, first, chunks);
       if (first.type === "stream") warnOfWrongLength(this.#job, item.key, first.state());
       const payload = resultOf(encodePayload(first, 11));
       await this.#queue.add(destination, { item, type: first.type, value: { type: "payload", payload } });
+    } catch (error) {
+      if (!(error instanceof AllFieldsExpired)) throw error;
+      this.#tally.expired++;
     } finally {
       await chunks.return();
     }

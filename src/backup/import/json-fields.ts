@@ -44,7 +44,7 @@ export class JsonFields {
     const long = this.#long?.get(written);
     if (long !== undefined) refuseOversized(long, depth);
     const parsed = long === undefined ? this.#record[written] : parse(long);
-    if (isExact(parsed, depth, type === "zset")) return parsed;
+    if (isExact(parsed, depth, type)) return parsed;
     const json =
       long ??
       membersOf(this.#json)

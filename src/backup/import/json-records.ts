@@ -3,7 +3,7 @@ import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
 import type { KeyspaceOptions } from "../../client/options.ts";
 import { equalBytes } from "../../lib/bytes.ts";
 import { shorten } from "../../lib/printable-text.ts";
-import { EXPORT_FORMAT, EXPORT_VERSION } from "../export/json-lines.ts";
+import { EXPORT_FORMAT, EXPORT_VERSIONS } from "../export/json-lines.ts";
 import { type Collection, type Item, type KeyItem, Refusal, type Value } from "../items.ts";
 import { type Job, JobError } from "../job.ts";
 import { plainName } from "./csv.ts";
@@ -166,7 +166,7 @@ export class RecordReader {
       return { kind: "keyspace", name, options: fields.get("options") as KeyspaceOptions };
     if (fields.get("format") !== EXPORT_FORMAT) throw missing(this.#keyField, "--key-column", fields);
     const isEnd = fields.get("end") === true;
-    if (!isEnd && fields.get("version") !== EXPORT_VERSION)
+    if (!isEnd && !Object.values<unknown>(EXPORT_VERSIONS).includes(fields.get("version")))
       throw new JobError("BAD_INPUT", "the export has another version; import it with a newer Flotilla");
     this.#expectsEnd = !isEnd;
     return undefined;

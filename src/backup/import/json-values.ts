@@ -4,7 +4,8 @@ import { utf8 } from "../../lib/bytes.ts";
 import { bytesFromJson } from "../../lib/json-bytes.ts";
 import { shorten } from "../../lib/printable-text.ts";
 import { parseDouble } from "../../redis/arguments.ts";
-import type { RdbConsumer, RdbEntry, RdbGroup, RdbStreamState } from "../../redis/rdb/value.ts";
+import { fieldDeadlineOf } from "../../redis/rdb/hash-reader.ts";
+import type { RdbConsumer, RdbEntry, RdbField, RdbGroup, RdbStreamState } from "../../redis/rdb/value.ts";
 import { type Collection, Refusal } from "../items.ts";
 import { compact, fieldOf, membersOf } from "./json-text.ts";
 
@@ -21,13 +22,15 @@ export const DEPTHS: Readonly<Record<string, number>> = {
 export const BASE64 = /^\{\s*"base64"\s*:\s*"[^"]*"\s*\}$/;
 
 /** Whether a parsed value is the same as its `exactValue`, which is slower. */
-export function isExact(value: unknown, depth: number, hasScores = false): boolean {
+export function isExact(value: unknown, depth: number, type = ""): boolean {
   if (typeof value === "string") return true;
   if (depth <= 0)
     return typeof (value as Fields | null)?.base64 === "string" && Object.keys(value!).length === 1;
   if (!Array.isArray(value)) return false;
-  if (hasScores && depth === 1) return isExact(value[0], 0) && ["number", "string"].includes(typeof value[1]);
-  return value.every((item) => isExact(item, depth - 1, hasScores));
+  if (type === "zset" && depth === 1)
+    return isExact(value[0], 0) && ["number", "string"].includes(typeof value[1]);
+  if (type === "hash" && depth === 1) return isExact(value[0], 0) && isExact(value[1], 0);
+  return value.every((item) => isExact(item, depth - 1, type));
 }
 
 /**
@@ -51,11 +54,11 @@ export function bytesOf(value: unknown): Uint8Array {
 /** `stream`: the counters and groups of a stream, if the record has them. */
 export function collectionOf(type: string, value: unknown, stream: unknown): Collection {
   if (type === "list" || type === "set") return { type, elements: arrayOf(value).map(bytesOf) };
-  const pairs = arrayOf(value).map((pair) =>
-    Array.isArray(pair) && pair.length === 2 ? pair : unexpected("a pair", pair),
-  );
-  if (type === "hash")
-    return { type, elements: pairs.map(([field, text]) => [bytesOf(field), bytesOf(text)]) };
+  if (type === "hash") {
+    const elements = arrayOf(value).map(hashFieldOf);
+    return { type, elements, hasDeadlines: elements.some((field) => field.length === 3) };
+  }
+  const pairs = arrayOf(value).map(pairOf);
   if (type === "zset")
     return {
       type,
@@ -82,6 +85,18 @@ export function unexpected(what: string, found: unknown): never {
 
 export function arrayOf(value: unknown): unknown[] {
   return Array.isArray(value) ? value : unexpected("an array", value);
+}
+
+function pairOf(value: unknown): unknown[] {
+  return Array.isArray(value) && value.length === 2 ? value : unexpected("a pair", value);
+}
+
+/** A pair, which the deadline of the field may follow. */
+function hashFieldOf(value: unknown): RdbField {
+  const hasDeadline = Array.isArray(value) && value.length === 3;
+  const [name, text, deadlineMs] = hasDeadline ? value : pairOf(value);
+  if (!hasDeadline) return [bytesOf(name), bytesOf(text)];
+  return [bytesOf(name), bytesOf(text), fieldDeadlineOf(integerOf(deadlineMs))];
 }
 
 function scoreOf(score: unknown): number {

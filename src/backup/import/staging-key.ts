@@ -4,8 +4,8 @@ import type { CommandArgument } from "../../client/bytes.ts";
 import { Client } from "../../client/cluster-client.ts";
 import { FlotillaError } from "../../client/errors.ts";
 import { formatId } from "../../data/stream/id.ts";
-import { concatBytes, utf8 } from "../../lib/bytes.ts";
-import type { RdbEntry } from "../../redis/rdb/value.ts";
+import { concatBytes, nameOfBytes, utf8 } from "../../lib/bytes.ts";
+import type { RdbEntry, RdbField } from "../../redis/rdb/value.ts";
 import { Refusal } from "../items.ts";
 import type { Job } from "../job.ts";
 import { isRejection, retrying, settled } from "../retries.ts";
@@ -16,6 +16,8 @@ type RedisCommand = readonly CommandArgument[];
 /** An import that is killed leaves its staging key behind for this long. */
 const LIFETIME_MS = 10 * 60_000;
 const PREFIX_BYTES_MAX = 256;
+/** No hash takes this long to write, whatever the clocks of the nodes show. */
+const WRITING_MS_MAX = 24 * 60 * 60_000;
 
 /** A key in which a collection grows until it is complete. Other clients never see a part of the collection under its real name. */
 export class StagingKey {
@@ -24,6 +26,8 @@ export class StagingKey {
   bytes = 0;
   readonly #job: Job;
   readonly #client: Client;
+  /** The number of fields that may expire before the hash is complete. */
+  #expiring = 0;
 
   constructor(job: Job, client: Client, target: Uint8Array) {
     this.key = stagingName(target);
@@ -40,6 +44,10 @@ export class StagingKey {
     const { key, length: before } = this;
     const isOrdered = chunk.type === "list" || chunk.type === "stream";
     const measure = (): Promise<number> => this.#client.command<number>([LENGTH_COMMANDS[chunk.type], key]);
+    if (chunk.type === "hash" && chunk.hasDeadlines) {
+      const endMs = this.#job.env.clock.wallMs() + WRITING_MS_MAX;
+      this.#expiring += chunk.elements.filter(([, , deadlineMs = endMs]) => deadlineMs < endMs).length;
+    }
     const isIntact = await retrying(this.#job, async (isRepeated) => {
       const done = isRepeated && isOrdered ? (await measure()) - before : 0;
       const [added] = await settled<unknown>([
@@ -49,7 +57,8 @@ export class StagingKey {
       this.length = await measure();
       if (isOrdered && this.length === before + chunk.elements.length) return true;
       if (added instanceof Error) throw added;
-      return !isOrdered && (isRepeated ? this.length >= before : this.length === before + Number(added));
+      const missing = before + (isRepeated ? 0 : Number(added)) - this.length;
+      return !isOrdered && missing <= this.#expiring && (isRepeated || missing >= 0);
     });
     if (!isIntact) throw new Refusal("the collection changed while it was written; run the import again");
     this.bytes += chunk.bytes;
@@ -67,7 +76,7 @@ export class StagingKey {
       try {
         return (await this.#client.command([replaces ? "RENAME" : "RENAMENX", key, target])) !== 0;
       } catch (error) {
-        const mayBeGone = isRepeated || expiresAtMs !== undefined;
+        const mayBeGone = isRepeated || expiresAtMs !== undefined || this.#expiring > 0;
         if (mayBeGone && isRejection(error) && error.message.includes("no such key")) return true;
         throw error;
       }
@@ -93,7 +102,13 @@ export class StagingKey {
       case "set":
         return send("SADD", chunk.elements);
       case "hash":
-        return send("HSET", chunk.elements.flat());
+        return send(
+          "HSET",
+          chunk.elements.flatMap((field) => [field[0], field[1]]),
+        ).then(async (added) => {
+          if (chunk.hasDeadlines) await this.#setDeadlines(chunk.elements);
+          return added;
+        });
       case "zset":
         return send(
           "ZADD",
@@ -102,6 +117,18 @@ export class StagingKey {
       case "stream":
         return this.#addEntries(chunk.elements.slice(from));
     }
+  }
+
+  async #setDeadlines(fields: readonly RdbField[]): Promise<void> {
+    // If a field occurs twice, the last one counts, as in HSET.
+    const distinct = new Map(fields.map((field) => [nameOfBytes(field[0]), field]));
+    const sent: Promise<unknown>[] = [];
+    for (const [deadlineMs, group] of Map.groupBy(distinct.values(), (field) => field[2])) {
+      if (deadlineMs === undefined) continue;
+      const names = group.map(([name]) => name);
+      sent.push(this.#client.command(["HPEXPIREAT", this.key, deadlineMs, "FIELDS", names.length, ...names]));
+    }
+    await settled(sent);
   }
 
   /**

@@ -3,6 +3,7 @@ import type { ShardId } from "../../../protocol/ids.ts";
 import { shardsIn } from "../../../protocol/shard-range.ts";
 import { newBuffer } from "../../data/buffer-pool.ts";
 import { deadlineInLog, deadlineOnWall, hasExpired } from "../../data/deadlines.ts";
+import { endOf } from "../../data/field-expiry.ts";
 import type { Transaction } from "../../data/transaction.ts";
 import { UNMETERED } from "../../data/work-meter.ts";
 import { startsWith } from "../../lib/bytes.ts";
@@ -27,11 +28,15 @@ export function* replayedItems(
   for (const group of manifest.groups) {
     for (const shard of shardsIn(group.shards)) {
       for (const [key, entry] of keys.entries(shard)) {
-        if (hasExpired(entry.expiresAt, atMs)) continue;
+        if (hasExpired(endOf(entry), atMs)) continue;
         const wallMs = clock.wallMs();
         // The original's log is ahead of the wall clock after its clock was set back.
         const nowMs = deadlineInLog(wallMs, group.clockMs, group.wallMs);
-        const value = loadValue(readerOf(keys, shard, entry, nowMs, wallMs), key, Number.POSITIVE_INFINITY)!;
+        const value = loadValue(
+          readerOf(keys, shard, entry, { nowMs, wallMs, expiredMs: atMs }),
+          key,
+          Number.POSITIVE_INFINITY,
+        )!;
         const expiresAtMs =
           entry.expiresAt === 0 ? undefined : deadlineOnWall(entry.expiresAt, nowMs, wallMs);
         yield { kind: "key", keyspace, key, value, expiresAtMs };
@@ -45,15 +50,13 @@ function readerOf(
   keys: ReplayedKeys,
   shard: ShardId,
   entry: ScratchEntry,
-  nowMs: number,
-  wallMs: number,
+  times: Pick<Transaction, "nowMs" | "wallMs" | "expiredMs">,
 ): Transaction {
   const reader: Partial<Transaction> = {
     scope: { shardOf: (_key) => shard } as Transaction["scope"],
     buffers: { take: newBuffer },
     work: UNMETERED,
-    nowMs,
-    wallMs,
+    ...times,
     get: () => ({ ...entry, revision: 0 }),
     getPage: (_shard, id, page) => keys.page(shard, id, page),
     findKept: () => undefined,

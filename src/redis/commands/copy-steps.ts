@@ -27,12 +27,18 @@ const OUT = internalCommand({
 const IN = internalCommand({
   ...RESTORE,
   arity: 6,
-  execute: (transaction, args, reply) => {
+  execute: (transaction, args, reply, environment) => {
     const key = args[1]!;
     const copies = integer(args[2]!) === 1 || transaction.get(key) === undefined;
     if (copies) {
       const payload = concatBytes(args.slice(4));
-      store(transaction, { key, payload, expiry: "at", expiryMs: integer(args[3]!), event: "copy_to" });
+      store(transaction, environment, {
+        key,
+        payload,
+        expiry: "at",
+        expiryMs: integer(args[3]!),
+        event: "copy_to",
+      });
     }
     reply.integer(Number(copies));
   },

@@ -2,12 +2,14 @@ import { deadlineOf, hasExpired } from "../../data/deadlines.ts";
 import type { Transaction } from "../../data/transaction.ts";
 import { type Arguments, integer, optionName } from "../arguments.ts";
 import type { CommandRow, Steps } from "../command.ts";
+import type { Environment } from "../environment.ts";
 import { CommandError, SYNTAX_ERROR } from "../errors.ts";
 import { keyAt } from "../key-specs.ts";
 import { decodePayload, encodePayload } from "../rdb/dump-payload.ts";
 import { buildValue, loadValue } from "../rdb/stored-value.ts";
 import type { RdbVersion } from "../rdb/value-writer.ts";
 import type { Reply } from "../reply.ts";
+import { expectFieldExpiry } from "./field-expiry.ts";
 
 export const DUMP: CommandRow = {
   name: "dump",
@@ -40,7 +42,7 @@ export function* dump(transaction: Transaction, key: Uint8Array, reply: Reply, v
   else reply.bulk(yield* encodePayload(value, version));
 }
 
-function restore(transaction: Transaction, args: Arguments, reply: Reply): void {
+function restore(transaction: Transaction, args: Arguments, reply: Reply, environment: Environment): void {
   let replaces = false;
   let isAbsolute = false;
   let evictionOption: string | undefined;
@@ -64,7 +66,7 @@ function restore(transaction: Transaction, args: Arguments, reply: Reply): void 
     throw new CommandError("BUSYKEY Target key name already exists.");
   const ttl = integer(args[2]!);
   if (ttl < 0) throw new CommandError("ERR Invalid TTL value, must be >= 0");
-  store(transaction, {
+  store(transaction, environment, {
     key,
     payload: args[3]!,
     expiry: isAbsolute ? "at" : "after",
@@ -83,14 +85,17 @@ interface Restoration {
   readonly event: string;
 }
 
-/** Replaces a key with the value of a payload. A deadline in the past deletes the key. */
+/** Replaces a key with the value of a payload. A deadline in the past deletes the key, and so does a hash whose fields have all expired. */
 export function store(
   transaction: Transaction,
+  environment: Environment,
   { key, payload, expiry, expiryMs, event }: Restoration,
 ): void {
   const { nowMs, wallMs } = transaction;
   const deadline = expiryMs === 0 ? 0 : deadlineOf(expiry, expiryMs, nowMs, wallMs);
-  const value = decodePayload(payload, (found) => buildValue(transaction, key, found, deadline));
-  if (!hasExpired(deadline, nowMs)) value.save(event);
+  const value = decodePayload(payload, (found) =>
+    buildValue(transaction, key, found, deadline, () => expectFieldExpiry(environment)),
+  );
+  if (value !== undefined && !hasExpired(deadline, nowMs)) value.save(event);
   else if (transaction.get(key) !== undefined) transaction.delete(key, "del");
 }

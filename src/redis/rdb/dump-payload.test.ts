@@ -47,7 +47,10 @@ const EXPECTED: Readonly<Record<string, unknown>> = {
     ["a", "1"],
     ["b", "c"],
   ],
-  "hash with a deadline": expect.stringContaining("HPERSIST"),
+  "hash with a deadline": expect.arrayContaining([
+    ["a", "1"],
+    ["b", "c", "1798224475490"],
+  ]),
   zset: [
     { member: "a", score: "-Infinity" },
     { member: "b", score: "1.5" },
@@ -87,6 +90,43 @@ test("the encodings that Redis no longer writes are read", () => {
   ]);
   const ziplist = Uint8Array.of(13, 0, 0, 0, 10, 0, 0, 0, 1, 0, 0, 0xf8, 0xff);
   expect(read(payloadOf(RDB_TYPE.listZiplist, ziplist))).toEqual(["7"]);
+});
+
+test("hashes with deadlines are read in all forms, and type 22 depends on the server", () => {
+  const time = (low: number, high = 0): number[] => [low, ...Array(6).fill(high), high & 0x7f];
+  const fields = [
+    ["a", "1"],
+    ["b", "2", "50"],
+  ];
+  const listpack = packed("a", 1, 0, "b", 2, 50);
+  expect(read(payloadOf(RDB_TYPE.earlyHashWithDeadlines, 2, 0, "a", "1", 50, "b", "2"))).toEqual(fields);
+  expect(read(payloadOf(RDB_TYPE.earlyHashListpackWithDeadlines, listpack))).toEqual(fields);
+  expect(read(payloadOf(RDB_TYPE.hashWithDeadlines, time(48), 2, 0, "a", "1", 3, "b", "2"))).toEqual(fields);
+  expect(read(payloadOf(RDB_TYPE.hashListpackWithDeadlines, time(50), listpack))).toEqual(fields);
+  const ofValkey = (deadline: number[]): unknown => {
+    const body = payloadOf(
+      RDB_TYPE.earlyHashWithDeadlines,
+      2,
+      "a",
+      "1",
+      Array(8).fill(255),
+      "b",
+      "2",
+      deadline,
+    );
+    return read(withFooter((writer) => writer.append(body.subarray(0, -10)), 80));
+  };
+  expect(ofValkey(time(50))).toEqual(fields);
+  expect(ofValkey(time(255, 255))).toEqual([
+    ["a", "1"],
+    ["b", "2", `${2 ** 46 - 1}`],
+  ]);
+});
+
+test("only a hash with deadlines gets version 12", () => {
+  const versionOf = (value: RdbValue): number => resultOf(encodePayload(value)).at(-10)!;
+  expect(versionOf({ type: "hash", elements: [[utf8("a"), utf8("1")]] })).toBe(10);
+  expect(versionOf({ type: "hash", elements: [[utf8("a"), utf8("1"), 5]], hasDeadlines: true })).toBe(12);
 });
 
 test("a list may have plain and empty nodes", () => {
@@ -149,6 +189,11 @@ test.each<[string, PayloadPart]>([
   ["a wrong count of a listpack", [RDB_TYPE.setListpack, packed("a").with(4, 2)]],
   ["a wrong size of an item", [RDB_TYPE.setListpack, packed("a").with(-2, 3)]],
   ["a field without a value", [RDB_TYPE.hashListpack, packed("a", "b", "c")]],
+  ["a field without its deadline", [RDB_TYPE.hashListpackWithDeadlines, TIME, packed("a", "b")]],
+  ["a deadline that is text", [RDB_TYPE.hashListpackWithDeadlines, TIME, packed("a", "b", "c")]],
+  ["a negative deadline", [RDB_TYPE.hashListpackWithDeadlines, TIME, packed("a", "b", -5)]],
+  ["an empty hash with deadlines", [RDB_TYPE.hashWithDeadlines, TIME, 0]],
+  ["an empty listpack with deadlines", [RDB_TYPE.hashListpackWithDeadlines, TIME, packed()]],
   ["a binary NaN", [RDB_TYPE.zset, 1, "a", 0, 0, 0, 0, 0, 0, 0xf8, 0x7f]],
   ["a NaN as text", [RDB_TYPE.zsetListpack, packed("a", "nan")]],
   ["a NaN of the earliest encoding", [RDB_TYPE.zsetWithTextScores, 1, "a", 253]],

@@ -7,20 +7,21 @@ import { CHECKSUM_BYTES, crc64 } from "./crc64.ts";
 import { RdbInput, writeLittleEndian } from "./primitives.ts";
 import { malformed, RdbError, type RdbValue } from "./value.ts";
 import { readValue } from "./value-reader.ts";
-import { type RdbVersion, writeValue } from "./value-writer.ts";
+import { type RdbVersion, versionFor, writeValue } from "./value-writer.ts";
 
 export const BAD_FOOTER = "ERR DUMP payload version or checksum are wrong";
 
 /** Redis 8.8 has 14, and Valkey 9 has 80. Later versions are accepted, because each new encoding gets a type of its own. */
 const VERSION_MAX = 99;
+const FIRST_VALKEY_VERSION = 80;
 export const FOOTER_BYTES = 10;
 const CHECKSUM_STEP_BYTES = 2048;
 
-/** The result of the generator is the payload. */
+/** The result of the generator is the payload. It has a later version if the value needs one. */
 export function* encodePayload(value: RdbValue, version: RdbVersion = 10): Generator<void, Uint8Array> {
   const writer = new ByteWriter(64);
   yield* writeValue(writer, value, version);
-  return yield* finishPayload(writer, version);
+  return yield* finishPayload(writer, versionFor(writer.view()[0]!, version));
 }
 
 /**
@@ -31,7 +32,8 @@ export function decodePayload<Result>(payload: Uint8Array, take: (value: RdbValu
   const source = bodyOf(payload);
   if (source === undefined) throw new CommandError(BAD_FOOTER);
   try {
-    const result = take(withExactLength(readValue(new RdbInput(source, CALL_BYTES_MAX), source.byte())));
+    const value = readValue(new RdbInput(source, CALL_BYTES_MAX), source.byte(), isOfValkey(payload));
+    const result = take(withExactLength(value));
     return source.remaining === 0 ? result : malformed("bytes follow the value");
   } catch (error) {
     if (!(error instanceof RdbError)) throw error;
@@ -75,6 +77,11 @@ function* finishPayload(writer: ByteWriter, version: number): Generator<void, Ui
   const payload = writer.copy();
   writer.reset();
   return payload;
+}
+
+/** `payload` must end with a footer. */
+export function isOfValkey(payload: Uint8Array): boolean {
+  return viewOf(payload.subarray(-FOOTER_BYTES)).getUint16(0, true) >= FIRST_VALKEY_VERSION;
 }
 
 /** A payload without its footer; `undefined`: the version or the checksum is wrong. */

@@ -87,12 +87,12 @@ test("files of all servers have the same keys, and name what Flotilla cannot sto
   expect(keysOf(old)).toHaveLength(43);
   expect(keysOf(old)).toContain(`0 hash:packed ${DEADLINE_MS}`);
   expect(keysOf(old)).toContain("15 hash undefined");
-  expect(keysOf(valkey)).toEqual(keysOf(old));
-  expect(keysOf(redis)).toEqual([...keysOf(old), "0 stream:producers undefined"].sort());
+  const newer = [...keysOf(old), "0 expiring:large undefined", "0 expiring:packed undefined"];
+  expect(keysOf(valkey)).toEqual(newer.sort());
+  expect(keysOf(redis)).toEqual([...newer, "0 stream:producers undefined"].sort());
   for (const records of [redis, valkey])
     expect(records).toContainEqual({ kind: "library", code: utf8(LIBRARY) });
 
-  const expiring = [/^expiring:large: .*HPERSIST/, /^expiring:packed: .*HPERSIST/];
   const others = [
     /^-: .* module type sample-01/,
     /^-: .* module type sample-01/,
@@ -100,9 +100,9 @@ test("files of all servers have the same keys, and name what Flotilla cannot sto
     /^array:set: .*arrays/,
   ];
   expect(refusalsOf(old)).toEqual([]);
-  expect(refusalsOf(valkey)).toEqual(expiring.map((it) => expect.stringMatching(it)));
+  expect(refusalsOf(valkey)).toEqual([]);
   expect(refusalsOf(redis)).toEqual(
-    [...others, ...expiring, /^vectors: .* module type vectorset/].map((it) => expect.stringMatching(it)),
+    [...others, /^vectors: .* module type vectorset/].map((it) => expect.stringMatching(it)),
   );
   expect(keysOf(recordsOf(saved("redis-8.8-cluster")))).toEqual(["0 a undefined", "0 b undefined"]);
 });

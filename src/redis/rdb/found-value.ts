@@ -10,20 +10,14 @@ import { readModuleName, skipValue } from "./value-skipper.ts";
 const PACKED_BYTES_MAX = 4 * VALUE_BYTES_MAX;
 
 /** The types that `readValue` may refuse. */
-const DOUBTFUL_TYPES: ReadonlySet<number> = new Set([
-  RDB_TYPE.hashZipmap,
-  RDB_TYPE.earlyHashWithDeadlines,
-  RDB_TYPE.earlyHashListpackWithDeadlines,
-  RDB_TYPE.hashWithDeadlines,
-  RDB_TYPE.hashListpackWithDeadlines,
-  RDB_TYPE.array,
-]);
+const DOUBTFUL_TYPES: ReadonlySet<number> = new Set([RDB_TYPE.hashZipmap, RDB_TYPE.array]);
 
 export const MODULE_METADATA = "the key has metadata of a module, and modules are not supported";
 
 export interface FoundValue {
   /** One of `RDB_TYPE`. */
   readonly type: number;
+  readonly isValkey: boolean;
   /** The encoded value. It is independent of the source in which it was found. */
   readonly body: ByteSource;
 }
@@ -36,7 +30,7 @@ export function findValue(input: RdbInput, type: number, isValkey: boolean): Fou
   const { source } = input;
   const start = source.offset;
   const longest = skipValue(input, type, isValkey);
-  const found = { type, body: source.range(start, source.offset) };
+  const found = { type, isValkey, body: source.range(start, source.offset) };
   if (type === RDB_TYPE.module) {
     return `the value has the module type ${readModuleName(inputOf(found))}, and modules are not supported`;
   }
@@ -54,7 +48,7 @@ export function findValue(input: RdbInput, type: number, isValkey: boolean): Fou
 
 /** Each call reads the value from its start. This function and the iteration throw `RdbError`. */
 export function openValue(found: FoundValue): RdbValue {
-  return readValue(inputOf(found), found.type);
+  return readValue(inputOf(found), found.type, found.isValkey);
 }
 
 /** Reads all of a value. */

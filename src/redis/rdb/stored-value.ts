@@ -1,6 +1,7 @@
 /** Converts between the value of a key and `RdbValue`. */
 import { Collection } from "../../data/collection.ts";
 import { typeOf } from "../../data/collection-header.ts";
+import { deadlineOf, deadlineOnWall, hasExpired } from "../../data/deadlines.ts";
 import { FieldMap } from "../../data/field-map.ts";
 import { createHash, Hash } from "../../data/hash.ts";
 import { createList, pushElement } from "../../data/list.ts";
@@ -12,7 +13,7 @@ import type { Cursor } from "../../data/tree/cursor.ts";
 import { CommandError } from "../errors.ts";
 import { BuildLimit, checked } from "./build-limit.ts";
 import { fillStream, loadStream } from "./stored-stream.ts";
-import { malformed, type RdbValue } from "./value.ts";
+import { malformed, type RdbField, type RdbHash, type RdbValue } from "./value.ts";
 
 /** The stored size of a collection. Its payload is built in memory, and must fit into a frame between nodes. */
 const LOADED_BYTES_MAX = 16 * 1024 * 1024;
@@ -46,12 +47,7 @@ export function loadValue(
     case "set":
       return { type, elements: each(map.range(), (cursor) => map.fieldOf(cursor)) };
     case "hash":
-      return {
-        type,
-        elements: new Hash(collection, transaction.expiredMs)
-          .entries()
-          .map(([field, value]) => [field, value] as const),
-      };
+      return loadHash(transaction, new Hash(collection, transaction.expiredMs));
     case "zset":
       return { type, elements: new SortedSet(collection).entries() };
     case "stream":
@@ -59,13 +55,17 @@ export function loadValue(
   }
 }
 
-/** Reads all of `value`. Throws `RdbError` if it is malformed, and `CommandError` beyond the limits. */
+/**
+ * Reads all of `value`. Throws `RdbError` if it is malformed, and `CommandError` beyond the limits. `undefined`: all fields of a hash have
+ * expired. `expectFieldExpiry` throws if fields may not get deadlines.
+ */
 export function buildValue(
   transaction: Transaction,
   key: Uint8Array,
   value: RdbValue,
   deadline: number,
-): NewValue {
+  expectFieldExpiry: () => void,
+): NewValue | undefined {
   const limit = new BuildLimit(transaction.work);
   switch (value.type) {
     case "string": {
@@ -85,9 +85,16 @@ export function buildValue(
     }
     case "hash": {
       const hash = createHash(transaction, key, deadline);
-      for (const [field, content] of limit.take(value.elements))
+      const { nowMs, wallMs, expiredMs } = transaction;
+      for (const [field, content, atMs] of limit.take(value.elements)) {
+        const fieldDeadline = atMs === undefined ? 0 : deadlineOf("at", atMs, nowMs, wallMs);
+        if (hasExpired(fieldDeadline, expiredMs)) continue;
         if (!hash.set(checked(field), checked(content))) malformed("a field occurs twice");
-      return hash;
+        if (fieldDeadline === 0) continue;
+        expectFieldExpiry();
+        hash.setDeadline(field, fieldDeadline);
+      }
+      return hash.size === 0 ? undefined : hash;
     }
     case "zset": {
       const set = createSortedSet(transaction, key, deadline);
@@ -99,6 +106,16 @@ export function buildValue(
     case "stream":
       return fillStream(Stream.create(transaction, key, deadline), value, limit);
   }
+}
+
+function loadHash({ nowMs, wallMs }: Transaction, hash: Hash): RdbHash {
+  const elements = hash
+    .entries()
+    .map(
+      ([field, value, deadline]): RdbField =>
+        deadline === 0 ? [field, value] : [field, value, deadlineOnWall(deadline, nowMs, wallMs)],
+    );
+  return { type: "hash", elements, hasDeadlines: hash.hasDeadlines };
 }
 
 function* each<Element>(cursor: Cursor, read: (cursor: Cursor) => Element): Generator<Element, void> {

@@ -1,6 +1,7 @@
 /** Reads a value in any encoding of Redis 6.2 to 8 and Valkey 9. */
 import { parseDouble } from "../arguments.ts";
 import { ArraySource, readSigned, readUnsigned, viewOf } from "./byte-source.ts";
+import { fieldsWithDeadlines } from "./hash-reader.ts";
 import { bytesOf, listpackItems, type PackedItem } from "./listpack.ts";
 import type { RdbInput } from "./primitives.ts";
 import { readStream } from "./stream-reader.ts";
@@ -12,9 +13,10 @@ const PACKED_NODE = 2;
 
 /**
  * Begins to read a value of the given `RDB_TYPE`. The input is at the end of the value once the caller has taken all elements, and the
- * state of a stream. Both this function and the iteration throw `RdbError`.
+ * state of a stream. Both this function and the iteration throw `RdbError`. `isValkey`: Valkey wrote the value, and gives type 22
+ * another meaning than Redis does.
  */
-export function readValue(input: RdbInput, type: number): RdbValue {
+export function readValue(input: RdbInput, type: number, isValkey: boolean): RdbValue {
   const string = (): Uint8Array => input.string();
   switch (type) {
     case RDB_TYPE.string:
@@ -39,10 +41,11 @@ export function readValue(input: RdbInput, type: number): RdbValue {
       return { type: "hash", elements: pairs(ziplistItems(string()), field) };
     case RDB_TYPE.hashListpack:
       return { type: "hash", elements: pairs(listpackItems(string()), field) };
+    case RDB_TYPE.earlyHashWithDeadlines:
+    case RDB_TYPE.earlyHashListpackWithDeadlines:
+    case RDB_TYPE.hashWithDeadlines:
     case RDB_TYPE.hashListpackWithDeadlines:
-      // A hash keeps this encoding after its last deadline is removed. It begins with the earliest deadline.
-      input.source.bytes(8);
-      return { type: "hash", elements: pairs(withoutDeadlines(listpackItems(string())), field) };
+      return { type: "hash", elements: fieldsWithDeadlines(input, type, isValkey), hasDeadlines: true };
     case RDB_TYPE.zsetWithTextScores:
       return {
         type: "zset",
@@ -63,10 +66,6 @@ export function readValue(input: RdbInput, type: number): RdbValue {
     case RDB_TYPE.streamWithProducers:
     case RDB_TYPE.streamWithReleasedEntries:
       return readStream(input, type);
-    case RDB_TYPE.earlyHashWithDeadlines:
-    case RDB_TYPE.earlyHashListpackWithDeadlines:
-    case RDB_TYPE.hashWithDeadlines:
-      throw fieldDeadlines();
     case RDB_TYPE.earlyModule:
     case RDB_TYPE.module:
     case RDB_TYPE.moduleMetadata:
@@ -81,13 +80,6 @@ export function readValue(input: RdbInput, type: number): RdbValue {
     default:
       return malformed(`the type ${type} is unknown`);
   }
-}
-
-function fieldDeadlines(): RdbError {
-  return new RdbError(
-    "unsupported",
-    "the hash has fields that expire, which is not supported; remove their expiry with HPERSIST first",
-  );
 }
 
 function* counted<Element>(input: RdbInput, read: () => Element): Generator<Element, void> {
@@ -120,16 +112,6 @@ function* pairs<Pair>(
 
 const field = (name: Uint8Array, value: PackedItem) => [name, bytesOf(value)] as const;
 const scoredMember = (member: Uint8Array, score: PackedItem) => ({ member, score: scoreOf(score) });
-
-/** Every third item is a deadline, or 0 for none. */
-function* withoutDeadlines(items: Iterable<PackedItem>): Generator<PackedItem, void> {
-  let count = 0;
-  for (const item of items) {
-    if (++count % 3 !== 0) yield item;
-    else if (item !== 0) throw fieldDeadlines();
-  }
-  if (count % 3 !== 0) malformed("the last field is incomplete");
-}
 
 function listNode(input: RdbInput): Iterable<PackedItem> {
   const kind = input.count();

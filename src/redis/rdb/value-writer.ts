@@ -1,7 +1,7 @@
-/** Writes values in the plainest encodings that Redis 7.0 reads. Redis chooses a compact one when it loads them. */
+/** Writes values in the plainest encodings that Redis 7.0 reads, or Redis 7.4 if a field has a deadline. Redis compacts them when it loads them. */
 import { ByteWriter } from "../../../protocol/cbor.ts";
 import { ID_BYTES, MIN_ID, type StreamId } from "../../data/stream/id.ts";
-import { unreachable } from "../../lib/assert.ts";
+import { assert, unreachable } from "../../lib/assert.ts";
 import type { Steps } from "../command.ts";
 import { isDisputed } from "./listpack.ts";
 import { writeCount, writeLittleEndian, writeString, writeUint64 } from "./primitives.ts";
@@ -11,6 +11,9 @@ import { RDB_TYPE, type RdbEntry, type RdbGroup, type RdbValue } from "./value.t
 /** The RDB versions of Redis 7.0 and 7.2. Only the second stores when a consumer was last active. */
 export type RdbVersion = 10 | 11;
 
+/** The RDB version of Redis 7.4. */
+const VERSION_WITH_FIELD_DEADLINES = 12;
+
 /** The defaults of Redis' `stream-node-max-entries` and `stream-node-max-bytes`. */
 const NODE_ENTRIES_MAX = 100;
 const NODE_BYTES_MAX = 4096;
@@ -19,9 +22,11 @@ type RdbCollection = Exclude<RdbValue, { type: "string" }>;
 
 /** Writes the type of a value, and the value. It yields after each element, but not within a string. */
 export function* writeValue(writer: ByteWriter, value: RdbValue, version: RdbVersion): Steps {
-  writer.u8(typeByteOf(value, version));
+  const type = typeByteOf(value, version);
+  writer.u8(type);
   if (value.type === "string") return writeString(writer, value.bytes);
-  const collection = new CollectionWriter();
+  const collection = new CollectionWriter(type);
+  collection.writeStart(writer);
   const body = new ByteWriter(64);
   yield* collection.writeElements(body, value);
   writeCount(writer, collection.count);
@@ -30,19 +35,36 @@ export function* writeValue(writer: ByteWriter, value: RdbValue, version: RdbVer
   yield* collection.writeEnd(writer, value, version);
 }
 
-export function typeByteOf({ type }: RdbValue, version: RdbVersion): number {
-  if (type !== "stream") return RDB_TYPE[type];
+/** The version of a file or payload that holds a value with this result of `typeByteOf`. */
+export function versionFor(type: number, version: number): number {
+  return type === RDB_TYPE.hashWithDeadlines ? VERSION_WITH_FIELD_DEADLINES : version;
+}
+
+export function typeByteOf(value: RdbValue, version: RdbVersion): number {
+  if (value.type === "hash" && value.hasDeadlines) return RDB_TYPE.hashWithDeadlines;
+  if (value.type !== "stream") return RDB_TYPE[value.type];
   return version === 10 ? RDB_TYPE.streamWithCounters : RDB_TYPE.streamWithActiveTimes;
 }
 
-/** Writes one collection, which may come in several parts. The caller puts `count` before the elements. */
+/** Writes one collection, which may come in several parts. The caller puts `count` between the start and the elements. */
 export class CollectionWriter {
   /** The elements so far, or the nodes of a stream. */
   count = 0;
   /** See `isDisputed`. */
   hasDisputedString = false;
+  readonly #hasDeadlines: boolean;
   #entries = 0;
   #firstId: StreamId | undefined;
+
+  /** `type`: the result of `typeByteOf`. */
+  constructor(type: number) {
+    this.#hasDeadlines = type === RDB_TYPE.hashWithDeadlines;
+  }
+
+  writeStart(writer: ByteWriter): void {
+    // Redis stores deadlines relative to the earliest one, which is not known yet. With the base 1, they are absolute.
+    if (this.#hasDeadlines) writeLittleEndian(writer, 1, 8);
+  }
 
   *writeElements(writer: ByteWriter, part: RdbCollection): Steps {
     switch (part.type) {
@@ -50,7 +72,9 @@ export class CollectionWriter {
       case "set":
         return yield* this.#each(part.elements, (element) => writeString(writer, element));
       case "hash":
-        return yield* this.#each(part.elements, ([field, content]) => {
+        return yield* this.#each(part.elements, ([field, content, deadlineMs]) => {
+          if (this.#hasDeadlines) writeUint64(writer, BigInt(deadlineMs ?? 0));
+          else assert(deadlineMs === undefined, "cannot write the deadline of a field in a plain hash");
           writeString(writer, field);
           writeString(writer, content);
         });

@@ -9,9 +9,20 @@ import type { StreamId } from "../../data/stream/id.ts";
 export type RdbValue =
   | { readonly type: "string"; readonly bytes: Uint8Array }
   | { readonly type: "list" | "set"; readonly elements: Iterable<Uint8Array> }
-  | { readonly type: "hash"; readonly elements: Iterable<readonly [field: Uint8Array, value: Uint8Array]> }
+  | RdbHash
   | { readonly type: "zset"; readonly elements: Iterable<ScoredMember> }
   | RdbStream;
+
+export interface RdbHash {
+  readonly type: "hash";
+  /** Includes the fields whose deadlines have passed. */
+  readonly elements: Iterable<RdbField>;
+  /** Whether a field may have a deadline. A writer must know that before the first field. */
+  readonly hasDeadlines?: boolean;
+}
+
+/** The deadline is in milliseconds since the Unix epoch, from 1 to `FIELD_DEADLINE_MS_MAX`. */
+export type RdbField = readonly [field: Uint8Array, value: Uint8Array, deadlineMs?: number];
 
 export interface RdbStream {
   readonly type: "stream";
@@ -92,6 +103,10 @@ export const RDB_TYPE = {
   array: 28,
   moduleMetadata: 243,
 } as const;
+
+export function isHashWithDeadlines(type: number): boolean {
+  return type >= RDB_TYPE.earlyHashWithDeadlines && type <= RDB_TYPE.hashListpackWithDeadlines;
+}
 
 /** A value cannot be read. The message names the cause. */
 export class RdbError extends Error {

@@ -1,7 +1,7 @@
 /** Reads the keys of one database of a Redis server with SCAN and DUMP. */
 import { shorten } from "../../../lib/printable-text.ts";
-import { ArraySource, type ByteSource, readUnsigned } from "../../../redis/rdb/byte-source.ts";
-import { FOOTER_BYTES } from "../../../redis/rdb/dump-payload.ts";
+import { ArraySource, type ByteSource } from "../../../redis/rdb/byte-source.ts";
+import { FOOTER_BYTES, isOfValkey } from "../../../redis/rdb/dump-payload.ts";
 import { FileSource } from "../../../redis/rdb/file-source.ts";
 import { findValue, MODULE_METADATA } from "../../../redis/rdb/found-value.ts";
 import { RdbInput } from "../../../redis/rdb/primitives.ts";
@@ -22,7 +22,6 @@ import { accepted, listOf, textOf } from "./redis-server.ts";
 /** Redis buffers the payloads of a whole page, so the number of keys follows their size. */
 const PAGE_BYTES = 2 * 1024 * 1024;
 const PAGE_KEYS_MAX = 1000;
-const FIRST_VALKEY_VERSION = 80;
 const NO_KEY = -2;
 
 /** `isRedis7`: the server has PEXPIRETIME. The link must have selected the database. */
@@ -93,7 +92,7 @@ function sourceOf(link: RedisLink, payload: RedisReply): ByteSource {
 /** The value, or the reason why it is left out. A payload has a known end, so even an unknown type affects only its key. */
 function valueOfPayload(payload: ByteSource): Value | string {
   const end = payload.remaining - FOOTER_BYTES;
-  const isValkey = readUnsigned(payload.range(end, end + 2), 2) >= FIRST_VALKEY_VERSION;
+  const isValkey = isOfValkey(payload.range(end, end + FOOTER_BYTES).bytes(FOOTER_BYTES));
   const source = payload.range(0, end);
   try {
     const type = source.byte();

@@ -3,7 +3,7 @@ import { DATABASES } from "../../../../protocol/databases.ts";
 import { counted } from "../../../lib/counted.ts";
 import { withFooter } from "../../../redis/rdb/dump-payload.ts";
 import { type FoundValue, openValue } from "../../../redis/rdb/found-value.ts";
-import { RDB_TYPE } from "../../../redis/rdb/value.ts";
+import { isHashWithDeadlines, RDB_TYPE } from "../../../redis/rdb/value.ts";
 import type { RefusedItem, Value } from "../../items.ts";
 
 /** Up to this size, a collection goes to RESTORE in the encoding that Redis gave it. */
@@ -11,7 +11,9 @@ const PAYLOAD_BYTES_MAX = 64 * 1024;
 
 export function valueOfFound(found: FoundValue): Value {
   const { type, body } = found;
-  if (type === RDB_TYPE.string || body.remaining > PAYLOAD_BYTES_MAX) return openValue(found);
+  // The importer must see the deadlines of fields, to leave out those that have passed.
+  if (type === RDB_TYPE.string || isHashWithDeadlines(type) || body.remaining > PAYLOAD_BYTES_MAX)
+    return openValue(found);
   const payload = withFooter((writer) => {
     writer.u8(type);
     writer.append(body.bytes(body.remaining));

@@ -1,11 +1,14 @@
 import { afterAll, describe, expect, test } from "bun:test";
 import { VALUE_BYTES_MAX } from "../../../../protocol/limits.ts";
 import { FOREIGN_PAYLOADS } from "../../../../test/support/server/foreign-payloads.ts";
+import { LEVEL_3 } from "../../../../test/support/server/groups.ts";
 import { compressedRun, countPart, payloadOf } from "../../../../test/support/server/rdb-payloads.ts";
 import { type RedisServer, startRedisServer } from "../../../../test/support/server/redis-server.ts";
 import { RespClient, type Word } from "../../../../test/support/server/resp-client.ts";
 import { serverPerTest } from "../../../../test/support/server/test-server.ts";
+import { utf8 } from "../../../lib/bytes.ts";
 import { BUILT_ELEMENTS_MAX } from "../../../redis/rdb/build-limit.ts";
+import { encodePayload, resultOf } from "../../../redis/rdb/dump-payload.ts";
 import { RDB_TYPE } from "../../../redis/rdb/value.ts";
 
 const program = Bun.which("redis-server");
@@ -118,8 +121,7 @@ test("RESTORE takes the payloads of earlier and later servers", async () => {
   using client = await RespClient.connect((await start()).port);
   for (const [server, value, payload] of FOREIGN_PAYLOADS) {
     const reply = await client.call("RESTORE", "k", "0", Buffer.from(payload, "base64"), "REPLACE");
-    if (value.includes("deadline")) expect(reply).toMatch(/^-ERR the hash has fields that expire/);
-    else expect([reply, await client.call("TYPE", "k")], server).toEqual(["+OK", `+${words(value)[0]}`]);
+    expect([reply, await client.call("TYPE", "k")], server).toEqual(["+OK", `+${words(value)[0]}`]);
   }
 });
 
@@ -154,6 +156,47 @@ test("RESTORE of a collection sets its expiry, and one in the past deletes the k
     ["EXISTS", "k"],
   ]);
   expect(replies).toEqual(["+OK", ":4000000000000", "+OK", ":0"]);
+});
+
+const LATER_MS = 4_000_000_000_000;
+
+function hashPayload(...fields: [name: string, deadlineMs?: number][]): Uint8Array {
+  const elements = fields.map(([name, ...deadline]) => [utf8(name), utf8("v"), ...deadline] as const);
+  return resultOf(encodePayload({ type: "hash", elements, hasDeadlines: true }));
+}
+
+test("RESTORE, DUMP and COPY to another database keep the deadlines of fields, and drop expired fields", async () => {
+  using client = await RespClient.connect((await start()).port);
+  await client.call("RESTORE", "k", "0", hashPayload(["past", 5], ["later", LATER_MS], ["never"]));
+  await client.pipeline([
+    ["RESTORE", "copy", "0", await dumpOf(client, "k")],
+    words("COPY copy k DB 1"),
+    words("SELECT 1"),
+  ]);
+  expect(await client.call(...words("HPEXPIRETIME k FIELDS 3 past later never"))).toBe(
+    `*3\r\n:-2\r\n:${LATER_MS}\r\n:-1`,
+  );
+  const long = hashPayload(["x".repeat(65_536), LATER_MS]);
+  expect(await client.call("RESTORE", "k", "0", long, "REPLACE")).toContain("at most 65535 bytes");
+  await client.call(...words("HPERSIST k FIELDS 1 later"));
+  expect((await dumpOf(client, "k"))[0]).toBe(RDB_TYPE.hash);
+  expect(
+    await client.pipeline([
+      ["RESTORE", "k", "0", hashPayload(["past", 5]), "REPLACE"],
+      ["EXISTS", "k"],
+    ]),
+  ).toEqual(["+OK", ":0"]);
+});
+
+test("below feature level 4, RESTORE refuses a field that has yet to expire", async () => {
+  using client = await RespClient.connect((await start({}, { program: LEVEL_3 })).port);
+  expect(
+    await client.pipeline([
+      ["RESTORE", "k", "0", hashPayload(["past", 5], ["never"])],
+      ["RESTORE", "k", "0", hashPayload(["later", LATER_MS]), "REPLACE"],
+      ["HKEYS", "k"],
+    ]),
+  ).toEqual(["+OK", expect.stringMatching(/^-ERR .*feature level 4/), "*1\r\n$5\r\nnever"]);
 });
 
 test("COPY to another database keeps the expiry, and reports copy_to", async () => {
