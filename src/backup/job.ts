@@ -5,7 +5,7 @@ import type { Clock, Env, Transport } from "../env/env.ts";
 export interface Job {
   readonly env: JobEnv;
   readonly progress: Progress;
-  /** Aborted by Ctrl-C or SIGTERM, with a `JobError` of the code INTERRUPTED. */
+  /** Aborted by Ctrl-C or SIGTERM, with a `JobError` of the code INTERRUPTED whose cause is the name of the signal. */
   readonly signal: AbortSignal;
   /** Prints a line on standard error. It escapes control characters. */
   warn(text: string): void;
@@ -23,9 +23,11 @@ export interface PemTexts {
   readonly key?: string;
 }
 
+export type ProgressUnit = "bytes" | "keys" | "writes";
+
 export interface Progress {
-  /** Starts a phase, such as `importing`, and ends the previous one. Without a total, the time left is unknown. */
-  begin(phase: string, unit: "bytes" | "keys", total?: number): void;
+  /** Starts a phase, such as `importing`, and ends the previous one. Without a total, the time left is unknown. `lagMs` is for a phase that follows a source. */
+  begin(phase: string, unit: ProgressUnit, total?: number, lagMs?: () => number): void;
   /** A negative amount takes back work that must be repeated. */
   advance(amount: number): void;
   setTotal(total: number): void;

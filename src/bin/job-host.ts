@@ -24,7 +24,7 @@ export function jobHost(): JobHost {
           // A second signal does not wait for the job to clean up.
           if (isStopping) process.exit(130);
           isStopping = true;
-          listener();
+          listener(signal);
         });
       }
     },

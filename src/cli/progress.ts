@@ -1,5 +1,5 @@
 /** Shows the progress of a job on standard error: one updating line on a terminal, and otherwise a line now and then. */
-import type { Progress } from "../backup/job.ts";
+import type { Progress, ProgressUnit } from "../backup/job.ts";
 import type { Clock, Timer } from "../env/env.ts";
 import { bytes, duration } from "../health/figures.ts";
 
@@ -13,7 +13,8 @@ export interface ProgressOutput {
 
 interface Phase {
   readonly name: string;
-  readonly unit: "bytes" | "keys";
+  readonly unit: ProgressUnit;
+  readonly lagMs: (() => number) | undefined;
   done: number;
   total: number | undefined;
   /** Recent amounts, oldest first, from which the rate follows. */
@@ -37,9 +38,9 @@ export class ProgressReporter implements Progress {
     this.#output = output;
   }
 
-  begin(name: string, unit: "bytes" | "keys", total?: number): void {
+  begin(name: string, unit: ProgressUnit, total?: number, lagMs?: () => number): void {
     this.end();
-    this.#phase = { name, unit, done: 0, total, samples: [{ atMs: this.#clock.nowMs(), done: 0 }] };
+    this.#phase = { name, unit, lagMs, done: 0, total, samples: [{ atMs: this.#clock.nowMs(), done: 0 }] };
     this.#schedule(this.#phase);
   }
 
@@ -77,7 +78,7 @@ export class ProgressReporter implements Progress {
   }
 }
 
-function measure({ name, unit, done, total, samples }: Phase, nowMs: number) {
+function measure({ name, unit, done, total, samples, lagMs }: Phase, nowMs: number) {
   while (samples.length > 1 && samples[0]!.atMs < nowMs - RATE_WINDOW_MS) samples.shift();
   const [oldest] = samples;
   const rate = Math.max(0, ((done - oldest!.done) * 1000) / (nowMs - oldest!.atMs));
@@ -85,13 +86,23 @@ function measure({ name, unit, done, total, samples }: Phase, nowMs: number) {
   // A total may be an estimate.
   const known = total !== undefined && total >= done ? total : null;
   const leftMs = known === null || rate === 0 ? null : Math.round(((known - done) * 1000) / rate);
-  return { event: "progress", phase: name, unit, done, total: known, perSecond: Math.round(rate), leftMs };
+  return {
+    event: "progress",
+    phase: name,
+    unit,
+    done,
+    total: known,
+    perSecond: Math.round(rate),
+    leftMs,
+    lagMs: lagMs?.(),
+  };
 }
 
-function lineOf({ phase, unit, done, total, perSecond, leftMs }: ReturnType<typeof measure>): string {
+function lineOf({ phase, unit, done, total, perSecond, leftMs, lagMs }: ReturnType<typeof measure>): string {
   const amount = (count: number): string =>
-    unit === "bytes" ? bytes(count) : `${count.toLocaleString("en-US")} keys`;
+    unit === "bytes" ? bytes(count) : `${count.toLocaleString("en-US")} ${unit}`;
   const share = total ? ` of ${amount(total)} (${Math.floor((done * 100) / total)}%)` : "";
   const left = leftMs === null ? "" : `, ${duration(leftMs)} left`;
-  return `${phase}: ${amount(done)}${share}, ${amount(perSecond)}/s${left}`;
+  const lag = lagMs === undefined ? "" : `, lag ${(lagMs / 1000).toFixed(1)} s`;
+  return `${phase}: ${amount(done)}${share}, ${amount(perSecond)}/s${left}${lag}`;
 }

@@ -10,7 +10,7 @@ import type { Reply } from "./reply.ts";
 export interface JobHost {
   readonly env: JobEnv;
   /** Called for Ctrl-C and SIGTERM, which then no longer end the process at once. */
-  onStop(listener: () => void): void;
+  onStop(listener: (signal: string) => void): void;
   /** The width of standard error; `undefined`: it is not a terminal. */
   errorColumns(): number | undefined;
 }
@@ -26,7 +26,9 @@ export async function runJob(action: JobAction, host: JobHost, parts: JobParts):
   const { env, errorColumns } = host;
   const progress = new ProgressReporter(env.clock, { asJson, columns: errorColumns, write: writeError });
   const stop = new AbortController();
-  host.onStop(() => stop.abort(new JobError("INTERRUPTED", "interrupted; run the command again")));
+  host.onStop((cause) =>
+    stop.abort(new JobError("INTERRUPTED", "interrupted; run the command again", { cause })),
+  );
   const clients: Client[] = [];
   try {
     return await action.job({
@@ -37,6 +39,10 @@ export async function runJob(action: JobAction, host: JobHost, parts: JobParts):
       warn: (text) => {
         progress.erase();
         parts.warn(escapeControls(text));
+      },
+      show: (reply) => {
+        progress.erase();
+        return parts.show(reply);
       },
       connect: async () => {
         const client = await parts.connect();

@@ -4,6 +4,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { CLI, cli } from "../support/cli.ts";
+import { CommandProcess } from "../support/command-process.ts";
 import { empty, fingerprintOf } from "../support/redis-round-trip.ts";
 import { testSeed } from "../support/seed.ts";
 import {
@@ -72,17 +73,39 @@ describe.skipIf(usualPeer === undefined)("with redis-server", () => {
     const lines = [...page.matchAll(/^```sh\n(.*?)\n```$/gms)].flatMap((match) => match[1]!.split("\n"));
     const [program, , , ...options] = lines.pop()!.split(" ");
     expect(program).toBe("redis-server");
-    const script = lines
-      .join("\n")
-      .replaceAll(/6379|7001/g, (port) => `${(port === "6379" ? redis : cluster().nodes[0]!).port}`);
-    const shell = Bun.spawn(["sh", "-ec", `flotilla() { "${process.execPath}" "${CLI}" "$@"; }\n${script}`], {
-      cwd: directory,
-      env: { ...process.env, FLOTILLA_ADDR: cluster().addresses().join() },
-      stderr: "pipe",
-    });
-    const [output, errors] = await Promise.all([shell.stdout.text(), shell.stderr.text()]);
-    expect(await shell.exited, errors).toBe(0);
-    expect(output.match(/^imported 41 keys and 1 function library$/gm)).toHaveLength(2);
+    const steps = lines.map((line) =>
+      line.replaceAll(/6379|7001/g, (port) => `${(port === "6379" ? redis : cluster().nodes[0]!).port}`),
+    );
+    const start = (line: string): CommandProcess => {
+      const command = line.replace(/^flotilla/, `"${process.execPath}" "${CLI}"`);
+      return new CommandProcess(
+        ["sh", "-c", `FLOTILLA_ADDR=${cluster().addresses().join()} exec ${command}`],
+        directory,
+      );
+    };
+    let output = "";
+    const runSteps = async (some: readonly string[]): Promise<void> => {
+      for (const line of some) {
+        const step = start(line);
+        expect(await step.exitCode(), step.err).toBe(0);
+        output += step.out;
+      }
+    };
+    const followAt = steps.findIndex((line) => line.endsWith("--follow"));
+    await runSteps(steps.slice(0, followAt));
+    expect(output).toMatch(/^imported 41 keys and 1 function library$/m);
+    const follow = start(steps[followAt]!);
+    try {
+      await follow.says(/caught up/);
+      await run(redis.client, [["RPUSH", "list:large", "the last write"]]);
+      await runSteps([steps[followAt + 1]!]);
+      follow.process.kill("SIGINT");
+      expect(await follow.exitCode(), follow.err).toBe(0);
+      expect(follow.out).toContain("the copy is complete; this run has loaded 41 keys and applied 1 write");
+    } finally {
+      await follow.kill();
+    }
+    await runSteps(steps.slice(followAt + 2));
     expect(await redis.client.call("SET", "forgotten", "1")).toStartWith("-NOREPLICAS");
 
     await using back = await startPeer(usualPeer!, "--dir", directory, ...options);

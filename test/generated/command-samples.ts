@@ -93,6 +93,7 @@ const ARGUMENTS: Readonly<Record<string, readonly string[]>> = {
   "setex psetex": ["<write> 1000000 7"],
   getex: ["<both>", "<both> EX 1000"],
   move: ["<both> 2"],
+  importmark: ["<both> GET"],
   ...HASH_LIST_AND_SET_ARGUMENTS,
   ...SORTED_SET_ARGUMENTS,
   ...STREAM_ARGUMENTS,

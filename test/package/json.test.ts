@@ -102,6 +102,8 @@ test("the answers have the documented shapes", async () => {
     const { output } = await cli(cluster().addresses(), "--json", name!, join(directory, path!), ...flags);
     checks.push(`check<Answers["${name}"]>(${output});`);
   }
+  const detached = await cli(cluster().addresses(), "--json", "import", "redis://127.0.0.1:1", "--detach");
+  checks.push(`check<Answers["import --follow"]>(${detached.output});`);
   const watch = new CommandProcess(
     [process.execPath, CLI, "--addr", cluster().addresses().join(), "--json", "watch", "--initial"],
     directory,

@@ -1,6 +1,6 @@
 /** The part of `import` that reads from a running Redis server. */
 import { tmpdir } from "node:os";
-import { readRedisServer } from "../../backup/import/redis/server-source.ts";
+import { readRedisServer, type ServerOptions } from "../../backup/import/redis/server-source.ts";
 import type { Batch } from "../../backup/import/source.ts";
 import type { CommandOption, JobContext, Options } from "../command.ts";
 import { readTlsFiles } from "../connection-options.ts";
@@ -14,13 +14,18 @@ export const SERVER_OPTIONS: readonly CommandOption[] = [
 
 /** Throws `UsageError`. */
 export function serverSource(options: Options): (url: string, job: JobContext) => AsyncIterable<Batch> {
+  const optionsOf = serverOptions(options);
+  return (url, job) => readRedisServer(url, job, optionsOf(job));
+}
+
+/** Throws `UsageError`. */
+export function serverOptions(options: Options): (job: JobContext) => ServerOptions {
   const path = (name: string): string | undefined => textOf(bytesOf(options[name]));
   const tls = readTlsFiles("--source-tls", path("sourceTlsCa"), path("sourceTlsCert"), path("sourceTlsKey"));
-  return (url, job) =>
-    readRedisServer(url, job, {
-      password: job.variables.REDISCLI_AUTH || undefined,
-      tls,
-      temporaryDirectory: tmpdir(),
-      hasKeyspace: job.keyspace !== undefined,
-    });
+  return (job) => ({
+    password: job.variables.REDISCLI_AUTH || undefined,
+    tls,
+    temporaryDirectory: tmpdir(),
+    hasKeyspace: job.keyspace !== undefined,
+  });
 }

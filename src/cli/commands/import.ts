@@ -14,6 +14,7 @@ import { quoteWithin } from "../layout.ts";
 import type { Reply } from "../reply.ts";
 import { bytesOf, textOf } from "./arguments.ts";
 import { chosenFormat, chosenKeyspace, formatOption } from "./file-formats.ts";
+import { FOLLOW_OPTIONS, planFollow } from "./import-follow.ts";
 import { SERVER_OPTIONS, serverSource } from "./import-server.ts";
 
 const SAMPLE_COLUMNS = 36;
@@ -32,6 +33,7 @@ export const IMPORT_COMMAND: Command<JobAction> = {
     { flags: "--delimiter <character>", summary: "separator of CSV (default: that of the header)" },
     { flags: "--encoding <name>", summary: "encoding of a text file (default: detected)" },
     ...SERVER_OPTIONS,
+    ...FOLLOW_OPTIONS,
   ],
   summary: "load keys from a file or from Redis",
   details: [
@@ -44,12 +46,15 @@ export const IMPORT_COMMAND: Command<JobAction> = {
   examples: [
     "import dump.rdb",
     "import redis://127.0.0.1:6379",
+    "import redis://127.0.0.1:6379 --follow",
     "import users.csv --key-column id --value-column email --dry-run",
     "import users.csv --key-column id --whole-rows --key-prefix user:",
   ],
   takesKeys: false,
   plan: ([argument], options) => {
     const location = fromUtf8(argument!);
+    const follow = planFollow(location, options);
+    if (follow !== undefined) return follow;
     // A URL may hold a password, so it must never be taken for a path and appear in a message.
     const format = isRedisUrl(location) ? undefined : chosenFormat(IMPORT_FORMATS, location, options);
     const source = format?.source ?? serverSource(options);

@@ -28,8 +28,8 @@ export const REDIS_COMMAND_GROUPS: Readonly<Record<string, readonly string[]>> =
     unlink`),
   scripts: words("eval eval_ro evalsha evalsha_ro fcall fcall_ro function script"),
   server:
-    words(`acl bgrewriteaof bgsave client cluster command config dbsize echo failover flushall flushdb info
-    lastsave latency lolwut memory module ping publish pubsub replicaof role save sentinel shutdown slaveof slowlog
+    words(`acl bgrewriteaof bgsave client cluster command config dbsize echo failover flushall flushdb importmark
+    info lastsave latency lolwut memory module ping publish pubsub replicaof role save sentinel shutdown slaveof slowlog
     spublish status swapdb time wait waitaof`),
 };
 

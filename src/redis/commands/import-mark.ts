@@ -39,7 +39,8 @@ function importMark(transaction: Transaction, args: Arguments, reply: Reply, env
   const shard = transaction.scope.shardOf(args[1]!);
   const mark = transaction.importMark(shard);
   if (action === "GET") {
-    reply.bulk(mark ?? NO_MARK);
+    if (mark === undefined) reply.nullBulk();
+    else reply.bulk(mark);
     return;
   }
   if (action === "CLEAR") {

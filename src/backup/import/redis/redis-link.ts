@@ -126,6 +126,17 @@ export class RedisLink {
     return items;
   }
 
+  /** The next line without its end, for the parts of the replication protocol that are not replies. */
+  async line(): Promise<string> {
+    return (this.#bufferedLine() ?? (await this.#line())).replace(/\r?\n$/, "");
+  }
+
+  /** At least one of the next bytes. */
+  async bytes(bytesMax: number): Promise<Uint8Array> {
+    while (this.#offset === this.#chunk.length) await this.#nextChunk();
+    return this.#take(bytesMax);
+  }
+
   unexpected(): JobError {
     return new JobError("BAD_INPUT", `${this.name} does not reply like a Redis server`);
   }
@@ -170,12 +181,7 @@ export class RedisLink {
   }
 
   #openSpool(): FileHandle {
-    if (this.#spool !== undefined) return this.#spool;
-    const { fs, random } = this.#job.env;
-    const path = `${this.#temporaryDirectory}/flotilla-import-${random.below(2 ** 32)}`;
-    this.#spool = fs.open(path, "create");
-    // The open file needs no name, and so nothing remains however the process ends.
-    fs.remove(path);
+    this.#spool ??= openTemporaryFile(this.#job, this.#temporaryDirectory);
     return this.#spool;
   }
 
@@ -215,4 +221,12 @@ export class RedisLink {
     signal.removeEventListener("abort", wake);
     timer.cancel();
   }
+}
+
+/** The open file has no name, and so nothing remains however the process ends. */
+export function openTemporaryFile({ env: { fs, random } }: Job, directory: string): FileHandle {
+  const path = `${directory}/flotilla-import-${random.below(2 ** 32)}`;
+  const file = fs.open(path, "create");
+  fs.remove(path);
+  return file;
 }

@@ -14,6 +14,8 @@ export interface ServerFacts {
   readonly isStale: boolean;
   /** The number of keys in each database that has any. */
   readonly keys: ReadonlyMap<number, number>;
+  /** `forkOffset`: how much of the stream the server had when its id last changed, as in a failover. */
+  readonly replication: { readonly id: string; readonly offset: number; readonly forkOffset: number };
 }
 
 export async function logIn(
@@ -54,29 +56,42 @@ export async function factsOf(link: RedisLink): Promise<ServerFacts> {
     isRedis7: Number(/^redis_version:(\d+)/m.exec(info)?.[1]) >= 7,
     isStale: /^master_link_status:down/m.test(info),
     keys: new Map(databases.map(([, database, keys]) => [Number(database), Number(keys)])),
+    replication: {
+      id: /^master_replid:(\w+)/m.exec(info)?.[1] ?? "",
+      offset: Number(/^master_repl_offset:(\d+)/m.exec(info)?.[1] ?? 0),
+      forkOffset: Number(/^second_repl_offset:(\d+)/m.exec(info)?.[1] ?? 1) - 1,
+    },
   };
 }
 
 export interface ClusterLayout {
+  /** In the order of their hash slots. */
   readonly primaries: readonly Address[];
   /** Changes when a hash slot moves to another primary. */
   readonly fingerprint: string;
+  /** Like `fingerprint`, but a failover does not change it. */
+  readonly division: string;
 }
 
 /** `host`: the host of the link, for a node that does not announce one. */
 export async function layoutOf(link: RedisLink, host: string): Promise<ClusterLayout> {
   const ranges = listOf(link, accepted(link, "CLUSTER SLOTS", await link.call("CLUSTER", "SLOTS")));
   const primaries = new Map<string, Address>();
-  const owners = ranges.map((range) => {
-    const [first, last, primary] = listOf(link, range);
+  const sorted = ranges.map((range) => listOf(link, range)).sort(([a], [b]) => Number(a) - Number(b));
+  const owners = sorted.map(([first, last, primary]) => {
     const [announced, port] = listOf(link, primary);
     const address = { host: (announced !== null && textOf(link, announced)) || host, port: Number(port) };
     primaries.set(formatAddress(address), address);
-    return `${first}-${last} ${formatAddress(address)}`;
+    return `${first}-${last} ${[...primaries.keys()].indexOf(formatAddress(address))}`;
   });
   if (primaries.size === 0)
     throw new JobError("UNAVAILABLE", `${link.name} is a node of a Redis Cluster without hash slots`);
-  return { primaries: [...primaries.values()], fingerprint: owners.sort().join() };
+  const division = owners.join();
+  return {
+    primaries: [...primaries.values()],
+    fingerprint: [division, ...primaries.keys()].join(),
+    division,
+  };
 }
 
 export async function librariesOf(link: RedisLink): Promise<Item[]> {

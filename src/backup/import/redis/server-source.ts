@@ -19,7 +19,7 @@ import {
   logIn,
   type ServerFacts,
 } from "./redis-server.ts";
-import { parseRedisUrl } from "./redis-url.ts";
+import { parseRedisUrl, type RedisUrl } from "./redis-url.ts";
 
 export interface ServerOptions {
   /** For a URL without a password. */
@@ -31,7 +31,8 @@ export interface ServerOptions {
   readonly hasKeyspace: boolean;
 }
 
-type Connect = (address: Address) => Promise<RedisLink>;
+/** Opens a connection, and logs in. */
+export type Connect = (address: Address) => Promise<RedisLink>;
 
 interface Server extends ServerFacts {
   readonly address: Address;
@@ -50,21 +51,8 @@ export async function* readRedisServer(
   options: ServerOptions,
 ): AsyncGenerator<Batch, void> {
   const url = parseRedisUrl(location);
-  if (options.tls !== undefined && !url.isEncrypted) {
-    throw new JobError("BAD_INPUT", "certificates for the source need a URL that begins with rediss://");
-  }
-  const transport = url.isEncrypted ? job.env.transportWithTls(options.tls ?? {}) : job.env.transport;
   // Each step has its own connection, because services close idle ones.
-  const connect: Connect = async (address) => {
-    const link = new RedisLink(address, transport, job, options.temporaryDirectory);
-    try {
-      await logIn(link, url.user, url.password ?? options.password);
-      return link;
-    } catch (error) {
-      link[Symbol.dispose]();
-      throw error;
-    }
-  };
+  const connect = connectorOf(url, job, options);
   const { servers, libraries, layout } = await survey(url.address, connect, job);
   const databasesOf = ({ keys }: Server): [database: number, keys: number][] =>
     url.database === undefined ? [...keys] : [[url.database, keys.get(url.database) ?? 0]];
@@ -92,6 +80,23 @@ export async function* readRedisServer(
       "hash slots of the Redis Cluster moved, so keys may be missing; run the command again",
     );
   }
+}
+
+export function connectorOf(url: RedisUrl, job: Job, options: ServerOptions): Connect {
+  if (options.tls !== undefined && !url.isEncrypted) {
+    throw new JobError("BAD_INPUT", "certificates for the source need a URL that begins with rediss://");
+  }
+  const transport = url.isEncrypted ? job.env.transportWithTls(options.tls ?? {}) : job.env.transport;
+  return async (address) => {
+    const link = new RedisLink(address, transport, job, options.temporaryDirectory);
+    try {
+      await logIn(link, url.user, url.password ?? options.password);
+      return link;
+    } catch (error) {
+      link[Symbol.dispose]();
+      throw error;
+    }
+  };
 }
 
 async function survey(address: Address, connect: Connect, job: Job): Promise<Survey> {

@@ -1,5 +1,6 @@
 import { type ClientResponse, type Keyspace, NO_SESSION } from "../../../../protocol/messages.ts";
 import { type Arguments, integer, optionName } from "../../../redis/arguments.ts";
+import { IMPORT_MARK } from "../../../redis/commands/import-mark.ts";
 import { namesDatabase } from "../../../redis/environment.ts";
 import { CommandError, errorText, NO_DATABASE, notSupported, SYNTAX_ERROR } from "../../../redis/errors.ts";
 import { keyAt } from "../../../redis/key-specs.ts";
@@ -15,6 +16,7 @@ import { authorizeDatabases } from "./keyspace-access.ts";
 
 export const DATABASE_COMMANDS: readonly CommandRow[] = [
   COPY_COMMAND,
+  IMPORT_MARK,
   {
     name: "select",
     arity: 2,

@@ -1,0 +1,110 @@
+/** Converts the form in which a source propagates a command into commands that the target accepts, and that have the same effect later. */
+import { fromUtf8 } from "../../../lib/bytes.ts";
+import { RdbError } from "../../../redis/rdb/value.ts";
+import { Refusal } from "../../items.ts";
+import { unpack } from "../../values.ts";
+import { upper, type Words, wordsOf } from "./units.ts";
+import { commandsOfValue, inPieces } from "./value-commands.ts";
+
+/** The commands that can be divided: the number of words before their items, and that of each item. */
+const DIVISIBLE = new Map<string, readonly [head: number, step: number]>([
+  ...["DEL", "UNLINK"].map((name) => [name, [1, 1]] as const),
+  ...["SADD", "SREM", "LPUSH", "RPUSH", "LPUSHX", "RPUSHX", "HDEL", "ZREM", "PFADD"].map(
+    (name) => [name, [2, 1]] as const,
+  ),
+  ...["HSET", "HMSET", "ZADD"].map((name) => [name, [2, 2]] as const),
+  ["MSET", [1, 2]],
+]);
+const ZADD_OPTIONS = ["NX", "XX", "GT", "LT", "CH", "INCR"];
+const WHOLE_ARGUMENTS_MAX = 4000;
+const WHOLE_BYTES_MAX = 1024 * 1024;
+
+/**
+ * `receivedMs`: when the command arrived. Redis 6.2 propagates lifetimes, which must not count from the moment at which a lagging copy
+ * applies them. The number of commands depends only on `args`, because a later run must find the same ones.
+ */
+export function formsOf(name: string, args: Words, receivedMs: number): readonly Words[] {
+  const after = (time: Uint8Array, unitMs = 1): number =>
+    Math.min(receivedMs + unitMs * Number(fromUtf8(time)), Number.MAX_SAFE_INTEGER);
+  switch (name) {
+    case "SET":
+      return args.length === 5 && upper(args[3]) === "PX"
+        ? [wordsOf(...args.slice(0, 3), "PXAT", after(args[4]!))]
+        : [args];
+    case "EXPIRE":
+    case "PEXPIRE":
+      return args.length === 3
+        ? [wordsOf("PEXPIREAT", args[1]!, after(args[2]!, name === "EXPIRE" ? 1000 : 1))]
+        : [args];
+    case "RESTORE": {
+      if (args.length < 4) return [args];
+      const time = Number(fromUtf8(args[2]!));
+      const isAbsolute = time === 0 || args.slice(4).some((option) => upper(option) === "ABSTTL");
+      return restoring(
+        args[1]!,
+        args[3]!,
+        isAbsolute ? Math.min(time, Number.MAX_SAFE_INTEGER) : after(args[2]!),
+      );
+    }
+    case "XADD":
+    case "XTRIM":
+      return [withPlainTrimming(args)];
+    default:
+      return divided(name, args);
+  }
+}
+
+/** The commands that replace a key with a result of DUMP. `deadlineMs`: 0 for none. */
+export function restoring(key: Uint8Array, payload: Uint8Array, deadlineMs: number): readonly Words[] {
+  const whole = [wordsOf("RESTORE", key, deadlineMs, payload, "ABSTTL", "REPLACE")];
+  if (payload.length <= WHOLE_BYTES_MAX) return whole;
+  try {
+    return [
+      wordsOf("DEL", key),
+      ...commandsOfValue(key, () => unpack({ type: "payload", payload }), deadlineMs || undefined),
+    ];
+  } catch (error) {
+    // The target then names the fault.
+    if (error instanceof RdbError || error instanceof Refusal) return whole;
+    throw error;
+  }
+}
+
+/**
+ * A source replaces approximate trimming with its exact result, but keeps LIMIT, which a replica must ignore. KEEPREF is the default, and
+ * the options of idempotent producers only decided whether the source added the entry.
+ */
+function withPlainTrimming(args: Words): Words {
+  const kept = args.slice(0, 2);
+  for (let at = 2; at < args.length; ) {
+    const option = upper(args[at]);
+    if (option === "LIMIT" || option === "IDMPAUTO") at += 2;
+    else if (option === "IDMP") at += 3;
+    else if (option === "KEEPREF") at++;
+    else if (option === "NOMKSTREAM") kept.push(args[at++]!);
+    else if (option === "MAXLEN" || option === "MINID") {
+      const end = at + (["=", "~"].includes(upper(args[at + 1])) ? 3 : 2);
+      kept.push(...args.slice(at, end));
+      at = end;
+    } else return kept.concat(args.slice(at));
+  }
+  return kept;
+}
+
+function divided(name: string, args: Words): readonly Words[] {
+  const shape = DIVISIBLE.get(name);
+  if (shape === undefined) return [args];
+  if (
+    args.length <= WHOLE_ARGUMENTS_MAX &&
+    args.reduce((sum, { length }) => sum + length, 0) <= WHOLE_BYTES_MAX
+  )
+    return [args];
+  let [head, step] = shape;
+  while (name === "ZADD" && ZADD_OPTIONS.includes(upper(args[head]))) head++;
+  if (head >= args.length) return [args];
+  const starts = Array.from(
+    { length: Math.ceil((args.length - head) / step) },
+    (_, item) => head + item * step,
+  );
+  return [...inPieces(args.slice(0, head), starts, (start) => args.slice(start, start + step))];
+}

@@ -1,0 +1,245 @@
+/**
+ * `flotilla import --follow`: attaches to Redis as a replica, loads its snapshot, and applies its stream of writes until the cut-over.
+ * `docs/decisions/following-redis.md` explains the design. For example, a client of the source sends `INCR n`:
+ *
+ * 1. `Replica` receives the command at offset 700, and appends it to its `Spool`.
+ * 2. `Follower` takes it into the next round, which begins at offset 650. `UnitReader` makes it a unit with the id 700.
+ * 3. `Applier` puts it into the lane of its shard, and `Target` sends `MULTI`, `IMPORTMARK n SET ...`, `INCR n`, `EXEC`. The new mark says
+ *    that everything before 650 is applied, and so is 700.
+ * 4. If the import is killed, the next run reads the marks of all shards, asks for the stream from 650, and skips 700.
+ */
+import type { Client } from "../../../client/cluster-client.ts";
+import { formatAddress } from "../../../lib/address.ts";
+import { type Job, JobError } from "../../job.ts";
+import { openTemporaryFile } from "../redis/redis-link.ts";
+import { parseRedisUrl } from "../redis/redis-url.ts";
+import { connectorOf, type ServerOptions } from "../redis/server-source.ts";
+import { Applier } from "./applier.ts";
+import { type CommandInfo, keyFinderOf } from "./command-keys.ts";
+import { Follower } from "./follower.ts";
+import type { FoundCopy, Mark, Position } from "./marks.ts";
+import { BacklogLost, Replica } from "./replica.ts";
+import { checkSnapshot, loadSnapshot, streamDatabaseOf } from "./snapshot.ts";
+import { SLOTS_MOVED, Source } from "./source.ts";
+import { Target } from "./target.ts";
+import { wordsOf } from "./units.ts";
+
+export interface FollowOptions extends ServerOptions {
+  /** Whether the import may delete what the cluster holds. `reason` says why it cannot continue. */
+  mayEmpty(reason: string): Promise<boolean>;
+  caughtUp(): Promise<void>;
+}
+
+export interface FollowResult {
+  /** The keys of the snapshots and the writes of the streams that this run has applied. */
+  keys: number;
+  writes: number;
+}
+
+const CAUGHT_UP_MS = 1000;
+/** After this time, an interrupted load counts as abandoned, and the cluster may be in other use. */
+const ABANDONED_MS = 10 * 60_000;
+
+/** Resolves when the copy is complete. Once it has caught up, Ctrl-C completes it. Otherwise the job's signal ends the run. */
+export async function followRedis(
+  outer: Job,
+  client: Client,
+  location: string,
+  options: FollowOptions,
+): Promise<FollowResult> {
+  const result = { keys: 0, writes: 0 };
+  for (let loss: BacklogLost | undefined; ; ) {
+    using run = new Run(outer, client, options, result);
+    try {
+      await run.follow(location, loss);
+      return result;
+    } catch (error) {
+      if (!(error instanceof BacklogLost) || outer.signal.aborted) throw error;
+      loss = error;
+    }
+  }
+}
+
+/** Ends an unfinished import without its source, and keeps the copy as it is. `false`: there is none. */
+export async function detach(job: Job, client: Client): Promise<boolean> {
+  const target = new Target(job, client);
+  const found = await target.takeOver();
+  if (typeof found === "object" && found.state.phase === "loading")
+    job.warn("the copy holds only a part of the snapshot");
+  await target.release();
+  return found !== "none";
+}
+
+/** One attachment to the source. */
+class Run {
+  readonly #outer: Job;
+  /** Its signal ends the run, and all that it has started. */
+  readonly #job: Job;
+  readonly #stop = new AbortController();
+  readonly #options: FollowOptions;
+  readonly #result: FollowResult;
+  readonly #target: Target;
+  readonly #replicas: Replica[] = [];
+  #hasCaughtUp = false;
+
+  constructor(outer: Job, client: Client, options: FollowOptions, result: FollowResult) {
+    this.#outer = outer;
+    this.#job = { ...outer, signal: this.#stop.signal };
+    this.#options = options;
+    this.#result = result;
+    this.#target = new Target(this.#job, client);
+    outer.signal.throwIfAborted();
+    outer.signal.addEventListener("abort", this.#interrupted);
+  }
+
+  /** `loss`: why the previous run has ended. */
+  async follow(location: string, loss: BacklogLost | undefined): Promise<void> {
+    const target = this.#target;
+    const url = parseRedisUrl(location);
+    if (url.database !== undefined)
+      throw new JobError("BAD_INPUT", "--follow copies all databases, so the URL must not name one");
+    const source = await Source.open(url.address, connectorOf(url, this.#job, this.#options));
+    const found = await target.takeOver();
+    if (typeof found === "object" && found.state.phase === "complete") return target.release();
+    if (source.isCluster)
+      this.#job.warn(
+        `${source.name} belongs to a Redis Cluster; following ${source.primaries.map(formatAddress).join(", ")}`,
+      );
+    const continues =
+      typeof found === "object" &&
+      found.state.phase === "following" &&
+      found.state.layout === source.layout &&
+      loss === undefined;
+    const applier = new Applier(this.#job, target, source.isCluster, continues ? found.applied : []);
+    if (continues) await this.#continue(source, found);
+    else {
+      await this.#expectConsent(source, found, loss);
+      await this.#load(source, applier);
+    }
+    await this.#applyStreams(source, applier);
+    if (await source.haveSlotsMoved())
+      throw new JobError("UNAVAILABLE", `${SLOTS_MOVED}; run the command again`);
+    target.state = { ...target.state!, phase: "complete" };
+    await target.save();
+    await target.release();
+  }
+
+  [Symbol.dispose](): void {
+    this.#outer.signal.removeEventListener("abort", this.#interrupted);
+    this.#stop.abort(new JobError("INTERRUPTED", "the import has ended"));
+    for (const replica of this.#replicas) replica.close();
+    this.#outer.progress.end();
+  }
+
+  /** SIGTERM never completes the copy, because a supervisor sends it also when it restarts the command. */
+  readonly #interrupted = (): void => {
+    const { reason } = this.#outer.signal;
+    if (!this.#hasCaughtUp || reason.cause === "SIGTERM") this.#stop.abort(reason);
+  };
+
+  async #attach(source: Source, from: readonly Position[] | undefined): Promise<void> {
+    const job = this.#job;
+    const openFile = () => openTemporaryFile(job, this.#options.temporaryDirectory);
+    const attempts = await Promise.allSettled(
+      source.primaries.map((_, primary) =>
+        Replica.attach({ job, openFile, connect: () => source.connect(primary) }, from?.[primary]),
+      ),
+    );
+    for (const attempt of attempts) if (attempt.status === "fulfilled") this.#replicas.push(attempt.value);
+    for (const attempt of attempts) if (attempt.status === "rejected") throw attempt.reason;
+  }
+
+  async #continue(source: Source, { state, applied }: Mark): Promise<void> {
+    // After a failover, the new primary may reach the position, and still lack writes that the copy has beyond it.
+    for (const [primary, { replicationId }] of state.positions.entries()) {
+      const { id, forkOffset } = (await source.facts(primary)).replication;
+      if (id !== replicationId && applied.some(([own, write]) => own === primary && write >= forkOffset))
+        throw new BacklogLost(formatAddress(source.primaries[primary]!));
+    }
+    await this.#attach(source, state.positions);
+    this.#target.state = state;
+    this.#job.warn("continuing the import");
+  }
+
+  /** Returns if the import may empty the target. */
+  async #expectConsent(source: Source, found: FoundCopy, loss: BacklogLost | undefined): Promise<void> {
+    if (await this.#target.isEmpty()) return;
+    if (found === "none") {
+      const message =
+        "the cluster has keys or functions, but --follow needs an empty one; FLUSHALL and FUNCTION FLUSH delete them";
+      throw new JobError("NOT_EMPTY", message, { outcome: "notDone" });
+    }
+    let reason = loss?.message ?? "a part of the copy was deleted";
+    if (found !== "broken" && found.state.phase === "loading") {
+      reason = "the previous import ended before it had loaded its snapshot";
+      const isRecent = this.#job.env.clock.wallMs() - found.state.savedMs < ABANDONED_MS;
+      if (isRecent && found.state.positions[0]!.replicationId === (await source.facts(0)).replication.id)
+        return this.#job.warn(`${reason}; loading a new one`);
+    } else if (found !== "broken" && found.state.layout !== source.layout) reason = SLOTS_MOVED;
+    if (await this.#options.mayEmpty(reason)) return;
+    const message = `${reason}. Nothing was deleted; with --yes, the command empties the cluster and starts again`;
+    throw new JobError("NOT_EMPTY", message, { outcome: "notDone" });
+  }
+
+  async #load(source: Source, applier: Applier): Promise<void> {
+    const [job, target, replicas] = [this.#job, this.#target, this.#replicas];
+    job.progress.begin("receiving", "bytes");
+    await this.#attach(source, undefined);
+    const files = await Promise.all(replicas.map(({ snapshot }) => snapshot!));
+    for (const [primary, file] of files.entries())
+      await checkSnapshot(job, file, formatAddress(source.primaries[primary]!));
+    const positions = replicas.map(({ replicationId, firstOffset }, primary) => ({
+      replicationId,
+      offset: firstOffset,
+      database: streamDatabaseOf(files[primary]!),
+    }));
+    const state = { copy: job.env.random.below(2 ** 32), layout: source.layout, savedMs: 0, positions };
+    await target.begin({ ...state, phase: "loading" });
+    this.#result.keys = 0;
+    for (const [primary, file] of files.entries()) {
+      this.#result.keys += await loadSnapshot(job, file, applier);
+      replicas[primary]!.closeSnapshot();
+    }
+    target.state = { ...state, phase: "following" };
+    await target.save();
+  }
+
+  /** Returns when the target has all writes that the source had at Ctrl-C. */
+  async #applyStreams(source: Source, applier: Applier): Promise<void> {
+    const [job, replicas] = [this.#job, this.#replicas];
+    const findKeys = keyFinderOf(await this.#target.run<CommandInfo[]>(wordsOf("COMMAND")));
+    const follower = new Follower({
+      job,
+      source,
+      target: this.#target,
+      applier,
+      replicas,
+      findKeys,
+    });
+    job.progress.begin("following", "writes", undefined, () => follower.lagMs);
+    for (const replica of replicas) replica.acknowledge(replica.firstOffset);
+    for (
+      let startMs = Number.NEGATIVE_INFINITY;
+      job.env.clock.nowMs() - startMs > CAUGHT_UP_MS;
+      await follower.catchUp()
+    )
+      startMs = job.env.clock.nowMs();
+    job.signal.throwIfAborted();
+    this.#hasCaughtUp = true;
+    await this.#options.caughtUp();
+    while (!this.#outer.signal.aborted) await follower.round();
+    try {
+      await follower.catchUp();
+      const { clientWrites } = follower;
+      await follower.round();
+      await follower.catchUp();
+      if (follower.clientWrites > clientWrites)
+        job.warn("warning: the source still takes writes, and the copy will lack the later ones");
+    } catch (cause) {
+      if (!(cause instanceof JobError && ["UNAVAILABLE", "TIMEOUT"].includes(cause.code))) throw cause;
+      const advice = "Run the command again, or keep the copy as it is with --detach";
+      throw new JobError(cause.code, `cannot complete the copy: ${cause.message}. ${advice}`, { cause });
+    }
+    this.#result.writes = follower.writes;
+  }
+}

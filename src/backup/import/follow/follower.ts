@@ -1,0 +1,149 @@
+/** Applies the streams of all primaries in rounds. A round begins when all writes of the previous one are applied. */
+import { type Job, JobError, waited } from "../../job.ts";
+import type { Applier } from "./applier.ts";
+import type { KeyFinder } from "./command-keys.ts";
+import type { Position } from "./marks.ts";
+import type { Replica } from "./replica.ts";
+import { SLOTS_MOVED, type Source } from "./source.ts";
+import type { Target } from "./target.ts";
+import { UnitReader } from "./unit-reader.ts";
+import { ROUND_WEIGHT, type Unit, weightOfUnit } from "./units.ts";
+
+export interface FollowerParts {
+  readonly job: Job;
+  readonly source: Source;
+  readonly target: Target;
+  readonly applier: Applier;
+  readonly replicas: readonly Replica[];
+  readonly findKeys: KeyFinder;
+}
+
+/** Shorter rounds would give each write a block and a mark of its own. */
+const ROUND_MS = 50;
+const SAVE_EVERY_MS = 250;
+const SLOTS_EVERY_MS = 1000;
+/** What a source sends when its keys or fields expire. */
+const EXPIRY_COMMANDS = ["DEL", "UNLINK", "HDEL"];
+
+export class Follower {
+  /** The number of writes so far, and of those that expiry cannot have caused. */
+  writes = 0;
+  clientWrites = 0;
+  readonly #parts: FollowerParts;
+  readonly #readers: readonly UnitReader[];
+  /** When the oldest bytes of the current round arrived. */
+  #roundReceivedMs: number | undefined;
+  #savedMs = 0;
+  #haveSlotsMoved = false;
+
+  /** The target's state must have the positions at which the replicas begin. */
+  constructor(parts: FollowerParts) {
+    this.#parts = parts;
+    this.#readers = parts.target.state!.positions.map(
+      (position, primary) => new UnitReader(primary, position, parts.findKeys),
+    );
+    if (parts.source.isCluster) void this.#watchSlots();
+  }
+
+  /** The age of the oldest write that is not applied, or the time without a connection. */
+  get lagMs(): number {
+    const { job, replicas } = this.#parts;
+    const nowMs = job.env.clock.wallMs();
+    const times = [
+      this.#roundReceivedMs,
+      ...replicas.flatMap(({ spool, lostMs }) => [spool.oldestMs, lostMs]),
+    ];
+    return Math.round(nowMs - Math.min(nowMs, ...times.filter((time) => time !== undefined)));
+  }
+
+  /** Resolves when the target has all writes that the source has now. */
+  async catchUp(): Promise<void> {
+    const { source, replicas } = this.#parts;
+    const goals = await Promise.all(
+      replicas.map(async (_, primary) => (await source.facts(primary)).replication),
+    );
+    const isBehind = ({ id, offset }: (typeof goals)[number], primary: number): boolean =>
+      id !== replicas[primary]!.replicationId || this.#readers[primary]!.position.offset < offset;
+    while (goals.some(isBehind)) await this.round();
+  }
+
+  /** Applies what has arrived, and then waits a moment unless more is waiting. */
+  async round(): Promise<void> {
+    const { job, target, applier, replicas } = this.#parts;
+    const { clock } = job.env;
+    job.signal.throwIfAborted();
+    if (this.#haveSlotsMoved)
+      throw new JobError("UNAVAILABLE", `${SLOTS_MOVED}; run the command again when no slots are moving`);
+    const startMs = clock.nowMs();
+    const before = this.#positions();
+    const { units, isFull } = this.#read();
+    if (units.length > 0) {
+      target.state = { ...target.state!, positions: before };
+      await applier.apply(units);
+      this.#count(units);
+    } else await this.#saveIfDue();
+    this.#roundReceivedMs = undefined;
+    for (const [primary, replica] of replicas.entries()) {
+      const { offset } = this.#readers[primary]!.position;
+      if (offset !== before[primary]!.offset) replica.acknowledge(offset);
+      if (replica.failure !== undefined && replica.spool.oldestMs === undefined) throw replica.failure;
+    }
+    await waited(job, isFull ? 0 : Math.max(0, startMs + ROUND_MS - clock.nowMs()), job.signal);
+  }
+
+  #read(): { readonly units: Unit[]; readonly isFull: boolean } {
+    const { replicas } = this.#parts;
+    const units: Unit[] = [];
+    let isFull = false;
+    for (const [primary, { spool }] of replicas.entries()) {
+      let room = ROUND_WEIGHT / replicas.length;
+      for (let piece = spool.take(); piece !== undefined; piece = room > 0 ? spool.take() : undefined) {
+        this.#roundReceivedMs = Math.min(piece.receivedMs, this.#roundReceivedMs ?? piece.receivedMs);
+        room -= piece.bytes.length;
+        for (const unit of this.#readers[primary]!.read(piece.bytes, piece.receivedMs)) {
+          units.push(unit);
+          room -= weightOfUnit(unit);
+        }
+      }
+      isFull ||= room <= 0;
+    }
+    return { units, isFull };
+  }
+
+  #positions(): Position[] {
+    return this.#parts.replicas.map(({ replicationId }, primary) => ({
+      ...this.#readers[primary]!.position,
+      replicationId,
+    }));
+  }
+
+  /** The marks of a round hold its start. Without this, the next run of an idle import would need a backlog that reaches so far. */
+  async #saveIfDue(): Promise<void> {
+    const { job, target } = this.#parts;
+    const positions = this.#positions();
+    if (
+      job.env.clock.nowMs() < this.#savedMs + SAVE_EVERY_MS ||
+      Bun.deepEquals(positions, target.state!.positions)
+    )
+      return;
+    target.state = { ...target.state!, positions };
+    await target.save();
+    this.#savedMs = job.env.clock.nowMs();
+  }
+
+  #count(units: readonly Unit[]): void {
+    const before = this.writes;
+    for (const { writes } of units) {
+      this.writes += writes.length;
+      for (const { name } of writes) if (!EXPIRY_COMMANDS.includes(name)) this.clientWrites++;
+    }
+    this.#parts.job.progress.advance(this.writes - before);
+  }
+
+  async #watchSlots(): Promise<void> {
+    const { job, source } = this.#parts;
+    // The replicas report a source that does not answer.
+    while (!this.#haveSlotsMoved && (await waited(job, SLOTS_EVERY_MS, job.signal)))
+      this.#haveSlotsMoved = await source.haveSlotsMoved().catch(() => false);
+  }
+}

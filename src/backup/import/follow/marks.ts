@@ -1,0 +1,71 @@
+/** The content of the import marks, and what the marks of all shards say together. */
+import { JobError } from "../../job.ts";
+import type { StreamPosition } from "./unit-reader.ts";
+
+export interface Position extends StreamPosition {
+  readonly replicationId: string;
+}
+
+export interface CopyState {
+  /** Identifies the copy. Each snapshot begins a new one. */
+  readonly copy: number;
+  readonly phase: "loading" | "following" | "complete";
+  /** Changes when hash slots of the source move. */
+  readonly layout: string;
+  readonly savedMs: number;
+  /** By primary: all writes before this position are applied. */
+  readonly positions: readonly Position[];
+}
+
+/** A write that is applied, although it follows the position of its primary. */
+export type AppliedWrite = readonly [primary: number, id: number];
+
+export interface Mark {
+  readonly state: CopyState;
+  /** Those that were applied together with this shard's mark. */
+  readonly applied: readonly AppliedWrite[];
+}
+
+/** `broken`: a shard was flushed, or a run ended while it replaced the marks. */
+export type FoundCopy = Mark | "none" | "broken";
+
+const FORMAT = 1;
+
+/** The text of a mark after its version. */
+export function encodeMark({ state, applied }: Mark): string {
+  return JSON.stringify([FORMAT, state, applied]);
+}
+
+export function decodeMark(text: string): Mark {
+  if (!text.startsWith(`[${FORMAT},`))
+    throw new JobError(
+      "BAD_INPUT",
+      "the cluster holds an unfinished import of another version of Flotilla; continue it with that version",
+    );
+  const [, state, applied] = JSON.parse(text) as [number, CopyState, AppliedWrite[]];
+  return { state, applied };
+}
+
+/** `marks`: by shard. */
+export function copyOf(marks: readonly (Mark | undefined)[]): FoundCopy {
+  const present = marks
+    .filter((mark) => mark !== undefined)
+    .sort((a, b) => b.state.savedMs - a.state.savedMs);
+  const [latest] = present;
+  if (latest === undefined) return "none";
+  if (marks[0]?.state.phase === "complete") return marks[0];
+  if (present.length < marks.length || present.some(({ state }) => state.copy !== latest.state.copy))
+    return "broken";
+  const following = present.map(({ state }) => state).filter(({ phase }) => phase === "following");
+  if (following.length === 0) return latest;
+  const positions = following[0]!.positions.map((_, primary) =>
+    following.map((state) => state.positions[primary]!).reduce((a, b) => (b.offset > a.offset ? b : a)),
+  );
+  const applied = present.flatMap((mark) => beyond(positions, mark.applied));
+  return { state: { ...following[0]!, positions }, applied };
+}
+
+/** The writes that the positions do not cover. */
+export function beyond(positions: readonly Position[], applied: readonly AppliedWrite[]): AppliedWrite[] {
+  return applied.filter(([primary, id]) => id >= (positions[primary]?.offset ?? Number.POSITIVE_INFINITY));
+}

@@ -1,0 +1,208 @@
+/** A replica's side of Redis' replication protocol, for one primary. It receives the snapshot and the stream into temporary files. */
+import type { FileHandle } from "../../../env/env.ts";
+import { concatBytes, equalBytes, utf8 } from "../../../lib/bytes.ts";
+import { shorten } from "../../../lib/printable-text.ts";
+import { type Job, JobError, waited } from "../../job.ts";
+import type { RedisLink } from "../redis/redis-link.ts";
+import type { Position } from "./marks.ts";
+import { Spool } from "./spool.ts";
+
+export interface ReplicaDependencies {
+  /** Its signal must end the links of `connect`. */
+  readonly job: Job;
+  connect(): Promise<RedisLink>;
+  openFile(): FileHandle;
+}
+
+/** The primary cannot continue its stream, so the import needs a new snapshot. */
+export class BacklogLost extends JobError {
+  constructor(primary: string) {
+    super(
+      "BACKLOG_LOST",
+      `the replication backlog of ${primary} no longer reaches back to the position of the copy`,
+    );
+  }
+}
+
+type Origin = Omit<Position, "database">;
+
+const ACKNOWLEDGE_EVERY_MS = 1000;
+const RECONNECT_DELAY_MS = 500;
+/** Valkey sends the deadlines of hash fields only to a replica of this version. */
+const VALKEY_VERSION = "9.0.0";
+
+export class Replica {
+  readonly spool: Spool;
+  replicationId: string;
+  /** The offset at which the spool begins. */
+  readonly firstOffset: number;
+  /** Resolves once the snapshot has arrived. `undefined`: the stream continues an earlier one. */
+  readonly snapshot: Promise<FileHandle> | undefined;
+  /** Why nothing more will arrive. */
+  failure: unknown;
+  /** The wall-clock time at which the connection was lost; `undefined`: it is up. */
+  lostMs: number | undefined;
+  readonly #deps: ReplicaDependencies;
+  #link: RedisLink;
+  #snapshotFile: FileHandle | undefined;
+  #receivedOffset: number;
+  #appliedOffset = 0;
+  #isStreaming = false;
+
+  private constructor(deps: ReplicaDependencies, link: RedisLink, origin: Origin, isFull: boolean) {
+    this.#deps = deps;
+    this.#link = link;
+    this.spool = new Spool(deps.openFile);
+    this.replicationId = origin.replicationId;
+    this.firstOffset = origin.offset;
+    this.#receivedOffset = origin.offset;
+    this.snapshot = isFull ? this.#receiveSnapshot() : undefined;
+    this.#follow().catch((error) => {
+      this.failure = error;
+    });
+  }
+
+  /** Without `from`, it asks for a snapshot. Throws `BacklogLost`. The replica ends with the job's signal, and must then be closed. */
+  static async attach(deps: ReplicaDependencies, from: Origin | undefined): Promise<Replica> {
+    const { link, origin } = await synchronize(deps, from);
+    return new Replica(deps, link, origin, from === undefined);
+  }
+
+  /** Tells the primary how much the target has, so that WAIT counts the copy as a replica. */
+  acknowledge(offset = this.#appliedOffset): void {
+    this.#appliedOffset = offset;
+    if (this.#isStreaming) this.#link.send([["REPLCONF", "ACK", `${offset}`]]);
+  }
+
+  closeSnapshot(): void {
+    this.#snapshotFile?.close();
+    this.#snapshotFile = undefined;
+  }
+
+  close(): void {
+    this.#link[Symbol.dispose]();
+    this.closeSnapshot();
+    this.spool.close();
+  }
+
+  /** A snapshot has a length, or else ends with a mark. After the mark, the primary waits for an acknowledgement. */
+  async #receiveSnapshot(): Promise<FileHandle> {
+    const link = this.#link;
+    let header = "";
+    while (header === "") header = await link.line();
+    const [, length, mark] = /^\$(?:(\d{1,15})|EOF:(.{40}))$/.exec(header) ?? [];
+    if (length === undefined && mark === undefined) throw link.unexpected();
+    const file = this.#deps.openFile();
+    this.#snapshotFile = file;
+    const end = utf8(mark ?? "");
+    const total = Number(length ?? Number.POSITIVE_INFINITY);
+    let tail: Uint8Array = new Uint8Array(0);
+    for (let size = 0; size < total; ) {
+      const bytes = await link.bytes(total - size);
+      file.write(bytes, 0, bytes.length, size);
+      size += bytes.length;
+      this.#deps.job.progress.advance(bytes.length);
+      if (mark === undefined) continue;
+      tail = concatBytes([tail, bytes.subarray(-end.length)]).subarray(-end.length);
+      if (equalBytes(tail, end)) break;
+    }
+    return file;
+  }
+
+  async #follow(): Promise<void> {
+    const { job } = this.#deps;
+    await this.snapshot;
+    void this.#acknowledgeRegularly();
+    for (;;) {
+      this.#isStreaming = true;
+      this.acknowledge();
+      const loss = await this.#receiveStream();
+      this.#isStreaming = false;
+      this.#link[Symbol.dispose]();
+      job.signal.throwIfAborted();
+      this.lostMs = job.env.clock.wallMs();
+      job.warn(`lost the connection to ${this.#link.name} (${loss.code}); trying to connect again`);
+      await this.#reconnect();
+      this.lostMs = undefined;
+      job.warn(`connected to ${this.#link.name} again`);
+    }
+  }
+
+  /** Resolves with the error that ends the connection. */
+  async #receiveStream(): Promise<JobError> {
+    try {
+      for (;;) {
+        const bytes = await this.#link.bytes(Number.POSITIVE_INFINITY);
+        this.spool.add({ bytes, receivedMs: Math.round(this.#deps.job.env.clock.wallMs()) });
+        this.#receivedOffset += bytes.length;
+      }
+    } catch (error) {
+      if (error instanceof JobError) return error;
+      throw error;
+    }
+  }
+
+  async #reconnect(): Promise<void> {
+    const { job } = this.#deps;
+    for (;;) {
+      try {
+        const { link, origin } = await synchronize(this.#deps, {
+          replicationId: this.replicationId,
+          offset: this.#receivedOffset,
+        });
+        this.#link = link;
+        this.replicationId = origin.replicationId;
+        return;
+      } catch (error) {
+        if (!(error instanceof JobError && ["UNAVAILABLE", "TIMEOUT"].includes(error.code))) throw error;
+      }
+      await waited(job, RECONNECT_DELAY_MS, job.signal);
+      job.signal.throwIfAborted();
+    }
+  }
+
+  /** A primary disconnects a replica that is silent for `repl-timeout`. */
+  async #acknowledgeRegularly(): Promise<void> {
+    const { job } = this.#deps;
+    while (await waited(job, ACKNOWLEDGE_EVERY_MS, job.signal)) this.acknowledge();
+  }
+}
+
+async function synchronize(
+  { connect }: ReplicaDependencies,
+  from: Origin | undefined,
+): Promise<{ link: RedisLink; origin: Origin }> {
+  const link = await connect();
+  try {
+    // A server that lacks one of these replies with an error, and goes on.
+    await link.call("REPLCONF", "capa", "eof", "capa", "psync2");
+    await link.call("REPLCONF", "version", VALKEY_VERSION);
+    link.send([["PSYNC", from?.replicationId ?? "?", `${from === undefined ? -1 : from.offset + 1}`]]);
+    let reply = await link.line();
+    // A primary sends empty lines while it prepares a snapshot.
+    while (reply === "" && from === undefined) reply = await link.line();
+    if (reply.startsWith("-")) throw refusalOf(link, reply.slice(1));
+    const [word, replicationId, offset] = reply.split(" ");
+    if (from !== undefined && word === "+CONTINUE")
+      return { link, origin: { ...from, replicationId: replicationId ?? from.replicationId } };
+    if (from !== undefined && (word === "" || word === "+FULLRESYNC")) throw new BacklogLost(link.name);
+    if (!/^\+FULLRESYNC \w{40} \d{1,15}$/.test(reply)) throw link.unexpected();
+    return { link, origin: { replicationId: replicationId!, offset: Number(offset) } };
+  } catch (error) {
+    link[Symbol.dispose]();
+    throw error;
+  }
+}
+
+function refusalOf({ name }: RedisLink, error: string): JobError {
+  if (/^(LOADING|NOMASTERLINK|BUSY|MASTERDOWN)/.test(error))
+    return new JobError(
+      "UNAVAILABLE",
+      `${name} cannot serve a replica now: ${shorten(error)}; try again later`,
+    );
+  const permissions = error.startsWith("NOPERM") ? "Allow the user +psync and +replconf, or stop" : "Stop";
+  return new JobError(
+    "REPLICATION_REFUSED",
+    `${name} refuses replication, as managed services do: ${shorten(error)}. ${permissions} the programs that write, and import without --follow`,
+  );
+}

@@ -1,0 +1,321 @@
+/**
+ * The cluster that receives the copy. Every write goes into a MULTI block that begins with a compare-and-set of one shard's mark. So a block
+ * can be repeated after a lost reply, and no block of an earlier run takes effect once this run has replaced the marks.
+ */
+import { DATABASES, isDatabase } from "../../../../protocol/databases.ts";
+import type { BytesReply } from "../../../../protocol/resp/resp-reply.ts";
+import { errorCodeOf } from "../../../../protocol/resp/single-command.ts";
+import { shardOfSlot, slotOf } from "../../../../protocol/slots.ts";
+import { Client } from "../../../client/cluster-client.ts";
+import { FlotillaError } from "../../../client/errors.ts";
+import type { RequestRunner } from "../../../client/request-runner.ts";
+import { fromUtf8, utf8 } from "../../../lib/bytes.ts";
+import { MARK_CHANGED } from "../../../redis/commands/import-mark.ts";
+import { type Job, JobError } from "../../job.ts";
+import { type RetryPolicy, retrying, settled } from "../../retries.ts";
+import { Destinations } from "../destinations.ts";
+import { keyspaceOf } from "../redis/found-items.ts";
+import type { Placement } from "./lanes.ts";
+import {
+  type AppliedWrite,
+  beyond,
+  type CopyState,
+  copyOf,
+  decodeMark,
+  encodeMark,
+  type FoundCopy,
+  type Mark,
+} from "./marks.ts";
+import { type Words, wordsOf } from "./units.ts";
+
+export interface Database extends Placement {
+  readonly client: Client;
+  /** One key of each shard that the database uses. */
+  readonly shardKeys: Words;
+}
+
+export interface Block {
+  readonly database: Database;
+  /** Names the shard whose mark records the block. */
+  readonly key: Uint8Array;
+  readonly commands: readonly Words[];
+  readonly applied: readonly AppliedWrite[];
+}
+
+/** `replies` is missing if they were lost. A refused block has changed nothing; `at` is the index of the command that is at fault. */
+export type Outcome =
+  | { readonly kind: "applied"; readonly replies?: readonly BytesReply[] }
+  | { readonly kind: "refused"; readonly error: string; readonly at?: number }
+  | { readonly kind: "overtaken" };
+
+interface ShardMark {
+  /** Empty if the shard has no mark. */
+  version: string;
+  applied: readonly AppliedWrite[];
+  /** Settles when the shard's latest block has ended. */
+  turn: Promise<unknown>;
+}
+
+const PATIENT: RetryPolicy = { patienceMs: 5 * 60_000, shouldRetry: ({ retryable }) => retryable };
+const [MULTI, EXEC, IMPORTMARK, SET] = wordsOf("MULTI", "EXEC", "IMPORTMARK", "SET") as [
+  Uint8Array,
+  Uint8Array,
+  Uint8Array,
+  Uint8Array,
+];
+const FAILED_COMMAND = /^ERR command (\d+) of the import failed: (.*)$/s;
+
+export class Target {
+  /** What the next marks will say. */
+  state: CopyState | undefined;
+  readonly #job: Job;
+  readonly #runner: RequestRunner;
+  readonly #destinations: Destinations;
+  readonly #default: Database;
+  readonly #databases = new Map<number, Database>();
+  readonly #marks: readonly ShardMark[];
+  readonly #run: string;
+  #versions = 0;
+
+  constructor(job: Job, client: Client) {
+    this.#job = job;
+    this.#runner = Client.runnerOf(client);
+    this.#destinations = new Destinations(job, client, false);
+    this.#run = this.#runner.drawToken().toString(36);
+    this.#default = this.#databaseOf(client, slotOf, keyPerShard(this.#runner.shards));
+    this.#databases.set(0, this.#default);
+    this.#marks = this.#default.shardKeys.map(() => ({ version: "", applied: [], turn: Promise.resolve() }));
+  }
+
+  /** Creates the database if it is missing. `number` must be below `DATABASES`. */
+  async database(number: number): Promise<Database> {
+    if (!this.#databases.has(number)) {
+      const found = await this.#destinations.open(keyspaceOf(number));
+      if (typeof found === "string") throw new JobError("NO_KEYSPACE", found);
+      const { client, keys } = found;
+      const isColocated = keys!.slotOf(utf8("a")) === keys!.slotOf(utf8("b"));
+      const shardKeys = this.#default.shardKeys.slice(0, isColocated ? 1 : undefined);
+      this.#databases.set(
+        number,
+        this.#databaseOf(client!, (key) => keys!.slotOf(key), shardKeys),
+      );
+    }
+    return this.#databases.get(number)!;
+  }
+
+  async existingDatabases(): Promise<Database[]> {
+    const keyspaces = await retrying(this.#job, () => this.#default.client.listKeyspaces());
+    const numbers = keyspaces.filter(({ name }) => isDatabase(name)).map(({ name }) => Number(name));
+    return Promise.all([0, ...numbers].map((number) => this.database(number)));
+  }
+
+  /** Whether the databases have no keys, and the cluster has no functions. */
+  async isEmpty(): Promise<boolean> {
+    for (const { client } of await this.existingDatabases())
+      if ((await retrying(this.#job, () => client.commandBytes(["RANDOMKEY"]))) !== null) return false;
+    return (await this.run<unknown[]>(wordsOf("FUNCTION", "LIST"))).length === 0;
+  }
+
+  /** For a command that may be repeated, and that no transaction can hold. */
+  run<Reply>(command: Words): Promise<Reply> {
+    return retrying(this.#job, () => this.#default.client.commandBytes<Reply>(command));
+  }
+
+  /** Shuts out all earlier runs, and returns what they have left. */
+  async takeOver(): Promise<FoundCopy> {
+    const marks = await this.#onEachShard(async (key, mark): Promise<Mark | undefined> => {
+      for (;;) {
+        const { version, text } = await this.#read(key);
+        mark.version = version;
+        if (version === "") return undefined;
+        const found = decodeMark(text);
+        mark.applied = found.applied;
+        if ((await this.#swap(this.#markOnly(key), mark, text)).kind === "applied") return found;
+      }
+    });
+    return copyOf(marks);
+  }
+
+  /** Begins a new copy: marks all shards, and deletes all keys and functions. */
+  async begin(state: CopyState): Promise<void> {
+    this.state = state;
+    for (const mark of this.#marks) mark.applied = [];
+    await this.#onEachShard((key) => this.require(this.#markOnly(key)));
+    for (const database of await this.existingDatabases()) await this.flush(database);
+    await this.run(wordsOf("FUNCTION", "FLUSH"));
+  }
+
+  /** Deletes the keys of a database shard by shard. */
+  async flush(database: Database): Promise<void> {
+    await settled(
+      database.shardKeys.map((key) =>
+        this.require({ database, key, commands: [clearing(key)], applied: [] }),
+      ),
+    );
+  }
+
+  /** Stores `state`, and records writes that no block has recorded. */
+  async save(applied: readonly AppliedWrite[] = []): Promise<void> {
+    await this.require({ ...this.#markOnly(this.#default.shardKeys[0]!), applied });
+  }
+
+  /** Deletes the marks, so that keys expire. That of shard 0 goes last, because it tells a later run that the copy is complete. */
+  async release(): Promise<void> {
+    const remove = async (key: Uint8Array, mark: ShardMark): Promise<void> => {
+      if (mark.version !== "" && (await this.#swap(this.#markOnly(key), mark, undefined)).kind !== "applied")
+        throw overtaken();
+    };
+    await this.#onEachShard(async (key, mark) => mark === this.#marks[0] || remove(key, mark));
+    await remove(this.#default.shardKeys[0]!, this.#marks[0]!);
+  }
+
+  /** Applies a block after the earlier ones of its shard. Throws if another run has taken over. */
+  apply(block: Block): Promise<Exclude<Outcome, { kind: "overtaken" }>> {
+    const mark = this.#marks[block.database.shardOf(block.key)]!;
+    const result = mark.turn.then(async () => {
+      this.#job.signal.throwIfAborted();
+      const state = { ...this.state!, savedMs: Math.round(this.#job.env.clock.wallMs()) };
+      const applied = beyond(state.positions, mark.applied).concat(block.applied);
+      const outcome = await this.#swap(block, mark, encodeMark({ state, applied }));
+      if (outcome.kind === "overtaken") throw overtaken();
+      if (outcome.kind === "applied") mark.applied = applied;
+      return outcome;
+    });
+    mark.turn = result.catch(() => undefined);
+    return result;
+  }
+
+  /** Like `apply`, and throws if the block is refused. */
+  async require(block: Block): Promise<readonly BytesReply[] | undefined> {
+    const outcome = await this.apply(block);
+    if (outcome.kind === "refused") throw refusal(outcome.error);
+    return outcome.replies;
+  }
+
+  #databaseOf(client: Client, slotOfKey: (key: Uint8Array) => number, shardKeys: Words): Database {
+    const runner = this.#runner;
+    return {
+      client,
+      shardKeys,
+      shardOf: (key) => shardOfSlot(slotOfKey(key), runner.shards),
+      groupOf: (shard) => runner.scanRanges.findIndex(({ end }) => shard < end),
+    };
+  }
+
+  #markOnly(key: Uint8Array): Block {
+    return { database: this.#default, key, commands: [], applied: [] };
+  }
+
+  #onEachShard<Result>(work: (key: Uint8Array, mark: ShardMark) => Promise<Result>): Promise<Result[]> {
+    return settled(this.#default.shardKeys.map((key, shard) => work(key, this.#marks[shard]!)));
+  }
+
+  /** Runs the block if the mark is the known one, and replaces the mark with `text`. `undefined` deletes it. */
+  async #swap(
+    { database, key, commands }: Block,
+    mark: ShardMark,
+    text: string | undefined,
+  ): Promise<Outcome> {
+    const version = text === undefined ? "" : `${this.#run}-${++this.#versions}`;
+    const swap = [
+      IMPORTMARK,
+      key,
+      SET,
+      utf8(mark.version),
+      utf8(text === undefined ? "" : `${version} ${text}`),
+    ];
+    const replies = await this.#send(database.client, key, [[MULTI], swap, ...commands, [EXEC]]);
+    let outcome = outcomeOf(replies);
+    // An earlier attempt may have changed the mark.
+    if (
+      outcome.kind === "overtaken" &&
+      (await this.#read(this.#default.shardKeys[database.shardOf(key)]!)).version === version
+    )
+      outcome = { kind: "applied" };
+    if (outcome.kind === "applied") mark.version = version;
+    return outcome;
+  }
+
+  async #read(key: Uint8Array): Promise<{ readonly version: string; readonly text: string }> {
+    const [reply] = await this.#send(this.#default.client, key, [wordsOf(IMPORTMARK, key, "GET")]);
+    if (reply instanceof Error) throw refusal(reply.message);
+    const [, version, text] = /^(\S*) ?(.*)$/s.exec(reply === null ? "" : fromUtf8(reply as Uint8Array))!;
+    return { version: version!, text: text! };
+  }
+
+  /** Repeats the commands until each has a reply that another attempt would not change. */
+  #send(client: Client, key: Uint8Array, commands: readonly Words[]): Promise<BytesReply[]> {
+    const attempt = async (isRepeated: boolean): Promise<BytesReply[]> => {
+      if (isRepeated) await this.#runner.refresh();
+      const replies = await Client.pipeline(client, key, commands);
+      const problem = replies.includes(undefined)
+        ? "a node did not answer"
+        : replies.find(isTransient)?.message;
+      if (problem !== undefined)
+        throw new FlotillaError("UNAVAILABLE", `cannot write to the cluster: ${problem}`, "unknown");
+      return replies as BytesReply[];
+    };
+    return retrying(this.#job, attempt, PATIENT);
+  }
+}
+
+/** The command that deletes the keys of a shard, and keeps its mark. */
+export function clearing(key: Uint8Array): Words {
+  return wordsOf(IMPORTMARK, key, "CLEAR");
+}
+
+export function expectDatabase(number: number, subject: string): void {
+  if (number >= DATABASES)
+    throw new JobError("BAD_INPUT", `cannot apply ${subject}: the last database is ${DATABASES - 1}`);
+}
+
+/** `replies`: those of MULTI, the mark, the commands and EXEC. */
+function outcomeOf(replies: readonly BytesReply[]): Outcome {
+  const failed = replies.findIndex((reply) => reply instanceof Error);
+  if (failed < 0) return { kind: "applied", replies: (replies.at(-1) as BytesReply[]).slice(1) };
+  const { message } = replies[failed] as Error;
+  const [, index, error = message] = FAILED_COMMAND.exec(message) ?? [];
+  if (error === MARK_CHANGED) return { kind: "overtaken" };
+  if (failed < 2 || index === "0") throw refusal(error);
+  if (index !== undefined) return { kind: "refused", error, at: Number(index) - 1 };
+  const isOfWholeBlock = failed === replies.length - 1 || message.startsWith("ERR a transaction may have");
+  return isOfWholeBlock ? { kind: "refused", error } : { kind: "refused", error, at: failed - 2 };
+}
+
+function isTransient(reply: BytesReply | undefined): reply is Error {
+  if (!(reply instanceof Error)) return false;
+  return (
+    reply.message.startsWith("MOVED ") ||
+    ["UNAVAILABLE", "TIMEOUT", "OVERLOADED"].includes(errorCodeOf(reply.message) ?? "")
+  );
+}
+
+function refusal(error: string): JobError {
+  if (/^ERR (unknown command|import marks need)/.test(error))
+    return new JobError(
+      "UNAVAILABLE",
+      "--follow needs feature level 4; upgrade all nodes of the cluster to 0.4.0 or later",
+    );
+  const advice = error.startsWith("NOPERM")
+    ? "; --follow needs a user with all commands, keys and keyspaces"
+    : "";
+  return new JobError(
+    errorCodeOf(error) ?? "BAD_REQUEST",
+    `the cluster refused the import: ${error}${advice}`,
+  );
+}
+
+function overtaken(): JobError {
+  return new JobError("REPLACED", "another import has taken over, or the cluster was flushed");
+}
+
+function keyPerShard(shards: number): Words {
+  const keys: Uint8Array[] = [];
+  for (let number = 0, found = 0; found < shards; number++) {
+    const key = utf8(`import:${number}`);
+    const shard = shardOfSlot(slotOf(key), shards);
+    if (keys[shard] === undefined) found++;
+    keys[shard] ??= key;
+  }
+  return keys;
+}

@@ -1,0 +1,106 @@
+/** Turns the replication stream of one primary into units. It follows SELECT and MULTI, and leaves out what changes no data. */
+import { CALL_BYTES_MAX } from "../../../../protocol/limits.ts";
+import { JobError } from "../../job.ts";
+import { formsOf } from "./command-forms.ts";
+import type { KeyFinder } from "./command-keys.ts";
+import { CommandReader, type StreamCommand } from "./command-reader.ts";
+import { type Unit, upper, type Words, type Write } from "./units.ts";
+
+/** A place in a stream at which a reader can begin. */
+export interface StreamPosition {
+  readonly offset: number;
+  /** The database that the stream has selected there. */
+  readonly database: number;
+}
+
+const IGNORED = new Set(["PING", "REPLCONF", "PUBLISH", "SPUBLISH", "SCRIPT"]);
+const SPECIAL = new Set(["FLUSHALL", "FUNCTION", "MOVE", "EVAL", "EVALSHA"]);
+/** Commands whose first argument is not a key. */
+const FIRST_KEY: ReadonlyMap<string, number> = new Map([
+  ["MSETEX", 2],
+  ["EVAL", 3],
+  ["EVALSHA", 3],
+  ...["SWAPDB", "FLUSHALL", "FUNCTION"].map((name) => [name, Number.POSITIVE_INFINITY] as const),
+]);
+
+export class UnitReader {
+  /** The position after the units that `read` has returned. */
+  position: StreamPosition;
+  readonly #primary: number;
+  readonly #findKeys: KeyFinder;
+  readonly #commands: CommandReader;
+  #database: number;
+  #isInTransaction = false;
+  /** The units of the current transaction. Those from `#openFrom` on may take more writes. */
+  #units: (Unit & { kind: Unit["kind"]; readonly writes: Write[] })[] = [];
+  #openFrom = 0;
+
+  constructor(primary: number, position: StreamPosition, findKeys: KeyFinder) {
+    this.position = position;
+    this.#primary = primary;
+    this.#findKeys = findKeys;
+    this.#commands = new CommandReader(position.offset);
+    this.#database = position.database;
+  }
+
+  /** Returns the units that `bytes` complete, and keeps `bytes`. Throws `JobError` if they are not commands. */
+  read(bytes: Uint8Array, receivedMs: number): Unit[] {
+    const complete: Unit[] = [];
+    this.#commands.push(bytes);
+    for (let command = this.#commands.next(); command !== undefined; command = this.#commands.next()) {
+      this.#take(command, receivedMs);
+      // A transaction beyond the target's limit cannot stay atomic, so it need not stay in memory.
+      if (this.#isInTransaction && command.end - this.position.offset <= 2 * CALL_BYTES_MAX) continue;
+      for (const unit of this.#units.splice(0)) {
+        const isOnlyFlush = unit.writes.length === 1 && unit.writes[0]!.name === "FLUSHDB";
+        complete.push(isOnlyFlush ? { ...unit, kind: "special" } : unit);
+      }
+      this.#openFrom = 0;
+      this.position = { offset: command.end, database: this.#database };
+    }
+    return complete;
+  }
+
+  #take({ args, start }: StreamCommand, receivedMs: number): void {
+    const name = upper(args[0]);
+    if (name === "MULTI" || name === "EXEC") this.#isInTransaction = name === "MULTI";
+    else if (name === "SELECT") {
+      if (!/^\d{1,9}$/.test(upper(args[1])))
+        throw new JobError(
+          "BAD_INPUT",
+          `the replication stream selects no valid database at offset ${start}`,
+        );
+      this.#database = Number(upper(args[1]));
+    } else if (!IGNORED.has(name)) {
+      for (const [piece, form] of formsOf(name, args, receivedMs).entries())
+        this.#add(form === args ? name : upper(form[0]), form, start + piece);
+    }
+  }
+
+  #add(name: string, args: Words, id: number): void {
+    const place = { primary: this.#primary, database: this.#database };
+    const found = SPECIAL.has(name) || isCopyToDatabase(name, args) ? undefined : this.#findKeys(args);
+    if (found === undefined) {
+      const at = FIRST_KEY.get(name) ?? 1;
+      this.#openFrom = this.#units.push({
+        kind: "special",
+        ...place,
+        writes: [{ name, args, keys: args.slice(at, at + 1), id }],
+      });
+      return;
+    }
+    let unit = this.#units.findLast(
+      ({ database }, at) => at >= this.#openFrom && database === place.database,
+    );
+    if (unit === undefined) {
+      unit = { kind: "keys", ...place, writes: [] };
+      this.#units.push(unit);
+    }
+    if (found.usesOthers) unit.kind = "exclusive";
+    unit.writes.push({ name, args, keys: found.keys, id });
+  }
+}
+
+function isCopyToDatabase(name: string, args: Words): boolean {
+  return name === "COPY" && args.slice(3).some((option) => upper(option) === "DB");
+}

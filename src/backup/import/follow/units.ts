@@ -1,0 +1,59 @@
+/** What the import applies: the writes of the source, in the units that must stay atomic. */
+import { quoteKey } from "../../../../protocol/quote-key.ts";
+import { fromUtf8, utf8 } from "../../../lib/bytes.ts";
+import { shorten } from "../../../lib/printable-text.ts";
+
+export type Words = readonly Uint8Array[];
+
+export interface Write {
+  /** In upper case. */
+  readonly name: string;
+  readonly args: Words;
+  readonly keys: Words;
+  /** An offset within the source's command, and so unique in its stream. `undefined`: the write belongs to a snapshot. */
+  readonly id: number | undefined;
+}
+
+/**
+ * - `keys`: the writes use only the keys that they name, so units without a common key may change places.
+ * - `exclusive`: they may use any key of their database.
+ * - `special`: one write that the target cannot execute as it is.
+ */
+export interface Unit {
+  readonly kind: "keys" | "exclusive" | "special";
+  /** The index of the primary that has sent it. */
+  readonly primary: number;
+  readonly database: number;
+  readonly writes: readonly Write[];
+}
+
+/** The import applies about this weight of writes at a time. */
+export const ROUND_WEIGHT = 3 * 1024 * 1024;
+/** What an argument counts besides its bytes. It stands for its memory here, and for its work in the target. */
+const ARGUMENT_WEIGHT = 64;
+/** A byte of a payload takes the target this much more time than a byte of a string. */
+const PAYLOAD_WEIGHT = 8;
+
+export function weightOf({ name, args }: Pick<Write, "name" | "args">): number {
+  let weight = 0;
+  for (const { length } of args) weight += ARGUMENT_WEIGHT + length;
+  return name === "RESTORE" ? PAYLOAD_WEIGHT * weight : weight;
+}
+
+export function weightOfUnit({ writes }: Unit): number {
+  return writes.reduce((sum, write) => sum + weightOf(write), 0);
+}
+
+export function wordsOf(...words: readonly (string | number | Uint8Array)[]): Uint8Array[] {
+  return words.map((word) => (word instanceof Uint8Array ? word : utf8(`${word}`)));
+}
+
+/** A name or an option in upper case. */
+export function upper(word: Uint8Array | undefined): string {
+  return word === undefined ? "" : fromUtf8(word.subarray(0, 64)).toUpperCase();
+}
+
+/** For messages: `LPUSH on the key "jobs" in database 0`. */
+export function describeWrite({ name, keys: [key] }: Write, database: number): string {
+  return `${shorten(name)}${key === undefined ? "" : ` on the key ${quoteKey(key)}`} in database ${database}`;
+}

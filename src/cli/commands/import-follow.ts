@@ -1,0 +1,81 @@
+/** The part of `import` that follows a Redis server as a replica. */
+import { detach, followRedis } from "../../backup/import/follow/follow.ts";
+import { isRedisUrl } from "../../backup/import/redis/redis-url.ts";
+import { JobError } from "../../backup/job.ts";
+import { counted } from "../../lib/counted.ts";
+import { type CommandOption, type JobAction, type JobContext, type Options, UsageError } from "../command.ts";
+import { type Reply, textReply } from "../reply.ts";
+import { isConfirmed } from "./consent.ts";
+import { serverOptions } from "./import-server.ts";
+
+export const FOLLOW_OPTIONS: readonly CommandOption[] = [
+  { flags: "--follow", summary: "replicate a Redis server until Ctrl-C" },
+  { flags: "--yes", summary: "let --follow empty the cluster and start again" },
+  { flags: "--detach", summary: "end an unfinished --follow, and keep the keys" },
+];
+
+const OTHER_OPTIONS = [
+  "replace",
+  "dryRun",
+  "format",
+  "keyPrefix",
+  "wholeRows",
+  "keyColumn",
+  "valueColumn",
+  "delimiter",
+  "encoding",
+];
+
+/** `undefined`: the options ask for a plain import. Throws `UsageError`. */
+export function planFollow(location: string, options: Options): JobAction | undefined {
+  if (options.follow === undefined && options.detach === undefined) {
+    if (options.yes !== undefined) throw new UsageError("--yes needs --follow.");
+    return undefined;
+  }
+  if (!isRedisUrl(location)) throw new UsageError("--follow and --detach need the URL of a Redis server.");
+  const other = OTHER_OPTIONS.find((name) => options[name] !== undefined);
+  if (other !== undefined)
+    throw new UsageError(
+      `--${other.replace(/[A-Z]/, (letter) => `-${letter.toLowerCase()}`)} cannot be combined with --follow or --detach.`,
+    );
+  if (options.detach !== undefined) return { job: detachJob };
+  const serverOptionsOf = serverOptions(options);
+  return {
+    job: async (job) => {
+      if (job.keyspace !== undefined)
+        throw new JobError(
+          "BAD_INPUT",
+          "--follow copies all databases, so it cannot be combined with --keyspace",
+        );
+      const { keys, writes } = await followRedis(job, await job.connect(), location, {
+        ...serverOptionsOf(job),
+        mayEmpty: (reason) => mayEmpty(job, reason, options.yes !== undefined),
+        caughtUp: () =>
+          job.show(
+            textReply(
+              true,
+              "caught up; stop the programs that write, and then press Ctrl-C to complete the copy",
+              { event: "caughtUp" },
+            ),
+          ),
+      });
+      const text = `the copy is complete; this run has loaded ${counted(keys, "key")} and applied ${counted(writes, "write")}`;
+      return textReply(true, text, { event: "complete", keys, writes });
+    },
+  };
+}
+
+async function detachJob(job: JobContext): Promise<Reply> {
+  const detached = await detach(job, await job.connect());
+  const text = detached
+    ? "ended the import; the copy may lack the last writes of the source"
+    : "the cluster has no unfinished import";
+  return textReply(true, text, { detached });
+}
+
+async function mayEmpty({ ask, warn }: JobContext, reason: string, isAllowed: boolean): Promise<boolean> {
+  if (isAllowed) warn(`${reason}; emptying the cluster and starting again`);
+  if (isAllowed || ask === undefined) return isAllowed;
+  warn(reason);
+  return isConfirmed(ask, "Delete all keys of the databases 0 to 15 and all functions, and start again?");
+}

@@ -1,0 +1,241 @@
+/** `import --follow` with real Redis servers: what it refuses, and how it continues. */
+import { afterEach, describe, expect, test } from "bun:test";
+import { cli } from "../support/cli.ts";
+import { eventually } from "../support/eventually.ts";
+import { expectCopyOf, FollowProcess, SOURCE_OPTIONS } from "../support/followed-redis.ts";
+import { freePorts } from "../support/free-port.ts";
+import { empty } from "../support/redis-round-trip.ts";
+import { LIBRARY, type Peer, run, startPeer, usualPeer } from "../support/server/redis-peers.ts";
+import { RespClient, type Word } from "../support/server/resp-client.ts";
+import { sharedCluster } from "../support/shared-cluster.ts";
+
+const WAIT_MS = 20_000;
+const cluster = sharedCluster({ nodes: 1, shards: 4, groups: 2 });
+const start = (...options: string[]): Promise<Peer> => startPeer(usualPeer!, ...SOURCE_OPTIONS, ...options);
+const numbers = (count: number): string[] => Array.from({ length: count }, (_, i) => `${i}`);
+
+async function ask(...words: Word[]): Promise<string> {
+  using client = await RespClient.connect(cluster().nodes[0]!.port);
+  return await client.call(...words);
+}
+
+async function following(url: string, ...flags: string[]): Promise<FollowProcess> {
+  const follow = new FollowProcess(cluster(), url, ...flags);
+  await follow.says(/caught up/).catch((error) => follow.kill().then(() => Promise.reject(error)));
+  return follow;
+}
+
+async function expectFailure(follow: FollowProcess, message: RegExp): Promise<void> {
+  expect(await follow.exitCode().finally(() => follow.kill()), follow.err).toBe(1);
+  expect(follow.err).toMatch(message);
+}
+
+const copied = (key: string, value: string): Promise<boolean> =>
+  eventually(`${key} in the copy`, WAIT_MS, async () => (await ask("GET", key)).endsWith(`\n${value}`));
+
+describe.skipIf(usualPeer === undefined)("import --follow", () => {
+  afterEach(() => empty(cluster()));
+
+  test("refuses a cluster with keys, a source without replication, and a key that it cannot store", async () => {
+    await using redis = await start("--databases", "20");
+    await ask("SET", "mine", "1");
+    await expectFailure(new FollowProcess(cluster(), redis.url, "--yes"), /needs an empty one/);
+    expect(await ask("DEL", "mine")).toBe(":1");
+    await run(redis.client, [
+      ["SET", "k", "v"],
+      ["SELECT", "17"],
+      ["SET", "far", "v"],
+    ]);
+    await expectFailure(
+      new FollowProcess(cluster(), redis.url),
+      /key "far": the last database is 15.*nothing was written/s,
+    );
+    await run(redis.client, [["ACL", "SETUSER", "default", "-psync"]]);
+    await expectFailure(new FollowProcess(cluster(), redis.url), /refuses replication.*without --follow/);
+    expect(await ask("DBSIZE")).toBe(":0");
+  });
+
+  test("keeps a key whose deadline is extended while no import runs, and lets keys expire after the cut-over", async () => {
+    await using redis = await start();
+    await using first = await following(redis.url);
+    await run(redis.client, [
+      ["SET", "lease", "1", "PX", "3000"],
+      ["SET", "last", "1"],
+    ]);
+    await copied("last", "1");
+    first.process.kill("SIGTERM");
+    expect(await first.exitCode()).toBe(130);
+    expect(await redis.client.call("PEXPIRE", "lease", "1000000")).toBe(":1");
+    await eventually("the first deadline", WAIT_MS, async () => (await ask("EXISTS", "lease")) === ":0");
+    await using second = await following(redis.url);
+    await run(redis.client, [["INCR", "lease"]]);
+    await second.complete();
+    await expectCopyOf(usualPeer!, [redis], cluster());
+    using events = await RespClient.connect(cluster().nodes[0]!.port);
+    await events.call("SUBSCRIBE", "__keyevent@0__:expired");
+    await ask("PEXPIRE", "lease", "1");
+    expect(await events.next()).toEndWith("lease");
+  }, 30_000);
+
+  test("stops at a command that Flotilla lacks, and at one that fails, also in the next run", async () => {
+    await using redis = await start();
+    await using first = await following(redis.url);
+    await ask("SET", "jobs", "written by another program");
+    await run(redis.client, [["MULTI"], ["INCR", "n"], ["LPUSH", "jobs", "x"], ["EXEC"]]);
+    await expectFailure(first, /LPUSH on the key "jobs" in database 0: the cluster replied WRONGTYPE/);
+    await expectFailure(new FollowProcess(cluster(), redis.url), /LPUSH on the key "jobs"/);
+    expect(await ask("EXISTS", "n")).toBe(":0");
+    await ask("DEL", "jobs");
+    await run(redis.client, [
+      ["SWAPDB", "0", "1"],
+      ["INCR", "n"],
+    ]);
+    await expectFailure(
+      new FollowProcess(cluster(), redis.url),
+      /SWAPDB in database 0: Flotilla does not have/,
+    );
+    expect(await ask("GET", "n")).toBe("$1\r\n1");
+    expect((await cli(cluster().addresses(), "import", redis.url, "--detach")).output).toContain(
+      "ended the import",
+    );
+    await expectFailure(new FollowProcess(cluster(), redis.url), /needs an empty one/);
+  }, 30_000);
+
+  test("a second import stops the first, and a lost backlog needs consent", async () => {
+    await using redis = await start();
+    await using first = await following(redis.url);
+    await using second = await following(redis.url);
+    await run(redis.client, [["INCR", "n"]]);
+    await expectFailure(first, /another import has taken over/);
+    await copied("n", "1");
+    await second.kill();
+    await run(redis.client, [
+      ["DEL", "n"],
+      ["SET", "other", "1"],
+      ["DEBUG", "CHANGE-REPL-ID"],
+    ]);
+    await expectFailure(
+      new FollowProcess(cluster(), redis.url),
+      /backlog .* no longer reaches.*Nothing was deleted/,
+    );
+    expect(await ask("GET", "n")).toBe("$1\r\n1");
+    await using third = await following(redis.url, "--yes");
+    await third.complete();
+    await expectCopyOf(usualPeer!, [redis], cluster());
+  }, 30_000);
+
+  test("loads a new snapshot after a kill during the load", async () => {
+    await using redis = await start();
+    await run(redis.client, [["DEBUG", "POPULATE", "100000"]]);
+    await using first = new FollowProcess(cluster(), redis.url);
+    await eventually("the first keys", WAIT_MS, async () => (await ask("RANDOMKEY")) !== "$-1");
+    await first.kill();
+    await run(redis.client, [["FLUSHALL"], ["SET", "k", "v"]]);
+    await using second = await following(redis.url);
+    expect(second.err).toContain("loading a new one");
+    await second.complete();
+    await expectCopyOf(usualPeer!, [redis], cluster());
+  }, 30_000);
+
+  test("follows a replica through a reconnection and its promotion", async () => {
+    await using primary = await start();
+    await using replica = await start("--replicaof", "127.0.0.1", `${primary.port}`);
+    const write = (): Promise<unknown> =>
+      run(primary.client, [
+        ["SELECT", "3"],
+        ["INCR", "n"],
+        ["WAIT", "1", "0"],
+      ]);
+    await write();
+    await write();
+    // The stream that follows the snapshot has no SELECT.
+    await using follow = await following(replica.url);
+    await write();
+    await run(replica.client, [["CLIENT", "KILL", "TYPE", "replica"]]);
+    await write();
+    await run(replica.client, [
+      ["REPLICAOF", "NO", "ONE"],
+      ["INCR", "m"],
+      ["WAIT", "1", "0"],
+    ]);
+    expect(await ask("GET", "m")).toBe("$1\r\n1");
+    await follow.complete();
+    expect(await replica.client.call("INFO", "stats")).toContain("sync_full:1\r\n");
+    await expectCopyOf(usualPeer!, [replica], cluster());
+  }, 30_000);
+
+  test("carries flushes, functions, and commands beyond the limits of a transaction", async () => {
+    await using redis = await start();
+    await using follow = await following(redis.url);
+    const large = "x".repeat(5 * 1024 * 1024);
+    await run(redis.client, [
+      ...[
+        ["MSET", "a", "1", "b", "2"],
+        ["SELECT", "2"],
+        ["SET", "a", "1"],
+        ["FLUSHALL"],
+        ["SET", "b", "1"],
+        ["FLUSHDB"],
+        ["SELECT", "0"],
+      ],
+      ...[
+        ["MSET", "c", "1", "d", "2"],
+        ["MULTI"],
+        ["INCR", "e"],
+        ["FLUSHDB"],
+        ["INCR", "a"],
+        ["INCR", "b"],
+        ["EXEC"],
+      ],
+      ...[
+        ["FUNCTION", "LOAD", LIBRARY],
+        ["FUNCTION", "DELETE", "greetings"],
+        ["FUNCTION", "LOAD", LIBRARY],
+      ],
+      ...[["MULTI"], ["SET", "x", large], ["SET", "y", large], ["SET", "z", large], ["EXEC"]],
+      ["RPUSH", "long", ...numbers(20_000)],
+    ]);
+    await follow.complete();
+    expect(follow.err).toContain('dividing a transaction that begins with SET on the key "x"');
+    expect(await ask("FCALL", "greet", "0")).toBe("$5\r\nhello");
+    await expectCopyOf(usualPeer!, [redis], cluster());
+  }, 30_000);
+
+  test("follows every primary of a Redis Cluster, and stops if a slot moves", async () => {
+    const [firstBus, secondBus] = freePorts(2).map(String) as [string, string];
+    await using first = await start("--cluster-enabled", "yes", "--cluster-port", firstBus);
+    await using second = await start("--cluster-enabled", "yes", "--cluster-port", secondBus);
+    await run(second.client, [["CLUSTER", "ADDSLOTSRANGE", "8000", "16383"]]);
+    await run(first.client, [
+      ["CLUSTER", "ADDSLOTSRANGE", "0", "7999"],
+      ["CLUSTER", "MEET", "127.0.0.1", `${second.port}`, secondBus],
+    ]);
+    for (const { client } of [first, second])
+      await eventually("a working cluster", WAIT_MS, async () =>
+        (await client.call("CLUSTER", "INFO")).includes("cluster_state:ok"),
+      );
+    // Each primary refuses the keys of the other.
+    const write = (): Promise<unknown> =>
+      Promise.all(
+        [first, second].map(({ client }) =>
+          client.pipeline(numbers(2000).map((i) => ["RPUSH", `k${Number(i) % 20}`, i])),
+        ),
+      );
+    await write();
+    for (let kill = 0; kill < 2; kill++) {
+      await using _ = await following(first.url);
+      await write();
+    }
+    await using follow = await following(second.url);
+    await follow.complete();
+    await expectCopyOf(usualPeer!, [first, second], cluster());
+
+    await empty(cluster());
+    await using again = await following(first.url);
+    const secondId = (await second.client.call("CLUSTER", "MYID")).split("\r\n")[1]!;
+    for (const { client } of [second, first])
+      await run(client, [["CLUSTER", "SETSLOT", "5", "NODE", secondId]]);
+    await expectFailure(again, /hash slots of the Redis Cluster have moved/);
+    await expectFailure(new FollowProcess(cluster(), first.url), /have moved.*Nothing was deleted/);
+  }, 60_000);
+});

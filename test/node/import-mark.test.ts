@@ -1,0 +1,92 @@
+/** IMPORTMARK, with which `import --follow` stores its position, on real nodes in this process. */
+import { afterAll, beforeAll, beforeEach, expect, test } from "bun:test";
+import { eventually } from "../support/eventually.ts";
+import { keyPerShard, LEVEL_3, split } from "../support/server/groups.ts";
+import { type MemoryNode, startMemoryNodes } from "../support/server/memory-node.ts";
+import { RespClient } from "../support/server/resp-client.ts";
+
+/** Two groups: A and A2 share one. */
+const [A, A2, B] = keyPerShard(4) as [string, string, string];
+const PAST = "1000";
+let node: MemoryNode;
+let client: RespClient;
+
+beforeAll(async () => {
+  [node] = (await startMemoryNodes(1, { shards: 4, groups: 2 })) as [MemoryNode];
+  client = await RespClient.connect(node.port);
+});
+beforeEach(async () => expect(await client.call("FLUSHALL")).toBe("+OK"));
+afterAll(async () => {
+  client[Symbol.dispose]();
+  await node.node.stop();
+});
+
+const markOf = async (key: string): Promise<string> =>
+  (await client.call("IMPORTMARK", key, "GET")).split("\r\n")[1] ?? "";
+const block = async (key: string, version: string, mark: string, ...commands: string[][]): Promise<string> =>
+  (await client.pipeline([["MULTI"], ["IMPORTMARK", key, "SET", version, mark], ...commands, ["EXEC"]])).at(
+    -1,
+  )!;
+
+test.each([A, B])(
+  "a block that also writes %s takes effect once, and not at all after an error",
+  async (other) => {
+    expect(await block(A, "", "v1 first", ["INCR", A], ["INCR", other])).toStartWith("*3");
+    expect(await block(A, "", "v1 first", ["INCR", A], ["INCR", other])).toContain("another version");
+    expect(await block(A, "v1", "v2", ["INCR", A], ["LPUSH", other, "x"])).toContain(
+      "command 2 of the import failed: WRONGTYPE",
+    );
+    expect(await markOf(A)).toBe("v1 first");
+    expect(await client.call("GET", A)).toEndWith(other === A ? "2" : "1");
+    expect(await client.call("DBSIZE")).toBe(other === A ? ":1" : ":2");
+  },
+);
+
+test("a marked shard hides expired keys and keeps them for the import, until the mark goes", async () => {
+  using events = await RespClient.connect(node.port);
+  await events.call("SUBSCRIBE", "__keyevent@0__:expired");
+  await block(B, "", "v1", ["SET", B, "5", "PXAT", PAST]);
+  await block(A, "", "v1", ["SET", A, "5", "PXAT", PAST]);
+  expect(await client.pipeline([["GET", B], ["DBSIZE"]])).toEqual(["$-1", ":0"]);
+  // This proves that the leader has searched for expired keys since.
+  await client.call("SET", A2, "1", "PX", "1");
+  expect(await events.next()).toEndWith(A2);
+  expect(await block(A, "v1", "v2", ["INCR", A], ["INCR", B], ["PERSIST", B])).toBe(
+    "*4\r\n+OK\r\n:6\r\n:6\r\n:1",
+  );
+  expect(await client.call("GET", B)).toBe("$1\r\n6");
+  await block(A, "v2", "");
+  expect(await events.next()).toEndWith(A);
+});
+
+test("the commands after a block see the real time", async () => {
+  const commands = [
+    ["MULTI"],
+    ["IMPORTMARK", A, "SET", "", "v1"],
+    ["SET", A, "5", "PXAT", PAST],
+    ["EXEC"],
+    ["INCR", A],
+  ];
+  expect((await client.pipeline(commands)).at(-1)).toBe(":1");
+});
+
+test.each(["FLUSHDB", "FLUSHALL"])("%s deletes the marks, and CLEAR keeps them", async (flush) => {
+  await block(B, "", "v1", ["SET", B, "1"]);
+  await block(A, "", "v1", ["SET", A, "1"], ["IMPORTMARK", A, "CLEAR"], ["IMPORTMARK", B, "CLEAR"]);
+  expect([await client.call("DBSIZE"), await markOf(A), await markOf(B)]).toEqual([":0", "v1", "v1"]);
+  await client.call(flush);
+  expect([await markOf(A), await markOf(B)]).toEqual(["", ""]);
+});
+
+test("a mark stays with its shard in a split", async () => {
+  await block(A2, "", "v1");
+  await split(node, 1, true);
+  await eventually("the new group serves", 10_000, async () => (await markOf(A2)) === "v1");
+});
+
+test("a cluster below feature level 4 stores no mark", async () => {
+  const [old] = (await startMemoryNodes(1, { shards: 4, program: LEVEL_3 })) as [MemoryNode];
+  using oldClient = await RespClient.connect(old.port);
+  expect(await oldClient.call("IMPORTMARK", A, "SET", "", "v1")).toContain("need feature level 4");
+  await old.node.stop();
+});
