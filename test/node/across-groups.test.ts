@@ -57,6 +57,20 @@ describe.each([1, 3])("%d nodes", (count) => {
     expect(await client.pipeline(steps.map(([command]) => command))).toEqual(steps.map(([, reply]) => reply));
   });
 
+  test("hash fields keep their deadlines across groups, and are removed although steps keep locking their key", async () => {
+    const fields = (prefix: string) => numbers(600, prefix).flatMap((field) => [field, "v"]);
+    await client.call("HSETEX", A, "PXAT", "4102444800000", "FIELDS", "600", ...fields("late"));
+    expect(await client.call("RENAME", A, B)).toBe("+OK");
+    expect(await client.call("HPEXPIRETIME", B, "FIELDS", "1", "late7")).toBe("*1\r\n:4102444800000");
+    const bytes = async () => Number((await client.call("MEMORY", "USAGE", B)).slice(1));
+    await client.call("HSETEX", B, "PX", "1", "FIELDS", "600", ...fields("soon"));
+    await client.call("HPEXPIRE", B, "1", "FIELDS", "599", ...numbers(599, "late"));
+    await eventually("the fields are removed", 20_000, async () => {
+      const replies = await client.pipeline([["MULTI"], ["SET", C, "1"], ["HKEYS", B], ["EXEC"]]);
+      return replies.at(-1) === `*2\r\n+OK\r\n${list("late599")}` && (await bytes()) < 500;
+    });
+  });
+
   test("EXEC checks watched keys of all groups", async () => {
     using other = await connect();
     const block = [["MULTI"], ["INCR", A], ["INCR", B], ["EXEC"]];

@@ -1,6 +1,8 @@
 /** Checks that the keys of a replica agree with its pages and its expiry index. */
+
 import type { KeyspaceId, ShardId } from "../../../protocol/ids.ts";
 import { usageOf } from "../../../src/data/collection-header.ts";
+import { firstDeadlineOf } from "../../../src/data/field-expiry.ts";
 import { readUint } from "../../../src/lib/big-endian.ts";
 import { nameOfBytes } from "../../../src/lib/bytes.ts";
 import type { Components } from "../../../src/node/components.ts";
@@ -58,8 +60,9 @@ export function checkStoredKeys({ host, engine }: Components, shard: ShardId): S
     keyspaces.set(keyspace, stored);
     if (isValue) {
       if (entry.isCollection) stored.collections.set(nameOfBytes(key), new Uint8Array(entry.value));
-      if (entry.expiresAt !== 0 && entry.revision > FIRST_REVISION)
-        stored.expectedRows.add(`${entry.expiresAt} ${nameOfBytes(key)}`);
+      const deadline = firstDeadlineOf(entry);
+      if (deadline !== 0 && entry.revision > FIRST_REVISION)
+        stored.expectedRows.add(`${deadline} ${nameOfBytes(key)}`);
       continue;
     }
     const number = readUint(key, 0, NUMBER_BYTES);

@@ -36,6 +36,29 @@ export function checkStoredTree(metadata: Uint8Array, pages: ReadonlyMap<number,
     ensure(new Set(items.map(([key]) => key)).size === items.length, "it has a key twice");
   if (type === "zset") checkHalves(items);
   if (type === "stream") checkStream(items, Buffer.from(state));
+  if (type === "hash" && isSorted) checkDeadlines(items, Buffer.from(state));
+}
+
+/** A hash lists each field with a deadline twice more, by field and by deadline, and its state summarizes them. */
+function checkDeadlines(items: readonly Item[], state: Buffer): void {
+  const fields = new Set(items.map(([key]) => key).filter((key) => key < "\x80"));
+  const byField = items.filter(([key]) => key[0] === "\x80");
+  const byDeadline = items.map(([key]) => key).filter((key) => key[0] === "\x81");
+  ensure(
+    byField.every(([key]) => fields.has(key.slice(1))) &&
+      Bun.deepEquals(byField.map(([key, deadline]) => `\x81${deadline}${key.slice(1)}`).sort(), byDeadline),
+    "its deadlines by field differ from its fields by deadline",
+  );
+  const { length } = byDeadline;
+  ensure(state.length > 1 === length > 0, "its state disagrees on whether a field has a deadline");
+  if (length === 0) return;
+  const deadlines = [byDeadline[0]!, byDeadline.at(-1)!].map((key) => key.slice(1, 8)).join("");
+  ensure(
+    state.toString("latin1", 1, 15) === deadlines &&
+      state.readUIntBE(15, 6) === length &&
+      state[21] === Number(fields.size > length),
+    "its state does not summarize its deadlines",
+  );
 }
 
 /** A sorted set has each member twice: by its hash with its score as the value, and by its score. */

@@ -18,6 +18,10 @@ export interface CollectionForm {
   arrange(items: readonly Item[]): readonly Item[];
 }
 
+/** Longer than any run, whatever happens to the wall clocks. */
+export const CENTURY_MS = 3e12;
+const PASSING = "~";
+
 const namesOf = (items: readonly Item[]): Words => items.map(([name]) => name);
 const byName = ([a]: Item, [b]: Item): number => (a < b ? -1 : 1);
 const sorted = (items: readonly Item[]): readonly Item[] => items.toSorted(byName);
@@ -43,6 +47,23 @@ const HASH: CollectionForm = {
   read: (key) => ["HGETALL", key],
   itemsOf: (reply) => sorted(pairs(reply)),
   arrange: sorted,
+};
+
+/** Its items outlive the run. Each addition brings as many fields that expire soon, which the model ignores. */
+const EXPIRING_HASH: CollectionForm = {
+  ...HASH,
+  add: (key, items) => {
+    const { length } = items;
+    const passing = items.flatMap(([name]) => [`${PASSING}${name.slice(-8)}`, "x"]);
+    const lifetimeMs = 1 + (Bun.hash.crc32(passing.join()) % 1500);
+    return [
+      length % 2 === 0
+        ? ["HSET", key, ...items.flat()]
+        : ["HSETEX", key, "PX", String(CENTURY_MS), "FIELDS", String(length), ...items.flat()],
+      ["HSETEX", key, "PX", String(lifetimeMs), "FIELDS", String(length), ...passing],
+    ];
+  },
+  itemsOf: (reply) => HASH.itemsOf(reply).filter(([name]) => !name.startsWith(PASSING)),
 };
 
 const SET: CollectionForm = {
@@ -76,4 +97,11 @@ const STREAM: CollectionForm = {
   arrange: (items) => items,
 };
 
-export const COLLECTION_FORMS: readonly CollectionForm[] = [LIST, HASH, SET, SORTED_SET, SORTED_SET, STREAM];
+export const COLLECTION_FORMS: readonly CollectionForm[] = [
+  LIST,
+  HASH,
+  SET,
+  SORTED_SET,
+  EXPIRING_HASH,
+  STREAM,
+];

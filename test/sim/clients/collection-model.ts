@@ -1,6 +1,6 @@
 /** Draws transactions on a few collections of one type, and computes the state that each must leave. */
 import type { Random } from "../../../src/lib/prng.ts";
-import type { CollectionForm, Item, Words } from "./collection-forms.ts";
+import { CENTURY_MS, type CollectionForm, type Item, type Words } from "./collection-forms.ts";
 import { drawPadding } from "./collection-options.ts";
 
 /** By key. A missing key has no items. */
@@ -26,8 +26,6 @@ const CHANGES_MAX = 3;
 /** Discarded collections expire under one of these many names. */
 const EXPIRING_KEYS = 5;
 const EXPIRY_MS_MAX = 1500;
-/** Longer than any run, whatever happens to the wall clocks. */
-const CENTURY_MS = 3e12;
 /** A hash or set with more items than 512 changes its encoding. */
 const MANY_ITEMS = 520;
 /** This many long members give a tree three levels, and so many pages that they are deleted as a range. */

@@ -286,6 +286,13 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
     "kept-collection-survives-a-term": "after another node has led meanwhile",
     "kept-collection-survives-a-flush": "after it was copied, flushed and written again",
   },
+  "src/shard/write/field-expiry.test.ts": {
+    "field-expiry-forgets-a-hash": "the limit on removals holds for all hashes together",
+    "field-expiry-keeps-its-row": "with caches of 4096 pages, expiring fields match",
+    "field-expires-by-the-leaders-clock": "a read waits for the log if a field has expired",
+    "hash-outlives-its-last-field": "a hash whose fields have all expired",
+    "edited-field-deadline-is-not-noted": "the group knows its latest deadline",
+  },
   "src/shard/write/write-transaction.test.ts": {
     "kept-collection-survives-a-restore": "a step of a restore makes the leader forget",
     "resident-page-survives-a-put": "an edited page is read correctly after its eviction",

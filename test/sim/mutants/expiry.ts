@@ -33,4 +33,29 @@ export const EXPIRY_MUTANTS: readonly Mutant[] = [
     "        clock: this.#deps.clock,\n",
     "        clock: env.clock,\n",
   ),
+  mutant(
+    "field-expiry-forgets-a-hash",
+    "src/shard/write/executor.ts",
+    "expiry.putBack(positionOf(shard, keyspace), deadline, key);",
+    ";",
+  ),
+  mutant("field-expiry-keeps-its-row", "src/data/collection.ts", " || movesRow", ""),
+  mutant(
+    "field-expires-by-the-leaders-clock",
+    "src/shard/read/read-transaction.ts",
+    "mayExpireBetween(fieldExpiryOf(entry), this.#logMs, this.#overdueMs)",
+    "false",
+  ),
+  mutant(
+    "hash-outlives-its-last-field",
+    "src/data/field-expiry.ts",
+    "fields === undefined || fields.hasPersistentFields",
+    "true",
+  ),
+  mutant(
+    "edited-field-deadline-is-not-noted",
+    "src/shard/state/group-data.ts",
+    "this.#noteDeadline(fieldExpiryOf(entry)?.last ?? 0);",
+    "",
+  ),
 ];
