@@ -1,7 +1,7 @@
 /** The commands that create a key, in pieces that each fit into a transaction. */
 import { formatId, MIN_ID } from "../../../data/stream/id.ts";
 import { encodePayload, resultOf } from "../../../redis/rdb/dump-payload.ts";
-import type { RdbGroup, RdbStream, RdbStreamState, RdbValue } from "../../../redis/rdb/value.ts";
+import type { RdbGroup, RdbHash, RdbStream, RdbStreamState, RdbValue } from "../../../redis/rdb/value.ts";
 import { scoreText } from "../../values.ts";
 import { type Words, wordsOf } from "./units.ts";
 
@@ -28,7 +28,9 @@ export function* commandsOfValue(
       ]);
       break;
     case "hash":
-      yield* inPieces(wordsOf("HSET", key), value.elements, (element) => element);
+      yield* inPieces(wordsOf("HSET", key), value.elements, ([field, bytes]) => [field, bytes]);
+      for (const [field, , atMs] of value.hasDeadlines ? (open() as RdbHash).elements : [])
+        if (atMs !== undefined) yield wordsOf("HPEXPIREAT", key, atMs, "FIELDS", 1, field);
       break;
     case "zset":
       yield* inPieces(wordsOf("ZADD", key), value.elements, ({ member, score }) =>
