@@ -83,7 +83,11 @@ async function stateOf(client: Client, prefix: string): Promise<Record<string, u
       string: () => read("GET"),
       list: () => read("LRANGE", 0, -1),
       set: async () => [...(await read<string[]>("SMEMBERS"))].sort(),
-      hash: () => read("HGETALL"),
+      hash: async () => {
+        const hash = await read<Record<string, string>>("HGETALL");
+        const fields = Object.keys(hash).sort();
+        return [hash, await read("HPEXPIRETIME", "FIELDS", fields.length, ...fields)];
+      },
       zset: () => read("ZRANGE", 0, -1, "WITHSCORES"),
       stream: async () => {
         const info = await client.command<object>(["XINFO", "STREAM", key, "FULL", "COUNT", 0]);
@@ -126,6 +130,7 @@ function randomCommand(random: Random): CommandArgument[] {
     ],
     hash: [
       ["HSET", key, ...many(() => [member(), text()])],
+      ["HPEXPIREAT", key, LATER_MS + random.below(1000), "FIELDS", 40, ...Array.from({ length: 40 }, member)],
       ["HDEL", key, ...many(() => [member()])],
     ],
     zset: [
@@ -172,9 +177,10 @@ test.each([
     await using _following = followBackup(original.addresses, store);
     await untilCurrent(store);
     const moments: [number, Record<string, unknown>][] = [];
-    for (const round of [0, 1, 2, 3, 4]) {
+    for (const [round, count] of [0, 200, 200, 200, 20].entries()) {
       if (round === 4) await original.client.command(["FLUSHDB"]);
-      await write(round === 0 ? 0 : 200);
+      await write(count);
+      await original.client.put("in:round", String(round));
       moments.push([await moment(), await stateOf(original.client, "in:")]);
     }
     await untilCurrent(store);
@@ -187,7 +193,6 @@ test.each([
     for (const [untilMs, state] of moments) {
       const keys = Object.keys(state);
       const replace = keys.filter((key) => key in before).length;
-      expect(keys.length).toBeGreaterThan(0);
       expect(await restored(store, live.client, { prefix: utf8("in:"), untilMs })).toMatchObject({
         create: keys.length - replace,
         replace,
@@ -248,6 +253,36 @@ test("each listed time undoes its change", async () => {
   expect(
     await restored(store, client, { prefix: utf8("many:"), untilMs: deletions[0]!.beforeMs }),
   ).toMatchObject({ create: 100 });
+});
+
+test("fields keep their deadlines, and those that have expired since are left out", async () => {
+  using store = new TestStore();
+  await using node = await startNode(4, 2);
+  const { client } = node;
+  await using _following = followBackup(node.addresses, store);
+  await untilCurrent(store);
+  // The large hash is written in chunks.
+  await client.command(["HSET", "large", ...Array.from({ length: 6000 }, (_, n) => [`f${n}`, "v"]).flat()]);
+  await client.command(["HSET", "small", "f0", "v", "f1", "v", "f2", "v"]);
+  await client.command(["HSET", "gone", "f0", "v"]);
+  for (const key of ["large", "small"])
+    await client.command(["HPEXPIREAT", key, LATER_MS, "FIELDS", 1, "f1"]);
+  const script = "for _, key in ipairs(KEYS) do redis.call('hpexpire', key, 100, 'fields', 1, 'f0') end";
+  await client.command(["EVAL", script, 3, "large", "small", "gone"]);
+  await eventually("the fields expire", 30_000, async () => !(await client.exists("gone")));
+  const state = await stateOf(client, "");
+  await client.command(["FLUSHDB"]);
+  await client.put("gone", "live");
+  const live = await stateOf(client, "");
+  await untilCurrent(store);
+
+  const { timeMs } = (await changesOf(store, "", false)).findLast(({ event }) => event === "hexpire")!;
+  expect(await restored(store, client, { untilMs: timeMs })).toMatchObject({
+    create: 2,
+    replace: 0,
+    expired: 1,
+  });
+  expect(await stateOf(client, "")).toEqual({ ...state, ...live });
 });
 
 test("databases, dropped keyspaces and leaderless keyspaces return one at a time", async () => {

@@ -50,6 +50,7 @@ class Importer {
   readonly #settings: WriteSettings;
   readonly #destinations: Destinations;
   readonly #queue: WriteQueue;
+  readonly #checkpoint: () => Promise<void> | undefined;
 
   constructor(job: Job, client: Client, options: ImportOptions, tally: ImportTally) {
     this.#job = job;
@@ -64,20 +65,20 @@ class Importer {
     };
     this.#destinations = new Destinations(job, client, options.isDryRun);
     this.#queue = new WriteQueue(this.#settings);
+    this.#checkpoint = checkpoints(job);
   }
 
   async run(batches: Iterable<Batch> | AsyncIterable<Batch>): Promise<void> {
     await this.#destinations.require(this.#options.keyspace);
-    const checkpoint = checkpoints(this.#job);
     let count = 0;
     try {
       for await (const batch of batches) {
         for (const item of batch) {
           const taken = this.#take(item);
           if (taken !== undefined) await taken;
-          if (++count % ITEMS_PER_CHECKPOINT === 0) await checkpoint();
+          if (++count % ITEMS_PER_CHECKPOINT === 0) await this.#checkpoint();
         }
-        await checkpoint();
+        await this.#checkpoint();
       }
       await this.#queue.flush();
     } finally {
@@ -163,7 +164,7 @@ class Importer {
     await this.#queue.flush();
     let isWritten = !(await isKept(this.#settings, destination, item.key));
     // A dry run reads the elements to find those that are too large.
-    if (isWritten && isDryRun) for await (const _ of rest) this.#job.signal.throwIfAborted();
+    if (isWritten && isDryRun) for await (const _ of rest) await this.#checkpoint();
     else if (isWritten)
       isWritten = await writeInChunks(this.#job, destination.client!, item, joined(first, rest), replaces);
     this.#tally.count(destination.name, item, first.type, isWritten);
