@@ -14,6 +14,8 @@ export interface Job {
 export interface JobEnv extends Pick<Env, "clock" | "random" | "fs" | "transport"> {
   /** For servers other than the cluster. */
   transportWithTls(tls: PemTexts): Pick<Transport, "connect">;
+  /** From now on, collects garbage early enough to stay below this size. Simulated processes do not have it. */
+  guardMemory?(limitBytes: number): void;
 }
 
 export interface PemTexts {

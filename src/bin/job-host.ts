@@ -1,6 +1,7 @@
 import type { JobHost } from "../cli/run-job.ts";
 import { bunFileSystem } from "../env/bun-fs.ts";
 import { bunTransport } from "../env/bun-transport.ts";
+import { guardMemory } from "../env/memory-guard.ts";
 import { netTransport } from "../env/net-transport.ts";
 import { systemClock } from "../env/system-clock.ts";
 import { systemRandom } from "../env/system-random.ts";
@@ -16,6 +17,7 @@ export function jobHost(): JobHost {
       fs: bunFileSystem(undefined, OWNER_ONLY),
       transport: bunTransport(),
       transportWithTls: netTransport,
+      guardMemory,
     },
     onStop: (listener) => {
       let isStopping = false;

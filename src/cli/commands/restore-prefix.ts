@@ -10,6 +10,8 @@ import { textReply } from "../reply.ts";
 import { isConfirmed } from "./consent.ts";
 import { chosenKeyspace } from "./file-formats.ts";
 
+const MEMORY_BYTES_MAX = 300 * 1024 * 1024;
+
 export function planPrefixRestore(
   location: string,
   prefix: Uint8Array,
@@ -21,6 +23,7 @@ export function planPrefixRestore(
   const isDryRun = dryRun !== undefined;
   return {
     job: async (job) => {
+      job.env.guardMemory?.(MEMORY_BYTES_MAX);
       const keyspace = chosenKeyspace(job) ?? DEFAULT_KEYSPACE;
       const subject = (preview: Preview): string =>
         `prefix ${quote(prefix)} in keyspace ${keyspace} as of ${formatTime(preview.untilMs)}`;
