@@ -35,3 +35,9 @@ test("as in Redis 7.4, WAITAOF and XREAD with BLOCK return at once in scripts", 
   expect(await call("WAITAOF", "1", "1", "0")).toBe("*2\r\n:0\r\n:0");
   expect(await call("XREAD", "BLOCK", "0", "STREAMS", "s", "$")).toBe("$-1");
 });
+
+test("in a transaction, WAITAOF runs on the client's node after the commit", async () => {
+  using client = await RespClient.connect((await start()).port);
+  const replies = await client.pipeline([["MULTI"], ["WAITAOF", "1", "0", "0"], ["INCR", "n"], ["EXEC"]]);
+  expect(replies[3]).toBe("*2\r\n*2\r\n:1\r\n:0\r\n:1");
+});

@@ -10,7 +10,7 @@ import type { Script } from "../../../redis/lua/script.ts";
 import { type WriteReply, writeOk } from "../../../redis/translation.ts";
 import { GroupMap } from "../cluster/group-map.ts";
 import { keysByGroup, queryGroups } from "../connection/group-queries.ts";
-import { QueuedCommands, type WatchedKey } from "../connection/queued-commands.ts";
+import { isLocalInMulti, QueuedCommands, type WatchedKey } from "../connection/queued-commands.ts";
 import { replyIn } from "../connection/requests.ts";
 import type { CommandContext } from "../context.ts";
 import { validateAtomicKeys } from "../databases/database-scope.ts";
@@ -141,7 +141,7 @@ function takeBlock(context: CommandContext, scripts: Script[]): Step | WriteRepl
   if (transaction.isAborted)
     throw new CommandError("EXECABORT Transaction discarded because of previous errors.");
   if (!isGuarded) return (reply) => reply.nullArray();
-  const forLeader = transaction.commands.filter(({ command }) => command.isTransactional);
+  const forLeader = transaction.commands.filter(({ command }) => !isLocalInMulti(command));
   if (forLeader.length === 0 && watched.length === 0) return (reply) => reply.arrayHeader(0);
   const keys = [...transaction.keys, ...watched.map(({ key }) => key)];
   const isElsewhere = watched.some(({ database }) => database?.id !== context.database?.id);

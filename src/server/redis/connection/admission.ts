@@ -9,9 +9,8 @@ import type { Command } from "../commands/server-command.ts";
 import { TOPICS } from "../pubsub/subscriptions.ts";
 import type { Client } from "./client.ts";
 import { guardState } from "./connection-state.ts";
-import { isLocalInMulti } from "./mixed-block.ts";
 import { PendingCommand } from "./pending-command.ts";
-import type { QueuedCommands } from "./queued-commands.ts";
+import { isLocalInMulti, type QueuedCommands } from "./queued-commands.ts";
 import type { ReplyQueue } from "./reply-queue.ts";
 
 /** What a RESP2 client with subscriptions may send: it would take any other reply for a message. */

@@ -4,21 +4,9 @@
  */
 import { fromUtf8, utf8 } from "../../../lib/bytes.ts";
 import { authorize, permissionError } from "../../../redis/admission.ts";
-import type { Command } from "../commands/server-command.ts";
 import type { Client } from "./client.ts";
-import type { QueuedCommand } from "./queued-commands.ts";
+import { isLocalInMulti, type QueuedCommand } from "./queued-commands.ts";
 import type { ReplyQueue } from "./reply-queue.ts";
-
-/** These change how later commands of the block run, although they are no barriers. */
-const AFFECTS_BLOCK = /^(client\|(reply|caching)|script\|flush)$/;
-
-/** Whether the command can run after the rest of its block. A barrier uses the data, or changes how the connection works. */
-export function isLocalInMulti({ name, row, access, isTransactional }: Command): boolean {
-  // Only a script executes WAITAOF on its transaction.
-  if (name === "waitaof") return true;
-  if (isTransactional || row.flags.includes("no_multi") || AFFECTS_BLOCK.test(name)) return false;
-  return access !== "barrier";
-}
 
 /** Builds the reply to the EXEC of a block with local commands. No other command of the connection is pending meanwhile. */
 export class MixedBlock {
@@ -62,7 +50,7 @@ export class MixedBlock {
   readonly #continue = (): void => {
     while (this.#results.length < this.#commands.length) {
       const next = this.#commands[this.#results.length]!;
-      if (!next.command.isTransactional) {
+      if (isLocalInMulti(next.command)) {
         this.#start(next);
         return;
       }

@@ -25,13 +25,24 @@ export class QueuedCommands {
     if (bytes > CALL_BYTES_MAX) return `ERR a transaction may have at most ${CALL_BYTES_MAX} bytes`;
     this.#bytes = bytes;
     this.commands.push({ command, args });
-    if (!command.isTransactional) this.localCount++;
+    if (isLocalInMulti(command)) this.localCount++;
     this.isReadOnly &&= !command.isWrite;
     this.readsFunctions ||= readsFunctions(command);
     this.followsWrites ||= command.access === "afterWrites";
     for (const key of keysIn(command, args)) this.keys.push(key);
     return undefined;
   }
+}
+
+/** These change how later commands of the block run, although they are no barriers. */
+const AFFECTS_BLOCK = /^(client\|(reply|caching)|script\|flush)$/;
+
+/** Whether the command can run after the rest of its block. A barrier uses the data, or changes how the connection works. */
+export function isLocalInMulti({ name, row, access, isTransactional }: Command): boolean {
+  // Only a script executes WAITAOF on its transaction.
+  if (name === "waitaof") return true;
+  if (isTransactional || row.flags.includes("no_multi") || AFFECTS_BLOCK.test(name)) return false;
+  return access !== "barrier";
 }
 
 export interface QueuedCommand {
