@@ -25,6 +25,8 @@ export interface ImportOptions {
   readonly keyspace: string;
   readonly replaces: boolean;
   readonly isDryRun: boolean;
+  /** Whether the values come from a cluster of Flotilla, so that no element is too large. */
+  readonly isWithinLimits?: boolean;
 }
 
 /** A node serves no other request during a RESTORE, so larger payloads are written in chunks. */
@@ -160,12 +162,12 @@ class Importer {
     first: Chunk,
     rest: AsyncIterable<Chunk>,
   ): Promise<void> {
-    const { replaces, isDryRun } = this.#options;
+    const { replaces, isDryRun, isWithinLimits } = this.#options;
     await this.#queue.flush();
     let isWritten = !(await isKept(this.#settings, destination, item.key));
     // A dry run reads the elements to find those that are too large.
-    if (isWritten && isDryRun) for await (const _ of rest) await this.#checkpoint();
-    else if (isWritten)
+    if (isWritten && isDryRun && !isWithinLimits) for await (const _ of rest) await this.#checkpoint();
+    if (isWritten && !isDryRun)
       isWritten = await writeInChunks(this.#job, destination.client!, item, joined(first, rest), replaces);
     this.#tally.count(destination.name, item, first.type, isWritten);
   }

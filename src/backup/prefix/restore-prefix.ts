@@ -102,7 +102,7 @@ async function prepare(
   }
   const run: Import = (isDryRun, tally) => {
     // A dry run that replaces nothing counts the existing keys.
-    const settings = { keyspace: DEFAULT_KEYSPACE, replaces: !isDryRun, isDryRun };
+    const settings = { keyspace: DEFAULT_KEYSPACE, replaces: !isDryRun, isDryRun, isWithinLimits: true };
     return importItems(job, client, batchesOf(job, saved, keys), settings, tally);
   };
   const tally = new ImportTally(job);
