@@ -59,6 +59,8 @@ export interface GroupHead {
 
 export interface SavedGroup extends GroupHead {
   readonly file: FileSummary;
+  /** Set if a field of a hash in the file has a deadline. */
+  readonly hasFieldDeadlines?: boolean;
 }
 
 /** The records of a leaderless keyspace. */
@@ -88,6 +90,8 @@ export interface Archive {
   readonly untilMs: number;
   /** The latest commit time of a transaction across groups in the files. Those after `untilMs` may lack parts. */
   readonly commitMs?: number;
+  /** Set if a change in the files gives a field of a hash a deadline. */
+  readonly hasFieldDeadlines?: boolean;
   /** The cluster and its epoch, as the change feed names them. */
   readonly history: string;
   readonly positions: readonly ArchivePosition[];
@@ -107,9 +111,14 @@ export function needsArchive({ groups }: Pick<Manifest, "groups">): boolean {
   return groups.length > 1 && groups.some(({ hasBatches }) => hasBatches);
 }
 
-/** The format of a JSON file. Version 0.3.0 reads only the first one, because it could restore a part of a transaction across groups. */
+/**
+ * The format of a JSON file. Version 0.3.0 reads only the first one, because it could restore a part of a transaction across groups, and its
+ * nodes would misread a hash whose fields have deadlines.
+ */
 export function formatOf(content: Manifest | Archive): number {
-  return ("groups" in content ? needsArchive(content) : content.commitMs !== undefined) ? 2 : 1;
+  if ("groups" in content)
+    return needsArchive(content) || content.groups.some((group) => group.hasFieldDeadlines) ? 2 : 1;
+  return content.commitMs !== undefined || content.hasFieldDeadlines ? 2 : 1;
 }
 
 /** The checksum of an archive after one more file. It is empty before the first one. */
@@ -156,7 +165,7 @@ export const manifestSchema: Schema<Manifest> = record<Manifest>({
   clusterId: text,
   shards: whole(1, SHARDS_MAX),
   catalog: catalogSchema,
-  groups: list(record<SavedGroup>({ ...GROUP_HEAD_FIELDS, file })),
+  groups: list(record<SavedGroup>({ ...GROUP_HEAD_FIELDS, file, hasFieldDeadlines: optional(boolean) })),
   leaderless: list(record<SavedRecords>({ keyspace: keyspaceIdSchema, file })),
   hasArchive: boolean,
   isOneMoment: optional(boolean),
@@ -170,6 +179,7 @@ export const archiveSchema: Schema<Archive> = record<Archive>({
   checksum: text,
   untilMs: count,
   commitMs: optional(count),
+  hasFieldDeadlines: optional(boolean),
   history: text,
   positions: list(record<ArchivePosition>({ shards: GROUP_HEAD_FIELDS.shards, index, timeMs: count })),
 });

@@ -2,6 +2,7 @@ import { DEFAULT_KEYSPACE, type KeyspaceId, keyspaceId } from "../../../protocol
 import { revisionOfId } from "../../../protocol/log/batch-commands.ts";
 import type { Keyspace } from "../../../protocol/messages.ts";
 import { usageOf } from "../../data/collection-header.ts";
+import { fieldExpiryOf } from "../../data/field-expiry.ts";
 import { damaged } from "../store/store.ts";
 import { type Backup, wholeUntilMs } from "./backups.ts";
 import type { ArchivedEffects } from "./blocks.ts";
@@ -16,6 +17,8 @@ export interface BackupReport {
   readonly writes: number;
   /** No revision in the backup is higher, nor one from which the id of a collection was taken. */
   readonly revisionMax: number;
+  /** The JSON files lack this fact if version 0.3.0 wrote them. */
+  readonly hasFieldDeadlines: boolean;
   /** The earliest first. */
   readonly events: readonly DeletionEvent[];
   /** The flushes of each keyspace, which `events` combines. */
@@ -82,6 +85,7 @@ export async function verifyBackup(backup: Backup, onBytes?: OnBytes): Promise<B
     keys,
     writes: history.writes,
     revisionMax: Math.max(history.revisionMax, ...groups.map(({ revision }) => revision)),
+    hasFieldDeadlines: history.hasFieldDeadlines,
     events: [...history.flushEvents(), ...drops].sort((a, b) => a.timeMs - b.timeMs),
     flushes: history.flushes,
     keyspaces: history.keyspaces(),
@@ -105,6 +109,7 @@ class History {
   writes = 0;
   revisionMax = 0;
   lastWriteMs = 0;
+  hasFieldDeadlines = false;
   readonly #lastFlushes = new Map<KeyspaceId | undefined, Flush>();
   readonly #firstWriteMs = new Map<KeyspaceId, number>();
 
@@ -128,6 +133,7 @@ class History {
   /** The coordinator takes the id from the revisions of its own group, whose snapshot may be older than the collection. */
   addCollection(value: Uint8Array): void {
     this.revisionMax = Math.max(this.revisionMax, revisionOfId(usageOf(value).id));
+    this.hasFieldDeadlines ||= fieldExpiryOf({ value, isCollection: true }) !== undefined;
   }
 
   keyspaces(): Keyspace[] {

@@ -3,6 +3,7 @@ import { FUNCTION_LEASE_MS } from "../../../protocol/client/function-libraries.t
 import type { RestoreCatalog } from "../../../protocol/messages.ts";
 import { Client } from "../../client/cluster-client.ts";
 import { FlotillaError, outcomeInWords } from "../../client/errors.ts";
+import { NEEDS_FIELD_EXPIRY } from "../../data/errors.ts";
 import { isAtomicAcrossGroups } from "../../health/growth.ts";
 import { DEFAULT_USER, DEFAULT_USER_NAME } from "../../security/user.ts";
 import { type Backup, formatTime, isFollowed } from "../format/backups.ts";
@@ -101,6 +102,11 @@ async function prepare(
     target.check(catalogFor(found, found.manifest.catalog, options)),
   );
   job.progress.end();
+  if (report.hasFieldDeadlines && !Client.runnerOf(client).hasFieldExpiry)
+    throw new JobError(
+      "NEWER_FORMAT",
+      `the backup has hash fields that expire, and the ${NEEDS_FIELD_EXPIRY}`,
+    );
   const saved = catalogUntil({ backup, report }, untilMs);
   const warnings = await warningsAbout(client, backup, report, saved, untilMs);
   const closes = !options.skipsUsers && (await restrictsDefaultUser(client, saved));

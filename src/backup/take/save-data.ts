@@ -1,9 +1,10 @@
 /** Writes the snapshots and leaderless records of one backup. */
-import { firstShardOf } from "../../../protocol/client/backup-rows.ts";
+import { decodeRows, firstShardOf } from "../../../protocol/client/backup-rows.ts";
 import { type ShardId, shardId } from "../../../protocol/ids.ts";
 import type { Keyspace } from "../../../protocol/messages.ts";
 import { widthOf } from "../../../protocol/shard-range.ts";
 import { FlotillaError } from "../../client/errors.ts";
+import { fieldExpiryOf } from "../../data/field-expiry.ts";
 import type { BlockFiles } from "../format/block-file.ts";
 import { encodeRecords } from "../format/blocks.ts";
 import type { Catalog } from "../format/catalog.ts";
@@ -72,7 +73,14 @@ class GroupSaver {
       if (head.shards.end === this.#source.shards) this.catalog = (await this.#source.current()).catalog;
       try {
         const name = `group-${String(first).padStart(4, "0")}`;
-        return { ...head, file: await this.#files.write(name, this.#counted(snapshot.parts())) };
+        let hasFieldDeadlines = false;
+        const parts = this.#counted(snapshot.parts(), (part) => {
+          hasFieldDeadlines ||= decodeRows(part).some(
+            (row) => row.kind === "value" && fieldExpiryOf(row) !== undefined,
+          );
+        });
+        const file = await this.#files.write(name, parts);
+        return hasFieldDeadlines ? { ...head, file, hasFieldDeadlines } : { ...head, file };
       } catch (error) {
         if (!isTransient(error) || attempt === ATTEMPTS_MAX) throw error;
         this.#job.warn(`saving the group of shard ${first} again: ${error.message}`);
@@ -83,7 +91,10 @@ class GroupSaver {
   }
 
   /** Estimates the total from the shards that are done. */
-  async *#counted(parts: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  async *#counted(
+    parts: AsyncIterable<Uint8Array>,
+    inspect: (part: Uint8Array) => void,
+  ): AsyncGenerator<Uint8Array> {
     const { progress, signal } = this.#job;
     let shardsDone = 0;
     for await (const part of parts) {
@@ -93,6 +104,7 @@ class GroupSaver {
       shardsDone = shard;
       this.#bytes += part.length;
       progress.advance(part.length);
+      inspect(part);
       yield part;
     }
   }

@@ -1,0 +1,114 @@
+/** The deadlines of hash fields in backups. */
+import { expect, setDefaultTimeout, test } from "bun:test";
+import { join } from "node:path";
+import { findBackup } from "../../src/backup/format/backups.ts";
+import { formatOf } from "../../src/backup/format/manifest.ts";
+import { systemClock } from "../../src/env/system-clock.ts";
+import { RELEASES, releasedSources } from "../compatibility/earlier-release.ts";
+import { TestStore } from "../support/backups.ts";
+import { cli } from "../support/cli.ts";
+import { CommandProcess } from "../support/command-process.ts";
+import { stateOfHashes, writeHashes } from "../support/field-deadlines.ts";
+import { followBackup, untilCurrent } from "../support/followed-backup.ts";
+import { LEVEL_3 } from "../support/server/groups.ts";
+import type { MemoryNodeOptions } from "../support/server/memory-node.ts";
+import { run } from "../support/server/redis-peers.ts";
+import { RespClient } from "../support/server/resp-client.ts";
+import { serverPerTest } from "../support/server/test-server.ts";
+
+setDefaultTimeout(120_000);
+
+const start = serverPerTest();
+const RELEASED = await releasedSources(RELEASES.filter(({ version }) => version === "0.3.0"));
+const HOUR_MS = 3_600_000;
+
+async function startNode(options: MemoryNodeOptions = {}) {
+  const { port } = await start({}, { shards: 2, groups: 2, ...options });
+  const client = await RespClient.connect(port);
+  const addresses = [`127.0.0.1:${port}`];
+  return {
+    port,
+    addresses,
+    client,
+    async succeeds(...args: string[]): Promise<void> {
+      const { code, errors } = await cli(addresses, ...args);
+      expect(code, errors).toBe(0);
+    },
+    [Symbol.dispose]: () => client[Symbol.dispose](),
+  };
+}
+
+/** Checks that neither a cluster nor a program without the expiry of fields takes the backup. */
+async function expectRefusals({ location }: TestStore): Promise<void> {
+  using old = await startNode({ program: LEVEL_3 });
+  const { code, errors } = await cli(old.addresses, "restore", location);
+  expect([code, errors]).toEqual([1, expect.stringContaining("feature level 4")]);
+  for (const { root } of RELEASED) {
+    const program = [process.execPath, join(root, "src/bin/cli.ts"), "--addr", old.addresses.join()];
+    const restoring = new CommandProcess([...program, "restore", location], location);
+    expect([await restoring.exitCode(), restoring.err]).toEqual([1, expect.stringContaining("has format 2")]);
+  }
+  expect(await run(old.client, [["DBSIZE"], ["SET", "open", "1"]])).toEqual([":0", "+OK"]);
+}
+
+test("a snapshot keeps the deadlines, and the restored fields expire without a read", async () => {
+  using store = new TestStore();
+  using source = await startNode();
+  await writeHashes(source.client);
+  await run(source.client, [
+    ["HSET", "brief", "kept", "1"],
+    ["HSETEX", "brief", "PX", `${HOUR_MS}`, "FIELDS", "1", "a", "1"],
+  ]);
+  await source.succeeds("backup", store.location);
+  await source.succeeds("backup", store.location, "--verify");
+
+  let aheadMs = 0;
+  using copy = await startNode({
+    groups: 1,
+    clock: Object.assign(systemClock(), { wallMs: () => Date.now() + aheadMs }),
+  });
+  await copy.succeeds("restore", store.location);
+  expect(await stateOfHashes(copy.client)).toEqual(await stateOfHashes(source.client));
+  using subscriber = await RespClient.connect(copy.port);
+  await subscriber.call("SUBSCRIBE", "__keyspace@0__:brief");
+  aheadMs = 2 * HOUR_MS;
+  expect(await subscriber.next()).toEndWith("\nhexpired");
+  expect(await copy.client.call("HKEYS", "brief")).toBe("*1\r\n$4\r\nkept");
+  await expectRefusals(store);
+
+  const expected = await stateOfHashes(source.client);
+  await run(source.client, [["HPERSIST", "large", "FIELDS", "1", "f1"]]);
+  await source.succeeds("restore", store.location, "--prefix", "large", "--yes");
+  expect(await stateOfHashes(source.client)).toEqual(expected);
+});
+
+test("an archive keeps the deadlines of each time", async () => {
+  using store = new TestStore();
+  using source = await startNode();
+  let untilMs: number;
+  let earlier: unknown;
+  {
+    await using _following = followBackup(source.addresses, store);
+    await untilCurrent(store);
+    const { manifest, archive } = await findBackup(store);
+    expect([formatOf(manifest), formatOf(archive!)]).toEqual([1, 1]);
+    await writeHashes(source.client);
+    earlier = await stateOfHashes(source.client);
+    await untilCurrent(store);
+    untilMs = (await findBackup(store)).untilMs;
+    await run(source.client, [
+      ["HPERSIST", "large", "FIELDS", "1", "f1"],
+      ["HEXPIRE", "table", "9000", "FIELDS", "1", "f0"],
+    ]);
+    await untilCurrent(store);
+  }
+  for (const [options, expected] of [
+    [["--until", new Date(untilMs).toISOString()], earlier],
+    [[], await stateOfHashes(source.client)],
+  ] as const) {
+    using copy = await startNode();
+    await copy.succeeds("restore", store.location, ...options);
+    expect<unknown>(await stateOfHashes(copy.client)).toEqual(expected);
+  }
+  await expectRefusals(store);
+});
