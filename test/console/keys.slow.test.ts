@@ -143,6 +143,40 @@ describe.skipIf(CHROMIUM === null)("keys", () => {
     }),
   );
 
+  test("the TTL of a field is shown, kept by an edit, set and removed", async () => {
+    await client.command(["HSET", "session", "token", "abc", "user", "ada"]);
+    await client.command(["HPEXPIRE", "session", 7_230_000, "FIELDS", 1, "token"]);
+    const deadlines = () =>
+      client.command<number[]>(["HPEXPIRETIME", "session", "FIELDS", 2, "token", "user"]);
+    const before = await deadlines();
+    await visit(urlOf({ key: "session" }), async (page) => {
+      await press(page, "Edit token");
+      await field(page, "New value").fill("xyz");
+      await page.keyboard.press("Enter");
+      await shows(detail(page), /token xyz (2 h 0|1 h 59) min Edit/);
+      expect(await deadlines()).toEqual(before);
+
+      await press(page, "TTL of user");
+      await field(page, "New TTL").fill("10");
+      await press(page, "Save");
+      await shows(detail(page), "A TTL needs a number and a unit");
+      await field(page, "New TTL").fill("3h");
+      await press(page, "Save");
+      await shows(detail(page), /user ada (3 h 0|2 h 59) min Edit/);
+
+      await press(page, "TTL of token");
+      await press(page, "No TTL");
+      await shows(detail(page), "token xyz Edit");
+      const [token, user] = await deadlines();
+      expect([token, user! > before[0]!]).toEqual([-1, true]);
+
+      await client.command(["HDEL", "session", "user"]);
+      await press(page, "TTL of user");
+      await press(page, "No TTL");
+      await shows(detail(page), "The element has changed");
+    });
+  });
+
   test("an edit of a list that has shifted changes nothing", async () => {
     await client.command(["RPUSH", "queue", "a", "b", "c"]);
     await visit(urlOf({ key: "queue" }), async (page) => {

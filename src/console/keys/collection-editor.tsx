@@ -1,11 +1,13 @@
-import type { JSX } from "preact";
+import type { ComponentChildren, JSX } from "preact";
 import { useCallback, useEffect, useRef, useState } from "preact/hooks";
+import { duration } from "../../health/figures.ts";
 import { EDITABLE_BYTES_MAX, lineOf, parseLine, parseWords, previewOf, previewOfWords } from "../bytes.ts";
 import { Failure, Loaded, type Row, Table } from "../controls.tsx";
 import { count } from "../format.ts";
 import { useAction } from "../use-action.ts";
 import { useRequest } from "../use-request.ts";
 import type { Collection, Element } from "./collections.ts";
+import { parseTtl } from "./expiry.tsx";
 import { usePages } from "./pages.tsx";
 import { escapeLineBreaks, refuseLineBreaks } from "./pasting.ts";
 import type { Store } from "./store.ts";
@@ -27,7 +29,7 @@ export function CollectionEditor(props: {
   const length = useRequest(
     useCallback(() => store.run<number>([collection.lengthCommand, name]), [store, name, collection]),
   );
-  const [edited, setEdited] = useState<Element | undefined>(undefined);
+  const [edited, setEdited] = useState<{ element: Element; cell: "value" | "ttl" } | undefined>(undefined);
   const form = useRef<HTMLFormElement>(null);
   const action = useAction();
   const onWrite = (): void => {
@@ -47,24 +49,63 @@ export function CollectionEditor(props: {
     if (confirm(`Remove the ${noun[0]} ${previewOf(element[0]!)}?`))
       await collection.remove(store, name, element).then(onWrite);
   };
+  const cancel = (): void => setEdited(undefined);
+  const ttlCellOf = (element: Element): ComponentChildren => {
+    const { ttlMs } = element;
+    if (element !== edited?.element || edited.cell !== "ttl")
+      return typeof ttlMs === "number" && duration(ttlMs);
+    const expire = (ms: number | null): Promise<void> =>
+      collection.expire!(store, name, element, ms).then(onWrite);
+    return (
+      <CellEditor
+        label="New TTL"
+        line=""
+        placeholder="15m"
+        onSave={(line) => action.run(() => expire(parseTtl(line)))}
+        onCancel={cancel}
+      >
+        {ttlMs !== null && (
+          <button type="button" class="small" onClick={() => action.run(() => expire(null))}>
+            No TTL
+          </button>
+        )}
+      </CellEditor>
+    );
+  };
+  const hasTtls = page.value?.items[0]?.ttlMs !== undefined;
   const rowOf = (element: Element, index: number): Row => {
     const label = previewOf(element[0]!);
     const cells: (string | JSX.Element)[] = hasWords
       ? [label, previewOfWords(element.slice(1))]
       : element.map(previewOf);
     const value = element.at(-1)!;
-    if (element === edited) {
+    if (element === edited?.element && edited.cell === "value") {
       const save = (line: string): void =>
         action.run(async () => collection.update!(store, name, element, parseLine(line)).then(onWrite));
       cells[cells.length - 1] = (
-        <CellEditor line={lineOf(value)} onSave={save} onCancel={() => setEdited(undefined)} />
+        <CellEditor label="New value" line={lineOf(value)} onSave={save} onCancel={cancel} />
       );
     }
     const buttons = (
       <div class="row">
         {collection.update && value.length <= EDITABLE_BYTES_MAX && (
-          <button type="button" class="small" aria-label={`Edit ${label}`} onClick={() => setEdited(element)}>
+          <button
+            type="button"
+            class="small"
+            aria-label={`Edit ${label}`}
+            onClick={() => setEdited({ element, cell: "value" })}
+          >
             Edit
+          </button>
+        )}
+        {hasTtls && (
+          <button
+            type="button"
+            class="small"
+            aria-label={`TTL of ${label}`}
+            onClick={() => setEdited({ element, cell: "ttl" })}
+          >
+            TTL
           </button>
         )}
         <button
@@ -77,12 +118,13 @@ export function CollectionEditor(props: {
         </button>
       </div>
     );
-    return { key: index, cells: [...cells, buttons] };
+    return { key: index, cells: [...cells, ...(hasTtls ? [ttlCellOf(element)] : []), buttons] };
   };
   const total =
     length.value === undefined ? "" : `${count(length.value)} ${noun[length.value === 1 ? 0 : 1]}`;
   const headings = [
     ...columns.map((column) => ({ name: column, class: "data" })),
+    ...(hasTtls ? [{ name: "Expires in", class: "ttl" }] : []),
     { name: total, class: "buttons" },
   ];
   return (
@@ -116,7 +158,11 @@ export function CollectionEditor(props: {
 }
 
 function CellEditor(props: {
+  readonly label: string;
   readonly line: string;
+  readonly placeholder?: string;
+  /** Further buttons. */
+  readonly children?: ComponentChildren;
   readonly onSave: (line: string) => void;
   readonly onCancel: () => void;
 }): JSX.Element {
@@ -139,7 +185,8 @@ function CellEditor(props: {
       <input
         ref={input}
         class="data"
-        aria-label="New value"
+        aria-label={props.label}
+        placeholder={props.placeholder}
         spellcheck={false}
         defaultValue={props.line}
         onPaste={escapeLineBreaks}
@@ -147,6 +194,7 @@ function CellEditor(props: {
       <button type="submit" class="small primary">
         Save
       </button>
+      {props.children}
       <button type="button" class="small" onClick={props.onCancel}>
         Cancel
       </button>

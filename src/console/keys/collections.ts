@@ -1,10 +1,14 @@
 /** The Redis commands that read and edit each type of collection. */
 import { utf8 } from "../../lib/bytes.ts";
+import { hasCode } from "../api.ts";
 import { bytesOf, isSame, type JsonBytes } from "../bytes.ts";
 import { type Argument, PAGE_ITEMS, type Page, type Store } from "./store.ts";
 
 /** The cells of a row, one for each column. With `hasWords`, the last column takes all remaining cells. */
-export type Element = readonly Uint8Array[];
+export type Element = readonly Uint8Array[] & {
+  /** The time that a field of a hash has left; `null`: it does not expire. Absent if that cannot be read. */
+  readonly ttlMs?: number | null;
+};
 
 export interface Collection {
   /** Singular and plural. */
@@ -19,6 +23,8 @@ export interface Collection {
   /** Changes the last column. */
   update?(store: Store, key: Uint8Array, element: Element, value: Uint8Array): Promise<unknown>;
   remove(store: Store, key: Uint8Array, element: Element): Promise<unknown>;
+  /** `null` removes the TTL. */
+  expire?(store: Store, key: Uint8Array, element: Element, ttlMs: number | null): Promise<void>;
 }
 
 type ScanReply = readonly [cursor: string, items: readonly JsonBytes[]];
@@ -32,6 +38,10 @@ const REMOVE_FROM_LIST = `if not redis.acl_check_cmd("LREM", KEYS[1], 1, ARGV[3]
 return redis.error_reply("NOPERM the user has no permission for lrem") end
 ${IF_UNCHANGED} return redis.call("LREM", KEYS[1], 1, ARGV[3])`;
 const LIST_CHANGED = "the list has changed since this page was read; refresh it";
+const ELEMENT_CHANGED = "the element has changed since this page was read; refresh it";
+/** What the commands on the TTLs of fields return for a field that does not exist, or has no TTL. */
+const NO_FIELD = -2;
+const NO_TTL = -1;
 
 export const COLLECTIONS: Readonly<Record<string, Collection>> = {
   hash: {
@@ -39,13 +49,28 @@ export const COLLECTIONS: Readonly<Record<string, Collection>> = {
     columns: ["Field", "Value"],
     inputs: ["Field", "Value"],
     lengthCommand: "HLEN",
-    page: (store, key, cursor) => scan(store, ["HSCAN", key], cursor, 2),
+    async page(store, key, cursor) {
+      const { items, next } = await scan(store, ["HSCAN", key], cursor, 2);
+      return { items: await withTtls(store, key, items), next };
+    },
     add: (store, key, inputs) => change(store, ["HSETNX", key, ...inputs], "the hash has this field already"),
-    async update(store, key, [field, shown], value) {
-      await requireUnchanged(store, ["HGET", key, field!], shown!);
-      await store.run(["HSET", key, field!, value]);
+    async update(store, key, element, value) {
+      const [field, shown] = element as [Uint8Array, Uint8Array];
+      await requireUnchanged(store, ["HGET", key, field], shown);
+      try {
+        await change(store, ["HSETEX", key, "FXX", "KEEPTTL", "FIELDS", 1, field, value], ELEMENT_CHANGED);
+      } catch (error) {
+        // HSET removes a TTL.
+        if (!isUnavailable(error) || typeof element.ttlMs === "number") throw error;
+        await store.run(["HSET", key, field, value]);
+      }
     },
     remove: (store, key, [field]) => store.run(["HDEL", key, field!]),
+    async expire(store, key, [field], ttlMs) {
+      const command = ttlMs === null ? ["HPERSIST", key] : ["HPEXPIRE", key, ttlMs];
+      const [result] = await store.run<number[]>([...command, "FIELDS", 1, field!]);
+      if (result === NO_FIELD) throw new Error(ELEMENT_CHANGED);
+    },
   },
   list: {
     noun: ["element", "elements"],
@@ -141,11 +166,35 @@ async function scan(
   return { items, next: next === "0" ? undefined : next };
 }
 
+/** Leaves out the fields that have expired since the scan. */
+async function withTtls(
+  store: Store,
+  key: Uint8Array,
+  fields: readonly Element[],
+): Promise<readonly Element[]> {
+  if (fields.length === 0) return fields;
+  const names = fields.map(([name]) => name!);
+  try {
+    const ttls = await store.run<number[]>(["HPTTL", key, "FIELDS", names.length, ...names]);
+    return fields
+      .map((field, at) => Object.assign(field, { ttlMs: ttls[at] === NO_TTL ? null : ttls[at]! }))
+      .filter(({ ttlMs }) => ttlMs !== NO_FIELD);
+  } catch (error) {
+    if (!isUnavailable(error) && !hasCode(error, "TOO_LARGE")) throw error;
+    return fields;
+  }
+}
+
+/** Whether the user may not run a command, or a node of an earlier version does not know it. */
+function isUnavailable(error: unknown): boolean {
+  return hasCode(error, "DENIED", "COMMAND_FAILED");
+}
+
 /** Without this check, an edit would bring back a key that has expired, without its TTL. */
 async function requireUnchanged(store: Store, read: readonly Argument[], shown: Uint8Array): Promise<void> {
   const value = await store.current.run<JsonBytes | number | null>(read);
   if (value === null || !isSame(bytesOf(typeof value === "number" ? String(value) : value), shown))
-    throw new Error("the element has changed since this page was read; refresh it");
+    throw new Error(ELEMENT_CHANGED);
 }
 
 /** Runs a command that returns 0 if it has changed nothing. */

@@ -16,9 +16,7 @@ export function Expiry(props: {
   const [typed, setTyped] = useState("");
   const action = useAction();
   const expire = async (): Promise<void> => {
-    const ms = durationMs(typed.replaceAll(" ", "").toLowerCase());
-    if (ms === undefined) throw new Error("a TTL needs a number and a unit, such as 90s, 15m, 2h or 7d");
-    await store.run(["PEXPIRE", name, ms]);
+    await store.run(["PEXPIRE", name, parseTtl(typed)]);
     setTyped("");
     onWrite();
   };
@@ -55,4 +53,11 @@ export function Expiry(props: {
       <Failure error={action.error} />
     </>
   );
+}
+
+/** Returns milliseconds, or throws an error for the user. */
+export function parseTtl(typed: string): number {
+  const ms = durationMs(typed.replaceAll(" ", "").toLowerCase());
+  if (ms === undefined) throw new Error("a TTL needs a number and a unit, such as 90s, 15m, 2h or 7d");
+  return ms;
 }
