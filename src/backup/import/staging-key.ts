@@ -16,6 +16,8 @@ type RedisCommand = readonly CommandArgument[];
 /** An import that is killed leaves its staging key behind for this long. */
 const LIFETIME_MS = 10 * 60_000;
 const PREFIX_BYTES_MAX = 256;
+/** Each deadline needs its own command. The last of thousands would time out on a busy node, again and again. */
+const DEADLINES_IN_FLIGHT = 250;
 /** No hash takes this long to write, whatever the clocks of the nodes show. */
 const WRITING_MS_MAX = 24 * 60 * 60_000;
 
@@ -44,10 +46,6 @@ export class StagingKey {
     const { key, length: before } = this;
     const isOrdered = chunk.type === "list" || chunk.type === "stream";
     const measure = (): Promise<number> => this.#client.command<number>([LENGTH_COMMANDS[chunk.type], key]);
-    if (chunk.type === "hash" && chunk.hasDeadlines) {
-      const endMs = this.#job.env.clock.wallMs() + WRITING_MS_MAX;
-      this.#expiring += chunk.elements.filter(([, , deadlineMs = endMs]) => deadlineMs < endMs).length;
-    }
     const isIntact = await retrying(this.#job, async (isRepeated) => {
       const done = isRepeated && isOrdered ? (await measure()) - before : 0;
       const [added] = await settled<unknown>([
@@ -62,6 +60,7 @@ export class StagingKey {
     });
     if (!isIntact) throw new Refusal("the collection changed while it was written; run the import again");
     this.bytes += chunk.bytes;
+    if (chunk.type === "hash" && chunk.hasDeadlines) await this.#setDeadlines(chunk.elements);
   }
 
   async prolong(): Promise<void> {
@@ -105,10 +104,7 @@ export class StagingKey {
         return send(
           "HSET",
           chunk.elements.flatMap((field) => [field[0], field[1]]),
-        ).then(async (added) => {
-          if (chunk.hasDeadlines) await this.#setDeadlines(chunk.elements);
-          return added;
-        });
+        );
       case "zset":
         return send(
           "ZADD",
@@ -122,13 +118,24 @@ export class StagingKey {
   async #setDeadlines(fields: readonly RdbField[]): Promise<void> {
     // If a field occurs twice, the last one counts, as in HSET.
     const distinct = new Map(fields.map((field) => [nameOfBytes(field[0]), field]));
-    const sent: Promise<unknown>[] = [];
+    const endMs = this.#job.env.clock.wallMs() + WRITING_MS_MAX;
+    const commands: RedisCommand[] = [];
     for (const [deadlineMs, group] of Map.groupBy(distinct.values(), (field) => field[2])) {
       if (deadlineMs === undefined) continue;
-      const names = group.map(([name]) => name);
-      sent.push(this.#client.command(["HPEXPIREAT", this.key, deadlineMs, "FIELDS", names.length, ...names]));
+      if (deadlineMs < endMs) this.#expiring += group.length;
+      commands.push([
+        "HPEXPIREAT",
+        this.key,
+        deadlineMs,
+        "FIELDS",
+        group.length,
+        ...group.map(([name]) => name),
+      ]);
     }
-    await settled(sent);
+    while (commands.length > 0) {
+      this.#job.signal.throwIfAborted();
+      await settled(commands.splice(0, DEADLINES_IN_FLIGHT).map((command) => this.run(command)));
+    }
   }
 
   /**
