@@ -28,6 +28,9 @@ describe.skipIf(CHROMIUM === null)("login", () => {
     await client.setUser("reader", ["on", `>${PASSWORD}`, "~app:*", "+@read"]);
     await client.command(["RPUSH", "app:list", "a"]);
     await client.setUser("editor", ["on", `>${PASSWORD}`, "allkeys", "+@all", "-lrem"]);
+    await client.command(["HSET", "app:hash", "plain", "1"]);
+    await client.command(["HSETEX", "app:hash", "EX", 9000, "FIELDS", 1, "expiring", "1"]);
+    await client.setUser("setter", ["on", `>${PASSWORD}`, "allkeys", "+@all", "-hsetex"]);
     await client.setUser("monitor", ["on", `>${PASSWORD}`, "+info"]);
     await client.setUser("default", ["off"]);
   });
@@ -70,6 +73,20 @@ describe.skipIf(CHROMIUM === null)("login", () => {
       await shows(region(page, "Key"), "no permission for lrem");
       const admin = await cluster().connect({ user: "admin", password: PASSWORD });
       expect(await admin.command<string[]>(["LRANGE", "app:list", "0", "-1"])).toEqual(["a"]);
+    }));
+
+  test("a user without HSETEX edits only the fields that have no TTL to lose", () =>
+    visit(`${url()}#keys?key=app:hash`, async (page) => {
+      await logIn(page, "setter");
+      for (const [name, outcome] of [
+        ["plain", "plain 2 Edit"],
+        ["expiring", "run the 'hsetex' command"],
+      ] as const) {
+        await press(page, `Edit ${name}`);
+        await page.getByLabel("New value").fill("2");
+        await page.keyboard.press("Enter");
+        await shows(region(page, "Key"), outcome);
+      }
     }));
 
   test("a user with +info sees the cluster and the engine, but no logs", () =>

@@ -18,7 +18,7 @@ export async function writeHashes(client: RespClient): Promise<void> {
       ["HSET", key, ...fields.flatMap((field) => [field, field.padEnd(SIZES[key][1], "-")])],
       ...fields
         .filter((_, i) => i % 2 === 1)
-        .map((field, i) => ["HPEXPIREAT", key, `${DEADLINE_MS + (i % 100)}`, "FIELDS", "1", field]),
+        .map((field, i) => ["HPEXPIREAT", key, `${DEADLINE_MS + (i % 300)}`, "FIELDS", "1", field]),
     ]);
   }
   await run(client, [["PEXPIREAT", "table", `${DEADLINE_MS + 500}`]]);
