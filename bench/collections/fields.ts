@@ -1,4 +1,6 @@
 /** Hashes whose fields expire: the cost of commands on a large one, and how long other clients wait while its fields are removed. */
+import { hashOf } from "../../src/data/hashed-keys.ts";
+import { utf8 } from "../../src/lib/bytes.ts";
 import { type BenchNode, formatNumber, memberAt, type Part, startNode, tableOf } from "./bench-node.ts";
 import { costsOf, type Operation } from "./cost.ts";
 import { longestDelayMs } from "./delay.ts";
@@ -52,14 +54,17 @@ export const measureFields: Part = async (share, tell) => {
   );
 };
 
+/** Adds the fields in the order of the tree, which is several times as fast. */
 async function fillExpiring(
   node: BenchNode,
   key: string,
   size: number,
   deadline: () => number,
 ): Promise<void> {
+  const hashes = Array.from({ length: size }, (_, index) => hashOf(utf8(memberAt(index))));
+  const indexes = Uint32Array.from(hashes.keys()).sort((a, b) => hashes[a]! - hashes[b]!);
   for (let from = 0; from < size; from += BATCH) {
-    const fields = Array.from({ length: Math.min(BATCH, size - from) }, (_, i) => memberAt(from + i));
+    const fields = Array.from(indexes.subarray(from, from + BATCH), memberAt);
     const items = fields.flatMap((field) => [field, field]);
     await node.send(["HSETEX", key, "PXAT", String(deadline()), "FIELDS", String(fields.length), ...items]);
   }
