@@ -21,12 +21,19 @@ interface FetchedKey {
   readonly entry: KeyEntry | undefined;
   /** The tokens of WATCH that were valid when the key was locked. */
   readonly validTokens: readonly string[];
+  /** How often the time of the batch had been set when the key was fetched. */
+  readonly timeChanges: number;
 }
 
 /** The most bytes that a batch may fetch. */
 export const FETCHED_BYTES_MAX = 64 * 1024 * 1024;
 /** What a key or a page counts besides its bytes. */
 const ITEM_BYTES = 128;
+/**
+ * The fields of a hash stop counting for `expiresUntil` once the time was set this often after its fetch. They may expire every
+ * millisecond, and a step whose keys or scans depend on the time would then never end.
+ */
+const FIELD_TIME_CHANGES_MAX = 4;
 
 /**
  * The locked keys of a batch, below the overlay of its writes. Commands cannot wait for the network, so each read returns at once:
@@ -46,6 +53,7 @@ export class FetchedKeys implements StoredKeys {
   bytes = 0;
   /** The time of the batch, for scans. */
   #nowMs = 0;
+  #timeChanges = 0;
   /** How many rounds have missed pages. */
   #pageRounds = 0;
   readonly #keys = new Map<string, FetchedKey>();
@@ -62,14 +70,16 @@ export class FetchedKeys implements StoredKeys {
   /** Fetched scans hold the keys that were alive at the former time. */
   setTime(nowMs: number): void {
     this.#nowMs = nowMs;
+    this.#timeChanges++;
     this.#scans.clear();
   }
 
   /** Whether a key or field that is alive at the time of the batch may have expired at `laterMs`. */
   expiresUntil(laterMs: number): boolean {
-    for (const { entry } of this.#keys.values()) {
+    for (const { entry, timeChanges } of this.#keys.values()) {
       if (entry === undefined) continue;
       if (entry.expiresAt > this.#nowMs && entry.expiresAt <= laterMs) return true;
+      if (this.#timeChanges - timeChanges >= FIELD_TIME_CHANGES_MAX) continue;
       if (mayExpireBetween(fieldExpiryOf(entry), this.#nowMs, laterMs)) return true;
     }
     return false;
@@ -175,6 +185,7 @@ export class FetchedKeys implements StoredKeys {
     this.#keys.set(nameOf(need, need.key), {
       entry,
       validTokens: need.tokens.filter((_, index) => unchanged[index]),
+      timeChanges: this.#timeChanges,
     });
     this.bytes += need.key.length + (entry?.value.length ?? 0);
     const id = entry?.isCollection ? usageOf(entry.value).id : 0;
