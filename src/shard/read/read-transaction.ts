@@ -99,7 +99,11 @@ export class ReadTransaction implements Transaction {
     const entry = this.#data.get(this.scope.useKey(key), this.keyspace, key, this.#snapshot);
     this.work.charge(entry?.value.length);
     if (entry === undefined) return undefined;
-    if (mayExpireBetween(fieldExpiryOf(entry), this.#logMs, this.#overdueMs)) this.metOverdueKey = true;
+    if (mayExpireBetween(fieldExpiryOf(entry), this.#logMs, this.#overdueMs)) {
+      // The result is discarded. A long read of the hash would pause, and keep its snapshot until it times out.
+      this.metOverdueKey = true;
+      return undefined;
+    }
     const endMs = endOf(entry);
     if (!hasExpired(endMs, this.#overdueMs)) return entry;
     if (endMs > this.#logMs) this.metOverdueKey = true;

@@ -241,7 +241,8 @@ test("a read waits for the log if a field has expired only by the leader's clock
   fill(leader, KEY, [0, 1010]);
   const isOverdue = (logMs: number, clockMs: number) => {
     const transaction = reader(leader, logMs, clockMs);
-    openHash(transaction, KEY);
+    // A read that will be repeated must not start its work.
+    expect(openHash(transaction, KEY) === undefined).toBe(transaction.metOverdueKey);
     return transaction.metOverdueKey;
   };
   expect([isOverdue(1000, 1009), isOverdue(1000, 1010), isOverdue(1010, 1020)]).toEqual([false, true, false]);
