@@ -275,6 +275,20 @@ test("tryLock does not overtake a waiter", async () => {
   await (await granted).release();
 });
 
+test("tryLock takes a lock whose waiters have given up together", async () => {
+  const holder = await store.lock("deserted", LONG);
+  const controller = new AbortController();
+  const waits: Promise<Lock>[] = [];
+  for (let i = 0; i < 3; i++)
+    waits.push((await enqueue("deserted", { ...LONG, signal: controller.signal })).granted);
+  controller.abort();
+  await Promise.allSettled(waits);
+  expect(await store.tryLock("deserted", LONG)).toBeUndefined();
+  await holder.release();
+  await using lock = await store.tryLock("deserted", LONG);
+  expect(lock).toBeDefined();
+});
+
 test("tryLock gives the lock back if its reply is lost", async () => {
   using client = await open();
   const send = client.compareAndRun.bind(client);

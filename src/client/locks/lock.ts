@@ -91,16 +91,34 @@ export class LockRequest {
     try {
       for (;;) {
         const sentMs = this.#runner.nowMs();
-        const { succeeded, revision } = await this.#takeIfFree([]);
-        if (!succeeded) return undefined;
-        const lock = await this.#granted(revision, sentMs);
-        if (lock !== undefined) return lock;
+        const { succeeded, revision, results } = await this.#takeIfFree([
+          { get: this.#key },
+          { get: this.#lastKey },
+        ]);
+        if (succeeded) {
+          const lock = await this.#granted(revision, sentMs);
+          if (lock !== undefined) return lock;
+        } else {
+          const [holder, last] = results.map(textOf);
+          if (holder !== undefined || !(await this.#deleteDesertedQueue(last!))) return undefined;
+        }
       }
     } catch (error) {
       // A request that failed may still have taken the lock. If this fails too, the key expires.
       await this.#deleteIfOwn(this.#key).catch(() => undefined);
       throw error;
     }
+  }
+
+  /** Waiters that give up together can leave `:last` behind, with the id of one of them. Returns `false` if a client still waits. */
+  async #deleteDesertedQueue(last: string): Promise<boolean> {
+    for (let id: string | undefined = last; id !== undefined; ) {
+      id = await this.#store.getText(this.#keyOfWaiter(id));
+      if (id === WAITING) return false;
+    }
+    const key = this.#lastKey;
+    return (await this.#store.compareAndRun({ compare: [{ key, value: last }], success: [{ delete: key }] }))
+      .succeeded;
   }
 
   async #acquire(): Promise<Lock> {
@@ -121,9 +139,7 @@ export class LockRequest {
       this.#put(this.#ownKey, WAITING),
     ]);
     if (succeeded) return await this.#granted(revision, sentMs);
-    const [last] = results;
-    if (last?.kind === "get" && last.value !== undefined)
-      this.#predecessor = new TextDecoder().decode(last.value);
+    this.#predecessor = textOf(results[0]!);
     return undefined;
   }
 
@@ -250,6 +266,12 @@ export class LockRequest {
   #keyOfWaiter(id: string): string {
     return `${this.#key}:${id}`;
   }
+}
+
+function textOf(result: TransactionResult["results"][number]): string | undefined {
+  return result.kind === "get" && result.value !== undefined
+    ? new TextDecoder().decode(result.value)
+    : undefined;
 }
 
 function throwIfAborted(signal: AbortSignal | undefined): void {
