@@ -82,6 +82,22 @@ test("a snapshot keeps the deadlines, and the restored fields expire without a r
   expect(await stateOfHashes(source.client)).toEqual(expected);
 });
 
+test("a restore warns if the deadlines of fields are in a log time that was ahead", async () => {
+  let aheadMs = 2 * HOUR_MS;
+  using store = new TestStore();
+  using source = await startNode({
+    groups: 1,
+    clock: Object.assign(systemClock(), { wallMs: () => Date.now() + aheadMs }),
+  });
+  await source.client.call("SET", "a", "1");
+  aheadMs = 0;
+  await source.client.call("HSETEX", "hash", "EX", "600", "FIELDS", "1", "a", "1");
+  await source.succeeds("backup", store.location);
+  using copy = await startNode({ groups: 1 });
+  const { errors } = await cli(copy.addresses, "restore", store.location);
+  expect(errors).toMatch(/was 7\d{3} s ahead of its clock, so hash fields may expire/);
+});
+
 test("an archive keeps the deadlines of each time", async () => {
   using store = new TestStore();
   using source = await startNode();

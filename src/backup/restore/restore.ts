@@ -166,7 +166,7 @@ function isPinned({ groups }: Backup["manifest"], saved: Catalog): boolean {
 async function warningsAbout(
   client: Client,
   backup: Backup,
-  { events }: BackupReport,
+  { events, hasFieldDeadlines }: BackupReport,
   saved: Catalog,
   untilMs: number,
 ): Promise<string[]> {
@@ -179,6 +179,14 @@ async function warningsAbout(
   }
   if (isFollowed(backup) && saved.keyspaces.live.some(({ mode }) => mode === "quorum"))
     warnings.push(`leaderless keyspaces are as old as the snapshot of ${formatTime(backup.fromMs)}`);
+  // Unlike those of keys, these deadlines lie in pages, which a restore copies unchanged.
+  const aheadSeconds = Math.floor(
+    Math.max(...backup.manifest.groups.map(({ clockMs, wallMs }) => clockMs - wallMs)) / 1000,
+  );
+  if (hasFieldDeadlines && aheadSeconds > 0)
+    warnings.push(
+      `the log time of the original was ${aheadSeconds} s ahead of its clock, so hash fields may expire up to that much too late`,
+    );
   if (isPinned(backup.manifest, saved) && Client.runnerOf(client).scanRanges.length > 1) {
     const { featureLevel } = await client.status({ scope: "node" });
     const effect = isAtomicAcrossGroups(featureLevel) ? "is slower" : "fails";
