@@ -5,6 +5,7 @@ import { eventually } from "../support/eventually.ts";
 import { expectCopyOf, FollowProcess, SOURCE_OPTIONS } from "../support/followed-redis.ts";
 import { freePorts } from "../support/free-port.ts";
 import { empty } from "../support/redis-round-trip.ts";
+import { keyPerShard } from "../support/server/groups.ts";
 import { LIBRARY, type Peer, run, startPeer, usualPeer } from "../support/server/redis-peers.ts";
 import { RespClient, type Word } from "../support/server/resp-client.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
@@ -162,6 +163,54 @@ describe.skipIf(usualPeer === undefined)("import --follow", () => {
     await follow.complete();
     expect(await replica.client.call("INFO", "stats")).toContain("sync_full:1\r\n");
     await expectCopyOf(usualPeer!, [replica], cluster());
+  }, 30_000);
+
+  test("does not complete the copy of a replica that has lost its primary", async () => {
+    await using primary = await start();
+    await using replica = await start("--replicaof", "127.0.0.1", `${primary.port}`);
+    await run(primary.client, [
+      ["INCR", "n"],
+      ["WAIT", "1", "0"],
+    ]);
+    await using first = await following(replica.url);
+    await run(primary.client, [
+      ["ACL", "SETUSER", "default", "-psync", "-sync"],
+      ["CLIENT", "KILL", "TYPE", "replica"],
+      ["INCR", "n"],
+    ]);
+    await eventually("the loss of the primary", WAIT_MS, async () =>
+      (await replica.client.call("INFO", "replication")).includes("master_link_status:down"),
+    );
+    first.process.kill("SIGINT");
+    await expectFailure(first, /cannot complete the copy: .* is a replica without a primary/);
+    expect((await cli(cluster().addresses(), "import", replica.url, "--detach")).output).toContain(
+      "ended the import",
+    );
+  }, 30_000);
+
+  test("does not complete a copy of which one shard was flushed", async () => {
+    await using redis = await start();
+    const key = keyPerShard(4)[3]!;
+    await run(redis.client, [["SET", key, "1"]]);
+    await using follow = await following(redis.url);
+    // With --redirect moved, FLUSHDB does this to the shards of one node.
+    const [version] = (await ask("IMPORTMARK", key, "GET")).split("\r\n")[1]!.split(" ");
+    await ask("IMPORTMARK", key, "CLEAR");
+    expect(await ask("IMPORTMARK", key, "SET", version!, "")).toBe("+OK");
+    follow.process.kill("SIGINT");
+    await expectFailure(follow, /the cluster was flushed/);
+  }, 30_000);
+
+  test("keeps a key that a client writes while the snapshot arrives", async () => {
+    await using redis = await start("--repl-diskless-sync", "yes", "--repl-diskless-sync-delay", "1000");
+    await using follow = new FollowProcess(cluster(), redis.url);
+    await eventually("a waiting replica", WAIT_MS, async () =>
+      (await redis.client.call("INFO", "replication")).includes("state=wait_bgsave"),
+    );
+    await ask("SET", "mine", "1");
+    await run(redis.client, [["CONFIG", "SET", "repl-diskless-sync-delay", "0"]]);
+    await expectFailure(follow, /needs an empty one/);
+    expect(await ask("GET", "mine")).toBe("$1\r\n1");
   }, 30_000);
 
   test("carries flushes, functions, and commands beyond the limits of a transaction", async () => {

@@ -9,6 +9,7 @@
  * 4. If the import is killed, the next run reads the marks of all shards, asks for the stream from 650, and skips 700.
  */
 import type { Client } from "../../../client/cluster-client.ts";
+import type { FileHandle } from "../../../env/env.ts";
 import { formatAddress } from "../../../lib/address.ts";
 import { type Job, JobError } from "../../job.ts";
 import { openTemporaryFile } from "../redis/redis-link.ts";
@@ -113,12 +114,18 @@ class Run {
     const applier = new Applier(this.#job, target, source.isCluster, continues ? found.applied : []);
     if (continues) await this.#continue(source, found);
     else {
-      await this.#expectConsent(source, found, loss);
-      await this.#load(source, applier);
+      const wasEmpty = await target.isEmpty();
+      if (!wasEmpty) await this.#expectConsent(source, found, loss);
+      const files = await this.#receive(source);
+      // A snapshot may take minutes to arrive, and clients may have written meanwhile.
+      if (wasEmpty && !(await target.isEmpty())) await this.#expectConsent(source, found, loss);
+      await this.#load(source, files, applier);
     }
     await this.#applyStreams(source, applier);
     if (await source.haveSlotsMoved())
       throw new JobError("UNAVAILABLE", `${SLOTS_MOVED}; run the command again`);
+    // A client may have flushed a shard that the last rounds did not write to.
+    await target.saveEverywhere();
     target.state = { ...target.state!, phase: "complete" };
     await target.save();
     await target.release();
@@ -163,7 +170,6 @@ class Run {
 
   /** Returns if the import may empty the target. */
   async #expectConsent(source: Source, found: FoundCopy, loss: BacklogLost | undefined): Promise<void> {
-    if (await this.#target.isEmpty()) return;
     if (found === "none") {
       const message =
         "the cluster has keys or functions, but --follow needs an empty one; FLUSHALL and FUNCTION FLUSH delete them";
@@ -181,13 +187,19 @@ class Run {
     throw new JobError("NOT_EMPTY", message, { outcome: "notDone" });
   }
 
-  async #load(source: Source, applier: Applier): Promise<void> {
-    const [job, target, replicas] = [this.#job, this.#target, this.#replicas];
+  /** Returns the checked snapshot of each primary. */
+  async #receive(source: Source): Promise<FileHandle[]> {
+    const [job, replicas] = [this.#job, this.#replicas];
     job.progress.begin("receiving", "bytes");
     await this.#attach(source, undefined);
     const files = await Promise.all(replicas.map(({ snapshot }) => snapshot!));
     for (const [primary, file] of files.entries())
       await checkSnapshot(job, file, formatAddress(source.primaries[primary]!));
+    return files;
+  }
+
+  async #load(source: Source, files: readonly FileHandle[], applier: Applier): Promise<void> {
+    const [job, target, replicas] = [this.#job, this.#target, this.#replicas];
     const positions = replicas.map(({ replicationId, firstOffset }, primary) => ({
       replicationId,
       offset: firstOffset,
@@ -229,6 +241,8 @@ class Run {
     await this.#options.caughtUp();
     while (!this.#outer.signal.aborted) await follower.round();
     try {
+      if ((await source.facts(0)).isStale)
+        throw new JobError("UNAVAILABLE", `${source.name} is a replica without a primary`);
       await follower.catchUp();
       const { clientWrites } = follower;
       await follower.round();

@@ -140,7 +140,7 @@ export class Target {
   async begin(state: CopyState): Promise<void> {
     this.state = state;
     for (const mark of this.#marks) mark.applied = [];
-    await this.#onEachShard((key) => this.require(this.#markOnly(key)));
+    await this.saveEverywhere();
     for (const database of await this.existingDatabases()) await this.flush(database);
     await this.run(wordsOf("FUNCTION", "FLUSH"));
   }
@@ -157,6 +157,11 @@ export class Target {
   /** Stores `state`, and records writes that no block has recorded. */
   async save(applied: readonly AppliedWrite[] = []): Promise<void> {
     await this.require({ ...this.#markOnly(this.#default.shardKeys[0]!), applied });
+  }
+
+  /** Stores `state` in every shard. Throws if one has lost its mark. */
+  async saveEverywhere(): Promise<void> {
+    await this.#onEachShard((key) => this.require(this.#markOnly(key)));
   }
 
   /** Deletes the marks, so that keys expire. That of shard 0 goes last, because it tells a later run that the copy is complete. */
