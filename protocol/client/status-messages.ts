@@ -226,6 +226,8 @@ const nodeStatus = {
   readOnly: boolean,
   /** Present while a restore keeps clients from the data. */
   isRestoring: optional(boolean),
+  /** Present while an unfinished `import --follow` keeps the node from deleting expired keys. */
+  holdsExpiredKeys: optional(boolean),
   /** Missing before 0.3.0. */
   readiness: optional(record<Readiness>(readiness)),
   peers: list(record<PeerStatus>(peerStatus)),

@@ -232,6 +232,11 @@ export class Replica {
     return this.#deps.splits?.machine.isPinned === true;
   }
 
+  /** Whether this replica leads, and an import mark keeps it from deleting expired keys. */
+  get holdsExpiredKeys(): boolean {
+    return this.isLeader && this.#deps.splits?.machine.data.expiry.isHolding === true;
+  }
+
   /** Whether a snapshot has replaced the state in memory and is not durable yet. */
   get isInstalling(): boolean {
     return this.#installer.isInProgress;

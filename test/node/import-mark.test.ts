@@ -1,5 +1,6 @@
 /** IMPORTMARK, with which `import --follow` stores its position, on real nodes in this process. */
 import { afterAll, beforeAll, beforeEach, expect, test } from "bun:test";
+import { cli } from "../support/cli.ts";
 import { eventually } from "../support/eventually.ts";
 import { keyPerShard, LEVEL_3, split } from "../support/server/groups.ts";
 import { type MemoryNode, startMemoryNodes } from "../support/server/memory-node.ts";
@@ -51,12 +52,27 @@ test("a marked shard hides expired keys and keeps them for the import, until the
   // This proves that the leader has searched for expired keys since.
   await client.call("SET", A2, "1", "PX", "1");
   expect(await events.next()).toEndWith(A2);
+  const warns = async (): Promise<boolean> =>
+    (await cli([`127.0.0.1:${node.port}`], "doctor")).output.includes("--detach");
+  expect(await warns()).toBe(true);
   expect(await block(A, "v1", "v2", ["INCR", A], ["INCR", B], ["PERSIST", B])).toBe(
     "*4\r\n+OK\r\n:6\r\n:6\r\n:1",
   );
   expect(await client.call("GET", B)).toBe("$1\r\n6");
+  await block(B, "v1", "");
   await block(A, "v2", "");
   expect(await events.next()).toEndWith(A);
+  await eventually("the end of the warning", 10_000, async () => !(await warns()));
+});
+
+test("a user who may not flush cannot set or delete a mark", async () => {
+  await block(A, "", "v1");
+  await client.call("ACL", "SETUSER", "app", "on", "nopass", "~*", "+@write", "-flushdb");
+  using app = await RespClient.connect(node.port);
+  expect(await app.call("AUTH", "app", "secret")).toBe("+OK");
+  expect(await app.call("IMPORTMARK", B, "SET", "", "v1")).toStartWith("-NOPERM");
+  expect(await app.call("IMPORTMARK", A, "SET", "v1", "")).toStartWith("-NOPERM");
+  expect([await markOf(A), await markOf(B)]).toEqual(["v1", ""]);
 });
 
 test("the commands after a block see the real time", async () => {

@@ -63,6 +63,7 @@ export function nodeStatus(sources: StatusSources): NodeStatus {
     uptimeMs: sources.uptimeMs(),
     readOnly: host.readOnlyReason !== undefined,
     ...(sources.isRestoring && { isRestoring: true }),
+    ...(host.replicas.some((replica) => replica.holdsExpiredKeys) && { holdsExpiredKeys: true }),
     readiness: sources.readiness,
     peers: sources.peers(),
     shards: onePerShard(sources.shards ?? host.replicas.map((replica) => replica.status())),

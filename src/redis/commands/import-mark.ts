@@ -43,8 +43,10 @@ function importMark(transaction: Transaction, args: Arguments, reply: Reply, env
     else reply.bulk(mark);
     return;
   }
+  // The category @write includes this command, but a mark affects the keys of all users.
+  if (!environment.mayRun(FLUSHDB))
+    throw new CommandError("NOPERM changing an import mark needs the permission for FLUSHDB");
   if (action === "CLEAR") {
-    if (!environment.mayRun(FLUSHDB)) throw new CommandError("NOPERM CLEAR needs the permission for FLUSHDB");
     const kept = mark && new Uint8Array(mark);
     transaction.clear(shard);
     transaction.setImportMark(shard, kept);

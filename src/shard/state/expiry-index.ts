@@ -36,6 +36,8 @@ const HELD_RETRY_MS = 1000;
 export class ExpiryIndex {
   /** No row that `takeDue` has yet to return has an earlier deadline. */
   nextDeadline = Number.POSITIVE_INFINITY;
+  /** Whether the last call of `takeDue` has passed over a shard that is held. */
+  isHolding = false;
   readonly #keys: EngineKeys;
   readonly #buffer: ApplyBuffer;
   /** By position. */
@@ -93,9 +95,11 @@ export class ExpiryIndex {
     const due: DueKeys[] = [];
     const budget = { bytes: DUE_BYTES_MAX };
     this.nextDeadline = Number.POSITIVE_INFINITY;
+    this.isHolding = false;
     for (const [position, cursor] of this.#cursors) {
       if (cursor.deadline <= nowMs && budget.bytes > 0) {
         if (isHeld(shardAt(position))) {
+          this.isHolding = true;
           this.nextDeadline = Math.min(this.nextDeadline, nowMs + HELD_RETRY_MS);
           continue;
         }
