@@ -58,7 +58,8 @@ interface Outcome {
 const REFUSED: Outcome = { status: "refused", changed: [] };
 /** As in Redis, key patterns do not limit these commands. SECURITY.md lists them. */
 const IGNORES_KEY_PATTERNS = /^(scan|keys|randomkey|cluster\|getkeysinslot|slowlog\|get|flushdb|flushall)$/;
-const NEEDS_FOREIGN_KEYSPACE = /^(monitor|slowlog\|get|flushall|function\|(load|restore|delete|flush))$/;
+const NEEDS_FOREIGN_KEYSPACE =
+  /^(monitor|slowlog\|get|flushall|importmark|function\|(load|restore|delete|flush))$/;
 
 /** Checks that a limited user has neither seen nor changed foreign data. */
 function expectIsolation(user: string, name: string, reply: string, changed: readonly string[]): void {
