@@ -8,6 +8,7 @@ import type { Random } from "../../src/lib/prng.ts";
 import { CLI, cli } from "./cli.ts";
 import type { TestCluster } from "./cluster.ts";
 import { CommandProcess } from "./command-process.ts";
+import { eventually } from "./eventually.ts";
 import { collectionPipelines, HASH_SHAPES, LIST_SHAPES, SET_SHAPES } from "./server/random/collections.ts";
 import { GEO_SHAPES } from "./server/random/geo.ts";
 import { all, either, maybe, one, type Shape, value, word } from "./server/random/parts.ts";
@@ -30,7 +31,11 @@ export class FollowProcess extends CommandProcess {
 
   /** Waits until the import has caught up, and presses Ctrl-C. */
   async complete(): Promise<void> {
-    await this.says(/caught ?up/i);
+    await eventually(
+      "the import catches up",
+      60_000,
+      () => this.out.includes("caught up") || this.process.exitCode !== null,
+    );
     this.process.kill("SIGINT");
     expect(await this.exitCode(), this.err).toBe(0);
   }
@@ -98,8 +103,9 @@ export function randomWrites({ version }: PeerProgram): (random: Random) => Word
     // A blocking command would stall the test, and frequent flushes would hide the faults before them.
     const isKept = (words: Command): boolean =>
       !words.some((text) => /^(B[LRZ][A-Z]+|BLOCK|FLUSH(DB|ALL)|SWAPDB|QUIT|RESET|HELLO)$/.test(text));
-    // ZRANGESTORE can crash Redis 6.2.
-    const isSafe = (words: Command): boolean => version >= 7 || !words.includes("ZRANGESTORE");
+    // In Redis 6.2, ZRANGESTORE can crash the server, and a failed HINCRBYFLOAT leaves an empty hash that no replica learns of.
+    const isSafe = (words: Command): boolean =>
+      version >= 7 || !words.some((text) => /^(ZRANGESTORE|HINCRBYFLOAT)$/.test(text));
     const select = ["SELECT", ...(random.below(3) > 0 ? ["0"] : database(random))];
     return [select, ...commands.filter(isKept).filter(isSafe), ["DISCARD"], ["UNWATCH"]].map((words) =>
       words.map((text) => Buffer.from(text, "latin1")),

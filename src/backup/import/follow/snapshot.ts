@@ -8,7 +8,7 @@ import { RdbFileReader, type RdbKey, type RdbRecord } from "../../../redis/rdb/f
 import { FileSource, type ReadableFile } from "../../../redis/rdb/file-source.ts";
 import { openValue } from "../../../redis/rdb/found-value.ts";
 import { RdbInput } from "../../../redis/rdb/primitives.ts";
-import { RdbError } from "../../../redis/rdb/value.ts";
+import { RDB_TYPE, RdbError } from "../../../redis/rdb/value.ts";
 import { checkpoints, type Job, JobError } from "../../job.ts";
 import { Refusals } from "../../refusals.ts";
 import { keyspaceOf, valueOfFound } from "../redis/found-items.ts";
@@ -16,6 +16,8 @@ import type { Applier } from "./applier.ts";
 import { restoring } from "./command-forms.ts";
 import { ROUND_WEIGHT, type Unit, upper, type Words, weightOfUnit, wordsOf } from "./units.ts";
 import { commandsOfValue } from "./value-commands.ts";
+
+const EMPTY_ZIPLIST_BYTES = 11;
 
 /**
  * Throws if the snapshot is damaged, or has keys that Flotilla cannot store. A plain import leaves such keys out, but here a later write
@@ -111,6 +113,12 @@ function commandsOfKey({ key, value: found, deadlineMs }: RdbKey): Iterable<Word
   const atMs =
     deadlineMs === undefined ? undefined : Math.min(Math.max(1, deadlineMs), Number.MAX_SAFE_INTEGER);
   const value = valueOfFound(found);
-  if (value.type === "payload") return restoring(key, value.payload, atMs ?? 0);
+  if (value.type === "payload")
+    return isEmptyHash(value.payload) ? [] : restoring(key, value.payload, atMs ?? 0);
   return commandsOfValue(key, () => (value.type === "string" ? value : openValue(found)), atMs);
+}
+
+/** A failed HINCRBYFLOAT of Redis 6.2 leaves an empty hash, which Redis skips too when it loads a snapshot. */
+function isEmptyHash([type, length]: Uint8Array): boolean {
+  return type === RDB_TYPE.hashZiplist && length === EMPTY_ZIPLIST_BYTES;
 }
