@@ -104,8 +104,9 @@ export function randomWrites({ version }: PeerProgram): (random: Random) => Word
     const isKept = (words: Command): boolean =>
       !words.some((text) => /^(B[LRZ][A-Z]+|BLOCK|FLUSH(DB|ALL)|SWAPDB|QUIT|RESET|HELLO)$/.test(text));
     // In Redis 6.2, ZRANGESTORE can crash the server, and a failed HINCRBYFLOAT leaves an empty hash that no replica learns of.
+    // It also keeps the sign of the score -0, unlike later versions and Flotilla.
     const isSafe = (words: Command): boolean =>
-      version >= 7 || !words.some((text) => /^(ZRANGESTORE|HINCRBYFLOAT)$/.test(text));
+      version >= 7 || !words.some((text) => /^(ZRANGESTORE|HINCRBYFLOAT|-0)$/.test(text));
     const select = ["SELECT", ...(random.below(3) > 0 ? ["0"] : database(random))];
     return [select, ...commands.filter(isKept).filter(isSafe), ["DISCARD"], ["UNWATCH"]].map((words) =>
       words.map((text) => Buffer.from(text, "latin1")),
