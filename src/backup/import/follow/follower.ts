@@ -5,6 +5,7 @@ import type { KeyFinder } from "./command-keys.ts";
 import type { Position } from "./marks.ts";
 import type { Replica } from "./replica.ts";
 import { SLOTS_MOVED, type Source } from "./source.ts";
+import { PIECE_MS } from "./spool.ts";
 import type { Target } from "./target.ts";
 import { UnitReader } from "./unit-reader.ts";
 import { ROUND_WEIGHT, type Unit, weightOfUnit } from "./units.ts";
@@ -100,7 +101,7 @@ export class Follower {
       for (let piece = spool.take(); piece !== undefined; piece = room > 0 ? spool.take() : undefined) {
         this.#roundReceivedMs = Math.min(piece.receivedMs, this.#roundReceivedMs ?? piece.receivedMs);
         room -= piece.bytes.length;
-        for (const unit of this.#readers[primary]!.read(piece.bytes, piece.receivedMs)) {
+        for (const unit of this.#readers[primary]!.read(piece.bytes, piece.receivedMs + PIECE_MS)) {
           units.push(unit);
           room -= weightOfUnit(unit);
         }

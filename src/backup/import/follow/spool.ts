@@ -15,7 +15,8 @@ interface Piece {
 
 const FILE_BYTES = 64 * 1024 * 1024;
 const PIECE_BYTES = 64 * 1024;
-const PIECE_MS = 20;
+/** All bytes of a piece have arrived within this time after its first one. */
+export const PIECE_MS = 20;
 
 /**
  * A queue of bytes in temporary files. A primary disconnects a replica for which it must buffer too much, so the import receives the stream
