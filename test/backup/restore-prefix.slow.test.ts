@@ -356,6 +356,7 @@ test("the command line takes binary and empty prefixes, and refuses options that
     code: 1,
     output: expect.stringContaining("no keys to restore"),
   });
+  expect((await run("--prefix", "a*")).output).toContain("not a pattern");
   expect(await run("--prefix", "")).toMatchObject({
     code: 1,
     errors: expect.stringContaining("2 keys to create, 0 to replace"),
@@ -371,6 +372,9 @@ test("the command line takes binary and empty prefixes, and refuses options that
   expect([await client.getText(binary), await client.getText("")]).toEqual(["binary", undefined]);
   expect(await run("--prefix", "", "--yes")).toMatchObject({ code: 0, output: "restored 2 keys\n" });
   expect(await client.getText("")).toBe("");
+  await client.createKeyspace("orders");
+  await takeBackup(client, store);
+  expect((await run("--prefix", "", "--dry-run")).errors).toContain("with --keyspace for orders");
 });
 
 test("a watch sees the restored keys as writes", async () => {

@@ -51,8 +51,10 @@ describe.skipIf(usualPeer === undefined)("import --follow", () => {
       new FollowProcess(cluster(), redis.url),
       /key "far": the last database is 15.*nothing was written/s,
     );
-    await run(redis.client, [["ACL", "SETUSER", "default", "-psync"]]);
-    await expectFailure(new FollowProcess(cluster(), redis.url), /refuses replication.*without --follow/);
+    for (const rules of [["-replconf"], ["+replconf", "-psync"]]) {
+      await run(redis.client, [["ACL", "SETUSER", "default", ...rules]]);
+      await expectFailure(new FollowProcess(cluster(), redis.url), /refuses replication.*without --follow/);
+    }
     expect(await ask("DBSIZE")).toBe(":0");
   });
 
@@ -113,7 +115,8 @@ describe.skipIf(usualPeer === undefined)("import --follow", () => {
     await run(redis.client, [
       ["DEL", "n"],
       ["SET", "other", "1"],
-      ["DEBUG", "CHANGE-REPL-ID"],
+      ["CONFIG", "SET", "repl-backlog-size", "16kb"],
+      ...numbers(20).map(() => ["SET", "filler", "x".repeat(100_000)]),
     ]);
     await expectFailure(
       new FollowProcess(cluster(), redis.url),
@@ -124,6 +127,36 @@ describe.skipIf(usualPeer === undefined)("import --follow", () => {
     await third.complete();
     await expectCopyOf(usualPeer!, [redis], cluster());
   }, 30_000);
+
+  test("the import of another server needs consent, and until then leaves the running one alone", async () => {
+    await using redis = await start();
+    await using other = await start();
+    await run(other.client, [["SET", "other", "1"]]);
+    await using first = await following(redis.url);
+    await expectFailure(
+      new FollowProcess(cluster(), other.url),
+      /import of another server.*Nothing was deleted/,
+    );
+    await run(redis.client, [["INCR", "n"]]);
+    await copied("n", "1");
+    await first.kill();
+    await using second = await following(other.url, "--yes");
+    await second.complete();
+    await expectCopyOf(usualPeer!, [other], cluster());
+  }, 30_000);
+
+  test("does not complete the copy while the source takes writes, and continues afterwards", async () => {
+    await using redis = await start();
+    await using first = await following(redis.url);
+    const failure = expectFailure(first, /cannot complete the copy: .* still takes writes/);
+    first.process.kill("SIGINT");
+    while (Bun.peek.status(failure) === "pending") await redis.client.call("INCR", "n");
+    await failure;
+    await using second = await following(redis.url);
+    await second.complete();
+    expect(second.err).toContain("continuing the import");
+    await expectCopyOf(usualPeer!, [redis], cluster());
+  }, 60_000);
 
   test("loads a new snapshot after a kill during the load", async () => {
     await using redis = await start();

@@ -88,6 +88,14 @@ async function prepare(
   const { backup } = verified;
   const endMs = wantedMs ?? Number.POSITIVE_INFINITY;
   const saved = savedKeyspace(verified, name, endMs);
+  const others = [
+    DEFAULT_KEYSPACE,
+    ...catalogUntil(verified, endMs).keyspaces.live.map((other) => other.name),
+  ].filter((other) => other !== name);
+  if (prefix.length === 0 && others.length > 0)
+    job.warn(
+      `this covers only the keyspace ${name}; repeat the command with --keyspace for ${others.join(", ")}`,
+    );
   const selection = { backup, end: endOfChanges(verified, endMs), keyspace: saved?.id, prefix };
   let untilMs = wantedMs ?? backup.untilMs;
   let keys: Keys;

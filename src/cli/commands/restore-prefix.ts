@@ -11,6 +11,7 @@ import { isConfirmed } from "./consent.ts";
 import { chosenKeyspace } from "./file-formats.ts";
 
 const MEMORY_BYTES_MAX = 300 * 1024 * 1024;
+const STAR = 0x2a;
 
 export function planPrefixRestore(
   location: string,
@@ -46,7 +47,7 @@ export function planPrefixRestore(
       else if (!hasKeys) outcome = `${subject(result)}: no keys to restore`;
       else if (isDryRun) outcome = `${subject(result)}: ${plannedWrites(result)}`;
       const ok = hasKeys && (isDryRun || written !== undefined) && refusals.count === 0;
-      return textReply(ok, [outcome, ...notesOn(result)].join("\n"), {
+      return textReply(ok, [outcome, ...notesOn(result, prefix)].join("\n"), {
         backup,
         until: formatTime(result.untilMs),
         keyspace,
@@ -66,13 +67,15 @@ function plannedWrites({ create, replace }: Preview): string {
   return `${counted(create, "key")} to create, ${replace} to replace`;
 }
 
-function notesOn({ create, replace, expired, refusals }: PrefixResult): string[] {
+function notesOn({ create, replace, expired, refusals }: PrefixResult, prefix: Uint8Array): string[] {
   const notes: string[] = [];
   if (expired > 0) notes.push(`left out ${counted(expired, "key")} whose deadline has passed`);
   if (refusals.count > 0) notes.push(`skipped ${counted(refusals.count, "item")} that cannot be restored`);
   if (notes.length === 0 && create + replace === 0)
     notes.push(
-      "backup --verify with --prefix lists the times for --until; --keyspace selects another keyspace",
+      prefix.at(-1) === STAR
+        ? "a prefix is not a pattern; leave out the *"
+        : "backup --verify with --prefix lists the times for --until; --keyspace selects another keyspace",
     );
   return notes;
 }

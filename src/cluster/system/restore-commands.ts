@@ -54,7 +54,7 @@ export function faultOfRestore(metadata: RestorableMetadata, command: RestoreCom
     if (restore?.token === command.token) return RESTORE_REPLACED.message;
     // Clients may still hold the number of a dropped keyspace, which the backup gives to another one.
     if (restore?.isRunning || (keyspaces.live.length === 0 && keyspaces.drops === 0)) return undefined;
-    return "the cluster has had keyspaces or databases other than 0, and a restore needs a new cluster; start nodes with empty data directories";
+    return "the cluster has had keyspaces or databases other than 0, and a restore needs a new cluster; start nodes with empty data directories, or put keys back with flotilla restore --prefix";
   }
   if (!restore?.isRunning || restore.token !== command.token) return RESTORE_REPLACED.message;
   if (command.kind === "abandonRestore") return undefined;

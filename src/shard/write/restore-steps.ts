@@ -27,7 +27,7 @@ export interface StepResult {
 
 const HAS_KEYS = errorResponse(
   "BAD_REQUEST",
-  "the cluster has keys, and a restore needs an empty cluster; start a new one, or use flotilla import to add keys",
+  "the cluster has keys, and a restore needs an empty cluster; start a new one, or put keys back with flotilla restore --prefix",
 );
 const PAGES_BYTES = 512 * 1024;
 /** Leaves room for the revisions of centuries. */

@@ -38,6 +38,8 @@ export interface FollowResult {
 }
 
 const CAUGHT_UP_MS = 1000;
+/** The cut-over fails if the source takes a write during this time. */
+const QUIET_MS = 500;
 /** After this time, an interrupted load counts as abandoned, and the cluster may be in other use. */
 const ABANDONED_MS = 10 * 60_000;
 
@@ -100,8 +102,18 @@ class Run {
     if (url.database !== undefined)
       throw new JobError("BAD_INPUT", "--follow copies all databases, so the URL must not name one");
     const source = await Source.open(url.address, connectorOf(url, this.#job, this.#options));
+    // A mistyped address must not stop the import of the right source.
+    const isOtherCopy = loss === undefined && (await this.#holdsOtherCopy(source));
+    if (isOtherCopy)
+      await this.#expectPermission(
+        `the cluster holds an unfinished import of another server, or ${source.name} has restarted since`,
+      );
     const found = await target.takeOver();
-    if (typeof found === "object" && found.state.phase === "complete") return target.release();
+    if (typeof found === "object" && found.state.phase === "complete") {
+      const time = new Date(found.state.savedMs).toISOString();
+      this.#job.warn(`an earlier run completed the copy at ${time}; it lacks any later writes of the source`);
+      return target.release();
+    }
     if (source.isCluster)
       this.#job.warn(
         `${source.name} belongs to a Redis Cluster; following ${source.primaries.map(formatAddress).join(", ")}`,
@@ -110,15 +122,17 @@ class Run {
       typeof found === "object" &&
       found.state.phase === "following" &&
       found.state.layout === source.layout &&
-      loss === undefined;
+      loss === undefined &&
+      !isOtherCopy;
     const applier = new Applier(this.#job, target, source.isCluster, continues ? found.applied : []);
     if (continues) await this.#continue(source, found);
     else {
       const wasEmpty = await target.isEmpty();
-      if (!wasEmpty) await this.#expectConsent(source, found, loss);
+      if (!wasEmpty && !isOtherCopy) await this.#expectConsent(source, found, loss);
       const files = await this.#receive(source);
       // A snapshot may take minutes to arrive, and clients may have written meanwhile.
-      if (wasEmpty && !(await target.isEmpty())) await this.#expectConsent(source, found, loss);
+      if (wasEmpty && !isOtherCopy && !(await target.isEmpty()))
+        await this.#expectConsent(source, found, loss);
       await this.#load(source, files, applier);
     }
     await this.#applyStreams(source, applier);
@@ -168,6 +182,13 @@ class Run {
     this.#job.warn("continuing the import");
   }
 
+  async #holdsOtherCopy(source: Source): Promise<boolean> {
+    const state = await this.#target.peek();
+    if (state === undefined || state.phase === "complete") return false;
+    const { id, formerId } = (await source.facts(0)).replication;
+    return !state.positions.some(({ replicationId }) => replicationId === id || replicationId === formerId);
+  }
+
   /** Returns if the import may empty the target. */
   async #expectConsent(source: Source, found: FoundCopy, loss: BacklogLost | undefined): Promise<void> {
     if (found === "none") {
@@ -182,6 +203,10 @@ class Run {
       if (isRecent && found.state.positions[0]!.replicationId === (await source.facts(0)).replication.id)
         return this.#job.warn(`${reason}; loading a new one`);
     } else if (found !== "broken" && found.state.layout !== source.layout) reason = SLOTS_MOVED;
+    await this.#expectPermission(reason);
+  }
+
+  async #expectPermission(reason: string): Promise<void> {
     if (await this.#options.mayEmpty(reason)) return;
     const message = `${reason}. Nothing was deleted; with --yes, the command empties the cluster and starts again`;
     throw new JobError("NOT_EMPTY", message, { outcome: "notDone" });
@@ -245,10 +270,11 @@ class Run {
         throw new JobError("UNAVAILABLE", `${source.name} is a replica without a primary`);
       await follower.catchUp();
       const { clientWrites } = follower;
-      await follower.round();
+      for (const endMs = job.env.clock.nowMs() + QUIET_MS; job.env.clock.nowMs() < endMs; )
+        await follower.round();
       await follower.catchUp();
       if (follower.clientWrites > clientWrites)
-        job.warn("warning: the source still takes writes, and the copy will lack the later ones");
+        throw new JobError("UNAVAILABLE", `${source.name} still takes writes; stop the programs that write`);
     } catch (cause) {
       if (!(cause instanceof JobError && ["UNAVAILABLE", "TIMEOUT"].includes(cause.code))) throw cause;
       const advice = "Run the command again, or keep the copy as it is with --detach";

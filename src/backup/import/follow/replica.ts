@@ -3,7 +3,7 @@ import type { FileHandle } from "../../../env/env.ts";
 import { concatBytes, equalBytes, utf8 } from "../../../lib/bytes.ts";
 import { shorten } from "../../../lib/printable-text.ts";
 import { type Job, JobError, waited } from "../../job.ts";
-import type { RedisLink } from "../redis/redis-link.ts";
+import { ErrorReply, type RedisLink } from "../redis/redis-link.ts";
 import type { Position } from "./marks.ts";
 import { Spool } from "./spool.ts";
 
@@ -27,7 +27,7 @@ export class BacklogLost extends JobError {
 type Origin = Omit<Position, "database">;
 
 const ACKNOWLEDGE_EVERY_MS = 1000;
-const RECONNECT_DELAY_MS = 500;
+const RECONNECT_DELAY_MS = 250;
 /** Valkey sends the deadlines of hash fields only to a replica of this version. */
 const VALKEY_VERSION = "9.0.0";
 
@@ -145,6 +145,9 @@ export class Replica {
   async #reconnect(): Promise<void> {
     const { job } = this.#deps;
     for (;;) {
+      // Also before the first attempt, in case the primary closes each connection at once.
+      await waited(job, RECONNECT_DELAY_MS, job.signal);
+      job.signal.throwIfAborted();
       try {
         const { link, origin } = await synchronize(this.#deps, {
           replicationId: this.replicationId,
@@ -156,8 +159,6 @@ export class Replica {
       } catch (error) {
         if (!(error instanceof JobError && ["UNAVAILABLE", "TIMEOUT"].includes(error.code))) throw error;
       }
-      await waited(job, RECONNECT_DELAY_MS, job.signal);
-      job.signal.throwIfAborted();
     }
   }
 
@@ -174,8 +175,10 @@ async function synchronize(
 ): Promise<{ link: RedisLink; origin: Origin }> {
   const link = await connect();
   try {
-    // A server that lacks one of these replies with an error, and goes on.
-    await link.call("REPLCONF", "capa", "eof", "capa", "psync2");
+    // A server that lacks one of these replies with an error, and goes on. But it would disconnect a user who may not acknowledge.
+    const capabilities = await link.call("REPLCONF", "capa", "eof", "capa", "psync2");
+    if (capabilities instanceof ErrorReply && /^(NOPERM|ERR unknown command)/.test(capabilities.text))
+      throw refusalOf(link, capabilities.text);
     await link.call("REPLCONF", "version", VALKEY_VERSION);
     link.send([["PSYNC", from?.replicationId ?? "?", `${from === undefined ? -1 : from.offset + 1}`]]);
     let reply = await link.line();

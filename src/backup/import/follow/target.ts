@@ -121,6 +121,12 @@ export class Target {
     return retrying(this.#job, () => this.#default.client.commandBytes<Reply>(command));
   }
 
+  /** What another run has stored in shard 0. This does not disturb that run. */
+  async peek(): Promise<CopyState | undefined> {
+    const { version, text } = await this.#read(this.#default.shardKeys[0]!);
+    return version === "" ? undefined : decodeMark(text).state;
+  }
+
   /** Shuts out all earlier runs, and returns what they have left. */
   async takeOver(): Promise<FoundCopy> {
     const marks = await this.#onEachShard(async (key, mark): Promise<Mark | undefined> => {

@@ -14,8 +14,13 @@ export interface ServerFacts {
   readonly isStale: boolean;
   /** The number of keys in each database that has any. */
   readonly keys: ReadonlyMap<number, number>;
-  /** `forkOffset`: how much of the stream the server had when its id last changed, as in a failover. */
-  readonly replication: { readonly id: string; readonly offset: number; readonly forkOffset: number };
+  /** `formerId` and `forkOffset`: the id before its last change, as in a failover, and how much of the stream the server had then. */
+  readonly replication: {
+    readonly id: string;
+    readonly formerId: string;
+    readonly offset: number;
+    readonly forkOffset: number;
+  };
 }
 
 export async function logIn(
@@ -58,6 +63,7 @@ export async function factsOf(link: RedisLink): Promise<ServerFacts> {
     keys: new Map(databases.map(([, database, keys]) => [Number(database), Number(keys)])),
     replication: {
       id: /^master_replid:(\w+)/m.exec(info)?.[1] ?? "",
+      formerId: /^master_replid2:(\w+)/m.exec(info)?.[1] ?? "",
       offset: Number(/^master_repl_offset:(\d+)/m.exec(info)?.[1] ?? 0),
       forkOffset: Number(/^second_repl_offset:(\d+)/m.exec(info)?.[1] ?? 1) - 1,
     },
