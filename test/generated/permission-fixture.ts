@@ -74,7 +74,11 @@ export class PermissionFixture {
       const isForeign = keyspace === FOREIGN_KEYSPACE;
       const keys = isForeign ? [keyOf("own", 0), keyOf("own", 1), SECRET_KEY] : KEYS;
       const type = keyspace === "leaderless" ? "string" : this.#type;
-      const read = (key: string) => [...readKey(type, key), ["TTL", key]];
+      const read = (key: string) => [
+        ...readKey(type, key),
+        ["TTL", key],
+        ...(type === "hash" ? [["HTTL", key, "FIELDS", "1", "7"]] : []),
+      ];
       const create = (key: string) =>
         createKey(type, key, isForeign || /^(write|foreign)/.test(key) ? SECRET_VALUE : "7");
       const found = await this.#repliesByKey(keyspace, keys, read);
