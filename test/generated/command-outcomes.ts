@@ -39,6 +39,8 @@ const IN_REDIS: Readonly<Record<string, readonly string[]>> = {
   cas: ifEqual("'set', KEYS[1], ARGV[2]"),
   cad: ifEqual("'del', KEYS[1]"),
   delifeq: ifEqual("'del', KEYS[1]"),
+  // No import runs, so there is no mark, whatever the state of the key.
+  importmark: ["EVAL", "return false", "1"],
 };
 /** Of these replies only the type and the sign are compared, since the rest depends on the time or on the storage format. */
 const INEXACT = /^(p?ttl|dump|memory|object) /;
