@@ -53,8 +53,8 @@ export interface Payload {
 }
 
 /**
- * A collection in one or more parts of the same type. Only the last part of a stream is asked for its `state`. The parts of an export
- * can be iterated again, which reads the collection anew.
+ * A collection in one or more parts of the same type. Only the last part of a stream is asked for its `state`. During an export, each
+ * iteration of the parts reads the collection from the cluster again.
  */
 export interface Parts {
   readonly type: "parts";

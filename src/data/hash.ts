@@ -39,7 +39,7 @@ export interface RemovalBudget {
 
 /** What one log entry may remove. Each field changes up to three pages. */
 export function removalBudget(): RemovalBudget {
-  return { fields: 256 };
+  return { fields: 128 };
 }
 
 /** See `Collection.open`. */
@@ -99,11 +99,12 @@ export class Hash {
     return this.#isExpired(field) ? undefined : this.#map.get(field);
   }
 
-  /** Of a field that exists, in log time; 0: none. */
-  deadlineOf(field: Uint8Array): number {
-    if (this.#expiring === 0) return 0;
-    const found = this.collection.tree.get(concatBytes([BY_FIELD, hashedKey(field)]));
-    return found === undefined ? 0 : readUint(found, 0, DEADLINE_BYTES);
+  /** Returns a log time, 0 if the field has no deadline, or `undefined` if it is missing. */
+  deadlineOf(field: Uint8Array): number | undefined {
+    const deadline = this.#storedDeadline(field);
+    // A deadline proves that the field is stored, which saves reading the page with its value.
+    if (deadline !== 0) return deadline > this.#expiredMs ? deadline : undefined;
+    return this.#map.has(field) ? 0 : undefined;
   }
 
   /** Returns whether the field is new. */
@@ -122,7 +123,7 @@ export class Hash {
     if (this.#map.isCompact) this.#map.sortByHash();
     const { tree } = this.collection;
     const key = hashedKey(field);
-    const before = this.deadlineOf(field);
+    const before = this.#storedDeadline(field);
     if (before === 0) this.#expiring++;
     else tree.delete(deadlineKey(before, key));
     tree.set(concatBytes([BY_FIELD, key]), encodeDeadline(deadline));
@@ -262,12 +263,19 @@ export class Hash {
   }
 
   #isExpired(field: Uint8Array): boolean {
-    return this.#expired !== 0 && hasExpired(this.deadlineOf(field), this.#expiredMs);
+    return this.#expired !== 0 && hasExpired(this.#storedDeadline(field), this.#expiredMs);
+  }
+
+  /** Returns 0 if the second section lacks the field. The deadline may have passed. */
+  #storedDeadline(field: Uint8Array): number {
+    if (this.#expiring === 0) return 0;
+    const found = this.collection.tree.get(concatBytes([BY_FIELD, hashedKey(field)]));
+    return found === undefined ? 0 : readUint(found, 0, DEADLINE_BYTES);
   }
 
   /** Returns whether the deadline had passed. */
   #clearDeadline(field: Uint8Array): boolean {
-    const deadline = this.deadlineOf(field);
+    const deadline = this.#storedDeadline(field);
     if (deadline === 0) return false;
     const { tree } = this.collection;
     const key = hashedKey(field);

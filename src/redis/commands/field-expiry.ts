@@ -109,10 +109,11 @@ function expiring(name: string, unit: Unit, time: string, summary: string): Coll
     let isChanged = false;
     reply.arrayHeader(fields.length);
     for (const field of fields) {
-      if (!hash?.has(field)) reply.integer(NO_FIELD);
-      else if (!deadlineAllows(condition, hash.deadlineOf(field), deadline)) reply.integer(REFUSED);
+      const before = hash?.deadlineOf(field);
+      if (before === undefined) reply.integer(NO_FIELD);
+      else if (!deadlineAllows(condition, before, deadline)) reply.integer(REFUSED);
       else {
-        changeDeadline(transaction, hash, field, deadline);
+        changeDeadline(transaction, hash!, field, deadline);
         isChanged = true;
         reply.integer(isOver ? DELETED : CHANGED);
       }
@@ -132,7 +133,7 @@ function reporting(name: string, unit: Unit, summary: string): CollectionRow {
     const fields = parseFields(args);
     reply.arrayHeader(fields.length);
     for (const field of fields) {
-      const deadline = hash?.has(field) ? hash.deadlineOf(field) : undefined;
+      const deadline = hash?.deadlineOf(field);
       if (!deadline) reply.integer(deadline === undefined ? NO_FIELD : NO_DEADLINE);
       else {
         const ms = deadlineOnWall(deadline, nowMs, wallMs) - (isRelative ? wallMs : 0);
