@@ -5,7 +5,7 @@
  * format that is new must wait until no old version can meet it. So each such feature belongs to a level, and the cluster has a level
  * in the facts of its system group, which rises when every member supports the next one. It never falls.
  *
- * `docs/adding-a-feature.md` says how to add a feature.
+ * `docs/internals/adding-a-feature.md` says how to add a feature.
  */
 
 import { version } from "../package.json";

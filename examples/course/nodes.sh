@@ -1,4 +1,4 @@
-# The cluster of docs/course.md, for bash or zsh. In the root of the clone: source examples/course/nodes.sh
+# The cluster of docs/internals/course.md, for bash or zsh. In the root of the clone: source examples/course/nodes.sh
 
 export FLOTILLA_ADDR=127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003
 course_peers=n1=127.0.0.1:7001,n2=127.0.0.1:7002,n3=127.0.0.1:7003

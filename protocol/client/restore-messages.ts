@@ -1,4 +1,4 @@
-/** The requests with which `flotilla restore` fills an empty cluster. `docs/decisions/restore.md` explains their order. */
+/** The requests with which `flotilla restore` fills an empty cluster. `docs/internals/decisions/restore.md` explains their order. */
 
 import { errorResponse } from "../errors.ts";
 import type { ShardId } from "../ids.ts";

@@ -1,6 +1,6 @@
 /**
  * The coordinator runs the atomic requests whose keys belong to several Raft groups. It is the leader of the group of shard 0, and uses
- * two-phase locking with the locks in the logs of the groups. `docs/decisions/transactions-across-groups.md` has the reasons.
+ * two-phase locking with the locks in the logs of the groups. `docs/internals/decisions/transactions-across-groups.md` has the reasons.
  *
  * For example, a client sends `RENAME a b`, where `a` is in one group and `b` in another:
  *

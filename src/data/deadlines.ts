@@ -1,6 +1,6 @@
 /**
  * The rules for deadlines. A deadline is a log time: the leader puts a timestamp on each entry, and it never decreases. So the applied
- * entries alone decide what has expired, and an expired key never returns (`docs/decisions/time-to-live.md`).
+ * entries alone decide what has expired, and an expired key never returns (`docs/internals/decisions/time-to-live.md`).
  *
  * Clients use wall-clock time. While log time is ahead of the wall clock it advances at half speed, and these functions convert.
  */

@@ -1,5 +1,5 @@
 /**
- * A hash: a `FieldMap`, whose fields may have deadlines (`docs/decisions/field-expiry.md`). With its first deadline, a hash is sorted by
+ * A hash: a `FieldMap`, whose fields may have deadlines (`docs/internals/decisions/field-expiry.md`). With its first deadline, a hash is sorted by
  * `hashedKey`, and its tree has three sections:
  *
  *     hashed key               -> value      every field

@@ -4,7 +4,7 @@
  * Code whose running time depends on a client's input calls `charge`. The transaction does so for each key and page that it reads, the
  * tree for each search, and the runner for each step of a command, so most commands never see the meter. After a fraction of a millisecond
  * of charged work, the meter reads the clock: it sends the Raft heartbeats that are due, and aborts the transaction if it has used too much
- * CPU time. The charged amounts only decide how often that happens. `docs/decisions/work-limits.md` has the reasons.
+ * CPU time. The charged amounts only decide how often that happens. `docs/internals/decisions/work-limits.md` has the reasons.
  */
 import { TransactionAborted } from "./errors.ts";
 

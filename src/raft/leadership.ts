@@ -468,7 +468,7 @@ export class Leadership {
 
   /**
    * Whether the group can quiesce: nothing is in progress, and every member responds and is up to date. A
-   * silent learner does not prevent it, because its node may be away for years (`docs/decisions/learners.md`).
+   * silent learner does not prevent it, because its node may be away for years (`docs/internals/decisions/learners.md`).
    * It reports back when it returns (`Election.tick`).
    */
   get canQuiesce(): boolean {

@@ -1,4 +1,4 @@
-/** How a command waits for a key. `docs/decisions/blocking-commands.md` describes the protocol. */
+/** How a command waits for a key. `docs/internals/decisions/blocking-commands.md` describes the protocol. */
 import { type CollectionType, typeOf } from "../data/collection-header.ts";
 import { wrongType } from "../data/errors.ts";
 import type { Transaction } from "../data/transaction.ts";

@@ -1,7 +1,7 @@
 /**
  * How a Redis command is declared. The server checks, orders and documents a command by its row. A command has one of three forms: it
  * executes on a transaction (`execute`), translates to native requests (`translate`), or serves the connection (`run`, which the server's
- * rows add). `docs/adding-a-feature.md` explains how to add one.
+ * rows add). `docs/internals/adding-a-feature.md` explains how to add one.
  */
 
 import type { FeatureName } from "../../protocol/features.ts";

@@ -119,7 +119,7 @@ export const DEFAULT_LIMITS = {
 
 export const DEFAULT_HOST = "127.0.0.1";
 export const DEFAULT_PORT = 7001;
-/** Enough for dozens of nodes to lead some; `docs/decisions/number-of-shards.md` has the costs. */
+/** Enough for dozens of nodes to lead some; `docs/internals/decisions/number-of-shards.md` has the costs. */
 export const DEFAULT_SHARDS = 64;
 export const DEFAULT_REPLICAS = 3;
 export const DEFAULT_VIRTUAL_NODES = 150;

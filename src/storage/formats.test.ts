@@ -1,4 +1,4 @@
-/** Checks that the code writes the examples in `docs/formats` byte for byte. `UPDATE_FORMATS=1` rewrites them. */
+/** Checks that the code writes the examples in `docs/internals/formats` byte for byte. `UPDATE_FORMATS=1` rewrites them. */
 import { expect, test } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
 import { inlineBackground } from "../../test/support/inline-background.ts";
@@ -81,7 +81,7 @@ function dump(bytes: Uint8Array): string {
 }
 
 async function check(page: string, bytes: Uint8Array): Promise<void> {
-  const file = new URL(`../../docs/formats/${page}.md`, import.meta.url);
+  const file = new URL(`../../docs/internals/formats/${page}.md`, import.meta.url);
   const text = readFileSync(file, "utf8");
   const example = /```hex\n[^`]*```/;
   const expected = `\`\`\`hex\n${dump(bytes)}\n\`\`\``;
@@ -93,17 +93,17 @@ async function check(page: string, bytes: Uint8Array): Promise<void> {
   else expect(example.exec(text)?.[0]).toBe(expected);
 }
 
-test("docs/formats/wal.md shows what the log writes", async () => {
+test("docs/internals/formats/wal.md shows what the log writes", async () => {
   await check("wal", await exampleWal());
 });
 
-test("docs/formats/sstable.md shows what the table writer writes", async () => {
+test("docs/internals/formats/sstable.md shows what the table writer writes", async () => {
   await check("sstable", exampleTable());
 });
 
-test("docs/formats/manifest.md shows what the manifest writes", async () => {
+test("docs/internals/formats/manifest.md shows what the manifest writes", async () => {
   const { manifest, current } = await exampleManifest();
   await check("manifest", manifest);
-  const page = readFileSync(new URL("../../docs/formats/manifest.md", import.meta.url), "utf8");
+  const page = readFileSync(new URL("../../docs/internals/formats/manifest.md", import.meta.url), "utf8");
   expect(page).toContain(Buffer.from(current).toString().trim());
 });

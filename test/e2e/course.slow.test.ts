@@ -1,5 +1,5 @@
 /**
- * Takes the course of docs/course.md in a copy of the source tree. It runs the `console` blocks and applies the `diff` blocks, in their
+ * Takes the course of docs/internals/course.md in a copy of the source tree. It runs the `console` blocks and applies the `diff` blocks, in their
  * order. In a block that is marked `console varying`, the output depends on timing or on the seed.
  */
 import { expect, test } from "bun:test";
@@ -12,7 +12,7 @@ import { eventually } from "../support/eventually.ts";
 import { freePorts } from "../support/free-port.ts";
 import { commandsOf, isShown, ShellSession, type ShownCommand } from "../support/shell-session.ts";
 
-const PAGE = readFileSync(join(ROOT, "docs/course.md"), "utf8");
+const PAGE = readFileSync(join(ROOT, "docs/internals/course.md"), "utf8");
 const COMMAND_MS_MAX = 180_000;
 const SETTLE_MS_MAX = 15_000;
 /** A reader types more slowly than the cluster settles, so the test may repeat commands that change nothing. */

@@ -15,7 +15,9 @@ import { installBuiltPackage } from "../support/built-package.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
 
 const ROOT = join(import.meta.dir, "../..");
-const PAGES = ["README.md", ...[...new Bun.Glob("docs/*.md").scanSync({ cwd: ROOT })].sort()];
+const pagesIn = (folder: string): string[] =>
+  [...new Bun.Glob(`${folder}/*.md`).scanSync({ cwd: ROOT })].sort();
+const PAGES = ["README.md", ...pagesIn("docs"), ...pagesIn("docs/internals")];
 const textOf = (page: string): string => readFileSync(join(ROOT, page), "utf8");
 
 interface Example {

@@ -1,4 +1,4 @@
-/** The data files of a backup: compressed blocks and a checksum. `docs/formats/backup.md` describes the bytes. */
+/** The data files of a backup: compressed blocks and a checksum. `docs/internals/formats/backup.md` describes the bytes. */
 import xxhash from "xxhash-wasm";
 import { compareBytes, utf8 } from "../../lib/bytes.ts";
 import { xxh64 } from "../../lib/hash.ts";

@@ -22,7 +22,7 @@ export interface ArchivedEffects {
 
 export interface RecordBlock {
   readonly shard: ShardId;
-  /** In the order of their keys. A value is an encoded record (`docs/formats/quorum-records.md`). */
+  /** In the order of their keys. A value is an encoded record (`docs/internals/formats/quorum-records.md`). */
   readonly records: readonly KeyValue[];
 }
 

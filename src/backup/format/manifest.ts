@@ -1,4 +1,4 @@
-/** What the two JSON files of a backup say. `docs/formats/backup.md` describes them. */
+/** What the two JSON files of a backup say. `docs/internals/formats/backup.md` describes them. */
 
 import { type KeyspaceId, type LogIndex, logIndex, shardId } from "../../../protocol/ids.ts";
 import { SHARDS_MAX } from "../../../protocol/limits.ts";

@@ -1,6 +1,6 @@
 /**
  * Puts the keys with one prefix back into a cluster that is in use. The command replays them into a temporary file, and imports that twice:
- * as a dry run for the preview, and then for real. `docs/decisions/restore.md` has the reasons.
+ * as a dry run for the preview, and then for real. `docs/internals/decisions/restore.md` has the reasons.
  */
 import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
 import type { Keyspace } from "../../../protocol/messages.ts";

@@ -1,4 +1,4 @@
-/** Fills an empty cluster from a backup. `docs/decisions/restore.md` explains the steps. */
+/** Fills an empty cluster from a backup. `docs/internals/decisions/restore.md` explains the steps. */
 import { FUNCTION_LEASE_MS } from "../../../protocol/client/function-libraries.ts";
 import type { RestoreCatalog } from "../../../protocol/messages.ts";
 import { Client } from "../../client/cluster-client.ts";

@@ -1,5 +1,5 @@
 /**
- * Records as bytes: what lies in the engine, and what replicas send each other (`docs/formats/quorum-records.md` is the reference).
+ * Records as bytes: what lies in the engine, and what replicas send each other (`docs/internals/formats/quorum-records.md` is the reference).
  *
  *     register = u8 kind and flags, u56 stamp, u48 actor, [u48 expiry], [u48 actor, u56 stamp, u48 expiry of a later deadline], value
  *     siblings = u8 kind, u56 latest, vector, u16 count, { u48 actor, u56 stamp, u8 flags, [u48 expiry], u32 length, value }

@@ -1,4 +1,4 @@
-/** The command with which `flotilla import --follow` stores its position atomically with its writes (`docs/decisions/following-redis.md`). */
+/** The command with which `flotilla import --follow` stores its position atomically with its writes (`docs/internals/decisions/following-redis.md`). */
 import type { Transaction } from "../../data/transaction.ts";
 import { equalBytes, utf8 } from "../../lib/bytes.ts";
 import { type Arguments, optionName } from "../arguments.ts";

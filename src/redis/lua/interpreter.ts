@@ -1,4 +1,4 @@
-/** A Lua 5.1 state that runs scripts and functions as Redis does. `docs/decisions/lua-sandbox.md` describes the design. */
+/** A Lua 5.1 state that runs scripts and functions as Redis does. `docs/internals/decisions/lua-sandbox.md` describes the design. */
 import type { RegisteredFunction } from "../../../protocol/client/function-libraries.ts";
 import type { RespWriter } from "../../../protocol/resp/resp.ts";
 import { TransactionAborted } from "../../data/errors.ts";

@@ -2,7 +2,7 @@
  * The blocked clients of all nodes that wait for keys which this node leads.
  *
  * The table only decides when to wake a client, whose node then repeats the command. So it is not replicated, a wrong wake-up is harmless,
- * and no element is ever taken for a client that has left (`docs/decisions/blocking-commands.md`).
+ * and no element is ever taken for a client that has left (`docs/internals/decisions/blocking-commands.md`).
  *
  * A command whose keys belong to several groups runs at the coordinator. It has one waiter for each key, at that key's leader (`follow`).
  */

@@ -1,5 +1,5 @@
 /**
- * A group's part in transactions across groups. `src/coordinator` drives them, and `docs/decisions/transactions-across-groups.md` explains
+ * A group's part in transactions across groups. `src/coordinator` drives them, and `docs/internals/decisions/transactions-across-groups.md` explains
  * the protocol. For example, a batch renames `a` in this group to `b` in another one:
  *
  * 1. `lockKeys` logs a lock on `a`. Once the entry is applied, the coordinator gets the value. From now on the group can no longer refuse.

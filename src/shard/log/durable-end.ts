@@ -1,5 +1,5 @@
 /**
- * A note, outside of the Raft log, of how far the log is durable (`docs/formats/raft-log.md`).
+ * A note, outside of the Raft log, of how far the log is durable (`docs/internals/formats/raft-log.md`).
  *
  * Each record of the log confirms that the records before it were durable. Nothing confirms the last one. If it is
  * damaged, it looks like an unfinished write, and recovery would cut it off with the writes acknowledged through it.

@@ -1,4 +1,4 @@
-/** The items in the payload of a log record (`docs/formats/raft-log.md`). */
+/** The items in the payload of a log record (`docs/internals/formats/raft-log.md`). */
 import type { ByteWriter } from "../../../protocol/cbor.ts";
 import {
   type GroupId,

@@ -1,5 +1,5 @@
 /**
- * Reads the Raft log back when a node starts. `docs/formats/raft-log.md` describes the files, and how damage is told
+ * Reads the Raft log back when a node starts. `docs/internals/formats/raft-log.md` describes the files, and how damage is told
  * from a write that a crash cut short. Only the latter is removed; for damage the node refuses to start.
  */
 import { type GroupId, indexPlus, type LogIndex, TERM_ZERO, type Term } from "../../../protocol/ids.ts";

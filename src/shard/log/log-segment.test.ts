@@ -93,7 +93,7 @@ test("the creation of a segment was interrupted unless a record says that its be
   }
 });
 
-/** The example in `docs/formats/raft-log.md`. `UPDATE_FORMATS=1` rewrites it. */
+/** The example in `docs/internals/formats/raft-log.md`. `UPDATE_FORMATS=1` rewrites it. */
 test("the documented example is what the code writes", async () => {
   const fs = new MemoryFileSystem();
   const store = LogStore.open({ fs, background: inlineBackground(fs) }, "/log");
@@ -102,7 +102,7 @@ test("the documented example is what the code writes", async () => {
   store.append(groupId(1), hardState, [noop]);
   await store.flush();
   const written = hexDump(fs.readFile("/log/000000000001.log"));
-  const page = `${import.meta.dir}/../../../docs/formats/raft-log.md`;
+  const page = `${import.meta.dir}/../../../docs/internals/formats/raft-log.md`;
   const text = readFileSync(page, "utf8");
   const example = /```hex\n([\s\S]*?)```/;
   if (process.env.UPDATE_FORMATS !== undefined)

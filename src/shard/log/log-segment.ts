@@ -1,5 +1,5 @@
 /**
- * A segment: one file of the Raft log (`docs/formats/raft-log.md`).
+ * A segment: one file of the Raft log (`docs/internals/formats/raft-log.md`).
  *
  * A segment is a record log, as the engine's own logs are (`src/storage/log/record-format.ts`). One flush of the log
  * store writes one record, with the entries and hard states of all groups that had work. Each record says up to which

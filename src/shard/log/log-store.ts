@@ -19,7 +19,7 @@
  * Damage is found and reported, never repaired (`log-recovery.ts`).
  *
  * The store does not decide when to flush (`log-flusher.ts`) or what to compact (`Replica.maintain`), and it knows
- * nothing about what entries mean. `docs/formats/raft-log.md` describes the files.
+ * nothing about what entries mean. `docs/internals/formats/raft-log.md` describes the files.
  */
 
 import { ByteWriter } from "../../../protocol/cbor.ts";

@@ -371,7 +371,7 @@ export class ReadPath {
 
   /**
    * Answers or postpones reads. With `checksClockExpiry`, returns those that would find a key that has expired by the clock but not by
-   * the log: an entry has to move the log's time first (`docs/decisions/time-to-live.md`).
+   * the log: an entry has to move the log's time first (`docs/internals/decisions/time-to-live.md`).
    */
   #serve(
     reads: readonly WaitingRead[],

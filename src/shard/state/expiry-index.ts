@@ -1,5 +1,5 @@
 /**
- * Lists the keys of a group by their deadline, so that the leader can delete them when they expire (`docs/decisions/time-to-live.md`). A hash
+ * Lists the keys of a group by their deadline, so that the leader can delete them when they expire (`docs/internals/decisions/time-to-live.md`). A hash
  * is listed under the first deadline of the key or of a field.
  *
  * The rows are engine keys without a value. They are replicated state, and exact: each mutation names the row that it replaces. The cursors

@@ -1,5 +1,5 @@
 /**
- * The import mark of a shard: an opaque value in which `flotilla import --follow` stores its position (`docs/decisions/following-redis.md`).
+ * The import mark of a shard: an opaque value in which `flotilla import --follow` stores its position (`docs/internals/decisions/following-redis.md`).
  * While a shard has a mark, its leader does not delete expired keys.
  *
  * The mark is an ordinary value in a keyspace whose number the cluster never assigns. So the log, snapshots and splits carry it, no client

@@ -21,7 +21,7 @@ class Frame implements BufferSource {
 }
 
 /**
- * The pages of all groups on a node that were edited since the engine last got them (`docs/decisions/page-caches.md`). Apply edits them
+ * The pages of all groups on a node that were edited since the engine last got them (`docs/internals/decisions/page-caches.md`). Apply edits them
  * in place, so a page that is edited a thousand times enters the memtable once.
  *
  * The engine's version of such a page is out of date. Reads of single pages look here first. Everything else must call `writeBack` before it

@@ -9,7 +9,7 @@ import type { Overlay } from "./overlay.ts";
 const KEY_BYTES_MAX = 512;
 
 /**
- * The collections that a group's leader keeps decoded between commands (`docs/decisions/page-caches.md`).
+ * The collections that a group's leader keeps decoded between commands (`docs/internals/decisions/page-caches.md`).
  *
  * They hold the state after the pending writes, so only writes may see them. They are never the only copy: each change is a mutation in the
  * overlay too. So the leader can forget any collection at any time, and does whenever something else than its `save` changes the key.

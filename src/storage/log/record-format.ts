@@ -1,6 +1,6 @@
 /**
  * The format of files with checksummed records: the write-ahead log, the manifest and the Raft log
- * (`docs/formats/record-log.md` is the reference).
+ * (`docs/internals/formats/record-log.md` is the reference).
  *
  *     file   = header, records
  *     header = 8 bytes magic, u32 format version, u32 zero, u64 number, u64 mark, u64 checksum of the 32 bytes before

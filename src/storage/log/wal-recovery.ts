@@ -1,5 +1,5 @@
 /**
- * Reads the log files when the store opens (`docs/formats/wal.md` is the reference). Every file is read twice, record
+ * Reads the log files when the store opens (`docs/internals/formats/wal.md` is the reference). Every file is read twice, record
  * by record: first to check it, before anything is changed, then to apply its batches. Only one record at a time is
  * in memory.
  */

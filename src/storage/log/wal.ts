@@ -1,5 +1,5 @@
 /**
- * The write-ahead log: makes batches durable before they are in a table (`docs/formats/wal.md` is the reference).
+ * The write-ahead log: makes batches durable before they are in a table (`docs/internals/formats/wal.md` is the reference).
  *
  * **Group commit.** Batches that arrive in one turn of the event loop, or during a sync, share one write and one
  * fdatasync. A group is one record, so it is atomic. Its batches are applied in order once the record is written, and

@@ -1,6 +1,6 @@
 /**
  * The manifest says which tables make up the store. It is a log of edits (LevelDB: `MANIFEST`, `VersionEdit`);
- * `docs/formats/manifest.md` is the reference.
+ * `docs/internals/formats/manifest.md` is the reference.
  *
  * **Changes.** Each change of the set of tables is one record: tables added, tables removed, and how far the tables
  * reach. An edit is synced before anything relies on it, so a crash leaves the old set or the new one.

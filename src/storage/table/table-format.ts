@@ -1,5 +1,5 @@
 /**
- * The format of a table file around its blocks (`docs/formats/sstable.md` is the reference):
+ * The format of a table file around its blocks (`docs/internals/formats/sstable.md` is the reference):
  *
  *     table = data blocks and partitions, top index, range tombstone block (if there are any), properties block, footer
  *

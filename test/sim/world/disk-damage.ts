@@ -3,7 +3,7 @@
  * any file: tables, the manifest, the Raft log, the identity.
  *
  * One place is left out: the end of the Raft log that no later record confirms as durable. Damage there looks like a
- * write that a power loss cut short, so acknowledged entries may be lost with it (`docs/formats/raft-log.md`).
+ * write that a power loss cut short, so acknowledged entries may be lost with it (`docs/internals/formats/raft-log.md`).
  */
 import type { Random } from "../../../src/lib/prng.ts";
 import { DurableEnd } from "../../../src/shard/log/durable-end.ts";
