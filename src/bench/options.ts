@@ -156,6 +156,10 @@ export function benchCommand({ name, drivers, keyPrefix }: LoadProgram = BENCH):
 }
 
 const examples = (name: string): string => `
+Workloads of YCSB: a (50% reads), b (95% reads), c (reads only), d (latest
+keys), e (scans), f (read-modify-write). With --rate, latency includes the time
+that an operation waits for an idle client. Ctrl-C ends the run with a report.
+
 Examples:
   ${name} --addr 127.0.0.1:7001
       64 clients write for 10 seconds

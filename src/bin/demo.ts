@@ -24,7 +24,14 @@ import { DEFAULT_HOST, DEFAULT_PORT } from "../settings/config.ts";
 const PORT_STEP = 100;
 const FIRST_PORT_MAX = 65_000;
 const EXAMPLES = `
-The cluster runs until you leave the prompt. Then its data is deleted.
+The cluster runs until you leave the prompt. Then its data is deleted. After
+SIGKILL, the directory flotilla-demo-* stays in the temporary directory.
+A script on standard input has no console, and ends the demo with its last line.
+
+The console uses the first node's port + 9999, or the next free one. The demo
+listens on loopback only, so a container needs the host's network. It can grow
+to seven nodes. The commands load and add, and the name leader, need the
+permissions of the user default.
 `;
 const SUGGESTIONS = `
 Open the console in a browser, or try here:

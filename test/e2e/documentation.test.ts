@@ -6,7 +6,7 @@ import { afterAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { parseLine } from "../../src/cli/command-parser.ts";
+import { parseLine, shellWord } from "../../src/cli/command-parser.ts";
 import { COMMANDS } from "../../src/cli/commands.ts";
 import { programOf } from "../../src/cli/programs.ts";
 import { splitLine } from "../../src/cli/quoting.ts";
@@ -126,14 +126,29 @@ describe("commands", () => {
     }
   });
 
-  test("docs/commands.md has every command, with its options", () => {
+  test("docs/commands.md has every command", () => {
     const page = textOf("docs/commands.md");
-    const words = COMMANDS.flatMap(({ name, alias, options }) => [
-      name,
-      ...(alias === undefined ? [] : [alias]),
-      ...options.map(({ flags }) => flags.split(" ")[0]!),
-    ]);
+    const words = COMMANDS.flatMap(({ name, alias }) => (alias === undefined ? [name] : [name, alias]));
     expect(words.filter((word) => !page.includes(`\`${word}\``) && !page.includes(`\`${word} `))).toEqual([]);
+  });
+
+  test("--help has every option of a command, and every option that docs/commands.md names", () => {
+    const helpOf = (...words: string[]): string => {
+      const parsed = parseLine([...words, "--help"].map(shellWord), "flotilla");
+      return "text" in parsed ? parsed.text : "";
+    };
+    const flagsIn = (text: string): string[] => text.match(/--[a-z][a-z-]*/g) ?? [];
+    for (const { name, options } of COMMANDS) {
+      const flags = options.flatMap((option) => flagsIn(option.flags));
+      expect(flagsIn(helpOf(name)), name).toEqual(expect.arrayContaining(flags));
+    }
+    const bench = Bun.spawnSync([
+      process.execPath,
+      join(ROOT, "src/bin/bench.ts"),
+      "--help",
+    ]).stdout.toString();
+    const known = [helpOf(), bench, ...COMMANDS.map(({ name }) => helpOf(name))].flatMap(flagsIn);
+    expect(flagsIn(textOf("docs/commands.md")).filter((flag) => !known.includes(flag))).toEqual([]);
   });
 
   test("docs/configuration.md has every flag of a node", () => {

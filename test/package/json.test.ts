@@ -1,4 +1,4 @@
-/** `docs/json.md` has the shape of every command's JSON: the compiler compares the answers of a cluster with it. */
+/** The compiler compares the answers of a cluster with the shapes in `docs/internals/formats/json-output.md`. */
 
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -11,7 +11,7 @@ import { CommandProcess } from "../support/command-process.ts";
 import { eventually } from "../support/eventually.ts";
 import { sharedCluster } from "../support/shared-cluster.ts";
 
-const page = readFileSync(join(ROOT, "docs/json.md"), "utf8");
+const page = readFileSync(join(ROOT, "docs/internals/formats/json-output.md"), "utf8");
 const types = /^```ts\n(.*?)^```$/ms.exec(page)![1]!;
 const cluster = sharedCluster({ nodes: 1, shards: 2 });
 
