@@ -11,23 +11,23 @@ import { type HardState, type LogFloor, NO_FLOOR, type RaftConfig, type Role } f
 
 /** After a broken connection, voters campaign this many ticks apart: long enough for an election. */
 const SUCCESSION_TICKS = 2;
-/** If the leader falls silent, this many of them campaign in an election timeout. */
+/** If the leader falls silent, its followers campaign one after the other, this many per election timeout. */
 const TURNS = 5;
 
 /**
- * Elections as one node sees them: its term, vote and role, and the way from follower to leader (Raft §5.1,
- * §5.2, §5.4.1). Two additions to the paper together keep a partially connected node from deposing leaders
- * again and again. PreVote asks the others before it raises the term (thesis §9.6). And a leader that was
- * heard within an election timeout is protected (thesis §4.2.3). Both also make removed nodes harmless that
- * don't know of their removal.
+ * Elections as one node sees them: its term, vote and role, and the way from follower to leader (Raft §5.1, §5.2, §5.4.1). Two additions to
+ * the paper keep a partially connected node, or one that does not know of its removal, from deposing leaders again and again:
  *
- * Only voters campaign: those of the latest configuration, or of an earlier one that may still apply. If a
- * leader dies after appending the entry that removes it, its log may be the only one that is new enough to
- * win and spread that entry (§4.2.2). Its own vote doesn't count then. But a node grants its vote to any
- * candidate, a non-member too, because the candidate may know newer members (thesis §4.1).
+ * - PreVote: a node asks the others whether it could win before it raises its term (thesis §9.6).
+ * - Leader protection: a node ignores candidates if it has heard from a leader within an election timeout (thesis §4.2.3).
  *
- * If an earlier replica of the group was dropped from this node, this one continues its term and vote. It
- * also votes as if it still had that replica's log, whose last entry is the floor.
+ * Only voters campaign: those of the latest configuration, or of an earlier one that may still apply. For example, a leader dies after
+ * appending the entry that removes it. Its log may be the only one that is new enough to win, so it must campaign after its restart,
+ * although its own vote doesn't count (§4.2.2). A node also grants its vote to a candidate that it does not know as a member, because the
+ * candidate may have a newer configuration (thesis §4.1).
+ *
+ * If an earlier replica of the group was dropped from this node, the new one keeps its term and vote. The last entry of the dropped log is
+ * called the floor. A commit may have counted on that entry, so this node votes as if it still had it.
  */
 export class Election {
   readonly #id: NodeId;
@@ -62,7 +62,7 @@ export class Election {
     this.#electionTicks = config.electionTicks;
     this.#usesLeases = config.lease > 0;
     this.#floor = config.floor ?? NO_FLOOR;
-    // It may have heard a leader just before a crash. In a group's first term there was none before.
+    // A restarted node may have heard a leader just before its crash, so it assumes that it did. With term 0, it has never had one.
     this.#sinceLeader = hardState.term === 0 ? config.electionTicks : 0;
     this.#log = log;
     this.#outbox = outbox;
@@ -125,7 +125,7 @@ export class Election {
   /** A message of this term's leader arrived. */
   onLeaderHeard(leader: NodeId): void {
     if (this.#role === "leader") broken(`raft: ${leader} and ${this.#id} both lead term ${this.#term}`);
-    // A new leader shows that the old one was lost, not late.
+    // Only the same leader's silence counts as a late message. If the leader has changed, the old one was lost.
     if (leader === this.#lastLeader) this.#patience.heardAfter(this.#sinceLeader);
     const isNew = leader !== this.#leader;
     this.#role = "follower";
@@ -160,9 +160,9 @@ export class Election {
   }
 
   /**
-   * Sets the timeouts of a new leader's followers so that they take turns if it falls silent. With random timeouts the first
-   * would campaign later, and two might split the vote. The first waits a little longer than an election timeout, since
-   * the others may have heard the leader a little later.
+   * Sets this follower's election timeout so that the followers campaign in turn if the new leader falls silent. With the random timeouts
+   * of the paper, the first campaign would start later, and two candidates might split the vote. The first follower waits a little longer
+   * than an election timeout: the others may have heard the leader a little later, and would still protect it.
    */
   #waitForTurn(leader: NodeId): void {
     const turn = this.#turnWithout(leader);
@@ -208,9 +208,9 @@ export class Election {
     this.#leader = undefined;
     this.#term = nextTerm(this.#term);
     this.#votedFor = this.#id;
-    // The candidate's own vote counts from the start, although it is not durable yet. That is safe with other
-    // voters, because the requests leave after the sync. With a single voter, commits and reads wait for the
-    // log write that contains the vote.
+    // The candidate's own vote counts from the start, although it is not durable yet. With other voters that is safe, because the vote
+    // requests leave only after the sync. A single voter wins at once, but its commits and reads wait for the log write that contains the
+    // vote.
     this.#ballot = new Ballot(this.#log.membership.configuration, this.#id);
     if (this.#ballot.result === "won") this.#becomeLeader();
     else this.#requestVotes(false, transfer);
@@ -229,6 +229,7 @@ export class Election {
         lastTerm: this.#log.lastTerm,
         transfer,
       };
+      // A pre-vote changes no durable state, so it need not wait for the disk.
       if (preVote) this.#outbox.now(request);
       else this.#outbox.afterSync(request);
     }
@@ -269,7 +270,10 @@ export class Election {
     if (request.preVote && free && !granted && this.#isOnlyAlternativeTo(request.from)) this.campaign();
   }
 
-  /** Whether the leader is lost and no third voter remains. If the candidate's log is too short, this node need not wait for its turn. */
+  /**
+   * Whether the only voters are the lost leader, `candidate` and this node. If this node refuses the candidate, no other node can win, so
+   * it need not wait for its turn.
+   */
   #isOnlyAlternativeTo(candidate: NodeId): boolean {
     if (this.#role !== "follower" || this.#lostLeader === undefined) return false;
     const known = [this.#id, candidate, this.#lostLeader];
@@ -277,9 +281,9 @@ export class Election {
   }
 
   /**
-   * Whether the candidate's log has everything that this node may have helped to commit (Raft §5.4.1),
-   * earlier replicas on it included. A replica without any configuration refuses: a replica only becomes a
-   * voter once its log names it as a member.
+   * Whether the candidate's log has every entry that this node may have helped to commit (Raft §5.4.1), including those of its earlier
+   * replicas (the floor). A replica without any configuration refuses, because it can't be a voter yet: a replica becomes one only after
+   * its log names it as a member.
    */
   #isAcceptable({ lastIndex, lastTerm }: VoteRequest): boolean {
     const { membership } = this.#log;
@@ -300,7 +304,7 @@ export class Election {
     return lastTerm > term || (lastTerm === term && lastIndex >= index);
   }
 
-  /** Answers a request for a vote. */
+  /** Answers a vote request. The reply waits until the vote is durable, or a crash could make this node vote twice in one term. */
   answer(request: VoteRequest, granted: boolean): void {
     this.#outbox.afterSync({
       kind: "voteReply",

@@ -22,7 +22,7 @@ import type { MembershipRefusal, RaftConfig, SnapshotRequest } from "./types.ts"
 
 const NO_DATA = new Uint8Array(0);
 
-/** One set of voters as the leader counts it. `values` is reused to save the allocation. */
+/** One set of voters, of which the leader needs a majority. `values` is scratch space with one number per voter. */
 interface VoterSet {
   readonly includesSelf: boolean;
   readonly followers: readonly Progress[];
@@ -49,6 +49,7 @@ export class Leadership {
   readonly #lease: Lease;
   /** This node is the only voter, so the vote that elected it may not be durable yet. */
   readonly #electedAlone: boolean;
+  /** The number of ticks since this node became the leader. */
   #now = 0;
   #heartbeatDue = false;
   #ticksSinceHeartbeat = 0;
@@ -62,7 +63,8 @@ export class Leadership {
   #olderLogEnd: LogIndex;
 
   /**
-   * Starts a term by appending its first entry, without which no earlier entry could be committed (Raft §8).
+   * Starts a term by appending a `noop`. The leader commits entries of earlier terms only together with one of its own term (see
+   * `advanceCommit`), and must not wait for a client to supply that (Raft §8).
    */
   constructor(config: RaftConfig, term: Term, log: RaftLog, reads: ReadRounds, patience: Patience) {
     this.#patience = patience;
@@ -89,16 +91,16 @@ export class Leadership {
   }
 
   /**
-   * Active, and has answered since this leader was elected or woke up, and since the connection last broke
-   * (`Progress`).
+   * Whether the follower is active and has really answered. A follower counts as active without any answer after an election, after the
+   * group wakes up, or for a while after its connection broke (`Progress`).
    */
   #responds(follower: Progress): boolean {
     return follower.hasAnswered && this.isActive(follower);
   }
 
   /**
-   * No majority was heard for an election timeout: another node may lead by now, so this one steps down
-   * (thesis §6.2).
+   * Whether the leader has heard from no majority for an election timeout (etcd's CheckQuorum). Another node may lead by now, so this one
+   * must step down (thesis §6.2).
    */
   get lostQuorum(): boolean {
     for (const { includesSelf, followers } of this.#voterSets) {
@@ -142,7 +144,7 @@ export class Leadership {
    * Starts a membership change (`configuration.ts`). Only one change may be in progress, and a new leader
    * first has to commit an entry of its own term: before that it can't know whether its predecessor's last
    * change is committed (thesis §4.1 and its correction). A new voter must be a learner that has caught up,
-   * or the group might have no majority for a long time (§4.2.1). That includes the entry that made it a
+   * or the group might have no majority for a long time (§4.2.1). It must also have the entry that made it a
    * learner, so a voter's log always names it as a member.
    */
   changeMembers(members: Members): LogIndex | MembershipRefusal {
@@ -162,9 +164,8 @@ export class Leadership {
   }
 
   /**
-   * Whether a majority of `voters` responds, so that the change can be committed. A change that can't would
-   * block all later ones. A leader that was just elected or woke up counts all followers as active, so only
-   * those that have answered it count here.
+   * Whether a majority of `voters` responds, so that the change can be committed. A change that stays uncommitted would block all later
+   * ones. A leader that was just elected or woke up counts all followers as active, so only those that have answered it count here.
    */
   #majorityResponds(voters: readonly NodeId[]): boolean {
     const heard = voters.filter((voter) => {
@@ -193,8 +194,7 @@ export class Leadership {
   }
 
   /**
-   * Counts and sends by the latest configuration from now on. `next` is the first entry to send to new
-   * members.
+   * Rebuilds the followers and the voter sets from the latest configuration in the log. `next` is the first entry to send to new members.
    */
   #applyConfiguration(next: LogIndex): void {
     const { configuration } = this.#log.membership;
@@ -240,8 +240,9 @@ export class Leadership {
   }
 
   /**
-   * A learner no longer has entries that it acknowledged: its replica was dropped and a new one created. No
-   * commit counted on them. If the rejection was merely an old one, the next probe corrects it.
+   * Whether a learner rejects entries that it has acknowledged before, because its replica was dropped and a new one created. The leader
+   * then forgets its progress. That is safe, because learners never count toward a commit. If the rejection was merely delayed, the next
+   * probe finds the match again.
    */
   #hasLostLog(follower: Progress, { index }: AppendReply): boolean {
     if (index > follower.match || follower.state === "snapshot") return false;
@@ -282,8 +283,9 @@ export class Leadership {
   }
 
   /**
-   * The round of a read that arrives at `now`. Reads between two Outputs share one. A read that accepts a
-   * lease gets a round that is granted at once, if a lease holds.
+   * Returns the read round (`reads.ts`) of a read that arrives at `now`. The read must wait until a majority confirms the round, because
+   * another node may have become the leader and committed newer writes without this node's knowledge (thesis §6.4). Reads between two
+   * Outputs share one round. A read that accepts a lease gets a round that is granted at once, if a lease holds.
    */
   readIndex(now: number, byLease: boolean): number {
     if (!byLease || this.#reads.isOpen || !this.#lease.holdsAt(now)) return this.#reads.join(now);
@@ -300,7 +302,10 @@ export class Leadership {
     return this.#reads.isOpen;
   }
 
-  /** Unconfirmed rounds also started before the pause. They are valid for reads, but start no lease. */
+  /**
+   * Ends the lease after a pause that the clock may have missed. The unconfirmed rounds also began before that pause, so they may still
+   * confirm reads, but must not start a new lease.
+   */
   endLease(): void {
     this.#lease.interrupt();
     this.#reads.forgetTimes();
@@ -324,13 +329,15 @@ export class Leadership {
     const first = this.#log.commit < this.#termStart;
     this.#log.commitTo(logIndex(reached));
     for (const follower of this.#followers) follower.committed(this.#log.commit);
+    // Reads have waited for the first commit of this term.
     if (first) this.#grantReads();
     this.#leaveJoint();
   }
 
   /**
-   * The joint configuration is committed, so both sets of voters know the new one: drops the old set (thesis
-   * §4.3). Like every membership change, this waits for the first commit of the term.
+   * Completes a membership change by dropping the outgoing voters. The leader may do so once the joint configuration is committed, because
+   * from then on no leader can be elected without a majority of the new voters (thesis §4.3). Like every membership change, this waits for
+   * the first commit of the term.
    */
   #leaveJoint(): void {
     const { index, configuration } = this.#log.membership;
@@ -365,7 +372,7 @@ export class Leadership {
   }
 
   /**
-   * Has another voter campaign at once, since this node is no longer a member. The group need not wait for an
+   * Tells the most up-to-date active voter to campaign at once, since this node is no longer a voter. The group then need not wait for an
    * election timeout.
    */
   transferAfterRemoval(outbox: Outbox): void {
@@ -377,9 +384,11 @@ export class Leadership {
   }
 
   /**
-   * Has another voter campaign at once, although no majority is heard. If only the messages to this node are lost, the
-   * followers still hear its heartbeats, and would wait for an election timeout more. Not if messages were late
-   * before: then the silence may mean little, and the followers decide whether they need another leader.
+   * Tells the most up-to-date voter to campaign at once, as this leader steps down for lack of a majority. The network may lose only the
+   * messages to this node. The followers have then heard its heartbeats until now, and would wait for another election timeout.
+   *
+   * The leader sends nothing if messages have recently been late. The network may then just be slow, and the followers decide for
+   * themselves whether they need another leader.
    */
   transferUnheard(outbox: Outbox): void {
     if (this.#patience.hasLateMessages) return;
@@ -407,7 +416,8 @@ export class Leadership {
   }
 
   #sendTimeoutNow(to: Progress, outbox: Outbox): void {
-    // The message may arrive at any time, and voters grant its receiver their votes in spite of this leader.
+    // The lease is no longer safe: this message may arrive at any later time, and voters grant its receiver their votes even while they
+    // hear from this leader.
     this.#lease.giveUp();
     outbox.now({ kind: "timeoutNow", from: this.#config.id, to: to.node, term: this.#term });
   }
@@ -499,9 +509,8 @@ export class Leadership {
   }
 
   /**
-   * This leader's time stood still while it was quiescent, so that a follower was heard before proves
-   * nothing. The leader can't quiesce again until the followers have answered. If no majority does within an
-   * election timeout, it steps down.
+   * To be called when the group wakes up. The leader got no ticks while it was quiescent, so it can't tell how long ago it heard its
+   * followers. It must not quiesce again until they have answered. If no majority does within an election timeout, it steps down.
    */
   woke(): void {
     for (const follower of this.#followers) follower.slept(this.isActive(follower), this.#now);
@@ -528,6 +537,10 @@ export class Leadership {
     }
   }
 
+  /**
+   * Grants the read rounds that a majority has confirmed. Before the first commit of its term, the leader grants none, because its commit
+   * index may still lack entries that its predecessor has committed (Raft §8).
+   */
   #grantReads(): void {
     if (this.#log.commit < this.#termStart) return;
     let confirmed = Number.POSITIVE_INFINITY;

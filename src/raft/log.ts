@@ -33,8 +33,11 @@ export class RaftLog {
   #tailBytes = 0;
   #last: LogIndex;
   #lastTerm: Term;
+  /** The last entry that is durable on this node. */
   #persisted: LogIndex;
+  /** The last entry that this node knows to be committed. */
   #commit: LogIndex;
+  /** The last entry that an Output has handed to the owner to apply. */
   #delivered: LogIndex;
 
   /**
@@ -136,7 +139,10 @@ export class RaftLog {
     return index;
   }
 
-  /** Whether a candidate's log has everything that this one might have helped to commit (Raft §5.4.1). */
+  /**
+   * Whether a candidate's log has every entry that this node might have helped to commit (Raft §5.4.1). The term of the last entry counts
+   * first, and the length only breaks a tie, because a longer log may end in uncommitted entries of a deposed leader.
+   */
   isUpToDate(lastIndex: LogIndex, lastTerm: Term): boolean {
     return lastTerm > this.#lastTerm || (lastTerm === this.#lastTerm && lastIndex >= this.#last);
   }
@@ -152,18 +158,20 @@ export class RaftLog {
     // §5.4).
     if (prevIndex >= this.#commit && this.term(prevIndex) !== prevTerm) return undefined;
     const end = indexPlus(prevIndex, entries.length);
+    // Skip the entries that this log has compacted, and then those that it already has.
     let at = Math.max(0, this.#stored.firstIndex - 1 - prevIndex);
     while (at < entries.length && this.term(indexPlus(prevIndex, at + 1)) === entries[at]!.term) at++;
     if (at < entries.length) this.#replaceFrom(entries, at, indexPlus(prevIndex, at + 1));
     const matched = logIndex(Math.max(end, this.#commit));
+    // Entries after `end` were not compared with the leader's, so they must not be committed yet.
     this.commitTo(logIndex(Math.min(request.commit, end)));
     return matched;
   }
 
   /**
-   * The last index up to `index` whose term is at most `maxTerm`. If another log has `maxTerm` at `index`,
-   * the two can't match after the result. So each round trip skips a whole term in the search for the last
-   * matching entry (Raft §5.3, end). The search stops just before the first entry.
+   * The last index up to `index` whose term is at most `maxTerm`. Suppose that another log has the term `maxTerm` at `index`. Terms never
+   * decrease along a log, so the later terms in this log can't match any of its entries up to there. Each round trip thus skips whole terms
+   * in the search for the last matching entry (Raft §5.3, end). The search stops just before the first entry.
    */
   lastWithTermUpTo(index: LogIndex, maxTerm: Term): LogIndex {
     let at = logIndex(Math.min(index, this.#last));
@@ -188,7 +196,7 @@ export class RaftLog {
 
   /**
    * Replaces the log by a snapshot that is newer than the commit index and not part of this log. It counts as
-   * durable from now on, because the owner does nothing of a later Output before the Install.
+   * durable from now on, because the owner completes the `Install` before it carries out anything that follows.
    */
   install({ index, lastTerm, membership }: ReceivedSnapshot): void {
     assert(
@@ -222,7 +230,8 @@ export class RaftLog {
   /** The log is durable up to `index`, unless the entry there no longer has `entryTerm`. */
   persistedTo(index: LogIndex, entryTerm: Term): void {
     if (index <= this.#persisted) return;
-    // An entry that was not handed out can't have been written: this is about a truncated one.
+    // The owner can't have written an entry that is still in the tail or has another term. So this report concerns an entry that was
+    // truncated while the disk was busy.
     if (index >= this.#tailFirst() || this.term(index) !== entryTerm) return;
     this.#persisted = index;
   }
@@ -260,7 +269,7 @@ export class RaftLog {
     return entries;
   }
 
-  /** The owner has applied what it compacted, perhaps before a restart. */
+  /** Compacted entries are skipped: the owner compacts only entries that it has applied, perhaps before a restart. */
   #nextToDeliver(): LogIndex {
     return logIndex(Math.max(this.#delivered + 1, this.#stored.firstIndex));
   }

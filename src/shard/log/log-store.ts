@@ -67,9 +67,12 @@ export const DEFAULT_LOG_STORE_OPTIONS: LogStoreOptions = {
   cacheBytes: 16 * 1024 * 1024,
 };
 
-/** Once a log has filled this part of a segment, the file of the next one is allocated ahead. */
+/** A spare is a preallocated file for a later segment. The store asks for one when the newest segment is filled to this fraction. */
 const SPARE_FROM = 1 / 32;
-/** With only one, a new file of zeros would nearly always hold the place of the next old segment, which doubles the bytes written. */
+/**
+ * With room for only one spare, a new file of zeros would nearly always take that room before an old segment could be reused. Writing those
+ * zeros doubles the bytes written.
+ */
 const SPARES_MAX = 2;
 
 export class LogStore {
@@ -80,7 +83,7 @@ export class LogStore {
   readonly #segments: Segment[];
   readonly #noted: DurableEnd;
   readonly #spare: SpareFiles;
-  /** Syncs of the directory must work when the process can open no more files. */
+  /** Keeps the directory open, so that it can be synced even when the process has no file descriptors left. */
   readonly #heldDirectory: FileLock;
   readonly #cache: EntryCache;
   /**
@@ -110,8 +113,8 @@ export class LogStore {
     options: LogStoreOptions = DEFAULT_LOG_STORE_OPTIONS,
   ): LogStore {
     makeDurableDirectory(env.fs, directory);
-    // After a crash a segment's file may also have a spare's name. That name goes first: a spare would be
-    // overwritten.
+    // After a crash, one file may have the names of both a segment and a spare. Remove the spares first, or reusing that spare would
+    // overwrite the segment.
     removeSpares(env.fs, directory);
     const heldDirectory = env.fs.holdDirectory(directory);
     try {
@@ -229,7 +232,7 @@ export class LogStore {
     this.#synced(segment);
   }
 
-  /** As `flush`, but the caller waits for the disk. */
+  /** Like `flush`, but blocks the thread until the sync has ended. */
   flushNow(): void {
     const segment = this.#write();
     syncNow(segment.file);
@@ -279,9 +282,9 @@ export class LogStore {
   }
 
   /**
-   * Drops the log of a replica that is removed from this node. Its hard state and the last position of its log stay
-   * for ever: a new replica of the group must keep the promises of the old one. When this is durable the data may be
-   * deleted; then call `cleared`.
+   * Drops the log of a replica that is removed from this node. Its hard state and the position of its last entry (the floor) stay forever,
+   * because a later replica of the group must honor the votes and acknowledgements of this one. Once the drop is durable, the caller may
+   * delete the data, and then calls `cleared`.
    */
   drop(group: GroupId): void {
     const log = this.group(group);
@@ -305,9 +308,9 @@ export class LogStore {
   }
 
   /**
-   * Writes down, outside of the log, how far the log is durable. This tells damage to its last record from an
-   * unfinished write. To be called about once a second. A full disk is ignored; any other failure is final
-   * (`LogSyncError`).
+   * Records outside of the log how far the log is durable. Recovery can then distinguish a damaged last record, which may have been
+   * acknowledged, from a write that a crash has interrupted. To be called about once a second. A full disk is ignored; any other failure is
+   * final (`LogSyncError`).
    */
   async noteEnd(): Promise<void> {
     try {
@@ -358,7 +361,7 @@ export class LogStore {
     try {
       return this.#beginSegment(last.number + 1, last.end);
     } catch (error) {
-      // A segment may be longer than it should. The log must not wait until the process can open files again.
+      // Without a free file descriptor, let the segment grow beyond its usual size instead of stalling the log.
       if (!isOutOfDescriptors(error) || last.end > LOG_FILE_BYTES_MAX / 2) throw error;
       return last;
     }
@@ -372,7 +375,7 @@ export class LogStore {
     const { fs } = this.#env;
     const path = `${this.#directory}/${segmentName(number)}`;
     const spare = this.#spare.take();
-    // A file with this name is left of a failed attempt to begin the segment: nothing in it was acknowledged.
+    // A file with this name can only be left from a failed attempt to begin the segment, so nothing in it was acknowledged.
     if (spare === undefined) fs.remove(path);
     const file = openNew(fs, spare ?? path, spare !== undefined);
     const allocatedBytes = spare === undefined ? 0 : file.size();
@@ -380,7 +383,8 @@ export class LogStore {
     beginRecord(record);
     for (const [group, log] of this.#groups) {
       const { index, term } = log.compacted;
-      // Memory may be ahead of the disk. If no entry of the group is in a file, none that an old file holds counts.
+      // The state in memory may be ahead of the disk. If none of the group's current entries is in a file, then all its entries in older
+      // segments are obsolete, and the restart mark makes recovery ignore them.
       if (log.oldestSegment === undefined) writeRestarted(record, group, index, term);
       else writeCompacted(record, group, index, term);
       writeHardState(record, group, log.hardState);
@@ -389,7 +393,7 @@ export class LogStore {
     const salt = recordSalt(number);
     sealRecord(record, { number, path, salt, allocatedBytes, end: SEGMENT_HEADER_BYTES, durable: 0 });
     try {
-      // A spare may have been an old segment. Its old name must be gone for good before it gets new contents.
+      // A spare may be a renamed old segment. That rename must be durable first, or a crash could leave new contents under the old name.
       if (spare !== undefined) this.#syncDirectory();
       file.write(segmentHeader(number, previousEndsAt), 0, SEGMENT_HEADER_BYTES, 0);
       file.write(record.view(), 0, record.length, SEGMENT_HEADER_BYTES);
