@@ -54,12 +54,12 @@ export const NODE_SETTINGS = {
   }),
   peers: setting<readonly Member[]>({
     placeholder: "list",
-    help: "create a cluster of these nodes, which include this one: n1=host:port,n2=host:port,...",
+    help: "create a cluster of these nodes, which include this one: n1=host:port,n2=host:port,...; at a later start, a list of all members sets their new addresses",
     parse: parsePeers,
   }),
   join: setting<readonly string[]>({
     placeholder: "list",
-    help: "join a running cluster; any of its nodes will do: host:port,host:port,...",
+    help: "join a running cluster at the first start, through any of these nodes: host:port,host:port,...; a host name stands for all its addresses",
     parse: parseSeeds,
   }),
   joinTokenFile: setting<string>({
@@ -148,7 +148,7 @@ export const NODE_SETTINGS = {
   }),
   moveMibPerSecond: setting<number>({
     placeholder: "number",
-    help: "bandwidth limit of the whole cluster for moving replicas to other nodes",
+    help: "bandwidth limit of the whole cluster for moving replicas to other nodes, and of each node for sending them",
     default: DEFAULT_MOVE_MIB_PER_SECOND,
     parse: numberFrom(1, MOVE_MIB_PER_SECOND_MAX),
   }),
@@ -166,7 +166,7 @@ export const NODE_SETTINGS = {
   }),
   tlsCert: setting<string>({
     placeholder: "file",
-    help: "certificate of this node (PEM): its port then accepts TLS connections as well as plain ones",
+    help: "certificate of this node (PEM), with --tls-key and --tls-ca: its port then accepts TLS connections as well as plain ones",
     parse: parseFile,
   }),
   tlsKey: setting<string>({
@@ -181,7 +181,7 @@ export const NODE_SETTINGS = {
   }),
   clusterSecretFile: setting<string>({
     placeholder: "file",
-    help: "read the shared secret from this file; nodes without certificates authenticate each other with it",
+    help: "read the shared secret from this file; nodes without certificates authenticate each other with it (default: cluster-secret in the data directory, if it exists)",
     parse: parseFile,
   }),
   requireTls: setting<boolean>({

@@ -38,7 +38,7 @@ export const TIMING_SETTINGS = {
   },
   scriptCpuMs: {
     ...milliseconds(2_000),
-    help: "the same for a Lua script or function",
+    help: "the same for a Lua script or function; keep both below half of --request-timeout-ms",
   },
   leaseDriftPercent: {
     placeholder: "percent",

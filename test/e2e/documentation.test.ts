@@ -151,16 +151,14 @@ describe("commands", () => {
     expect(flagsIn(textOf("docs/commands.md")).filter((flag) => !known.includes(flag))).toEqual([]);
   });
 
-  test("docs/configuration.md has every flag of a node", () => {
+  test.each(["deployment", "monitoring", "operations"])("the flags that docs/%s.md names exist", (name) => {
     const help = parseNodeConfig(["--help"]);
-    const flags = [...(help.kind === "stop" ? help.text : "").matchAll(/^ {2}(--[a-z-]+)/gm)].map(
-      (match) => match[1]!,
-    );
-    expect(flags.length).toBeGreaterThan(20);
-    const page = textOf("docs/configuration.md");
-    const known = ["--help", "--version"];
-    expect(flags.filter((flag) => !known.includes(flag) && !new RegExp(`\`${flag}[ \`]`).test(page))).toEqual(
-      [],
-    );
+    const known = [
+      ...((help.kind === "stop" ? help.text : "").match(/(?<=^ {2})--[a-z-]+/gm) ?? []),
+      ...COMMANDS.flatMap(({ options }) => options.map(({ flags }) => flags.split(" ")[0]!)),
+    ];
+    const named = textOf(`docs/${name}.md`).match(/(?<=`)--[a-z-]+/g) ?? [];
+    expect(named.length).toBeGreaterThan(2);
+    expect(named.filter((flag) => !known.includes(flag))).toEqual([]);
   });
 });

@@ -89,11 +89,13 @@ describe("metrics", () => {
     expect(after['engine_memtable_bytes{engine="leaderless"}']).toBeGreaterThan(0);
   });
 
-  test("the manual lists every metric and alert, and the alerts use only existing metrics", async () => {
+  test("every metric has a description, the manual lists every alert, and both name only existing metrics", async () => {
     const all = (text: string, pattern: RegExp): string[] => (text.match(pattern) ?? []).toSorted();
-    const names = all(await monitor.scrape(), /(?<=^# TYPE )\w+/gm);
+    const scraped = await monitor.scrape();
+    const names = all(scraped, /(?<=^# TYPE )\w+/gm);
     const [manual, rules] = [read("docs/monitoring.md"), read("deploy/monitoring/alerts.yml")];
-    expect(all(manual, /(?<=^\| `)flotilla_\w+/gm)).toEqual(names);
+    expect(all(scraped, /(?<=^# HELP )\w+(?= \S.*\.$)/gm)).toEqual(names);
+    expect(names).toEqual(expect.arrayContaining(all(manual, /flotilla_\w+/g)));
     expect(all(manual, /(?<=^### )Flotilla\w+/gm)).toEqual(all(rules, /(?<=alert: )\w+/g));
     expect(names).toEqual(expect.arrayContaining(all(rules.replaceAll("_bucket", ""), /flotilla_\w+/g)));
   });

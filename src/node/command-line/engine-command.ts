@@ -51,8 +51,13 @@ Examples:
   ${name} repair ./data --yes    repairs the store, and keeps the removed files in ./data/lost
   ${name} dump ./data/000012.table --limit 20
 
-Close the store before. The store of a node is the directory "engine" in its data directory. Do not repair the store of a
-cluster member: it may then lack data that the node has acknowledged to the others (docs/engine-tools.md).`;
+Close the store first. The store of a node is the directory "engine" in its data directory. Do not repair the store of a
+cluster member: it may then lack data that the node has acknowledged to the others (docs/operations.md).
+
+verify cannot detect files that were replaced by older versions together with the manifest, or damage to the last record
+of a log or manifest after a crash. repair needs free space for the tables that it writes.
+
+Exit codes: 0 no problems, or repaired; 1 problems were found; 2 the command could not run.`;
 
 /** Runs one command. Resolves with its exit code. */
 export async function runEngineCommand(args: readonly string[], around: Surroundings): Promise<number> {

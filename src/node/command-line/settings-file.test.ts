@@ -18,20 +18,22 @@ function read(content: string | Uint8Array) {
   return parsed.kind === "run" ? parsed.config : parsed.text.replace(`${path}`, "FILE");
 }
 
-const SAMPLE = /^```toml\n(.*?)^```$/ms.exec(readFileSync(join(ROOT, "docs/configuration.md"), "utf8"))![1]!;
+const SAMPLE = /^```toml\n(.*?)^```$/ms.exec(readFileSync(join(ROOT, "docs/deployment.md"), "utf8"))![1]!;
 const utf16 = (text: string): Buffer => Buffer.from(text, "utf16le");
 
-test("the sample in the documentation has every setting", () => {
+test("the sample in the documentation is valid", () => {
   expect(read(SAMPLE)).toMatchObject({
     id: "n1",
     port: 7001,
     labels: { host: "rack1" },
     timings: { tickMs: 50 },
   });
-  const missing = Object.keys(NODE_SETTINGS).filter(
-    (key) => !new RegExp(`^(# ?)?${flagOf(key as SettingKey)} = `, "m").test(SAMPLE),
-  );
-  expect(missing).toEqual([]);
+});
+
+test("the name of every setting's flag is a key of the file", () => {
+  const isUnknown = (key: string): boolean => String(read(`${key} = "1"`)).includes("unknown key");
+  const flags = Object.keys(NODE_SETTINGS).map((key) => flagOf(key as SettingKey));
+  expect([...flags, "prot"].filter(isUnknown)).toEqual(["prot"]);
 });
 
 test.each<[string, string | Uint8Array]>([

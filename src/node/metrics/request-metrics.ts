@@ -39,7 +39,7 @@ export function requestMetrics({ queues, requests }: NodeStatus, { server, stats
     ),
     counter(
       "flotilla_expired_keys_total",
-      "Expired keys that the node's replicas have deleted.",
+      "Expired keys that the node's replicas have deleted. Each replica counts them, so do not sum over nodes.",
       server.keyEvents.expiredKeys,
     ),
     gauge(
