@@ -21,16 +21,22 @@ import { WatchedKeys } from "./watched-keys.ts";
 export const FIRST_REVISION = 1;
 /** Up to this many pages are deleted one by one, because many range tombstones slow down all reads. */
 const SINGLE_DELETES_MAX = 128;
-/** What an edit of a resident page counts toward the next seal, besides its bytes. It stands for the time that its replay takes. */
+/**
+ * An edit of a resident page counts as this many bytes toward the next seal, besides its own. They stand for the time that its replay after
+ * a crash would take.
+ */
 const ABSORBED_BYTES = 128;
 
 /** The keys of a group after its applied log entries: in the node's engine, and in its resident pages (`resident-pages.ts`). */
 export class GroupData {
   readonly expiry: ExpiryIndex;
-  /** The positions whose keys may have pages or rows of the expiry index. A write elsewhere need not read what it replaces. */
+  /**
+   * The positions (`positions.ts`) whose keys may have dependents: pages of collections, or rows of the expiry index. A write must remove
+   * the dependents of the value that it replaces. In other positions it need not even read that value.
+   */
   withDependents = new Set<number>();
   #shards: ShardRange;
-  /** By shard, from the first one on. */
+  /** The state of WATCH for each shard, from the group's first shard on. */
   #watched: WatchedKeys[];
   readonly #keys: EngineKeys;
   readonly #buffer: ApplyBuffer;
@@ -110,7 +116,10 @@ export class GroupData {
     return this.#keys.generation(this.#shards.first);
   }
 
-  /** Must precede any use of the engine's pages, other than that of a single page through this class. */
+  /**
+   * Writes the resident pages to the engine. Must precede any access to the pages in the engine, such as a snapshot or an iteration. Only
+   * `getPage` and `findPage` look at the resident pages themselves.
+   */
   writeBack(): void {
     this.#buffer.writeBack();
   }
@@ -264,7 +273,7 @@ export class GroupData {
     }
   }
 
-  /** Writes each edited value to the engine, once for all of its edits, and the resident pages beyond their limit. */
+  /** Writes each edited value to the engine, once for all of its edits. Also evicts resident pages if there are too many. */
   flushEdits(): void {
     this.#buffer.residentPages.trim();
     if (this.#edited.size === 0) return;
@@ -278,7 +287,10 @@ export class GroupData {
     this.#buffer.editBuffers.reset();
   }
 
-  /** Deletes every key of the keyspaces from `first` to `last`. Watch tokens notice that as they notice expiry. */
+  /**
+   * Deletes every key of the keyspaces from `first` to `last`. Watched keys are not marked as changed: as with expiry, a watch token
+   * records that its key existed, and fails once the key is missing.
+   */
   deleteKeyspaces(shard: ShardId, first: KeyspaceId | undefined, last: KeyspaceId | undefined): void {
     this.flushEdits();
     this.watched(shard).deletedAt = this.revision;
@@ -386,6 +398,7 @@ export class GroupData {
     if (deadline > this.latestDeadlineMs) this.latestDeadlineMs = deadline;
   }
 
+  /** Moves the key's row in the expiry index from the deadline `indexed` to the earliest deadline of the key and its fields. */
   #moveDeadline(mutation: KeyMutation, indexed: number, keyDeadline: number, fields?: FieldExpiry): void {
     this.#noteDeadline(Math.max(keyDeadline, fields?.last ?? 0));
     const deadline = firstDeadlineOfKey(keyDeadline, fields);

@@ -59,7 +59,10 @@ export class KeyValueMachine implements StateMachine {
   readonly gate = new KeyspaceGate();
   readonly locks = new LockTable();
   readonly commits = new CommitRecords();
-  /** Whether the group has applied a part of a strict batch. See `OLD_BACKUP_PROGRAM`. */
+  /**
+   * Whether the group has applied its part of a transaction across groups that version 0.3.0 would have refused (`isStrict` of the log
+   * command `commit`). The backup program of that version is refused from then on; see `OLD_BACKUP_PROGRAM`.
+   */
   hadStrictBatch = false;
   /** While it is set, the group serves no clients, does not split, and keeps expired keys. */
   activeRestore: GroupRestore | undefined;
@@ -86,7 +89,10 @@ export class KeyValueMachine implements StateMachine {
     return new KeyValueMachine(new GroupData(shards, keys, buffer, replicaId), sessions, options);
   }
 
-  /** Whether a client has used several shards of the group atomically. */
+  /**
+   * Whether a client has used several shards of the group atomically. The cluster does not split a pinned group by itself, because such
+   * requests would become slower.
+   */
   get isPinned(): boolean {
     return this.#isPinned;
   }
@@ -103,6 +109,7 @@ export class KeyValueMachine implements StateMachine {
     return this.data.rewrittenBytes;
   }
 
+  /** Applies one committed entry. `receiver` is set only on the node that proposed the entry, where clients wait for responses. */
   apply(commands: CommandBatchReader, receiver: ResponseReceiver | undefined): void {
     const { timeMs } = commands;
     const { data } = this;
@@ -174,7 +181,10 @@ export class KeyValueMachine implements StateMachine {
     });
   }
 
-  /** A snapshot from before a split is invalid, because another replica on this node may own its upper shards. */
+  /**
+   * Throws if the dump is invalid. That includes a snapshot from before a split that this replica has applied, because another replica on
+   * this node may now own the upper shards.
+   */
   checkDump(dump: unknown): void {
     const { sessions, keyspaces } = decodeDump(dump);
     const { shards } = this.data;
@@ -201,7 +211,7 @@ export class KeyValueMachine implements StateMachine {
       locks = NO_LOCKS,
     } = decodeDump(dump);
     const { data } = this;
-    // Resident pages belong to the data that the snapshot has replaced.
+    // The resident pages belong to the data that the snapshot has replaced, so they must leave the cache.
     data.writeBack();
     const end = shardId(data.shards.first + sessions.length);
     if (end < data.shards.end) data.splitOff(end).deleteAll();

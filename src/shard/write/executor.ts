@@ -10,8 +10,9 @@
  * 2. The second one reads 5 from the overlay, and adds `put n 6`.
  * 3. Each becomes a record of the entry, with a revision of its own. The replies wait in `proposals.ts` until the entry is applied.
  *
- * The overlay and the kept collections are valid only if they hold all unapplied writes of the log. `write-queue.ts` guarantees that: it resets the executor with each
- * term, and first waits until the entries of earlier leaders are applied.
+ * The overlay (`overlay.ts`) and the decoded collections that the leader keeps (`kept-collections.ts`) are valid only if they hold all
+ * unapplied writes of the log. `write-queue.ts` guarantees that: it resets the executor with each term, and first waits until the
+ * entries of earlier leaders are applied.
  */
 
 import type { LockKeys } from "../../../protocol/client/participant-requests.ts";
@@ -101,7 +102,7 @@ export class Executor implements EntryBuilder {
   readonly #entries: PendingEntry[] = [];
   #participant: Participant | undefined;
   #pendingBytes = 0;
-  /** The mutations of the last logged write, until the waiters have seen them. */
+  /** The mutations of the last logged write, until `#announce` has reported them to the blocked clients, such as those in BLPOP. */
   #unannounced: readonly Mutation[] | undefined;
   /** The revision of the last executed write. */
   #revision = FIRST_REVISION;
@@ -122,7 +123,7 @@ export class Executor implements EntryBuilder {
     return this.#entries.length > 0;
   }
 
-  /** The locks after the pending entries. */
+  /** The lock table as it will be once the pending entries are applied. */
   get locks(): LockTable {
     return this.#participant?.locks ?? this.#deps.machine.locks;
   }
@@ -188,12 +189,15 @@ export class Executor implements EntryBuilder {
     }
   }
 
-  /** Must follow an entry that may change the locks in any other way than through this object, such as a split. */
+  /**
+   * Discards the leader's copy of the lock table. To be called after proposing an entry that may change the locks without this executor,
+   * such as a split.
+   */
   forgetLocks(): void {
     this.#participant = undefined;
   }
 
-  /** The expiry index has no key with an earlier deadline whose deletion is not pending. */
+  /** The earliest time at which `takeDueKeys` may find a key. The deletion of any key with an earlier deadline is already pending. */
   get nextDeadline(): number {
     const { activeRestore, data } = this.#deps.machine;
     return activeRestore === undefined ? data.expiry.nextDeadline : Number.POSITIVE_INFINITY;
@@ -257,7 +261,7 @@ export class Executor implements EntryBuilder {
   #execute(request: DataWrite | Call, stamp: SessionStamp, batch: CommandBatch): WriteResponse {
     const { machine } = this.#deps;
     const { scope } = this.#transaction;
-    // A retry gets its response even if a split has separated its keys since.
+    // Look for a stored response first, so that a retry gets it even if a split has since moved its keys to different groups.
     const remembered = this.#remembered(stamp);
     if (remembered !== undefined) return remembered;
     if (this.#restore.current !== undefined) return RESTORING;
@@ -270,13 +274,14 @@ export class Executor implements EntryBuilder {
   #executeRestore(request: RestoreData, stamp: SessionStamp, batch: CommandBatch): WriteResponse {
     const known = this.#remembered(stamp) ?? this.#restore.refusalOf(request);
     if (known !== undefined) return known;
-    // A committed transaction may be about to write keys, and a restore needs an empty cluster.
+    // A restore needs an empty cluster. While keys are locked, a committed transaction across groups may still write them.
     if (request.step === "begin" && !this.locks.isEmpty) return LOCKED;
-    // A restore writes to the overlay directly.
+    // A restore writes to the overlay directly, so the kept collections would become outdated.
     this.#transaction.forgetCollections();
     const step = this.#restore.execute(request, this.#revision, this.#transaction.nowMs, batch);
     this.#log(stamp, step.response, batch, step.revision);
-    // Waiters would read collections that lack pages. A flush makes them repeat their commands, which the group now refuses.
+    // During a restore, collections may lack pages. Announce a flush, which wakes the blocked clients now, so that the group refuses their
+    // repeated commands.
     this.#unannounced =
       request.step === "begin" ? [{ kind: "clear", shard: request.shard, keyspace: undefined }] : undefined;
     this.#count(step.editedBytes);
@@ -289,12 +294,13 @@ export class Executor implements EntryBuilder {
     const changesKeys =
       request.kind === "coordinatorWrite" ? request.commit !== undefined : request.kind === "lockKeys";
     if (changesKeys && this.#restore.current !== undefined) return RESTORING;
-    // A group without revisions would store its meta in a format without locks.
+    // At revision 0, the group would store its state in an older format that has no room for locks. An empty record raises the revision.
     if (machine.data.revision === 0) this.#add(batch, this.#revision, undefined);
     if (request.kind === "coordinatorWrite") return this.#executeForCoordinator(request, batch);
     this.#participant ??= new Participant({ machine, overlay: this.#overlay, waiters: runner.waiters, log });
     const entry = this.#openEntry(batch);
-    // Any exception must stop the node here, because the group may have released locks without applying the mutations.
+    // Do not catch exceptions of `finish`. They must stop the node, because the entry might otherwise release the locks without the
+    // transaction's mutations.
     if (request.kind === "finishBatch") return this.#participant.finish(request, entry);
     try {
       return this.#participant.lock(request, entry);
@@ -334,13 +340,17 @@ export class Executor implements EntryBuilder {
     this.#pendingBytes += bytes;
   }
 
+  /** The response to an earlier attempt of the same write, whether its entry is pending or applied (thesis §6.3). */
   #remembered(stamp: SessionStamp): WriteResponse | undefined {
     if (stamp.session === 0) return undefined;
     const { home } = this.#transaction.scope;
     return this.#completions.lookup(home, stamp) ?? this.#deps.machine.sessions.of(home).lookup(stamp);
   }
 
-  /** A request with a session is logged even if it changed nothing. Otherwise its retry could see later writes. */
+  /**
+   * Adds the transaction's effects to the entry. A request with a session is logged even if it changed nothing, so that the session stores
+   * its response. Otherwise a retry would run again, see later writes, and might get another result.
+   */
   #log(stamp: SessionStamp, response: WriteResponse, batch: CommandBatch, restoredRevision?: number): void {
     const transaction = this.#transaction;
     const mutations = transaction.mutations();
@@ -367,7 +377,10 @@ export class Executor implements EntryBuilder {
     this.#entries.at(-1)!.completions++;
   }
 
-  /** Separate from `#log`, because an exception here must not undo a write that is in the batch. */
+  /**
+   * Tells the blocked clients about the last write. This is separate from `#log`, because an exception here must not roll back a write that
+   * is already in the entry.
+   */
   #announce(): void {
     const mutations = this.#unannounced;
     this.#unannounced = undefined;
@@ -378,7 +391,7 @@ export class Executor implements EntryBuilder {
   }
 
   #run(request: DataWrite | Call): WriteResponse {
-    // These can read many large values. The other native writes use one key.
+    // Transactions and batches can read many large values, so their work is limited. The other writes of the binary protocol use one key.
     if (request.kind === "transaction" || request.kind === "batch")
       return this.#deps.budget.work.measure(() => executeWrite(this.#transaction, request));
     if (request.kind !== "call") return executeWrite(this.#transaction, request);

@@ -56,13 +56,16 @@ export class Proposal implements ResponseReceiver {
     return countLimited(this.#writes);
   }
 
-  /** Sets the response of the next request that has none. */
+  /**
+   * Sets the response of the next request that has none. The state machine calls this for responses that the leader can't compute in
+   * advance, such as the id of a new session.
+   */
   resolve(response: ClientResponse): void {
     while (this.#writes[this.#resolved]!.response !== undefined) this.#resolved++;
     this.#writes[this.#resolved]!.response = response;
   }
 
-  /** Sends the responses. The entry must be applied. */
+  /** Sends the responses. The entry must be applied: until it is committed, another leader may replace it. */
   respond(nowMs: number): void {
     for (const { sink, requestId, startedMs, response } of this.#writes) {
       if (response!.kind === "error") this.#stats.errors++;
@@ -86,7 +89,7 @@ export class ProposalQueue {
   /** The number of waiting requests. */
   waiting = 0;
 
-  /** The number of those that are not exempt. */
+  /** The number of waiting requests that count toward the limit of the queue. */
   get limitedCount(): number {
     return this.#queue.slice(this.#head).reduce((sum, { limitedCount }) => sum + limitedCount, 0);
   }
@@ -100,8 +103,8 @@ export class ProposalQueue {
    * The proposal of an entry that is being applied; `undefined`: this node did not propose it.
    *
    * Terms never decrease along a log. So an entry of a later term shows that all remaining proposals of earlier terms
-   * were overwritten and will never be applied. There may be several, and after them proposals of this node's next
-   * leadership with the same indexes.
+   * were overwritten and will never be applied. They fail here. The queue may also hold newer proposals with the same
+   * indexes, if this node has become the leader again, so an index alone does not identify a proposal.
    */
   applied(index: LogIndex, entryTerm: Term): Proposal | undefined {
     for (;;) {

@@ -39,9 +39,9 @@ interface QueuedWrite extends WaitingWrite {
 }
 
 /**
- * How far the log time of an idle group may lag behind the leader's clock. While keys wait to expire, a stale read
- * may find one for this long after its deadline. Otherwise the only cost is that the engine keeps expired keys of
- * other groups for longer.
+ * Each entry carries the leader's time, and a group's log time is that of its last applied entry. These constants limit how far the log
+ * time of an idle group may lag behind the leader's clock. If the group has keys with deadlines, a stale read may find such a key for this
+ * long after its deadline. Otherwise the only cost is that the engine keeps expired keys of other groups for longer.
  */
 const EXPIRY_LAG_MS = 60_000;
 const IDLE_LAG_MS = 600_000;
@@ -79,7 +79,10 @@ export class WriteQueue {
   #locked: WaitingWrites<QueuedWrite> | undefined;
   /** The term to which the executor's pending writes belong. */
   #term: Term | undefined;
-  /** No write is executed before this entry is applied, because the overlay does not include its effects. */
+  /**
+   * No write is executed before this entry is applied. Writes read through the overlay (`overlay.ts`), which holds only the effects that
+   * this leader's executor has produced, so they would miss the effects of this entry.
+   */
   #barrier: LogIndex = INDEX_ZERO;
   /** The last entry of this term that deletes expired keys. */
   #expiryIndex: LogIndex = INDEX_ZERO;
@@ -129,7 +132,7 @@ export class WriteQueue {
     return this.#isBlocked;
   }
 
-  /** Whether the queued writes fill an entry, so that waiting for more gains nothing. */
+  /** Whether the queued writes fill an entry, so that waiting for more writes gains nothing. */
   get fillsEntry(): boolean {
     return this.#queuedBytes >= this.#deps.limits.entryBytesMax;
   }
@@ -145,7 +148,7 @@ export class WriteQueue {
     return this.#proposals.waiting + this.#queue.length + this.waitingForLocks;
   }
 
-  /** The number of those that the limit of the queue applies to. */
+  /** The number of queued and proposed requests that are not exempt from the queue's limit (`WaitingWrite.isExempt`). */
   get limitedCount(): number {
     return this.#proposals.limitedCount + countLimited(this.#queue);
   }
@@ -179,7 +182,8 @@ export class WriteQueue {
       bytes,
       isExempt: isOfBatch,
     };
-    // A node's first writes wait for their session, and must not pass through the queue twice.
+    // A request for a session goes to the front. Its sender holds back writes until the session is open, and they would otherwise wait for
+    // the length of the queue twice.
     if (request.kind === "openSession") this.#queue.splice(this.#executed, 0, write);
     else this.#queue.push(write);
   }
@@ -292,7 +296,10 @@ export class WriteQueue {
     this.#proposals.expire(Number.POSITIVE_INFINITY, LEADERSHIP_LOST);
   }
 
-  /** Drops the overlay when a term ends. The log of a new leader ends with an entry of its term, which becomes the barrier. */
+  /**
+   * Discards the pending writes when this node gains or loses the leadership. A new leader's log may hold unapplied entries of earlier
+   * leaders, and ends with the `noop` of its own term. That entry becomes the barrier, so that writes see all earlier ones.
+   */
   #followTerm(): void {
     const term = this.#core.role === "leader" ? this.#core.term : undefined;
     if (term === this.#term) return;
@@ -304,7 +311,7 @@ export class WriteQueue {
     this.#deps.legacy?.applied(Number.POSITIVE_INFINITY);
   }
 
-  /** A group changes its executor only while none of its entries is pending. */
+  /** `legacy` logs commands in the format of earlier versions. The queue chooses it only while `executor` has no unapplied entry. */
   #nextExecutor(): EntryBuilder {
     const { executor, legacy } = this.#deps;
     if (executor === undefined) broken("the system group takes no writes");
@@ -337,7 +344,7 @@ export class WriteQueue {
     else write.response = executor.execute(home, request, stamp, this.#batch);
     if (write.response === LOCKED) {
       this.#locked ??= new WaitingWrites(this.#deps.clock, this.#deps.stats);
-      // A copy, because it may return to the queue while this one is still there.
+      // Store a copy, because the write may return to the queue while the original is still in it.
       this.#locked.add({ ...write, response: undefined, isExempt: true });
     } else if (request.kind === "finishBatch") this.#resumeLocked(next);
   }
@@ -350,7 +357,10 @@ export class WriteQueue {
     for (const { bytes } of writes) this.#queuedBytes += bytes;
   }
 
-  /** Native writes are short, so they do not wait for the scripts of other groups. */
+  /**
+   * Whether the write may run in this turn. Only Redis calls are limited by the turn's time budget. Writes of the binary protocol are
+   * short, so they do not wait for the scripts of other groups.
+   */
   #fitsBudget(write: QueuedWrite | undefined): boolean {
     return write !== undefined && (write.request.kind !== "call" || !this.#deps.budget.isSpent);
   }

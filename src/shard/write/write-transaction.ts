@@ -32,7 +32,7 @@ import type { StoredKeys } from "./stored-keys.ts";
 /** A pipeline ends once its record has this many bytes, or once it edits values of that many. */
 const FULL_LOGGED_BYTES = 512 * 1024;
 const FULL_EDITED_BYTES = 16 * 1024 * 1024;
-/** Each replica rewrites the pages that a transaction edits or copies without a pause. */
+/** Limits the pages that one transaction edits or copies, because each replica rewrites them all without yielding to the event loop. */
 const REWRITTEN_PAGE_BYTES_MAX = 128 * 1024 * 1024;
 const EDITED_PAGE_BYTES = 2048;
 const EXPIRED = "expired";
@@ -43,10 +43,12 @@ const FIRST_DEADLINE = 1;
 const NO_BYTES = new Uint8Array(0);
 
 /**
- * A read-write transaction: it reads through the overlay, and appends its mutations to it. One object serves all transactions of a group.
+ * A read-write transaction. It reads through the overlay, which adds the leader's unapplied writes to the stored data, and appends its own
+ * mutations to that overlay. One object serves all transactions of a group, one after the other.
  *
  * The size limit applies to two sums: the bytes that the log must hold, and the length of the edited values, which every replica rewrites.
- * A key that is written several times counts with one value. Edited and copied pages have a limit of their own.
+ * For example, an APPEND of one byte to a large value logs little, but rewrites the whole value. A key that is written several times counts
+ * with one value. Edited and copied pages have a limit of their own.
  */
 export class WriteTransaction implements Transaction {
   readonly scope: GroupScope;
@@ -68,7 +70,7 @@ export class WriteTransaction implements Transaction {
   /** The positions of the first mutation and of the savepoint in the overlay. */
   #start = 0;
   #savepoint = 0;
-  /** The sums before the savepoint, and since. */
+  /** The logged and the edited bytes of the commands before the savepoint. The next four fields count the bytes since the savepoint. */
   #savedLoggedBytes = 0;
   #savedEditedBytes = 0;
   #loggedBytes = 0;
@@ -147,7 +149,10 @@ export class WriteTransaction implements Transaction {
     return this.#revision;
   }
 
-  /** The revision of the record. Collection ids come from the same counter, so it skips those that the transaction has taken. */
+  /**
+   * The revision of the log record. New collections take their ids from the revision counter, so a transaction that creates several
+   * collections advances the counter by one for each.
+   */
   get finalRevision(): number {
     return this.#revision + Math.max(0, this.#newIds - 1);
   }
@@ -244,9 +249,9 @@ export class WriteTransaction implements Transaction {
     const after = lengthAfterSplice(entry?.value.length ?? 0, offset, length, value.length);
     validateLength(after);
     this.#countEdit(entry, after);
-    // Replicas ignore deadlines, so they would edit an expired value.
+    // Start from an empty value. The key may be stored but expired, and replicas apply a splice without checking deadlines.
     if (entry === undefined) this.put(key, NO_BYTES, 0, NO_EVENT);
-    // With its first revision, the key must enter the expiry index.
+    // A value from before feature level 3 is not in the expiry index. This write gives it a revision, so it must enter the index now.
     else if (entry.expiresAt !== indexedDeadlineOf(entry))
       this.#setDeadline(shard, key, entry, entry.expiresAt, NO_EVENT);
     this.add({ kind: "splice", shard, keyspace, key, event, offset, length, value });
@@ -284,6 +289,7 @@ export class WriteTransaction implements Transaction {
   }
 
   getPage(shard: ShardId, id: number, page: number, revision: number): Uint8Array {
+    // If the page's last write is already applied, the overlay need not be searched.
     const source = revision <= this.#data.revision ? this.#data : this.#overlay;
     const bytes = source.getPage(shard, this.keyspace, id, page);
     this.work.charge(bytes.length);
@@ -351,7 +357,7 @@ export class WriteTransaction implements Transaction {
     if (entry !== undefined && hasExpired(firstDeadlineOf(entry), this.nowMs)) return false;
     const exists = entry !== undefined;
     const shard = this.scope.shardOf(key);
-    // Tokens are issued on the applied state, so every pending write is later.
+    // WATCH issues its tokens on the applied state, so any pending write of the key came after the token.
     if (this.#overlay.changes(shard, this.keyspace, key)) return false;
     return this.#data.isUnchanged(shard, this.keyspace, key, exists, token);
   }
@@ -365,7 +371,7 @@ export class WriteTransaction implements Transaction {
   }
 
   rollBack(): void {
-    // Kept collections cannot undo their edits.
+    // Kept collections are edited in place and cannot undo that, so drop them. Later commands decode them again.
     if (this.#overlay.mutations.length > this.#savepoint) this.#kept.clear();
     this.#overlay.truncate(this.#savepoint);
     this.#writtenPages = undefined;
@@ -445,7 +451,8 @@ export class WriteTransaction implements Transaction {
   #log(mutation: Mutation): void {
     this.#overlay.add(mutation, this.#revision);
     this.#loggedBytes += loggedBytesOf(mutation);
-    // The slack keeps the cost of compaction linear. `reserve` enforces the exact limit at the end.
+    // Compact only at twice the limit, or a transaction near the limit would compact after every write. `reserve` enforces the exact limit
+    // at the end of the command.
     if (this.#loggedBytes > 2 * this.#bytesMax) this.#compact();
   }
 
@@ -463,7 +470,7 @@ export class WriteTransaction implements Transaction {
     );
   }
 
-  /** Aborts the transaction if it exceeds the limit even without its overwritten mutations. */
+  /** Removes the mutations that later ones have overwritten. Aborts the transaction if it still exceeds the limit. */
   #compact(): void {
     const overlay = this.#overlay;
     const kept = compactMutations(overlay.mutations.slice(this.#savepoint));
@@ -474,7 +481,7 @@ export class WriteTransaction implements Transaction {
   }
 }
 
-/** A value from before feature level 3 is not in the expiry index. */
+/** The deadline under which the expiry index lists the key; 0: none. A value from before feature level 3 is not in the index. */
 function indexedDeadlineOf(entry: KeyEntry): number {
   return entry.revision > FIRST_REVISION ? firstDeadlineOf(entry) : 0;
 }
