@@ -71,12 +71,16 @@ export class RaftMode implements Mode {
     this.#turn = new TurnClock(deps.clock);
   }
 
-  /** Either the local replica or the cluster metadata may learn of a split first. */
+  /**
+   * The shards of the group of `shard`. Either the local replica or the cluster metadata may learn of a split first, so the narrower of
+   * their ranges is the newer one.
+   */
   groupOf(shard: ShardId): ShardRange {
     const recorded = this.#deps.recordedGroupOf(shard) ?? shardRange(shard);
     const local = this.#deps.host.replicaOf(shard)?.shards;
     if (local !== undefined) return widthOf(local) < widthOf(recorded) ? local : recorded;
-    // A node that skipped a split by a snapshot has the narrow parent, but no replica of the child.
+    // A node that got a snapshot instead of the split's entry has the narrowed parent group, but no replica of the child. The child then
+    // begins where the local replicas end.
     for (let { first } = recorded; ; ) {
       const end = Math.min(this.#deps.host.replicaOf(first)?.shards.end ?? recorded.end, recorded.end);
       if (shard < end) return shardRange(first, end);
@@ -100,7 +104,7 @@ export class RaftMode implements Mode {
     return this.#deps.leaders.reachesMajority(shard) ? NO_LEADER : this.#withoutMajority();
   }
 
-  /** Many requests may fail at once, so the missing nodes are looked up now and then only. */
+  /** The error that names the missing nodes. It is cached for a moment, because many requests may fail at once. */
   #withoutMajority(): ErrorResponse {
     const { clock, self, waitsFor } = this.#deps;
     const nowMs = clock.nowMs();
@@ -128,12 +132,16 @@ export class RaftMode implements Mode {
 
   answered(): void {}
 
-  /** Gets of a single node take this way: they need neither a turn of `ReplicaHost` nor the forwarder's memory of them. */
+  /**
+   * The fast path for reads of one key in a group with a single member. They wait for no turn of `ReplicaHost`, and the forwarder need not
+   * track them.
+   */
   answerAtOnce(shard: ShardId, request: ShardRequest): ClientResponse | undefined {
     if (request.kind !== "get" && request.kind !== "getWithRevision" && request.kind !== "exists")
       return undefined;
     const { host } = this.#deps;
-    // A client may send the next request while it is told of a write that the engine does not have yet.
+    // While entries are being applied, a reply to a write may trigger the client's next read before the engine has that write. Such a read
+    // must take the normal path.
     return host.isApplying ? undefined : host.replicaOf(shard)?.answerAtOnce(shard, request);
   }
 
@@ -208,7 +216,10 @@ export class RaftMode implements Mode {
   }
 }
 
-/** A replica that still receives its first snapshot has not joined: it would answer that keys are missing. */
+/**
+ * Whether the request accepts stale data and the replica has joined its group. A replica that is still receiving its first snapshot would
+ * report existing keys as missing.
+ */
 function canReadStale(replica: Replica | undefined, request: ShardRequest): replica is Replica {
   return "consistency" in request && request.consistency === "stale" && replica?.hasJoined === true;
 }

@@ -43,7 +43,7 @@ import type { ApplyBuffer } from "./state/apply-buffer.ts";
 import { TurnBudget } from "./turn-budget.ts";
 
 export interface HostTimings extends LogFlusherOptions {
-  /** Quiescent groups take their leader for dead after this much silence. */
+  /** A quiescent group considers its leader dead once the leader's node has been silent for this long. */
   readonly silentLeaderMs: number;
   /** A request that waits longer is answered with an error. */
   readonly requestTimeoutMs: number;
@@ -63,7 +63,7 @@ export interface HostDependencies {
   readonly leaderPreference: LeaderPreference;
   /** Whether this node may vote, acknowledge entries and campaign. Once true, it stays true. */
   readonly mayTakePart: () => boolean;
-  /** Whether new entries get the right time. If not, writes wait; it changes within a second. */
+  /** Whether the clock can be trusted for the timestamps of new entries. If not, writes wait, which takes at most a second. */
   readonly isTimeSettled: () => boolean;
   readonly timings: HostTimings;
   readonly workLimits: WorkLimits;
@@ -90,13 +90,16 @@ export interface HostDependencies {
   readonly onMaintenance: () => void;
 }
 
-/** Log entries of all replicas that may wait in memory for the flush in progress. */
+/** The limit, in bytes, of the log entries of all replicas that wait in memory for the flush in progress to end. */
 const GATHERED_BYTES_MAX = 64 * 1024 * 1024;
-/** How many bytes of long responses all replicas give in a turn. */
+/** The bytes of long responses that all replicas together may produce in one turn. */
 const READ_BYTES_PER_TURN = 512 * 1024;
 /** A tick counts as late after this many tick intervals. */
 const LATE_TICKS = 1.5;
-/** A blocked node wakes its quiescent replicas after this fraction of `silentLeaderMs`, well within an election timeout. */
+/**
+ * When long work has blocked the event loop for this fraction of `silentLeaderMs`, the node wakes its quiescent replicas. That is well
+ * within an election timeout.
+ */
 const WAKE_AT_SILENCE = 0.25;
 /** How often a node with a full disk tries to hand over the groups that it still leads. */
 const HANDOVER_RETRY_MS = 200;
@@ -188,7 +191,8 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     this.#replicas.splice(at, 0, replica);
     this.#active.activate(replica);
     this.#deps.seals.attach(replica);
-    // A flush may take the start of its log before its first turn. It must learn of that, or it would hold its votes until the next flush.
+    // A flush may write the start of the replica's log before the replica's first turn. The replica must learn of that flush, or it would
+    // hold its votes back until the next one.
     this.#flusher.advanced(replica);
     // The new replica's log time may be earlier than the other groups': the engine must not drop its keys as expired.
     if (replica.group !== SYSTEM_GROUP) this.#deps.engine.rewindTime(replica.logTimeMs);
@@ -211,7 +215,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
    */
   remove(replica: Replica): void {
     replica.close();
-    // The removal ends with a seal, which this replica takes no part in. Its resident pages must not return after their deletion.
+    // Write the resident pages back now. A later seal would otherwise write them after the replica's data was deleted.
     this.#deps.buffer.beforeSeal();
     this.#groups.delete(replica.group);
     for (const [shard, holder] of this.#byShard.entries())
@@ -233,7 +237,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     return this.#replicas;
   }
 
-  /** The replicas that are not at rest, in any order. */
+  /** The replicas that get ticks, in any order. The others are idle, which `ActiveReplicas` calls resting. */
   get active(): Iterable<Replica> {
     return this.#active;
   }
@@ -410,7 +414,8 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     if (this.#stopped) return;
     const { buffer, engine, network, env } = this.#deps;
     const advanced = this.#awake;
-    // During a flush new writes wait: they could not be acknowledged before the next flush, and now share fewer entries.
+    // Group commit: while the log is being synced, new writes stay in their queues. They could not be acknowledged before the next flush
+    // anyway, and by waiting they share fewer entries.
     const mayPropose = !this.#flusher.isFlushing && this.#deps.isTimeSettled();
     this.#awake = this.#advancing;
     this.#advancing = advanced;
@@ -433,11 +438,15 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     this.#serveReads(advanced, env.clock.nowMs());
     this.#renewBudget();
     advanced.clear();
-    // Only here does the memtable hold exactly what the groups report as applied.
+    // Seal only here, where the memtable holds exactly the entries that the groups report as applied. A restart replays the log from that
+    // index.
     engine.sealIfFull(buffer.heldBytes);
   }
 
-  /** While commands ran, this node could hear neither its disk nor its peers. That time must not count against them. */
+  /**
+   * Starts a new time budget for commands. While commands ran, this node could not notice finished syncs or messages, so that time must not
+   * make its disk seem slow or its peers silent.
+   */
   #renewBudget(): void {
     const spentMs = this.budget.renew();
     this.#flusher.wasBusy(spentMs);
@@ -470,7 +479,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
   #serveReads(advanced: Iterable<Replica>, nowMs: number): void {
     const postponing = this.#postponing;
     const turn = this.#readTurn;
-    // Those that wait already come first.
+    // Reads that were postponed in an earlier turn go first, so new long reads get no bytes while there are any.
     const areSomeWaiting = postponing.size > 0;
     turn.bytesLeft = areSomeWaiting ? 0 : READ_BYTES_PER_TURN;
     for (const replica of advanced) {
@@ -482,7 +491,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
       if (turn.bytesLeft <= 0 || this.budget.isSpent) break;
       postponing.delete(replica);
       replica.servePostponedRead(nowMs, turn);
-      // To the end of the line, where this loop will find it.
+      // Adding the replica again moves it to the end of the set, where this loop will reach it once more.
       if (replica.hasPostponedReads) postponing.add(replica);
     }
     if (postponing.size > 0) this.#scheduleTurn();
@@ -503,7 +512,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     const mayTakePart = this.#deps.mayTakePart();
     for (const replica of this.#active) {
       if (mayTakePart) replica.tick(expireBeforeMs);
-      // They may have waited for the right time.
+      // Queued writes may have waited for `isTimeSettled`, and no event reports that it has changed.
       if (replica.hasQueuedWrites) this.wake(replica);
       if (replica.isIdle) this.#active.rest(replica, replica.leader ?? this.#deps.self);
       else if (replica.isQuiescent && this.#isSilent(replica.leader)) replica.unreachable(replica.leader!);
@@ -528,8 +537,8 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
   }
 
   /**
-   * While the disk is full, for the log or for tables, this node refuses writes. So it hands over at once, and tries
-   * again soon: the next leader may not have the whole log yet.
+   * While the disk has no room for the log or for tables, this node refuses writes. So it transfers its leaderships at once. It repeats
+   * that soon, because a successor may not have had the whole log at the first attempt.
    */
   #handOverWhenFull(nowMs: number): void {
     if (this.readOnlyReason === undefined || nowMs < this.#handedOverMs + HANDOVER_RETRY_MS) return;
@@ -537,7 +546,10 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
     this.#transferAll();
   }
 
-  /** Whether a leader must be taken for dead. Quiescent groups get no heartbeats and rely on this. */
+  /**
+   * Whether a leader's node has been silent for so long that it counts as dead. Quiescent groups send no heartbeats, so this is how they
+   * detect a failure.
+   */
   #isSilent(leader: NodeId | undefined): boolean {
     const { network, self, timings } = this.#deps;
     if (leader === undefined || leader === self) return false;
@@ -558,7 +570,7 @@ export class ReplicaHost implements Omit<PeerListener, "reported"> {
       for (const { replica, to } of this.#balancer.toTransfer(this.#replicas, nowMs))
         replica.transferLeadership(to);
     this.#deps.onMaintenance();
-    // Compaction marks may be all that the log store has gathered: no replica's turn would flush them.
+    // The log store may have gathered nothing but compaction marks, and then no replica's turn would flush them.
     this.#flusher.flush();
     logStore.noteEnd().catch((error: Error) => {
       if (!this.#stopped) this.#fail(error);

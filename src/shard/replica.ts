@@ -103,15 +103,21 @@ export interface HostedReplicaDependencies extends ReplicaDependencies {
 const NO_ENTRIES: readonly Entry[] = [];
 /** A replica that catches up applies no further entries in a turn once it has rewritten this many bytes of values. */
 const REWRITTEN_BYTES_PER_TURN = 32 * 1024 * 1024;
-/** How long a deposed leader waits for the outcome of its writes, usually and with a slow disk. */
+/** How many election timeouts a deposed leader waits for the outcome of its writes: normally, and while its disk is flushing. */
 const LEARNING_TIMEOUTS = 0.5;
 const SLOW_DISK_TIMEOUTS = 5;
-/** After a stale read, this replica asks for that long what is committed as soon as it has new entries. */
+/**
+ * For this long after a stale read, a follower asks its leader for the commit index as soon as it has new entries. It would otherwise apply
+ * them only after the next append or heartbeat.
+ */
 const STALE_READERS_MS = 1_000;
 
 export class Replica {
   readonly group: GroupId;
-  /** Proportional to the initial shards, because each read of a Redis pipeline is a request, and Redis clients do not retry. */
+  /**
+   * The limit of waiting reads. It is proportional to the group's initial number of shards. It must be generous, because each read of a
+   * Redis pipeline is a request of its own, and Redis clients do not retry.
+   */
   readonly waitingReadsMax: number;
   readonly #deps: HostedReplicaDependencies;
   readonly #core: RaftCore;
@@ -137,7 +143,7 @@ export class Replica {
   #deposedTicks = 0;
   #lastStaleReadMs = Number.NEGATIVE_INFINITY;
 
-  /** When `#decidesAlone` was last true: thousands of reads may come between two writes. */
+  /** The state in which `#decidesAlone` was last true. It is cached, because thousands of reads may come between two writes. */
   #decidedAlone: { readonly index: LogIndex; readonly term: Term; readonly membership?: Membership } = {
     index: INDEX_ZERO,
     term: TERM_ZERO,
@@ -196,7 +202,10 @@ export class Replica {
     return this.#deps.space!.shards;
   }
 
-  /** Whether a shard from the first one on belongs to this group. A replica may learn of a split before it can apply it. */
+  /**
+   * Whether `shard`, which must not be below the group's first one, still belongs to this group. A replica may learn of a split before it
+   * can apply it, and then stops serving the upper shards at once.
+   */
   serves(shard: ShardId): boolean {
     if (shard >= this.shards.end) return false;
     const splitter = this.#splitter;
@@ -205,7 +214,10 @@ export class Replica {
     return shard < this.#deps.splits!.recordedShards().end && !splitter.pending.separates(shard);
   }
 
-  /** After a recovery, a leader may lack a recorded split. It executes nothing then, because a request could use the child's shards. */
+  /**
+   * After a recovery from a lost majority, the leader's log may lack a split that the cluster metadata has recorded. The leader executes
+   * nothing until it has repeated the split, because a request could use the shards of the child group.
+   */
   get #mustRepeatSplit(): boolean {
     return (
       this.#splitter !== undefined &&
@@ -295,7 +307,10 @@ export class Replica {
     };
   }
 
-  /** Completes the applied data in the engine, and returns what the engine must store with it. Borrowed until the next call. */
+  /**
+   * Writes the applied data that is still in memory to the engine, and returns the group's metadata, such as its applied index, which the
+   * engine must store with that data. Borrowed until the next call.
+   */
   metaForSeal(): Uint8Array {
     this.#deps.machine.beforeSeal?.();
     return this.#state.meta();
@@ -324,8 +339,9 @@ export class Replica {
   }
 
   /**
-   * A read sees only applied entries, so it could wait forever if each finish shared its entry with the next locks. While reads wait, such
-   * a request locks nothing. Its response follows the finish, and the coordinator then asks again.
+   * Keeps a busy coordinator from starving reads. A read sees only applied entries. If each entry that releases the locks of one batch also
+   * took the locks of the next, a read would never find its key unlocked. So while reads wait, the next batch's request locks nothing. Its
+   * empty response follows the release, and the coordinator then asks again.
    */
   #behindWaitingReads(request: BatchWrite): BatchWrite {
     if (request.kind !== "lockKeys" || this.#reads.waitingForLocks === 0) return request;
@@ -370,9 +386,9 @@ export class Replica {
   }
 
   /**
-   * The response to a linearizable read of one key, if this replica needs no other one and not even its own log for that:
-   * it is the only voter, and has applied all that is committed. `undefined`: use `read`. Borrowed until the next call
-   * into the engine, which must have all applied entries.
+   * Answers a linearizable read of one key without a read round, if this replica is the group's only member and has applied all committed
+   * entries. No other node can have become the leader then. `undefined`: use `read`. The engine must have all applied entries. The response
+   * is borrowed until the next call into the engine.
    */
   answerAtOnce(home: ShardId, request: KeyRead): ClientResponse | undefined {
     if (!this.#decidesAlone) return undefined;
@@ -398,10 +414,11 @@ export class Replica {
     return isOnlyMember(this.members, this.#deps.self);
   }
 
-  /** Answers from what this replica has applied, with its age. */
+  /** Answers a stale read from the entries that this replica has applied. The response says how old that data may be. */
   readStale(home: ShardId, request: ReadRequest, sink: ReplySink, requestId: number, nowMs: number): void {
     if (this.#core.quiescent) {
-      // A quiescent group has no heartbeats that tell a replica its age. Later readers get a better one.
+      // A replica learns the age of its data from heartbeats, and a quiescent group sends none. Wake the group, so that later readers get a
+      // more exact age.
       this.#core.wake();
       this.#deps.wake(this);
     }
@@ -420,8 +437,8 @@ export class Replica {
 
   /** Takes a message that was sent at `sentMs` of this node's clock or later. */
   receive(message: GroupMessage, sentMs = this.#deps.clock.nowMs()): void {
-    // The core already has the snapshot's log, the disk does not. For the core, messages that arrive meanwhile are
-    // lost.
+    // During the installation of a snapshot, the core has already replaced its log, but the disk has not. The core gets no messages
+    // meanwhile, which Raft tolerates like any other loss.
     if (this.#installer.isInProgress) {
       this.#installer.answer(message);
       return;
@@ -452,7 +469,10 @@ export class Replica {
     this.#noteCommit(append, sentMs);
   }
 
-  /** A new leader may not know yet what was committed before its term, so only a commit index of its own term counts. */
+  /**
+   * Notes the leader's commit index and when it was current, from which stale reads compute their age. A new leader may not know yet what
+   * was committed before its term, so only a commit index of its own term counts.
+   */
   #noteCommit({ term, commit, ageMs = 0 }: AppendRequest | Heartbeat, sentMs: number): void {
     if (ageMs === AGE_UNKNOWN_MS || term < this.#core.term || this.#log.term(commit) !== term) return;
     this.#reads.noteCommit(commit, sentMs - ageMs);
@@ -492,16 +512,19 @@ export class Replica {
     for (const message of this.#core.keepAlive()) this.#send(message);
   }
 
-  /** This replica has applied everything that was committed this many milliseconds ago. A quiescent group commits nothing. */
+  /**
+   * The age of this replica's data: it has applied everything that was committed up to this many milliseconds ago. A quiescent group
+   * commits nothing, so its data does not age.
+   */
   dataAgeMs(nowMs: number): number {
     const isCurrent = this.#core.quiescent && this.#state.index === this.#core.commitIndex;
     return isCurrent ? 0 : this.#reads.ageMs(nowMs);
   }
 
   /**
-   * Ticks the Raft core. Writes in the log are answered at once if this node can't learn soon what becomes of them: it
-   * has stepped down because it hears no majority, or it was deposed some time ago. A leader that hands over, or is deposed,
-   * usually gets the next leader's entries within milliseconds, and then knows the exact outcome.
+   * Ticks the Raft core, and fails the proposed writes whose outcome this node can't learn soon. That is the case as soon as it steps down
+   * for lack of a majority. A leader that hands over or is deposed waits a little first: it usually gets the next leader's entries within
+   * milliseconds, and can then give its clients the exact outcome.
    */
   #tickCore(): void {
     const led = this.isLeader;
@@ -577,7 +600,7 @@ export class Replica {
   continueAlone(index: LogIndex): boolean {
     if (this.#installer.isInProgress) return false;
     this.#core.continueAlone(index);
-    // The lost replicas may have issued later revisions.
+    // The lost replicas may have issued later revisions than this one knows. Skip past them, so that no revision is used twice.
     const revision = revisionAt(this.#writes.timeMs);
     if (this.#deps.executor !== undefined && !this.#deps.legacy?.isRequired)
       this.#writes.proposeAlone({ kind: "effects", revision, completion: undefined, mutations: [] });
@@ -605,8 +628,9 @@ export class Replica {
   }
 
   /**
-   * Does what peers and clients wait for: proposes, adds entries to the log store's next record, sends messages.
-   * Committed entries wait for `applyCommitted`. Without `mayPropose`, queued writes wait, and more may join them.
+   * The first half of a replica's turn: proposes the queued writes, adds new entries to the log store's next record, and sends messages.
+   * Committed entries wait for `applyCommitted`. Without `mayPropose`, the queued writes wait unless they fill an entry, so that more can
+   * join them.
    */
   advance(mayPropose: boolean): void {
     if (this.#installer.isInProgress) {
@@ -687,11 +711,11 @@ export class Replica {
   }
 
   /**
-   * Compacts the log, and moves the log's time in an idle group. To be called about once a second.
+   * Compacts the log, and advances the log time of an idle group. To be called about once a second.
    *
-   * `flushedIndex`: the engine's tables include the entries up to here. `oldestSegmentMax`: the segments from this one
-   * on are kept for watchers, and the log store wants to delete the others. `mayForget`: the log is too large, so entries go even if a member still
-   * lacks them; that member will get a snapshot.
+   * - `flushedIndex`: the engine's tables include the entries up to here. A restart must replay the later ones, so they stay.
+   * - `oldestSegmentMax`: the segments from this one on are kept for watchers, and the log store wants to delete the others.
+   * - `mayForget`: the log is too large, so entries are dropped even if a member still lacks them. That member will get a snapshot.
    */
   maintain(flushedIndex: LogIndex, oldestSegmentMax: number, mayForget: boolean): void {
     if (this.#installer.isInProgress) return;
@@ -699,7 +723,8 @@ export class Replica {
     this.#writes.followLogTime();
     if (this.isLeader) this.#advanceIdleLog(replicas, flushedIndex, oldestSegmentMax);
     const sent = this.#snapshots.oldestNeeded(replicas, this.#state.index);
-    // A member that skips a split by a snapshot gets no replica of the child, which may still need it for a majority.
+    // Keep the entries that members lack until a split is recorded. A member that got a snapshot instead of the split's entry would create
+    // no replica of the child group, which may need that replica for a majority.
     const needed =
       mayForget && this.isRangeRecorded ? (sent ?? this.#state.index) : this.#state.replicatedIndex;
     const unwatched = this.#log.lastIndexBefore(oldestSegmentMax);
@@ -736,6 +761,7 @@ export class Replica {
     if (!this.isLeader || this.#installer.isInProgress || !this.isRangeRecorded) return false;
     // A member that is removed now might never learn that the split is committed, and the child may need its vote.
     if (this.hasPendingSplit) return false;
+    // New members must start from a snapshot, and Raft sends one only once the start of the log is compacted.
     if (this.#deps.splits?.needsSnapshots && this.#log.compacted.index === 0) return false;
     if (!this.#memberChanges.step(desired, declining)) return false;
     this.#idleTicks = 0;
@@ -813,7 +839,10 @@ export class Replica {
     return caughtUp(this.#core.status());
   }
 
-  /** Proposes the entry that reads wait for: it carries the leader's current time, and a pin if one of them needs it. */
+  /**
+   * Proposes an entry for reads that can't be answered without one. It advances the log time to the leader's clock, and pins the group if
+   * one of the reads needs that.
+   */
   readonly #moveLogTime = (): LogIndex | undefined => this.proposeRaw(this.#deps.reader.takePin());
 
   /** Executes and proposes queued writes. `advance` must follow in the same turn. */
@@ -831,6 +860,10 @@ export class Replica {
     this.#reads.submit();
   }
 
+  /**
+   * Carries out an Output. `messages` leave at once, so a leader's disk and those of its followers work in parallel (thesis §10.2.1).
+   * `messagesAfterSync`, such as votes and acknowledgements, are held until the log writes before them are durable.
+   */
   #handle(output: Output): void {
     const { logStore, send } = this.#deps;
     if (output.hardState !== undefined || output.entries.length > 0) {
@@ -874,6 +907,7 @@ export class Replica {
     this.proposeRaw(undefined);
     if (child === undefined) return;
     const { leader, term } = this;
+    // If the leader that proposed the split still leads, it leads the child too, so the upper shards need not wait for an election.
     if (leader !== undefined && term === entry.term && term === child.term) child.#core.inheritLeader(leader);
     for (const { message, sentMs } of splitter.pending.messagesFor(split.at)) child.receive(message, sentMs);
   }
