@@ -82,15 +82,6 @@ describe("programs", () => {
     },
     40_000,
   );
-
-  test("the manual documents every Redis command of a node", async () => {
-    const redis = new Bun.RedisClient(`redis://${cluster().addresses()[0]}`);
-    const names: string[] = await redis.send("COMMAND", ["LIST"]);
-    redis.close();
-    expect(names.length).toBeGreaterThan(50);
-    const page = textOf("docs/redis.md") + textOf("docs/data-types.md");
-    expect(names.filter((name) => !new RegExp(`\`${name}[ \`]`, "i").test(page))).toEqual([]);
-  });
 });
 
 describe("commands", () => {

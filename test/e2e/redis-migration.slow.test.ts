@@ -1,4 +1,4 @@
-/** Runs the steps of docs/migrating-from-redis.md with a real Redis server. */
+/** Runs the steps of "Migrate from Redis" in docs/moving-data.md with a real Redis server. */
 import { afterAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -70,8 +70,9 @@ describe.skipIf(usualPeer === undefined)("with redis-server", () => {
       ["FUNCTION", "LOAD", LIBRARY],
     ]);
 
-    const page = readFileSync(join(ROOT, "docs/migrating-from-redis.md"), "utf8");
-    const lines = [...page.matchAll(/^```sh\n(.*?)\n```$/gms)].flatMap((match) => match[1]!.split("\n"));
+    const page = readFileSync(join(ROOT, "docs/moving-data.md"), "utf8");
+    const section = page.split("\n## ").find((text) => text.startsWith("Migrate from Redis\n"))!;
+    const lines = [...section.matchAll(/^```sh\n(.*?)\n```$/gms)].flatMap((match) => match[1]!.split("\n"));
     const [program, , , ...options] = lines.pop()!.split(" ");
     expect(program).toBe("redis-server");
     const steps = lines.map((line) =>

@@ -1,4 +1,4 @@
-/** FUNCTION and its subcommands. `docs/functions.md` describes them. */
+/** FUNCTION and its subcommands. `docs/internals/decisions/function-leases.md` explains how a change reaches all nodes. */
 import type { FunctionLibrary } from "../../../../protocol/client/function-libraries.ts";
 import type { RespWriter } from "../../../../protocol/resp/resp.ts";
 import { fromUtf8, utf8 } from "../../../lib/bytes.ts";
