@@ -50,14 +50,7 @@ describe("programs", () => {
 
   test("the pages that need programs have some", () => {
     const pages = new Set(programs.map(({ page }) => page));
-    expect([...pages]).toEqual([
-      "README.md",
-      "docs/client.md",
-      "docs/consistency.md",
-      "docs/engine.md",
-      "docs/transactions.md",
-      "docs/watch.md",
-    ]);
+    expect([...pages]).toEqual(["README.md", "docs/client.md", "docs/engine.md"]);
   });
 
   test.each(programs.map(({ page, code }, i) => [page, i, code] as const))(

@@ -484,6 +484,9 @@ test.skipIf(Bun.which("curl") === null)(
       .replaceAll(":17001/", `:${node.httpPort}/`);
     const shell = Bun.spawn(["sh", "-ec", script], { env: { PATH: process.env.PATH }, stderr: "ignore" });
     expect((await shell.stdout.text()).split("\n").filter(Boolean)).toEqual(output!);
-    for (const path of Object.keys(http.description.paths)) expect(page).toContain(`${path}\``);
+    // The page leaves the full list of routes to the OpenAPI description.
+    const named = [...page.matchAll(/`(?:[A-Z]+ )?(\/[a-z][^`?]*)`/g)].map((match) => match[1]!);
+    expect(named).toContain("/openapi.json");
+    expect(Object.keys(http.description.paths)).toEqual(expect.arrayContaining(named));
   },
 );

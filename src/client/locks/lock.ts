@@ -16,7 +16,10 @@ import { type LockStore, lockKeyOf, untilAborted, untilReplaced } from "./lock-k
 export interface Lock extends AsyncDisposable {
   /** Higher than that of every earlier holder of this lock. */
   readonly fencingToken: number;
-  /** Aborts with LOCK_LOST when the lock may be lost, and when it is released. */
+  /**
+   * Aborts with LOCK_LOST when the lock is released or its client is closed, and when the lock may be lost: its key was deleted, or
+   * 90% of `ttlMs` have passed since the last successful renewal was sent. The client renews after each third of `ttlMs`.
+   */
   readonly signal: AbortSignal;
   /** Holds as long as the lock is held. A transaction that includes it cannot write after another client has taken the lock. */
   readonly fence: Comparison;
@@ -25,7 +28,7 @@ export interface Lock extends AsyncDisposable {
 }
 
 export interface TryLockOptions {
-  /** How long the lock outlasts a holder that has stopped renewing it. Default 10,000. */
+  /** How long the lock outlasts a holder that has stopped renewing it, from 100 ms to one day. Default 10,000. */
   readonly ttlMs?: number | undefined;
 }
 

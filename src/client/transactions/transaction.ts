@@ -35,7 +35,10 @@ export interface Transaction {
 export interface TransactionOptions {
   /** How often the function may run before the transaction rejects with CONFLICT. Default 32. */
   readonly attemptsMax?: number | undefined;
-  /** The `fence` of a lock. If the lock is no longer held at the commit, the transaction rejects with LOCK_LOST. */
+  /**
+   * The `fence` of a lock. If the lock is no longer held at the commit, the transaction rejects with LOCK_LOST. The fence counts toward
+   * the limit of keys that a transaction may read.
+   */
   readonly fence?: Comparison | undefined;
 }
 

@@ -21,6 +21,9 @@ export const COMMAND_ROUTE: Route = {
   path: "/v1/command",
   summary: "Run a Redis command",
   parameters: ["keyspace", "consistency", "redirect"],
+  descriptions: {
+    consistency: "How current a read must be. A command allows only `linearizable` and `stale`.",
+  },
   body: {
     description: "The name of the command and its arguments.",
     type: "application/json",
@@ -28,7 +31,10 @@ export const COMMAND_ROUTE: Route = {
   },
   responses: {
     200: {
-      description: "The reply to the command.",
+      description:
+        "The RESP3 reply. A map becomes an object, or a list of pairs if a key is not text. Integers beyond 2^53 and infinities become strings, " +
+        "and an error inside an array becomes an object with `error`. If the client closes its sending side or the node stops, a blocked " +
+        "command ends with 504 and takes no element.",
       type: "application/json",
       schema: { type: "object", required: ["result"], properties: { result: {} } },
     },

@@ -41,7 +41,10 @@ export const KEY_ROUTES: readonly Route[] = [
     summary: "Read a value",
     headers: { ...IF_MATCH, "If-None-Match": "Respond with 304 if the key has one of these entity tags." },
     responses: {
-      200: { ...VALUE, description: "The value. `ETag` has its revision." },
+      200: {
+        ...VALUE,
+        description: "The value, or the newest sibling. In a Raft keyspace, `ETag` has its revision.",
+      },
       304: { description: "The key is unchanged." },
       307: REDIRECTED,
     },
@@ -56,7 +59,13 @@ export const KEY_ROUTES: readonly Route[] = [
     parameters: [...ON_KEY.parameters, "ttl"],
     headers: { ...IF_MATCH, "If-None-Match": "`*`: fail with 412 if the key exists." },
     body: VALUE,
-    responses: { 204: { description: "The value was written." }, 307: REDIRECTED },
+    responses: {
+      204: {
+        description:
+          "The value was written. It replaces a collection, or all siblings, whose writes take no `consistency`.",
+      },
+      307: REDIRECTED,
+    },
     problems: [404, 412, 413],
     serve: putKey,
   },

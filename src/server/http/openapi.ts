@@ -7,6 +7,16 @@ import type { Content, Route } from "./route.ts";
 const COMMON_PROBLEMS: readonly ProblemStatus[] = [400, 401, 403, 500, 503, 504];
 const STRING = { type: "string" } as const;
 
+const DESCRIPTION = `Every GET operation also supports HEAD. An unknown or repeated parameter is an error, and + in a query means a space.
+A body with Content-Range or Content-Encoding is refused. Pipelined requests run one after the other.
+A 401 has no WWW-Authenticate header if the request has X-Requested-With, so that a browser opens no dialog.
+These requests are served with a Warning header: a POST with If-Match or If-None-Match, which runs without the condition; an HTTP/1.1 request \
+without Host; and a full URL whose host differs from Host, where only Host counts.`;
+
+const CODES = `400: BAD_REQUEST, CROSS_SHARD, or COMMAND_FAILED for a Redis error. 401: UNAUTHENTICATED. 403: DENIED, also for a refused Host or Origin.
+404: NO_KEY, NO_KEYSPACE, NO_ROUTE. 405: METHOD_NOT_ALLOWED. 409: WRONG_TYPE. 410: COMPACTED. 412: PRECONDITION_FAILED. 413: TOO_LARGE.
+431: HEADERS_TOO_LARGE. 500: INTERNAL. 503: UNAVAILABLE, OVERLOADED, READ_ONLY, SHUTTING_DOWN, RESTORING. 504: TIMEOUT.`;
+
 const SCHEMAS = {
   Bytes: {
     description: "Text, or bytes that are not UTF-8.",
@@ -19,7 +29,7 @@ const SCHEMAS = {
       title: STRING,
       status: { type: "integer" },
       detail: STRING,
-      code: STRING,
+      code: { ...STRING, description: CODES },
       retryable: { type: "boolean", description: "The same request may succeed later." },
       outcome: { enum: ["notDone", "unknown"], description: "`unknown`: a write may have been applied." },
     },
@@ -45,7 +55,7 @@ function describeApi(routes: readonly Route[], version: string): object {
   }
   return {
     openapi: "3.1.0",
-    info: { title: "Flotilla", version, description: "Every GET operation also supports HEAD." },
+    info: { title: "Flotilla", version, description: DESCRIPTION },
     // A cluster without users needs no login.
     security: [{ basic: [] }, {}],
     paths,

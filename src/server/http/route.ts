@@ -37,6 +37,8 @@ export interface Content {
 }
 
 export const REDIRECTED: Content = {
-  description: "Repeat the request at the leader, whose URL is in `Location`.",
+  description:
+    "Repeat the request at the leader, whose URL is in `Location`. The node forwards the request instead if the leader has no HTTP port, " +
+    "or uses another scheme than the client.",
 };
 export const BYTES_SCHEMA = { $ref: "#/components/schemas/Bytes" } as const;

@@ -28,7 +28,8 @@ export const STATUS_ROUTES: readonly Route[] = [
     parameters: ["redirect"],
     responses: {
       200: {
-        description: "The output of `flotilla doctor --json`, and a compact `status`.",
+        description:
+          "The output of `flotilla doctor --json`, and a `status` with one row per Raft group and without the `shards` of nodes.",
         type: "application/json",
         schema: { type: "object" },
       },

@@ -39,7 +39,9 @@ export const WATCH_ROUTE: Route = {
   responses: {
     200: {
       description:
-        "Server-sent events, each with a JSON object as its data and the token as its id. A later error ends the stream with the event `problem`.",
+        "Server-sent events, each with a JSON object as its data and the token as its id. An idle stream gets a new id about once a second. " +
+        "A later error, or a group that has no leader for several seconds, ends the stream with the event `problem`. With " +
+        "`Accept: text/event-stream`, so does a retryable error at the start, because an `EventSource` does not reconnect after an error status.",
       type: EVENT_STREAM,
       schema: { type: "string" },
     },
