@@ -8,6 +8,7 @@ import { useHistory } from "./cluster/history.ts";
 import { Badge, Empty, Failure, Loaded } from "./controls.tsx";
 import { sentence, timeOfDay } from "./format.ts";
 import { KeysView } from "./keys/keys-view.tsx";
+import { mayLeave, mayNavigate } from "./keys/unsaved.ts";
 import { linkTo, usePlace } from "./location.ts";
 import { Login } from "./login.tsx";
 import { NodeView } from "./node/node-view.tsx";
@@ -22,7 +23,7 @@ const HEALTH_WORDS = { ok: "Healthy", warning: "Degraded", critical: "Critical" 
 export function App({ isDemo }: { readonly isDemo: boolean }): JSX.Element {
   const [api, setApi] = useState(() => new Api());
   const [wantsLogin, setWantsLogin] = useState(false);
-  const place = usePlace();
+  const place = usePlace(mayNavigate);
   const view = (Object.hasOwn(VIEWS, place.view) ? place.view : "cluster") as keyof typeof VIEWS;
   const overview = useRequest(
     useCallback(() => api.json<Overview>("v1/overview"), [api]),
@@ -83,12 +84,12 @@ export function App({ isDemo }: { readonly isDemo: boolean }): JSX.Element {
         <div class="row">
           {health && <Badge tone={isOffline ? "critical" : value!.health}>{health}</Badge>}
           {api.user !== undefined && !needsLogin && (
-            <button type="button" onClick={() => setApi(new Api())}>
+            <button type="button" onClick={() => mayLeave() && setApi(new Api())}>
               Log out {api.user}
             </button>
           )}
           {api.user === undefined && hasUsers && !showsLogin && (
-            <button type="button" onClick={() => setWantsLogin(true)}>
+            <button type="button" onClick={() => setWantsLogin(mayLeave())}>
               Log in
             </button>
           )}

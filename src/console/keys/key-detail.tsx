@@ -11,6 +11,7 @@ import { Expiry } from "./expiry.tsx";
 import { Explained } from "./explained.tsx";
 import type { Explanation, Store } from "./store.ts";
 import { type Draft, StringEditor } from "./string-editor.tsx";
+import { mayLeave, useUnsaved } from "./unsaved.ts";
 
 interface Props {
   readonly store: Store;
@@ -30,6 +31,7 @@ export function KeyDetail(props: Props): JSX.Element {
   const opened = useRequest(load);
   // The editor is unmounted while the key cannot be read, and the typed text must outlast that.
   const [draft, setDraft] = useState<Draft | undefined>(undefined);
+  useUnsaved(draft !== undefined);
   const onWrite = (): void => {
     opened.reload();
     props.onWrite();
@@ -80,6 +82,7 @@ function OpenKey(
   const exists = valueBytes !== null;
   const type = exists ? (explanation.type ?? "string") : newType;
   const refresh = (): void => {
+    if (!mayLeave()) return;
     setRefreshes(refreshes + 1);
     onDraft(undefined);
     onWrite();
@@ -87,6 +90,7 @@ function OpenKey(
   const remove = async (): Promise<void> => {
     if (!confirm(`Delete ${previewOf(key)} from the keyspace ${store.keyspace}?`)) return;
     await store.delete(key);
+    onDraft(undefined);
     location.assign(props.closeLink);
     onWrite();
   };

@@ -58,9 +58,11 @@ function Browser(props: {
           Keyspace
           <select
             value={keyspace}
-            onChange={({ currentTarget }) =>
-              location.assign(linkTo("keys", { keyspace: currentTarget.value }))
-            }
+            onChange={({ currentTarget }) => {
+              location.assign(linkTo("keys", { keyspace: currentTarget.value }));
+              // The user may still decide to stay.
+              currentTarget.value = keyspace;
+            }}
           >
             {keyspaces.map(({ name, quorum }) => (
               <option key={name} value={name}>

@@ -1,0 +1,56 @@
+/** Leaving unsaved input in Chromium. */
+import { beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import type { Page } from "playwright-core";
+import { CHROMIUM, field, press, region, sharedBrowser, shows } from "../support/browser.ts";
+import { eventually } from "../support/eventually.ts";
+import { sharedCluster } from "../support/shared-cluster.ts";
+
+setDefaultTimeout(120_000);
+
+describe.skipIf(CHROMIUM === null)("unsaved input", () => {
+  const cluster = sharedCluster({ nodes: 1, http: true });
+  const visit = sharedBrowser();
+  const url = (): string => `http://127.0.0.1:${cluster().node("n1").httpPort}/#keys`;
+  const open = (page: Page, name: string) => region(page, "Keys").getByRole("link", { name }).click();
+  /** Runs `leave`, expects a question, and waits until the URL is as before if the answer is to stay. */
+  const answer = async (page: Page, how: "accept" | "dismiss", leave: () => Promise<unknown>) => {
+    const before = page.url();
+    await Promise.all([page.waitForEvent("dialog").then((dialog) => dialog[how]()), leave()]);
+    if (how === "accept") return;
+    await eventually(
+      "the URL is restored",
+      20_000,
+      async () => (await page.evaluate("location.href")) === before,
+    );
+  };
+  beforeAll(async () => {
+    const client = await cluster().connect();
+    await client.putMany([
+      ["first", "1"],
+      ["second", "2"],
+    ]);
+    await client.command(["HSET", "fields", "a", "1", "b", "2"]);
+    await client.createKeyspace("other");
+  });
+
+  test("every way to leave a string asks, and staying keeps the text and the history", () =>
+    visit(`${url()}?key=first`, async (page) => {
+      await open(page, "second");
+      await shows(region(page, "Key"), "second Refresh");
+      await field(page, "Value").fill("mine");
+      for (const leave of [
+        () => page.evaluate("history.back()"),
+        () => open(page, "first"),
+        () => page.getByRole("link", { name: "Nodes" }).click(),
+        () => page.getByLabel("Keyspace").selectOption("other"),
+        () => press(page, "Refresh"),
+        () => page.evaluate("location.reload()"),
+      ]) {
+        await answer(page, "dismiss", leave);
+        expect(await field(page, "Value").inputValue()).toBe("mine");
+        expect(await page.getByLabel("Keyspace").inputValue()).toBe("default");
+      }
+      await answer(page, "accept", () => page.evaluate("history.back()"));
+      await shows(region(page, "Key"), "first Refresh");
+    }));
+});
