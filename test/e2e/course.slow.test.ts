@@ -19,7 +19,7 @@ const SETTLE_MS_MAX = 15_000;
 const ONLY_LOOKS = /^bun run cli (--keyspace \w+ )?(status|log|explain|get)\b|^cart$/;
 
 test("the functions that the course names are in the files that it links to", () => {
-  const links = [...PAGE.matchAll(/\[`(?:(\w+)\.)?(#?\w+)`\]\(\.\.\/(\S+\.ts)\)/g)];
+  const links = [...PAGE.matchAll(/\[`(?:(\w+)\.)?(#?\w+)`\]\(\.\.\/\.\.\/(\S+\.ts)\)/g)];
   expect(links.length).toBe(PAGE.split("[`").length - 1);
   const missing = links.filter(([, owner, name, path]) => {
     const code = withoutCommentsAndStrings(readFileSync(join(ROOT, path!), "utf8"));
