@@ -79,6 +79,8 @@ export const LEVELS = [
       "coordinator",
       /** Fields of hashes may have deadlines. */
       "fieldExpiry",
+      /** Nodes report their request history and their busiest keys. The hello of the receiver decides. */
+      "activity",
     ],
   },
 ] as const satisfies readonly {

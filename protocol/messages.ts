@@ -67,6 +67,7 @@ export type {
   TransferLeader,
 } from "./client/member-requests.ts";
 export type {
+  Activity,
   ClientsSubject,
   CloseSnapshot,
   GroupLogRequest,

@@ -1,6 +1,6 @@
 /** Requests about the state of one node, and for its view of the cluster. */
 
-import { BYTES, choice, NODE, orNil, SHARD, UINT } from "./body-items.ts";
+import { BYTES, choice, NODE, orNil, SHARD, TEXT, UINT } from "./body-items.ts";
 import { adminRequest, arrayBody, type Body, type RequestOf } from "./declare-request.ts";
 
 const ping = adminRequest({
@@ -122,4 +122,14 @@ const redisClients = adminRequest({
   describe: ({ subject, node }) => `${subject} for the Redis clients of ${node}`,
 });
 
-export const NODE_REQUESTS = { ping, topology, status, groupLog, closeSnapshot, redisClients };
+/** Asks for the receiver's request `history` or its `busiest` keys and commands, as JSON. It lists only keys that `user` may see. */
+export interface Activity extends RequestOf<typeof activity> {}
+const activity = adminRequest({
+  type: 45,
+  receiverFeature: "activity",
+  target: "node",
+  needsShards: false,
+  body: arrayBody("activity", { subject: choice("the subject", ["history", "busiest"]), user: orNil(TEXT) }),
+});
+
+export const NODE_REQUESTS = { ping, topology, status, groupLog, closeSnapshot, redisClients, activity };

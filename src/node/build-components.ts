@@ -127,7 +127,9 @@ export async function buildComponents(
     onFatal,
     onKeepAlive: () => services.gossip.keepAlive(),
     onTick: () => {
-      eventLoop.tick(env.clock.nowMs());
+      const nowMs = env.clock.nowMs();
+      eventLoop.tick(nowMs);
+      services.history.tick(nowMs);
       services.clock.check();
       reconciler.tick();
       feed.tick();

@@ -19,6 +19,7 @@ import { RaftMode } from "../routing/raft-mode.ts";
 import { Router } from "../routing/router.ts";
 import { DEFAULT_LIMITS } from "../settings/config.ts";
 import type { ChangeFeed } from "../shard/feed/change-feed.ts";
+import { answerActivity } from "./activity.ts";
 import type { Components } from "./components.ts";
 import { createQuorumMode } from "./leaderless.ts";
 import type { Services } from "./services.ts";
@@ -197,6 +198,7 @@ export function buildRouter(
       else services.peers.forward(request.node, request, sink, requestId);
     },
     features,
+    activity: (request) => answerActivity(services, keyspaces, request),
     nodeStatus: () => ({ kind: "nodeStatus", status: status() }),
     clusterStatus: (sink, requestId) =>
       collectClusterStatus(services, dependencies, status(), sink, requestId),

@@ -37,6 +37,9 @@ export async function openHttpPort(
       if (target === config.id) node.execute(request, sink, 0, "forward");
       else peers.forward(target, request, sink, 0);
     },
+    members: () => services.components?.membership.nodes.map(({ id }) => id) ?? [],
+    statusTimeoutMs: services.timings.statusTimeoutMs,
+    sampler: server.sampler,
     access,
     requiresTls: () => services.enforcement.has("tls"),
     limits,

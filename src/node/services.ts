@@ -12,6 +12,7 @@ import { nodeLoad } from "../cluster/status/node-status.ts";
 import { waitingText } from "../cluster/waiting.ts";
 import { type WorkLimits, WorkMeter } from "../data/work-meter.ts";
 import type { Env } from "../env/env.ts";
+import { RequestHistory } from "../health/request-history.ts";
 import { isLoopback, parseAddress } from "../lib/address.ts";
 import { DEFAULT_SERVER_LIMITS } from "../net/limits.ts";
 import { createPeers, type Peers } from "../peers/peers.ts";
@@ -39,6 +40,14 @@ export class Services {
   readonly timings: NodeTimings;
   readonly program: Program;
   readonly stats = new RequestStats();
+  readonly history: RequestHistory = new RequestHistory(() => ({
+    reads: this.stats.reads,
+    writes: this.stats.writes,
+    errors: this.stats.clientErrorCount,
+    readMs: this.stats.readMs?.p99 ?? null,
+    writeMs: this.stats.writeMs?.p99 ?? null,
+    members: this.components?.membership.nodes.length ?? 0,
+  }));
   readonly directory: PeerDirectory;
   readonly peers: Peers;
   readonly clock: ClusterClock;

@@ -22,6 +22,7 @@ import { errorResponse } from "../../protocol/errors.ts";
 import { type FeatureName, type Features, levelOf } from "../../protocol/features.ts";
 import { type KeyspaceId, type ShardId, shardId } from "../../protocol/ids.ts";
 import type {
+  Activity,
   Batch,
   ClientRequest,
   ClientResponse,
@@ -71,6 +72,7 @@ export interface RouterDependencies {
   readonly scanLimits: { readonly gathers: ScanLimits; readonly shardScans: ScanLimits };
   readonly topology: (request: TopologyRequest) => ClientResponse;
   readonly nodeStatus: () => ClientResponse;
+  readonly activity: (request: Activity) => ClientResponse;
   readonly administration: Administration;
   readonly backups: Pick<BackupService, "execute">;
   readonly snapshots: Pick<ScanSnapshots, "scan" | "close">;
@@ -289,6 +291,9 @@ export class Router implements RequestHandler {
       case "status":
         if (request.scope === "node") sink.reply(requestId, this.#deps.nodeStatus());
         else this.#deps.clusterStatus(sink, requestId);
+        break;
+      case "activity":
+        sink.reply(requestId, this.#deps.activity(request));
         break;
       case "closeSnapshot":
         sink.reply(requestId, { kind: "boolean", value: this.#deps.snapshots.close(request.snapshot) });

@@ -99,6 +99,7 @@ export const REQUEST_RULES: {
   changeRestore: { command: "manage|recovery", needsAll: true },
   restoreData: { command: "manage|recovery", needsAll: true },
   redisClients: { command: undefined, isInternal: true },
+  activity: { command: undefined, isInternal: true },
   lockKeys: { command: undefined, isInternal: true },
   finishBatch: { command: undefined, isInternal: true },
   changeFunctions: { command: undefined, isInternal: true },

@@ -17,11 +17,13 @@ import type { CommandRunner } from "../data/command-runner.ts";
 import type { WorkMeter } from "../data/work-meter.ts";
 import type { Connection, ConnectionHandler, Env, Listener, Timer } from "../env/env.ts";
 import { utf8 } from "../lib/bytes.ts";
+import { seededRandom } from "../lib/prng.ts";
 import type { Access } from "../net/access.ts";
 import { FlushQueue } from "../net/flush-queue.ts";
 import { Handshake, type ProtocolAcceptor } from "../net/handshake.ts";
 import { assertServerLimits, type ServerLimits } from "../net/limits.ts";
 import type { ClientProtocol, PeerAcceptor, ServerConnection } from "../net/server-connection.ts";
+import { RequestSampler } from "./activity/request-sampler.ts";
 import { type ClientConnectionParts, serveClient } from "./binary/client-connection.ts";
 import { TopologyFeed } from "./binary/topology-feed.ts";
 import type { NodeInfo } from "./node-info.ts";
@@ -55,6 +57,8 @@ export interface Server {
   readonly commandRunner: CommandRunner;
   /** The counters behind INFO commandstats. */
   readonly commandCounts: CommandTimes["counts"];
+  /** Samples the requests of the clients of all protocols. */
+  readonly sampler: RequestSampler;
   /** How full the server's queues are: unfinished requests and unread replies. */
   readonly queues: readonly QueueStatus[];
   /**
@@ -87,6 +91,7 @@ export function createServer(parts: ServerParts): Server {
 }
 
 class PortServer implements Server, ConnectionHandler, ProtocolAcceptor {
+  readonly sampler: RequestSampler;
   readonly #parts: ServerParts;
   readonly #flushQueue: FlushQueue;
   readonly #redis: RedisServer;
@@ -112,6 +117,7 @@ class PortServer implements Server, ConnectionHandler, ProtocolAcceptor {
 
   constructor(parts: ServerParts) {
     this.#parts = parts;
+    this.sampler = new RequestSampler(seededRandom(parts.env.clock.wallMs()), parts.env.clock.nowMs());
     this.#flushQueue = new FlushQueue(parts.env.clock);
     this.#feed = new TopologyFeed(parts.handler);
     this.#clientParts = {
@@ -120,8 +126,13 @@ class PortServer implements Server, ConnectionHandler, ProtocolAcceptor {
       access: parts.access,
       limits: parts.limits,
       feed: this.#feed,
+      sampler: this.sampler,
     };
-    this.#redis = new RedisServer(parts, this.#flushQueue, () => this.#listener?.port ?? 0);
+    this.#redis = new RedisServer(
+      { ...parts, sampler: this.sampler },
+      this.#flushQueue,
+      () => this.#listener?.port ?? 0,
+    );
   }
 
   async listen(host: string, port: number): Promise<Listener> {
@@ -362,6 +373,7 @@ class PortServer implements Server, ConnectionHandler, ProtocolAcceptor {
       } else owner.sweep(nowMs);
     }
     this.#boundUnfinishedRequests();
+    this.sampler.tick(nowMs);
     this.#redis.sentinel.sweep();
     if (this.#phase === "serving") this.#feed.sweep();
   }

@@ -28,6 +28,13 @@ export class RequestStats {
     return this.#perSecond;
   }
 
+  /** The number of `clientErrors`, without redirects. */
+  get clientErrorCount(): number {
+    return (
+      Object.values(this.clientErrors).reduce((sum, count) => sum + count) - this.clientErrors.NOT_LEADER
+    );
+  }
+
   read(latencyMs: number): void {
     this.reads++;
     this.readLatency.record(latencyMs);

@@ -17,6 +17,7 @@ import { requestSamples } from "./request-samples.ts";
 
 /** The administrative requests that leave the cluster as it is. Every other kind counts as a change. */
 const QUERIES: ReadonlySet<ClientRequest["kind"]> = new Set([
+  "activity",
   "authenticate",
   "closeSnapshot",
   "groupLog",

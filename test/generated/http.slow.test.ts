@@ -68,6 +68,8 @@ describe("permissions", () => {
     explainKey: [{ command: "get", keyUse: "read" }],
     getStatus: [{ command: "info" }],
     getOverview: [{ command: "info" }],
+    getHistory: [{ command: "info" }],
+    getBusiest: [{ command: "info" }],
     getLog: [{ command: "manage|replicas" }],
     getSlowCommands: [{ command: "slowlog|get" }],
     getConsole: [{}],

@@ -166,6 +166,7 @@ export function requestSamples({ key, keyspace, managed, address }: RequestNames
         needsAll: true,
       },
     ],
+    activity: [{ request: { subject: "busiest", user: undefined }, isInternal: true }],
     redisClients: [{ request: { node, subject: "channels", name: key, content: value }, isInternal: true }],
     changeFunctions: [
       { request: { change: { token: "t", action: "flush", libraries: [] }, forwarded }, isInternal: true },

@@ -27,6 +27,7 @@ const IS_CHANGE: Readonly<Record<AdminRequest["kind"], boolean>> = {
   changeRequirement: true,
   changeRestore: true,
   changeUser: true,
+  activity: false,
   closeSnapshot: false,
   finishBatch: false,
   lockKeys: false,

@@ -71,8 +71,7 @@ export function nodeStatus(sources: StatusSources): NodeStatus {
       reads: stats.reads,
       writes: stats.writes,
       errors: stats.errors,
-      clientErrors:
-        Object.values(stats.clientErrors).reduce((sum, count) => sum + count) - stats.clientErrors.NOT_LEADER,
+      clientErrors: stats.clientErrorCount,
       connections: sources.connections(),
       redirected: stats.redirected,
       perSecond: stats.perSecond,

@@ -28,6 +28,8 @@ import type { ServerLimits } from "../../net/limits.ts";
 import { failureResponse } from "../../net/request-failure.ts";
 import type { ServerConnection } from "../../net/server-connection.ts";
 import { REQUEST_RULES } from "../../security/request-rules.ts";
+import type { RequestSampler, Sample } from "../activity/request-sampler.ts";
+import { isDataRequest, isTurnedAway, recordRequest } from "../activity/sampled-requests.ts";
 import { ClientIdentity } from "../client-identity.ts";
 import { type DeferrableRequest, DeferredReads, isDeferrable } from "../deferred-reads.ts";
 import type { TopologyFeed, TopologySubscriber, TopologyUpdate } from "./topology-feed.ts";
@@ -39,6 +41,7 @@ export interface ClientConnectionParts {
   readonly access: Access;
   readonly limits: ServerLimits;
   readonly feed: Pick<TopologyFeed, "add" | "remove">;
+  readonly sampler: RequestSampler;
 }
 
 /** Serves the binary protocol on `connection`, whose preamble was answered. */
@@ -85,6 +88,8 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
   /** By slot of a request in flight: the client's id for it, and the request if it may be sent again. */
   readonly #ids: number[] = [];
   readonly #reads: (DeferrableRequest | undefined)[] = [];
+  /** By slot: the sample of the request, if the sampler took one. */
+  readonly #samples: (Sample | undefined)[] = [];
   readonly #freeSlots: number[] = [];
   readonly #deferred = new DeferredReads<DeferrableRequest>();
   /** The client's id of the request that subscribed to the topology; -1 without a subscription. */
@@ -161,6 +166,8 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
     this.#inFlight--;
     if (this.#reads[slot]?.kind === "changes") this.#watching--;
     this.#reads[slot] = undefined;
+    const sample = this.#samples[slot];
+    if (sample !== undefined && isTurnedAway(response)) sample.weight = 0;
     this.#respond(requestId, response);
   }
 
@@ -254,6 +261,9 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
     const slot = this.#freeSlots.pop() ?? this.#ids.length;
     this.#ids[slot] = frame.requestId;
     this.#reads[slot] = isDeferrable(request) ? request : undefined;
+    const { sampler } = this.#parts;
+    const isSampled = sampler.isDue() && isDataRequest(request);
+    this.#samples[slot] = isSampled ? recordRequest(sampler, "binary", request) : undefined;
     this.#dispatch(request, slot);
   }
 

@@ -6,6 +6,7 @@ import type { Clock, Connection, Log } from "../../env/env.ts";
 import type { Access } from "../../net/access.ts";
 import type { ServerLimits } from "../../net/limits.ts";
 import type { ServerConnection } from "../../net/server-connection.ts";
+import type { RequestSampler } from "../activity/request-sampler.ts";
 import type { RedisPreset } from "../redis/connection/redis-connection.ts";
 
 /** What the HTTP API needs from its node. */
@@ -16,6 +17,11 @@ export interface HttpDependencies {
   readonly handler: RequestHandler;
   /** Executes a request on a given node, which may be this one, without checking permissions. */
   readonly askNode: (node: NodeId, request: ClientRequest, sink: ReplySink) => void;
+  /** The members of the cluster; none while the node starts. */
+  readonly members: () => readonly NodeId[];
+  /** How long to wait for a member's figures. */
+  readonly statusTimeoutMs: number;
+  readonly sampler: RequestSampler;
   readonly access: Access;
   readonly requiresTls: () => boolean;
   readonly limits: ServerLimits;

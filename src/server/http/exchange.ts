@@ -8,6 +8,7 @@ import type { ClientRequest, ClientResponse, Keyspace } from "../../../protocol/
 import type { Connection } from "../../env/env.ts";
 import type { Permissions } from "../../security/permissions.ts";
 import { type RequestRefusal, refusalOfKeyspace } from "../../security/request-rules.ts";
+import { isDataRequest, isTurnedAway, recordRequest } from "../activity/sampled-requests.ts";
 import { type Bodies, NO_ROOM } from "./bodies.ts";
 import type { HttpRequest } from "./connection/request.ts";
 import type { HttpResponse } from "./connection/response.ts";
@@ -28,6 +29,7 @@ export class Exchange {
   /** `undefined`: no login was needed. */
   readonly caller: Caller | undefined;
   readonly client: Client;
+  #isCounted = false;
 
   constructor(
     node: HttpDependencies,
@@ -64,6 +66,7 @@ export class Exchange {
       // Only a request that may be forwarded reaches the coordinator.
       response = await this.#send(request, "forward", expected);
     }
+    if (!isTurnedAway(response)) this.#count(request);
     return this.#expect(response, request, expected);
   }
 
@@ -113,6 +116,13 @@ export class Exchange {
   json(value: unknown, dataBytes = 0): HttpResponse {
     const body = this.bodies.send(jsonLines([value], dataBytes));
     return { status: 200, headers: contentHeaders("application/json"), body };
+  }
+
+  /** An HTTP request counts once, even if it takes several native requests, as a long scan does. */
+  #count(request: ClientRequest): void {
+    if (this.#isCounted || !isDataRequest(request)) return;
+    this.#isCounted = true;
+    if (this.node.sampler.isDue()) recordRequest(this.node.sampler, "http", request);
   }
 
   #expect<Kind>(response: ClientResponse, request: ClientRequest, expected: Kind): ResponseOf<Kind> {

@@ -1,4 +1,5 @@
 import { shorten } from "../../lib/printable-text.ts";
+import { ACTIVITY_ROUTES } from "./activity-routes.ts";
 import { COMMAND_ROUTE } from "./command-route.ts";
 import { CONSOLE_ROUTE } from "./console-page.ts";
 import { KEY_ROUTES } from "./key-routes.ts";
@@ -21,6 +22,7 @@ export const ROUTES: readonly Route[] = [
   COMMAND_ROUTE,
   ...STATUS_ROUTES,
   ...NODE_ROUTES,
+  ...ACTIVITY_ROUTES,
   ...MONITORING_ROUTES,
   CONSOLE_ROUTE,
   openApiRoute(() => ROUTES),

@@ -14,6 +14,7 @@ import type { ScriptCache } from "../../redis/lua/script-cache.ts";
 import type { ListItems } from "../../redis/reply.ts";
 import type { ScanCursors } from "../../redis/scan/scan-cursors.ts";
 import type { Translate } from "../../redis/translation.ts";
+import type { RequestSampler } from "../activity/request-sampler.ts";
 import type { ClientIdentity } from "../client-identity.ts";
 import type { NodeInfo } from "../node-info.ts";
 import type { BlockedClients } from "./blocking/blocked-clients.ts";
@@ -137,6 +138,7 @@ export interface ServerContext {
   readonly tracking: Tracking;
   readonly settings: Settings;
   readonly times: CommandTimes;
+  readonly sampler: RequestSampler;
   readonly pause: ClientPause;
   readonly keyCounts: KeyCounts;
   readonly redirect: RedirectMode;

@@ -23,6 +23,7 @@ import { LuaHost } from "../../redis/lua/lua-host.ts";
 import { ScriptCache } from "../../redis/lua/script-cache.ts";
 import { QUEUED_SCRIPT_CPU_MS } from "../../redis/runner/execution.ts";
 import { ScanCursors } from "../../redis/scan/scan-cursors.ts";
+import type { RequestSampler } from "../activity/request-sampler.ts";
 import type { NodeInfo } from "../node-info.ts";
 import { BlockedClients } from "./blocking/blocked-clients.ts";
 import { ClientIds } from "./cluster/client-ids.ts";
@@ -57,6 +58,7 @@ export interface RedisServerDependencies {
   readonly redirect?: RedirectMode;
   readonly sentinel: SentinelOptions;
   readonly work: WorkMeter;
+  readonly sampler: RequestSampler;
 }
 
 const NO_TRAFFIC: Traffic = { receivedBytes: 0, sentBytes: 0 };
@@ -89,6 +91,7 @@ export class RedisServer implements RedisConnectionServer {
   readonly later: Clock["endOfTurn"];
   readonly settings: Settings;
   readonly times: CommandTimes;
+  readonly sampler: RequestSampler;
   readonly pause: ClientPause;
   readonly keyCounts: KeyCounts;
   readonly redirect: RedirectMode;
@@ -142,6 +145,7 @@ export class RedisServer implements RedisConnectionServer {
     this.keyNotifications = new KeyNotifications(this);
     this.tracking = new Tracking(this);
     this.times = new CommandTimes(this.clock, this.settings);
+    this.sampler = deps.sampler;
     this.pause = new ClientPause(this.clock, () => {
       for (const connection of this.#connections.values()) connection.connection.queueFlush();
     });

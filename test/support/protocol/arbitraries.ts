@@ -221,6 +221,11 @@ export const anyRequest: fc.Arbitrary<ClientRequest> = fc.oneof(
     name: bytes,
     content: bytes,
   }),
+  fc.record({
+    kind: fc.constant("activity" as const),
+    subject: fc.constantFrom("history" as const, "busiest" as const),
+    user: optional(fc.string()),
+  }),
   fc.record({ kind: fc.constant("ping" as const) }),
   fc.record(
     {

@@ -6,6 +6,7 @@ import type { Get } from "../../../../protocol/messages.ts";
 import type { RespReader, RespWriter } from "../../../../protocol/resp/resp.ts";
 import { utf8 } from "../../../lib/bytes.ts";
 import type { BufferedConnection } from "../../../net/buffered-connection.ts";
+import { recordCommand } from "../../activity/sampled-requests.ts";
 import { findCommand } from "../commands/command-table.ts";
 import type { ConnectedClient, ServerContext } from "../context.ts";
 
@@ -40,6 +41,7 @@ export function answerGet(client: QuickClient, writer: RespWriter): boolean {
   else writer.bulk(value);
   server.times.lookedUp(value !== undefined);
   server.times.answered(GET, [found.name, found.key], client, startedMs, false);
+  if (server.sampler.isDue()) recordCommand(server.sampler, GET, [found.name, found.key], client);
   connection.written();
   return true;
 }

@@ -13,6 +13,7 @@ import { errorText } from "../../../redis/errors.ts";
 import type { ListItems } from "../../../redis/reply.ts";
 import type { Translate } from "../../../redis/translation.ts";
 import { DEFAULT_USER_NAME } from "../../../security/user.ts";
+import { recordCommand } from "../../activity/sampled-requests.ts";
 import { ClientIdentity } from "../../client-identity.ts";
 import { findCommand, isHttp, unknownCommand } from "../commands/command-table.ts";
 import { readsFunctions } from "../functions/function-cache.ts";
@@ -203,6 +204,7 @@ export class RedisConnection implements ConnectionProtocol, Client {
     if (route === undefined || this.#waitsForFunctions(pending)) return false;
     this.#lastCommand = pending.command;
     if (monitors.areWatching) this.#showToMonitors(pending);
+    this.#sample(pending);
     pending.tracking = this.tracker?.starting(pending.command, args);
     this.#dispatcher.start(pending, route);
     return true;
@@ -224,6 +226,16 @@ export class RedisConnection implements ConnectionProtocol, Client {
   }
 
   readonly #resume = (): void => this.connection.queueFlush();
+
+  /** The commands of a MULTI block count when EXEC runs them. */
+  #sample({ command, args }: PendingCommand): void {
+    const { sampler } = this.server;
+    if (sampler.isDue()) recordCommand(sampler, command, args, this);
+    if (this.transaction?.isAborted !== false || command.name !== "exec") return;
+    for (const queued of this.transaction.commands) {
+      if (sampler.isDue()) recordCommand(sampler, queued.command, queued.args, this);
+    }
+  }
 
   #showToMonitors(pending: PendingCommand): void {
     const runsBlock = pending.command.name === "exec" && this.transaction?.isAborted === false;
