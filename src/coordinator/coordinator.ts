@@ -32,7 +32,9 @@ export class Coordinator {
   readonly #deps: CoordinatorDependencies;
   readonly #waits = new KeptWaits();
   #generation: Generation | undefined;
-  /** `stats.steps` when the previous and the current minute began. */
+  /**
+   * The values of `stats.steps` at the start of the previous minute and of the current one. `status` counts recent steps from the first.
+   */
   #stepsAtMinutes: readonly [number, number] = [0, 0];
   #minuteEndMs = 0;
 
@@ -87,8 +89,9 @@ export class Coordinator {
   }
 
   /**
-   * This node's replica of shard 0, if it leads. Ends the generation of an earlier term or epoch: a recovered group may have locks of a batch
-   * that it had already finished, and only the fence of a new generation releases those.
+   * Returns this node's replica of shard 0, if it leads. Also ends a generation that began in an earlier term, or in an earlier epoch, that
+   * is, before a group was recovered from a lost majority. A recovered group may hold locks of a batch that it had already finished, and
+   * only the fence of a new generation releases those (see `Generation`).
    */
   #leader(): Replica | undefined {
     const replica = this.#deps.host.replicaOf(COORDINATOR_SHARD);

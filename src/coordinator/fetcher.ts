@@ -6,7 +6,10 @@ import type { CoordinatorDependencies } from "./dependencies.ts";
 import { FETCHED_BYTES_MAX, type FetchedKeys, nameOf } from "./fetched-keys.ts";
 import { byGroup, exchange, pause, RETRY_MS } from "./participants.ts";
 
-/** A request ends with the need that reaches one of these limits, so that it stalls its group only briefly. */
+/**
+ * A need is a key, page, scan or whole shard that the batch wants from a group. One request takes needs until it reaches one of these
+ * limits, so that it stalls the group only briefly.
+ */
 const NEEDS_MAX = 4096;
 const KEY_BYTES_MAX = 1024 * 1024;
 
@@ -16,7 +19,7 @@ export class Fetcher {
   readonly shards = new Set<ShardId>();
   /** Those among them that have not responded in time. */
   readonly silent = new Set<ShardId>();
-  /** The latest log time of a participant. */
+  /** The latest log time that a participant has reported. The commit must not be dated earlier. */
   timeMs = 0;
   readonly #deps: CoordinatorDependencies;
   readonly #id: BatchId;
@@ -30,7 +33,7 @@ export class Fetcher {
     this.#silentMs = silentMs;
   }
 
-  /** Adds the results to the batch's keys. Leaves out those of silent shards, and data beyond the batch's limit. */
+  /** Adds the results to the batch's `FetchedKeys`. It skips the needs of silent shards, and stops reading at the batch's size limit. */
   async fetch(needs: readonly Need[]): Promise<void> {
     await this.#fetchAll(withoutDuplicates(needs), this.#deps.env.clock.nowMs());
   }
@@ -53,7 +56,7 @@ export class Fetcher {
     const sent = firstRequestOf(needs);
     for (const { shard } of sent) this.shards.add(shard);
     const request = { kind: "lockKeys", shard: sent[0]!.shard, id: this.#id, needs: sent } as const;
-    // The coordinator itself may have been busy since, so each attempt gets the whole time.
+    // Each attempt gets the full timeout, because the time since `progressMs` may have been spent on the coordinator's own work.
     const response = await exchange(this.#deps, request, this.#silentMs);
     const rest = response === undefined ? needs : this.#accept(needs, new CborReader(response));
     if (rest.length === 0) return;
@@ -65,12 +68,13 @@ export class Fetcher {
       }
       return;
     }
-    // A group that has declined because of the previous batch has usually finished that batch by the time of its response.
+    // A group declines while it holds the locks of the previous batch. It has usually finished that batch by the time of its response, so
+    // the first retry needs no pause.
     if (isRetry || response === undefined) await pause(this.#deps, RETRY_MS);
     await this.#fetchAll(rest, progressMs, true);
   }
 
-  /** Returns the needs that the response leaves out. */
+  /** Stores the results of a response, and returns the needs that it leaves unanswered. */
   #accept(needs: readonly Need[], response: CborReader): readonly Need[] {
     this.timeMs = Math.max(this.timeMs, response.uint());
     return needs.filter((need) => {
@@ -90,7 +94,7 @@ function firstRequestOf(needs: readonly Need[]): readonly Need[] {
   return needs.slice(0, count);
 }
 
-/** Keeps the order of the first occurrences. A key gets the tokens of all its needs. */
+/** Removes repeated needs, and keeps the order of their first occurrences. A key gets the WATCH tokens of all its needs. */
 function withoutDuplicates(needs: readonly Need[]): readonly Need[] {
   const byName = new Map<string, Need>();
   for (const need of needs) {

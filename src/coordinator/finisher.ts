@@ -13,13 +13,14 @@ export interface Outcome extends CommitRecord {
   readonly waits: readonly KeyWait[];
 }
 
+/** An outcome that some participants have not acknowledged yet. */
 interface Finish {
   readonly record: Outcome;
   readonly mutations: readonly Mutation[];
   /** The shards that have not acknowledged it. */
   readonly due: Set<ShardId>;
   readonly inFlight: Set<ShardId>;
-  /** Those that have already failed to respond to the batch. */
+  /** The shards that did not respond to the batch's lock requests. Their acknowledgement is overdue from the start. */
   readonly silent: ReadonlySet<ShardId>;
   readonly sinceMs: number;
 }
@@ -28,14 +29,17 @@ const NO_SHARDS: ReadonlySet<ShardId> = new Set();
 const NO_BYTES = new Uint8Array(0);
 const scratch = new ByteWriter();
 
-/** The outcome of a batch without a commit. */
+/**
+ * The outcome of an aborted batch: it releases the locks and writes nothing. An abort needs no commit record, because a new coordinator
+ * aborts every batch that has none (presumed abort).
+ */
 export function abortOf(id: BatchId, shards: readonly ShardId[]): Outcome {
   return { id, shards, mutations: NO_BYTES, isStrict: false, timeMs: 0, waits: [] };
 }
 
 /**
- * Tells the participants the outcomes of batches, until each has acknowledged them. A shard ignores a batch once it has heard of a later
- * one, so it gets them one at a time, in their order.
+ * The second phase of two-phase commit: sends the outcomes of batches to their participants, until each has acknowledged them. A shard gets
+ * its outcomes one at a time and in order, because it ignores a batch once it has heard of a later one.
  */
 export class Finisher {
   readonly #deps: CoordinatorDependencies;
@@ -70,7 +74,10 @@ export class Finisher {
     return awaited;
   }
 
-  /** Since when the shard's group has had an outcome whose acknowledgement is overdue. `undefined`: a batch may ask it for locks. */
+  /**
+   * If the shard's group is overdue with an acknowledgement, the time at which that outcome was added. A batch does not ask such a group
+   * for locks, since it is probably unavailable. `undefined`: the group is not overdue.
+   */
   behindSinceMs(shard: ShardId): number | undefined {
     for (const finish of this.#finishes) {
       if (finish.silent.size === 0 && !this.#isOld(finish)) continue;
@@ -144,7 +151,7 @@ export class Finisher {
       ),
       waits: record.waits.filter(({ shard }) => listed.has(shard)),
     });
-    // After a split, the group names only its own shards.
+    // The response lists the shards that the group has finished. After a split, the other shards stay due, and are sent to their new group.
     const acknowledged = response === undefined ? [] : SHARD_LIST.decode(new CborReader(response));
     if (acknowledged.length === 0) await pause(this.#deps, RETRY_MS);
     for (const shard of acknowledged) due.delete(shard);

@@ -18,10 +18,13 @@ import { abortOf, Finisher } from "./finisher.ts";
 import type { KeptWaits } from "./kept-waits.ts";
 import { type PendingRequest, RequestQueue } from "./request-queue.ts";
 
-/** The commit records are part of the head of a snapshot. No batch starts while unfinished ones exceed this size. */
+/** No batch starts while the unfinished commit records exceed this size, because a snapshot must carry all of them in its head. */
 const RECORD_BYTES_MAX = 16 * 1024 * 1024;
 const KEPT_PAGES_BYTES = 4 * 1024 * 1024;
-/** A longer batch is not overlapped. Blocking commands that have waited for it are sent again (`withoutPop`), and must find their keys free. */
+/**
+ * Normally the next batch asks for its locks while the previous one is still being finished. After a batch that took longer than this, it
+ * does not. Blocking commands that have waited so long are sent again (`withoutPop`), and need a moment in which their keys are unlocked.
+ */
 const OVERLAPPED_MS_MAX = 50;
 const READ_FAILED = errorResponse(
   "UNAVAILABLE",
@@ -31,8 +34,11 @@ const READ_FAILED = errorResponse(
 const scratch = new ByteWriter();
 
 /**
- * The coordinator from one `start` in the log of its group until it loses its leadership, a write to that log fails, or the epoch changes. A successor
- * on the same node inherits nothing from its memory but `KeptWaits`.
+ * One term of office of the coordinator. It begins with a `start` in the log of the coordinator's group, which assigns it a number above
+ * all earlier ones. It ends when the node loses its leadership, a write to that log fails, or the epoch changes. Participants refuse the
+ * batches of a generation once they have heard from a later one, much as Raft refuses old terms.
+ *
+ * A successor learns the unfinished commits from the log. Even on the same node, it inherits nothing from memory but `KeptWaits`.
  */
 export class Generation {
   readonly replica: Replica;
@@ -82,14 +88,14 @@ export class Generation {
 
   add(request: AtomicRequest, sink: ReplySink, requestId: number): void {
     this.#queue.add(request, sink, requestId);
-    // The other requests of this turn join the batch.
+    // Start the batch at the end of the turn, so that the other requests of this turn can join it.
     if (this.#wake !== undefined && !this.finisher.isBusy) this.#deps.env.clock.endOfTurn(this.#wake);
   }
 
   tick(): void {
     this.#queue.expire();
     if (this.#wake === undefined) return;
-    // A busy coordinator adds this to its next commit.
+    // An idle coordinator deletes its finished commit records in an entry of their own. A busy one does that with its next commit.
     const forget = this.#queue.length === 0 ? this.#forget() : [];
     if (forget.length > 0) this.#log(forget).catch(this.#deps.fail);
     this.#wake?.();
@@ -102,9 +108,11 @@ export class Generation {
     this.#wake?.();
   }
 
+  /** The main loop: logs the start, completes the work of earlier generations, and then runs one batch after the other. */
   async #serve(): Promise<void> {
     await this.#log([{ kind: "start" }]);
-    // Together with this start, the replica may have applied that of a later leader, whose generation must not be used here.
+    // The replica may have applied a later leader's `start` together with this one. The stored generation number would then be that
+    // leader's, and must not be used here.
     if (!this.replica.isLeader || this.replica.term !== this.term) this.end();
     if (this.#isOver) return;
     const { generation } = this.#machine.commits;
@@ -112,8 +120,8 @@ export class Generation {
     for (const record of records) this.finisher.add(record);
     // The fence: it releases the locks of batches that were never committed, and makes all shards refuse earlier coordinators.
     this.finisher.add(abortOf({ generation, number: 0 }, shardsIn(shardRange(0, this.#deps.shards()))));
-    // After a commit, the locks of waiting requests travel with its finish, and share an entry with it. Requests that arrive later wait for
-    // the acknowledgements, and so form a larger batch.
+    // If requests are waiting when a batch commits, the next batch starts at once. Its lock requests then follow the finish, and share a
+    // log entry with it. Otherwise new requests wait until the finish is acknowledged, and so form a larger batch.
     let mayOverlap = false;
     const { clock } = this.#deps.env;
     for (let number = 1; !this.#isOver; ) {
@@ -132,7 +140,10 @@ export class Generation {
     return isReady ? this.#queue.take(this.#machine.sessions) : [];
   }
 
-  /** Resolves to whether the batch was committed. */
+  /**
+   * Locks and runs a batch, logs the decision, and replies to the clients. Resolves to whether the batch was committed. The replies need
+   * not wait for the participants, because the keys stay locked until they have the new values.
+   */
   async #runBatch(id: BatchId, requests: PendingRequest[]): Promise<boolean> {
     const { stats } = this.#context;
     const batch = new Batch(this.#context, id, requests);
@@ -171,7 +182,7 @@ export class Generation {
     }
     stats.batches++;
     for (const { steps } of runs.list) stats.steps += steps.count;
-    // A snapshot may have replaced the records since, but then another node leads.
+    // The record is missing only if a snapshot has replaced the state since the commit. Another node leads then, and finishes the batch.
     const record = this.#machine.commits.records.findLast((stored) => compareBatchIds(stored.id, id) === 0);
     if (record !== undefined) this.finisher.add(this.#waits.outcomeOf(record), fetcher.silent);
     for (const { pending, response, trial } of runs.list) {

@@ -30,7 +30,7 @@ export interface Run {
   readonly misses: Misses;
   /** The position of its first mutation. */
   readonly start: number;
-  /** Its share of a full log record. */
+  /** The fraction of a full log record that this run takes. The batch is full when the shares add up to 1. */
   readonly share: number;
   readonly steps: Readonly<Steps>;
 }
@@ -57,11 +57,13 @@ const RUN_BYTES_MAX = 14 * 1024 * 1024;
 const scratch = new ByteWriter();
 
 /**
- * The runs of a batch. They execute on the same `WriteTransaction` as the requests of a single group, so commands cannot tell the
- * difference.
+ * The runs of a batch. They execute on the same `WriteTransaction` class as the requests of a single group, with the fetched keys in place
+ * of the engine, so commands cannot tell the difference. A run is tentative: if it has missed data, the batch discards it and runs the
+ * request again (`batch.ts`).
  *
- * Their revisions are above `BATCH_REVISIONS`, and never reach a log: each participant gives its part a revision of its own. So a key that
- * the batch has written fails every comparison of revisions, as it must.
+ * Writes get temporary revisions above `BATCH_REVISIONS`. These are never stored as the revisions of keys: each participant gives its part
+ * a revision of its own. No client can know a temporary revision, so a key that the batch has written never matches the revision that a
+ * later request expects, which is correct because the key has changed.
  */
 export class Runs {
   readonly list: Run[] = [];
@@ -108,7 +110,7 @@ export class Runs {
     return this.list.reduce((sum, { share }) => sum + share, 0) >= 1;
   }
 
-  /** Discards all runs. */
+  /** Sets the time of the batch. This discards all runs, because their results may depend on the time. */
   setTime(nowMs: number, wallMs: number): void {
     this.truncate(0);
     this.#transaction.setTime(nowMs, wallMs);
@@ -123,7 +125,11 @@ export class Runs {
     this.list.length = length;
   }
 
-  /** Returns `false`, and adds nothing, if the response would hold a revision that only a participant can assign. */
+  /**
+   * Runs a request after the earlier ones, and adds the run to `list`. The run may read unfetched keys up to `guessesMax` times, and
+   * assumes that they do not exist. Returns `false`, and adds nothing, if the response would have to hold the revision of an earlier run's
+   * write. Only a participant can assign that revision, so the request must wait for a later batch.
+   */
   add(pending: PendingRequest, guessesMax: number): boolean {
     const { request, remembered, seed, isAlone } = pending;
     const transaction = this.#transaction;

@@ -13,9 +13,9 @@ export const LOCKED = errorResponse(
 );
 
 interface ShardLocks {
-  /** The lowest batch that may lock. The locks belong to it. */
+  /** The earliest batch that the shard still accepts. If the shard has locks, they belong to this batch. */
   id: BatchId;
-  /** The log time of the first lock, or without locks that of their release. */
+  /** The log time of the batch's first lock. If the shard has no locks, the time at which the last ones were released. */
   sinceMs: number;
   /** By keyspace, 0 for the default one: the hashes of the locked keys, or `null` for all keys. */
   readonly held: Map<number, Set<number> | null>;
@@ -30,8 +30,9 @@ export type PlainLocks = readonly (readonly [
 ])[];
 
 /**
- * The locks that batches of the coordinator hold in the shards of a group. They are replicated state, and have no timeout: only a
- * coordinator releases them.
+ * The locks that batches of the coordinator hold in the shards of a group. They are replicated state, so they survive a failover. They have
+ * no timeout, and only a coordinator releases them: a participant can't know whether the batch was committed, and must be able to apply its
+ * writes if it was.
  */
 export class LockTable {
   /** Changes whenever locks may have been released. */
@@ -61,7 +62,10 @@ export class LockTable {
     return this.#shards && Math.max(...Array.from(this.#shards.values(), ({ sinceMs }) => sinceMs));
   }
 
-  /** Whether the shard has neither finished the batch nor seen a later one. */
+  /**
+   * Whether the shard has neither finished the batch nor seen a later one. Otherwise the request is a late or repeated one, and must be
+   * ignored: a lock would never be released, and a finish would apply its writes twice.
+   */
   accepts(shard: ShardId, id: BatchId): boolean {
     const locks = this.#shards?.get(shard);
     return locks === undefined || compareBatchIds(id, locks.id) >= 0;
@@ -147,6 +151,7 @@ export class LockTable {
   }
 
   #unlock(shard: ShardId, { generation, number }: BatchId, timeMs: number): void {
+    // Move on to the next batch number, so that `accepts` refuses this batch from now on.
     this.#reset(shard, { generation, number: number + 1 }, timeMs);
     this.releases++;
   }

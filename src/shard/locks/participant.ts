@@ -66,9 +66,12 @@ const RESPONSE_BYTES = 2 * 1024 * 1024;
 
 const scratch = new ByteWriter();
 
-/** Exists on a leader from its first request of a coordinator. All earlier entries that change locks must be applied by then. */
+/**
+ * The leader creates this object at the first request of a coordinator. It starts from the applied lock table, so all earlier entries that
+ * change locks must be applied by then.
+ */
 export class Participant {
-  /** The locks after the pending entries. */
+  /** The lock table as it will be once the pending entries are applied. */
   readonly locks = new LockTable();
   readonly #deps: ParticipantDependencies;
 
@@ -77,7 +80,10 @@ export class Participant {
     this.locks.restore(deps.machine.locks.dump());
   }
 
-  /** The response holds pending writes, so it must not be sent before the entry is committed. */
+  /**
+   * Adds locks on the needed keys to `entry`, and returns their values. The response must not be sent before the entry is committed: until
+   * then a failover could lose the locks, and the pending writes that the values include.
+   */
   lock({ id, needs }: LockKeys, entry: OpenEntry): WriteResponse {
     // This request has overtaken the finish of the previous batch, which may be committed. The coordinator asks again.
     if (this.locks.isHeldByOther(id)) return respond([], entry.timeMs, () => undefined);
@@ -109,8 +115,9 @@ export class Participant {
   }
 
   /**
-   * Responds to a request that needs no further lock, and so no entry. Another node may lead by now, and may have changed the data before it
-   * locked them. So only a lock that this replica has applied proves that its data are current.
+   * Reads pages or scans under locks that the batch already holds, which needs no log entry. This node may have been deposed without
+   * knowing it, and the new leader may have changed the data before it locked them. So the lock must be applied on this replica: only that
+   * proves that the replica has all writes that came before the lock.
    */
   read({ id, needs }: LockKeys, logMs: number): WriteResponse {
     const applied = this.#deps.machine.locks;
@@ -119,6 +126,10 @@ export class Participant {
     );
   }
 
+  /**
+   * Adds the batch's mutations and the release of its locks to one entry, so that no request sees a key unlocked with its old value. Shards
+   * that have finished the batch before are skipped, but acknowledged again.
+   */
   finish({ id, shards, commitMs, isStrict, mutations, waits }: FinishBatch, entry: OpenEntry): WriteResponse {
     const served = shards.filter((shard) => this.#serves(shard));
     const due = new Set(served.filter((shard) => this.locks.accepts(shard, id)));
@@ -168,10 +179,12 @@ export class Participant {
     if (found !== undefined && firstDeadlineOf(found) !== 0) {
       const { expiresAt, revision } = found;
       const isExpired = hasExpired(firstDeadlineOf(found), entry.timeMs);
-      // Expiry would hardly ever get at a key that batch after batch locks. But if the key is locked already, the batch may have seen it alive.
+      // Delete an expired key now: regular expiry skips locked keys, so it would hardly ever reach a key that one batch after another
+      // locks. A key that is already locked must stay, because the batch may have seen it before its deadline.
       if (isExpired && !this.locks.hasKey(shard, keyspace, key) && !hasImportMark(overlay, shard))
         entry.write(shard, keyspace, (transaction) => transaction.removeExpired(key, budget));
-      // The engine drops a value from before feature level 3 at its deadline, whatever its locks. A revision prevents that.
+      // The engine drops a value from before feature level 3 at its deadline, even if it is locked. Setting the deadline again gives the
+      // value a revision, which prevents that.
       else if (!isExpired && revision <= FIRST_REVISION)
         entry.write(shard, keyspace, (transaction) => transaction.setDeadline(key, expiresAt, NO_EVENT));
       found = overlay.get(shard, keyspace, key);
@@ -189,7 +202,10 @@ export class Participant {
     return need.kind === "scan" ? readScan(overlay, need, logMs) : undefined;
   }
 
-  /** A group that was recovered from an outdated replica may lack the locks, and the values that the mutations edit. */
+  /**
+   * Drops the mutations of the shards that lack the batch's locks. A group that was recovered from an outdated replica may have lost the
+   * locks, and with them the values that the mutations edit.
+   */
   #withoutLostLocks(id: BatchId, mutations: readonly Mutation[]): readonly Mutation[] {
     const { locks } = this;
     const isLocked = (mutation: Mutation): boolean => {
