@@ -49,7 +49,9 @@ const STAR = 0x2a;
 /** Each command of a transaction adds this much to its limit of CPU time, so that a long transaction of ordinary commands completes. */
 const QUEUED_COMMAND_CPU_MS = 0.1;
 export const QUEUED_SCRIPT_CPU_MS = 1;
-/** What an argument counts as, so that the measurement of a command with very many begins at once. */
+/**
+ * Each argument is charged as this many bytes of work, so that the `WorkMeter` starts timing a command with very many arguments at once.
+ */
 const ARGUMENT_BYTES = 64;
 
 /** Checks and executes the commands of one request, including those that its scripts call. */
@@ -64,11 +66,14 @@ export class Execution implements Environment, ScriptCaller {
   mayBlock = false;
   /** What the last command waits for. */
   wait: Wait | undefined;
-  /** The rest of a read: `run` continues it instead of starting the command, and leaves it here if it pauses. */
+  /**
+   * The remaining steps of a paused read. If this is set, `run` continues the read instead of starting the command. If the read pauses
+   * again, `run` stores it here.
+   */
   paused: Steps | undefined;
   /** Set for each step if the client tracks keys. */
   scriptKeys: ScriptKeyLog | undefined;
-  /** `undefined`: everything is allowed. */
+  /** The user whose permissions apply. `undefined`: everything is allowed. */
   readonly user: string | undefined;
   readonly #ticket: Ticket | undefined;
   /** The request is a query without a cursor, so its reply must fit into one response. */
@@ -229,7 +234,10 @@ export class Execution implements Environment, ScriptCaller {
     return commandOf(this.node, args);
   }
 
-  /** SORT_RO with a pattern may meet a lock or a key of another group late, and could not start again once a part of its reply is sent. */
+  /**
+   * Whether a read may pause and send its reply in parts. SORT_RO with a pattern may not, if it could meet a lock or a key of another
+   * group. It might do so after a part of its reply was sent, and could then not start again.
+   */
   #mayPause({ isRead, isScript, access }: Command, args: Arguments): boolean {
     if (!isRead || isScript) return false;
     return (
@@ -254,7 +262,7 @@ export class Execution implements Environment, ScriptCaller {
       this.#logDenial(missing, nesting);
       return permissionError(missing, this.user!);
     }
-    // The connection counts the commands that it replies to.
+    // The client's connection counts top-level commands in the statistics. Only those within MULTI or a script are counted here.
     if (nesting === undefined) return this.#execute(command, args, reply, nesting);
     const { node, work } = this;
     if (nesting === "lua") node.monitor(command, args, this.database ?? `#${this.#transaction.keyspace}`);
@@ -335,11 +343,11 @@ export class Execution implements Environment, ScriptCaller {
       const isSkipped =
         series.skipsCollections && "key" in request && this.#transaction.get(request.key)?.isCollection;
       if (!isSkipped) bytes += series.collect(index, this.#request(request, nesting));
-      // The client's node then reads the keys of an MGET one by one, and writes the reply as the client reads it.
+      // After this error, the client's node reads the keys of an MGET one by one, and writes the reply as fast as the client reads it.
       if (isAlone && bytes > Math.min(CALL_BYTES_MAX, replyBytesMax))
         throw new TransactionAborted("TOO_LARGE", "the reply is too large for one request");
       if (bytes > replyBytesMax) throw new CommandError("ERR the replies of the transaction are too large");
-      // A scan reads a whole page of keys without a charge.
+      // A scan reads a whole page of keys without charging the work meter, so check the limit here.
       if (request.kind === "scan") this.work.check();
     }
     if (typeof series.reply === "function") series.reply(reply);
@@ -347,7 +355,7 @@ export class Execution implements Environment, ScriptCaller {
   }
 
   #request(request: NativeRequest, nesting: Nesting | undefined): ClientResponse {
-    // The arguments of a command do not name the keys that it scans.
+    // Check the permissions again for the request, because the arguments of a command such as SCAN do not name the keys that it reads.
     const denial = this.#permissions && authorizeKeys(this.#permissions, request, true);
     if (denial !== undefined) {
       this.#logDenial(denial, nesting);
@@ -385,7 +393,7 @@ function changesState({ isWrite, access }: Command): boolean {
   return isWrite || access === "afterWrites";
 }
 
-/** Compares without decoding. `sha` is in lower case. */
+/** Compares a hexadecimal script hash with `sha`, which is in lower case. It ignores the case of `hash`, and allocates no string. */
 function isSameHash(sha: string, hash: Uint8Array): boolean {
   for (let i = 0; i < hash.length; i++) {
     const byte = hash[i]!;

@@ -52,7 +52,10 @@ import { Waiters } from "./waiters.ts";
 
 /** A pipeline ends after this time, so that other clients get their turn. */
 const PIPELINE_MS_MAX = 5;
-/** At the coordinator, the rest of a pipeline would wait for the next batch, which takes several commits in several groups. */
+/**
+ * The limit is higher at the coordinator. There the rest of a pipeline would have to wait for the next batch, which takes several commits
+ * in several groups.
+ */
 const COORDINATED_PIPELINE_MS_MAX = 50;
 /** The log stores the replies of a call. A read with a longer reply is left for a request of its own. */
 const LOGGED_READ_BYTES_MAX = 16 * 1024;
@@ -67,12 +70,18 @@ export class RedisRunner implements CommandRunner {
   readonly waiters: Waiters;
   readonly #paused: PausedReads;
   readonly #node: RunnerDependencies;
-  /** The reports of the current step, if it may meet an obstacle. */
+  /**
+   * What the current step will report to statistics, MONITOR and the like. If a step may meet an obstacle and run again, its reports are
+   * held back here, so that it counts only once.
+   */
   readonly #reports: (() => void)[] = [];
-  /** That of the current request. */
+  /** The random numbers of the current request. The coordinator supplies its own, so that a repeated run gets the same ones. */
   #random: Random;
   #lua: LuaHost | undefined;
-  /** The client's node has validated these scripts. Its cache alone decides on NOSCRIPT, so SCRIPT FLUSH need not clear this one. */
+  /**
+   * The leader's cache of scripts, which the client's node has already validated. Only that node's cache decides whether a client gets
+   * NOSCRIPT, so SCRIPT FLUSH need not clear this one.
+   */
   readonly #scripts = new ScriptCache(() => undefined);
   readonly #reply = new ByteWriter(undefined, (bytes) => this.#checkReply(bytes));
   readonly #writer = new RespWriter(this.#reply);
@@ -115,7 +124,7 @@ export class RedisRunner implements CommandRunner {
     ]);
   }
 
-  /** The last reply is borrowed from `#reply`. */
+  /** Executes the steps of a pipeline. The last reply is borrowed from `#reply`. */
   #execute(
     request: Call | Query,
     pipeline: Pipeline,
@@ -207,12 +216,15 @@ export class RedisRunner implements CommandRunner {
       request.kind === "query"
         ? this.#pause(execution, transaction, resumed, heldBytes, hasFailed)
         : undefined;
-    // The records of the participants also hold the writes of other clients.
+    // A step at the coordinator names no log record, because the records of the participants also hold the writes of other clients.
     const record = scriptKeys && trial === undefined ? transaction.record : undefined;
     return { replies, messages: execution.messages, blocked, part, scriptKeys, record, abort };
   }
 
-  /** A single command meets its obstacles before it reports anything, and is the most frequent request. */
+  /**
+   * The dependencies for the steps, with deferred reports if a step may run again. A single command in a group needs no deferral, because
+   * it meets its obstacles before it reports anything. That keeps the most frequent request cheap.
+   */
   #nodeFor(steps: readonly Step[], scope: ShardScope, trial: Trial | undefined): RunnerDependencies {
     if (trial !== undefined) return withDeferredReports(this.#node, trial.reports, trial.random);
     const mayRepeat =
@@ -244,7 +256,10 @@ export class RedisRunner implements CommandRunner {
     return wait && { order: ticket.order, timeoutMs, args: wait.args ?? [] };
   }
 
-  /** `undefined`: the reply is whole. An error replaces the earlier parts. */
+  /**
+   * Stores a read that has paused, and returns which part of its reply this is. `undefined`: the reply is not in parts, or it is an error,
+   * which replaces the earlier parts.
+   */
   #pause(
     { paused, user }: Execution,
     transaction: Transaction,

@@ -68,9 +68,9 @@ const TOO_MANY_WATCHES = errorResponse(
   `${WATCHING_MAX} requests of this connection wait for changes already; try again later`,
 );
 
-/** Slots do not wrap around here; `DeferredReads` wants a mask. */
+/** `DeferredReads` expects slots that wrap around at a mask. The slots of this connection never do, so the mask is as large as possible. */
 const SLOT_MASK = 0x7fff_ffff;
-/** In place of the id of a request that was answered. */
+/** Replaces the id in the slot of a request that was answered. */
 const ANSWERED = -1;
 
 class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscriber {
@@ -83,9 +83,15 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
   readonly #identity: ClientIdentity;
   #routing: Routing = "redirect";
   #inFlight = 0;
-  /** The requests for changes among them. They may wait for seconds, so they must not keep other requests from being read. */
+  /**
+   * How many of the requests in flight wait for changes. They may wait for seconds, so they do not count toward the limit at which the
+   * connection stops reading requests.
+   */
   #watching = 0;
-  /** By slot of a request in flight: the client's id for it, and the request if it may be sent again. */
+  /**
+   * Each request in flight has a slot, an index into these arrays (not a hash slot). They hold the client's id for the request, and the
+   * request itself if it may be sent again.
+   */
   readonly #ids: number[] = [];
   readonly #reads: (DeferrableRequest | undefined)[] = [];
   /** By slot: the sample of the request, if the sampler took one. */
@@ -137,7 +143,9 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
     return true;
   }
 
-  /** A client that used one id twice gets two responses with that id. */
+  /**
+   * The handler knows a request by its slot, not by the client's id. So a client that used one id twice gets two responses with that id.
+   */
   reply(slot: number, response: ClientResponse): void {
     if (this.#ids[slot] === ANSWERED) return;
     const read = this.#reads[slot];
@@ -171,7 +179,10 @@ class ClientConnection implements ConnectionProtocol, ReplySink, TopologySubscri
     this.#respond(requestId, response);
   }
 
-  /** After an exception the handler may still reply, so the slot is not used again. */
+  /**
+   * Passes a request to the handler. After an exception the handler may still reply, so the slot is never reused: that late reply would
+   * answer another request.
+   */
   #dispatch(request: ClientRequest, slot: number): void {
     const { access, handler, env } = this.#parts;
     try {

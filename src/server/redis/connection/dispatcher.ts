@@ -49,7 +49,7 @@ export class Dispatcher implements ReplySink {
     this.#client.server.guard.later(() => this.send(request, position)),
   );
   #isFlushScheduled = false;
-  /** A command of a client that has left was withdrawn, so later ones must not run either. */
+  /** Set once a command was withdrawn because its client has left. The later commands must not run either, since they may depend on it. */
   #hasWithdrawn = false;
 
   constructor(client: Client, replies: ReplyQueue, scheduler: Scheduler) {
@@ -83,7 +83,7 @@ export class Dispatcher implements ReplySink {
       return;
     }
     this.#sendAlone(pending);
-    // A single node has answered most reads by now.
+    // On a single node, most reads are answered synchronously, and need no tracking.
     if (!pending.isDone) this.#scheduler.track(pending, route);
   }
 
@@ -98,7 +98,10 @@ export class Dispatcher implements ReplySink {
     }
   };
 
-  /** A blocking command is withdrawn even without a delay, because the element that it takes would be lost. */
+  /**
+   * See `ReplySink.withdraws`. A blocking command is withdrawn even if it was not delayed, because the element that it pops would be lost
+   * without a client to receive it.
+   */
   withdraws(position: number, isDelayed: boolean): boolean {
     if (!this.#client.connection.hasLeft) return false;
     const isBlocking = this.#replies.pendingAt(position)?.blocking !== undefined;
@@ -119,7 +122,7 @@ export class Dispatcher implements ReplySink {
     if (pending.orderedRead !== undefined) this.#readOrder.remove(pending.orderedRead);
     times.answered(pending.command, pending.args, this.#client, pending.startedMs, error !== undefined);
     if (!this.#scheduler.hasBatch || this.#isFlushScheduled) return;
-    // A shard must not get a request from within its own response.
+    // The replica may still be in the middle of replying, and must not be reentered. So send the next batch later.
     this.#isFlushScheduled = true;
     guard.later(this.flush);
   }
@@ -247,13 +250,14 @@ export class Dispatcher implements ReplySink {
     if (error === "TOO_LARGE" && pending.isDivisibleRead) this.#divide(pending, VALUE_BYTES_MAX);
     else if (error !== "CROSS_SHARD") return false;
     else if (read?.kind === "query" && read.consistency === "stale" && command.translate === undefined) {
-      // Only the leader can pin the group.
+      // A stale read of several shards must pin the group, which only the leader can do. So repeat it as a read of the leader.
       this.#later(pending, () => this.#request(pending, { ...read, consistency: "lease" }, true));
     } else {
       const mayCoordinate = pending.plan !== "coordinated" && hasCoordinator(this.#client);
       if (!mayCoordinate && command.translate === undefined) return false;
       if (batch.length > 1) this.#scheduler.putBack(batch.slice(1));
-      // The parts use one shard each, so this node need not know of the split that has separated the keys.
+      // A split that this node does not know of may have separated the keys. Neither the coordinator nor the parts, which use one shard
+      // each, depend on that knowledge.
       if (mayCoordinate) this.#later(pending, () => this.#coordinate(pending));
       else this.#divide(pending, 0);
     }
@@ -274,12 +278,12 @@ export class Dispatcher implements ReplySink {
     this.#later(pending, () => this.sendParts(command.translate!, args, position, expectedBytes));
   }
 
-  /** A shard must not get a request from within its own response. */
+  /** Sends a request at the end of the turn, because a replica must not be reentered while it replies. */
   #later({ position }: PendingCommand, send: () => void): void {
     this.#client.server.guard.later(() => this.#guard(position, send));
   }
 
-  /** A string is an error. */
+  /** Writes the reply at `position`. A string is the text of an error reply. */
   #write(position: number, reply: ((writer: RespWriter) => void) | string): void {
     const writer = this.#replies.begin(position);
     if (typeof reply === "string") writer.error(reply);
@@ -305,6 +309,7 @@ export class Dispatcher implements ReplySink {
       else this.#wait(first, blocked, replies[0]!);
       return;
     }
+    // The leader has executed nothing, for example because it lacks the text of a script. Send the batch again, with the texts.
     if (replies.length === 0) {
       if (first.blocking !== undefined && connection.hasLeft) connection.finish();
       else server.guard.later(() => this.#sendCall(batch, true));
@@ -318,6 +323,7 @@ export class Dispatcher implements ReplySink {
       this.#divide(first, VALUE_BYTES_MAX);
       return;
     }
+    // The leader may end a pipeline after any step. The remaining commands return to their queue.
     if (replies.length < batch.length) {
       this.#scheduler.putBack(batch.slice(replies.length));
       first.batch = batch.slice(0, replies.length);
@@ -355,7 +361,8 @@ export class Dispatcher implements ReplySink {
         const places = used.map((shard) => cluster.topology()?.shards[shard]);
         return `${places.map((place) => `${place?.leader} ${place?.term}`)} ${cluster.groupsOf(database).count}`;
       },
-      // A reader is woken while a replica applies an entry. A consumer of the leader's own node joins the entry that has woken it.
+      // A blocked read is woken while a replica applies an entry, so it must be repeated later. A blocked write on the leader's own node is
+      // woken while the leader builds an entry. It is repeated at once, and so joins that entry.
       repeat: pending.isReadOnly ? () => guard.later(send) : send,
       finish: (reply) => {
         pending.startedMs = times.startMs();
@@ -390,7 +397,8 @@ export class Dispatcher implements ReplySink {
   }
 
   #failBatch(batch: readonly PendingCommand[], response: ClientResponse): void {
-    // A node that rejects writes may still serve reads. After an unknown outcome, a read could see a later write of the batch.
+    // If the batch certainly had no effect, its reads are sent again: a node that rejects writes may still serve them. After an unknown
+    // outcome they fail too, because a repeated read could see a write that followed it in the batch.
     const retriesReads =
       batch.length > 1 && response.kind === "error" && ERRORS[response.error].outcome === "notDone";
     const reads = retriesReads ? batch.filter(({ writes }) => !writes) : [];

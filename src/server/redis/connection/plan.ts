@@ -55,7 +55,7 @@ type Connection = Pick<
   "database" | "server" | "tracker" | "redirects" | "readsStale" | "transaction" | "watched"
 >;
 
-/** Changes nothing. `groups`: those of the connection's database. */
+/** Decides where a command runs. It has no side effects. `groups`: the Raft groups of the connection's database. */
 export function plan(pending: Admitted, connection: Connection, groups: GroupMap): Plan {
   const { command, args, keys } = pending;
   if (command.run !== undefined && (command.row.isLocal?.(args) ?? true)) return "local";
@@ -63,7 +63,7 @@ export function plan(pending: Admitted, connection: Connection, groups: GroupMap
   if (command.translate === undefined)
     return spansGroups(pending, connection, groups) ? "coordinated" : "step";
   if (!sendsPipelines(connection)) return planWithoutPipelines(pending, connection, groups);
-  // TYPE and MEMORY USAGE: their translations know only strings.
+  // TYPE and MEMORY USAGE have both forms. Their translations know only strings, so they run as steps.
   if (command.execute !== undefined) return "step";
   // SCAN and KEYS read page by page.
   if (command.row.keys === undefined && !command.isWrite) return "parts";
@@ -72,11 +72,11 @@ export function plan(pending: Admitted, connection: Connection, groups: GroupMap
   if (used !== undefined && groups.groupOfKeys(used) === SEVERAL_GROUPS)
     return planAcrossGroups(pending, connection);
   if (command.row.keys === undefined) return "step";
-  // Native requests cause no `keymiss` event.
+  // A client has asked for `keymiss` events, which only steps report.
   if (command.isRead && connection.server.keyEvents.wantsMisses) return "step";
   if (keys !== undefined && keys.length > 1) return fitsIntoStep(pending) ? "step" : "native";
-  // CLIENT TRACKING with NOLOOP needs the log record, which only the result of a call names. A call limits the size of a write and its
-  // reply together, so a large write stays native.
+  // CLIENT TRACKING with NOLOOP must recognize the client's own writes by their log record, and only the result of a call names that
+  // record. A large write stays native anyway, because a call limits the size of a write and its reply together.
   if (command.isWrite && connection.tracker !== undefined && sizeOfStep(args) <= BATCH_BYTES_MAX)
     return "step";
   // On its own, a SET takes an eighth less CPU time as a native request than as a step, and does not wait for the scripts of other groups.
@@ -93,7 +93,10 @@ export function hasCoordinator(connection: Pick<Connection, "database" | "server
   return sendsPipelines(connection) && connection.server.features.isActive("coordinator");
 }
 
-/** A script or a MULTI block without keys may use any, so the connection must order it with the commands of all groups. */
+/**
+ * Whether a step may use keys of several groups. A script or a MULTI block that names no keys may use any key, so the connection must order
+ * it with the commands of all groups.
+ */
 function spansGroups(
   { command, keys, homeKey }: Admitted,
   connection: Connection,
@@ -107,7 +110,10 @@ function spansGroups(
   return (used.length > 0 || homeKey !== undefined) && groups.groupOfKeys(used) === SEVERAL_GROUPS;
 }
 
-/** For a command that can be divided. A cluster client expects that, and a stale read is not atomic anyway. */
+/**
+ * The plan of a command such as MGET or MSET whose keys span groups. It stays atomic where possible. It is divided into parts for a cluster
+ * client, which expects that, and for a stale read, which is not atomic anyway.
+ */
 function planAcrossGroups(pending: Admitted, connection: Connection): Plan {
   if (!hasCoordinator(connection) || connection.redirects || !fitsIntoStep(pending)) return "parts";
   if (pending.command.isWrite) return "coordinated";
@@ -124,7 +130,7 @@ function planWithoutPipelines(pending: Admitted, { database, server }: Connectio
     : "parts";
 }
 
-/** A larger command is divided, so that other clients are served meanwhile. */
+/** Whether the command is within the limits of one step. A larger one is divided, so that other clients are served meanwhile. */
 function fitsIntoStep({ args, keys = [] }: Admitted): boolean {
   return keys.length <= BATCH_KEYS_MAX && sizeOfStep(args) <= CALL_BYTES_MAX;
 }

@@ -164,14 +164,14 @@ export class RedisConnection implements ConnectionProtocol, Client {
     try {
       if (!this.#handle(args)) this.#blocked = args;
     } catch (error) {
-      // The command has taken a position, so its reply is in an unknown state.
+      // If the command already has a position in the reply queue, its reply may be partly written, and an error can't replace it.
       if (replies.nextPosition !== position) throw error;
       this.#admission.reject(errorText(failureResponse(error, this.server.log)));
     }
     return this.#blocked === undefined;
   }
 
-  /** Returns `false` if the command has to wait. */
+  /** Admits, plans and starts one command. Returns `false` if the command has to wait; `handleNext` then tries it again later. */
   #handle(args: Arguments): boolean {
     if (this.#scheduler.hasBarrier) return false;
     const container = findCommand(args[0]!);
@@ -210,7 +210,10 @@ export class RedisConnection implements ConnectionProtocol, Client {
     return true;
   }
 
-  /** Returns `false` if the command has waited long enough, the client has left or the node stops. */
+  /**
+   * Schedules another attempt of a command that waits for the node to start. Returns `false` instead if the command has waited long enough,
+   * the client has left, or the node is stopping.
+   */
   #waitsForStart(): boolean {
     const { clock, limits } = this.server;
     const untilMs = this.#startWait?.untilMs ?? clock.nowMs() + limits.startWaitMsMax;
@@ -250,7 +253,7 @@ export class RedisConnection implements ConnectionProtocol, Client {
   }
 
   retryReads(): void {
-    // A client that has closed its side, or a node that stops, does not wait for a blocked command.
+    // If the client has closed its side or the node is stopping, close the connection without waiting for its blocked command.
     if (!this.connection.isOpen && this.server.blocked.get(this.id)?.isInFlight === false) {
       this.server.blocked.remove(this.id);
       this.connection.finish();
@@ -260,7 +263,7 @@ export class RedisConnection implements ConnectionProtocol, Client {
     this.#replies.repeatReads(this.#dispatcher.send);
   }
 
-  /** The error is the last reply, after those of the pending commands. */
+  /** Closes the connection after a protocol error. The error is the last reply, after those of the pending commands. */
   refuse({ message }: ProtocolError): void {
     this.server.log.warn("closed a Redis connection: what it sent is not a stream of commands", {
       remote: this.connection.remote,

@@ -8,14 +8,23 @@ import { sendsPipelines } from "./plan.ts";
 import type { ReplyQueue } from "./reply-queue.ts";
 import { WrittenKeys } from "./written-keys.ts";
 
-/** `lone`: sent at once, like `direct`, but no other command is pending or has arrived. */
+/**
+ * How a command is sent:
+ *
+ * - `direct`: at once, in a request of its own.
+ * - `lone`: like `direct`, but no other command is pending or has arrived, so its keys need not be tracked yet.
+ * - `queued`: through the queue of its Raft group, in a batch with its neighbors.
+ * - `coordinated`: through the queue for the coordinator.
+ */
 export type Route = "lone" | "direct" | "queued" | "coordinated";
 
 /** A connection reads no further command while this many bytes wait in its queues. */
 const WAITING_BYTES_MAX = 2 * 1024 * 1024;
 
 /**
- * Decides when the commands of one connection are sent, so that they take effect on each key in their order.
+ * Decides when the commands of one connection are sent, so that they take effect on each key in their order. Requests in flight
+ * may overtake each other, for example when one of them is retried after a failover. Sending one command at a time would be correct, but
+ * would cost a commit for each command of a pipeline.
  *
  * From feature level 3, a write to one Raft group goes through a `GroupQueue`, and so does a read that depends on a queued write. Every
  * other command is sent directly, once no pending command conflicts with it. A lone command needs neither a queue nor a record of its
@@ -39,14 +48,17 @@ export class Scheduler {
   readonly #direct: ConflictTracker;
   readonly #queued: ConflictTracker;
   #coordinated: ConflictTracker | undefined;
-  /** How many commands in the coordinator's queue need the coordinator. Without them no other may join, or the queue might never drain. */
+  /**
+   * How many commands in the coordinator's queue really span groups. Other commands may join the queue only while there is such a command.
+   * Otherwise each could follow the one before it, and the queue might never drain.
+   */
   #spanning = 0;
   /** The direct reads that span groups. */
   #spanningReads: Set<PendingCommand> | undefined;
-  /** How many direct and queued commands may leave their group, and that group. */
+  /** How many direct and queued commands may turn out to need keys of other groups, and the one group to which they were all sent. */
   #mayLeave = 0;
   #soleGroup = 0;
-  /** Of the direct writes to Raft groups. */
+  /** The keys of the direct writes to Raft groups that are in flight. */
   readonly #written = new WrittenKeys();
   /** By group, and then the coordinator's. A queue exists while it has commands. */
   readonly #queues: (GroupQueue | undefined)[] = [];
@@ -195,6 +207,7 @@ export class Scheduler {
     this.#soleGroup = this.groupOf(pending);
   }
 
+  /** Whether `next` and a pending command go to different groups, although one of them may use undeclared keys of the other's group. */
   #mayMeetInOtherGroup(next: PendingCommand): boolean {
     if (this.#mayLeave > 0) return this.groupOf(next) !== this.#soleGroup;
     if (!next.mayLeaveGroup) return false;
@@ -216,7 +229,10 @@ export class Scheduler {
     return new ConflictTracker(route, { some: replies.some.bind(replies), groupOf: this.groupOf.bind(this) });
   }
 
-  /** A leader may reject one request and accept the next. If the responses are lost, the forwarder's retries reverse the two writes. */
+  /**
+   * Whether `next` could overtake a direct write of the same key. A leader may reject the first write and accept the second. If the
+   * responses are then lost, the forwarder retries both, and the first write takes effect after the second.
+   */
   #mayOvertakeWrite(next: PendingCommand): boolean {
     if (!this.#direct.hasWrites || !this.#mayBeRetried(next)) return false;
     const areNamed = next.homeKey === undefined && next.key !== undefined && !this.#direct.hasUnnamed;
@@ -228,7 +244,10 @@ export class Scheduler {
     return spans && this.#direct.sharesKeyWith(next);
   }
 
-  /** The database changes only while no command is pending. */
+  /**
+   * Whether the command is a write to a Raft group, which the forwarder may retry. The result is the same when the command replies, because
+   * the connection's database changes only while no command is pending.
+   */
   #mayBeRetried(pending: PendingCommand): boolean {
     return pending.writes && this.#client.database?.mode !== "quorum";
   }
