@@ -104,7 +104,7 @@ export class NodeConnection implements ConnectionHandler {
   #silenceTimer: Timer | undefined;
   /** How long the node has been silent while calls wait. */
   #silentMs = 0;
-  /** The next check for silence is later than usual. */
+  /** Set while only watchers are waiting. The next check for silence then comes after `REST_MS`, which is later than usual. */
   #isResting = false;
   #quiet = false;
   #wasReady = false;
@@ -300,7 +300,9 @@ export class NodeConnection implements ConnectionHandler {
     this.#writer.reset();
   }
 
-  /** Another attempt could not do better than a wrong password, so all calls fail with the node's answer. */
+  /**
+   * Handles the response to the login. A retry cannot fix a wrong password, so in that case all waiting calls fail with the node's error.
+   */
   #readLogin(frame: Frame): void {
     const response = decodeResponse(frame);
     if (response.kind !== "error") {
@@ -423,8 +425,8 @@ export class NodeConnection implements ConnectionHandler {
         return;
       }
       const queuedBytes = this.#connection!.queuedBytes;
-      // Silence is counted in intervals and not by the clock, since this process can't receive answers while it is paused. A
-      // node that accepts bytes of a large request is not silent.
+      // Count silence in timer intervals, not by the clock. Otherwise a pause of this process, in which it can't receive answers, would
+      // look like a silent node. A node that accepts bytes of a large request is not silent either.
       if (queuedBytes < this.#queuedBytes) this.#silentMs = 0;
       else this.#silentMs += intervalMs;
       this.#queuedBytes = queuedBytes;

@@ -3,12 +3,13 @@
  *
  * - reads, administrative requests, and the opening of a session;
  * - a write that was never sent, or whose error says that nothing was done;
- * - a write with an unknown outcome (the connection broke, or the node timed out), if it has a session stamp: the retry has the
- *   same stamp, so the shard executes it once;
- * - any write to a leaderless keyspace but an increment: what an earlier attempt does late loses against all that came after it.
+ * - a write with an unknown outcome (the connection broke, or the node timed out), if it has a session stamp: the retry has the same stamp,
+ *   so the shard executes it once;
+ * - any write to a leaderless keyspace except an increment: if an earlier attempt arrives late, it loses against all later writes.
  *
- * An atomic request whose keys belong to several groups goes to the coordinator. If the client does not know of a split yet, the group
- * answers CROSS_SHARD. Its session has stored that answer, so no other attempt will run there. Only then may the route change.
+ * An atomic request whose keys belong to several groups goes to the coordinator. If the client does not know of a split yet, it asks a
+ * group, which answers CROSS_SHARD. Only after that answer may the client send the request to the coordinator instead. The group's session
+ * has stored the answer, so no delayed attempt can run there as well.
  *
  * Every call is in the list of deadlines until it ends, so each promise settles, whatever the network does.
  */
@@ -72,15 +73,18 @@ export interface RunnerOptions {
 
 const BACKOFF_FIRST_MS = 5;
 const BACKOFF_MAX_MS = 250;
-/** A parked call retries after this time even without a known leader, because a node may forward it. */
+/** A parked call waits for `LeaderSearch` to find its leader. After this time it retries anyway, because a node may forward it. */
 const PARKED_MS = 2000;
 /** After this many redirects in a row the client waits before it follows the next one, since the hints may be outdated too. */
 const REDIRECTS_AT_ONCE = 3;
-/** More redirects to a lost leader than a failover explains mean that only this client has lost it. */
+/**
+ * After this many redirects to a leader that the client cannot reach, a failover would have ended. So only this client has lost the leader,
+ * and it asks the redirecting node to forward its requests.
+ */
 const REDIRECTS_BEFORE_FORWARDING = 8;
 /**
- * A silent leader with more unanswered calls may just be busy, so they stay until another leader is known. Otherwise followers would
- * redirect them back, and each stall would double the leader's work.
+ * A silent leader with more than this many unanswered calls may just be busy, so the calls stay with it until another leader is known.
+ * Otherwise followers would redirect them back, and each stall would double the leader's work.
  */
 const BACKLOG_CALLS = 512;
 /** Failures cause a fetch of the topology, but no more often than this. */
@@ -113,9 +117,9 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
   readonly #search: LeaderSearch;
   readonly #forwarding = new ForwardingNodes((address, forward) => this.#setForwarding(address, forward));
   readonly #replicaChoice = new ReplicaChoice();
-  /** By the answers of leaderless keyspaces. */
+  /** The cluster's time, as learned from the topology and from the responses of leaderless keyspaces. */
   readonly #time = new ClusterTime();
-  /** By shard. */
+  /** By shard: the limit on writes in flight to leaderless keyspaces. */
   readonly #windows: (WriteWindow | undefined)[] = [];
   #routed = 0;
   #misrouted = 0;
@@ -298,7 +302,7 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     if (mayHaveHappened && call.session === undefined && !call.canRepeat) return;
     const others = this.#topology.addresses.some((other) => other !== address && this.#isUsable(other));
     if (!others) return;
-    // The silent node counts as no leader. The other nodes will elect a new one if it is down.
+    // Stop treating the silent node as the leader. If it is down, the other nodes will elect a new one.
     if (call.slot >= 0) this.#topology.forgetLeader(this.#shardOf(call), address);
     this.#refreshSoon();
     const hasBacklog = this.#connections.get(address)!.waiting > BACKLOG_CALLS;
@@ -422,7 +426,7 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
   }
 
   #dispatch(call: Call): void {
-    // As others end, those that wait for them follow.
+    // `close` fails the calls one by one, and each may release a call that was waiting for it. Do not send that call.
     if (this.#closed) return;
     call.attempts++;
     if (this.#hasDownNodes) this.#reviveNodes(call.attempts > 1);
@@ -435,7 +439,10 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     if (isWrite) setLimit(request, this.#time.limit(this.#env.clock.nowMs(), lateAttempts));
   }
 
-  /** The last attempt may have been executed, or may still be: then all that follows has to win over it. */
+  /**
+   * Marks the outcome of a change as unknown: its last attempt may have been executed, or may still be. In a leaderless keyspace, the
+   * client also advances its clock past any timestamp that this attempt can get, so that its later writes win over it.
+   */
   #doubt(call: Call): void {
     if (!call.isChange) return;
     call.mayHaveHappened = true;
@@ -525,7 +532,7 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
       }
     }
     if (error === "TOO_LATE") {
-      // The answer has told the time.
+      // The response has corrected the client's idea of the cluster's time, so the first retry needs no delay.
       if (call.lateAttempts++ === 0) this.#dispatch(call);
       else this.#retryLater(call);
       return;
@@ -547,7 +554,7 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
     }
     if (error === "UNAVAILABLE" && isBlockedMessage(response.message)) call.session?.blocked(call);
     else if (error !== "OVERLOADED" && error !== "READ_ONLY") {
-      // It knows no leader, or has lost its leadership: another node may know more.
+      // The node knows no leader, or has lost its leadership. Another node may know more.
       if (call.slot >= 0) this.#topology.forgetLeader(this.#shardOf(call), address);
       this.#refreshSoon();
       // The client may have found the new leader while this attempt was in flight.
@@ -698,7 +705,8 @@ export class RequestRunner implements ConnectionOwner, SessionOwner {
   }
 
   #error(call: Call, code: ErrorName): FlotillaError {
-    // NOT_AN_INTEGER is the result of the execution, and the shard answers all attempts with it: so nothing was written.
+    // NOT_AN_INTEGER shows that the write was executed and changed nothing. The shard gives all attempts that same result, so the outcome
+    // is known even after a timeout.
     const outcome: Outcome = call.mayHaveHappened && code !== "NOT_AN_INTEGER" ? "unknown" : "notDone";
     const words = outcomeInWords(outcome);
     const consequence = call.isChange && !call.problem.endsWith(words) ? `; ${words}` : "";

@@ -68,7 +68,7 @@ export class ShardSession {
     this.#drain();
   }
 
-  /** A transaction across groups blocks the call, which may now be retried until its deadline. */
+  /** A lock of a transaction across groups blocks the call. It may be retried until its deadline, and stays unconfirmed for that long. */
   blocked(call: Call): void {
     if (this.#mark(call, BLOCKED)) this.#drain();
   }
@@ -96,7 +96,7 @@ export class ShardSession {
     if (this.#id === id) this.#id = 0;
   }
 
-  /** `false`: the call has no stamp of the current session. */
+  /** Records the state of a call's number. `false`: the call has no stamp of the current session. */
   #mark({ request }: Call, state: number): boolean {
     if (!("stamp" in request)) return false;
     const { session, sequence } = request.stamp;
@@ -105,6 +105,7 @@ export class ShardSession {
     return true;
   }
 
+  /** Whether the window is full and its oldest write is blocked by a lock. Writes of other keys would then wait for that lock too. */
   #isStuck(): boolean {
     return !this.#hasRoom() && this.#states[this.#acknowledgedBelow % this.#window] === BLOCKED;
   }

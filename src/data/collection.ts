@@ -1,5 +1,5 @@
 /**
- * The operations on keys, without sockets, log or engine. Each is a function on a `Transaction` (`transaction.ts`).
+ * This folder has the operations on keys, without sockets, log or engine. Each is a function on a `Transaction` (`transaction.ts`).
  *
  * A string is the value of its key (`string.ts`). A hash, list, set, sorted set or stream is a `Collection`: one B+tree (`tree/`) whose root
  * lies in the key's value. For example, `HSET user:1 name Ada` does this:
@@ -27,9 +27,12 @@ import { PageCache } from "./tree/page-cache.ts";
 import { Tree } from "./tree/tree.ts";
 import type { Work } from "./work-meter.ts";
 
-/** Metadata up to this size is logged whole, which costs less than its edits. */
+/**
+ * A collection's metadata is the value of its key: a header and the root page. With a root up to this size, the log gets the whole
+ * metadata, which costs less than a list of edits.
+ */
 const WHOLE_BYTES_MAX = 160;
-/** Each edit of the metadata repeats the key in the log. */
+/** With more edits of the root than this, the log also gets the whole metadata, because each edit repeats the key. */
 const ROOT_EDITS_MAX = 4;
 
 /**
@@ -89,7 +92,8 @@ export class Collection {
    * one then reports nothing else. Call it at most once after the collection has become empty.
    */
   save(event: string): void {
-    // Until the end of this method, in case the transaction refuses a part of the changes.
+    // Mark the collection as edited until the save is complete. If the transaction refuses a part of the changes, the mark stays, and no
+    // later command reuses the half-saved collection.
     this.#decoded.isEdited = true;
     this.#pages.save();
     if (this.tree.root.length === 0 && this.type !== "stream") this.#delete(event);
@@ -127,7 +131,7 @@ export class Collection {
     const isHeaderSame = isSameUsage(decoded.header.usage, usage) && isSame(decoded.header.state, state);
     const header = isHeaderSame ? decoded.header : { type, state, usage: { ...usage } };
     const before = fieldExpiryIn(decoded.header);
-    // A splice cannot move the key's row in the expiry index.
+    // If the earliest deadline of a field has changed, the key's row in the expiry index must move. A splice cannot do that.
     const movesRow = !isHeaderSame && before?.first !== fieldExpiryIn(header)?.first;
     if (edits === undefined || edits.length > ROOT_EDITS_MAX || root.size <= WHOLE_BYTES_MAX || movesRow) {
       const metadata = encodeMetadata(header, root.bytes, root.size);
@@ -140,7 +144,8 @@ export class Collection {
         length,
         value,
       }));
-      // Each change must write the key, because that gives it a new revision.
+      // Write the header if it has changed. Write it too if the root has no edits, because every change must write the key to give it a new
+      // revision.
       if (edits.length === 0 || !isHeaderSame) {
         const value = encodeMetadata(header, NO_BYTES);
         splices.push({ offset: 0, length: headerBytes, value });

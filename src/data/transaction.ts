@@ -30,7 +30,10 @@ export interface Transaction extends PageStore {
   readonly nowMs: number;
   /** The wall-clock time at `nowMs`. Clients use this time; `deadlines.ts` converts. */
   readonly wallMs: number;
-  /** Fields with a deadline up to this log time have expired. In a read it may be before `nowMs`, because only a log entry can expire them. */
+  /**
+   * Fields with a deadline up to this log time have expired. In a read, this may be earlier than `nowMs`: a field expires only once the
+   * time of an applied entry has reached its deadline.
+   */
   readonly expiredMs: number;
 
   /** `undefined`: the key is missing or has expired. The entry and its value are borrowed until the next call of any method. */
@@ -60,10 +63,16 @@ export interface Transaction extends PageStore {
   importMark(shard: ShardId): Uint8Array | undefined;
   /** `undefined` deletes the mark, as does `clear` in the default keyspace. */
   setImportMark(shard: ShardId, value: Uint8Array | undefined): void;
-  /** While this is on, `nowMs` precedes all deadlines that a client can name, and `wallMs` stays as it is. So nothing has expired. */
+  /**
+   * For imports. While this is on, `nowMs` is earlier than any deadline that a client can set, so no key counts as expired. `wallMs` does
+   * not change.
+   */
   ignoreDeadlines(isOn: boolean): void;
 
-  /** The collection that the leader has kept since an earlier command, unless it has expired. A read-only transaction has none. */
+  /**
+   * The decoded collection that the leader has cached since an earlier command, unless it has expired. A read-only transaction has no such
+   * cache.
+   */
   findKept(key: Uint8Array): DecodedCollection | undefined;
   /** Offers the current state of a collection to `findKept`. */
   keep(key: Uint8Array, decoded: DecodedCollection): void;
@@ -83,7 +92,10 @@ export interface Transaction extends PageStore {
 
   /** Returns a watch token for `isUnchanged`. Only in a read-only transaction. */
   watch(key: Uint8Array): string;
-  /** For a key that is missing: a revision that is not below that of its deletion or expired value. Only in a read-only transaction. */
+  /**
+   * Stands in for the revision of a missing key. It is at least the revision of the key's deletion, or of its expired value. Only in a
+   * read-only transaction.
+   */
   versionOfMissing(key: Uint8Array): number;
   /** Whether the key was neither written nor has expired since the token was issued, and holds no expired field. */
   isUnchanged(key: Uint8Array, token: string): boolean;
@@ -119,7 +131,10 @@ export interface PageStore {
   readonly work: Work;
   /** An id that the shards of this group have never used. */
   newCollectionId(): number;
-  /** Borrowed until the next call of any method. `revision`: the page was not written after it, so later pending writes need no search. */
+  /**
+   * Reads a page, which is borrowed until the next call of any method. `revision`: the page was not written after this revision. If that
+   * revision is applied, the pending writes need not be searched.
+   */
   getPage(shard: ShardId, id: number, page: number, revision: number): Uint8Array;
   putPage(shard: ShardId, id: number, page: number, value: Uint8Array): void;
   editPage(shard: ShardId, id: number, page: number, splices: readonly Splice[]): void;
@@ -130,8 +145,8 @@ export interface PageStore {
 
 /**
  * The shards that the current step of a transaction may use: those of the group. A step that uses several shards of a cluster's only group
- * pins that group, because it would be slower after a split. Below feature level 4 it would fail, so in one of several groups a step may
- * use only one shard.
+ * pins that group against automatic splits, because the step would be slower after a split. Below feature level 4 there is no coordinator,
+ * and a split would make such a step fail. So at those levels, a step in a cluster with several groups may use only one shard.
  */
 export interface ShardScope {
   /** The shard to which the request was sent, and whose session it uses. */

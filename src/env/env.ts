@@ -78,8 +78,9 @@ export class FileError extends FatalError {
 }
 
 /**
- * Files. Reads and writes are synchronous, because the page cache takes under a microsecond. Only syncs are
- * asynchronous. Every method throws `FileError`. Paths are absolute, or relative to the process.
+ * Files. Reads and writes are synchronous, because the page cache usually serves them in about a microsecond, which is less than a handoff
+ * to another thread costs. Only syncs, which wait for the disk, are asynchronous. Every method throws `FileError`. Paths are absolute, or
+ * relative to the working directory.
  */
 export interface FileSystem {
   /**
@@ -180,8 +181,8 @@ export interface Transport {
    */
   listen(host: string, port: number, handler: ConnectionHandler): Promise<Listener>;
   /**
-   * Starts to connect, with TLS or without; default: as the transport was told. The handler's `opened` or `closed` reports the result,
-   * `closed` with a `ConnectError` if the connection was never open.
+   * Starts to connect. `isEncrypted` chooses TLS or plain TCP, and defaults to the transport's setting. The handler's `opened` or `closed`
+   * reports the result. If the connection never opened, `closed` gets a `ConnectError`.
    */
   connect(host: string, port: number, handler: ConnectionHandler, isEncrypted?: boolean): Connection;
   /** The certificate of this process; `undefined`: it has none, and accepts no TLS. */
@@ -214,15 +215,17 @@ export interface OwnCertificate {
   /** The names of nodes and users in it, for example `flotilla:node:n1`. */
   readonly names: readonly string[];
   readonly expiresAtMs: number;
-  /** When the certificate of the authority expires; `undefined`: none is known. */
+  /** When the CA certificate expires; `undefined`: none is known. */
   readonly authorityExpiresAtMs: number | undefined;
 }
 
 /** What the other side of an encrypted connection has proven. */
 export interface Encryption {
-  /** The names of nodes and users in its certificate. Empty without a valid one that the authority of this side has signed. */
+  /**
+   * The names of nodes and users in its certificate. Empty unless the certificate is valid and signed by this side's certificate authority.
+   */
   readonly names: readonly string[];
-  /** Why its certificate does not count; `undefined`: it counts, or there is none. */
+  /** Why its certificate was rejected; `undefined`: it was accepted, or there is none. */
   readonly fault: string | undefined;
 }
 

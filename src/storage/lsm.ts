@@ -86,7 +86,7 @@ import { ValueCache } from "./value-cache.ts";
 import { BATCH_HEADER_BYTES, EncodedBatch } from "./write-batch.ts";
 import { type Strain, strainOf, WriteThrottle } from "./write-throttle.ts";
 
-/** The share of the cache's bytes that is for single values, even if the blocks need more. */
+/** The fraction of the cache that is reserved for single values, even if the blocks could use it. */
 const VALUES_SHARE = 1 / 8;
 
 /** The parts of `Env` that the engine uses. */
@@ -114,7 +114,7 @@ export async function openLsm(
     unused: () => cache.capacityBytes - cache.bytes,
   });
   const removals = new FileRemovals(env.background, env.log);
-  // With room for what one turn of the event loop writes beyond the limit, so that an arena rarely has to grow.
+  // A memtable is sealed only between batches, so it may exceed its limit. A quarter of extra room means that its arena rarely has to grow.
   const memtables = new MemtablePool(all.memtableBytes + (all.memtableBytes >> 2));
   const tables: TableCache = new TableCache(env.fs, directory, cache, all.openTables, (path) =>
     removals.remove(path),
@@ -193,7 +193,7 @@ class LsmEngine implements DurableEngine {
   #nextSeal = 1;
   /** All reads are at this time or later; see `advanceTime`. */
   #time = 0;
-  /** The time that can be set after a flush. */
+  /** The time to which `#time` could advance once the memtable is flushed. */
   #timeAfterFlush = 0;
 
   constructor(
@@ -248,7 +248,7 @@ class LsmEngine implements DurableEngine {
         seals: () => this.#nextSeal,
         isFlushing: () => this.#flusher.sealed.length > 0,
         times: () => ({ now: this.#time, afterFlush: this.#timeAfterFlush }),
-        // Its failure is the store's, which the next call reports.
+        // The error can be ignored here: a failed flush fails the store, and the next call reports that.
         flush: () => void this.flush().catch(() => {}),
         mergeLevel0: () => this.#compactor.mergeLevel0Garbage(),
       },
@@ -380,8 +380,7 @@ class LsmEngine implements DurableEngine {
           : new TombstoneAggregator(merged, rangeTombstones, pin.sequence, range.reverse === true),
       emptySpans: this.#emptySpans,
     };
-    // A merge of one cursor is a detour. With range tombstones it is needed, because only `MergeCursor` can skip
-    // ranges.
+    // A single cursor needs no merge, unless there are range tombstones: only `MergeCursor` can skip the ranges that they delete.
     const cursor = cursors.length === 1 && rangeTombstones.length === 0 ? cursors[0]! : merged;
     this.#pins.add(pin);
     this.#memtables.iteratorOpened();
@@ -397,7 +396,7 @@ class LsmEngine implements DurableEngine {
     const release = (): void => {
       this.#snapshots.delete(snapshot);
       this.#pins.remove(snapshot);
-      // Compactions had to keep what only this snapshot could see.
+      // Compactions had to keep the versions that only this snapshot could see. Those are garbage now.
       this.#garbage.start();
     };
     const snapshot: Snapshot = { sequence: this.#sequence, release, [Symbol.dispose]: release };
@@ -408,7 +407,7 @@ class LsmEngine implements DurableEngine {
 
   flush(): Promise<void> {
     if (this.#health.refusal !== undefined) return Promise.reject(this.#health.refusal);
-    // Include writes that are under way. Whether they succeed, their own promises tell.
+    // Wait for the writes in flight, so that the flush includes them. Their own promises report their errors.
     const begun = this.#wal.lastBegun;
     return begun === undefined
       ? this.#flush()
@@ -515,7 +514,10 @@ class LsmEngine implements DurableEngine {
     return flushed;
   }
 
-  /** Seals the memtable, even an empty one: its listener's state may have changed without data. */
+  /**
+   * Makes the memtable immutable, queues it for a flush, and starts a new one. Even an empty memtable is sealed, because the listener may
+   * have state to store with it, such as a Raft group's applied index.
+   */
   #seal(): void {
     const seal = this.#nextSeal++;
     if (this.#listener !== undefined) {

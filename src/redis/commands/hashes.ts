@@ -186,7 +186,7 @@ function openOrCreate(transaction: Transaction, key: Uint8Array): Hash {
   return openHash(transaction, key) ?? createHash(transaction, key);
 }
 
-/** Keeps the deadline of the field. */
+/** Sets one field and saves the hash. Unlike HSET, this keeps the field's deadline. */
 function setField(hash: Hash, field: Uint8Array, value: Uint8Array, event: string): void {
   hash.set(field, value, true);
   hash.save(event);

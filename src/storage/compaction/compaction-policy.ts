@@ -12,9 +12,9 @@
  *    its tombstones hide, or rewrite it if they hide nothing. Only if it frees enough for what it reads. Tables of
  *    level 0 wait for this until the store is hardly written to (`garbage-timer.ts`).
  *
- * Of a level that is too full, the table with the least overlap below per byte moves first; of equals, the oldest.
- * With evenly spread updates this is as good as going round the keys. With skewed ones it leaves alone what would be
- * rewritten for little.
+ * In a level that is too full, the policy picks the table that overlaps the fewest bytes of the next level, relative
+ * to its own size. The oldest table wins a tie. With uniform updates this is as good as LevelDB's round robin over the
+ * key space. With skewed updates it avoids merges that rewrite much data in order to move little.
  *
  * It does not run anything (`compactor.ts` does), and it never sees entries, only the tables' metadata. It is a pure
  * function, so tests and `bench/engine/sim-store.ts` run it without a disk.
@@ -70,7 +70,7 @@ function pickDrop(view: CompactionView): CompactionPlan | undefined {
   return undefined;
 }
 
-/** Entries without a value that a reader can see: all they can do is hide others. */
+/** The number of a table's tombstones, plus its expiring values once all of those have expired. They only hide older entries. */
 function pointGarbageOf({ tombstones, expiring, latestExpiry }: TableMeta, now: number): number {
   return tombstones + (latestExpiry <= now ? expiring : 0);
 }
@@ -103,7 +103,7 @@ function pickFullLevel(view: CompactionView, limits: CompactionLimits): Compacti
   return undefined;
 }
 
-/** What merges the oldest table of level 0, full or not; `undefined`: the level is empty. */
+/** The plan that compacts level 0, whether or not the level is full; `undefined`: the level is empty. */
 export function readPlan(view: CompactionView, limits: CompactionLimits): CompactionPlan | undefined {
   if (view.levels[0]!.length === 0) return undefined;
   return pickLevel0(view, limits, levelTargets(view.levels, limits).base, "reads");
@@ -117,8 +117,8 @@ function pickRead(view: CompactionView, limits: CompactionLimits): CompactionPla
 }
 
 /**
- * Level 0 into the base level: moves all tables that can be moved, or else merges the oldest table with those
- * connected to it.
+ * Plans a compaction of level 0 into the base level, the first deeper level that is in use. It moves all tables that need no rewrite. If
+ * there are none, it merges the oldest table together with all tables of level 0 that overlap it, directly or indirectly.
  */
 function pickLevel0(
   { levels }: CompactionView,
@@ -175,8 +175,8 @@ export function pushPlan(
 }
 
 /**
- * Whether a table overlaps nothing in `level`, and not too much in the level below that: all of that would be
- * rewritten with it later.
+ * Whether a table can move to `level` without a rewrite. It must overlap nothing there. Nor may it overlap too much of the level below
+ * that, because its next compaction would have to rewrite all of that data.
  */
 function canMove(
   levels: CompactionView["levels"],
@@ -216,10 +216,13 @@ function cheapestTable(view: CompactionView, level: number): TableMeta | undefin
 
 // --- Garbage.
 
-/** On a store that is hardly written to, garbage is merged if it is this part of what is worth it otherwise. */
+/** On a nearly idle store, the threshold for merging garbage drops to this fraction of `garbageShare`. */
 export const IDLE_SHARE = 1 / 4;
 
-/** From the deepest level up: tombstones there hide nothing, and later merges find less to read. */
+/**
+ * Looks for garbage from the deepest level up. Tombstones there hide nothing and are cheap to remove, and later merges from above then have
+ * less to read.
+ */
 function pickGarbage(view: CompactionView, limits: CompactionLimits): CompactionPlan | undefined {
   const share = view.hiddenByRanges === undefined ? limits.garbageShare : limits.garbageShare * IDLE_SHARE;
   for (let level = LEVELS - 1; level > 0; level--) {

@@ -1,13 +1,14 @@
 /**
- * Decides which entries a flush or a compaction keeps. The snapshots divide the sequence numbers into stripes. All
- * readers see the same of two versions in one stripe, so only the newest version of a key in each stripe is kept.
+ * Decides which entries a flush or a compaction keeps. The snapshots divide the sequence numbers into stripes. A reader sees either all
+ * versions in a stripe or none, and uses the newest one that it sees. So only the newest version of a key in each stripe is kept. For
+ * example, a key has the versions 3, 5 and 9, and a snapshot reads at 6. The snapshot needs version 5, and other readers need 9, so 3 is
+ * dropped.
  *
- * - A range tombstone removes the entries below it in its own stripe. Older stripes have readers that do not see the
- *   tombstone.
- * - A value that has expired at the store's time becomes a tombstone, because no reader is at an earlier time. It
- *   must still hide what it has overwritten.
- * - A tombstone, of a key or of a range, is removed if it is in the oldest stripe and no deeper table can hold what
- *   it hides.
+ * - A range tombstone removes the older entries in its own stripe. Older stripes have readers that do not see the tombstone.
+ * - A value that has expired at the store's time becomes a tombstone, because no reader is at an earlier time. It cannot simply be dropped,
+ *   because it must still hide the values that it has overwritten.
+ * - A tombstone, of a key or of a range, is removed only if it is in the oldest stripe and no deeper table can hold a key that it hides.
+ *   Otherwise a deleted value would reappear.
  */
 
 import { copyBytes } from "../../lib/copy-bytes.ts";
@@ -53,7 +54,7 @@ export class Visibility {
   readonly #now: number;
   readonly #rangeTombstones: FragmentedTombstones;
   readonly #deeper: readonly KeyRange[] | undefined;
-  /** The first range tombstone that ends behind the entry's key. */
+  /** The index of the first range tombstone that ends after the current entry's key. */
   #range = 0;
   /** The first of the deeper ranges that does not end before the last tombstone's key. */
   #deeperAt = 0;

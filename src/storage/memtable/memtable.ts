@@ -83,8 +83,8 @@ export class Memtable {
   #sorted: NodeOrder | undefined;
 
   /**
-   * `capacityBytes`: length before it must grow, which copies everything. The system allocates memory only as it is
-   * used. `memory`: from another memtable with the same capacity.
+   * `capacityBytes`: the initial size of the arena. Growing it later copies everything, while a generous size costs little, because the
+   * operating system allocates memory only as it is used. `memory`: reused from another memtable with the same capacity.
    */
   constructor(capacityBytes: number, memory = newMemory(capacityBytes)) {
     this.#data = memory.data;
@@ -151,9 +151,9 @@ export class Memtable {
   }
 
   /**
-   * Inserts the `count` encoded operations in `bytes[start, end)`, with sequence numbers from `sequence` on. The
-   * bytes are copied. `keepUpTo` is the newest sequence number that a snapshot or an iterator reads at, -1 without one: an
-   * overwritten version above it is not kept, and the new version reuses its node.
+   * Inserts the `count` encoded operations in `bytes[start, end)`, with sequence numbers from `sequence` on. The bytes are copied.
+   * `keepUpTo` is the newest sequence number that a snapshot or an iterator reads at, or -1 if there is none. No reader can see an
+   * overwritten version above that number, so the new version reuses its node.
    */
   insert(
     bytes: Uint8Array,
@@ -213,14 +213,15 @@ export class Memtable {
     attributes: Attributes = new Entry(),
   ): Uint8Array | null | undefined {
     const coveringSequence = this.#rangeTombstones.length === 0 ? 0 : this.newestCovering(key, sequence);
-    // The index of an empty memtable may be large, and no part of it in the processor's cache.
+    // Skip the index of an empty memtable. It may be large, and a lookup would probably miss the CPU cache.
     if (this.#count === 0) return coveringSequence === 0 ? undefined : null;
     const data = this.#data;
     const { arena } = data;
     const slot = this.#newest.slotOf(arena, key, 0, key.length, hash);
     let node = this.#newest.nodeIn(slot);
     let keyStart = this.#newest.keyOffsetIn(slot);
-    // The newest entry of all needs no look at its node.
+    // A read of the latest state needs only the index, unless a range tombstone covers the key. Other reads must compare the sequence
+    // number in the node.
     if (node !== 0 && (sequence < SEQUENCE_MAX || coveringSequence !== 0)) {
       if (data.sequence(node) > sequence) node = this.#olderVersion(node, key, sequence);
       if (node !== 0 && data.sequence(node) < coveringSequence) return null;
