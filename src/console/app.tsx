@@ -2,6 +2,7 @@
 import type { JSX } from "preact";
 import { useCallback, useEffect, useState } from "preact/hooks";
 import type { Overview } from "../health/overview.ts";
+import { ActivityView } from "./activity/activity-view.tsx";
 import { Api, hasCode } from "./api.ts";
 import { ClusterView } from "./cluster/cluster-view.tsx";
 import { useHistory } from "./cluster/history.ts";
@@ -17,7 +18,7 @@ import { type Requested, useRequest } from "./use-request.ts";
 const POLL_MS = 1000;
 /** In the demo, the user waits for an election. */
 const DEMO_POLL_MS = 500;
-const VIEWS = { cluster: "Cluster", keys: "Keys", node: "Nodes" } as const;
+const VIEWS = { cluster: "Cluster", keys: "Keys", activity: "Activity", node: "Nodes" } as const;
 const HEALTH_WORDS = { ok: "Healthy", warning: "Degraded", critical: "Critical" } as const;
 
 export function App({ isDemo }: { readonly isDemo: boolean }): JSX.Element {
@@ -29,7 +30,7 @@ export function App({ isDemo }: { readonly isDemo: boolean }): JSX.Element {
     useCallback(() => api.json<Overview>("v1/overview"), [api]),
     isDemo ? DEMO_POLL_MS : POLL_MS,
   );
-  const history = useHistory(overview.value);
+  const history = useHistory(api, overview.value);
   const { value, error } = overview;
   const needsLogin = hasCode(error, "UNAUTHENTICATED");
   const showsLogin = needsLogin || wantsLogin;
@@ -56,6 +57,7 @@ export function App({ isDemo }: { readonly isDemo: boolean }): JSX.Element {
         <KeysView key={api.user} api={api} parameters={place.parameters} onLoginLost={overview.reload} />
       );
     if (isDenied) return lacksPermission ? <Denied error={error!} /> : <Failure error={error} />;
+    if (view === "activity") return <ActivityView api={api} />;
     if (view === "cluster")
       return <ClusterView api={api} overview={overview} history={history} isDemo={isDemo} />;
     return (

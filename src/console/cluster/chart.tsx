@@ -1,14 +1,15 @@
 import "uplot/dist/uPlot.min.css";
 import type { JSX } from "preact";
-import { useEffect, useRef, useState } from "preact/hooks";
+import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import uPlot from "uplot";
 import { NONE } from "../../health/figures.ts";
+import { HISTORY_GAP_MS } from "../../health/request-history.ts";
 import { Card } from "../controls.tsx";
 import { timeOfDay } from "../format.ts";
 import type { Sample } from "./history.ts";
 
 export interface Series {
-  readonly field: Exclude<keyof Sample, "atMs">;
+  readonly field: Exclude<keyof Sample, "atMs" | "isPartial">;
   readonly label: string;
   /** The name of a CSS variable. */
   readonly color: string;
@@ -16,8 +17,10 @@ export interface Series {
 
 const HEIGHT = 190;
 const SPAN_MS_MIN = 60_000;
+/** 1, 2, 5, 10, 20 and so on. uPlot would also step by 2.5, and the labels would round that. */
+const WHOLE_STEPS = Array.from({ length: 30 }, (_, at) => [1, 2, 5][at % 3]! * 10 ** Math.floor(at / 3));
 
-/** A line chart whose legend shows the values under the cursor, or else the latest ones. */
+/** A line chart whose legend shows the values under the cursor, or else the latest ones. Partial figures are dashed. */
 export function Chart(props: {
   readonly title: string;
   readonly series: readonly Series[];
@@ -25,6 +28,7 @@ export function Chart(props: {
   readonly format: (value: number) => string;
 }): JSX.Element {
   const { series, samples, format } = props;
+  const points = useMemo(() => withGaps(samples), [samples]);
   const element = useRef<HTMLDivElement>(null);
   const plot = useRef<uPlot | undefined>(undefined);
   const [cursor, setCursor] = useState<number | undefined>(undefined);
@@ -44,22 +48,52 @@ export function Chart(props: {
     };
   }, [series, format]);
   useEffect(() => {
-    const columns = series.map(({ field }) => samples.map((sample) => sample[field]));
-    plot.current?.setData([samples.map(({ atMs }) => atMs), ...columns]);
-  }, [series, samples]);
+    const columns = series.flatMap(({ field }) => linesOf(points, field));
+    plot.current?.setData([points.map(({ atMs }) => atMs), ...columns]);
+  }, [series, points]);
+  const shown = points.at(cursor ?? -1);
   const legend = series.map(({ field, label, color }) => {
-    const value = samples.at(cursor ?? -1)?.[field] ?? null;
+    const value = shown?.[field] ?? null;
     return (
       <span key={field} class="legend">
-        <i style={{ background: `var(${color})` }} /> {label} <b>{value === null ? NONE : format(value)}</b>
+        <i style={{ background: `var(${color})` }} /> {label}{" "}
+        <b>{value === null ? NONE : `${shown!.isPartial ? "≥ " : ""}${format(value)}`}</b>
       </span>
     );
   });
+  const highest = Math.max(0, ...series.map(({ field }) => Math.max(...samples.map((it) => it[field] ?? 0))));
   return (
     <Card title={props.title} aside={legend}>
-      <div ref={element} class="chart" style={{ height: `${HEIGHT}px` }} />
+      <div
+        ref={element}
+        class="chart"
+        role="img"
+        aria-label={`Highest value: ${format(highest)}`}
+        style={{ height: `${HEIGHT}px` }}
+      />
     </Card>
   );
+}
+
+/** A sample, or a time without figures. */
+type Point = Pick<Sample, "atMs"> & Partial<Sample>;
+
+function withGaps(samples: readonly Sample[]): readonly Point[] {
+  return samples.flatMap((sample, at) => {
+    const previousMs = samples[at - 1]?.atMs ?? sample.atMs;
+    return sample.atMs - previousMs > HISTORY_GAP_MS
+      ? [{ atMs: (previousMs + sample.atMs) / 2 }, sample]
+      : sample;
+  });
+}
+
+/** The solid line of the complete figures, and the dashed line of the partial ones, which extends to its neighbors. */
+function linesOf(points: readonly Point[], field: Series["field"]): (number | null)[][] {
+  const isDashed = (at: number): boolean => [at - 1, at, at + 1].some((near) => points[near]?.isPartial);
+  return [
+    points.map((point) => (point.isPartial ? null : (point[field] ?? null))),
+    points.map((point, at) => (isDashed(at) ? (point[field] ?? null) : null)),
+  ];
 }
 
 function optionsOf(
@@ -101,16 +135,17 @@ function optionsOf(
         space: 90,
         values: (_chart, times) => times.map(timeOfDay),
       },
-      { ...axis, size: 58, space: 36, values: (_chart, values) => values.map(format) },
+      { ...axis, size: 58, space: 28, incrs: WHOLE_STEPS, values: (_chart, values) => values.map(format) },
     ],
     series: [
       {},
-      ...series.map(({ color }) => ({
-        stroke: () => colorOf(color),
-        fill: () => `color-mix(in srgb, ${colorOf(color)} 8%, transparent)`,
-        width: 1.75,
-        points: { show: false },
-      })),
+      ...series.flatMap(({ color }) => {
+        const line = { stroke: () => colorOf(color), points: { show: false } };
+        return [
+          { ...line, width: 1.5, fill: () => `color-mix(in srgb, ${colorOf(color)} 8%, transparent)` },
+          { ...line, width: 1, dash: [3, 3] },
+        ];
+      }),
     ],
   };
 }

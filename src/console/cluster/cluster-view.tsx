@@ -6,24 +6,14 @@ import type { Overview } from "../../health/overview.ts";
 import { counted } from "../../lib/counted.ts";
 import type { Api } from "../api.ts";
 import { Card, Empty, Loaded, Stat } from "../controls.tsx";
-import { count, milliseconds, timeOfDay } from "../format.ts";
+import { count, timeOfDay } from "../format.ts";
 import type { Requested } from "../use-request.ts";
-import { Chart, type Series } from "./chart.tsx";
+import { Charts } from "./charts.tsx";
 import { DemoPanel, useDemo } from "./demo.tsx";
 import { HealthSummary } from "./health-summary.tsx";
 import type { ClusterEvent, History } from "./history.ts";
 import { NodeTable } from "./node-table.tsx";
 import { ShardMap, shardCount } from "./shard-map.tsx";
-
-const RATES: readonly Series[] = [
-  { field: "reads", label: "Reads", color: "--accent" },
-  { field: "writes", label: "Writes", color: "--second" },
-  { field: "errors", label: "Errors", color: "--critical" },
-];
-const LATENCIES: readonly Series[] = [
-  { field: "readMs", label: "Reads", color: "--accent" },
-  { field: "writeMs", label: "Writes", color: "--second" },
-];
 
 export function ClusterView(props: {
   readonly api: Api;
@@ -47,15 +37,7 @@ export function ClusterView(props: {
             </div>
             <Totals status={loaded.status} />
             <NodeTable status={loaded.status} />
-            <div class="columns">
-              <Chart title="Requests per second" series={RATES} samples={history.samples} format={count} />
-              <Chart
-                title="Latency, p99 of the last minute"
-                series={LATENCIES}
-                samples={history.samples}
-                format={milliseconds}
-              />
-            </div>
+            <Charts samples={history.samples} />
           </>
         )}
       </Loaded>

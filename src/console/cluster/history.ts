@@ -1,30 +1,40 @@
-/** What the page has observed since it was opened. Nodes keep no history; Prometheus does. */
-import { useEffect, useState } from "preact/hooks";
+/** The figures of the charts, and the events that the page has observed. The nodes supply the past, and each poll adds to it. */
+import { useCallback, useEffect, useMemo, useState } from "preact/hooks";
 import { rangeOf } from "../../../protocol/client/shard-rows.ts";
-import type { ClusterStatus, RequestStatus } from "../../../protocol/messages.ts";
+import type { ClusterStatus } from "../../../protocol/messages.ts";
 import { widthOf } from "../../../protocol/shard-range.ts";
 import type { Overview } from "../../health/overview.ts";
+import {
+  type ClusterHistory,
+  HISTORY_GAP_MS,
+  HISTORY_MS,
+  type Rates,
+  totalOf,
+} from "../../health/request-history.ts";
 import { counted } from "../../lib/counted.ts";
+import type { Api } from "../api.ts";
 import { groupName } from "../format.ts";
+import { useRequest } from "../use-request.ts";
 
 export interface History {
+  /** Oldest first. */
   readonly samples: readonly Sample[];
   /** Oldest first. */
   readonly events: readonly ClusterEvent[];
   /** The last known URL of each other node. A node reports only those to which it is connected. */
   readonly urls: ReadonlyMap<string, string>;
-  readonly last?: ClusterStatus;
 }
 
-export interface Sample {
+/** What the polls have shown. `samples` has no gap. */
+interface Observed extends History {
+  readonly last?: { readonly status: ClusterStatus; readonly atMs: number };
+  /** When the polls began, or resumed after a gap. */
+  readonly sinceMs?: number;
+}
+
+export interface Sample extends Rates {
+  /** By the browser's clock. */
   readonly atMs: number;
-  /** Requests per second in the whole cluster. */
-  readonly reads: number;
-  readonly writes: number;
-  readonly errors: number;
-  /** The highest p99 of any node. */
-  readonly readMs: number | null;
-  readonly writeMs: number | null;
 }
 
 export interface ClusterEvent {
@@ -32,53 +42,75 @@ export interface ClusterEvent {
   readonly text: string;
 }
 
-const SAMPLES_MAX = 600;
 const EVENTS_MAX = 50;
 
-export function useHistory(overview: Overview | undefined): History {
-  const [history, setHistory] = useState<History>({ samples: [], events: [], urls: new Map() });
+export function useHistory(api: Api, overview: Overview | undefined): History {
+  const [observed, setObserved] = useState<Observed>({ samples: [], events: [], urls: new Map() });
   useEffect(() => {
-    if (overview !== undefined) setHistory((known) => observe(known, overview, Date.now()));
+    if (overview !== undefined) setObserved((known) => observe(known, overview, Date.now()));
   }, [overview]);
-  return history;
+  // After a login, the page must not ask with the new user before the overview shows that the user has the permission.
+  const sinceMs = overview && observed.sinceMs;
+  const past = useRequest(
+    useCallback(async () => (sinceMs === undefined ? [] : loadPast(api)), [api, sinceMs]),
+  );
+  // A failed request is repeated once for each overview.
+  useEffect(() => {
+    if (past.error !== undefined) past.reload();
+  }, [overview]);
+  return useMemo(() => {
+    const polledFromMs = observed.samples[0]?.atMs ?? Number.POSITIVE_INFINITY;
+    const earlier = past.value?.filter(({ atMs }) => atMs < polledFromMs) ?? [];
+    return { ...observed, samples: [...earlier, ...observed.samples] };
+  }, [observed, past.value]);
 }
 
-function observe(history: History, { status, urls }: Overview, atMs: number): History {
-  const { samples, events, last } = history;
+async function loadPast(api: Api): Promise<readonly Sample[]> {
+  // The nodes answer at once, but the response may wait for a silent one. So the ages count from the request.
+  const askedMs = Date.now();
+  const { steps } = await api.json<ClusterHistory>("v1/history");
+  return steps.map(({ ageMs, ...rates }) => ({ ...rates, atMs: askedMs - ageMs }));
+}
+
+function observe(observed: Observed, { status, urls }: Overview, atMs: number): Observed {
+  const { samples, events, last } = observed;
   const reported = urls.map(({ node, url }) => [node, url] as const);
-  if (last?.clusterId !== status.clusterId)
-    return { samples: [], events: [], urls: new Map(reported), last: status };
-  const changes = [...nodeChanges(last, status), ...groupChanges(last, status)];
-  return {
-    samples: [...samples, sampleOf(last, status, atMs)].slice(-SAMPLES_MAX),
+  const restarted = { samples: [], sinceMs: atMs, last: { status, atMs } };
+  if (last?.status.clusterId !== status.clusterId)
+    return { ...restarted, events: [], urls: new Map(reported) };
+  const changes = [...nodeChanges(last.status, status), ...groupChanges(last.status, status)];
+  const next = {
+    ...observed,
     events: [...events, ...changes.map((text) => ({ atMs, text }))].slice(-EVENTS_MAX),
-    urls: new Map([...history.urls, ...reported]),
-    last: status,
+    urls: new Map([...observed.urls, ...reported]),
+    last: { status, atMs },
   };
+  // The page was hidden or offline, or the browser's clock was set. The nodes know what happened meanwhile.
+  if (atMs < last.atMs || atMs - last.atMs > HISTORY_GAP_MS) return { ...next, ...restarted };
+  const recent = samples.filter((sample) => atMs - sample.atMs <= HISTORY_MS);
+  return { ...next, samples: [...recent, ...sampleOf(last.status, status, atMs)] };
 }
 
-function sampleOf(before: ClusterStatus, after: ClusterStatus, atMs: number): Sample {
-  const nodes = after.nodes.flatMap(({ status }) => status ?? []);
-  const rate = (counter: "reads" | "writes" | "clientErrors"): number =>
-    nodes.reduce((sum, { id, uptimeMs, requests }) => {
-      const earlier = before.nodes.find((node) => node.id === id)?.status;
-      // The counters of a node start again when it restarts.
-      if (!earlier || uptimeMs <= earlier.uptimeMs) return sum;
-      const increase = Math.max(0, (requests[counter] ?? 0) - (earlier.requests[counter] ?? 0));
-      return sum + (1000 * increase) / (uptimeMs - earlier.uptimeMs);
-    }, 0);
-  const highest = (latency: keyof RequestStatus & `${string}Ms`): number | null => {
-    const known = nodes.flatMap(({ requests }) => requests[latency]?.p99 ?? []);
-    return known.length === 0 ? null : Math.max(...known);
-  };
-  return {
-    atMs,
-    reads: rate("reads"),
-    writes: rate("writes"),
-    errors: rate("clientErrors"),
-    readMs: highest("readMs"),
-    writeMs: highest("writeMs"),
-  };
+/** Returns no sample if no node has answered both polls. */
+function sampleOf(before: ClusterStatus, after: ClusterStatus, atMs: number): readonly Sample[] {
+  const nodes = after.nodes.flatMap(({ id, status }) => {
+    const earlier = before.nodes.find((node) => node.id === id)?.status;
+    // The counters of a node start again when it restarts.
+    if (!status || !earlier || status.uptimeMs <= earlier.uptimeMs) return [];
+    const { requests, uptimeMs } = status;
+    const rate = (counter: "reads" | "writes" | "clientErrors"): number =>
+      (1000 * Math.max(0, (requests[counter] ?? 0) - (earlier.requests[counter] ?? 0))) /
+      (uptimeMs - earlier.uptimeMs);
+    return {
+      reads: rate("reads"),
+      writes: rate("writes"),
+      errors: rate("clientErrors"),
+      readMs: requests.readMs?.p99 ?? null,
+      writeMs: requests.writeMs?.p99 ?? null,
+      members: after.nodes.filter(({ standing }) => standing !== "removed").length,
+    };
+  });
+  return nodes.length === 0 ? [] : [{ atMs, ...totalOf(nodes) }];
 }
 
 function* nodeChanges(before: ClusterStatus, after: ClusterStatus): Iterable<string> {
