@@ -115,7 +115,10 @@ export class Router implements RequestHandler {
 
   /** Scans of all shards. */
   readonly #gathers: ScanLimiter;
-  /** Scans of one shard or group. They have their own limiter, since other nodes' scans of all shards wait for them. */
+  /**
+   * Scans of one shard or group. They have their own limiter: a scan of all shards waits for such scans on other nodes, so with a shared
+   * limit, the nodes could wait for each other.
+   */
   readonly #shardScans: ScanLimiter;
 
   readonly #newKeyspaces: NewKeyspaces;
@@ -150,7 +153,7 @@ export class Router implements RequestHandler {
 
   execute(request: ClientRequest, sink: ReplySink, requestId: number, routing: Routing): void {
     if (request.kind === "scan" && request.withTypes && !this.#deps.features.isActive("collections")) {
-      // All keys are strings, and other nodes may not know the option.
+      // Below this feature level, all keys are strings, and other nodes may not know the option. So drop it.
       this.execute({ ...request, withTypes: undefined }, sink, requestId, routing);
       return;
     }
@@ -172,8 +175,9 @@ export class Router implements RequestHandler {
   }
 
   /**
-   * Another node passes on its client's request. It may have heard of a new feature level or keyspace before this one. If this node
-   * refused the first of several requests and then took the next ones, their order would be lost.
+   * Executes a request that another node has forwarded. That node may have learned of a new feature level or keyspace before this one, so
+   * this node skips the check of the level, and waits for the keyspace. If it refused the first of several requests and then accepted the
+   * next ones, they would be executed out of order.
    */
   executeForPeer(request: ClientRequest, sink: ReplySink, requestId: number, routing: Routing): void {
     this.#admit(request, sink, requestId, routing, true);
@@ -213,7 +217,8 @@ export class Router implements RequestHandler {
     const { access, coordinator, forwarder } = this.#deps;
     const denial = access.authorize(request);
     if (denial !== undefined) {
-      // Rules name keyspaces, so they deny an id that this node does not know yet. The client must retry in that case.
+      // Permissions refer to keyspaces by name, so a request with an id that this node does not know yet is denied. Reply with the
+      // keyspace's error instead of the denial, so that the client retries.
       const hasId = request.kind === "dropKeyspace" || request.kind === "changeKeyspace";
       sink.reply(requestId, (hasId ? this.#deps.keyspaces.refusal(request.id) : undefined) ?? denial);
       return;
@@ -327,7 +332,8 @@ export class Router implements RequestHandler {
     const { keyspace, entries } = request;
     const { coordinator, features } = this.#deps;
     const home = this.#shardOf(first.key, keyspace);
-    // Only the leader can tell a new batch from the retry of one that it executed before a split.
+    // Leave it to the leader to check that the keys are in one group. Only the leader can tell a new batch from the retry of one that it
+    // executed before a split.
     const leaderChecks = features.isActive("groups") && !this.#isLeaderless(keyspace);
     if (leaderChecks || entries.every(({ key }) => this.#shardOf(key, keyspace) === home)) {
       coordinator.toGroupOrCoordinator(home, request, sink, requestId, routing);
@@ -355,7 +361,10 @@ export class Router implements RequestHandler {
     }
   }
 
-  /** This node may hold the snapshot without leading the shard. A forwarded `openSnapshot` leaves it on the leader. */
+  /**
+   * Scans a snapshot on this node if it is here, since a node may hold one without leading the shard. Otherwise it tries the leader, where
+   * a forwarded `openSnapshot` has created the snapshot.
+   */
   #scanSnapshot(scan: Scan, sink: ReplySink, requestId: number, routing: Routing): void {
     const { forwarder, snapshots } = this.#deps;
     const reply = (id: number, response: ClientResponse): void => {
