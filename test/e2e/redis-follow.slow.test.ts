@@ -320,4 +320,33 @@ describe.skipIf(usualPeer === undefined)("import --follow", () => {
     await expectFailure(again, /hash slots of the Redis Cluster have moved/);
     await expectFailure(new FollowProcess(cluster(), first.url), /have moved.*Nothing was deleted/);
   }, 60_000);
+
+  test("follows the new primary of a Redis Cluster when the former one is silent", async () => {
+    const [primaryBus, replicaBus] = freePorts(2).map(String) as [string, string];
+    await using primary = await start("--cluster-enabled", "yes", "--cluster-port", primaryBus);
+    await using replica = await start("--cluster-enabled", "yes", "--cluster-port", replicaBus);
+    const reports = ({ client }: Peer, command: Word[], text: string): Promise<boolean> =>
+      eventually(text, WAIT_MS, async () => (await client.call(...command)).includes(text));
+    await run(primary.client, [
+      ["CLUSTER", "ADDSLOTSRANGE", "0", "16383"],
+      ["CLUSTER", "MEET", "127.0.0.1", `${replica.port}`, replicaBus],
+    ]);
+    for (const peer of [primary, replica]) await reports(peer, ["CLUSTER", "INFO"], "cluster_state:ok");
+    const primaryId = (await primary.client.call("CLUSTER", "MYID")).split("\r\n")[1]!;
+    await run(replica.client, [["CLUSTER", "REPLICATE", primaryId]]);
+    await reports(replica, ["INFO"], "master_link_status:up");
+    await using follow = await following(replica.url);
+    const pid = Number(/process_id:(\d+)/.exec(await primary.client.call("INFO"))![1]);
+    await run(primary.client, [
+      ["SET", "k", "before"],
+      ["WAIT", "2", `${WAIT_MS}`],
+    ]);
+
+    process.kill(pid, "SIGSTOP");
+    using _ = { [Symbol.dispose]: () => void process.kill(pid, "SIGCONT") };
+    await run(replica.client, [["CLUSTER", "FAILOVER", "TAKEOVER"]]);
+    await reports(replica, ["SET", "k", "after"], "+OK");
+    await copied("k", "after");
+    await follow.complete();
+  }, 60_000);
 });

@@ -101,7 +101,11 @@ class Run {
     const url = parseRedisUrl(location);
     if (url.database !== undefined)
       throw new JobError("BAD_INPUT", "--follow copies all databases, so the URL must not name one");
-    const source = await Source.open(url.address, connectorOf(url, this.#job, this.#options));
+    const source = await Source.open(
+      this.#job.env.clock,
+      url.address,
+      connectorOf(url, this.#job, this.#options),
+    );
     // A mistyped address must not stop the import of the right source.
     const isOtherCopy = loss === undefined && (await this.#holdsOtherCopy(source));
     if (isOtherCopy)
@@ -193,7 +197,7 @@ class Run {
   async #expectConsent(source: Source, found: FoundCopy, loss: BacklogLost | undefined): Promise<void> {
     if (found === "none") {
       const message =
-        "the cluster has keys or functions, but --follow needs an empty one; FLUSHALL and FUNCTION FLUSH delete them";
+        "the cluster has keys or functions, but --follow needs an empty one; FLUSHALL and FUNCTION FLUSH delete them. If an import was killed during its cut-over, its copy is complete";
       throw new JobError("NOT_EMPTY", message, { outcome: "notDone" });
     }
     let reason = loss?.message ?? "a part of the copy was deleted";

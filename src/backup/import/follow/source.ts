@@ -1,4 +1,5 @@
 /** The server that the import follows, or the primaries of a Redis Cluster. */
+import type { Clock } from "../../../env/env.ts";
 import { type Address, formatAddress } from "../../../lib/address.ts";
 import { JobError } from "../../job.ts";
 import type { RedisLink } from "../redis/redis-link.ts";
@@ -7,26 +8,38 @@ import type { Connect } from "../redis/server-source.ts";
 
 export const SLOTS_MOVED = "hash slots of the Redis Cluster have moved, so the copy may lack keys";
 
+/** After this time, another node is asked for the hash slots. */
+const SLOTS_MS_MAX = 5000;
+
+interface Primary {
+  readonly address: Address;
+  /** Aborted at a failover. That ends the links to a primary that is silent, and has not closed them. */
+  readonly tenure: AbortController;
+}
+
 export class Source {
   readonly name: string;
   /** Identifies the division of the hash slots, which a failover keeps. Empty for a single server. */
   readonly layout: string;
+  readonly #clock: Clock;
   readonly #address: Address;
   readonly #connect: Connect;
   /** In the order of their hash slots. */
-  #primaries: readonly Address[];
+  readonly #primaries: Primary[];
 
-  private constructor(address: Address, connect: Connect, layout: ClusterLayout | undefined) {
+  private constructor(clock: Clock, address: Address, connect: Connect, layout: ClusterLayout | undefined) {
     this.name = formatAddress(address);
     this.layout = layout === undefined ? "" : divisionOf(layout);
+    this.#clock = clock;
     this.#address = address;
     this.#connect = connect;
-    this.#primaries = layout?.primaries ?? [address];
+    this.#primaries = (layout?.primaries ?? [address]).map(primaryAt);
   }
 
-  static async open(address: Address, connect: Connect): Promise<Source> {
+  static async open(clock: Clock, address: Address, connect: Connect): Promise<Source> {
     using link = await connect(address);
     return new Source(
+      clock,
       address,
       connect,
       (await factsOf(link)).isCluster ? await layoutOf(link, address.host) : undefined,
@@ -38,11 +51,12 @@ export class Source {
   }
 
   get primaries(): readonly Address[] {
-    return this.#primaries;
+    return this.#primaries.map(({ address }) => address);
   }
 
   connect(primary: number): Promise<RedisLink> {
-    return this.#connect(this.#primaries[primary]!);
+    const { address, tenure } = this.#primaries[primary]!;
+    return this.#connect(address, tenure.signal);
   }
 
   async facts(primary: number): Promise<ServerFacts> {
@@ -54,12 +68,11 @@ export class Source {
   async haveSlotsMoved(): Promise<boolean> {
     if (!this.isCluster) return false;
     let failure: unknown;
-    for (const address of [...this.#primaries, this.#address]) {
+    for (const address of [...this.primaries, this.#address]) {
       try {
-        using link = await this.#connect(address);
-        const layout = await layoutOf(link, address.host);
+        const layout = await this.#askForLayout(address);
         if (divisionOf(layout) !== this.layout) return true;
-        this.#primaries = layout.primaries;
+        this.#replacePrimaries(layout.primaries);
         return false;
       } catch (error) {
         if (!(error instanceof JobError)) throw error;
@@ -68,6 +81,38 @@ export class Source {
     }
     throw failure;
   }
+
+  async #askForLayout(address: Address): Promise<ClusterLayout> {
+    const late = new AbortController();
+    const timer = this.#clock.timer(SLOTS_MS_MAX, () =>
+      late.abort(
+        new JobError(
+          "TIMEOUT",
+          `${formatAddress(address)} did not answer within ${SLOTS_MS_MAX / 1000} seconds`,
+        ),
+      ),
+    );
+    try {
+      using link = await this.#connect(address, late.signal);
+      return await layoutOf(link, address.host);
+    } finally {
+      timer.cancel();
+    }
+  }
+
+  #replacePrimaries(addresses: readonly Address[]): void {
+    for (const [index, address] of addresses.entries()) {
+      const former = this.#primaries[index]!;
+      const name = formatAddress(former.address);
+      if (name === formatAddress(address)) continue;
+      this.#primaries[index] = primaryAt(address);
+      former.tenure.abort(new JobError("UNAVAILABLE", `${name} is no longer a primary`));
+    }
+  }
+}
+
+function primaryAt(address: Address): Primary {
+  return { address, tenure: new AbortController() };
 }
 
 function divisionOf({ division }: ClusterLayout): string {

@@ -75,7 +75,7 @@ export class RedisLink {
       closed: (_, error) => {
         const advice = this.#hasReplied
           ? "run the command again to finish"
-          : "if it requires TLS, use rediss://";
+          : "if it requires TLS, use rediss://, and --source-tls-cert for a client certificate";
         const lost = `${this.name} closed the connection; ${advice}`;
         this.#failure ??= new JobError(
           "UNAVAILABLE",

@@ -29,18 +29,17 @@ export async function logIn(
   password: string | undefined,
 ): Promise<void> {
   await link.opened();
-  if (password !== undefined || user !== undefined) {
-    const reply = await link.call("AUTH", ...(user === undefined ? [] : [user]), password ?? "");
-    if (reply instanceof ErrorReply) {
-      // The reply is not shown, because some errors quote the arguments.
-      const cause = reply.text.startsWith("WRONGPASS")
-        ? "the user or the password is wrong"
-        : "the server refused AUTH; it may not require a password";
-      throw new JobError("UNAUTHENTICATED", `cannot log in to ${link.name}: ${cause}`);
-    }
-  }
-  // From Redis 7.2 on, this keeps the import from affecting eviction. Earlier versions refuse it.
-  await link.call("CLIENT", "NO-TOUCH", "ON");
+  if (password === undefined && user === undefined) return;
+  const reply = await link.call("AUTH", ...(user === undefined ? [] : [user]), password ?? "");
+  if (!(reply instanceof ErrorReply)) return;
+  // The reply is not shown, because some errors quote the arguments.
+  let cause = "the server refused AUTH; it may not require a password";
+  if (reply.text.startsWith("WRONGPASS"))
+    cause =
+      user === undefined
+        ? "the password of the default user is wrong; a colon follows the name of another user, as in redis://name:@host"
+        : "the user or the password is wrong";
+  throw new JobError("UNAUTHENTICATED", `cannot log in to ${link.name}: ${cause}`);
 }
 
 export async function factsOf(link: RedisLink): Promise<ServerFacts> {

@@ -122,7 +122,10 @@ describe.skipIf(usualPeer === undefined)("with redis-server", () => {
     ]);
     expect(await read(`redis://nodump:secret@${at}`)).toContain("refused DUMP: NOPERM");
     expect(await read(redis.url)).toContain("requires a password");
-    expect(await read(`redis://:secret@${at}`)).toBe(
+    expect(await read(`redis://limited@${at}`)).toBe(
+      `cannot log in to ${at}: the password of the default user is wrong; a colon follows the name of another user, as in redis://name:@host`,
+    );
+    expect(await read(`redis://limited:wrong@${at}`)).toBe(
       `cannot log in to ${at}: the user or the password is wrong`,
     );
   });

@@ -31,8 +31,8 @@ export interface ServerOptions {
   readonly hasKeyspace: boolean;
 }
 
-/** Opens a connection, and logs in. */
-export type Connect = (address: Address) => Promise<RedisLink>;
+/** Opens a connection, and logs in. Once `signal` is aborted, the link throws its reason. */
+export type Connect = (address: Address, signal?: AbortSignal) => Promise<RedisLink>;
 
 interface Server extends ServerFacts {
   readonly address: Address;
@@ -62,6 +62,8 @@ export async function* readRedisServer(
   yield libraries;
   for (const server of servers) {
     using link = await connect(server.address);
+    // From Redis 7.2 on, this keeps the import from affecting eviction. Earlier versions refuse it.
+    await link.call("CLIENT", "NO-TOUCH", "ON");
     for (const [database, keys] of databasesOf(server)) {
       if (database !== 0) accepted(link, "SELECT", await link.call("SELECT", `${database}`));
       if (database < DATABASES || isRedirected) {
@@ -87,8 +89,9 @@ export function connectorOf(url: RedisUrl, job: Job, options: ServerOptions): Co
     throw new JobError("BAD_INPUT", "certificates for the source need a URL that begins with rediss://");
   }
   const transport = url.isEncrypted ? job.env.transportWithTls(options.tls ?? {}) : job.env.transport;
-  return async (address) => {
-    const link = new RedisLink(address, transport, job, options.temporaryDirectory);
+  return async (address, own) => {
+    const signal = own === undefined ? job.signal : AbortSignal.any([job.signal, own]);
+    const link = new RedisLink(address, transport, { ...job, signal }, options.temporaryDirectory);
     try {
       await logIn(link, url.user, url.password ?? options.password);
       return link;
