@@ -51,14 +51,12 @@ export async function runOnce(args: readonly string[], around: Surroundings): Pr
     return EXIT_OK;
   }
   const say = (text: string): void => around.writeError(`${wrapped(text, around.look.columns)}\n`);
-  let options: ClientOptions & Passwords;
   try {
     checkNpmFlags(variables);
     checkEncoding(args, variables, say);
     if (parsed.settings.json === true && parsed.settings.raw === true) {
       throw new UsageError("--json and --raw exclude each other.");
     }
-    options = await clientOptions(parsed.settings, around.variables, around.askSecret);
   } catch (error) {
     if (!(error instanceof UsageError)) throw error;
     return usage(error.message, around);
@@ -73,7 +71,12 @@ export async function runOnce(args: readonly string[], around: Surroundings): Pr
     else say(`error: ${failureText(error)}`);
   };
   const { keyspace, json: asJson = false } = parsed.settings;
-  const connect = (): Promise<Client> => logIn(around.connect, options);
+  // A command that needs no cluster, such as `backup --verify`, must not ask for a password.
+  let options: (ClientOptions & Passwords) | undefined;
+  const connect = async (): Promise<Client> => {
+    options ??= await clientOptions(parsed.settings, variables, around.askSecret);
+    return await logIn(around.connect, options);
+  };
   try {
     if ("job" in parsed.action) {
       assert(around.jobHost !== undefined, "a long command needs a host");

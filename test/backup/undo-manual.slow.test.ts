@@ -109,6 +109,7 @@ test("the manual's steps undo a deletion in a secure cluster", async () => {
   await client.put("customer:1", "written since");
   await untilCurrent(store.child("archive"));
   const listed = await run(LIST.command);
+  expect(listed).not.toContain("password");
   // The keys, and the numbers of rows, vary.
   expect(isShown(listed, LIST.output.replace(/del .*/, "del ..."), true), listed).toBe(true);
   const until = /^ +\S+ +(\S+) +del /m.exec(listed)![1]!;
