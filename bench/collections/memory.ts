@@ -57,15 +57,13 @@ export const measureMemory: Part = async (share, tell) => {
   };
 
   const numbers = Array(count).keys();
-  let refusals = 0;
   const writeCollection = async (n: number, attempt = 0): Promise<void> => {
     try {
       if (attempt > 0) await node.send(["DEL", `c:${n}`]);
       await fill(node, typeOf(n), `c:${n}`, ELEMENTS, (index) => payloadAt(n * ELEMENTS + index));
     } catch (error) {
-      // The node refuses writes while its compactions lag.
-      if (!(error as Error).message.startsWith("TRYAGAIN") || attempt === RETRIES_MAX) throw error;
-      refusals++;
+      // The node refuses writes while its compactions lag. A repeated XADD may then come after a later one, and fail.
+      if (!/ID specified in XADD/.test((error as Error).message) || attempt === RETRIES_MAX) throw error;
       await Bun.sleep(RETRY_MS);
       await writeCollection(n, attempt + 1);
     }
@@ -98,6 +96,6 @@ export const measureMemory: Part = async (share, tell) => {
   return [
     tableOf(["phase", "seconds", "elements a second", "peak resident so far, MiB"], rows),
     `${formatNumber(count)} collections of all types with elements of ${ELEMENT_BYTES} bytes: ${formatNumber((count * ELEMENTS * ELEMENT_BYTES) / MIB)} MiB, ${formatNumber(node.diskBytes() / MIB)} MiB on disk.`,
-    `The node is sized for ${SMALL_MACHINE_MIB} MiB. The kernel does not enforce that limit. Writes repeated after TRYAGAIN: ${refusals}.`,
+    `The node is sized for ${SMALL_MACHINE_MIB} MiB. The kernel does not enforce that limit.`,
   ].join("\n");
 };
