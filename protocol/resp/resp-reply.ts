@@ -18,6 +18,9 @@ export type RespReply<Bulk> =
 
 export type BytesReply = RespReply<Uint8Array>;
 
+/** An array that a node sends without being asked, such as a published message. */
+export class Push<Item> extends Array<Item> {}
+
 /** An array or map whose items have not all arrived. A map's keys and values alternate. */
 interface Aggregate<Bulk> {
   readonly items: RespReply<Bulk>[];
@@ -74,11 +77,16 @@ export class RespReplyReader<Bulk> {
     }
     const type = String.fromCharCode(buffer[start]!);
     const line = fromUtf8(buffer.subarray(start + 1, next - CRLF_BYTES));
-    if (!"$=*~%".includes(type)) {
+    if (!"$=*~%>".includes(type)) {
       this.#at = next;
       return scalarOf(type, line);
     }
     const length = Number(line);
+    // After HELLO 2, this stands for null.
+    if (length === -1 && (type === "$" || type === "*")) {
+      this.#at = next;
+      return null;
+    }
     if (!Number.isSafeInteger(length) || length < 0) throw invalid(type + line);
     if (type === "$" || type === "=") {
       const end = next + length;
@@ -92,7 +100,7 @@ export class RespReplyReader<Bulk> {
     this.#at = next;
     const isMap = type === "%";
     if (length === 0) return isMap ? new Map() : [];
-    this.#open.push({ items: [], length: isMap ? 2 * length : length, isMap });
+    this.#open.push({ items: type === ">" ? new Push() : [], length: isMap ? 2 * length : length, isMap });
     return undefined;
   }
 

@@ -34,7 +34,7 @@ export const INTERNAL_MESSAGE = "the request failed because of an internal error
 /** Throws `ProtocolError` if the command needs a connection, or would make a node close one. */
 export function encodeSingleCommand(args: RespCommand): Uint8Array {
   const name = wordOf(args[0]);
-  const refused = NEEDS_CONNECTION.exec(`${name} ${wordOf(args[1])}`)?.[0];
+  const refused = connectionCommandIn(args);
   if (refused !== undefined) {
     const message = `${refused.toUpperCase()} needs a Redis connection; use a Redis client on the main port`;
     throw new ProtocolError("BAD_REQUEST", message);
@@ -52,6 +52,11 @@ export function encodeSingleCommand(args: RespCommand): Uint8Array {
     "TOO_LARGE",
     `a command may have ${commandBytesMax} bytes and ${argumentsMax} arguments, and each argument ${bulkBytesMax} bytes`,
   );
+}
+
+/** The name of the command, if it needs a connection of its own. */
+export function connectionCommandIn(args: RespCommand): string | undefined {
+  return NEEDS_CONNECTION.exec(`${wordOf(args[0])} ${wordOf(args[1])}`)?.[0];
 }
 
 export function encodeCommand(args: RespCommand): Uint8Array {

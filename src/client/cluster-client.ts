@@ -47,7 +47,8 @@ import { type Bytes, type CommandArgument, toBytes } from "./bytes.ts";
 import type { Answer, Outgoing } from "./call.ts";
 import { atCaller, callSite } from "./call-site.ts";
 import { checkMethods, rejectionFor } from "./checked-methods.ts";
-import { CommandRunner } from "./commands/command-runner.ts";
+import { CommandRunner, type Route } from "./commands/command-runner.ts";
+import type { RedisConnection, RedisListener } from "./commands/redis-connection.ts";
 import { type TextReply, textReplyOf } from "./commands/text-reply.ts";
 import { FlotillaError } from "./errors.ts";
 import { CLEAR, type ExpiryOptions, expiryOf, type PutOptions } from "./expiry.ts";
@@ -135,6 +136,16 @@ export class Client {
     commands: readonly RespCommand[],
   ): Promise<(BytesReply | undefined)[]> {
     return client.#commands.pipeline(commands, client.#keyspace, client.#keys.slotOf(key));
+  }
+
+  /** For the prompt: a Redis connection with the client's user and keyspace, which the caller owns. */
+  static openRedisConnection(
+    client: Client,
+    route: Route,
+    greeting: readonly RespCommand[],
+    listener: RedisListener,
+  ): RedisConnection {
+    return client.#commands.open(client.#keyspace, route, greeting, listener);
   }
 
   /** Resolves when a node has sent the topology. Rejects if none does within `requestTimeoutMs`, and at once if every address refuses the connection or fails with TLS. */

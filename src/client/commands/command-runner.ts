@@ -22,7 +22,7 @@ import { fromUtf8, utf8 } from "../../lib/bytes.ts";
 import { KEYSPACES, PONG } from "../answers.ts";
 import { FlotillaError, type Outcome, outcomeInWords } from "../errors.ts";
 import type { ClientEnv, RequestRunner, RunnerOptions } from "../request-runner.ts";
-import type { Attempt, Delivery } from "./redis-connection.ts";
+import type { Attempt, Delivery, RedisConnection, RedisListener } from "./redis-connection.ts";
 import { RedisConnections } from "./redis-connections.ts";
 
 interface Call {
@@ -31,6 +31,12 @@ interface Call {
   readonly isBlocking: boolean;
   readonly deadlineMs: number;
   readonly signal: AbortSignal | undefined;
+}
+
+/** The node for a new connection: the one at `address`, or else any but the one at `failed`. */
+export interface Route {
+  readonly address?: string;
+  readonly failed?: string;
 }
 
 /** `expired` and `aborted` end the call; `wasSent` tells whether the command may still run. */
@@ -60,7 +66,7 @@ export class CommandRunner {
   async run(args: RespCommand, keyspace: Keyspace | undefined, signal?: AbortSignal): Promise<BytesReply> {
     const command = encodeSingleCommand(args);
     const connections = this.#connectionsOf(keyspace);
-    const slot = keyspace?.colocated ? slotOfKeyspace(keyspace.id) : 0;
+    const slot = homeSlotOf(keyspace);
     const deadlineMs = this.#runner.nowMs() + this.#options.requestTimeoutMs;
     const call: Call = { connections, command, isBlocking: mayBlock(args), deadlineMs, signal };
     const isScript = isWritingScript(args);
@@ -116,6 +122,18 @@ export class CommandRunner {
       for (let at = 0; at < commands.length; at++)
         connection.send({ command: at === 0 ? all : none, wasSent: false, isAbandoned: false, done });
     });
+  }
+
+  /** See `RedisConnections.open`. */
+  open(
+    keyspace: Keyspace | undefined,
+    route: Route,
+    greeting: readonly RespCommand[],
+    listener: RedisListener,
+  ): RedisConnection {
+    const isValid = route.address !== undefined && parseAddress(route.address) !== undefined;
+    const address = isValid ? route.address : this.#runner.addressFor(homeSlotOf(keyspace), route.failed);
+    return this.#connectionsOf(keyspace).open(address, greeting, listener);
   }
 
   close(): void {
@@ -193,20 +211,30 @@ export class CommandRunner {
   }
 }
 
+function homeSlotOf(keyspace: Keyspace | undefined): number {
+  return keyspace?.colocated ? slotOfKeyspace(keyspace.id) : 0;
+}
+
 /** If a transaction across groups blocks the command, another node would not help. */
 function isNodeUnavailable({ code, message }: FlotillaError): boolean {
   return code === "UNAVAILABLE" && !isBlockedMessage(message.slice(message.indexOf(" ") + 1));
 }
 
 /** The address in a MOVED error, which nodes with `--redirect moved` send. */
-function redirectOf(result: Result): string | undefined {
-  const [, host, port] = (result.kind === "reply" && MOVED.exec((result.reply as Error).message)) || [];
+export function redirectOf(result: Result): string | undefined {
+  if (result.kind !== "reply" || !(result.reply instanceof Error)) return undefined;
+  const [, host, port] = MOVED.exec(result.reply.message) ?? [];
   if (host === undefined) return undefined;
   return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
 }
 
 /** `known`: the outcome, if it does not follow from the result. */
-function failureOf(result: Result, address: string, isScript: boolean, known?: Outcome): FlotillaError {
+export function failureOf(
+  result: Result,
+  address: string,
+  isScript: boolean,
+  known?: Outcome,
+): FlotillaError {
   if (result.kind === "reply" || result.kind === "refused") {
     const message = result.kind === "reply" ? (result.reply as Error).message : result.error;
     const code = errorCodeOf(message) ?? "BAD_REQUEST";

@@ -28,10 +28,18 @@ export interface RedisConnectionSetup extends ConnectionEnv, ConnectionOptions {
   readonly validateKeyspace: ((address: string) => Promise<string | undefined>) | undefined;
 }
 
+/** The owner of a connection that has subscriptions or other state. */
+export interface RedisListener {
+  /** Sees all that follows the greeting. `true`: it is a message, and not the reply to the next command. */
+  takes(reply: BytesReply): boolean;
+  closed(reason: string): void;
+}
+
 /** A pipelined RESP3 connection to a node. It never reconnects. */
 export class RedisConnection implements ConnectionHandler {
   readonly address: string;
   readonly #setup: RedisConnectionSetup;
+  readonly #listener: RedisListener | undefined;
   readonly #connection: Connection | undefined;
   readonly #reader = new RespReplyReader<Uint8Array>((bulk) => bulk.slice());
   #unsent: Attempt[] = [];
@@ -43,7 +51,8 @@ export class RedisConnection implements ConnectionHandler {
   #isClosed = false;
 
   /** `address` must be valid. */
-  constructor(address: string, setup: RedisConnectionSetup) {
+  constructor(address: string, setup: RedisConnectionSetup, listener?: RedisListener) {
+    this.#listener = listener;
     this.address = address;
     this.#setup = setup;
     this.#greetingRepliesLeft = setup.greeting.length;
@@ -64,7 +73,7 @@ export class RedisConnection implements ConnectionHandler {
   }
 
   close(reason: string): void {
-    this.#end(({ wasSent }) => ({ kind: "lost", reason, wasSent }));
+    this.#end(reason, ({ wasSent }) => ({ kind: "lost", reason, wasSent }));
   }
 
   opened(connection: Connection): void {
@@ -83,9 +92,10 @@ export class RedisConnection implements ConnectionHandler {
     }
     for (const reply of replies) {
       if (this.#greetingRepliesLeft === 0) {
+        if (this.#listener?.takes(reply) === true) continue;
         const attempt = this.#sent.shift();
         attempt?.done({ kind: "reply", reply });
-      } else if (reply instanceof Error) this.#end(() => ({ kind: "refused", error: reply.message }));
+      } else if (reply instanceof Error) this.#refuse(reply.message);
       else if (--this.#greetingRepliesLeft === 0) this.#finishGreeting();
     }
     this.#watchSilence();
@@ -102,7 +112,7 @@ export class RedisConnection implements ConnectionHandler {
   #finishGreeting(): void {
     const { validateKeyspace } = this.#setup;
     const finish = (error: string | undefined): void => {
-      if (error !== undefined) this.#end(() => ({ kind: "refused", error }));
+      if (error !== undefined) this.#refuse(error);
       this.#isReady = true;
       this.#flush();
     };
@@ -142,7 +152,11 @@ export class RedisConnection implements ConnectionHandler {
     this.#timer = clock.timer(quietMs, probe);
   }
 
-  #end(deliveryOf: (attempt: Attempt) => Delivery): void {
+  #refuse(error: string): void {
+    this.#end(error, () => ({ kind: "refused", error }));
+  }
+
+  #end(reason: string, deliveryOf: (attempt: Attempt) => Delivery): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.#timer?.cancel();
@@ -150,5 +164,6 @@ export class RedisConnection implements ConnectionHandler {
     this.#connection?.destroy();
     const attempts = [...this.#sent.splice(0), ...this.#unsent.splice(0)];
     for (const attempt of attempts) attempt.done(deliveryOf(attempt));
+    this.#listener?.closed(reason);
   }
 }

@@ -1,8 +1,9 @@
 import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
+import type { RespCommand } from "../../../protocol/resp/resp.ts";
 import { encodeCommand } from "../../../protocol/resp/single-command.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import type { ConnectionEnv, ConnectionOptions } from "../connection.ts";
-import { RedisConnection, type RedisConnectionSetup } from "./redis-connection.ts";
+import { RedisConnection, type RedisConnectionSetup, type RedisListener } from "./redis-connection.ts";
 
 /** Idle connections for blocking commands beyond this number are closed. */
 const IDLE_MAX = 16;
@@ -49,6 +50,12 @@ export class RedisConnections {
     const connection = at < 0 ? new RedisConnection(address, this.#setup) : this.#idle.splice(at, 1)[0]!;
     this.#blocked.add(connection);
     return connection;
+  }
+
+  /** A connection that the caller owns and closes. `greeting` follows HELLO and SELECT. */
+  open(address: string, greeting: readonly RespCommand[], listener: RedisListener): RedisConnection {
+    const setup = { ...this.#setup, greeting: [...this.#setup.greeting, ...greeting.map(encodeCommand)] };
+    return new RedisConnection(address, setup, listener);
   }
 
   release(connection: RedisConnection): void {
