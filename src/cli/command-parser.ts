@@ -26,6 +26,8 @@ export type ParsedLine =
 
 interface Plan {
   readonly command: Command<Action | JobAction>;
+  readonly args: readonly Uint8Array[];
+  readonly options: Options;
   readonly action: Action | JobAction;
 }
 
@@ -74,7 +76,17 @@ export function parseLine(words: readonly Word[], surface: Surface, name = "flot
   try {
     program.parse(args, { from: "user" });
   } catch (error) {
-    if (error instanceof UsageError) return { kind: "usage", message: escapeControls(error.message) };
+    const typed = args[commandPosition(args)] ?? "";
+    // The prompt tries the Redis command by itself.
+    const hasTwin = surface !== "repl" && findCommand(typed) !== undefined && isRedisCommand(typed);
+    const twin = hasTwin ? ` For the Redis command, type redis ${typed} ...` : "";
+    if (error instanceof UsageError)
+      return {
+        kind: "usage",
+        message:
+          escapeControls(error.message) +
+          (args.slice(commandPosition(args)).some((word) => word.startsWith("--")) ? "" : twin),
+      };
     if (!(error instanceof CommanderError)) throw error;
     if (error.code === "commander.helpDisplayed" && !asksForHelp(args, surface)) {
       return { kind: "usage", message: MISPLACED_HELP };
@@ -86,7 +98,10 @@ export function parseLine(words: readonly Word[], surface: Surface, name = "flot
       return parseLine(help < 0 ? [] : words.slice(help + 1), surface, name);
     }
     const shown = error.code === "commander.unknownCommand" ? withRedisSuggestions(program, error) : error;
-    return { kind: "usage", message: usageMessage(shown, surface, args[commandPosition(args)] ?? "") };
+    return {
+      kind: "usage",
+      message: usageMessage(shown, surface, typed) + (error.code === "commander.excessArguments" ? twin : ""),
+    };
   }
   assert(planned !== undefined, "commander neither ran a command nor reported an error");
   return { kind: "action", ...planned, settings: settingsOf(program.opts()) };
@@ -211,7 +226,8 @@ function addCommand(
     // After the declared arguments, Commander passes the options and itself.
     const values = args.slice(0, command.arguments.length).flat() as (string | undefined)[];
     const given = values.filter((value) => value !== undefined).map(toBytes);
-    planned({ command, action: command.plan(given, optionBytes(added.opts())) });
+    const options = optionBytes(added.opts());
+    planned({ command, args: given, options, action: command.plan(given, options) });
   });
   return added;
 }
@@ -234,9 +250,7 @@ function usageMessage(error: CommanderError, surface: Surface, command: string):
   const help = topic !== undefined ? `help ${topic}` : surface !== "repl" ? "--help" : "help";
   const dash =
     error.code === "commander.unknownOption" ? " Put -- before keys and values that begin with a dash." : "";
-  const redis =
-    topic !== undefined && isRedisCommand(command) ? ` For the Redis command, type redis ${command} ...` : "";
-  return `${escapeControls(text).replace(/\.$/, "")}.${dash} See ${help}.${redis}`;
+  return `${escapeControls(text).replace(/\.$/, "")}.${dash} See ${help}.`;
 }
 
 const toArgument = ({ bytes, quoted }: Word): string =>

@@ -9,6 +9,8 @@ test.each([
   "user set bob --new-password hunter2",
   "ACL SETUSER bob >hunter2",
   "AUTH hunter2",
+  '"auth" bob hunter2',
+  "2 redis auth hunter2",
   "hello 3 auth bob hunter2",
   "config set requirepass hunter2",
   "redis-cli -a hunter2",

@@ -6,7 +6,7 @@ export const HISTORY_LINES_MAX = 1000;
 
 /** ACL rules with a password or its hash, Redis commands and options that take a password, and URLs with credentials. */
 const SECRET =
-  /\s["']?([<>]|[#!][0-9a-f]{64})|\b(?<!require\s+)(auth2?|masterauth|requirepass)\s|(\s-a|-pass|password)[\s=]+\S|:\/\/\S*@/i;
+  /\s["']?([<>]|[#!][0-9a-f]{64})|\b(?<!require\s+)(auth2?|masterauth|requirepass)["']?\s|(\s-a|-pass|password)[\s=]+\S|:\/\/\S*@/i;
 
 /** Whether a line must stay out of the history. Mistyped and unknown commands count too; keys and values do not. */
 export function mayContainSecret(line: string): boolean {

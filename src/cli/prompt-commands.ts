@@ -51,11 +51,19 @@ export function findCommand(word: string, commands = ALL_COMMANDS): CommandSynta
   return commands.find(({ name, alias }) => [name, alias].includes(word.toLowerCase()));
 }
 
+const REASONS_TO_STOP: ReadonlyMap<string, string> = new Map([
+  ["use", "would use the wrong keyspace"],
+  ["select", "would use the wrong keyspace"],
+  ["auth", "would run as the wrong user"],
+  ["hello", "could run as the wrong user"],
+  ["watch", "would run unguarded"],
+  ["multi", "would run outside of the transaction"],
+]);
+
 /** What later commands would do wrong if this line fails, even if it is malformed; `undefined`: they may run. */
 export function reasonToStop(line: string): string | undefined {
-  if (/^\s*(redis\s+)?["']?(use|select)\b/i.test(line)) return "would use the wrong keyspace";
-  if (/^\s*(redis\s+)?["']?multi\b/i.test(line)) return "would run outside of the transaction";
-  return undefined;
+  const [, name = ""] = /^\s*(?:\d+\s+)?(?:redis\s+)?["']?(\w+)/i.exec(line) ?? [];
+  return REASONS_TO_STOP.get(name.toLowerCase());
 }
 
 export function usageOf({ name, alias, arguments: args }: CommandSyntax): string {
@@ -78,6 +86,6 @@ export function promptHelp(extension?: PromptExtension): string {
     ...others.map(({ heading, commands }) => `${heading}: ${commands.map(({ name }) => name).join(", ")}`),
     "",
     'Quote keys and values that have spaces or escapes: put "a key" "\\x00\\xff"',
-    "help <command> shows the arguments, options and examples of a command.",
+    "Redis commands work as in redis-cli. help <command> describes any command.",
   ].join("\n");
 }

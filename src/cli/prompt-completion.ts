@@ -3,10 +3,11 @@ import { DEFAULT_KEYSPACE } from "../../protocol/ids.ts";
 import { type Client, FlotillaError } from "../client/client.ts";
 import type { CommandSyntax } from "./prompt-commands.ts";
 import { quoteIfNeeded, unescapeText } from "./quoting.ts";
-import { REDIS_COMMAND_NAMES } from "./redis/command-names.ts";
+import { CONNECTION_COMMANDS, isConnectionCommand, REDIS_COMMAND_NAMES } from "./redis/command-names.ts";
 import { typedCommand } from "./typed-command.ts";
 
 const KEYS_MAX = 50;
+const REDIS_NAMES = [...REDIS_COMMAND_NAMES, ...CONNECTION_COMMANDS];
 /** The values of options, by placeholder. */
 const OPTION_VALUES: ReadonlyMap<string, readonly string[]> = new Map([
   ["level", ["one", "quorum", "all"]],
@@ -40,12 +41,17 @@ async function completions(
   client: Client | undefined,
 ): Promise<readonly string[]> {
   const ownNames = commands.flatMap(({ name, alias }) => (alias === undefined ? [name] : [name, alias]));
-  const commandNames = [...new Set([...ownNames, ...REDIS_COMMAND_NAMES])];
+  const commandNames = [...new Set([...ownNames, ...REDIS_NAMES])];
   if (before.trim() === "") return matching(commandNames, last.toLowerCase());
   const [name = "", ...rest] = before.toLowerCase().trim().split(/\s+/);
-  if (name === "redis" && rest.length === 0) return matching(REDIS_COMMAND_NAMES, last.toLowerCase());
-  if (name === "redis" || (!ownNames.includes(name) && REDIS_COMMAND_NAMES.includes(name)))
-    return client === undefined ? [] : await keysLike(client, last);
+  if (name === "redis" && rest.length === 0) return matching(REDIS_NAMES, last.toLowerCase());
+  const redisName = name === "redis" ? rest[0]! : name;
+  if (name === "redis" || (!ownNames.includes(name) && REDIS_NAMES.includes(name))) {
+    if (client === undefined) return [];
+    if (redisName === "select") return await keyspacesLike(client, last);
+    // The word may be a password, which must not go out as the prefix of a scan.
+    return isConnectionCommand(redisName) && redisName !== "watch" ? [] : await keysLike(client, last);
+  }
   const typed = typedCommand(before, commands);
   if (typed === undefined) return [];
   const { command, missing, unused, optionValue } = typed;
@@ -66,14 +72,16 @@ async function completions(
       last,
     );
   }
-  if (placeholder === "keyspace" || command.name === "keyspace") {
-    return matching([DEFAULT_KEYSPACE, ...(await client.listKeyspaces()).map(({ name }) => name)], last);
-  }
+  if (placeholder === "keyspace" || command.name === "keyspace") return await keyspacesLike(client, last);
   return command.takesKeys ? await keysLike(client, last) : [];
 }
 
 function matching(words: readonly string[], prefix: string): readonly string[] {
   return words.filter((word) => word.startsWith(prefix)).sort();
+}
+
+async function keyspacesLike(client: Client, typed: string): Promise<readonly string[]> {
+  return matching([DEFAULT_KEYSPACE, ...(await client.listKeyspaces()).map(({ name }) => name)], typed);
 }
 
 async function keysLike(client: Client, typed: string): Promise<readonly string[]> {

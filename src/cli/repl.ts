@@ -2,12 +2,12 @@
  * The REPL without its terminal: lines in, text out. It connects when a command first needs a connection, and again
  * after a failure, so that it keeps working when a node dies.
  */
-import { DEFAULT_KEYSPACE } from "../../protocol/ids.ts";
-import type { Client } from "../client/client.ts";
-import { selectDatabase } from "../client/select-database.ts";
+import type { BytesReply } from "../../protocol/resp/resp-reply.ts";
+import { FlotillaError } from "../client/client.ts";
 import { fromUtf8 } from "../lib/bytes.ts";
 import { type Action, UsageError } from "./command.ts";
-import { parseLine } from "./command-parser.ts";
+import { DECLINED } from "./commands/consent.ts";
+import { JOB_COMMANDS } from "./commands/jobs.ts";
 import { failureJson, failureText } from "./failure.ts";
 import { wrapped } from "./layout.ts";
 import type { Look } from "./look.ts";
@@ -22,10 +22,15 @@ import {
   usageOf,
 } from "./prompt-commands.ts";
 import { completeLine } from "./prompt-completion.ts";
-import { splitLine, type Word } from "./quoting.ts";
+import { type ConnectionParts, PromptConnection } from "./prompt-connection.ts";
+import { betterError, type RedisLine, readLine } from "./prompt-line.ts";
+import { splitLine } from "./quoting.ts";
+import { isRedisCommand, nameOf } from "./redis/command-names.ts";
+import { isDeclined } from "./redis/redis-command.ts";
+import { redisReply } from "./redis/redis-reply.ts";
 import { type Reply, shownText } from "./reply.ts";
 
-export interface ReplParts {
+export interface ReplParts extends Pick<ConnectionParts, "connect"> {
   /** Shown in the prompt. */
   readonly address: string;
   readonly look: Look;
@@ -34,7 +39,6 @@ export interface ReplParts {
   /** The initial keyspace. */
   readonly keyspace?: string | undefined;
   readonly extension?: PromptExtension | undefined;
-  connect(): Promise<Client>;
   nowMs(): number;
   /** `text` without a final newline. */
   print(text: string): void;
@@ -49,125 +53,143 @@ export type LineResult = "done" | "failed" | "exit";
 
 const CLEAR_SCREEN = "\x1b[2J\x1b[H";
 
-const textOf = ({ bytes }: Word): string => fromUtf8(bytes);
+const WATCH_HINT = "(this guards the next MULTI; to print changes, run flotilla watch in a shell)";
+/** As in redis-cli, these never reach a node, so they also work in a transaction. */
+const ALWAYS_LOCAL = ["exit", "help", "clear"];
 
 export class Repl {
-  /** All commands but those of Redis. */
-  readonly commands: readonly CommandSyntax[];
   readonly #parts: ReplParts;
   readonly #extras: readonly ExtraCommand[];
-  /** `undefined`: the next command connects. */
-  #client: Client | undefined;
-  #isUnreachable = false;
-  /** The keyspace in use; `undefined`: the default one. */
-  #keyspace: string | undefined;
+  readonly #connection: PromptConnection;
   #timing = false;
   /** The position of the running command in a script. */
   #lineNumber: number | undefined;
-  /** Ends the wait for the command that runs. */
-  #cancel: (() => void) | undefined;
+  /** Cancels the command that runs. */
+  #running: AbortController | undefined;
+  /** Ends the wait of `finish` for messages. */
+  #stopListening: (() => void) | undefined;
+  #hasMissedMessages = false;
 
   constructor(parts: ReplParts) {
     this.#parts = parts;
     this.#extras = parts.extension?.commands ?? [];
-    this.commands = [...ALL_COMMANDS, ...this.#extras];
-    this.#keyspace = parts.keyspace;
+    const onMessage = (message: BytesReply): void => this.#printReply(redisReply(message));
+    const onInterrupted = (reason: string): void => {
+      this.#hasMissedMessages = true;
+      this.#report(new FlotillaError("BAD_REQUEST", `no more messages will arrive: ${reason}`, "notDone"));
+      this.#stopListening?.();
+    };
+    this.#connection = new PromptConnection(
+      { connect: parts.connect, onMessage, onInterrupted },
+      parts.keyspace,
+    );
   }
 
   get prompt(): string {
-    const keyspace = this.#keyspace === undefined ? "" : `/${this.#keyspace}`;
-    return `${this.#parts.address}${keyspace}${this.#isUnreachable ? " (not connected)" : ""}> `;
+    return `${this.#parts.address}${this.#connection.label}> `;
+  }
+
+  /** The commands for hints and completion, without those whose names now stand for Redis commands. */
+  get commands(): readonly CommandSyntax[] {
+    if (this.#connection.session.isInTransaction)
+      return PROMPT_COMMANDS.filter(({ name }) => ALWAYS_LOCAL.includes(name));
+    const shadowed: readonly CommandSyntax[] = JOB_COMMANDS.filter(({ name }) => isRedisCommand(name));
+    return [...ALL_COMMANDS.filter((command) => !shadowed.includes(command)), ...this.#extras];
   }
 
   /** Connects before the first command. Prints the error and returns `false` if that fails. */
   async connect(): Promise<boolean> {
     try {
-      this.#client ??= await this.#connected();
+      await this.#connection.client();
+      return true;
     } catch (error) {
       this.#wrong(failureText(error));
+      return false;
     }
-    return this.#client !== undefined;
   }
 
   /** Runs a line and prints the reply. A line that begins with # is a comment. Errors name `lineNumber`. */
   async run(line: string, lineNumber?: number): Promise<LineResult> {
     this.#lineNumber = lineNumber;
-    if (/^\s*#/.test(line)) return "done";
+    if (/^\s*(#|$)/.test(line)) return "done";
+    const { session } = this.#connection;
     const split = splitLine(line);
-    if (split.kind === "malformed") return this.#wrong(`${split.message}.`);
-    const [first] = split.words;
-    if (first === undefined) return "done";
-    const extra = this.#extras.find(({ name }) => name === textOf(first).toLowerCase());
-    if (extra !== undefined) return this.#runExtra(extra, split.words.slice(1).map(textOf));
-    const own = findCommand(textOf(first), PROMPT_COMMANDS)?.name;
-    const args = own === undefined ? [] : split.words.slice(1).map(textOf);
-    if (own === "exit") return "exit";
-    if (own === "use") return this.#use(args);
-    if (own === "timing") return this.#setTiming(args);
-    if (own === "clear") return this.#parts.look.tables ? this.#print(CLEAR_SCREEN) : "done";
+    const [first = "", ...args] =
+      split.kind === "words" ? split.words.map(({ bytes }) => fromUtf8(bytes)) : [];
+    const extra = this.#extras.find(({ name }) => name === first.toLowerCase());
+    const own = findCommand(first, PROMPT_COMMANDS)?.name ?? "";
+    const isInTransaction = session.isInTransaction && !ALWAYS_LOCAL.includes(own);
+    if (!isInTransaction) {
+      if (extra !== undefined) return this.#runExtra(extra, args);
+      if (own === "exit") return "exit";
+      if (own === "use") return this.#use(args);
+      if (own === "timing") return this.#setTiming(args);
+      if (own === "clear") return this.#parts.look.tables ? this.#print(CLEAR_SCREEN) : "done";
+    }
     if (own === "help") {
       if (args.length === 0)
         return this.#print(wrapped(promptHelp(this.#parts.extension), this.#parts.look.columns));
       const topic = findCommand(args[0]!, [...PROMPT_COMMANDS, ...this.#extras]);
       if (topic !== undefined) return this.#print(`Usage: ${usageOf(topic)}\n\n${topic.summary}`);
     }
-    const parsed = parseLine(split.words, "repl");
-    if (parsed.kind === "usage") return this.#wrong(parsed.message);
-    if (parsed.kind === "text") return this.#print(parsed.text);
-    if ("job" in parsed.action)
-      return this.#wrong(`${parsed.command.name} runs only in a shell, not in the prompt.`);
-    const { action } = parsed;
-    return this.#perform(() => this.#answer(action));
+    const read = readLine(line, isInTransaction);
+    if (read.kind === "text") return this.#print(read.text);
+    if (read.kind === "redis") return this.#perform((signal) => this.#runRedis(read, signal));
+    if (read.kind === "action") return this.#perform((signal) => this.#answer(read.action, signal));
+    if (isInTransaction) session.abort();
+    return this.#wrong(read.message);
+  }
+
+  /**
+   * Call this after the last line. `listens`: a subscription or MONITOR continues until `cancel`, or until its connection is lost. Fails if a
+   * transaction is open, or if messages were missed.
+   */
+  async finish(listens: boolean): Promise<LineResult> {
+    this.#lineNumber = undefined;
+    const { session } = this.#connection;
+    if (session.isInTransaction) {
+      const message = "EXEC is missing, so the transaction was discarded";
+      return this.#report(new FlotillaError("BAD_REQUEST", message, "notDone"));
+    }
+    if (listens && session.isListening) await new Promise<void>((resolve) => (this.#stopListening = resolve));
+    return this.#hasMissedMessages ? "failed" : "done";
   }
 
   complete(line: string): Promise<[string[], string]> {
-    return completeLine(line, this.commands, this.#client);
+    return completeLine(line, this.commands, this.#connection.openClient);
   }
 
   close(): void {
-    this.#client?.close();
-    this.#client = undefined;
+    this.#connection.close();
   }
 
-  /** Connects, with the keyspace in use. */
-  async #connected(): Promise<Client> {
-    this.#isUnreachable = true;
-    const client = await this.#parts.connect();
-    this.#isUnreachable = false;
-    if (this.#keyspace === undefined) return client;
-    try {
-      return await selectDatabase(client, this.#keyspace);
-    } catch (error) {
-      client.close();
-      throw error;
-    }
+  /** Stops waiting for the command that runs, and for messages; `false`: there are neither. A change that was sent may still happen. */
+  cancel(): boolean {
+    if (this.#running === undefined) return this.stopListening();
+    this.#running.abort();
+    // This also ends scans and blocked commands. The next command connects again.
+    this.close();
+    return true;
+  }
+
+  /** Ends the subscriptions and MONITOR; `false`: there are none. */
+  stopListening(): boolean {
+    const { session } = this.#connection;
+    if (!session.isListening) return false;
+    session.disconnect();
+    this.#stopListening?.();
+    return true;
   }
 
   async #use(args: readonly string[]): Promise<LineResult> {
     const [name] = args;
     if (name === undefined || args.length > 1) return this.#wrong("use takes the name of one keyspace.");
-    const before = this.#client;
-    let client = before;
     try {
-      client ??= await this.#parts.connect();
-      this.#isUnreachable = false;
-      this.#client = await selectDatabase(client, name);
+      await this.#connection.use(name);
     } catch (error) {
-      if (before === undefined) client?.close();
       return this.#wrong(failureText(error));
     }
-    this.#keyspace = this.#client.keyspaceName === DEFAULT_KEYSPACE ? undefined : name;
-    this.#parts.print(`keyspace ${name}`);
-    return "done";
-  }
-
-  /** Stops waiting for the command that runs; `false`: none does. A change that was sent may still happen. */
-  cancel(): boolean {
-    if (this.#cancel === undefined) return false;
-    this.#cancel();
-    // This also ends scans. The next command connects again.
-    this.close();
-    return true;
+    return this.#print(`keyspace ${name}`);
   }
 
   async #runExtra(command: ExtraCommand, args: readonly string[]): Promise<LineResult> {
@@ -175,54 +197,85 @@ export class Repl {
     if (args.length < required || args.length > command.arguments.length) {
       return this.#wrong(`wrong number of arguments. Usage: ${usageOf(command)}`);
     }
-    let isWaiting = true;
-    const result = await this.#perform(async () => {
-      const reply = await command.run(args.map((argument) => argument.toLowerCase()));
-      if (isWaiting) this.#printReply(reply);
+    return this.#perform(async (signal) => {
+      this.#show(await command.run(args.map((argument) => argument.toLowerCase())), signal);
+      return "done";
     });
-    isWaiting = false;
-    return result;
   }
 
-  async #perform(work: () => Promise<void>): Promise<LineResult> {
+  async #perform(work: (signal: AbortSignal) => Promise<LineResult>): Promise<LineResult> {
     const startMs = this.#parts.nowMs();
+    this.#running = new AbortController();
+    const { signal } = this.#running;
     const cancelled = new Promise<"cancelled">((resolve) => {
-      this.#cancel = () => resolve("cancelled");
+      signal.addEventListener("abort", () => resolve("cancelled"));
     });
     try {
-      const outcome = await Promise.race([work(), cancelled]);
-      if (outcome === "cancelled") this.#parts.print("(cancelled; if it was a change, it may still happen)");
-      return "done";
+      const outcome = await Promise.race([work(signal), cancelled]);
+      return outcome === "cancelled"
+        ? this.#print("(cancelled; if it was a change, it may still happen)")
+        : outcome;
     } catch (error) {
-      if (error instanceof UsageError) return this.#wrong(error.message);
-      if (this.#parts.asJson !== true) return this.#wrong(failureText(error));
-      this.#parts.print(JSON.stringify(failureJson(error, this.#lineNumber)));
-      return "failed";
+      return this.#report(error);
     } finally {
-      this.#cancel = undefined;
+      this.#running = undefined;
       if (this.#timing) this.#parts.print(`(${(this.#parts.nowMs() - startMs).toFixed(2)} ms)`);
     }
   }
 
-  async #answer(action: Action): Promise<void> {
-    this.#client ??= await this.#connected();
+  async #answer(action: Action, signal: AbortSignal): Promise<LineResult> {
     let reply = await action({
-      client: this.#client,
+      client: await this.#connection.client(),
       readInput: undefined,
       warn: (text) => this.#complain(text),
       ask: this.#parts.ask,
       askSecret: this.#parts.askSecret,
     });
-    this.#show(reply);
+    this.#show(reply, signal);
     while (reply.next !== undefined) {
       reply = await reply.next();
-      this.#show(reply);
+      this.#show(reply, signal);
     }
+    return "done";
   }
 
-  #show(reply: Reply): void {
-    // After a cancellation the client is closed, and a late reply is not wanted.
-    if (this.#client !== undefined) this.#printReply(reply);
+  async #runRedis(line: RedisLine, signal: AbortSignal): Promise<LineResult> {
+    const { args, isConfirmed, ownError, times } = line;
+    if (isConfirmed !== true && (await isDeclined(args, this.#parts.ask))) {
+      this.#show(DECLINED, signal);
+      return "done";
+    }
+    const name = nameOf(args);
+    for (let run = 0; run < times && !signal.aborted; run++) {
+      const wasListening = this.#connection.session.isListening;
+      const reply = await this.#connection.redis(args).catch((error: Error) => {
+        const better = betterError(line, error.message);
+        throw better === undefined ? error : new UsageError(better);
+      });
+      // INFO does not refuse an unknown section.
+      if (name === "info" && reply === "" && ownError !== undefined) throw new UsageError(ownError);
+      if (reply !== undefined) this.#show(redisReply(reply), signal);
+      if (name === "exec" && Array.isArray(reply) && reply.some((item) => item instanceof Error))
+        return "failed";
+      if (this.#parts.ask === undefined) continue;
+      if (name === "watch") this.#complain(WATCH_HINT);
+      if (name === "exec" && reply === null) this.#complain("(a watched key has changed, so no command ran)");
+      if (this.#connection.session.isListening && !wasListening)
+        this.#complain("(waiting for messages; Ctrl-C stops)");
+    }
+    return "done";
+  }
+
+  #show(reply: Reply, signal: AbortSignal): void {
+    // After a cancellation, a late reply is not wanted.
+    if (!signal.aborted) this.#printReply(reply);
+  }
+
+  #report(error: unknown): LineResult {
+    if (error instanceof UsageError) return this.#wrong(error.message);
+    if (this.#parts.asJson !== true) return this.#wrong(failureText(error));
+    this.#parts.print(JSON.stringify(failureJson(error, this.#lineNumber)));
+    return "failed";
   }
 
   #printReply(reply: Reply): void {

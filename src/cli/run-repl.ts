@@ -20,21 +20,30 @@ export async function runRepl(
 ): Promise<number> {
   const isTerminal = process.stdin.isTTY === true;
   let prompt: TerminalPrompt | undefined;
+  const printTo = (stream: NodeJS.WriteStream) => (text: string) => {
+    const write = (): void => void stream.write(`${text}\n`);
+    if (prompt === undefined) write();
+    else prompt.aboveInput(write);
+  };
   const repl = new Repl({
     address: options.addresses[0]!,
     look: lookOf(process.stdout),
     asJson,
     keyspace,
     extension,
-    connect: () => logIn(connect, options),
+    connect: (login) => {
+      if (login === undefined) return logIn(connect, options);
+      const { ambiguity, password, user, ...anonymous } = options;
+      return connect({ ...anonymous, ...login });
+    },
     nowMs: () => performance.now(),
-    print: (text) => void process.stdout.write(`${text}\n`),
-    printError: (text) => void process.stderr.write(`${text}\n`),
+    print: printTo(process.stdout),
+    printError: printTo(process.stderr),
     ask: isTerminal ? (question) => prompt!.ask(question) : undefined,
     askSecret: isTerminal ? (question) => prompt!.askSecret(question) : undefined,
   });
   // The reader of the output may end first (`| head`).
-  process.stdout.on("error", () => undefined);
+  process.stdout.on("error", () => repl.stopListening());
   try {
     if (keyspace !== undefined && !(await repl.connect())) return EXIT_FAILED;
     if (!isTerminal) return await execute(repl);
@@ -42,6 +51,7 @@ export async function runRepl(
     prompt = new TerminalPrompt(repl, join(homedir(), ".flotilla_history"));
     process.stdout.write("Type help for the commands, exit to leave.\n");
     await prompt.converse();
+    await repl.finish(false);
     return 0;
   } finally {
     repl.close();
@@ -52,18 +62,17 @@ export async function runRepl(
 async function execute(repl: Repl): Promise<number> {
   let code = 0;
   let lineNumber = 0;
+  let isAtEnd = true;
   for await (const line of scriptLines(process.stdin)) {
     const result = await repl.run(line, ++lineNumber);
-    if (result === "exit") break;
-    if (result === "done") continue;
-    code = EXIT_FAILED;
-    const reason = reasonToStop(line);
-    if (reason !== undefined) {
+    if (result === "failed") code = EXIT_FAILED;
+    const reason = result === "failed" ? reasonToStop(line) : undefined;
+    if (reason !== undefined)
       process.stderr.write(`stopped at line ${lineNumber}: later commands ${reason}\n`);
-      break;
-    }
+    isAtEnd = result !== "exit" && reason === undefined;
+    if (!isAtEnd) break;
   }
   // After exit, it may still be open. A file has no such method.
   process.stdin.unref?.();
-  return code;
+  return (await repl.finish(isAtEnd)) === "failed" ? EXIT_FAILED : code;
 }

@@ -7,14 +7,17 @@ const PAGE_ENTRIES = 1000;
 /**
  * The reply to `scan`, in pages. A page is fetched once the one before it was shown, so a scan of any length needs the
  * memory of one page, and a slow reader slows the scan down. `limit`: the number of entries to show at most.
+ * `noticeIfEmpty` accompanies a scan without entries.
  */
 export async function scanReply(
   scan: AsyncGenerator<KeyValue, void>,
   limit: number,
   keysOnly: boolean,
+  noticeIfEmpty?: string,
 ): Promise<Reply> {
   const first = await scan.next();
-  return page(scan, first, limit, keysOnly);
+  const reply = await page(scan, first, limit, keysOnly);
+  return first.done === true ? { ...reply, notice: noticeIfEmpty } : reply;
 }
 
 /** `ahead`: the first entry of the page. */

@@ -1,6 +1,6 @@
 /**
  * The terminal of the prompt: `node:readline` for editing, and on top of it a hint behind the cursor, a search in the history (Ctrl-R), and
- * Ctrl-C, which cancels the command that runs.
+ * Ctrl-C, which cancels the command that runs, or else ends subscriptions.
  */
 import { createInterface, type Interface, type Key } from "node:readline";
 import { hintFor } from "./hints.ts";
@@ -11,6 +11,7 @@ import { markInvalid } from "./script-lines.ts";
 
 const COMPLETION_WAIT_MS = 300;
 const CLEAR_TO_END = "\x1b[K";
+const CLEAR_BELOW = "\x1b[J";
 const DIM = "\x1b[2m";
 const PLAIN = "\x1b[22m";
 
@@ -18,6 +19,8 @@ const PLAIN = "\x1b[22m";
 interface Editor extends Interface {
   line: string;
   cursor: number;
+  /** How many rows the cursor was below the prompt when the line was last drawn. */
+  prevRows: number;
   readonly history: readonly string[];
   _ttyWrite(text: string | undefined, key: Key): void;
   _refreshLine(): void;
@@ -94,6 +97,20 @@ export class TerminalPrompt {
     });
   }
 
+  /** Lets `write` print above the line that the user is typing, as for a message of a subscription. */
+  aboveInput(write: () => void): void {
+    if (this.#isRunning || this.#isClosed) {
+      write();
+      return;
+    }
+    const { rows } = this.#editor.getCursorPos();
+    process.stdout.write(`${rows > 0 ? `\x1b[${rows}A` : ""}\r${CLEAR_BELOW}`);
+    write();
+    if (this.#search === undefined) this.#editor.setPrompt(this.#repl.prompt);
+    this.#editor.prevRows = 0;
+    this.#editor._refreshLine();
+  }
+
   #prompt(): void {
     if (this.#isClosed) return;
     this.#editor.setPrompt(this.#repl.prompt);
@@ -136,8 +153,8 @@ export class TerminalPrompt {
       this.#answer = undefined;
       return;
     }
-    const isEmpty = this.#editor.line === "";
-    process.stdout.write(isEmpty ? "\n(type exit or press Ctrl-D to leave)\n" : "^C\n");
+    const isIdle = !this.#repl.stopListening() && this.#editor.line === "";
+    process.stdout.write(isIdle ? "\n(type exit or press Ctrl-D to leave)\n" : "^C\n");
     this.#setLine("");
     this.#prompt();
   }

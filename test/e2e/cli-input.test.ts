@@ -78,9 +78,11 @@ test("a script names the lines that fail, and stops after a failed use", async (
   expect(await prompt().say("get s")).toBe('"#fff"');
 });
 
-test("a script does not run the body of a transaction", async () => {
-  saved("transaction", "MULTI\nput in-multi 1\nDISCARD\n");
-  expect((await shell("flotilla repl < transaction")).errors).toContain("stopped at line 1");
+test("a script that ends inside a transaction fails, and one stops after a failed WATCH", async () => {
+  saved("open", "MULTI\nset in-multi 1\n");
+  expect(await shell("flotilla repl < open")).toMatchObject({ code: 1, output: "OK\nQUEUED\n" });
+  saved("unguarded", "WATCH --key in-multi\nMULTI\nset in-multi 1\nEXEC\n");
+  expect((await shell("flotilla repl < unguarded")).errors).toContain("stopped at line 1");
   expect(await prompt().say("get in-multi")).toBe("(nil)");
 });
 
@@ -143,7 +145,7 @@ test.each([
   ["get -h", "Usage: get"],
   ["KEYS none*", "(empty array)"],
   ["dbsize", "(integer) "],
-  ["set k v EX 10", "put."],
+  ["set k v EX 10", "OK"],
   ["clear", "\x1b[2J"],
   ["help constructor", "unknown command"],
   ["a\x1bb", "a\\u001bb"],

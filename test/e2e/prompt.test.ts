@@ -102,6 +102,20 @@ test("Ctrl-C cancels the command that runs, and Ctrl-D leaves quietly", async ()
   }
 });
 
+test("it shows a transaction, and prints messages above the typed line until Ctrl-C", async () => {
+  const prompt = await opened();
+  prompt.type("multi\r");
+  await prompt.says("(TX)> ");
+  prompt.type("discard\rsubscribe news\r");
+  await prompt.says("(subscribed)> ");
+  prompt.type("dbsi");
+  await prompt.says("dbsi");
+  await (await cluster().connect()).command(["PUBLISH", "news", "hello"]);
+  await prompt.says(`3) "hello"\r\n${cluster().addresses()[0]}(subscribed)> dbsi`);
+  prompt.type(CTRL_C);
+  await prompt.says(`${cluster().addresses()[0]}> `);
+});
+
 test.each<[string, BufferEncoding]>([
   ["UTF-8", "utf8"],
   ["UTF-16", "utf16le"],

@@ -18,7 +18,7 @@ const cluster = sharedCluster({ nodes: 1, shards: 2 });
 /** Each shape, with commands that have such an answer. */
 const COMMANDS_OF: Readonly<Record<string, readonly string[]>> = {
   put: ["put k v"],
-  redis: ["sadd kind m", "hgetall none"],
+  redis: ["sadd kind m", "hgetall none", "info keyspace", "multi", "strlen k", "exec"],
   get: ["get k", "get none", "get kind"],
   delete: ["delete none", "delete none none", "delete --prefix none", "delete --prefix k"],
   exists: ["exists k"],
@@ -29,7 +29,7 @@ const COMMANDS_OF: Readonly<Record<string, readonly string[]>> = {
   ttl: ["ttl k", "ttl none"],
   expire: ["expire k 1h"],
   persist: ["persist k"],
-  "keyspace create": ["keyspace create one", "keyspace create two --mode quorum"],
+  "keyspace create": ["keyspace create one", "keyspace create two --mode quorum --conflicts siblings"],
   "keyspace change": ["keyspace change two --read one"],
   "keyspace list": ["keyspace list"],
   "keyspace show": ["keyspace show one --count", "keyspace show two", "keyspace show none"],
@@ -102,6 +102,8 @@ test("the answers have the documented shapes", async () => {
     const { output } = await cli(cluster().addresses(), "--json", name!, join(directory, path!), ...flags);
     checks.push(`check<Answers["${name}"]>(${output});`);
   }
+  const siblings = await cli(cluster().addresses(), "--json", "--keyspace", "two", "get", "k", "--siblings");
+  checks.push(`check<Answers["get --siblings"]>(${siblings.output});`);
   const detached = await cli(cluster().addresses(), "--json", "import", "redis://127.0.0.1:1", "--detach");
   checks.push(`check<Answers["import --follow"]>(${detached.output});`);
   const watch = new CommandProcess(

@@ -1,9 +1,13 @@
 /** The commands that read and write keys. */
-import { FlotillaError } from "../../client/client.ts";
+import type { Consistency } from "../../../protocol/messages.ts";
+import { type Client, FlotillaError } from "../../client/client.ts";
 import { compareBytes, fromUtf8, prefixEnd } from "../../lib/bytes.ts";
+import { bytesAsJson } from "../../lib/json-bytes.ts";
 import { type Action, type Command, type Options, UsageError } from "../command.ts";
+import { quoteIfNeeded } from "../quoting.ts";
 import { collectionReply } from "../redis/collection-reply.ts";
-import { integerReply, textReply, valueReply } from "../reply.ts";
+import { redisReply } from "../redis/redis-reply.ts";
+import { integerReply, type Reply, textReply, valueReply } from "../reply.ts";
 import { scanReply } from "../scan-pages.ts";
 import {
   bytesOf,
@@ -29,6 +33,7 @@ export const KEY_COMMANDS: readonly Command[] = [
     options: [
       ...READ_OPTIONS,
       { flags: "--limit <n>", summary: `print at most this many elements, default ${ELEMENTS_LIMIT}` },
+      { flags: "--siblings", summary: "leaderless keyspaces: print all concurrent values, the newest last" },
     ],
     summary: "print the value of a key",
     details: [
@@ -41,6 +46,7 @@ export const KEY_COMMANDS: readonly Command[] = [
       const consistency = consistencyOf(options);
       const limit = limitOf(options, ELEMENTS_LIMIT);
       return async ({ client }) => {
+        if (options.siblings === true) return siblingsReply(client, key!, consistency);
         try {
           return valueReply(await client.get(key!, { consistency }));
         } catch (error) {
@@ -187,7 +193,26 @@ function planScan(args: readonly Uint8Array[], options: Options): Action {
       snapshot: options.snapshot === true,
       consistency,
     });
-    return scanReply(scan, limit, keysOnly);
+    return scanReply(scan, limit, keysOnly, prefix && redisScanHint(prefix));
+  };
+}
+
+/** What a Redis user may have meant by a prefix that no key has. */
+function redisScanHint(prefix: Uint8Array): string | undefined {
+  const [text, word] = [fromUtf8(prefix), quoteIfNeeded(prefix)];
+  if (/^\d+$/.test(text)) return `(${word} is a prefix here; for Redis' cursor, type redis scan ${word})`;
+  return /[*?[]/.test(text) ? `(${word} is a prefix here; for a pattern, type keys ${word})` : undefined;
+}
+
+async function siblingsReply(client: Client, key: Uint8Array, consistency: Consistency): Promise<Reply> {
+  const { values } = await client.getSiblings(key, { consistency }).catch((error: Error) => {
+    if (!error.message.startsWith("getSiblings:")) throw error;
+    throw new UsageError("--siblings needs a keyspace that was created with --conflicts siblings.");
+  });
+  const found = values.length > 0;
+  return {
+    ...redisReply(found ? [...values] : null),
+    json: () => ({ found, values: values.map(bytesAsJson) }),
   };
 }
 

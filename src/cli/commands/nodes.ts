@@ -11,10 +11,10 @@ export const ASKED_NODE: CommandArgument = {
   summary: "the id or address of the node to ask; default: any node",
 };
 
-/** Any address will do, so that a node can also be asked before it belongs to the cluster. */
-export async function addressOfNode(client: Client, name: string): Promise<string> {
+/** Any address will do, so that a node can also be asked before it belongs to the cluster. `advice` ends the error. */
+export async function addressOfNode(client: Client, name: string, advice = ""): Promise<string> {
   if (parseAddress(name) !== undefined) return name;
-  return (await find(client, name, ({ id }) => id === name)).address;
+  return (await find(client, name, ({ id }) => id === name, advice)).address;
 }
 
 export async function idOfNode(client: Client, name: string): Promise<string> {
@@ -26,10 +26,11 @@ async function find(
   client: Client,
   name: string,
   isMeant: (node: TopologyNode) => boolean,
+  advice = "",
 ): Promise<TopologyNode> {
   const { nodes } = await client.topology();
   const found = nodes.find(isMeant);
   if (found !== undefined) return found;
   const known = nodes.map(({ id, address }) => `${id} at ${address}`).join(", ");
-  throw new FlotillaError("BAD_REQUEST", `there is no node ${name}, only ${known}`, "notDone");
+  throw new FlotillaError("BAD_REQUEST", `there is no node ${name}, only ${known}${advice}`, "notDone");
 }

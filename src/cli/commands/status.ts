@@ -1,13 +1,15 @@
 /** The commands that show how the cluster, a node or a group is. */
 import { fromUtf8 } from "../../lib/bytes.ts";
 import { type Action, type Command, type Options, UsageError } from "../command.ts";
+import { INFO_SECTIONS } from "../redis/command-names.ts";
+import { redisReply } from "../redis/redis-reply.ts";
 import { type Reply, textReply } from "../reply.ts";
 import { groupLogReply, membersReply } from "../views/members.ts";
 import { nodeStatusReply } from "../views/node-status.ts";
 import { statusReply } from "../views/status.ts";
 import { topologyReply } from "../views/topology.ts";
 import { versionReply } from "../views/version.ts";
-import { bytesOf, numberOf } from "./arguments.ts";
+import { bytesOf, numberOf, textOf } from "./arguments.ts";
 import { parseGroup, resolveShard } from "./group-argument.ts";
 import { ASKED_NODE, addressOfNode } from "./nodes.ts";
 import { settledStatus } from "./waiting.ts";
@@ -40,12 +42,19 @@ export const STATUS_COMMANDS: readonly Command[] = [
     arguments: [ASKED_NODE],
     options: [],
     summary: "show one node: requests, storage, memory",
-    examples: ["info", "info n2", "info 127.0.0.1:7002"],
+    details: ["With a section of Redis' INFO in place of the node, it prints that section."],
+    examples: ["info", "info n2", "info 127.0.0.1:7002", "info keyspace"],
     takesKeys: false,
     plan:
       ([node]) =>
       async ({ client }) => {
-        const address = node === undefined ? {} : { address: await addressOfNode(client, fromUtf8(node)) };
+        const name = textOf(node);
+        if (name !== undefined && INFO_SECTIONS.includes(name.toLowerCase())) {
+          const { nodes } = await client.topology();
+          if (!nodes.some(({ id }) => id === name))
+            return redisReply(await client.commandBytes(["INFO", name]));
+        }
+        const address = name === undefined ? {} : { address: await addressOfNode(client, name) };
         return nodeStatusReply(await client.status({ scope: "node", ...address }));
       },
   },
@@ -71,8 +80,10 @@ export const STATUS_COMMANDS: readonly Command[] = [
     plan:
       ([node]) =>
       async ({ client }) => {
+        // An unknown node stays an error, because scripts check nodes this way.
+        const advice = ". For the Redis command, type redis ping <message>";
         const ms = await client.ping(
-          node === undefined ? undefined : await addressOfNode(client, fromUtf8(node)),
+          node === undefined ? undefined : await addressOfNode(client, fromUtf8(node), advice),
         );
         return textReply(true, `pong after ${ms.toFixed(2)} ms`, { ms });
       },

@@ -17,6 +17,7 @@ export const WATCH_COMMAND: Command<JobAction> = {
   details: [
     "Runs until Ctrl-C, and then prints the token to continue with. With --json,",
     "each event is a line with its revision and its token.",
+    "At the prompt, watch is Redis' WATCH: see help redis watch.",
   ],
   examples: ["watch config/", "watch --key leader --initial"],
   takesKeys: true,

@@ -1,4 +1,5 @@
 /** The names of Redis' commands. With them, a misspelled command is a usage error that needs no connection. */
+import { fromUtf8 } from "../../lib/bytes.ts";
 
 /** By the groups of Redis' documentation. */
 export const REDIS_COMMAND_GROUPS: Readonly<Record<string, readonly string[]>> = {
@@ -33,16 +34,29 @@ export const REDIS_COMMAND_GROUPS: Readonly<Record<string, readonly string[]>> =
     spublish status swapdb time wait waitaof`),
 };
 
-/** The client library refuses these, and its error says why. */
-const CONNECTION_COMMANDS =
+/** These need a connection that lasts, so only the prompt runs them. */
+export const CONNECTION_COMMANDS =
   words(`asking auth discard exec hello monitor multi psubscribe punsubscribe quit readonly
   readwrite reset select ssubscribe subscribe sunsubscribe unsubscribe unwatch watch`);
+
+/** The arguments of INFO. */
+export const INFO_SECTIONS =
+  words(`all everything default server clients memory persistence stats replication queues cpu
+  commandstats errorstats latencystats modules cluster keyspace`);
 
 export const REDIS_COMMAND_NAMES: readonly string[] = Object.values(REDIS_COMMAND_GROUPS).flat();
 
 export function isRedisCommand(word: string): boolean {
-  const name = word.toLowerCase();
-  return REDIS_COMMAND_NAMES.includes(name) || CONNECTION_COMMANDS.includes(name);
+  return REDIS_COMMAND_NAMES.includes(word.toLowerCase()) || isConnectionCommand(word);
+}
+
+export function isConnectionCommand(word: string): boolean {
+  return CONNECTION_COMMANDS.includes(word.toLowerCase());
+}
+
+/** The first word of a command, in lower case. */
+export function nameOf([name]: readonly Uint8Array[]): string {
+  return name === undefined ? "" : fromUtf8(name).toLowerCase();
 }
 
 function words(text: string): readonly string[] {

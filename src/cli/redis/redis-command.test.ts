@@ -60,12 +60,10 @@ test("the prompt runs Redis commands, and its own keep their meaning", async () 
   expect(await say("zrange a:zset 0 -1 withscores")).toBe(
     '1) 1) "low"\n   2) (double) -inf\n2) 1) "-h"\n   2) (double) 1.5',
   );
-  expect(await say("set a:text v nx")).toEndWith("For the Redis command, type redis set ...");
   expect(await say("redis set a:text v nx")).toBe("OK");
   expect([await say("exists a:text"), await say("redis exists a:text")]).toEqual(["true", "(integer) 1"]);
   expect(await say("scan a:")).toBe('"a:hash" (hash)\n"a:text" "v"\n"a:zset" (zset)');
   expect(await say("lpush a:text v")).toStartWith("error: WRONGTYPE");
-  expect(await say("multi")).toContain("MULTI needs a Redis connection");
   expect(await say(`eval "return {ok = '\\x1b[2J'}" 0`)).not.toContain("\x1b");
   expect(await say("delete --prefix a: --yes")).toBe("deleted 3 keys");
 });
@@ -108,6 +106,9 @@ test("a shell gets exit codes, JSON and raw bytes", async () => {
   expect(await shell("lpop", "missing")).toEqual([1, "(nil)\n"]);
   expect((await shell("hget", "s"))[0]).toBe(1);
   expect((await shell("hgte", "s"))[0]).toBe(2);
+  expect(await shell("set", "s", "v", "nx")).toEqual([2, expect.stringContaining("type redis set ...")]);
+  expect(await shell("expire", "s", "10")).toEqual([2, expect.stringContaining("type redis expire ...")]);
+  expect(await shell("multi")).toEqual([1, expect.stringContaining("MULTI needs a Redis connection")]);
 });
 
 test("help and Tab know Redis commands", async () => {
@@ -117,6 +118,9 @@ test("help and Tab know Redis commands", async () => {
   expect(await say("help redis set")).toStartWith("SET key value [NX | XX | IFEQ");
   expect(await repl.complete("hgeta")).toEqual([["hgetall "], "hgeta"]);
   expect(await repl.complete("smembers tab")).toEqual([["tab:set "], "tab"]);
+  expect(await repl.complete("mul")).toEqual([["multi "], "mul"]);
+  expect(await repl.complete("select d")).toEqual([["default "], "d"]);
+  expect(await repl.complete("auth tab")).toEqual([[], "tab"]);
 });
 
 test("a cancelled blocking command takes nothing", async () => {

@@ -1,16 +1,16 @@
 import { fromUtf8 } from "../../lib/bytes.ts";
-import { type Action, type Command, type Options, UsageError } from "../command.ts";
+import { type Action, type Command, type CommandContext, type Options, UsageError } from "../command.ts";
 import { DECLINED, isConfirmed } from "../commands/consent.ts";
 import { wrapped } from "../layout.ts";
-import { REDIS_COMMAND_GROUPS } from "./command-names.ts";
+import { CONNECTION_COMMANDS, nameOf, REDIS_COMMAND_GROUPS } from "./command-names.ts";
 import { redisHelp } from "./redis-help.ts";
 import { redisReply } from "./redis-reply.ts";
 
 const HELP_COLUMNS = 80;
 const LOGIN = "the options --user and --password-file";
-/** Commands that change the state of a connection, and their replacement. */
+/** What a shell uses instead of commands that change the state of a connection. */
 const REPLACEMENTS: ReadonlyMap<string, string> = new Map([
-  ["select", "--keyspace <name>, or in the prompt: use <keyspace>"],
+  ["select", "--keyspace <name>"],
   ["auth", LOGIN],
   ["hello", LOGIN],
 ]);
@@ -29,12 +29,12 @@ export const REDIS_COMMAND: Command = {
   summary: "run a Redis command, such as hset or lrange",
   details: [
     "The word redis is needed only if Flotilla has a command of the same name, such",
-    "as set, scan or info. help <name> and help redis <name> describe a command.",
-    "A nil reply and an error have exit code 1. Transactions, subscriptions and",
-    "monitor need a Redis client, such as redis-cli.",
+    "as set, scan or info; at the prompt, only if the line is valid as that command.",
+    "help <name> and help redis <name> describe a command. In a shell, a nil reply",
+    "and an error have exit code 1.",
     "",
-    ...Object.entries(REDIS_COMMAND_GROUPS).flatMap(([group, names]) =>
-      wrapped(`${group.padEnd(12)} ${names.join(" ")}`, HELP_COLUMNS).split("\n"),
+    ...Object.entries({ ...REDIS_COMMAND_GROUPS, "prompt only": CONNECTION_COMMANDS }).flatMap(
+      ([group, names]) => wrapped(`${group.padEnd(12)} ${names.join(" ")}`, HELP_COLUMNS).split("\n"),
     ),
   ],
   examples: ["redis hset user:1 name Ada", "redis lrange jobs 0 -1", "redis set lock me nx ex 10"],
@@ -44,13 +44,18 @@ export const REDIS_COMMAND: Command = {
 };
 
 function planRedisCommand(args: readonly Uint8Array[], { yes }: Options): Action {
-  const name = fromUtf8(args[0]!).toLowerCase();
+  const name = nameOf(args);
   if (name === "help" && args.length === 2) return ({ client }) => redisHelp(client, fromUtf8(args[1]!));
   const replacement = REPLACEMENTS.get(name);
   if (replacement !== undefined) throw new UsageError(`${name} is a Redis command. Use ${replacement}.`);
-  const question = yes === undefined ? FLUSH_QUESTIONS.get(name) : undefined;
-  return async ({ client, ask }) => {
-    if (question !== undefined && ask !== undefined && !(await isConfirmed(ask, question))) return DECLINED;
-    return redisReply(await client.commandBytes(args));
-  };
+  return async ({ client, ask }) =>
+    yes === undefined && (await isDeclined(args, ask))
+      ? DECLINED
+      : redisReply(await client.commandBytes(args));
+}
+
+/** On a terminal, asks before a command that deletes all keys. */
+export async function isDeclined(args: readonly Uint8Array[], ask: CommandContext["ask"]): Promise<boolean> {
+  const question = FLUSH_QUESTIONS.get(nameOf(args));
+  return question !== undefined && ask !== undefined && !(await isConfirmed(ask, question));
 }
