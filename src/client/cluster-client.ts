@@ -162,7 +162,7 @@ export class Client {
       const { code, message } = runner.connectFailure ?? (error as FlotillaError);
       runner.close();
       const where = options.addresses.join(", ");
-      // The message has all that the cause could add, and programs print a cause with the client's own stack.
+      // The error gets no `cause`. The message already includes its text, and programs would print it with the client's internal stack.
       throw atCaller(
         new FlotillaError(code, `cannot connect to a cluster at ${where}: ${message}`, "notDone"),
         site,
@@ -209,8 +209,8 @@ export class Client {
   }
 
   /**
-   * Changes how many replicas answer the reads and writes of a leaderless keyspace that do not say so themselves. What is left out stays. Rejects with
-   * BAD_REQUEST for a keyspace of the mode `raft`.
+   * Changes the default consistency levels for the reads and writes of a leaderless keyspace. An omitted level stays unchanged. Rejects
+   * with BAD_REQUEST for a keyspace of the mode `raft`.
    */
   changeKeyspace(name: string, levels: Pick<KeyspaceOptions, "read" | "write"> = {}): Promise<Keyspace> {
     return changeKeyspace(this.#runner, name, levels);
@@ -601,8 +601,8 @@ export class Client {
   }
 
   /**
-   * Makes the replicas of all leaderless keyspaces equal, in one shard or in all. Nodes do that by themselves now and then; this resolves when a repair that began
-   * after the call has reached every replica that it can.
+   * Runs an anti-entropy repair of all leaderless keyspaces, in one shard or in all. Nodes also do that periodically. Resolves when a
+   * repair that began after the call has reached every replica that it can.
    */
   repair(
     options: {
@@ -658,8 +658,8 @@ export class Client {
   }
 
   /**
-   * Makes the node at `address` shut out the nodes `lost` for good, and continue `groups` (0: the system group, otherwise a shard's number
-   * plus 1) from its own replicas alone. `cli recover` chooses the groups so that nothing is lost that another node still has.
+   * Makes the node at `address` exclude the nodes `lost` permanently, and continue `groups` (0: the system group, otherwise a shard's
+   * number plus 1) from its own replicas alone. `cli recover` chooses the groups so that no data is lost that a surviving node still has.
    */
   recover(address: string, lost: readonly NodeId[], groups: readonly number[]): Promise<boolean> {
     return this.#runner.run({ kind: "recover", lost, groups: groups.map(groupId) }, BOOLEAN, { address });
