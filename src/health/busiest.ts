@@ -23,13 +23,12 @@ export interface BusyKey extends Estimate {
   readonly commands: Readonly<Record<string, number>>;
 }
 
-/** Both lists begin with the busiest entry. */
 export interface Busiest {
   readonly commands: readonly BusyCommand[];
   readonly keys: readonly BusyKey[];
 }
 
-/** The body of `GET /v1/busiest`. */
+/** The body of `GET /v1/busiest`. Both lists begin with the busiest entry. */
 export interface ClusterBusiest extends Busiest {
   /** Without the permission to list keys, `keys` is empty. */
   readonly mayListKeys: boolean;
@@ -42,25 +41,21 @@ const STANDARD_ERRORS_MIN = 3;
 
 /** Adds up the estimates of the nodes, and keeps the busiest keys. */
 export function clusterBusiest(nodes: readonly Busiest[]): Busiest {
-  const { commands, keys } = sumOf(nodes);
-  const isReliable = ({ requests, variance }: Estimate): boolean =>
-    requests >= STANDARD_ERRORS_MIN * Math.sqrt(variance);
-  return { commands, keys: keys.filter(isReliable).slice(0, KEYS_MAX) };
-}
-
-/** Combines the entries for the same command or key, and sorts the lists. */
-export function sumOf(parts: readonly Busiest[]): Busiest {
   const commands = Map.groupBy(
-    parts.flatMap((part) => part.commands),
+    nodes.flatMap((node) => node.commands),
     ({ protocol, command }) => `${protocol} ${command}`,
   );
   const keys = Map.groupBy(
-    parts.flatMap((part) => part.keys),
+    nodes.flatMap((node) => node.keys),
     ({ keyspace, key, hash }) => JSON.stringify([keyspace, key, hash]),
   );
   return {
     commands: [...commands.values()].map(added).sort(byRequests),
-    keys: [...keys.values()].map((same) => ({ ...added(same), commands: commandsOf(same) })).sort(byRequests),
+    keys: [...keys.values()]
+      .map((same) => ({ ...added(same), commands: commandsOf(same) }))
+      .filter(isReliable)
+      .sort(byRequests)
+      .slice(0, KEYS_MAX),
   };
 }
 
@@ -76,6 +71,10 @@ function commandsOf(same: readonly BusyKey[]): BusyKey["commands"] {
       sums[command] = (sums[command] ?? 0) + requests;
   }
   return sums;
+}
+
+function isReliable({ requests, variance }: Estimate): boolean {
+  return requests >= STANDARD_ERRORS_MIN * Math.sqrt(variance);
 }
 
 function byRequests(a: Estimate, b: Estimate): number {

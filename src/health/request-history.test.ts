@@ -80,6 +80,12 @@ test("the totals are complete before a node joined, and partial before one was r
   ]);
 });
 
+test("nodes that started moments apart have no partial step", () => {
+  expect(stretchesOf({ perSecond: 100, uptimeMs: 60_300 }, { perSecond: 20, uptimeMs: 59_800 })).toEqual([
+    [55, 120, false],
+  ]);
+});
+
 test("a pause of the process leaves a gap", () => {
   const isPaused = (ageMs: number): boolean => ageMs < 60_000 && ageMs > 22_000;
   expect(stretchesOf({ perSecond: 100, uptimeMs: 91_000, members: () => 1, isPaused })).toEqual([

@@ -76,7 +76,8 @@ export function clusterHistory(nodes: readonly (readonly AgedReading[])[]): Clus
     const known = nodes.flatMap((readings) => stepOf(readings, ageMs) ?? []);
     if (known.length > 0) steps.push({ ageMs, ...totalOf(known) });
   }
-  return steps;
+  // The nodes of a new cluster start moments apart. That must not mark its first hour as partial.
+  return steps[0]?.isPartial && steps[1]?.isPartial === false ? steps.slice(1) : steps;
 }
 
 /** Adds up the rates of the nodes that have figures for the same time. */

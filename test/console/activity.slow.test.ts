@@ -47,11 +47,12 @@ describe.skipIf(CHROMIUM === null)("activity", () => {
     await eventually("the history has a step with many reads", 30_000, async () => {
       await Promise.all(Array.from({ length: 100 }, (_, n) => client.get(`key:${n}`)));
       const { steps } = (await (await fetch(url("v1/history"))).json()) as ClusterHistory;
-      return steps.some(({ reads }) => reads >= 100);
+      return steps.length > 1 && steps.at(-1)!.reads >= 100;
     });
+    // Steps count back from the time of each request, so the page may get the same reads spread over several of them.
     await visit(url(), (page) =>
       region(page, "Requests per second")
-        .getByRole("img", { name: /^Highest value: [\d,]{3,}$/ })
+        .getByRole("img", { name: /^Highest value: [\d,]{2,}$/ })
         .waitFor(),
     );
   });

@@ -29,15 +29,34 @@ function expectNear(found: number, expected: number, tolerance: number): void {
 test("a quiet node counts exactly, and forgets requests after a minute", () => {
   const sampler = sampled(
     90,
-    () => 10,
-    (n) => [utf8(n % 10 < 7 ? "a" : "b")],
+    () => 5,
+    (n) => [utf8(n % 5 < 3 ? "a" : "b")],
   );
   expect(busiestOf(sampler).keys).toMatchObject([
-    { key: "a", requests: 420, variance: 0, commands: { GET: 420 } },
-    { key: "b", requests: 180, variance: 0 },
+    { key: "a", requests: 180, variance: 0, commands: { GET: 180 } },
+    { key: "b", requests: 120, variance: 0 },
   ]);
   sampler.tick(150_000);
   expect(busiestOf(sampler)).toEqual({ commands: [], keys: [] });
+});
+
+test("the number of samples follows the load, and counting is exact again after a burst", () => {
+  const samplesAt = (perSecond: number): number =>
+    sampled(
+      120,
+      () => perSecond,
+      () => [],
+    ).samples.length;
+  expect(samplesAt(60)).toBeWithin(400, 800);
+  expect(samplesAt(30_000)).toBeWithin(2500, 4000);
+  const { commands } = busiestOf(
+    sampled(
+      150,
+      (second) => (second === 0 ? 100_000 : 1),
+      () => [],
+    ),
+  );
+  expect(commands).toMatchObject([{ requests: 60, variance: 0 }]);
 });
 
 test.each([2, 3, 4, 8])("each key of a loop over %d keys gets its share", (period) => {

@@ -4,7 +4,7 @@
  *
  * Each request is sampled with the probability 1 / `interval`, so a sample stands for `interval` requests. The distance to the next
  * sample is random, because a fixed one would always meet the same command of a client's loop. The interval follows the load, so that
- * a busy node takes about as many samples as a quiet one. That bounds both the CPU time and the memory.
+ * even the busiest node samples only a few dozen keys a second. That bounds both the CPU time and the memory.
  */
 import type { KeyspaceId } from "../../../protocol/ids.ts";
 import type { ClientProtocolName } from "../../health/busiest.ts";
@@ -32,8 +32,14 @@ export interface SampledKey {
 }
 
 const WINDOW_MS = 60_000;
-/** The interval doubles whenever this many keys were sampled within one second. A request without keys counts as one. */
-const KEYS_PER_SECOND = 64;
+/**
+ * Each sampled key costs one credit, and so does a request without keys. The interval doubles when the credit is used up, and is halved
+ * when it reaches `CREDIT_MAX`. Either way, the credit then starts from the middle.
+ */
+const CREDIT_MAX = 128;
+/** The credit that a second adds is the minimum plus the interval, because a quiet node has less CPU time to compare the cost with. */
+const CREDIT_PER_SECOND_MIN = 4;
+const CREDIT_PER_SECOND_MAX = 64;
 const KEYS_PER_SAMPLE_MAX = 16;
 const KEY_BYTES_MAX = 512;
 
@@ -44,8 +50,7 @@ export class RequestSampler {
   #interval = 1;
   #countdown = 1;
   #secondStartedMs: number;
-  #keysInSecond = 0;
-  #keysUntilDoubling = KEYS_PER_SECOND;
+  #credit = CREDIT_MAX;
 
   /** `random` must not be the node's own source: drawing from that would change the runs of the simulator. */
   constructor(random: Random, nowMs: number) {
@@ -77,28 +82,26 @@ export class RequestSampler {
     const atMs = this.#secondStartedMs;
     const sample = { atMs, protocol, command, keyspace, keys: kept, stride, weight: this.#interval };
     this.#samples.push(sample);
-    this.#keysInSecond += kept.length || 1;
-    if (this.#keysInSecond >= this.#keysUntilDoubling) {
-      this.#keysUntilDoubling += KEYS_PER_SECOND;
-      this.#interval *= 2;
-      this.#drawCountdown();
-    }
+    this.#credit -= kept.length || 1;
+    if (this.#credit <= 0) this.#changeInterval(2 * this.#interval);
     return sample;
   }
 
   /** To be called several times a second, with the monotonic clock. */
   tick(nowMs: number): void {
     if (nowMs - this.#secondStartedMs < 1000) return;
-    // The interval is halved at most once a second. Otherwise each of many short bursts would begin by sampling every request.
-    if (this.#interval > 1 && this.#keysInSecond < KEYS_PER_SECOND / 3) {
-      this.#interval /= 2;
-      this.#drawCountdown();
-    }
     this.#secondStartedMs = nowMs;
-    this.#keysInSecond = 0;
-    this.#keysUntilDoubling = KEYS_PER_SECOND;
+    const earned = Math.min(CREDIT_PER_SECOND_MIN + this.#interval, CREDIT_PER_SECOND_MAX);
+    this.#credit = Math.min(this.#credit + earned, CREDIT_MAX);
+    if (this.#credit === CREDIT_MAX && this.#interval > 1) this.#changeInterval(this.#interval / 2);
     const firstKept = this.#samples.findIndex(({ atMs }) => nowMs - atMs < WINDOW_MS);
     this.#samples.splice(0, firstKept < 0 ? this.#samples.length : firstKept);
+  }
+
+  #changeInterval(interval: number): void {
+    this.#interval = interval;
+    this.#credit = CREDIT_MAX / 2;
+    this.#drawCountdown();
   }
 
   /** The geometric distribution has no memory, so drawing again after a change of the interval favors no request. */

@@ -9,6 +9,7 @@ import {
   type MissingNode,
 } from "../../health/request-history.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
+import { bytesFromJson } from "../../lib/json-bytes.ts";
 import { refusalOfCommand } from "../../security/request-rules.ts";
 import { mayListKeys, maySee } from "../activity/node-busiest.ts";
 import type { Exchange } from "./exchange.ts";
@@ -59,7 +60,9 @@ export const ACTIVITY_ROUTES: readonly Route[] = [
       return exchange.json({
         commands,
         // Each node has applied the permissions already, but one of them may not know their latest change.
-        keys: keys.filter((key) => maySee(permissions, key)),
+        keys: keys.filter(({ keyspace, key, hash }) =>
+          maySee(permissions, keyspace, bytesFromJson(key)!, hash !== undefined),
+        ),
         mayListKeys: mayListKeys(permissions),
         missing,
       } satisfies ClusterBusiest);
