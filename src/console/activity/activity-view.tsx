@@ -68,7 +68,11 @@ function Keys({ keys, commands, mayListKeys }: ClusterBusiest): JSX.Element {
     return <Empty>{commands.length === 0 ? "No key was used." : "No key stands out."}</Empty>;
   const rows = keys.map((key) => ({
     key: JSON.stringify([key.keyspace, key.key, key.hash]),
-    cells: [<KeyLink key="link" busy={key} />, mostFrequent(key.commands), ...figuresOf(key, keys[0]!)],
+    cells: [
+      <KeyLink key="link" busy={key} />,
+      mostFrequent(key.commands),
+      ...figuresOf(key, keys[0]!, commands),
+    ],
   }));
   return <Table columns={KEY_COLUMNS} rows={rows} />;
 }
@@ -77,7 +81,11 @@ function Commands({ commands }: ClusterBusiest): JSX.Element {
   if (commands.length === 0) return <Empty>No client has sent a request.</Empty>;
   const rows = commands.map((it) => ({
     key: `${it.protocol} ${it.command}`,
-    cells: [it.command.replace("|", " "), PROTOCOL_NAMES[it.protocol], ...figuresOf(it, commands[0]!)],
+    cells: [
+      it.command.replace("|", " "),
+      PROTOCOL_NAMES[it.protocol],
+      ...figuresOf(it, commands[0]!, commands),
+    ],
   }));
   return <Table columns={COMMAND_COLUMNS} rows={rows} />;
 }
@@ -103,11 +111,16 @@ function mostFrequent(commands: BusyKey["commands"]): string {
   return `${names.slice(0, 3).join(", ")}${names.length > 3 ? ", …" : ""}`;
 }
 
-function figuresOf({ requests, variance }: Estimate, busiest: Estimate): readonly JSX.Element[] {
-  const isExact = variance === 0;
+function figuresOf(
+  { requests, variance }: Estimate,
+  busiest: Estimate,
+  commands: readonly Estimate[],
+): readonly JSX.Element[] {
+  // Once a node has skipped a request, any figure may lack it.
+  const isExact = variance === 0 && commands.every((command) => command.variance === 0);
   return [
     <Bar key="bar" fraction={requests / busiest.requests} />,
-    <span key="requests" title={isExact ? undefined : `± ${count(2 * Math.sqrt(variance))}`}>
+    <span key="requests" title={variance === 0 ? undefined : `± ${count(2 * Math.sqrt(variance))}`}>
       {isExact ? count(requests) : `≈ ${count(Number(requests.toPrecision(2)))}`}
     </span>,
   ];

@@ -135,7 +135,7 @@ function optionsOf(
         space: 90,
         values: (_chart, times) => times.map(timeOfDay),
       },
-      { ...axis, size: 58, space: 28, incrs: WHOLE_STEPS, values: (_chart, values) => values.map(format) },
+      { ...axis, size: 66, space: 28, incrs: WHOLE_STEPS, values: (_chart, values) => values.map(format) },
     ],
     series: [
       {},

@@ -14,7 +14,7 @@ const COLUMNS = [
   { name: "Index", class: "number" },
   { name: "Term", class: "number" },
   { name: "Entry", class: "grow" },
-  { name: "Size", class: "number" },
+  { name: "Size", class: "number optional" },
   { name: "State" },
 ];
 

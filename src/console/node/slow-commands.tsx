@@ -19,7 +19,7 @@ const COLUMNS = [
   { name: "Time" },
   { name: "Duration", class: "number" },
   { name: "Command", class: "data grow" },
-  { name: "Client" },
+  { name: "Client", class: "optional" },
 ];
 
 export function SlowCommands({ api, node }: { readonly api: Api; readonly node: string }): JSX.Element {
