@@ -31,7 +31,7 @@ async function logsIn(user: string, password: Word): Promise<boolean> {
   return (await client.call("AUTH", user, password)) === "+OK";
 }
 
-test("the application user of the security guide may send ROLE, and cannot change functions", async () => {
+test("the application user of docs/security.md may send ROLE, and cannot change functions", async () => {
   const guide = readFileSync(join(import.meta.dir, "../../docs/security.md"), "utf8");
   using client = await connectWith(
     /user set shop --new-password -- (.*)/.exec(guide)![1]!.replaceAll("'", ""),
