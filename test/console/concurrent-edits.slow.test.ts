@@ -83,18 +83,92 @@ describe.skipIf(CHROMIUM === null)("concurrent edits", () => {
     });
   });
 
-  test.each([
-    ["HSET", "a", "1"],
-    ["ZADD", "1", "a"],
-  ])("an edit does not bring back a collection of %s that has expired", async (command, first, second) => {
-    await client.command([command, command, first, second]);
-    await visit(urlOf(command), async (page) => {
+  test("an edit changes nothing if the element or its key has changed meanwhile", () =>
+    visit(urlOf("none"), async (page) => {
+      page.on("dialog", (dialog) => dialog.accept());
+      const edit = (label: string, input: string) => async () => {
+        await press(page, `Edit ${label}`);
+        await field(page, input).fill("7");
+        await press(page, "Save");
+      };
+      const add = (noun: string, input: string, text: string) => async () => {
+        await field(page, input).fill(text);
+        await press(page, `Add ${noun}`);
+      };
+      const cases: [created: string, meanwhile: string, act: () => Promise<void>, refusal: string][] = [
+        ["HSET a 1", "HSET a 2", edit("a", "New value"), "element has changed"],
+        ["HSET a 1", "HSET a 2", () => press(page, "Remove a"), "element has changed"],
+        ["HSET a 1", "HSET 7 2", edit("a", "New field"), "has this field already"],
+        ["HSET a 1", "PEXPIREAT 1", edit("a", "New value"), "element has changed"],
+        ["HSET a 1", "SET text", edit("a", "New value"), "element has changed"],
+        ["HSET a 1", "DEL", add("field", "Field", "b"), "key was deleted"],
+        ["ZADD 1 a", "ZADD 2 a", edit("a", "New score"), "element has changed"],
+        ["ZADD 1 a", "PEXPIREAT 1", edit("a", "New score"), "element has changed"],
+        ["SADD a b", "SREM a", edit("a", "New member"), "element has changed"],
+        ["RPUSH x x y", "LPUSH z", edit("1", "New value"), "list has changed"],
+        ["RPUSH x", "DEL", add("element", "Value", "y"), "key was deleted"],
+        ["XADD * a 1", "DEL", add("entry", "Fields and values", "b 2"), "key was deleted"],
+      ];
+      for (const [at, [created, meanwhile, act, refusal]] of cases.entries()) {
+        const key = `case${at}`;
+        const run = (line: string) => client.command(line.split(" ").toSpliced(1, 0, key));
+        const dump = () =>
+          client.command(["EVAL", "return redis.sha1hex(redis.call('DUMP', KEYS[1]) or '')", 1, key]);
+        await run(created);
+        await page.goto(urlOf(key));
+        await shows(detail(page), new RegExp(`${key} Refresh.* Remove `));
+        await run(meanwhile);
+        const before = await dump();
+        await act();
+        await shows(detail(page), refusal);
+        expect(await dump()).toEqual(before);
+      }
+    }));
+
+  test("a write that arrives just before the edit is not overwritten", async () => {
+    await client.command(["HSET", "raced", "a", "1"]);
+    await visit(urlOf("raced"), async (page) => {
       await press(page, "Edit a");
-      await field(page, "New value").fill("2");
-      await client.command(["PEXPIREAT", command, "1"]);
+      await field(page, "New value").fill("mine");
+      await page.route(/v1\/command/, async (route) => {
+        if (route.request().postData()!.includes(btoa("mine")))
+          await client.command(["HSET", "raced", "a", "theirs"]);
+        await route.continue();
+      });
       await press(page, "Save");
-      await shows(detail(page), "has changed since this page was read");
-      expect(await client.exists(command)).toBe(false);
+      await shows(detail(page), "element has changed");
+      expect(await client.command<string>(["HGET", "raced", "a"])).toBe("theirs");
+      expect(await field(page, "New value").inputValue()).toBe("mine");
+    });
+  });
+
+  test("renaming the only element keeps the deadlines of the key and the field, and the score", async () => {
+    const deadline = Date.now() + 3_600_000;
+    await client.command(["HSETEX", "one field", "PXAT", deadline - 1, "FIELDS", 1, "a", "1"]);
+    await client.command(["SADD", "one member", "a"]);
+    await client.command(["ZADD", "tiny score", "1e-7", "a"]);
+    await client.command(["ZADD", "infinite score", "-inf", "a"]);
+    await visit(urlOf("none"), async (page) => {
+      for (const [key, input, row] of [
+        ["one field", "New field", /b 1 59 min/],
+        ["one member", "New member", /member b Edit/],
+        ["tiny score", "New member", /b 1e-7 Edit/],
+        ["infinite score", "New member", /b -inf Edit/],
+      ] as const) {
+        await client.command(["PEXPIREAT", key, deadline]);
+        await page.goto(urlOf(key));
+        await shows(detail(page), `${key} Refresh`);
+        await press(page, "Edit a");
+        await field(page, input).fill("b");
+        await press(page, "Save");
+        await page.getByRole("button", { name: "Edit b" }).waitFor();
+        await shows(detail(page), row);
+        expect(await detail(page).locator(".elements tbody tr").count()).toBe(1);
+        expect(await client.command<number>(["PEXPIRETIME", key])).toBe(deadline);
+      }
+      expect(await client.command<number[]>(["HPEXPIRETIME", "one field", "FIELDS", 1, "b"])).toEqual([
+        deadline - 1,
+      ]);
     });
   });
 

@@ -26,7 +26,7 @@ describe.skipIf(CHROMIUM === null)("keys", () => {
   test("a string is created, edited with its TTL kept, made permanent, and deleted", () =>
     visit(urlOf({}), async (page) => {
       await shows(region(page, "Keys"), "This keyspace is empty");
-      await field(page, "Prefix or key").fill("greeting");
+      await field(page, "Prefix, pattern or key").fill("greeting");
       await press(page, "Open or create");
       await field(page, "Value").fill("hello\nwörld");
       await press(page, "Create");
@@ -133,7 +133,7 @@ describe.skipIf(CHROMIUM === null)("keys", () => {
       if (type === "stream") await shows(detail(page), /b 3 Remove .* a "1 2"/);
       if (edit !== undefined) {
         await press(page, `Edit ${edit}`);
-        await field(page, "New value").fill("7");
+        await field(page, type === "zset" ? "New score" : "New value").fill("7");
         await page.keyboard.press("Enter");
         await shows(detail(page), `${edit} 7 Edit`);
       }
@@ -174,6 +174,37 @@ describe.skipIf(CHROMIUM === null)("keys", () => {
       await press(page, "TTL of user");
       await press(page, "No TTL");
       await shows(detail(page), "The element has changed");
+    });
+  });
+
+  test("formatted JSON is saved without its formatting, and with the exact deadline", async () => {
+    const json = '{"id":12345678901234567890,"id":"\\u0041","n":1.0}';
+    await client.put("json", json, { ttlMs: 3_600_000 });
+    const deadline = await client.command<number>(["PEXPIRETIME", "json"]);
+    await visit(urlOf({ key: "json" }), async (page) => {
+      const text = await field(page, "Value").inputValue();
+      expect(text).toStartWith('{\n  "id": 12345678901234567890,\n');
+      await field(page, "Value").fill(text.replace("1.0", "2.0"));
+      await press(page, "Save");
+      await shows(detail(page), "Saved");
+      expect(await client.getText("json")).toBe(json.replace("1.0", "2.0"));
+      expect(await client.command<number>(["PEXPIRETIME", "json"])).toBe(deadline);
+    });
+  });
+
+  test("a HyperLogLog shows its count, and a stream its times and consumer groups", async () => {
+    await client.command(["PFADD", "seen", "a", "b", "c", "a"]);
+    for (const id of ["7-1", "1700000000000-0", "1700000000000-1"])
+      await client.command(["XADD", "log", id, "a", 1]);
+    await client.command(["XGROUP", "CREATE", "log", "<b>mail", "0"]);
+    await client.command(["XREADGROUP", "GROUP", "<b>mail", "<b>ada", "COUNT", 2, "STREAMS", "log", ">"]);
+    await visit(urlOf({ key: "seen" }), async (page) => {
+      await shows(detail(page), "HyperLogLog 3 distinct");
+      await page.goto(urlOf({ key: "log" }));
+      await shows(detail(page), /1700000000000-0 2023-11-1[45] \d\d:\d\d:20 a 1 Remove 7-1 a 1/);
+      await shows(region(page, "Consumer groups"), "<b>mail 1 consumer, 2 pending, lag 1");
+      await page.getByText("<b>mail").click();
+      await shows(region(page, "Consumer groups"), /Last delivered: 1700000000000-0 .* <b>ada 2 /);
     });
   });
 

@@ -31,6 +31,8 @@ describe.skipIf(CHROMIUM === null)("login", () => {
     await client.command(["HSET", "app:hash", "plain", "1"]);
     await client.command(["HSETEX", "app:hash", "EX", 9000, "FIELDS", 1, "expiring", "1"]);
     await client.setUser("setter", ["on", `>${PASSWORD}`, "allkeys", "+@all", "-hsetex"]);
+    await client.setUser("plain", ["on", `>${PASSWORD}`, "allkeys", "+@read", "+@write"]);
+    await client.setUser("keeper", ["on", `>${PASSWORD}`, "allkeys", "+@all", "-hdel"]);
     await client.setUser("monitor", ["on", `>${PASSWORD}`, "+info"]);
     await client.setUser("default", ["off"]);
   });
@@ -55,12 +57,13 @@ describe.skipIf(CHROMIUM === null)("login", () => {
       await shows(main(page), "This view needs the permission +info");
       await page.getByRole("link", { name: "Browse keys" }).click();
       await shows(region(page, "Keys"), "type their prefix");
-      await page.getByLabel("Prefix or key").fill("app:");
+      await page.getByLabel("Prefix, pattern or key").fill("app:*me");
       await page.keyboard.press("Enter");
       await page.getByRole("link", { name: "app:name" }).click();
       await page.getByRole("textbox", { name: "Value" }).fill("Eve");
       await press(page, "Save");
-      await shows(region(page, "Key"), "no permission for set");
+      await shows(region(page, "Key"), "no permissions to run the 'set' command");
+      page.once("dialog", (dialog) => dialog.accept());
       await page.goto(`${url()}#keys?key=secret`);
       await shows(region(page, "Key"), "no access to a key");
     }));
@@ -88,6 +91,21 @@ describe.skipIf(CHROMIUM === null)("login", () => {
         await shows(region(page, "Key"), outcome);
       }
     }));
+
+  test.each([
+    ["plain", "needs the permission +eval"],
+    ["keeper", "no permission for hdel"],
+  ])("the user %s is told why it cannot rename a field, and nothing changes", (user, refusal) =>
+    visit(`${url()}#keys?key=app:hash`, async (page) => {
+      await logIn(page, user);
+      await press(page, "Edit plain");
+      await page.getByLabel("New field").fill("renamed");
+      await press(page, "Save");
+      await shows(region(page, "Key"), refusal);
+      const admin = await cluster().connect({ user: "admin", password: PASSWORD });
+      expect((await admin.command<string[]>(["HKEYS", "app:hash"])).sort()).toEqual(["expiring", "plain"]);
+    }),
+  );
 
   test("a user with +info sees the cluster and the engine, but no logs", () =>
     visit(`${url()}#node`, async (page) => {

@@ -53,4 +53,39 @@ describe.skipIf(CHROMIUM === null)("unsaved input", () => {
       await answer(page, "accept", () => page.evaluate("history.back()"));
       await shows(region(page, "Key"), "first Refresh");
     }));
+
+  test("a search, a save and a deletion do not ask about the text", () =>
+    visit(`${url()}?key=first`, async (page) => {
+      const questions: string[] = [];
+      page.on("dialog", (dialog) => {
+        questions.push(dialog.message());
+        return dialog.accept();
+      });
+      await field(page, "Value").fill("mine");
+      await page.getByLabel("Type").selectOption("string");
+      await press(page, "Save");
+      await shows(region(page, "Key"), "Saved");
+      await open(page, "second");
+      await shows(region(page, "Key"), "second Refresh");
+      await field(page, "Value").fill("mine");
+      await press(page, "Delete key");
+      await shows(page.locator("main"), "Select a key");
+      expect(questions).toEqual(["Delete second from the keyspace default?"]);
+    }));
+
+  test("a new or changed element asks too, and outlasts a search and a switch to stale reads", () =>
+    visit(`${url()}?key=fields`, async (page) => {
+      await field(page, "Field").fill("c");
+      await answer(page, "dismiss", () => open(page, "first"));
+      await field(page, "Field").fill("");
+      await press(page, "Edit a");
+      await field(page, "New value").fill("mine");
+      await answer(page, "dismiss", () => press(page, "Edit b"));
+      await answer(page, "dismiss", () => open(page, "first"));
+      await page.getByLabel("Stale reads").check();
+      await page.getByRole("searchbox").fill("nothing");
+      await page.keyboard.press("Enter");
+      await shows(region(page, "Key"), "No field matches");
+      expect(await field(page, "New value").inputValue()).toBe("mine");
+    }));
 });

@@ -1,144 +1,189 @@
-import type { ComponentChildren, JSX } from "preact";
-import { useCallback, useEffect, useRef, useState } from "preact/hooks";
+import type { JSX } from "preact";
+import { useCallback, useRef, useState } from "preact/hooks";
 import { duration } from "../../health/figures.ts";
-import { EDITABLE_BYTES_MAX, lineOf, parseLine, parseWords, previewOf, previewOfWords } from "../bytes.ts";
-import { Failure, Loaded, type Row, Table } from "../controls.tsx";
+import { EDITABLE_BYTES_MAX, isSame, lineOf, parseLine, parseWords, previewOf } from "../bytes.ts";
+import { Empty, Failure, type Row, Table } from "../controls.tsx";
 import { count } from "../format.ts";
 import { useAction } from "../use-action.ts";
 import { useRequest } from "../use-request.ts";
 import type { Collection, Element } from "./collections.ts";
+import { cellsOf } from "./element-cells.tsx";
+import { ElementEditor } from "./element-editor.tsx";
 import { parseTtl } from "./expiry.tsx";
 import { usePages } from "./pages.tsx";
 import { escapeLineBreaks, refuseLineBreaks } from "./pasting.ts";
+import { matcherOf, type Source } from "./search.ts";
 import type { Store } from "./store.ts";
+import { confirmDiscard, useUnsaved } from "./unsaved.ts";
 
-export function CollectionEditor(props: {
+interface Props {
   readonly store: Store;
   readonly name: Uint8Array;
   readonly collection: Collection;
+  readonly exists: boolean;
   readonly onWrite: () => void;
-}): JSX.Element {
-  const { store, name, collection } = props;
-  const { columns, hasWords, inputs, noun } = collection;
-  const { page, pager } = usePages(
-    useCallback(
-      (cursor: string | undefined) => collection.page(store, name, cursor),
-      [store, name, collection],
-    ),
+}
+
+interface Edit {
+  /** The element as it was shown when the editing began. */
+  readonly element: Element;
+  readonly part: "cells" | "ttl";
+  readonly original: readonly string[];
+  readonly lines: readonly string[];
+}
+
+export function CollectionEditor(props: Props): JSX.Element {
+  const { store, name, collection, exists } = props;
+  const { columns, inputs, noun } = collection;
+  const [search, setSearch] = useState("");
+  const pages = usePages(
+    useCallback(sourceOf(store, name, collection, search), [store, name, collection, search]),
+    noun[1],
   );
   const length = useRequest(
     useCallback(() => store.run<number>([collection.lengthCommand, name]), [store, name, collection]),
   );
-  const [edited, setEdited] = useState<{ element: Element; cell: "value" | "ttl" } | undefined>(undefined);
-  const form = useRef<HTMLFormElement>(null);
+  const [edit, setEdit] = useState<Edit | undefined>(undefined);
+  const isEdited = edit?.lines.some((line, at) => line !== edit.original[at]) ?? false;
+  useUnsaved(isEdited);
   const action = useAction();
   const onWrite = (): void => {
-    setEdited(undefined);
-    page.reload();
+    pages.reload();
     length.reload();
     props.onWrite();
   };
-  const add = async (): Promise<void> => {
-    const typed = [...new FormData(form.current!).values()] as string[];
-    await collection.add(store, name, hasWords ? parseWords(typed[0]!) : typed.map(parseLine));
-    form.current?.reset();
-    form.current?.querySelector("input")?.focus();
-    onWrite();
+  const begin = (element: Element, part: Edit["part"]): void => {
+    if (isEdited && !confirmDiscard()) return;
+    const lines = part === "ttl" ? [""] : element.slice(-inputs.length).map(lineOf);
+    setEdit({ element, part, original: lines, lines });
+  };
+  const finish = (write: () => Promise<unknown>): void =>
+    action.run(async () => {
+      await write();
+      setEdit((current) => (current?.element === edit?.element ? undefined : current));
+      onWrite();
+    });
+  const editorOf = (open: Edit): JSX.Element => {
+    const { element, part, lines } = open;
+    const label = previewOf(element[0]!);
+    const expire = (ms: number | null): Promise<void> => collection.expire!(store, name, element, ms);
+    const save = async (): Promise<unknown> => {
+      if (part === "ttl") return expire(parseTtl(lines[0]!));
+      return isEdited && collection.update!(store, name, element, lines.map(parseLine));
+    };
+    return (
+      <ElementEditor
+        key={`${part} ${label}`}
+        title={`${part === "ttl" ? "TTL of" : "Edit"} the ${noun[0]} ${label}`}
+        inputs={
+          part === "ttl"
+            ? [{ label: "New TTL", line: lines[0]!, placeholder: "15m" }]
+            : inputs.map((input, at) => ({ label: `New ${input.toLowerCase()}`, line: lines[at]! }))
+        }
+        onInput={(typed) => setEdit({ ...open, lines: typed })}
+        onSave={() => finish(save)}
+        onCancel={() => setEdit(undefined)}
+      >
+        {part === "ttl" && element.ttlMs !== null && (
+          <button type="button" onClick={() => finish(() => expire(null))}>
+            No TTL
+          </button>
+        )}
+      </ElementEditor>
+    );
   };
   const remove = async (element: Element): Promise<void> => {
     if (confirm(`Remove the ${noun[0]} ${previewOf(element[0]!)}?`))
       await collection.remove(store, name, element).then(onWrite);
   };
-  const cancel = (): void => setEdited(undefined);
-  const ttlCellOf = (element: Element): ComponentChildren => {
-    const { ttlMs } = element;
-    if (element !== edited?.element || edited.cell !== "ttl")
-      return typeof ttlMs === "number" && duration(ttlMs);
-    const expire = (ms: number | null): Promise<void> =>
-      collection.expire!(store, name, element, ms).then(onWrite);
-    return (
-      <CellEditor
-        label="New TTL"
-        line=""
-        placeholder="15m"
-        onSave={(line) => action.run(() => expire(parseTtl(line)))}
-        onCancel={cancel}
-      >
-        {ttlMs !== null && (
-          <button type="button" class="small" onClick={() => action.run(() => expire(null))}>
-            No TTL
-          </button>
-        )}
-      </CellEditor>
-    );
-  };
-  const hasTtls = page.value?.items[0]?.ttlMs !== undefined;
+  const hasTtls = pages.items[0]?.ttlMs !== undefined;
+  const showsTtls = pages.items.some(({ ttlMs }) => typeof ttlMs === "number");
   const rowOf = (element: Element, index: number): Row => {
-    const label = previewOf(element[0]!);
-    const cells: (string | JSX.Element)[] = hasWords
-      ? [label, previewOfWords(element.slice(1))]
-      : element.map(previewOf);
-    const value = element.at(-1)!;
-    if (element === edited?.element && edited.cell === "value") {
-      const save = (line: string): void =>
-        action.run(async () => collection.update!(store, name, element, parseLine(line)).then(onWrite));
-      cells[cells.length - 1] = (
-        <CellEditor label="New value" line={lineOf(value)} onSave={save} onCancel={cancel} />
-      );
-    }
+    const { ttlMs } = element;
+    const button = (text: string, label: string, onClick: () => void): JSX.Element => (
+      <button type="button" class="small" aria-label={`${label} ${previewOf(element[0]!)}`} onClick={onClick}>
+        {text}
+      </button>
+    );
+    const isEditable = collection.update && element.every((cell) => cell.length <= EDITABLE_BYTES_MAX);
     const buttons = (
-      <div class="row">
-        {collection.update && value.length <= EDITABLE_BYTES_MAX && (
-          <button
-            type="button"
-            class="small"
-            aria-label={`Edit ${label}`}
-            onClick={() => setEdited({ element, cell: "value" })}
-          >
-            Edit
-          </button>
-        )}
-        {hasTtls && (
-          <button
-            type="button"
-            class="small"
-            aria-label={`TTL of ${label}`}
-            onClick={() => setEdited({ element, cell: "ttl" })}
-          >
-            TTL
-          </button>
-        )}
-        <button
-          type="button"
-          class="small"
-          aria-label={`Remove ${label}`}
-          onClick={() => action.run(() => remove(element))}
-        >
-          Remove
-        </button>
+      <div class="row" aria-current={(edit && isSame(edit.element[0]!, element[0]!)) || undefined}>
+        {isEditable && button("Edit", "Edit", () => begin(element, "cells"))}
+        {hasTtls && button("TTL", "TTL of", () => begin(element, "ttl"))}
+        {button("Remove", "Remove", () => action.run(() => remove(element)))}
       </div>
     );
-    return { key: index, cells: [...cells, ...(hasTtls ? [ttlCellOf(element)] : []), buttons] };
+    const ttl = showsTtls ? [typeof ttlMs === "number" && duration(ttlMs)] : [];
+    return { key: index, cells: [...cellsOf(collection, element), ...ttl, buttons] };
   };
   const total =
     length.value === undefined ? "" : `${count(length.value)} ${noun[length.value === 1 ? 0 : 1]}`;
   const headings = [
     ...columns.map((column) => ({ name: column, class: "data" })),
-    ...(hasTtls ? [{ name: "Expires in", class: "ttl" }] : []),
+    ...(showsTtls ? [{ name: "Expires in", class: "ttl" }] : []),
     { name: total, class: "buttons" },
   ];
   return (
     <>
+      <AddForm {...props} onWrite={onWrite} />
+      {exists && (
+        <SearchForm
+          plural={noun[1]}
+          onSearch={(text) => (text === search ? pages.reload() : setSearch(text))}
+        />
+      )}
+      {edit && editorOf(edit)}
+      <Failure error={action.error} />
+      {pages.items.length > 0 && <Table class="elements" columns={headings} rows={pages.items.map(rowOf)} />}
+      {pages.isEmpty && exists && (
+        <Empty>{search === "" ? `There are no ${noun[1]}.` : `No ${noun[0]} matches.`}</Empty>
+      )}
+      {pages.footer}
+    </>
+  );
+}
+
+function sourceOf(
+  store: Store,
+  key: Uint8Array,
+  collection: Collection,
+  search: string,
+): Source<Element, string> {
+  return async (cursor, count) => {
+    const matches = matcherOf(parseLine(search));
+    const { items, next } = await collection.read(store, key, cursor, count);
+    const found =
+      search === "" ? items : items.filter((it) => (collection.searched?.(it) ?? it).some(matches));
+    return { items: (await collection.annotate?.(store, key, found)) ?? found, searched: items.length, next };
+  };
+}
+
+function AddForm({ store, name, collection, exists, onWrite }: Props): JSX.Element {
+  const { hasWords, inputs, noun } = collection;
+  const blank = inputs.map(() => "");
+  const [lines, setLines] = useState(blank);
+  useUnsaved(lines.some((line) => line !== ""));
+  const form = useRef<HTMLFormElement>(null);
+  const action = useAction();
+  const add = async (): Promise<void> => {
+    await collection.add(store, name, hasWords ? parseWords(lines[0]!) : lines.map(parseLine), exists);
+    setLines(blank);
+    form.current?.querySelector("input")?.focus();
+    onWrite();
+  };
+  return (
+    <>
       <form ref={form} class="row add" onSubmit={action.onSubmit(add)}>
-        {inputs.map((input) => (
+        {inputs.map((input, at) => (
           <input
             key={input}
-            name={input}
             class="data"
             aria-label={input}
             placeholder={input}
             autocomplete="off"
             spellcheck={false}
+            value={lines[at]}
+            onInput={({ currentTarget }) => setLines(lines.with(at, currentTarget.value))}
             onPaste={hasWords ? refuseLineBreaks : escapeLineBreaks}
           />
         ))}
@@ -147,57 +192,32 @@ export function CollectionEditor(props: {
         </button>
       </form>
       <Failure error={action.error} />
-      <Loaded request={page}>
-        {({ items }) =>
-          items.length > 0 && <Table class="elements" columns={headings} rows={items.map(rowOf)} />
-        }
-      </Loaded>
-      {pager}
     </>
   );
 }
 
-function CellEditor(props: {
-  readonly label: string;
-  readonly line: string;
-  readonly placeholder?: string;
-  /** Further buttons. */
-  readonly children?: ComponentChildren;
-  readonly onSave: (line: string) => void;
-  readonly onCancel: () => void;
+function SearchForm(props: {
+  readonly plural: string;
+  readonly onSearch: (text: string) => void;
 }): JSX.Element {
   const input = useRef<HTMLInputElement>(null);
-  useEffect(() => {
-    const opener = document.activeElement as HTMLElement | null;
-    const field = input.current!;
-    field.select();
-    return () => {
-      if (document.activeElement === document.body || field.form?.contains(document.activeElement))
-        opener?.focus();
-    };
-  }, []);
   const submit = (event: Event): void => {
     event.preventDefault();
-    props.onSave(input.current!.value);
+    props.onSearch(input.current!.value);
   };
   return (
-    <form class="row" onSubmit={submit} onKeyDown={({ key }) => key === "Escape" && props.onCancel()}>
+    <form class="row" onSubmit={submit}>
       <input
         ref={input}
+        type="search"
         class="data"
-        aria-label={props.label}
-        placeholder={props.placeholder}
+        aria-label={`Search the ${props.plural}`}
+        placeholder="Text or pattern"
+        autocapitalize="off"
         spellcheck={false}
-        defaultValue={props.line}
-        onPaste={escapeLineBreaks}
+        onInput={({ currentTarget }) => currentTarget.value === "" && props.onSearch("")}
       />
-      <button type="submit" class="small primary">
-        Save
-      </button>
-      {props.children}
-      <button type="button" class="small" onClick={props.onCancel}>
-        Cancel
-      </button>
+      <button type="submit">Search</button>
     </form>
   );
 }

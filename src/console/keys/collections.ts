@@ -1,44 +1,46 @@
 /** The Redis commands that read and edit each type of collection. */
 import { utf8 } from "../../lib/bytes.ts";
 import { hasCode } from "../api.ts";
-import { bytesOf, isSame, type JsonBytes } from "../bytes.ts";
-import { type Argument, PAGE_ITEMS, type Page, type Store } from "./store.ts";
+import { bytesOf, type JsonBytes } from "../bytes.ts";
+import * as scripts from "./edit-scripts.ts";
+import type { Batch } from "./search.ts";
+import type { Argument, Store } from "./store.ts";
 
 /** The cells of a row, one for each column. With `hasWords`, the last column takes all remaining cells. */
 export type Element = readonly Uint8Array[] & {
   /** The time that a field of a hash has left; `null`: it does not expire. Absent if that cannot be read. */
   readonly ttlMs?: number | null;
+  /** In a list, the index and the first bytes of each adjacent element. */
+  readonly neighbors?: readonly Argument[];
 };
 
 export interface Collection {
   /** Singular and plural. */
   readonly noun: readonly [string, string];
   readonly columns: readonly string[];
-  /** The columns that the user fills in for a new element. */
+  /** The columns that the user fills in for a new or changed element. They are the last ones. */
   readonly inputs: readonly string[];
   readonly hasWords?: true;
   readonly lengthCommand: string;
-  page(store: Store, key: Uint8Array, cursor: string | undefined): Promise<Page<Element, string>>;
-  add(store: Store, key: Uint8Array, inputs: Element): Promise<unknown>;
-  /** Changes the last column. */
-  update?(store: Store, key: Uint8Array, element: Element, value: Uint8Array): Promise<unknown>;
+  read(store: Store, key: Uint8Array, cursor: string | undefined, count: number): Promise<Elements>;
+  /** The cells in which a search looks; by default all. */
+  searched?(element: Element): readonly Uint8Array[];
+  /** Completes the elements that a search has found. */
+  annotate?(store: Store, key: Uint8Array, elements: readonly Element[]): Promise<readonly Element[]>;
+  /** `exists`: the page shows the key. If the key has expired since, an addition must not bring it back without its TTL. */
+  add(store: Store, key: Uint8Array, inputs: Element, exists: boolean): Promise<void>;
+  update?(store: Store, key: Uint8Array, element: Element, inputs: Element): Promise<unknown>;
   remove(store: Store, key: Uint8Array, element: Element): Promise<unknown>;
   /** `null` removes the TTL. */
   expire?(store: Store, key: Uint8Array, element: Element, ttlMs: number | null): Promise<void>;
 }
 
+type Elements = Omit<Batch<Element, string>, "searched">;
 type ScanReply = readonly [cursor: string, items: readonly JsonBytes[]];
 
-/** Other clients shift the indexes of a list, so an edit first checks that the element is still the one on the page. */
-const IF_UNCHANGED = `if redis.call("LINDEX", KEYS[1], ARGV[1]) ~= ARGV[2] then return 0 end
-redis.call("LSET", KEYS[1], ARGV[1], ARGV[3])`;
-const UPDATE_IN_LIST = `${IF_UNCHANGED} return 1`;
-/** A failed script is not rolled back, so a denied LREM would leave the marker in the list. */
-const REMOVE_FROM_LIST = `if not redis.acl_check_cmd("LREM", KEYS[1], 1, ARGV[3]) then
-return redis.error_reply("NOPERM the user has no permission for lrem") end
-${IF_UNCHANGED} return redis.call("LREM", KEYS[1], 1, ARGV[3])`;
 const LIST_CHANGED = "the list has changed since this page was read; refresh it";
 const ELEMENT_CHANGED = "the element has changed since this page was read; refresh it";
+const KEY_GONE = "the key was deleted or replaced since this page was read; refresh it";
 /** What the commands on the TTLs of fields return for a field that does not exist, or has no TTL. */
 const NO_FIELD = -2;
 const NO_TTL = -1;
@@ -49,23 +51,11 @@ export const COLLECTIONS: Readonly<Record<string, Collection>> = {
     columns: ["Field", "Value"],
     inputs: ["Field", "Value"],
     lengthCommand: "HLEN",
-    async page(store, key, cursor) {
-      const { items, next } = await scan(store, ["HSCAN", key], cursor, 2);
-      return { items: await withTtls(store, key, items), next };
-    },
-    add: (store, key, inputs) => change(store, ["HSETNX", key, ...inputs], "the hash has this field already"),
-    async update(store, key, element, value) {
-      const [field, shown] = element as [Uint8Array, Uint8Array];
-      await requireUnchanged(store, ["HGET", key, field], shown);
-      try {
-        await change(store, ["HSETEX", key, "FXX", "KEEPTTL", "FIELDS", 1, field, value], ELEMENT_CHANGED);
-      } catch (error) {
-        // HSET removes a TTL.
-        if (!isUnavailable(error) || typeof element.ttlMs === "number") throw error;
-        await store.run(["HSET", key, field, value]);
-      }
-    },
-    remove: (store, key, [field]) => store.run(["HDEL", key, field!]),
+    read: (store, key, cursor, count) => scan(store, ["HSCAN", key, cursor ?? "0", "COUNT", count], 2),
+    annotate: withTtls,
+    add: (store, key, inputs, exists) => addUnique(store, key, "HSETNX", inputs, exists && "HLEN"),
+    update: scripted(scripts.UPDATE_FIELD),
+    remove: scripted(scripts.REMOVE_FIELD),
     async expire(store, key, [field], ttlMs) {
       const command = ttlMs === null ? ["HPERSIST", key] : ["HPEXPIRE", key, ttlMs];
       const [result] = await store.run<number[]>([...command, "FIELDS", 1, field!]);
@@ -77,18 +67,27 @@ export const COLLECTIONS: Readonly<Record<string, Collection>> = {
     columns: ["Index", "Value"],
     inputs: ["Value"],
     lengthCommand: "LLEN",
-    async page(store, key, cursor) {
+    async read(store, key, cursor, count) {
       const first = Number(cursor ?? 0);
-      const values = await store.run<JsonBytes[]>(["LRANGE", key, first, first + PAGE_ITEMS]);
-      const items = values.map((value, index) => [utf8(String(first + index)), bytesOf(value)]);
-      return pageOf(items, String(first + PAGE_ITEMS));
+      // The range includes one neighbor at each end.
+      const from = Math.max(0, first - 1);
+      const values = (await store.run<JsonBytes[]>(["LRANGE", key, from, first + count])).map(bytesOf);
+      const neighborAt = (at: number): Argument[] =>
+        values[at] ? [from + at, values[at].subarray(0, scripts.NEIGHBOR_BYTES)] : [];
+      const items = values.map((value, at) =>
+        Object.assign([utf8(String(from + at)), value], {
+          neighbors: [...neighborAt(at - 1), ...neighborAt(at + 1)],
+        }),
+      );
+      return firstOf(items.slice(first - from), count, String(first + count));
     },
-    add: (store, key, inputs) => store.run(["RPUSH", key, ...inputs]),
-    update: (store, key, element, value) =>
-      change(store, ["EVAL", UPDATE_IN_LIST, 1, key, ...element, value], LIST_CHANGED),
+    searched: (element) => element.slice(1),
+    add: (store, key, inputs, exists) =>
+      change(store, [exists ? "RPUSHX" : "RPUSH", key, ...inputs], KEY_GONE),
+    update: scripted(scripts.UPDATE_AT_INDEX, LIST_CHANGED),
     remove(store, key, element) {
       const marker = crypto.getRandomValues(new Uint8Array(16));
-      return change(store, ["EVAL", REMOVE_FROM_LIST, 1, key, ...element, marker], LIST_CHANGED);
+      return scripted(scripts.REMOVE_AT_INDEX, LIST_CHANGED)(store, key, element, [marker]);
     },
   },
   set: {
@@ -96,8 +95,9 @@ export const COLLECTIONS: Readonly<Record<string, Collection>> = {
     columns: ["Member"],
     inputs: ["Member"],
     lengthCommand: "SCARD",
-    page: (store, key, cursor) => scan(store, ["SSCAN", key], cursor, 1),
-    add: (store, key, inputs) => change(store, ["SADD", key, ...inputs], "the set has this member already"),
+    read: (store, key, cursor, count) => scan(store, ["SSCAN", key, cursor ?? "0", "COUNT", count], 1),
+    add: (store, key, inputs, exists) => addUnique(store, key, "SADD", inputs, exists && "SCARD"),
+    update: scripted(scripts.RENAME_MEMBER),
     remove: (store, key, element) => store.run(["SREM", key, ...element]),
   },
   zset: {
@@ -105,61 +105,68 @@ export const COLLECTIONS: Readonly<Record<string, Collection>> = {
     columns: ["Member", "Score"],
     inputs: ["Member", "Score"],
     lengthCommand: "ZCARD",
-    async page(store, key, cursor) {
+    async read(store, key, cursor, count) {
       const first = Number(cursor ?? 0);
-      const pairs = await store.run<[JsonBytes, number | string][]>([
-        "ZRANGE",
-        key,
-        first,
-        first + PAGE_ITEMS,
-        "WITHSCORES",
-      ]);
+      const command = ["ZRANGE", key, first, first + count, "WITHSCORES"];
+      const pairs = await store.run<[JsonBytes, number | string][]>(command);
       const items = pairs.map(([member, score]) => [bytesOf(member), utf8(String(score))]);
-      return pageOf(items, String(first + PAGE_ITEMS));
+      return firstOf(items, count, String(first + count));
     },
-    add: (store, key, [member, score]) =>
-      change(store, ["ZADD", key, "NX", score!, member!], "the sorted set has this member already"),
-    async update(store, key, [member, shown], score) {
-      await requireUnchanged(store, ["ZSCORE", key, member!], shown!);
-      await store.run(["ZADD", key, "XX", score, member!]);
-    },
-    remove: (store, key, [member]) => store.run(["ZREM", key, member!]),
+    searched: (element) => element.slice(0, 1),
+    add: (store, key, [member, score], exists) =>
+      addUnique(store, key, "ZADD", ["NX", score!, member!], exists && "ZCARD"),
+    update: scripted(scripts.UPDATE_SCORED),
+    remove: scripted(scripts.REMOVE_SCORED),
   },
   stream: {
     noun: ["entry", "entries"],
-    columns: ["ID", "Fields and values"],
+    columns: ["ID and time", "Fields and values"],
     inputs: ["Fields and values"],
     hasWords: true,
     lengthCommand: "XLEN",
-    async page(store, key, cursor = "+") {
-      const entries = await store.run<[string, JsonBytes[]][]>([
-        "XREVRANGE",
-        key,
-        cursor,
-        "-",
-        "COUNT",
-        PAGE_ITEMS + 1,
-      ]);
+    async read(store, key, cursor, count) {
+      const command = ["XREVRANGE", key, cursor ?? "+", "-", "COUNT", count + 1];
+      const entries = await store.run<[string, JsonBytes[]][]>(command);
       const items = entries.map(([id, words]) => [id, ...words].map(bytesOf));
-      return pageOf(items, entries.at(-1)?.[0]);
+      return firstOf(items, count, entries.at(-1)?.[0]);
     },
-    add: (store, key, inputs) => store.run(["XADD", key, "*", ...inputs]),
+    add: (store, key, inputs, exists) =>
+      change(store, ["XADD", key, ...(exists ? ["NOMKSTREAM"] : []), "*", ...inputs], KEY_GONE),
     remove: (store, key, [id]) => store.run(["XDEL", key, id!]),
   },
 };
 
-/** `items` includes the first one of the next page, if there is one. */
-function pageOf(items: readonly Element[], next: string | undefined): Page<Element, string> {
-  return { items: items.slice(0, PAGE_ITEMS), next: items.length > PAGE_ITEMS ? next : undefined };
+/** An edit by a script, whose arguments are the cells as shown, the inputs, and the neighbors. */
+function scripted(script: string, changed = ELEMENT_CHANGED) {
+  return (store: Store, key: Uint8Array, element: Element, inputs: Element = []): Promise<void> =>
+    scripts.runEdit(store, key, script, [...element, ...inputs, ...(element.neighbors ?? [])], changed);
 }
 
-async function scan(
+/** With `lengthCommand`, the key must exist. */
+function addUnique(
   store: Store,
-  command: readonly Argument[],
-  cursor: string | undefined,
-  width: number,
-): Promise<Page<Element, string>> {
-  const [next, cells] = await store.run<ScanReply>([...command, cursor ?? "0", "COUNT", PAGE_ITEMS]);
+  key: Uint8Array,
+  command: string,
+  args: readonly Argument[],
+  lengthCommand: string | false,
+): Promise<void> {
+  if (lengthCommand)
+    return scripts.runEdit(store, key, scripts.ADD, [lengthCommand, command, ...args], KEY_GONE);
+  return change(store, [command, key, ...args], "another client has created the key; refresh it");
+}
+
+/** Runs a command that returns 0 or nil if it has changed nothing. */
+async function change(store: Store, command: readonly Argument[], refusal: string): Promise<void> {
+  if (!(await store.run(command))) throw new Error(refusal);
+}
+
+/** `items` includes the first one of the next batch, if there is one. */
+function firstOf(items: readonly Element[], count: number, next: string | undefined): Elements {
+  return { items: items.slice(0, count), next: items.length > count ? next : undefined };
+}
+
+async function scan(store: Store, command: readonly Argument[], width: number): Promise<Elements> {
+  const [next, cells] = await store.run<ScanReply>(command);
   const items = Array.from({ length: cells.length / width }, (_, row) =>
     cells.slice(row * width, (row + 1) * width).map(bytesOf),
   );
@@ -180,24 +187,8 @@ async function withTtls(
       .map((field, at) => Object.assign(field, { ttlMs: ttls[at] === NO_TTL ? null : ttls[at]! }))
       .filter(({ ttlMs }) => ttlMs !== NO_FIELD);
   } catch (error) {
-    if (!isUnavailable(error) && !hasCode(error, "TOO_LARGE")) throw error;
+    // The user may not run the command, or a node of an earlier version does not know it.
+    if (!hasCode(error, "DENIED", "COMMAND_FAILED", "TOO_LARGE")) throw error;
     return fields;
   }
-}
-
-/** Whether the user may not run a command, or a node of an earlier version does not know it. */
-function isUnavailable(error: unknown): boolean {
-  return hasCode(error, "DENIED", "COMMAND_FAILED");
-}
-
-/** Without this check, an edit would bring back a key that has expired, without its TTL. */
-async function requireUnchanged(store: Store, read: readonly Argument[], shown: Uint8Array): Promise<void> {
-  const value = await store.current.run<JsonBytes | number | null>(read);
-  if (value === null || !isSame(bytesOf(typeof value === "number" ? String(value) : value), shown))
-    throw new Error(ELEMENT_CHANGED);
-}
-
-/** Runs a command that returns 0 if it has changed nothing. */
-async function change(store: Store, command: readonly Argument[], refusal: string): Promise<void> {
-  if ((await store.run<number>(command)) === 0) throw new Error(refusal);
 }

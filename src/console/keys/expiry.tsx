@@ -16,7 +16,8 @@ export function Expiry(props: {
   const [typed, setTyped] = useState("");
   const action = useAction();
   const expire = async (): Promise<void> => {
-    await store.run(["PEXPIRE", name, parseTtl(typed)]);
+    if ((await store.run(["PEXPIRE", name, parseTtl(typed)])) === 0)
+      throw new Error("the key no longer exists");
     setTyped("");
     onWrite();
   };

@@ -1,16 +1,18 @@
 import type { JSX } from "preact";
-import { useCallback, useState } from "preact/hooks";
+import { useCallback, useRef, useState } from "preact/hooks";
 import { bytes } from "../../health/figures.ts";
 import { parseLine, previewOf } from "../bytes.ts";
-import { Failure, Loaded } from "../controls.tsx";
+import { Failure } from "../controls.tsx";
 import { useAction } from "../use-action.ts";
 import { useRequest } from "../use-request.ts";
 import { CollectionEditor } from "./collection-editor.tsx";
 import { COLLECTIONS } from "./collections.ts";
+import { ConsumerGroups } from "./consumer-groups.tsx";
+import { type Draft, isChanged } from "./draft.ts";
 import { Expiry } from "./expiry.tsx";
 import { Explained } from "./explained.tsx";
 import type { Explanation, Store } from "./store.ts";
-import { type Draft, StringEditor } from "./string-editor.tsx";
+import { StringEditor } from "./string-editor.tsx";
 import { mayLeave, useUnsaved } from "./unsaved.ts";
 
 interface Props {
@@ -29,9 +31,9 @@ export function KeyDetail(props: Props): JSX.Element {
     return { key, explanation: await store.explain(key) };
   }, [store, name]);
   const opened = useRequest(load);
-  // The editor is unmounted while the key cannot be read, and the typed text must outlast that.
-  const [draft, setDraft] = useState<Draft | undefined>(undefined);
-  useUnsaved(draft !== undefined);
+  // The editors stay while the key is read again or cannot be read, because they may hold typed text.
+  const last = useRef(opened.value);
+  last.current = opened.value ?? last.current;
   const onWrite = (): void => {
     opened.reload();
     props.onWrite();
@@ -41,24 +43,23 @@ export function KeyDetail(props: Props): JSX.Element {
       <a class="back" href={props.closeLink}>
         ← All keys
       </a>
-      <Loaded request={opened}>
-        {({ key, explanation }) => (
-          <OpenKey
-            {...props}
-            bytes={key}
-            explanation={explanation}
-            draft={draft}
-            onDraft={setDraft}
-            onWrite={onWrite}
-          />
-        )}
-      </Loaded>
+      <Failure error={opened.error} />
       {opened.error && (
         <div>
           <button type="button" onClick={opened.reload}>
             Try again
           </button>
         </div>
+      )}
+      {last.current ? (
+        <OpenKey
+          {...props}
+          bytes={last.current.key}
+          explanation={last.current.explanation}
+          onWrite={onWrite}
+        />
+      ) : (
+        !opened.error && <p class="empty loading">Loading…</p>
       )}
     </section>
   );
@@ -68,33 +69,42 @@ function OpenKey(
   props: Props & {
     readonly bytes: Uint8Array;
     readonly explanation: Explanation;
-    readonly draft: Draft | undefined;
-    readonly onDraft: (draft: Draft | undefined) => void;
   },
 ): JSX.Element {
-  const { store, explanation, draft, onDraft, onWrite } = props;
+  const { store, explanation, onWrite } = props;
   // Each reload parses the name again, but the editors must see one key.
   const [key] = useState(props.bytes);
   const [newType, setNewType] = useState("string");
   const [refreshes, setRefreshes] = useState(0);
+  const [draft, setDraft] = useState<Draft | undefined>(undefined);
+  useUnsaved(draft !== undefined && isChanged(draft));
   const action = useAction();
   const { valueBytes, expiresAtMs } = explanation;
   const exists = valueBytes !== null;
   const type = exists ? (explanation.type ?? "string") : newType;
+  const resetEditors = (): void => {
+    setRefreshes(refreshes + 1);
+    setDraft(undefined);
+  };
   const refresh = (): void => {
     if (!mayLeave()) return;
-    setRefreshes(refreshes + 1);
-    onDraft(undefined);
+    resetEditors();
     onWrite();
+  };
+  const chooseType = (select: HTMLSelectElement): void => {
+    if (mayLeave()) {
+      resetEditors();
+      setNewType(select.value);
+    } else select.value = newType;
   };
   const remove = async (): Promise<void> => {
     if (!confirm(`Delete ${previewOf(key)} from the keyspace ${store.keyspace}?`)) return;
     await store.delete(key);
-    onDraft(undefined);
+    resetEditors();
     location.assign(props.closeLink);
     onWrite();
   };
-  const editor = { store, name: key, onWrite };
+  const editor = { store, name: key, exists, onWrite };
   return (
     <>
       <header>
@@ -123,7 +133,7 @@ function OpenKey(
       ) : (
         <label class="row">
           This key does not exist. Create it as
-          <select value={newType} onChange={({ currentTarget }) => setNewType(currentTarget.value)}>
+          <select value={newType} onChange={({ currentTarget }) => chooseType(currentTarget)}>
             {["string", ...(store.conflicts === undefined ? Object.keys(COLLECTIONS) : [])].map((option) => (
               <option key={option}>{option}</option>
             ))}
@@ -131,10 +141,11 @@ function OpenKey(
         </label>
       )}
       {type === "string" ? (
-        <StringEditor key={refreshes} {...editor} exists={exists} draft={draft} onDraft={onDraft} />
+        <StringEditor key={refreshes} {...editor} draft={draft} onDraft={setDraft} />
       ) : (
         <CollectionEditor key={`${type} ${refreshes}`} {...editor} collection={COLLECTIONS[type]!} />
       )}
+      {exists && type === "stream" && <ConsumerGroups store={store} name={key} version={explanation} />}
       <Explained explanation={explanation} />
     </>
   );

@@ -39,7 +39,7 @@ function Browser(props: {
   readonly parameters: Place["parameters"];
 }): JSX.Element {
   const { api, keyspaces, parameters } = props;
-  const { keyspace = DEFAULT_KEYSPACE, prefix = "", key } = parameters;
+  const { keyspace = DEFAULT_KEYSPACE, key } = parameters;
   const selected = keyspaces.find(({ name }) => name === keyspace);
   const conflicts = selected?.quorum?.conflicts;
   const [readsStale, setReadsStale] = useState(false);
@@ -84,7 +84,7 @@ function Browser(props: {
       ) : (
         <>
           <div class={`browser ${key === undefined ? "" : "has-key"}`}>
-            <KeyList store={store} prefix={prefix} selected={key} writes={writes} open={open} />
+            <KeyList store={store} parameters={parameters} writes={writes} open={open} />
             {key === undefined ? (
               <section class="card placeholder">
                 <Empty>Select a key to see and edit its value.</Empty>

@@ -9,6 +9,7 @@ export function escapeLineBreaks(event: ClipboardEvent): void {
   const input = event.currentTarget as HTMLInputElement;
   const { value, selectionStart, selectionEnd } = input;
   input.value = lineWithPasted(value.slice(0, selectionStart!), pasted, value.slice(selectionEnd!));
+  input.dispatchEvent(new Event("input"));
 }
 
 /** For a field with words: two commands must not become one. */

@@ -5,22 +5,17 @@ import type { KeyExplanation, QuorumSettings } from "../../../protocol/messages.
 import { fromUtf8 } from "../../lib/bytes.ts";
 import { type Api, hasCode, type Query } from "../api.ts";
 import { base64Of, bytesOf, isSame, type JsonBytes } from "../bytes.ts";
+import type { Batch } from "./search.ts";
 
 export type Argument = string | number | Uint8Array;
 export type Explanation = SlotLocation & KeyExplanation;
-
-export interface Page<Item, Cursor> {
-  readonly items: readonly Item[];
-  /** `undefined`: this is the last page. */
-  readonly next: Cursor | undefined;
-}
 
 export interface ListedKey {
   readonly key: Uint8Array;
   readonly type: string;
 }
 
-export const PAGE_ITEMS = 100;
+const URL_KEY_BYTES_MAX = 4096;
 const KEY_CHANGED = "not saved: the key has changed since it was opened; copy your text, then refresh";
 
 export class Store {
@@ -39,20 +34,24 @@ export class Store {
     this.#reading = { ...this.#writing, consistency: readsStale ? "stale" : undefined };
   }
 
-  /** The same keyspace without stale reads, for the checks that precede a write. */
-  get current(): Store {
-    return new Store(this.#api, this.keyspace, this.conflicts, false);
-  }
-
-  async list(prefix: Uint8Array, after: Uint8Array | undefined): Promise<Page<ListedKey, Uint8Array>> {
-    const query = { ...this.#reading, prefix, after, limit: PAGE_ITEMS + 1, keysOnly: 1, withTypes: 1 };
+  /** Reads up to `count` keys of a prefix in key order, and returns those that `matches` accepts. */
+  async list(
+    prefix: Uint8Array,
+    after: Uint8Array | undefined,
+    count: number,
+    matches: (listed: ListedKey) => boolean,
+  ): Promise<Batch<ListedKey, Uint8Array>> {
+    const query = { ...this.#reading, prefix, after, limit: count + 1, keysOnly: 1, withTypes: 1 };
     const { body } = await this.#api.send("v1/keys", { query });
     const lines = fromUtf8(body).split("\n").slice(0, -1);
-    const items = lines.slice(0, PAGE_ITEMS).map((line) => {
+    const keys = lines.slice(0, count).map((line) => {
       const { key, type }: { key: JsonBytes; type: string } = JSON.parse(line);
       return { key: bytesOf(key), type };
     });
-    return { items, next: lines.length > PAGE_ITEMS ? items.at(-1)!.key : undefined };
+    if (lines.length <= count) return { items: keys.filter(matches), searched: keys.length, next: undefined };
+    // The last key becomes a part of the next URL, so the batch ends with a key that fits there.
+    const searched = keys.findLastIndex(({ key }) => key.length <= URL_KEY_BYTES_MAX) + 1 || count;
+    return { items: keys.slice(0, searched).filter(matches), searched, next: keys[searched - 1]!.key };
   }
 
   explain(key: Uint8Array): Promise<Explanation> {
@@ -69,15 +68,27 @@ export class Store {
     return (await this.#api.json<{ values: JsonBytes[] }>("v1/siblings", { query })).values.map(bytesOf);
   }
 
-  /**
-   * Writes a string with its current TTL, unless its value is no longer `known`. Where keys have no revisions, a write between the
-   * check and the put goes unnoticed.
-   */
+  /** Writes a string and keeps its TTL, unless its value is no longer `known`. */
   async put(key: Uint8Array, value: Uint8Array, known: Uint8Array | undefined): Promise<void> {
-    const { current } = this;
+    if (known === undefined || this.conflicts !== undefined) return this.#checkAndPut(key, value, known);
+    try {
+      if ((await this.run(["SET", key, value, "IFEQ", known, "KEEPTTL"])) === null)
+        throw new Error(KEY_CHANGED);
+    } catch (error) {
+      if (hasCode(error, "WRONG_TYPE")) throw new Error(KEY_CHANGED);
+      if (!hasCode(error, "COMMAND_FAILED")) throw error;
+      // A cluster below feature level 4 may refuse IFEQ.
+      await this.#checkAndPut(key, value, known);
+    }
+  }
+
+  /** Where keys have no revisions, a write between the check and the put goes unnoticed. */
+  async #checkAndPut(key: Uint8Array, value: Uint8Array, known: Uint8Array | undefined): Promise<void> {
+    // The check must not be a stale read.
+    const current = new Store(this.#api, this.keyspace, this.conflicts, false);
     const stored = await current.get(key).catch((error) => {
       if (hasCode(error, "NO_KEY")) return undefined;
-      throw error;
+      throw hasCode(error, "WRONG_TYPE") ? new Error(KEY_CHANGED) : error;
     });
     if (stored && known ? !isSame(stored.body, known) : stored || known) throw new Error(KEY_CHANGED);
     const ttlMs = stored && (await current.#ttlMs(key));

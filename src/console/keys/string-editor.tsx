@@ -1,10 +1,20 @@
 import type { JSX } from "preact";
-import { useCallback, useState } from "preact/hooks";
+import { useCallback, useMemo, useState } from "preact/hooks";
 import { bytes } from "../../health/figures.ts";
-import { bytesOfText, EDITABLE_BYTES_MAX, type EditableText, editableText, escapedText } from "../bytes.ts";
+import { EDITABLE_BYTES_MAX } from "../bytes.ts";
 import { Failure, Loaded } from "../controls.tsx";
 import { useAction } from "../use-action.ts";
 import { useRequest } from "../use-request.ts";
+import {
+  bytesOfDraft,
+  type Draft,
+  draftOf,
+  indented,
+  isChanged,
+  unindented,
+  withEscapesToggled,
+} from "./draft.ts";
+import { HyperLogLog, isHyperLogLog } from "./hyperloglog.tsx";
 import { Siblings } from "./siblings.tsx";
 import type { Store } from "./store.ts";
 
@@ -17,12 +27,11 @@ interface Props {
   readonly onWrite: () => void;
 }
 
-export interface Draft extends EditableText {
-  /** What the user saw when the editing began. */
-  readonly base: Uint8Array | undefined;
-}
+const ROWS_MIN = 9;
+const ROWS_MAX = 18;
 
-export function StringEditor({ store, name, exists, draft, onDraft, onWrite }: Props): JSX.Element {
+export function StringEditor(props: Props): JSX.Element {
+  const { store, name, exists } = props;
   const request = useRequest(
     useCallback(
       async () => ({ stored: exists ? (await store.get(name)).body : undefined }),
@@ -30,85 +39,114 @@ export function StringEditor({ store, name, exists, draft, onDraft, onWrite }: P
     ),
   );
   const [saved, setSaved] = useState<{ readonly over: Uint8Array | undefined } | undefined>(undefined);
-  const action = useAction();
   return (
     <Loaded request={request}>
       {({ stored }) => {
-        const value = stored ?? new Uint8Array(0);
-        const limit = limitOf(store, value);
-        const shown = draft ?? { ...editableText(value.subarray(0, EDITABLE_BYTES_MAX)), base: stored };
-        const edit = (changes: Partial<Draft>): void => {
-          onDraft({ ...shown, ...changes });
-          setSaved(undefined);
-        };
-        const toggleEscapes = async (): Promise<void> => {
-          const next = (shown.hasEscapes ? editableText : escapedText)(bytesOfText(shown));
-          if (next.hasEscapes === shown.hasEscapes) throw new Error("this value has bytes that need escapes");
-          edit(next);
-        };
-        const save = async (): Promise<void> => {
-          if (exists && draft === undefined) return;
-          await store.put(name, bytesOfText(shown), shown.base);
-          onDraft(undefined);
+        const onSaved = (): void => {
+          props.onDraft(undefined);
           setSaved({ over: stored });
           request.reload();
-          onWrite();
+          props.onWrite();
         };
+        const isSaved = saved !== undefined && stored !== saved.over && props.draft === undefined;
+        const form = <ValueForm {...props} stored={stored} isSaved={isSaved} onSaved={onSaved} />;
+        if (stored === undefined || !isHyperLogLog(stored)) return form;
         return (
-          <form class="stack" onSubmit={action.onSubmit(save)}>
-            <textarea
-              class="data"
-              aria-label="Value"
-              rows={9}
-              spellcheck={false}
-              readOnly={limit !== undefined || action.isRunning}
-              value={shown.text}
-              onInput={({ currentTarget }) => edit({ text: currentTarget.value })}
-            />
-            {shown.hasEscapes && limit === undefined && (
-              <p class="notice accent">
-                A backslash begins an escape here. To store one, type <code>\\</code>.
-              </p>
-            )}
-            {stored && store.conflicts === "siblings" && (
-              <Siblings store={store} name={name} shown={stored} />
-            )}
-            <Failure error={action.error} />
-            {limit !== undefined ? (
-              <p class="muted">{limit}</p>
-            ) : (
-              <div class="row">
-                <button
-                  type="submit"
-                  class="primary"
-                  aria-disabled={exists && draft === undefined}
-                  aria-busy={action.isRunning}
-                >
-                  {exists ? "Save" : "Create"}
-                </button>
-                <label class="row">
-                  <input
-                    type="checkbox"
-                    checked={shown.hasEscapes}
-                    onChange={() => action.run(toggleEscapes)}
-                  />
-                  Escapes, such as <code>\x00</code>
-                </label>
-                <span class="ok" role="status">
-                  {saved && stored !== saved.over && "Saved"}
-                </span>
-              </div>
-            )}
-          </form>
+          <>
+            <HyperLogLog store={store} name={name} />
+            <details open={props.draft !== undefined || undefined}>
+              <summary>Stored bytes</summary>
+              {form}
+            </details>
+          </>
         );
       }}
     </Loaded>
   );
 }
 
+function ValueForm(
+  props: Props & {
+    readonly stored: Uint8Array | undefined;
+    readonly isSaved: boolean;
+    readonly onSaved: () => void;
+  },
+): JSX.Element {
+  const { store, name, exists, stored, draft, onDraft } = props;
+  const action = useAction();
+  const shown = useMemo(() => draft ?? draftOf(stored), [draft, stored]);
+  const { text, hasEscapes, json } = shown;
+  const toggledJson = useMemo(() => (shown.json ? unindented : indented)(shown), [shown]);
+  const limit = limitOf(store, stored);
+  const isViewOnly = json !== undefined && json.layout === undefined;
+  // Saving an unchanged value replaces its siblings.
+  const maySave = !exists || store.conflicts === "siblings" || (draft !== undefined && isChanged(draft));
+  const save = async (): Promise<void> => {
+    if (maySave) await store.put(name, bytesOfDraft(shown), shown.base).then(props.onSaved);
+  };
+  return (
+    <form class="stack" onSubmit={action.onSubmit(save)}>
+      <textarea
+        class="data"
+        aria-label="Value"
+        rows={Math.max(ROWS_MIN, text.split("\n", ROWS_MAX).length)}
+        spellcheck={false}
+        readOnly={limit !== undefined || isViewOnly || action.isRunning}
+        value={text}
+        onInput={({ currentTarget }) => onDraft({ ...shown, text: currentTarget.value })}
+      />
+      {hasEscapes && limit === undefined && (
+        <p class="notice accent">
+          A backslash begins an escape here. To store one, type <code>\\</code>.
+        </p>
+      )}
+      {stored && store.conflicts === "siblings" && <Siblings store={store} name={name} shown={stored} />}
+      <Failure error={action.error} />
+      {limit !== undefined ? (
+        <p class="muted">{limit}</p>
+      ) : (
+        <div class="row">
+          <button type="submit" class="primary" aria-disabled={!maySave} aria-busy={action.isRunning}>
+            {exists ? "Save" : "Create"}
+          </button>
+          {toggledJson && (
+            <label class="row">
+              <input type="checkbox" checked={json !== undefined} onChange={() => onDraft(toggledJson)} />
+              Format JSON
+            </label>
+          )}
+          <label class="row">
+            <input
+              type="checkbox"
+              checked={hasEscapes}
+              onChange={() => action.run(async () => onDraft(withEscapesToggled(shown)))}
+            />
+            Escapes, such as <code>\x00</code>
+          </label>
+          <span class="ok" role="status">
+            {props.isSaved && "Saved"}
+          </span>
+        </div>
+      )}
+      {json && limit === undefined && (
+        <p class="muted">
+          {isViewOnly
+            ? "Turn off the formatting to edit this value."
+            : "The value is saved without this formatting."}
+        </p>
+      )}
+      {store.conflicts !== undefined && limit === undefined && (
+        <p class="muted">
+          In a leaderless keyspace, saving is not atomic: it can overwrite a simultaneous write.
+        </p>
+      )}
+    </form>
+  );
+}
+
 /** Why a value cannot be edited here, if it cannot. */
-function limitOf(store: Store, value: Uint8Array): string | undefined {
+function limitOf(store: Store, value: Uint8Array | undefined): string | undefined {
   if (store.conflicts === "counter") return "To change a counter, use INCRBY in the command box.";
-  if (value.length <= EDITABLE_BYTES_MAX) return undefined;
+  if (value === undefined || value.length <= EDITABLE_BYTES_MAX) return undefined;
   return `These are the first ${bytes(EDITABLE_BYTES_MAX)}. The console does not edit longer values.`;
 }
