@@ -91,9 +91,9 @@ describe.skipIf(CHROMIUM === null)("search", () => {
           await detail.getByRole("searchbox").fill(text);
           await page.keyboard.press("Enter");
           await shows(detail, new RegExp(`^(?!.*(Searching|Next))(?=.*${expected[1]}).*${expected[0]}`));
-          expect((await detail.locator(".elements tbody").innerText()).match(/n:\d+/g)!.sort()).toEqual([
-            ...expected,
-          ]);
+          expect<string[]>(
+            (await detail.locator(".elements tbody").innerText()).match(/n:\d+/g)!.sort(),
+          ).toEqual([...expected]);
         }
       }
     });
