@@ -60,9 +60,9 @@ async function measure(url: string): Promise<Record<string, number>> {
     await page.goto("about:blank");
     await time("overviewMs", async () => (await fetch(`${url}v1/overview`)).bytes());
     await time("clusterViewMs", () => page.goto(url), ".shard-map");
-    await time("keyListMs", click(page.locator("nav a").nth(1)), ".key-list li");
+    await time("keyListMs", click(page.getByRole("link", { name: "Keys", exact: true })), ".key-list li");
     await time("keyMs", click(page.locator(".key-list a").first()), "textarea");
-    await time("nodeViewMs", click(page.locator("nav a").nth(2)), "table.dense");
+    await time("nodeViewMs", click(page.getByRole("link", { name: "Nodes", exact: true })), "table.dense");
   }
   const compressed = await fetch(url, { headers: { "accept-encoding": "gzip" }, decompress: false });
   return {
