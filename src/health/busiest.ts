@@ -49,11 +49,12 @@ export function clusterBusiest(nodes: readonly Busiest[]): Busiest {
     nodes.flatMap((node) => node.keys),
     ({ keyspace, key, hash }) => JSON.stringify([keyspace, key, hash]),
   );
+  const isSampled = nodes.some((node) => node.commands.some(({ variance }) => variance > 0));
   return {
     commands: [...commands.values()].map(added).sort(byRequests),
     keys: [...keys.values()]
       .map((same) => ({ ...added(same), commands: commandsOf(same) }))
-      .filter(isReliable)
+      .filter((key) => isReliable(key, isSampled))
       .sort(byRequests)
       .slice(0, KEYS_MAX),
   };
@@ -73,8 +74,9 @@ function commandsOf(same: readonly BusyKey[]): BusyKey["commands"] {
   return sums;
 }
 
-function isReliable({ requests, variance }: Estimate): boolean {
-  return requests >= STANDARD_ERRORS_MIN * Math.sqrt(variance);
+/** If requests were skipped, a key that was seen only in a quiet moment has no variance, but its count is still uncertain. */
+function isReliable({ requests, variance }: Estimate, isSampled: boolean): boolean {
+  return requests >= STANDARD_ERRORS_MIN * Math.sqrt(Math.max(variance, isSampled ? requests : 0));
 }
 
 function byRequests(a: Estimate, b: Estimate): number {

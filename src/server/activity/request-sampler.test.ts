@@ -83,6 +83,15 @@ test("a hot key stands out among millions of others, which are not listed", () =
   expectNear(commands[0]!.requests, 3_000_000, 0.08);
 });
 
+test("the keys of the quiet moment before a load are not listed", () => {
+  const sampler = sampled(
+    10,
+    () => 50_000,
+    (n) => [utf8(n % 2 === 0 ? "hot" : `${n}`)],
+  );
+  expect(busiestOf(sampler).keys.map(({ key }) => key)).toEqual(["hot"]);
+});
+
 test("a key in a fixed position of large requests gets its share", () => {
   const keys = Array.from({ length: 64 }, (_, at) => utf8(`${at}`));
   const { samples } = sampled(
