@@ -60,12 +60,18 @@ export class Follower {
   /** Resolves when the target has all writes that the source has now. */
   async catchUp(): Promise<void> {
     const { source, replicas } = this.#parts;
+    const streams = (): string => replicas.map(({ replicationId }) => replicationId).join();
+    const streamsBefore = streams();
     const goals = await Promise.all(
       replicas.map(async (_, primary) => (await source.facts(primary)).replication),
     );
     const isBehind = ({ id, offset }: (typeof goals)[number], primary: number): boolean =>
       id !== replicas[primary]!.replicationId || this.#readers[primary]!.position.offset < offset;
-    while (goals.some(isBehind)) await this.round();
+    while (goals.some(isBehind)) {
+      // After a failover, a goal belongs to a stream that has ended, and would never be reached.
+      if (streams() !== streamsBefore) return this.catchUp();
+      await this.round();
+    }
   }
 
   /** Applies what has arrived, and then waits a moment unless more is waiting. */
