@@ -107,6 +107,7 @@ test("a user sees only the keys that they may read and list, and no arguments", 
       await redis.pipeline([
         ["MSET", "app:1", "hunter2", "secret", "hunter2"],
         ["GET", long],
+        ["COPY", "app:1", "app:private", "DB", "1"],
         ["hunter2"],
         ["AUTH", "app", "hunter2"],
       ]);
