@@ -53,6 +53,7 @@ test.each([
   "del --prefx user:",
   "del -prefix user:",
   "del -n a",
+  'del --prefix user:"a "',
   "del a --prefix b",
   "del a --consistency most",
   "set lock --if-absent",
@@ -91,5 +92,6 @@ test("a transaction takes any command, but no option of Flotilla", () => {
   expect(meaningOf("use other", true)).toEqual(["use", "other"]);
   expect(meaningOf("set k --x", true)).toEqual(["set", "k", "--x"]);
   expect(meaningOf("delete --prefix user:", true)).toBe("usage");
+  expect(meaningOf('delete --prefix user:"a "', true)).toBe("usage");
   expect(meaningOf("set k \ud800", true)).toBe("usage");
 });

@@ -46,6 +46,8 @@ export function readLine(line: string, isInTransaction: boolean): PromptLine {
   const words = split.kind === "words" ? split.words : [];
   // Flotilla's rules also accept a quote inside a word, as in {"a":1}.
   const args = (line.isWellFormed() ? splitInline(utf8(rest)) : undefined) ?? words.map(({ bytes }) => bytes);
+  // A line that only redis-cli can split may have an option, too.
+  const unquoted = split.kind === "words" ? words.map(unquotedText) : rest.split(/\s+/);
   const command = redis === undefined ? findCommand(nameOf(args)) : undefined;
   const ownError =
     own.kind === "usage" && command !== undefined && prefix.trim() === "" ? own.message : undefined;
@@ -53,7 +55,7 @@ export function readLine(line: string, isInTransaction: boolean): PromptLine {
   if (args.length === 0) return own;
   if (isInTransaction) {
     const flags = command?.options.map((option) => option.flags.split(" ")[0]) ?? [];
-    const option = words.map(unquotedText).find((word) => flags.includes(word));
+    const option = unquoted.find((word) => flags.includes(word));
     if (option === undefined) return asRedis;
     return {
       kind: "usage",
@@ -66,7 +68,7 @@ export function readLine(line: string, isInTransaction: boolean): PromptLine {
   // A value may begin with one dash, as in `set limit -inf`.
   const isOption = (word: string, at: number): boolean =>
     OPTION.test(word) && (word.startsWith("--") || command?.arguments[at - 1]?.syntax !== "<value>");
-  return command !== undefined && words.map(unquotedText).some(isOption) ? own : { ...asRedis, ownError };
+  return command !== undefined && unquoted.some(isOption) ? own : { ...asRedis, ownError };
 }
 
 function readOwnCommand(line: string): PromptLine {
