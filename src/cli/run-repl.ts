@@ -20,8 +20,12 @@ export async function runRepl(
 ): Promise<number> {
   const isTerminal = process.stdin.isTTY === true;
   let prompt: TerminalPrompt | undefined;
+  // In Bun, `writableLength` of a pipe stays 0.
+  let unwrittenBytes = 0;
   const printTo = (stream: NodeJS.WriteStream) => (text: string) => {
-    const write = (): void => void stream.write(`${text}\n`);
+    const size = Buffer.byteLength(text);
+    unwrittenBytes += size;
+    const write = (): void => void stream.write(`${text}\n`, () => (unwrittenBytes -= size));
     if (prompt === undefined) write();
     else prompt.aboveInput(write);
   };
@@ -39,6 +43,7 @@ export async function runRepl(
     nowMs: () => performance.now(),
     print: printTo(process.stdout),
     printError: printTo(process.stderr),
+    unwrittenBytes: () => unwrittenBytes,
     ask: isTerminal ? (question) => prompt!.ask(question) : undefined,
     askSecret: isTerminal ? (question) => prompt!.askSecret(question) : undefined,
   });

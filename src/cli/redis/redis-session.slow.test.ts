@@ -172,6 +172,30 @@ test.each([2, 3])("a subscriber in RESP%d prints messages until it stops", async
   expect([repl.cancel(), await finished, repl.prompt]).toEqual([true, "done", "> "]);
 });
 
+test("a subscriber that changes to RESP2 still prints messages", async () => {
+  const { say, hears } = prompt();
+  await say("subscribe changed", "hello 2");
+  await client.command(["PUBLISH", "changed", "after"]);
+  await hears('"after"');
+});
+
+test("a subscription ends with an error if its output is not read", async () => {
+  // cat keeps the pipe open without reading it, until its own input ends.
+  const script = 'exec 3<&0; echo subscribe unread | "$@" | cat 4<&0 <&3';
+  const program = [process.execPath, `${import.meta.dir}/../../bin/repl.ts`, "--addr", addressOf(nodes[0]!)];
+  const shell = Bun.spawn(["sh", "-c", script, "sh", ...program], { stdin: "pipe", stderr: "pipe" });
+  const publish = (message: Uint8Array | string) => client.command<number>(["PUBLISH", "unread", message]);
+  try {
+    await eventually("a subscriber", 15_000, async () => (await publish("")) === 1);
+    // Each of these bytes is printed as four.
+    for (let count = 0; count < 9; count++) await publish(new Uint8Array(2 ** 20));
+    await eventually("the subscriber leaves", 15_000, async () => (await publish("")) === 0);
+  } finally {
+    await shell.stdin.end();
+  }
+  expect(await shell.stderr.text()).toContain("the output is read too slowly");
+}, 40_000);
+
 test("a lost subscription is an error", async () => {
   const { repl, say, hears } = prompt();
   await say("subscribe a");
@@ -202,7 +226,8 @@ test("AUTH and HELLO change the user of both kinds of commands, unless they fail
     "(integer) 0",
   );
   expect(await say("hello 3 auth admin a", "put other 1", "acl whoami")).toEndWith('OK\n"admin"');
-  await say("auth app b");
+  await say("acl setuser app -client|no-evict", "client no-evict on");
+  expect(await say("auth app b")).toBe("OK");
   repl.close();
   expect(await say("acl whoami")).toBe('"app"');
 });

@@ -201,8 +201,11 @@ export class RedisSession {
       const delivery = await new Promise<Delivery>((done) =>
         connection.send({ command: encodeCommand(args), wasSent: false, isAbandoned: false, done }),
       );
-      // The node may refuse a setting that it accepted from another user.
-      if (delivery.kind === "refused") this.#settings.clear();
+      if (delivery.kind === "refused" && this.#settings.size > 0) {
+        this.#settings.clear();
+        // The node may refuse a setting that it accepted from another user. That must not make the new user's AUTH fail.
+        if (delivery.error.startsWith("NOPERM")) return this.#send(args, transaction);
+      }
       const redirect = isWritingScript(args) ? undefined : redirectOf(delivery);
       const isUnreachable = delivery.kind === "lost" && !delivery.wasSent && this.#failed === connection;
       if (!mayMove || attempt === ATTEMPTS_MAX || (redirect === undefined && !isUnreachable))

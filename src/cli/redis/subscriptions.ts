@@ -46,6 +46,7 @@ export class Subscriptions {
       !this.#hasPushes && (isSubscribed || this.#confirmationsLeft > 0) && !["", "pong"].includes(kind);
     if (!(reply instanceof Push || isResp2Push)) {
       if (this.#pending === "monitor" && reply === "OK") this.#isMonitoring = true;
+      if (this.#pending === "hello" && Array.isArray(reply)) this.#hasPushes = false;
       this.#confirmationsLeft = 0;
       return "reply";
     }
