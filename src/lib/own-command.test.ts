@@ -6,6 +6,8 @@ test("commands are printed as the user ran this program", () => {
   expect(ownCommand("repl", [], byNpm)).toBe("npm run repl");
   expect(ownCommand("node", ["--id", "n1"], byNpm)).toBe("npm run node -- --id n1");
   expect(ownCommand("start", [], { npm_config_user_agent: "bun/1.4.4" })).toBe("bun run cluster");
+  expect(ownCommand("start", [], byNpm)).toBe("npm start");
+  expect(ownCommand("start", ["--data", "x"], byNpm)).toBe("npm start -- --data x");
   expect(ownCommand("get", ["a"], {})).toBe("bun run cli get a");
   expect(ownCommand("get", ["a"], byNpm)).toBe("npm run cli -- get a");
   expect(ownCommand("node", ["--data", "it's mine"], {})).toBe("bun run node --data 'it'\\''s mine'");

@@ -22,7 +22,8 @@ export function ownCommand(command: string, args: readonly string[], env: Enviro
   const words = script === undefined && command !== "" ? [command, ...quoted] : quoted;
   const isNpm = env.npm_config_user_agent?.startsWith("npm/") === true;
   const separator = isNpm && words.length > 0 ? ["--"] : [];
-  return [isNpm ? "npm run" : "bun run", script ?? "cli", ...separator, ...words].join(" ");
+  const run = isNpm && command === "start" ? "npm start" : `${isNpm ? "npm" : "bun"} run ${script ?? "cli"}`;
+  return [run, ...separator, ...words].join(" ");
 }
 
 /** The text to which help appends arguments; an empty `command` stands for the commands on a cluster. Without `--`, npm would take the flags. */
