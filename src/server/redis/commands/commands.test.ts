@@ -235,6 +235,42 @@ test("INFO counts the keys of each database, and those that expire", async () =>
   }
 });
 
+test("INFO counts expiring keys of any type, and estimates them whatever the order of many keys", async () => {
+  const { port } = await start();
+  using client = await RespClient.connect(port);
+  const expiresAfter = async (commands: string[][]): Promise<number> => {
+    await client.pipeline([["SELECT", "1"], ["FLUSHDB"], ...commands]);
+    const info = new Bun.RedisClient(`redis://127.0.0.1:${port}`);
+    try {
+      const keys = new Set(commands.map(([, key]) => key)).size;
+      const counts = new RegExp(`db1:keys=${keys},expires=(\\d+)`);
+      const found = await eventually(
+        "the keys are counted",
+        5_000,
+        async () => counts.exec(await info.send("INFO", ["keyspace"])) ?? undefined,
+      );
+      return Number(found[1]);
+    } finally {
+      info.close();
+    }
+  };
+  const few = [
+    "SET string v EX 100",
+    "RPUSH list v",
+    "EXPIRE list 100",
+    "HSET hash f v",
+    "EXPIRE hash 100",
+    "HSET fields f v",
+    "HEXPIRE fields 100 FIELDS 1 f",
+  ];
+  expect(await expiresAfter(few.map((line) => line.split(" ")))).toBe(3);
+  const alternating = Array.from({ length: 200 }, (_, user) => [
+    ["SET", `${1000 + user}:name`, "v"],
+    ["SET", `${1000 + user}:session`, "v", "EX", "100"],
+  ]);
+  expect(await expiresAfter(alternating.flat())).toBeWithin(170, 230);
+});
+
 test("STATUS shows nodes and shards", async () => {
   const { port } = await start();
   const client = await RawClient.connect(port);

@@ -145,7 +145,7 @@ export class KeyCounts {
     }
     let expiring = 0;
     let leftMs = 0;
-    for (const key of sample.keys) {
+    for (const { key } of sample.kept) {
       const ttl = await this.#ask(
         { kind: "ttl", key, form: "left", consistency: "stale", keyspace: keyspace?.id },
         (response) => (response.kind === "integer" ? Number(response.value) : -1),
@@ -157,7 +157,7 @@ export class KeyCounts {
     return {
       database,
       keys: sample.count,
-      expiring: Math.round((sample.count * expiring) / Math.max(1, sample.keys.length)),
+      expiring: Math.round((sample.count * expiring) / Math.max(1, sample.kept.length)),
       averageTtlMs: expiring === 0 ? 0 : Math.round(leftMs / expiring),
     };
   }
@@ -175,17 +175,20 @@ export class KeyCounts {
   }
 }
 
-/** Counts keys, and keeps some of them, evenly spread. */
+/**
+ * Counts keys, and keeps a sample of them. Keeping every n-th key would miss a regular pattern, such as two keys per user of which one
+ * expires. So each key gets a ticket from its position by Fibonacci hashing, and the sample has the keys with the lowest tickets.
+ */
 class Sample {
   count = 0;
-  keys: Uint8Array[] = [];
-  #every = 1;
+  kept: { readonly key: Uint8Array; readonly ticket: number }[] = [];
+  #ticketEnd = 2 ** 32;
 
   add(key: Uint8Array): void {
-    if (this.count % this.#every === 0) this.keys.push(new Uint8Array(key));
-    this.count++;
-    if (this.keys.length <= SAMPLES_MAX) return;
-    this.keys = this.keys.filter((_, i) => i % 2 === 0);
-    this.#every *= 2;
+    const ticket = Math.imul(this.count++, 0x9e37_79b9) >>> 0;
+    if (ticket >= this.#ticketEnd) return;
+    this.kept.push({ key: new Uint8Array(key), ticket });
+    if (this.kept.length <= SAMPLES_MAX) return;
+    this.#ticketEnd = this.kept.sort((a, b) => a.ticket - b.ticket).pop()!.ticket;
   }
 }
