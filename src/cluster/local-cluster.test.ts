@@ -88,3 +88,22 @@ test("nodes that joined belong to it, and removed ones only while they may be ne
     ["n5", undefined],
   ]);
 });
+
+test("a stopped node is displaced by the node that took its address, before and after its removal", () => {
+  const created = ["n1", "n2", "n3"];
+  const before = { n1: "member", n2: "member", n3: "member" } as const;
+  for (const state of ["member", "removed"] as const) {
+    const files = fs();
+    const n1 = knowing(identityOf(files, "n1", created), 9, { ...before, n2: state, n4: "member" });
+    const { nodes } = n1.metadata;
+    const metadata = { ...n1.metadata, nodes: { ...nodes, n4: { ...nodes.n4!, address: "127.0.0.1:7002" } } };
+    writeIdentity(files, "data/n1", { ...n1, metadata });
+    writeIdentity(files, "data/n2", knowing(identityOf(files, "n2", created), 5, before));
+    writeIdentity(files, "data/n4", { ...identityOf(files, "n4", []), metadata });
+    const cluster = localClusterIn(files, "data")!;
+    expect(cluster.nodes.map(({ id }) => String(id))).toEqual(["n1", "n3", "n4"]);
+    expect(cluster.displaced).toMatchObject([
+      { id: "n2", directory: "data/n2", by: "n4", isRemoved: state === "removed" },
+    ]);
+  }
+});

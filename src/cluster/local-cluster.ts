@@ -10,10 +10,17 @@ export interface LocalNode {
   readonly directory: string | undefined;
 }
 
+/** A node that cannot start, because another node took its address while it was down. */
+export interface DisplacedNode extends LocalNode {
+  readonly by: NodeId;
+  readonly isRemoved: boolean;
+}
+
 /** A cluster whose nodes have their data side by side in one directory. */
 export interface LocalCluster {
-  /** The nodes that it consists of now, sorted by id. */
+  /** The nodes that it consists of now, sorted by id, without the displaced ones. */
   readonly nodes: readonly LocalNode[];
+  readonly displaced: readonly DisplacedNode[];
   /** These nodes create it, or created it, and no other has joined or left. */
   readonly isAsCreated: boolean;
   /** It may miss nodes that have never run. */
@@ -39,9 +46,12 @@ export function localClusterIn(fs: FileSystem, directory: string): LocalCluster 
     const existing = fs.exists(`${directory}/${id}/identity.json`) ? `${directory}/${id}` : undefined;
     return { id, address, directory: identity === undefined ? existing : found.get(identity) };
   });
+  all.sort((a, b) => (a.id < b.id ? -1 : 1));
+  const displaced = displacedOf(all, nodes, own);
   const initial = newest.initialMembers.map(({ id }) => id);
   return {
-    nodes: all.sort((a, b) => (a.id < b.id ? -1 : 1)),
+    nodes: all.filter((node) => !displaced.some(({ id }) => id === node.id)),
+    displaced,
     isAsCreated: all.length > 0 && initial.join() === all.map(({ id }) => id).join(),
     isCreated: clusterId !== "",
   };
@@ -82,4 +92,23 @@ function membersOf(nodes: Identity["metadata"]["nodes"], own: readonly Identity[
       return state !== "removed" || own.some((one) => one.node === id && !one.isRemoved);
     })
     .map(([id, { address }]) => ({ id: id as NodeId, address }));
+}
+
+/** Of two nodes with one address, a node yields if it was removed, or if it stopped before the other one joined. */
+function displacedOf(
+  all: readonly LocalNode[],
+  nodes: Identity["metadata"]["nodes"],
+  own: readonly Identity[],
+): readonly DisplacedNode[] {
+  const members = all.filter(({ id }) => nodes[id]?.state !== "removed");
+  return all.flatMap((node) => {
+    const known = own.find((one) => one.node === node.id)?.metadata;
+    if (known === undefined) return [];
+    const isRemoved = !members.includes(node);
+    const successor = members.find(
+      ({ id, address }) =>
+        id !== node.id && address === node.address && (isRemoved || !Object.hasOwn(known.nodes, id)),
+    );
+    return successor === undefined ? [] : [{ ...node, by: successor.id, isRemoved }];
+  });
 }

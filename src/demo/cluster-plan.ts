@@ -1,6 +1,6 @@
 /** Which nodes `flotilla start` runs: those of a new cluster, or those that the cluster in the data directory consists of now. */
 import { join } from "node:path";
-import { type LocalNode, localClusterIn } from "../cluster/local-cluster.ts";
+import { type DisplacedNode, type LocalNode, localClusterIn } from "../cluster/local-cluster.ts";
 import type { FileSystem } from "../env/env.ts";
 import { formatAddress, parseAddress } from "../lib/address.ts";
 import { ownCommand } from "../lib/own-command.ts";
@@ -36,18 +36,16 @@ export function planNodes(
         `node, run: ${ownCommand("node", ["--id", "<name>", "--port", "<port>", "--join", existing.nodes[0]!.address], process.env)}`,
     );
   }
-  const moved = existing.nodes.map((node, at) => ({
-    ...node,
-    address:
-      options.port === undefined && options.host === undefined
-        ? node.address
-        : addressAt(options, at, node.address),
-  }));
+  for (const node of existing.displaced) complain(whyNotStarted(node));
+  const wanted = existing.nodes.map((node, at) => addressAt(options, at, node.address));
+  // After a replacement, the nodes may have the wanted addresses in another order.
+  const isInPlace = wanted.every((address) => existing.nodes.some((node) => node.address === address));
+  const moved = existing.nodes.map((node, at) => (isInPlace ? node : { ...node, address: wanted[at]! }));
   const hasMoved = moved.some(({ address }, at) => address !== existing.nodes[at]!.address);
-  if (
-    !existing.isCreated ||
-    ((existing.isAsCreated || hasMoved) && existing.nodes.every(({ directory }) => directory))
-  ) {
+  const startsAll =
+    existing.nodes.every(({ directory }) => directory) &&
+    existing.displaced.every(({ isRemoved }) => isRemoved);
+  if (!existing.isCreated || ((existing.isAsCreated || hasMoved) && startsAll)) {
     return planCreation(options, moved);
   }
   for (const { id, address, directory } of moved) {
@@ -58,6 +56,13 @@ export function planNodes(
   }
   const here = moved.filter(({ directory }) => directory !== undefined);
   return here.map((node) => planRestart(options, node, moved, existing.nodes));
+}
+
+function whyNotStarted({ id, address, directory, by, isRemoved }: DisplacedNode): string {
+  const remedy = isRemoved
+    ? `${id} was removed, so delete ${directory} once ${ownCommand("doctor", ["--addr", address], process.env)} reports no missing replicas`
+    : `To finish the replacement, run: ${ownCommand("replace", [id, by, "--addr", address, "--wait"], process.env)}`;
+  return `not starting ${id}: ${by} has its address ${address}. ${remedy}`;
 }
 
 /** All nodes get the same list. It can also tell the nodes of an existing cluster their new addresses. */

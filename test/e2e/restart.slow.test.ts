@@ -108,6 +108,37 @@ test("a cluster is started with the nodes that it has now", async () => {
   await stop(again);
 }, 90_000);
 
+test("a cluster is started without a lost node whose successor has its port", async () => {
+  const port = portsInARow(3);
+  const flags = ["--port", String(port), "--data", "replaced"];
+  const cluster = start("cluster.ts", ...flags);
+  await cluster.says(/serve on/);
+  expect((await cli([addressOf(port)], "put", "k", "v")).code).toBe(0);
+  process.kill(Number(/n2 is process (\d+)/.exec(cluster.out)![1]), "SIGKILL");
+  await cluster.says(/^n2 was killed/m);
+  const joining = ["--id", "n4", "--port", String(port + 1), "--join", addressOf(port)];
+  const successor = start("node.ts", ...joining, "--data", "replaced/n4");
+  await successor.says(/^ready/m);
+  await stop(successor);
+  await stop(cluster);
+
+  const startWithoutN2 = async (advice: RegExp): Promise<CommandProcess> => {
+    const again = start("cluster.ts", ...flags);
+    await again.says(/serve on/);
+    const addresses = [port, port + 2, port + 1].map(addressOf).join(", ");
+    expect(again.out).toContain(`3 nodes serve on ${addresses} (n1 is process`);
+    await again.says(advice);
+    expect((await cli([addressOf(port + 1)], "get", "k")).output).toBe('"v"\n');
+    return again;
+  };
+  const unfinished = await startWithoutN2(
+    /^not starting n2: n4 has its address .* replace n2 n4 --addr \S+ --wait$/m,
+  );
+  expect((await cli([addressOf(port)], "replace", "n2", "n4", "--wait", "--yes")).code).toBe(0);
+  await stop(unfinished);
+  await stop(await startWithoutN2(/^not starting n2: .* was removed, so delete replaced\/n2 /m));
+}, 90_000);
+
 test("a node without the others says what it waits for, shows its shards and serves stale reads", async () => {
   const port = portsInARow(3);
   const cluster = start("cluster.ts", "--port", String(port), "--data", "waiting");
