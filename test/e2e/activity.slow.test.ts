@@ -108,6 +108,7 @@ test("a user sees only the keys that they may read and list, and no arguments", 
         ["MSET", "app:1", "hunter2", "secret", "hunter2"],
         ["GET", long],
         ["COPY", "app:1", "app:private", "DB", "1"],
+        ["COPY", "app:1", "copied", "REPLACE"],
         ["hunter2"],
         ["AUTH", "app", "hunter2"],
       ]);
@@ -127,7 +128,7 @@ test("a user sees only the keys that they may read and list, and no arguments", 
       expect(await app.get("denied").catch((error) => error.code)).toBe("DENIED");
 
       const own = ["default app:1", "default app:xxxxxxxxx"];
-      expect(await keysOf(http)).toEqual([...own, "default secret", "other app:elsewhere"]);
+      expect(await keysOf(http)).toEqual([...own, "default copied", "default secret", "other app:elsewhere"]);
       expect(await keysOf(http.as("app", "hunter2"))).toEqual(own);
       // The beginning of the long key matches the pattern, but the key does not.
       expect(await keysOf(http.as("glob", "hunter2"))).toEqual([]);

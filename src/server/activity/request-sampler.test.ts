@@ -84,9 +84,10 @@ test("a hot key stands out among millions of others, which are not listed", () =
 });
 
 test("the keys of the quiet moment before a load are not listed", () => {
+  // After a longer load, these keys would not be among those that a node reports.
   const sampler = sampled(
-    10,
-    () => 50_000,
+    1,
+    () => 500,
     (n) => [utf8(n % 2 === 0 ? "hot" : `${n}`)],
   );
   expect(busiestOf(sampler).keys.map(({ key }) => key)).toEqual(["hot"]);
