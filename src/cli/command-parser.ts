@@ -143,7 +143,8 @@ function withRedisCommand(args: readonly string[]): readonly string[] {
   if (name.toLowerCase() === "help") {
     if (isPrefix(rest[0]) && isRedisCommand(rest[1] ?? ""))
       return [...before, "redis", "help", ...rest.slice(1)];
-    return isRedisOnly(rest[0]) ? [...before, "redis", "help", ...rest] : args;
+    const isGroup = rest[0]?.startsWith("@") === true;
+    return isGroup || isRedisOnly(rest[0]) ? [...before, "redis", "help", ...rest] : args;
   }
   if (!isPrefix(name) && !isRedisOnly(name)) return args;
   const words = isPrefix(name) ? rest : [name, ...rest];

@@ -5,6 +5,8 @@ import { FileError } from "../env/env.ts";
 import { ownCommand } from "../lib/own-command.ts";
 import { escapeControls } from "../lib/printable-text.ts";
 
+/** Such an error begins with its code, and may end in an argument, so it gets no period. */
+const REDIS_ERROR = /^[A-Z]{3,} /;
 const CHECK_FIRST = "Check whether the change was applied before you repeat it.";
 const LOG_IN = "Give --user, and its password.";
 /** What to do about an error, where the user can do something. */
@@ -22,7 +24,9 @@ const ADVICE: Partial<Record<ErrorName, string>> = {
 export function failureText(error: unknown): string {
   if (!(error instanceof FlotillaError || isJobFailure(error))) throw error;
   const advice = error instanceof FlotillaError ? adviceOn(error) : "";
-  return `${escapeControls(error.message).replace(/\.$/, "")}. ${advice}`.trimEnd();
+  const message = escapeControls(error.message);
+  if (advice === "" && REDIS_ERROR.test(message)) return message;
+  return `${message.replace(/\.$/, "")}. ${advice}`.trimEnd();
 }
 
 const isJobFailure = (error: unknown): error is JobError | FileError =>

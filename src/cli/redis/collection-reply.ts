@@ -64,7 +64,8 @@ export async function collectionReply(client: Client, key: Uint8Array, limit: nu
     ok: true,
     isValue: true,
     notice: more ? `(${length - limit} more not shown: raise --limit)` : undefined,
-    text: (look) => `(${name} of ${counted(length, ...unit)})\n${replyText(elements, look, Infinity)}`,
+    text: (look) =>
+      `(${name} of ${counted(length, ...unit)})\n${replyText(elements, look, type === "zset", Infinity)}`,
     json: () => ({ found: true, type, length, value: replyAsJson(value), more }),
     raw: () => rawBytes(elements),
   };

@@ -68,6 +68,29 @@ test("the prompt runs Redis commands, and its own keep their meaning", async () 
   expect(await say("delete --prefix a: --yes")).toBe("deleted 3 keys");
 });
 
+test("a whole score is a double, and a count is an integer", async () => {
+  const { say } = prompt();
+  expect(await say("zadd scores 1 a")).toBe("(integer) 1");
+  for (const line of ["zscore scores a", "zrange scores 0 -1 withscores", "get scores"])
+    expect(await say(line)).toEndWith("(double) 1");
+  expect(await say("zrangestore scores:copy scores 0 -1")).toBe("(integer) 1");
+  expect(await shell("zpopmin", "scores")).toEqual([0, '1) "a"\n2) (double) 1\n']);
+});
+
+test("an error of Redis gets no period", async () => {
+  expect(await prompt().say("hget k")).toBe("error: ERR wrong number of arguments for 'hget' command");
+});
+
+test("help describes a group of Redis commands", async () => {
+  const { say } = prompt();
+  const lists = await say("help @list");
+  expect(lists).toStartWith("BLMOVE ");
+  expect(lists).toContain("\nLLEN key\n  ");
+  expect(lists).not.toContain("HSET");
+  expect(await say("HELP @sorted_set")).toContain("\nZADD key ");
+  expect(await shell("help", "@lists")).toEqual([1, expect.stringContaining("@list, ")]);
+});
+
 test.each([
   ["rpush k a b c", '(list of 3 elements)\n1) "a"\n2) "b"', ["a", "b"]],
   ["sadd k 1 2 3", '(set of 3 members)\n1) "1"\n2) "2"', ["1", "2"]],

@@ -31,7 +31,7 @@ export const REDIS_COMMAND: Command = {
     "The word redis is needed only if Flotilla has a command of the same name, such",
     "as set, scan or info; at the prompt, only if the line is valid as that command.",
     "help <name> and help redis <name> describe a command. In a shell, a nil reply",
-    "and an error have exit code 1.",
+    "and an error have exit code 1. help @list describes all commands of a group.",
     "",
     ...Object.entries({ ...REDIS_COMMAND_GROUPS, "prompt only": CONNECTION_COMMANDS }).flatMap(
       ([group, names]) => wrapped(`${group.padEnd(12)} ${names.join(" ")}`, HELP_COLUMNS).split("\n"),
@@ -51,7 +51,7 @@ function planRedisCommand(args: readonly Uint8Array[], { yes }: Options): Action
   return async ({ client, ask }) =>
     yes === undefined && (await isDeclined(args, ask))
       ? DECLINED
-      : redisReply(await client.commandBytes(args));
+      : redisReply(await client.commandBytes(args), name);
 }
 
 /** On a terminal, asks before a command that deletes all keys. */

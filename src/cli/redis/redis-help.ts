@@ -1,4 +1,4 @@
-/** Help on a Redis command. The node describes it, so the text matches the version that runs. */
+/** Help on a Redis command, or on a group such as `@list`. The node describes it, so the text matches the version that runs. */
 import type { Client } from "../../client/client.ts";
 import { escapeControls } from "../../lib/printable-text.ts";
 import { type Reply, textReply } from "../reply.ts";
@@ -6,6 +6,7 @@ import { type Reply, textReply } from "../reply.ts";
 /** The parts of the reply to COMMAND DOCS that help shows. */
 interface CommandDocs {
   readonly summary: string;
+  readonly group: string;
   readonly arguments?: readonly ArgumentDocs[];
   readonly subcommands?: Readonly<Record<string, CommandDocs>>;
 }
@@ -18,12 +19,28 @@ interface ArgumentDocs {
   readonly arguments?: readonly ArgumentDocs[];
 }
 
+type DocsByName = Record<string, CommandDocs>;
+
 export async function redisHelp(client: Client, name: string): Promise<Reply> {
-  const found = await client.command<Record<string, CommandDocs>>(["COMMAND", "DOCS", name]);
-  const [docs] = Object.values(found);
-  if (docs === undefined)
-    return textReply(false, `The cluster has no Redis command ${escapeControls(name)}.`, {});
-  const commands = Object.entries(docs.subcommands ?? { [name]: docs });
+  if (name.startsWith("@")) return groupHelp(client, name);
+  const found = await client.command<DocsByName>(["COMMAND", "DOCS", name]);
+  if (Object.keys(found).length > 0) return docsReply(found);
+  return textReply(false, `The cluster has no Redis command ${escapeControls(name)}.`, {});
+}
+
+async function groupHelp(client: Client, name: string): Promise<Reply> {
+  const all = Object.entries(await client.command<DocsByName>(["COMMAND", "DOCS"]));
+  // Older versions of redis-cli spell it @sorted_set.
+  const found = all.filter(([, { group }]) => `@${group}` === name.toLowerCase().replace("_", "-"));
+  if (found.length > 0) return docsReply(Object.fromEntries(found));
+  const groups = [...new Set(all.map(([, { group }]) => `@${group}`))].sort().join(", ");
+  return textReply(false, escapeControls(`There is no group ${name}. The groups are ${groups}.`), {});
+}
+
+function docsReply(found: DocsByName): Reply {
+  const commands = Object.keys(found)
+    .sort()
+    .flatMap((name) => Object.entries(found[name]!.subcommands ?? { [name]: found[name]! }));
   const lines = commands.flatMap(([fullName, { summary, arguments: args = [] }]) => [
     [fullName.replace("|", " ").toUpperCase(), ...args.map(syntaxOf)].join(" "),
     `  ${summary}`,

@@ -8,16 +8,22 @@ import type { Look } from "../look.ts";
 import { quote } from "../quoting.ts";
 import type { Reply } from "../reply.ts";
 
+type Scalar = Uint8Array | number | bigint | boolean | null | Error;
+
 /** A terminal shows this many lines of a reply. A file or a pipe gets all of them. */
 const TERMINAL_LINES = 1000;
 const NEWLINE = Uint8Array.of(0x0a);
 const SEE_ALL = "--json, --raw or a pipe prints all of it";
 
-export function redisReply(reply: BytesReply): Reply {
+/** The client returns integers and doubles alike as numbers. In the replies to these commands, each number is a score. */
+const RETURNS_SCORES = /^b?z(m?score|incrby|m?pop.*|(rev)?range(byscore)?|randmember|diff|inter|union)$/;
+
+/** `command`: the name of the command, in lower case. */
+export function redisReply(reply: BytesReply, command = ""): Reply {
   return {
     ok: reply !== null,
     isValue: true,
-    text: (look) => replyText(reply, look),
+    text: (look) => replyText(reply, look, RETURNS_SCORES.test(command)),
     json: () => ({ result: replyAsJson(reply) }),
     raw: () => rawBytes(reply),
   };
@@ -27,14 +33,17 @@ export function redisReply(reply: BytesReply): Reply {
 export function replyText(
   reply: BytesReply,
   { tables, columns, rows }: Look,
+  hasScores: boolean,
   linesMax = TERMINAL_LINES,
 ): string {
   const bytesText = (bytes: Uint8Array): string =>
     columns === undefined || rows === undefined
       ? quote(bytes)
       : quoteWithin(bytes, columns * Math.max(1, rows - 3));
+  const itemText = (item: Scalar): string =>
+    item instanceof Uint8Array ? bytesText(item) : scalarText(item, hasScores);
   const lines: string[] = [];
-  for (const line of linesOf(reply, bytesText)) {
+  for (const line of linesOf(reply, itemText)) {
     if (tables && lines.length === linesMax) {
       const whole = sizeOf(reply) === 0 ? "" : ` of a reply with ${counted(sizeOf(reply), "item")}`;
       lines.push(`(only the first ${linesMax} lines${whole}; ${SEE_ALL})`);
@@ -45,10 +54,9 @@ export function replyText(
   return lines.join("\n");
 }
 
-function* linesOf(reply: BytesReply, bytesText: (bytes: Uint8Array) => string): Generator<string> {
-  if (reply instanceof Uint8Array) yield bytesText(reply);
-  else if (typeof reply === "string") yield* reply.trimEnd().split(/\r?\n/).map(escapeControls);
-  else if (!Array.isArray(reply) && !(reply instanceof Map)) yield scalarText(reply);
+function* linesOf(reply: BytesReply, itemText: (item: Scalar) => string): Generator<string> {
+  if (typeof reply === "string") yield* reply.trimEnd().split(/\r?\n/).map(escapeControls);
+  else if (!Array.isArray(reply) && !(reply instanceof Map)) yield itemText(reply);
   else {
     const isMap = reply instanceof Map;
     const count = sizeOf(reply);
@@ -56,13 +64,13 @@ function* linesOf(reply: BytesReply, bytesText: (bytes: Uint8Array) => string): 
     let position = 0;
     for (const [key, item] of reply.entries()) {
       const label = `${String(++position).padStart(String(count).length)}${isMap ? "#" : ")"} `;
-      let prefix = isMap ? `${label}${[...linesOf(key, bytesText)].join(" ")} => ` : label;
+      let prefix = isMap ? `${label}${[...linesOf(key, itemText)].join(" ")} => ` : label;
       // The items of an aggregate stand below each other, however long its key is.
       if (isMap && sizeOf(item) > 0) {
         yield prefix.trimEnd();
         prefix = " ".repeat(label.length);
       }
-      for (const line of linesOf(item, bytesText)) {
+      for (const line of linesOf(item, itemText)) {
         yield prefix + line;
         prefix = " ".repeat(label.length);
       }
@@ -74,11 +82,12 @@ function sizeOf(reply: BytesReply): number {
   return Array.isArray(reply) ? reply.length : reply instanceof Map ? reply.size : 0;
 }
 
-function scalarText(reply: number | bigint | boolean | null | Error): string {
+function scalarText(reply: Exclude<Scalar, Uint8Array>, isScore: boolean): string {
   if (reply instanceof Error) return `(error) ${escapeControls(reply.message)}`;
   if (reply === null) return "(nil)";
   if (typeof reply === "boolean") return `(${reply})`;
-  return `(${typeof reply === "bigint" || Number.isInteger(reply) ? "integer" : "double"}) ${numberText(reply)}`;
+  const isInteger = !isScore && (typeof reply === "bigint" || Number.isInteger(reply));
+  return `(${isInteger ? "integer" : "double"}) ${numberText(reply)}`;
 }
 
 /** A single string is printed as it is, like the value of `get`. Each item of an aggregate gets a line. */
