@@ -1,5 +1,5 @@
 /** `flotilla engine`: the commands of the engine. */
-import { writeSync } from "node:fs";
+import { writeBlocking } from "../cli/blocking-write.ts";
 import { bunFileSystem } from "../env/bun-fs.ts";
 import { systemClock } from "../env/system-clock.ts";
 import { commandPrefix } from "../lib/own-command.ts";
@@ -32,14 +32,7 @@ function flush(): void {
   buffered = "";
 }
 
-/** Writes everything, also to a pipe that takes it in parts. A closed pipe ends the process. */
+/** A closed pipe ends the process. */
 function write(descriptor: number, text: string): void {
-  const bytes = Buffer.from(text);
-  for (let at = 0; at < bytes.length; ) {
-    try {
-      at += writeSync(descriptor, bytes, at);
-    } catch (error) {
-      if ((error as { code?: string }).code !== "EAGAIN") process.exit(0);
-    }
-  }
+  if (!writeBlocking(descriptor, text)) process.exit(0);
 }

@@ -43,8 +43,6 @@ export interface ReplParts extends Pick<ConnectionParts, "connect"> {
   /** `text` without a final newline. */
   print(text: string): void;
   printError(text: string): void;
-  /** How much of the printed text still waits for its reader. */
-  readonly unwrittenBytes?: () => number;
   /** Asks the user; `undefined` without a terminal. */
   readonly ask?: ((question: string) => Promise<string>) | undefined;
   readonly askSecret?: ((question: string) => Promise<string>) | undefined;
@@ -54,8 +52,6 @@ export interface ReplParts extends Pick<ConnectionParts, "connect"> {
 export type LineResult = "done" | "failed" | "exit";
 
 const CLEAR_SCREEN = "\x1b[2J\x1b[H";
-/** Messages arrive whether or not the output is read, so they could fill the memory. */
-const UNWRITTEN_BYTES_MAX = 32 * 1024 * 1024;
 
 const WATCH_HINT = "(this guards the next MULTI; to print changes, run flotilla watch in a shell)";
 /** As in redis-cli, these never reach a node, so they also work in a transaction. */
@@ -77,11 +73,7 @@ export class Repl {
   constructor(parts: ReplParts) {
     this.#parts = parts;
     this.#extras = parts.extension?.commands ?? [];
-    const onMessage = (message: BytesReply): void => {
-      this.#printReply(redisReply(message));
-      if ((parts.unwrittenBytes?.() ?? 0) > UNWRITTEN_BYTES_MAX)
-        this.#connection.session.disconnect("the output is read too slowly");
-    };
+    const onMessage = (message: BytesReply): void => this.#printReply(redisReply(message));
     const onInterrupted = (reason: string): void => {
       this.#hasMissedMessages = true;
       this.#report(new FlotillaError("BAD_REQUEST", `no more messages will arrive: ${reason}`, "notDone"));
@@ -262,7 +254,7 @@ export class Repl {
       });
       // INFO does not refuse an unknown section.
       if (name === "info" && reply === "" && ownError !== undefined) throw new UsageError(ownError);
-      if (reply !== undefined) this.#show(redisReply(reply), signal);
+      if (reply !== undefined) this.#show(redisReply(reply, name), signal);
       if (name === "exec" && Array.isArray(reply) && reply.some((item) => item instanceof Error))
         return "failed";
       if (this.#parts.ask === undefined) continue;

@@ -2,6 +2,7 @@
 import { homedir } from "node:os";
 import { join } from "node:path";
 import { type ClientOptions, connect } from "../client/client.ts";
+import { writeBlocking } from "./blocking-write.ts";
 import { logIn, type Passwords } from "./password-file.ts";
 import { type PromptExtension, reasonToStop } from "./prompt-commands.ts";
 import { Repl } from "./repl.ts";
@@ -20,12 +21,11 @@ export async function runRepl(
 ): Promise<number> {
   const isTerminal = process.stdin.isTTY === true;
   let prompt: TerminalPrompt | undefined;
-  // In Bun, `writableLength` of a pipe stays 0.
-  let unwrittenBytes = 0;
-  const printTo = (stream: NodeJS.WriteStream) => (text: string) => {
-    const size = Buffer.byteLength(text);
-    unwrittenBytes += size;
-    const write = (): void => void stream.write(`${text}\n`, () => (unwrittenBytes -= size));
+  // As in redis-cli, a slow reader stops the prompt. Messages then wait in the node, which limits them.
+  const printTo = (stream: NodeJS.WriteStream & { fd: number }) => (text: string) => {
+    const write = (): void => {
+      if (!writeBlocking(stream.fd, `${text}\n`) && stream === process.stdout) repl.stopListening();
+    };
     if (prompt === undefined) write();
     else prompt.aboveInput(write);
   };
@@ -43,12 +43,11 @@ export async function runRepl(
     nowMs: () => performance.now(),
     print: printTo(process.stdout),
     printError: printTo(process.stderr),
-    unwrittenBytes: () => unwrittenBytes,
     ask: isTerminal ? (question) => prompt!.ask(question) : undefined,
     askSecret: isTerminal ? (question) => prompt!.askSecret(question) : undefined,
   });
-  // The reader of the output may end first (`| head`).
-  process.stdout.on("error", () => repl.stopListening());
+  // The line editor writes to the stream, whose reader may end first (`| head`).
+  process.stdout.on("error", () => undefined);
   try {
     if (keyspace !== undefined && !(await repl.connect())) return EXIT_FAILED;
     if (!isTerminal) return await execute(repl);

@@ -179,21 +179,37 @@ test("a subscriber that changes to RESP2 still prints messages", async () => {
   await hears('"after"');
 });
 
-test("a subscription ends with an error if its output is not read", async () => {
-  // cat keeps the pipe open without reading it, until its own input ends.
-  const script = 'exec 3<&0; echo subscribe unread | "$@" | cat 4<&0 <&3';
+/** Runs `lines` in a process whose output is piped to `reader`. The reader has the returned shell's input as descriptor 3. */
+function piped(lines: string, reader: string) {
+  const script = `exec 3<&0; echo "${lines}" | "$@" | { ${reader}; }`;
   const program = [process.execPath, `${import.meta.dir}/../../bin/repl.ts`, "--addr", addressOf(nodes[0]!)];
-  const shell = Bun.spawn(["sh", "-c", script, "sh", ...program], { stdin: "pipe", stderr: "pipe" });
-  const publish = (message: Uint8Array | string) => client.command<number>(["PUBLISH", "unread", message]);
-  try {
-    await eventually("a subscriber", 15_000, async () => (await publish("")) === 1);
-    // Each of these bytes is printed as four.
-    for (let count = 0; count < 9; count++) await publish(new Uint8Array(2 ** 20));
-    await eventually("the subscriber leaves", 15_000, async () => (await publish("")) === 0);
-  } finally {
-    await shell.stdin.end();
+  return Bun.spawn(["sh", "-c", script, "sh", ...program], { stdin: "pipe", stderr: "pipe" });
+}
+
+test("the prompt waits while its output is not read, and loses none of it", async () => {
+  const large = "x".repeat(2 ** 20);
+  await client.put("large", large);
+  // The reader passes on the first byte, and then waits until the shell's input ends.
+  const shell = piped("get large\nget meanwhile", "dd bs=1 count=1; cat <&3; cat");
+  let output = "";
+  for await (const bytes of shell.stdout) {
+    if (output === "") {
+      // A prompt that did not wait would read the counter before it is complete.
+      for (let count = 0; count < 500; count++) await client.increment("meanwhile");
+      await shell.stdin.end();
+    }
+    output += Buffer.from(bytes).toString();
   }
-  expect(await shell.stderr.text()).toContain("the output is read too slowly");
+  expect(output.replace(large, "large")).toBe('"large"\n"500"\n');
+});
+
+test("a subscriber ends when the reader of its output does", async () => {
+  const shell = piped("subscribe piped", "grep -q last");
+  const subscribers = (count: number) => async () =>
+    (await client.command(["PUBLISH", "piped", "last"])) === count;
+  await eventually("a subscriber", 15_000, subscribers(1));
+  await eventually("the subscriber leaves", 15_000, subscribers(0));
+  expect(await shell.stderr.text()).toBe("");
 }, 40_000);
 
 test("a lost subscription is an error", async () => {
