@@ -14,6 +14,7 @@ const INVISIBLE = /(?! )[\p{C}\p{Z}\ufffd]/u;
 const JOINER = /(?<=\P{ASCII})(?:\u200c|\u200d)(?=\P{ASCII})/gu;
 /** Quotes are special only where plain text would not do: around nothing, a backslash, or a space at either end. */
 const QUOTED = /^"(?:| .*|.* |(?=.*\\).*)"$/s;
+const IN_QUOTES = /^".*"$/s;
 
 export function bytesOf(json: JsonBytes): Uint8Array {
   return typeof json === "string" ? utf8(json) : Uint8Array.from(atob(json.base64), (it) => it.charCodeAt(0));
@@ -44,6 +45,21 @@ export function lineOf(bytes: Uint8Array): string {
 /** The inverse of `lineOf`. */
 export function parseLine(line: string): Uint8Array {
   return QUOTED.test(line) ? unescapeText(line.slice(1, -1)) : utf8(line);
+}
+
+/** `lineOf` for an element that is edited. Quotes around the line are never part of the element, so an edit cannot change their meaning. */
+export function editableLine(bytes: Uint8Array): string {
+  const line = lineOf(bytes);
+  return IN_QUOTES.test(line) ? quote(bytes) : line;
+}
+
+/** Parses what the user has made of the `original` from `editableLine`. Throws an error for the user. */
+export function parseEdited(line: string, original: string): Uint8Array {
+  if (!IN_QUOTES.test(original)) return parseLine(line);
+  if (IN_QUOTES.test(line)) return unescapeText(line.slice(1, -1));
+  if (line.startsWith(original) || line.endsWith(original))
+    throw new Error("not saved: type inside the quotes, which are not part of the stored bytes");
+  return utf8(line);
 }
 
 /** The line after `pasted` has replaced the text between `before` and `after`. An input field would turn line breaks into spaces. */

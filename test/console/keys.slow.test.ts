@@ -261,6 +261,29 @@ describe.skipIf(CHROMIUM === null)("keys", () => {
     });
   });
 
+  test("an edit neither stores the quotes that the page has added, nor drops stored ones", async () => {
+    await client.command(["HSET", "quotes", "empty", "", "padded", " a", "json", '"a"', "lines", "a\nb"]);
+    await visit(urlOf({ key: "quotes" }), async (page) => {
+      const edit = async (name: string, from: string | RegExp, to: string): Promise<void> => {
+        await press(page, `Edit ${name}`);
+        const input = field(page, "New value");
+        await input.fill((await input.inputValue()).replace(from, to));
+        await page.keyboard.press("Enter");
+      };
+      for (const [name, from, to, stored] of [
+        ["empty", '""', '"a"', "a"],
+        ["padded", " ", "", "a"],
+        ["json", "a", "a ", '"a "'],
+      ] as const) {
+        await edit(name, from, to);
+        await field(page, "New value").waitFor({ state: "detached" });
+        expect(await client.command<string>(["HGET", "quotes", name])).toBe(stored);
+      }
+      await edit("lines", /$/, "c");
+      await shows(detail(page), "type inside the quotes");
+    });
+  });
+
   test("pasted line breaks reach an element, and keep two commands apart", async () => {
     await client.command(["HSET", "pasted", "json", "{}"]);
     await visit(urlOf({ key: "pasted" }), async (page) => {

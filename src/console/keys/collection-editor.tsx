@@ -1,7 +1,15 @@
 import type { JSX } from "preact";
 import { useCallback, useRef, useState } from "preact/hooks";
 import { duration } from "../../health/figures.ts";
-import { EDITABLE_BYTES_MAX, isSame, lineOf, parseLine, parseWords, previewOf } from "../bytes.ts";
+import {
+  EDITABLE_BYTES_MAX,
+  editableLine,
+  isSame,
+  parseEdited,
+  parseLine,
+  parseWords,
+  previewOf,
+} from "../bytes.ts";
 import { Empty, Failure, type Row, Table } from "../controls.tsx";
 import { count } from "../format.ts";
 import { useAction } from "../use-action.ts";
@@ -54,7 +62,7 @@ export function CollectionEditor(props: Props): JSX.Element {
   };
   const begin = (element: Element, part: Edit["part"]): void => {
     if (isEdited && !confirmDiscard()) return;
-    const lines = part === "ttl" ? [""] : element.slice(-inputs.length).map(lineOf);
+    const lines = part === "ttl" ? [""] : element.slice(-inputs.length).map(editableLine);
     setEdit({ element, part, original: lines, lines });
   };
   const finish = (write: () => Promise<unknown>): void =>
@@ -69,7 +77,8 @@ export function CollectionEditor(props: Props): JSX.Element {
     const expire = (ms: number | null): Promise<void> => collection.expire!(store, name, element, ms);
     const save = async (): Promise<unknown> => {
       if (part === "ttl") return expire(parseTtl(lines[0]!));
-      return isEdited && collection.update!(store, name, element, lines.map(parseLine));
+      const cells = lines.map((line, at) => parseEdited(line, open.original[at]!));
+      return isEdited && collection.update!(store, name, element, cells);
     };
     return (
       <ElementEditor
@@ -80,6 +89,7 @@ export function CollectionEditor(props: Props): JSX.Element {
             ? [{ label: "New TTL", line: lines[0]!, placeholder: "15m" }]
             : inputs.map((input, at) => ({ label: `New ${input.toLowerCase()}`, line: lines[at]! }))
         }
+        isBusy={action.isRunning}
         onInput={(typed) => setEdit({ ...open, lines: typed })}
         onSave={() => finish(save)}
         onCancel={() => setEdit(undefined)}
@@ -126,7 +136,7 @@ export function CollectionEditor(props: Props): JSX.Element {
   return (
     <>
       <AddForm {...props} onWrite={onWrite} />
-      {exists && (
+      {(exists || search !== "") && (
         <SearchForm
           plural={noun[1]}
           onSearch={(text) => (text === search ? pages.reload() : setSearch(text))}
@@ -182,6 +192,7 @@ function AddForm({ store, name, collection, exists, onWrite }: Props): JSX.Eleme
             placeholder={input}
             autocomplete="off"
             spellcheck={false}
+            readOnly={action.isRunning}
             value={lines[at]}
             onInput={({ currentTarget }) => setLines(lines.with(at, currentTarget.value))}
             onPaste={hasWords ? refuseLineBreaks : escapeLineBreaks}

@@ -12,6 +12,8 @@ export interface Input {
 export function ElementEditor(props: {
   readonly inputs: readonly Input[];
   readonly title: string;
+  /** A write is running, and its end may close the form. */
+  readonly isBusy: boolean;
   /** Further buttons. */
   readonly children?: ComponentChildren;
   readonly onInput: (lines: readonly string[]) => void;
@@ -51,6 +53,7 @@ export function ElementEditor(props: {
           placeholder={placeholder}
           autocomplete="off"
           spellcheck={false}
+          readOnly={props.isBusy}
           value={line}
           onInput={({ currentTarget }) =>
             props.onInput(inputs.map((it) => it.line).with(at, currentTarget.value))

@@ -74,7 +74,8 @@ function OpenKey(
   const { store, explanation, onWrite } = props;
   // Each reload parses the name again, but the editors must see one key.
   const [key] = useState(props.bytes);
-  const [newType, setNewType] = useState("string");
+  // A collection vanishes with its last element. Its editor stays, because it may hold typed text.
+  const [newType, setNewType] = useState<string>(explanation.type ?? "string");
   const [refreshes, setRefreshes] = useState(0);
   const [draft, setDraft] = useState<Draft | undefined>(undefined);
   useUnsaved(draft !== undefined && isChanged(draft));
@@ -99,9 +100,11 @@ function OpenKey(
   };
   const remove = async (): Promise<void> => {
     if (!confirm(`Delete ${previewOf(key)} from the keyspace ${store.keyspace}?`)) return;
+    const { hash } = location;
     await store.delete(key);
     resetEditors();
-    location.assign(props.closeLink);
+    // The user may have gone elsewhere meanwhile.
+    if (location.hash === hash) location.assign(props.closeLink);
     onWrite();
   };
   const editor = { store, name: key, exists, onWrite };

@@ -63,8 +63,13 @@ export function usePages<Item, Cursor>(source: Source<Item, Cursor>, plural: str
     run.current++;
     setLast({ read, page, status: "stopped" });
   };
-  // A write must not resume a search that the user has stopped.
-  const reload = (): void => void read(blank, page, status === "stopped" && !error ? searched : undefined);
+  // A write may end after the user has gone to another search or key. So `reload` only counts, and the effect reads what is shown.
+  const [reloads, setReloads] = useState(0);
+  const reload = (): void => setReloads((before) => before + 1);
+  useEffect(() => {
+    // A write must not resume a search that the user has stopped.
+    if (reloads > 0) void read(blank, page, status === "stopped" && !error ? searched : undefined);
+  }, [reloads]);
   const resume = (): void => void read(page);
   const hasNext = next !== undefined && isComplete(page);
   const isUnfinished = searched > 0 && !isComplete(page);

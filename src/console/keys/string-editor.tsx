@@ -38,17 +38,19 @@ export function StringEditor(props: Props): JSX.Element {
       [store, name, exists],
     ),
   );
-  const [saved, setSaved] = useState<{ readonly over: Uint8Array | undefined } | undefined>(undefined);
+  const [saved, setSaved] = useState<Draft | undefined>(undefined);
   return (
     <Loaded request={request}>
       {({ stored }) => {
-        const onSaved = (): void => {
-          props.onDraft(undefined);
-          setSaved({ over: stored });
+        // `stored` is outdated until it has been read again, so further edits start from the saved bytes.
+        const onSaved = (value: Uint8Array): void => {
+          const draft = draftOf(value);
+          props.onDraft(draft);
+          setSaved(draft);
           request.reload();
           props.onWrite();
         };
-        const isSaved = saved !== undefined && stored !== saved.over && props.draft === undefined;
+        const isSaved = saved !== undefined && props.draft === saved;
         const form = <ValueForm {...props} stored={stored} isSaved={isSaved} onSaved={onSaved} />;
         if (stored === undefined || !isHyperLogLog(stored)) return form;
         return (
@@ -69,7 +71,7 @@ function ValueForm(
   props: Props & {
     readonly stored: Uint8Array | undefined;
     readonly isSaved: boolean;
-    readonly onSaved: () => void;
+    readonly onSaved: (value: Uint8Array) => void;
   },
 ): JSX.Element {
   const { store, name, exists, stored, draft, onDraft } = props;
@@ -77,12 +79,15 @@ function ValueForm(
   const shown = useMemo(() => draft ?? draftOf(stored), [draft, stored]);
   const { text, hasEscapes, json } = shown;
   const toggledJson = useMemo(() => (shown.json ? unindented : indented)(shown), [shown]);
-  const limit = limitOf(store, stored);
+  const limit = limitOf(store, shown.base);
   const isViewOnly = json !== undefined && json.layout === undefined;
   // Saving an unchanged value replaces its siblings.
   const maySave = !exists || store.conflicts === "siblings" || (draft !== undefined && isChanged(draft));
   const save = async (): Promise<void> => {
-    if (maySave) await store.put(name, bytesOfDraft(shown), shown.base).then(props.onSaved);
+    if (!maySave) return;
+    const value = bytesOfDraft(shown);
+    await store.put(name, value, shown.base);
+    props.onSaved(value);
   };
   return (
     <form class="stack" onSubmit={action.onSubmit(save)}>
