@@ -3,8 +3,8 @@ import { fileURLToPath } from "node:url";
 
 const SCRIPT = fileURLToPath(new URL("../support/idle-groups.ts", import.meta.url));
 const NODES = 3;
-/** The real value is 10.0. The limit leaves room for small additions, but not for a buffer per group. */
-const KIB_PER_GROUP_MAX = 11;
+/** Runs measure from 9.7 to 11.4. The limit leaves room for that variation, but not for a buffer of 4 KiB per group. */
+const KIB_PER_GROUP_MAX = 13;
 
 /**
  * The memory of three nodes with this many shards, in bytes. It is measured in a new process, without leftovers of
