@@ -112,10 +112,11 @@ beforeAll(() => {
   if (RUNTIMES.includes("node")) run(project, "npm", "install", "--offline", "--no-audit", tarball);
   else run(project, process.execPath, "add", tarball);
 }, INSTALL_MS_MAX);
+// Removing the installations, some 400 MB in 10,000 files, takes long while other tests use the disk.
 afterAll(async () => {
   for (const started of running) await started.kill();
   rmSync(directory, { recursive: true });
-});
+}, INSTALL_MS_MAX);
 
 test("the package is small, and has neither data nor dependencies", () => {
   expect(packagesOf(project)).toEqual(["flotilla"]);
