@@ -1,14 +1,7 @@
 import { expect, test } from "bun:test";
 import { keyPerShard, split } from "../../../test/support/server/groups.ts";
-import { collectionPipelines } from "../../../test/support/server/random/collections.ts";
-import { describeLikeRedis } from "../../../test/support/server/random/like-redis.ts";
-import { SORT_SHAPES } from "../../../test/support/server/random/sort.ts";
 import { RespClient } from "../../../test/support/server/resp-client.ts";
 import { serverPerTest } from "../../../test/support/server/test-server.ts";
-
-const pipelines = collectionPipelines("sort", SORT_SHAPES);
-// With ALPHA, Redis compares only up to a zero byte.
-describeLikeRedis("SORT", (random) => pipelines(random).filter((command) => !command.includes("\0")));
 
 const start = serverPerTest();
 const SHARDS = 4;

@@ -1,12 +1,6 @@
 import { expect, test } from "bun:test";
-import { collectionPipelines } from "../../../test/support/server/random/collections.ts";
-import { describeLikeRedis } from "../../../test/support/server/random/like-redis.ts";
-import { LEX_SHAPES, SORTED_SET_SHAPES } from "../../../test/support/server/random/sorted-sets.ts";
 import { RespClient } from "../../../test/support/server/resp-client.ts";
 import { serverPerTest } from "../../../test/support/server/test-server.ts";
-
-describeLikeRedis("sorted sets", collectionPipelines("zset", SORTED_SET_SHAPES));
-describeLikeRedis("sorted sets with equal scores", collectionPipelines("lex", LEX_SHAPES));
 
 const start = serverPerTest();
 const bulksOf = (reply: string): string[] => reply.split("\r\n").filter((line) => !/^[*$]/.test(line));

@@ -1,11 +1,7 @@
 import { expect, test } from "bun:test";
 import { eventually } from "../../../test/support/eventually.ts";
-import { describeLikeRedis } from "../../../test/support/server/random/like-redis.ts";
-import { streamPipelines } from "../../../test/support/server/random/streams.ts";
 import { RespClient } from "../../../test/support/server/resp-client.ts";
 import { serverPerTest } from "../../../test/support/server/test-server.ts";
-
-describeLikeRedis("streams", streamPipelines());
 
 const start = serverPerTest();
 

@@ -336,7 +336,7 @@ export const DETECTING_TESTS: Readonly<Record<string, Readonly<Record<string, st
     "transaction-checks-only-one-read":
       "a body that only reads, and returns on inconsistent values, runs again",
   },
-  "test/node/watch.test.ts": {
+  "test/node/watch.slow.test.ts": {
     "other-groups-interrupt-a-long-transaction":
       "groups are listed one at a time, and other groups wait for the rest",
   },
