@@ -42,15 +42,20 @@ export function encodeSingleCommand(args: RespCommand): Uint8Array {
   if (name === "" || HTTP_WORDS.includes(name))
     throw new ProtocolError("BAD_REQUEST", "the first argument must be the name of a Redis command");
   const { argumentsMax, bulkBytesMax, commandBytesMax } = RESP_LIMITS;
-  const fits =
-    args.length <= argumentsMax &&
-    args.every(({ length }) => length <= bulkBytesMax) &&
-    args.reduce((sum, { length }) => sum + length, 0) <= commandBytesMax;
-  const encoded = fits ? encodeCommand(args) : undefined;
+  const encoded = fitsRespLimits(args) ? encodeCommand(args) : undefined;
   if (encoded !== undefined && encoded.length <= commandBytesMax) return encoded;
   throw new ProtocolError(
     "TOO_LARGE",
     `a command may have ${commandBytesMax} bytes and ${argumentsMax} arguments, and each argument ${bulkBytesMax} bytes`,
+  );
+}
+
+/** A node closes the connection of a command that does not fit. Its encoding adds a few bytes for each argument, which are not counted here. */
+export function fitsRespLimits(args: RespCommand): boolean {
+  return (
+    args.length <= RESP_LIMITS.argumentsMax &&
+    args.every(({ length }) => length <= RESP_LIMITS.bulkBytesMax) &&
+    args.reduce((sum, { length }) => sum + length, 0) <= RESP_LIMITS.commandBytesMax
   );
 }
 

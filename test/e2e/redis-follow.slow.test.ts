@@ -104,6 +104,13 @@ describe.skipIf(usualPeer === undefined)("import --follow", () => {
     await expectFailure(new FollowProcess(cluster(), redis.url), /needs an empty one/);
   }, 30_000);
 
+  test("stops at a value that exceeds the limit, and names its key", async () => {
+    await using redis = await start();
+    await using follow = await following(redis.url);
+    await run(redis.client, [["SET", "over", "x".repeat(8 * 2 ** 20 + 1)]]);
+    await expectFailure(follow, /SET on the key "over" in database 0: .* limit/);
+  }, 30_000);
+
   test("a second import stops the first, and a lost backlog needs consent", async () => {
     await using redis = await start();
     await using first = await following(redis.url);

@@ -1,6 +1,6 @@
 /** Applies units to the target. The result is that of their order, and each is atomic if the target's limits allow it. */
 import { KEY_BYTES_MAX } from "../../../../protocol/limits.ts";
-import { errorCodeOf } from "../../../../protocol/resp/single-command.ts";
+import { errorCodeOf, fitsRespLimits } from "../../../../protocol/resp/single-command.ts";
 import { type Job, JobError } from "../../job.ts";
 import { isRejection, settled } from "../../retries.ts";
 import { restoring } from "./command-forms.ts";
@@ -74,6 +74,10 @@ export class Applier {
     const { commands, origins } = commandsOf(writes, database);
     const [first] = units as [Unit];
     if (writes.some(({ name }) => name === "FLUSHDB")) this.#expectNoCluster(first);
+    // A node would close the connection, which looks like a failover and is retried without end.
+    const oversized = writes.find(({ args }) => !fitsRespLimits(args));
+    if (oversized !== undefined)
+      throw cannotApply(oversized, first.database, "the command or one of its values exceeds the size limit");
     const key = writes[0]!.keys[0] ?? database.shardKeys[0]!;
     const outcome = await this.#target.apply({
       database,
