@@ -41,22 +41,34 @@ export function encodeSingleCommand(args: RespCommand): Uint8Array {
   }
   if (name === "" || HTTP_WORDS.includes(name))
     throw new ProtocolError("BAD_REQUEST", "the first argument must be the name of a Redis command");
+  expectRespLimits(args);
+  return encodeCommand(args);
+}
+
+/** Throws `ProtocolError` unless the command fits. A node would close its connection, which the sender cannot tell from a failure of the node. */
+export function expectRespLimits(args: RespCommand): void {
+  if (fitsRespLimits(args)) return;
   const { argumentsMax, bulkBytesMax, commandBytesMax } = RESP_LIMITS;
-  const encoded = fitsRespLimits(args) ? encodeCommand(args) : undefined;
-  if (encoded !== undefined && encoded.length <= commandBytesMax) return encoded;
   throw new ProtocolError(
     "TOO_LARGE",
     `a command may have ${commandBytesMax} bytes and ${argumentsMax} arguments, and each argument ${bulkBytesMax} bytes`,
   );
 }
 
-/** A node closes the connection of a command that does not fit. Its encoding adds a few bytes for each argument, which are not counted here. */
 export function fitsRespLimits(args: RespCommand): boolean {
-  return (
-    args.length <= RESP_LIMITS.argumentsMax &&
-    args.every(({ length }) => length <= RESP_LIMITS.bulkBytesMax) &&
-    args.reduce((sum, { length }) => sum + length, 0) <= RESP_LIMITS.commandBytesMax
-  );
+  let encodedBytes = headerBytes(args.length);
+  for (const { length } of args) {
+    if (length > RESP_LIMITS.bulkBytesMax) return false;
+    encodedBytes += headerBytes(length) + length + "\r\n".length;
+  }
+  return args.length <= RESP_LIMITS.argumentsMax && encodedBytes <= RESP_LIMITS.commandBytesMax;
+}
+
+/** The length of a line such as `$12\r\n`. */
+function headerBytes(count: number): number {
+  let bytes = "$0\r\n".length;
+  for (let next = 10; next <= count; next *= 10) bytes++;
+  return bytes;
 }
 
 /** The name of the command, if it needs a connection of its own. */

@@ -130,12 +130,16 @@ export class Client {
   }
 
   /** For `flotilla import`: `CommandRunner.pipeline` for commands on the shard of `key`. */
-  static pipeline(
+  static async pipeline(
     client: Client,
     key: Uint8Array,
     commands: readonly RespCommand[],
   ): Promise<(BytesReply | undefined)[]> {
-    return client.#commands.pipeline(commands, client.#keyspace, client.#keys.slotOf(key));
+    try {
+      return await client.#commands.pipeline(commands, client.#keyspace, client.#keys.slotOf(key));
+    } catch (error) {
+      throw rejectionFor("command", error);
+    }
   }
 
   /** For the prompt: a Redis connection with the client's user and keyspace, which the caller owns. */

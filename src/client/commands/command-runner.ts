@@ -13,6 +13,7 @@ import {
   encodeCommands,
   encodeSingleCommand,
   errorCodeOf,
+  expectRespLimits,
   isWritingScript,
   mayBlock,
 } from "../../../protocol/resp/single-command.ts";
@@ -98,13 +99,15 @@ export class CommandRunner {
 
   /**
    * Sends commands to the leader of `slot` in one piece, and only once. That costs far less than `run` for each. They must not block or leave a
-   * transaction open. The result has `undefined` for a command without a reply, whose outcome is unknown.
+   * transaction open. The result has `undefined` for a command without a reply, whose outcome is unknown. Throws `ProtocolError`, and
+   * sends nothing, if a command exceeds a size limit.
    */
   pipeline(
     commands: readonly RespCommand[],
     keyspace: Keyspace | undefined,
     slot: number,
   ): Promise<(BytesReply | undefined)[]> {
+    for (const args of commands) expectRespLimits(args);
     const replies: (BytesReply | undefined)[] = [];
     if (this.#isClosed || commands.length === 0) return Promise.resolve(commands.map(() => undefined));
     const connection = this.#connectionsOf(keyspace).shared(this.#runner.addressFor(slot, undefined));
