@@ -111,6 +111,42 @@ describe.skipIf(usualPeer === undefined)("import --follow", () => {
     await expectFailure(follow, /SET on the key "over" in database 0: .* limit/);
   }, 30_000);
 
+  test("stops at a command that exceeds the limit only with its encoding", async () => {
+    await using redis = await start();
+    await using follow = await following(redis.url);
+    const fields = numbers(100_000).map((i) => i.padEnd(165));
+    await run(redis.client, [["XADD", "wide", "*", ...fields]]);
+    await expectFailure(follow, /XADD on the key "wide" in database 0: .* limit/);
+  }, 30_000);
+
+  test("divides a transaction whose small SETs together exceed the limit of one command", async () => {
+    await using redis = await start();
+    await using follow = await following(redis.url);
+    await run(redis.client, [
+      ["EVAL", "for i = 1, 300 do redis.call('SET', i, string.rep('x', 60000)) end", "0"],
+    ]);
+    await follow.complete();
+    expect(follow.err).toContain('dividing a transaction that begins with SET on the key "1"');
+    await expectCopyOf(usualPeer!, [redis], cluster());
+  }, 30_000);
+
+  test("applies each of a million writes of one script once, although it is killed among them", async () => {
+    await using redis = await start();
+    await using first = await following(redis.url);
+    const script = `
+      for i = 1, 1000000 do
+        redis.call('SELECT', i % 1000 == 0 and 1 or 0)
+        redis.call('INCR', 'n')
+      end`;
+    await run(redis.client, [["EVAL", script, "0"]]);
+    await eventually("the first part", 60_000, async () => (await ask("EXISTS", "n")) === ":1");
+    await first.kill();
+    await using second = new FollowProcess(cluster(), redis.url);
+    await second.complete();
+    expect(second.err).toContain("continuing the import");
+    await expectCopyOf(usualPeer!, [redis], cluster());
+  }, 120_000);
+
   test("a second import stops the first, and a lost backlog needs consent", async () => {
     await using redis = await start();
     await using first = await following(redis.url);

@@ -1,17 +1,28 @@
 /** Applies units to the target. The result is that of their order, and each is atomic if the target's limits allow it. */
-import { KEY_BYTES_MAX } from "../../../../protocol/limits.ts";
+import { CALL_BYTES_MAX, KEY_BYTES_MAX } from "../../../../protocol/limits.ts";
 import { errorCodeOf, fitsRespLimits } from "../../../../protocol/resp/single-command.ts";
 import { type Job, JobError } from "../../job.ts";
 import { isRejection, settled } from "../../retries.ts";
+import { AppliedFilter, type AppliedRange, rangesOf } from "./applied-ranges.ts";
 import { restoring } from "./command-forms.ts";
 import { lanesOf } from "./lanes.ts";
-import type { AppliedWrite } from "./marks.ts";
 import { SLOTS_MOVED } from "./source.ts";
 import { clearing, type Database, expectDatabase, type Target } from "./target.ts";
-import { describeWrite, type Unit, upper, type Words, type Write, weightOfUnit, wordsOf } from "./units.ts";
+import {
+  describeWrite,
+  type Unit,
+  upper,
+  type Words,
+  type Write,
+  weightOf,
+  weightOfUnit,
+  wordsOf,
+} from "./units.ts";
 
 /** A node serves no other request during a block. */
 const BLOCK_WEIGHT = 256 * 1024;
+/** An MSET of this many small SETs stays within the limits of a command. */
+const MERGED_SETS_MAX = Math.floor(CALL_BYTES_MAX / KEY_BYTES_MAX);
 const SLOT_COMMANDS = ["RESTORE-ASKING", "CLUSTER", "TRIMSLOTS", "SFLUSH", "FLUSHSLOT"];
 const START_AGAIN =
   "The import cannot get past this command; to start again, run FLUSHALL and FUNCTION FLUSH on the cluster";
@@ -20,26 +31,20 @@ export class Applier {
   readonly #job: Job;
   readonly #target: Target;
   readonly #isCluster: boolean;
-  /** By primary: the ids of the writes that an earlier run has applied beyond its position. */
-  readonly #applied = new Map<number, Set<number | undefined>>();
+  readonly #applied: AppliedFilter;
 
-  constructor(job: Job, target: Target, isCluster: boolean, applied: readonly AppliedWrite[]) {
+  constructor(job: Job, target: Target, isCluster: boolean, applied: readonly AppliedRange[]) {
     this.#job = job;
     this.#target = target;
     this.#isCluster = isCluster;
-    for (const [primary, writes] of Map.groupBy(applied, ([index]) => index))
-      this.#applied.set(primary, new Set(writes.map(([, id]) => id)));
+    this.#applied = new AppliedFilter(applied);
   }
 
   /** No block is in flight when this settles. */
   async apply(units: readonly Unit[]): Promise<void> {
     const independent: Unit[] = [];
     for (const whole of units) {
-      const applied = this.#applied.get(whole.primary);
-      const unit =
-        applied === undefined
-          ? whole
-          : { ...whole, writes: whole.writes.filter(({ id }) => !applied.has(id)) };
+      const unit = this.#applied.remainderOf(whole);
       if (unit.writes.length === 0) continue;
       if (unit.kind === "keys") independent.push(unit);
       else {
@@ -61,42 +66,46 @@ export class Applier {
   }
 
   async #applyLane(database: Database, units: readonly Unit[]): Promise<void> {
-    for (let from = 0, end = 0; from < units.length; from = end) {
-      for (let weight = 0; end < units.length && weight < BLOCK_WEIGHT; )
-        weight += weightOfUnit(units[end++]!);
-      await this.#applyBlock(database, units.slice(from, end));
-    }
+    for (const block of inBlocks(units, weightOfUnit)) await this.#applyBlock(database, block);
   }
 
-  /** Halves a block that exceeds a limit of the target. */
-  async #applyBlock(database: Database, units: readonly Unit[]): Promise<void> {
-    const writes = units.flatMap((unit) => unit.writes);
-    const { commands, origins } = commandsOf(writes, database);
+  /** Divides a block that exceeds a limit of the target. */
+  async #applyBlock(database: Database, units: readonly Unit[], isDivided = false): Promise<void> {
     const [first] = units as [Unit];
-    if (writes.some(({ name }) => name === "FLUSHDB")) this.#expectNoCluster(first);
-    // A node would close the connection, which looks like a failover and is retried without end.
-    const oversized = writes.find(({ args }) => !fitsRespLimits(args));
+    const error =
+      !isDivided && units.some(({ isOversized }) => isOversized)
+        ? "it exceeds the size limit"
+        : await this.#tryBlock(database, units);
+    if (error === undefined) return;
+    if (units.length > 1) {
+      for (const half of halvesOf(units)) await this.#applyBlock(database, half);
+      return;
+    }
+    const subject = describeWrite(first.writes[0]!, first.database);
+    if (!isDivided) this.#job.warn(`dividing a transaction that begins with ${subject}: ${error}`);
+    // The transaction is no longer atomic, so parts above the usual size would only delay other clients.
+    for (const half of halvesOf(first.writes))
+      for (const writes of inBlocks(half, weightOf))
+        await this.#applyBlock(database, [{ ...first, writes }], true);
+  }
+
+  /** Returns the error if the target refuses the block, but may accept its parts. */
+  async #tryBlock(database: Database, units: readonly Unit[]): Promise<string | undefined> {
+    const writes = units.flatMap((unit) => unit.writes);
+    const [first] = units as [Unit];
+    const flush = writes.find(({ name }) => name === "FLUSHDB");
+    if (flush !== undefined) this.#expectNoCluster(flush, first.database);
+    const { commands, origins } = commandsOf(writes, database);
+    const oversized = origins.find((_, at) => !fitsRespLimits(commands[at]!));
     if (oversized !== undefined)
       throw cannotApply(oversized, first.database, "the command or one of its values exceeds the size limit");
     const key = writes[0]!.keys[0] ?? database.shardKeys[0]!;
-    const outcome = await this.#target.apply({
-      database,
-      key,
-      commands,
-      applied: units.flatMap(idsOf),
-    });
-    if (outcome.kind === "applied") return;
+    const outcome = await this.#target.apply({ database, key, commands, applied: units.flatMap(rangesOf) });
+    if (outcome.kind === "applied") return undefined;
     const { error, at } = outcome;
-    if (at === undefined && units.length > 1) {
-      for (const half of halvesOf(units)) await this.#applyBlock(database, half);
-    } else if (at === undefined && writes.length > 1 && errorCodeOf(error) === undefined) {
-      this.#job.warn(
-        `dividing a transaction that begins with ${describeWrite(writes[0]!, first.database)}: ${error}`,
-      );
-      for (const half of halvesOf(writes)) await this.#applyBlock(database, [{ ...first, writes: half }]);
-    } else {
-      throw cannotApply(origins[at ?? 0]!, first.database, `the cluster replied ${error}`);
-    }
+    const isDivisible = units.length > 1 || (writes.length > 1 && errorCodeOf(error) === undefined);
+    if (at === undefined && isDivisible) return error;
+    throw cannotApply(origins[at ?? 0]!, first.database, `the cluster replied ${error}`);
   }
 
   /** All earlier writes are applied, and no later one has begun. So an action that is interrupted before its record may be repeated. */
@@ -106,7 +115,7 @@ export class Applier {
     if (write.name === "MOVE" || write.name === "COPY") return this.#transfer(unit);
     if (write.name === "FUNCTION") await this.#changeFunctions(unit);
     else if (write.name === "FLUSHDB" || write.name === "FLUSHALL") {
-      this.#expectNoCluster(unit);
+      this.#expectNoCluster(write, unit.database);
       const databases =
         write.name === "FLUSHALL" ? await target.existingDatabases() : [await this.#databaseOf(unit)];
       for (const database of databases) await target.flush(database);
@@ -119,7 +128,7 @@ export class Applier {
         "the source must replicate the effects of scripts; set lua-replicate-commands to yes",
       );
     else throw cannotApply(write, unit.database, "Flotilla does not have this command");
-    await target.save(idsOf(unit));
+    await target.save(rangesOf(unit));
   }
 
   /** Each primary of a Redis Cluster sends the same changes, so these must not fail if they are made already. */
@@ -168,7 +177,7 @@ export class Applier {
     await this.#applyBlock(await this.#databaseOf(copy), [copy]);
     if (isMove)
       await this.#applyBlock(database, [{ ...unit, writes: [{ ...write, args: wordsOf("DEL", key) }] }]);
-    else await this.#target.save(idsOf(unit));
+    else await this.#target.save(rangesOf(unit));
   }
 
   #databaseOf({ database, writes }: Unit): Promise<Database> {
@@ -176,8 +185,7 @@ export class Applier {
     return this.#target.database(database);
   }
 
-  #expectNoCluster({ writes, database }: Unit): void {
-    const flush = writes.find(({ name }) => name.startsWith("FLUSH"))!;
+  #expectNoCluster(flush: Write, database: number): void {
     if (this.#isCluster)
       throw cannotApply(flush, database, "it deletes only the keys of one primary of the Redis Cluster");
   }
@@ -193,7 +201,7 @@ function commandsOf(writes: readonly Write[], database: Database): { commands: W
     // A command that may exceed a limit stays alone, so that an error names its key.
     const isPlainSet =
       name === "SET" && args.length === 3 && args[1]!.length + args[2]!.length <= KEY_BYTES_MAX;
-    if (isPlainSet && strings !== undefined) {
+    if (isPlainSet && strings !== undefined && strings.length < 2 * MERGED_SETS_MAX) {
       strings.push(args[1]!, args[2]!);
       continue;
     }
@@ -206,8 +214,12 @@ function commandsOf(writes: readonly Write[], database: Database): { commands: W
   return { commands, origins };
 }
 
-function idsOf({ primary, writes }: Unit): AppliedWrite[] {
-  return writes.flatMap(({ id }) => (id === undefined ? [] : [[primary, id] as const]));
+/** Divides items into runs that each end as soon as they have the weight of a block. */
+function* inBlocks<Item>(items: readonly Item[], weigh: (item: Item) => number): Generator<Item[], void> {
+  for (let from = 0, end = 0; from < items.length; from = end) {
+    for (let weight = 0; end < items.length && weight < BLOCK_WEIGHT; ) weight += weigh(items[end++]!);
+    yield items.slice(from, end);
+  }
 }
 
 function halvesOf<Item>(items: readonly Item[]): Item[][] {

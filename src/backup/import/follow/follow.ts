@@ -178,7 +178,7 @@ class Run {
     // After a failover, the new primary may reach the position, and still lack writes that the copy has beyond it.
     for (const [primary, { replicationId }] of state.positions.entries()) {
       const { id, forkOffset } = (await source.facts(primary)).replication;
-      if (id !== replicationId && applied.some(([own, write]) => own === primary && write >= forkOffset))
+      if (id !== replicationId && applied.some(([own, , lastId]) => own === primary && lastId >= forkOffset))
         throw new BacklogLost(formatAddress(source.primaries[primary]!));
     }
     await this.#attach(source, state.positions);

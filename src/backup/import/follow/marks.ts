@@ -1,5 +1,6 @@
 /** The content of the import marks, and what the marks of all shards say together. */
 import { JobError } from "../../job.ts";
+import type { AppliedRange } from "./applied-ranges.ts";
 import type { StreamPosition } from "./unit-reader.ts";
 
 export interface Position extends StreamPosition {
@@ -17,19 +18,16 @@ export interface CopyState {
   readonly positions: readonly Position[];
 }
 
-/** A write that is applied, although it follows the position of its primary. */
-export type AppliedWrite = readonly [primary: number, id: number];
-
 export interface Mark {
   readonly state: CopyState;
-  /** Those that were applied together with this shard's mark. */
-  readonly applied: readonly AppliedWrite[];
+  /** The writes that were applied together with this shard's mark. */
+  readonly applied: readonly AppliedRange[];
 }
 
 /** `broken`: a shard was flushed, or a run ended while it replaced the marks. */
 export type FoundCopy = Mark | "none" | "broken";
 
-const FORMAT = 1;
+const FORMAT = 2;
 
 /** The text of a mark after its version. */
 export function encodeMark({ state, applied }: Mark): string {
@@ -42,7 +40,7 @@ export function decodeMark(text: string): Mark {
       "BAD_INPUT",
       "the cluster holds an unfinished import of another version of Flotilla; continue it with that version",
     );
-  const [, state, applied] = JSON.parse(text) as [number, CopyState, AppliedWrite[]];
+  const [, state, applied] = JSON.parse(text) as [number, CopyState, AppliedRange[]];
   return { state, applied };
 }
 
@@ -65,7 +63,9 @@ export function copyOf(marks: readonly (Mark | undefined)[]): FoundCopy {
   return { state: { ...following[0]!, positions }, applied };
 }
 
-/** The writes that the positions do not cover. */
-export function beyond(positions: readonly Position[], applied: readonly AppliedWrite[]): AppliedWrite[] {
-  return applied.filter(([primary, id]) => id >= (positions[primary]?.offset ?? Number.POSITIVE_INFINITY));
+/** The ranges that the positions do not cover. */
+export function beyond(positions: readonly Position[], applied: readonly AppliedRange[]): AppliedRange[] {
+  return applied.filter(
+    ([primary, , lastId]) => lastId >= (positions[primary]?.offset ?? Number.POSITIVE_INFINITY),
+  );
 }

@@ -12,12 +12,12 @@ import type { RequestRunner } from "../../../client/request-runner.ts";
 import { fromUtf8, utf8 } from "../../../lib/bytes.ts";
 import { MARK_CHANGED } from "../../../redis/commands/import-mark.ts";
 import { type Job, JobError } from "../../job.ts";
-import { type RetryPolicy, retrying, settled } from "../../retries.ts";
+import { retrying, settled } from "../../retries.ts";
 import { Destinations } from "../destinations.ts";
 import { keyspaceOf } from "../redis/found-items.ts";
+import { type AppliedRange, withRanges } from "./applied-ranges.ts";
 import type { Placement } from "./lanes.ts";
 import {
-  type AppliedWrite,
   beyond,
   type CopyState,
   copyOf,
@@ -39,7 +39,7 @@ export interface Block {
   /** Names the shard whose mark records the block. */
   readonly key: Uint8Array;
   readonly commands: readonly Words[];
-  readonly applied: readonly AppliedWrite[];
+  readonly applied: readonly AppliedRange[];
 }
 
 /** `replies` is missing if they were lost. A refused block has changed nothing; `at` is the index of the command that is at fault. */
@@ -51,12 +51,14 @@ export type Outcome =
 interface ShardMark {
   /** Empty if the shard has no mark. */
   version: string;
-  applied: readonly AppliedWrite[];
+  applied: readonly AppliedRange[];
   /** Settles when the shard's latest block has ended. */
   turn: Promise<unknown>;
 }
 
-const PATIENT: RetryPolicy = { patienceMs: 5 * 60_000, shouldRetry: ({ retryable }) => retryable };
+const PATIENCE_MS = 5 * 60_000;
+/** While the cluster takes no writes, the import prints the reason at this interval. A failover is over sooner. */
+const SILENCE_MS_MAX = 10_000;
 const [MULTI, EXEC, IMPORTMARK, SET] = wordsOf("MULTI", "EXEC", "IMPORTMARK", "SET") as [
   Uint8Array,
   Uint8Array,
@@ -76,6 +78,7 @@ export class Target {
   readonly #marks: readonly ShardMark[];
   readonly #run: string;
   #versions = 0;
+  #warnedMs = 0;
 
   constructor(job: Job, client: Client) {
     this.#job = job;
@@ -161,7 +164,7 @@ export class Target {
   }
 
   /** Stores `state`, and records writes that no block has recorded. */
-  async save(applied: readonly AppliedWrite[] = []): Promise<void> {
+  async save(applied: readonly AppliedRange[] = []): Promise<void> {
     await this.require({ ...this.#markOnly(this.#default.shardKeys[0]!), applied });
   }
 
@@ -186,7 +189,7 @@ export class Target {
     const result = mark.turn.then(async () => {
       this.#job.signal.throwIfAborted();
       const state = { ...this.state!, savedMs: Math.round(this.#job.env.clock.wallMs()) };
-      const applied = beyond(state.positions, mark.applied).concat(block.applied);
+      const applied = withRanges(beyond(state.positions, mark.applied), block.applied);
       const outcome = await this.#swap(block, mark, encodeMark({ state, applied }));
       if (outcome.kind === "overtaken") throw overtaken();
       if (outcome.kind === "applied") mark.applied = applied;
@@ -256,6 +259,7 @@ export class Target {
 
   /** Repeats the commands until each has a reply that another attempt would not change. */
   #send(client: Client, key: Uint8Array, commands: readonly Words[]): Promise<BytesReply[]> {
+    const startMs = this.#job.env.clock.nowMs();
     const attempt = async (isRepeated: boolean): Promise<BytesReply[]> => {
       if (isRepeated) await this.#runner.refresh();
       const replies = await Client.pipeline(client, key, commands);
@@ -266,7 +270,15 @@ export class Target {
         throw new FlotillaError("UNAVAILABLE", `cannot write to the cluster: ${problem}`, "unknown");
       return replies as BytesReply[];
     };
-    return retrying(this.#job, attempt, PATIENT);
+    const shouldRetry = ({ retryable, message }: FlotillaError): boolean => {
+      const nowMs = this.#job.env.clock.nowMs();
+      if (retryable && nowMs >= Math.max(startMs, this.#warnedMs) + SILENCE_MS_MAX) {
+        this.#warnedMs = nowMs;
+        this.#job.warn(`still trying after ${Math.round((nowMs - startMs) / 1000)} seconds: ${message}`);
+      }
+      return retryable;
+    };
+    return retrying(this.#job, attempt, { patienceMs: PATIENCE_MS, shouldRetry });
   }
 }
 

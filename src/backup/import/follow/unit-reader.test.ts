@@ -5,7 +5,7 @@ import { bytesOfName, nameOfBytes } from "../../../lib/bytes.ts";
 import { type Random, seededRandom } from "../../../lib/prng.ts";
 import { JobError } from "../../job.ts";
 import type { KeyFinder } from "./command-keys.ts";
-import { type StreamPosition, UnitReader } from "./unit-reader.ts";
+import { ATOMIC_KEYS_MAX, type StreamPosition, UnitReader } from "./unit-reader.ts";
 import type { Unit } from "./units.ts";
 
 const SEED = testSeed(import.meta.file);
@@ -62,6 +62,22 @@ test("a long command becomes writes with ids of their own, in one unit", () => {
   expect(others).toEqual([]);
   expect(unit!.writes.map(({ id }) => id)).toEqual([1000, 1001, 1002]);
   expect(unit!.writes.flatMap(({ args }) => args.slice(4).map(nameOfBytes))).toEqual(pairs);
+});
+
+test("a transaction stays one unit up to the limit, and beyond it is returned before its end", () => {
+  const reader = new UnitReader(0, START, findKeys);
+  const shapesOf = (commands: string[][]) =>
+    reader
+      .read(streamOf(commands), 0)
+      .map(({ writes, isOversized }) => [writes.length, isOversized === true]);
+  const write = ["INCR", "n"];
+  const largest = [["MULTI"], ...Array.from({ length: ATOMIC_KEYS_MAX }, () => write)];
+  expect(shapesOf([...largest, ["EXEC"]])).toEqual([[ATOMIC_KEYS_MAX, false]]);
+  expect(shapesOf([...largest, write, write])).toEqual([
+    [ATOMIC_KEYS_MAX + 1, true],
+    [1, false],
+  ]);
+  expect(shapesOf([["EXEC"], ["MULTI"], write, write, ["EXEC"]])).toEqual([[2, false]]);
 });
 
 const NAMES =

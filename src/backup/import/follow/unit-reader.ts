@@ -13,6 +13,13 @@ export interface StreamPosition {
   readonly database: number;
 }
 
+/**
+ * The target's limit in bytes admits a transaction on half a million small keys. Such a transaction stalls the leaders for longer than a request
+ * may take, so each attempt would time out.
+ */
+export const ATOMIC_KEYS_MAX = 20_000;
+/** In the stream, whose encoding is longer than the one that the target's limit counts. */
+const ATOMIC_BYTES_MAX = 2 * CALL_BYTES_MAX;
 const IGNORED = new Set(["PING", "REPLCONF", "PUBLISH", "SPUBLISH", "SCRIPT"]);
 const SPECIAL = new Set(["FLUSHALL", "FUNCTION", "MOVE", "EVAL", "EVALSHA"]);
 /** Commands whose first argument is not a key. */
@@ -34,6 +41,8 @@ export class UnitReader {
   /** The units of the current transaction. Those from `#openFrom` on may take more writes. */
   #units: (Unit & { kind: Unit["kind"]; readonly writes: Write[] })[] = [];
   #openFrom = 0;
+  /** The keys of those units. A key counts once for each write that names it. */
+  #keyCount = 0;
 
   constructor(primary: number, position: StreamPosition, findKeys: KeyFinder) {
     this.position = position;
@@ -49,13 +58,19 @@ export class UnitReader {
     this.#commands.push(bytes);
     for (let command = this.#commands.next(); command !== undefined; command = this.#commands.next()) {
       this.#take(command, receivedMs);
-      // A transaction beyond the target's limit cannot stay atomic, so it need not stay in memory.
-      if (this.#isInTransaction && command.end - this.position.offset <= 2 * CALL_BYTES_MAX) continue;
-      for (const unit of this.#units.splice(0)) {
+      const isOversized =
+        this.#keyCount > ATOMIC_KEYS_MAX ||
+        (this.#isInTransaction && command.end - this.position.offset > ATOMIC_BYTES_MAX);
+      // An oversized transaction cannot stay atomic, so it need not stay in memory. Its remaining commands become units of their own.
+      if (this.#isInTransaction && !isOversized) continue;
+      for (const [at, unit] of this.#units.splice(0).entries()) {
         const isOnlyFlush = unit.writes.length === 1 && unit.writes[0]!.name === "FLUSHDB";
-        complete.push(isOnlyFlush ? { ...unit, kind: "special" } : unit);
+        if (isOnlyFlush) unit.kind = "special";
+        complete.push(isOversized && at >= this.#openFrom ? { ...unit, isOversized } : unit);
       }
+      this.#isInTransaction = false;
       this.#openFrom = 0;
+      this.#keyCount = 0;
       this.position = { offset: command.end, database: this.#database };
     }
     return complete;
@@ -80,6 +95,7 @@ export class UnitReader {
   #add(name: string, args: Words, id: number): void {
     const place = { primary: this.#primary, database: this.#database };
     const found = SPECIAL.has(name) || isCopyToDatabase(name, args) ? undefined : this.#findKeys(args);
+    this.#keyCount += found?.keys.length || 1;
     if (found === undefined) {
       const at = FIRST_KEY.get(name) ?? 1;
       this.#openFrom = this.#units.push({

@@ -25,6 +25,8 @@ export interface Unit {
   readonly primary: number;
   readonly database: number;
   readonly writes: readonly Write[];
+  /** The unit belongs to a transaction or command that is too large to stay atomic. */
+  readonly isOversized?: boolean;
 }
 
 /** The import applies about this weight of writes at a time. */
