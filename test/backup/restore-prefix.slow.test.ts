@@ -337,6 +337,19 @@ test("databases, dropped keyspaces and leaderless keyspaces return one at a time
   expect(await client.exists("in")).toBe(false);
 });
 
+test("a user who may not check for keys is told so, and not that the backup has none", async () => {
+  using store = new TestStore();
+  await using node = await startNode(1, 1);
+  await node.client.put("a", "1");
+  await takeBackup(node.client, store);
+  await node.client.setUser("default", ["-exists"]);
+  expect(await cli(node.addresses, "restore", store.location, "--prefix", "a", "--yes")).toMatchObject({
+    code: 1,
+    output: expect.stringContaining("no key can be restored"),
+    errors: expect.stringMatching(/skipped key "a": .*exists/),
+  });
+});
+
 test("the command line takes binary and empty prefixes, and refuses options that it would ignore", async () => {
   using store = new TestStore();
   await using node = await startNode(4, 2);

@@ -44,7 +44,8 @@ export function planPrefixRestore(
       const hasKeys = create + replace > 0;
       let outcome = job.ask === undefined ? "nothing was changed: that takes --yes" : "nothing was changed";
       if (written !== undefined) outcome = `restored ${counted(written, "key")}`;
-      else if (!hasKeys) outcome = `${subject(result)}: no keys to restore`;
+      else if (!hasKeys)
+        outcome = `${subject(result)}: ${refusals.count > 0 ? "no key can be restored, for the reasons above" : "no keys to restore"}`;
       else if (isDryRun) outcome = `${subject(result)}: ${plannedWrites(result)}`;
       const ok = hasKeys && (isDryRun || written !== undefined) && refusals.count === 0;
       return textReply(ok, [outcome, ...notesOn(result, prefix)].join("\n"), {
