@@ -30,6 +30,21 @@ export const PROMPT_COMMANDS: readonly CommandSyntax[] = [
   },
   {
     ...PLAIN,
+    name: "connect",
+    arguments: [
+      { syntax: "<host>", summary: "the host of any node, or host:port" },
+      { syntax: "[port]", summary: "its port" },
+    ],
+    summary: "switch to the cluster of another node, with the same credentials and keyspace",
+  },
+  {
+    ...PLAIN,
+    name: ":set",
+    arguments: [{ syntax: "<hints|nohints>", summary: "default: hints", choices: ["hints", "nohints"] }],
+    summary: "show or hide the hints behind the cursor",
+  },
+  {
+    ...PLAIN,
     name: "timing",
     arguments: [{ syntax: "[on|off]", summary: "default: toggle", choices: ["on", "off"] }],
     summary: "show how long each command takes",
@@ -38,6 +53,7 @@ export const PROMPT_COMMANDS: readonly CommandSyntax[] = [
   {
     ...PLAIN,
     name: "help",
+    alias: "?",
     arguments: [{ syntax: "[command]", summary: "the command's name" }],
     summary: "print help, or help on a command",
   },
@@ -52,6 +68,7 @@ export function findCommand(word: string, commands = ALL_COMMANDS): CommandSynta
 }
 
 const REASONS_TO_STOP: ReadonlyMap<string, string> = new Map([
+  ["connect", "could reach the wrong cluster"],
   ["use", "would use the wrong keyspace"],
   ["select", "would use the wrong keyspace"],
   ["auth", "would run as the wrong user"],

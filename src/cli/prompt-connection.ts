@@ -18,8 +18,10 @@ export interface Login {
 }
 
 export interface ConnectionParts extends Omit<SessionParts, "client"> {
-  /** Without `login`, as the user of the command line. */
-  connect(login?: Login): Promise<Client>;
+  /** The first address of the command line. */
+  readonly address: string;
+  /** The defaults are the user and the addresses of the command line. */
+  connect(login?: Login, address?: string): Promise<Client>;
 }
 
 export class PromptConnection {
@@ -31,6 +33,7 @@ export class PromptConnection {
   /** `undefined`: the default keyspace. */
   #keyspace: string | undefined;
   #login: Login | undefined;
+  #address: string | undefined;
   /** Counts the calls of `close`, so that a cancelled command can't change the state later. */
   #closings = 0;
 
@@ -40,11 +43,11 @@ export class PromptConnection {
     this.session = new RedisSession({ ...parts, client: () => this.client() });
   }
 
-  /** What follows the address in the prompt, such as `/orders(TX)`. */
+  /** The text of the prompt, such as `127.0.0.1:7001/orders(TX)`. */
   get label(): string {
     const keyspace = this.#keyspace === undefined ? "" : `/${this.#keyspace}`;
     const { label } = this.session;
-    return `${keyspace}${label === undefined ? "" : `(${label})`}${this.#isUnreachable ? " (not connected)" : ""}`;
+    return `${this.#address ?? this.#parts.address}${keyspace}${label === undefined ? "" : `(${label})`}${this.#isUnreachable ? " (not connected)" : ""}`;
   }
 
   get openClient(): Client | undefined {
@@ -54,6 +57,14 @@ export class PromptConnection {
   async client(): Promise<Client> {
     this.#client ??= await this.#open(this.#login, this.#keyspace);
     return this.#client;
+  }
+
+  /** Leaves the current cluster even if the node does not answer, so that later commands cannot reach the wrong one. */
+  async connectTo(address: string): Promise<void> {
+    this.session.disconnect("connect has changed the node");
+    this.close();
+    this.#address = address;
+    await this.client();
   }
 
   async use(keyspace: string): Promise<void> {
@@ -128,7 +139,7 @@ export class PromptConnection {
   async #open(login: Login | undefined, keyspace: string | undefined): Promise<Client> {
     const closings = this.#closings;
     this.#isUnreachable = this.#client === undefined;
-    const client = await this.#parts.connect(login);
+    const client = await this.#parts.connect(login, this.#address);
     this.#isUnreachable = false;
     try {
       const selected = keyspace === undefined ? client : await selectDatabase(client, keyspace);

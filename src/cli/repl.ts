@@ -4,6 +4,7 @@
  */
 import type { BytesReply } from "../../protocol/resp/resp-reply.ts";
 import { FlotillaError } from "../client/client.ts";
+import { formatAddress, parseAddress } from "../lib/address.ts";
 import { fromUtf8 } from "../lib/bytes.ts";
 import { type Action, UsageError } from "./command.ts";
 import { DECLINED } from "./commands/consent.ts";
@@ -30,9 +31,7 @@ import { isDeclined } from "./redis/redis-command.ts";
 import { redisReply } from "./redis/redis-reply.ts";
 import { type Reply, shownText } from "./reply.ts";
 
-export interface ReplParts extends Pick<ConnectionParts, "connect"> {
-  /** Shown in the prompt. */
-  readonly address: string;
+export interface ReplParts extends Pick<ConnectionParts, "address" | "connect"> {
   readonly look: Look;
   /** Print replies as JSON, one a line. */
   readonly asJson?: boolean;
@@ -58,6 +57,7 @@ const WATCH_HINT = "(this guards the next MULTI; to print changes, run flotilla 
 const ALWAYS_LOCAL = ["exit", "help", "clear"];
 
 export class Repl {
+  showsHints = true;
   readonly #parts: ReplParts;
   readonly #extras: readonly ExtraCommand[];
   readonly #connection: PromptConnection;
@@ -80,13 +80,13 @@ export class Repl {
       this.#stopListening?.();
     };
     this.#connection = new PromptConnection(
-      { connect: parts.connect, onMessage, onInterrupted },
+      { address: parts.address, connect: parts.connect, onMessage, onInterrupted },
       parts.keyspace,
     );
   }
 
   get prompt(): string {
-    return `${this.#parts.address}${this.#connection.label}> `;
+    return `${this.#connection.label}> `;
   }
 
   /** The commands for hints and completion, without those whose names now stand for Redis commands. */
@@ -123,6 +123,8 @@ export class Repl {
       if (extra !== undefined) return this.#runExtra(extra, args);
       if (own === "exit") return "exit";
       if (own === "use") return this.#use(args);
+      if (own === "connect") return this.#connectTo(args);
+      if (own === ":set") return this.#setHints(args);
       if (own === "timing") return this.#setTiming(args);
       if (own === "clear") return this.#parts.look.tables ? this.#print(CLEAR_SCREEN) : "done";
     }
@@ -132,7 +134,7 @@ export class Repl {
       const topic = findCommand(args[0]!, [...PROMPT_COMMANDS, ...this.#extras]);
       if (topic !== undefined) return this.#print(`Usage: ${usageOf(topic)}\n\n${topic.summary}`);
     }
-    const read = readLine(line, isInTransaction);
+    const read = readLine(first === "?" ? line.replace("?", "help") : line, isInTransaction);
     if (read.kind === "text") return this.#print(read.text);
     if (read.kind === "redis") return this.#perform((signal) => this.#runRedis(read, signal));
     if (read.kind === "action") return this.#perform((signal) => this.#answer(read.action, signal));
@@ -190,6 +192,13 @@ export class Repl {
       return this.#wrong(failureText(error));
     }
     return this.#print(`keyspace ${name}`);
+  }
+
+  async #connectTo([host = "", port, ...rest]: readonly string[]): Promise<LineResult> {
+    const address = port === undefined ? host : formatAddress({ host, port: Number(port) });
+    if (rest.length > 0 || parseAddress(address) === undefined)
+      return this.#wrong("connect takes a host and a port, as in: connect 127.0.0.1 7001");
+    return this.#perform(() => this.#connection.connectTo(address).then(() => "done"));
   }
 
   async #runExtra(command: ExtraCommand, args: readonly string[]): Promise<LineResult> {
@@ -292,6 +301,13 @@ export class Repl {
 
   #complain(text: string): void {
     this.#parts.printError(wrapped(text, this.#parts.look.columns));
+  }
+
+  #setHints(args: readonly string[]): LineResult {
+    const choice = args.join(" ").toLowerCase();
+    if (choice !== "hints" && choice !== "nohints") return this.#wrong(":set takes hints or nohints.");
+    this.showsHints = choice === "hints";
+    return "done";
   }
 
   #setTiming(args: readonly string[]): LineResult {

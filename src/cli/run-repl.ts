@@ -35,9 +35,10 @@ export async function runRepl(
     asJson,
     keyspace,
     extension,
-    connect: (login) => {
-      if (login === undefined) return logIn(connect, options);
-      const { ambiguity, password, user, ...anonymous } = options;
+    connect: (login, address) => {
+      const target = address === undefined ? options : { ...options, addresses: [address] };
+      if (login === undefined) return logIn(connect, target);
+      const { ambiguity, password, user, ...anonymous } = target;
       return connect({ ...anonymous, ...login });
     },
     nowMs: () => performance.now(),

@@ -197,7 +197,7 @@ export class TerminalPrompt {
   #showHint(): void {
     const { line, cursor } = this.#editor;
     if (this.#isClosed || this.#isRunning || this.#answer !== undefined || cursor !== line.length) return;
-    const hint = hintFor(line, this.#repl.commands);
+    const hint = this.#repl.showsHints ? hintFor(line, this.#repl.commands) : "";
     const room = (process.stdout.columns ?? 80) - this.#editor.getCursorPos().cols - 1;
     if (hint === "" || room < 8) return;
     const shown = hint.length <= room ? hint : `${hint.slice(0, room - 1)}…`;

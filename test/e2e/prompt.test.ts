@@ -82,6 +82,19 @@ test("it hints at arguments, searches the history, and asks before it deletes se
   expect(readFileSync(join(home, ".flotilla_history"), "utf8")).toEndWith("delete --prefix user:\n");
 });
 
+test(":set turns the hints off and on", async () => {
+  const prompt = await opened();
+  for (const choice of ["nohints", "hints"]) {
+    prompt.type(`:set ${choice}\r`);
+    await prompt.says("\n127.0.0.1");
+    prompt.type("put ");
+    await prompt.says("put ");
+    prompt.process.terminal!.write("hinted 1\r");
+    await prompt.says("OK\r\n127.0.0.1");
+    expect(prompt.said.includes("<value>")).toBe(choice === "hints");
+  }
+});
+
 test("Ctrl-C cancels the command that runs, and Ctrl-D leaves quietly", async () => {
   const prompt = await opened();
   const [node] = cluster().nodes;

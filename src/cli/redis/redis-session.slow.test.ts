@@ -22,7 +22,7 @@ function prompt(parts: Partial<ReplParts> = {}, address = addressOf(nodes[0]!)) 
   const base = { address: "", look: { tables: false, colors: false }, nowMs: () => 0 };
   const repl = new Repl({
     ...base,
-    connect: (login) => connect(address, login),
+    connect: (login, other) => connect(other ?? address, login),
     print,
     printError: print,
     ...parts,
@@ -277,4 +277,33 @@ test("a transaction follows a redirect, and works again after its node has stopp
   expect(await repl.run("exec")).toBe("failed");
   expect(await say(`incr ${keys[0]} 0`)).toEndWith("(integer) 2");
   expect(await say(`watch ${keys[0]}`, "multi", `incr ${keys[0]}`, "exec")).toEndWith("1) (integer) 3");
+});
+
+test("connect switches to another cluster, keeps the database, and never returns to the former one", async () => {
+  const other = (await startMemoryNodes(1))[0]!;
+  const { repl, say } = prompt({
+    connect: (_, address) => connect(address ?? addressOf(nodes[0]!), { requestTimeoutMs: 1000 }),
+  });
+  try {
+    await say("select 7", "set place first", "watch place");
+    for (const line of ["connect", "connect localhost", "connect localhost port", "connect localhost 1 2"])
+      expect(await say(line)).toContain("takes a host and a port");
+    expect(await say(`CONNECT 127.0.0.1 ${other.port}`, "get place", "strlen place")).toBe(
+      "(nil)\n(integer) 0",
+    );
+    expect(repl.prompt).toBe(`${addressOf(other)}/7> `);
+    expect(await say("multi", "discard")).toContain("WATCH failed or lost its connection");
+    expect(await say(`connect ${addressOf(nodes[0]!)}`, "get place")).toBe('"first"');
+  } finally {
+    await other.node.stop();
+  }
+  expect(await repl.run(`connect ${addressOf(other)}`)).toBe("failed");
+  expect(await repl.run("get place")).toBe("failed");
+  expect(repl.prompt).toEndWith("(not connected)> ");
+});
+
+test("a question mark stands for help", async () => {
+  const { say } = prompt();
+  for (const topic of ["", "get", "zadd", "connect"])
+    expect(await say(`? ${topic}`)).toBe(await say(`help ${topic}`));
 });
