@@ -2,6 +2,7 @@
 import { describe, expect, setDefaultTimeout, test } from "bun:test";
 import { CHROMIUM, region, sharedBrowser, shows } from "../support/browser.ts";
 import { withCluster } from "../support/cluster.ts";
+import { eventually } from "../support/eventually.ts";
 import type { NodeProcess } from "../support/node-process.ts";
 
 const urlOf = ({ httpPort }: NodeProcess, fragment = ""): string =>
@@ -102,6 +103,22 @@ describe.skipIf(CHROMIUM === null)("cluster", () => {
         await shows(page.locator("main"), /n2 \(.*\) does not respond/);
       });
     }));
+
+  test("a chart of seven minutes has several time labels", () =>
+    withCluster({ nodes: 1, http: true }, (cluster) =>
+      visit(urlOf(cluster.node("n1")), async (page) => {
+        await page.route(/v1\/history/, (route) =>
+          route.fulfill({ json: { steps: [{ ageMs: 420_000 }, { ageMs: 0 }] } }),
+        );
+        await page.clock.setFixedTime(new Date("2026-01-01T12:08:30Z"));
+        await page.addInitScript(`labels = new Set();
+          CanvasRenderingContext2D.prototype.fillText = (text) => /:\\d\\d:00$/.test(text) && labels.add(text);`);
+        await page.reload();
+        await eventually("three minutes are labeled", 10_000, () =>
+          page.evaluate<boolean>("labels.size >= 3"),
+        );
+      }),
+    ));
 
   test("the size of the document does not depend on the number of groups", () =>
     withCluster({ nodes: 1, shards: 1024, http: true }, (cluster) =>

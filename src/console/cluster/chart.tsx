@@ -19,6 +19,8 @@ const HEIGHT = 190;
 const SPAN_MS_MIN = 60_000;
 /** 1, 2, 5, 10, 20 and so on. uPlot would also step by 2.5, and the labels would round that. */
 const WHOLE_STEPS = Array.from({ length: 30 }, (_, at) => [1, 2, 5][at % 3]! * 10 ** Math.floor(at / 3));
+/** Each step is at most twice the previous one. uPlot would go from one minute to five, which can leave a single label. */
+const TIME_STEPS_MS = [5, 10, 15, 30, 60, 120, 180, 300, 600, 900, 1800].map((seconds) => 1000 * seconds);
 
 /** A line chart whose legend shows the values under the cursor, or else the latest ones. Partial figures are dashed. */
 export function Chart(props: {
@@ -132,7 +134,8 @@ function optionsOf(
         ...axis,
         grid: { show: false },
         size: 26,
-        space: 90,
+        space: 60,
+        incrs: TIME_STEPS_MS,
         values: (_chart, times) => times.map(timeOfDay),
       },
       { ...axis, size: 66, space: 28, incrs: WHOLE_STEPS, values: (_chart, values) => values.map(format) },
