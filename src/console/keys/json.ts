@@ -16,7 +16,7 @@ const DEPTH_MAX = 32;
 
 /** `undefined`: the text is no JSON object or array, or is nested too deeply. */
 export function indentJson(text: string): string | undefined {
-  if (!/^\s*[[{]/.test(text) || !isJson(text)) return undefined;
+  if (!isJsonContainer(text)) return undefined;
   const tokens = tokensOf(text);
   let indented = "";
   let depth = 0;
@@ -44,6 +44,11 @@ export function layoutOf(text: string): JsonLayout | undefined {
   const end = text.slice(text.trimEnd().length);
   const layouts = (["", " "] as const).map((gap) => ({ gap, end }));
   return layouts.find((layout) => joinJson(text, layout) === text);
+}
+
+/** Whether the text is a JSON object or array. */
+export function isJsonContainer(text: string): boolean {
+  return /^\s*[[{]/.test(text) && isJson(text);
 }
 
 function isJson(text: string): boolean {
