@@ -9,9 +9,13 @@ export interface Action {
   readonly onSubmit: (work: () => Promise<unknown>) => (event: Event) => void;
 }
 
-/** Runs what a user has asked for, one request at a time. */
-export function useAction(): Action {
-  const [{ isRunning, error }, setState] = useState<{ isRunning: boolean; error?: Error }>({
+/** Runs what a user has asked for, one request at a time. A failure is forgotten when `scope` changes, as a store does after a login. */
+export function useAction(scope?: unknown): Action {
+  const [{ isRunning, error, failedIn }, setState] = useState<{
+    isRunning: boolean;
+    error?: Error;
+    failedIn?: unknown;
+  }>({
     isRunning: false,
   });
   const run = async (work: () => Promise<unknown>): Promise<void> => {
@@ -21,12 +25,12 @@ export function useAction(): Action {
       await work();
       setState({ isRunning: false });
     } catch (failure) {
-      setState({ isRunning: false, error: failure as Error });
+      setState({ isRunning: false, error: failure as Error, failedIn: scope });
     }
   };
   return {
     isRunning,
-    error,
+    error: failedIn === scope ? error : undefined,
     run,
     onSubmit: (work) => (event) => {
       event.preventDefault();

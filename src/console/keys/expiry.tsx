@@ -14,7 +14,7 @@ export function Expiry(props: {
 }): JSX.Element {
   const { store, name, expiresAtMs, onWrite } = props;
   const [typed, setTyped] = useState("");
-  const action = useAction();
+  const action = useAction(store);
   const expire = async (): Promise<void> => {
     if ((await store.run(["PEXPIRE", name, parseTtl(typed)])) === 0)
       throw new Error("the key no longer exists");

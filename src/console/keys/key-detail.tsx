@@ -79,7 +79,7 @@ function OpenKey(
   const [refreshes, setRefreshes] = useState(0);
   const [draft, setDraft] = useState<Draft | undefined>(undefined);
   useUnsaved(draft !== undefined && isChanged(draft));
-  const action = useAction();
+  const action = useAction(store);
   const { valueBytes, expiresAtMs } = explanation;
   const exists = valueBytes !== null;
   const type = exists ? (explanation.type ?? "string") : newType;

@@ -75,7 +75,7 @@ function ValueForm(
   },
 ): JSX.Element {
   const { store, name, exists, stored, draft, onDraft } = props;
-  const action = useAction();
+  const action = useAction(store);
   const shown = useMemo(() => draft ?? draftOf(stored), [draft, stored]);
   const { text, hasEscapes, json } = shown;
   const toggledJson = useMemo(() => (shown.json ? unindented : indented)(shown), [shown]);
