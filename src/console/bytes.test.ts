@@ -6,10 +6,12 @@ import {
   base64Of,
   bytesOf,
   bytesOfText,
+  editableLine,
   editableText,
   lineOf,
   lineWithPasted,
   parseLine,
+  parseWords,
   previewOf,
 } from "./bytes.ts";
 
@@ -28,6 +30,7 @@ test("any bytes come back from a line, a text area and base64", () => {
       expect(line).not.toMatch(/[\p{Cc}\p{Bidi_Control}\u2028\u2029]/u);
       expect(editable.text).not.toContain("\r");
       expect(parseLine(line)).toEqual(bytes);
+      expect(parseLine(editableLine(bytes), editableLine(bytes))).toEqual(bytes);
       expect(bytesOfText(editable)).toEqual(bytes);
       expect(bytesOf({ base64: base64Of(bytes) })).toEqual(bytes);
     }),
@@ -51,4 +54,24 @@ test("a text with CRLF is edited without escapes, and keeps its line ends", () =
 test("pasted line breaks are kept", () => {
   expect(parseLine(lineWithPasted("x ", '{\n"a\\b"\n}', ""))).toEqual(utf8('x {\n"a\\b"\n}'));
   expect(parseLine(lineWithPasted('"\\xff', "a\nb", '"'))).toEqual(Uint8Array.of(0xff, 97, 10, 98));
+});
+
+test.each([
+  ['"\\xff\\xf"', "two hexadecimal digits"],
+  ['"\\xff\\q"', "unknown escape \\q"],
+  ['"\\xfe"a', "after the closing quote"],
+  ['"\\xfe"a"', "after the closing quote"],
+  ['"\\xfe', "closing quote is missing"],
+  ['"\\xfe\\"', "closing quote is missing"],
+])("the typo in %s is refused", (line, cause) => {
+  expect(() => parseLine(line)).toThrow(cause);
+  expect(() => parseLine(line, '"\\xff"')).toThrow(cause);
+  expect(() => parseWords(`a ${line}`)).toThrow();
+});
+
+test("an edit in quotes ignores spaces around them, and may be replaced by plain text", () => {
+  expect(parseLine(' "\\xfe" ', '"\\xff"')).toEqual(Uint8Array.of(0xfe));
+  expect(parseLine('{"a":"\\n"}', '""')).toEqual(utf8('{"a":"\\n"}'));
+  for (const line of ["\\xfe", 'a"b"']) expect(() => parseLine(line, '"\\xff"')).toThrow("opening quote");
+  expect(lineWithPasted('"a', "\n", '" ', '""')).toBe('"a\\n" ');
 });

@@ -14,6 +14,12 @@ const INVISIBLE = /(?! )[\p{C}\p{Z}\ufffd]/u;
 const JOINER = /(?<=\P{ASCII})(?:\u200c|\u200d)(?=\P{ASCII})/gu;
 /** Quotes are special only where plain text would not do: around nothing, a backslash, or a space at either end. */
 const QUOTED = /^"(?:| .*|.* |(?=.*\\).*)"$/s;
+/** A byte escape after an opening quote shows that escapes were meant, even if the closing quote is missing or misplaced. */
+const BEGINS_BINARY = /^".*\\x/s;
+/** Any remains of the escaped form: a quote at either end, or a byte escape. */
+const PARTLY_QUOTED = /^"|"$|\\x/;
+/** A word of a well-formed command. The group is the text between double quotes. */
+const WORD = /"((?:\\.|[^"\\])*)"|'(?:\\.|[^'\\])*'|\S+/gs;
 const IN_QUOTES = /^".*"$/s;
 
 export function bytesOf(json: JsonBytes): Uint8Array {
@@ -39,12 +45,38 @@ export function percentEncode(bytes: Uint8Array): string {
 /** The bytes as one line: as they are if that is unambiguous, else in double quotes with the escapes of redis-cli. */
 export function lineOf(bytes: Uint8Array): string {
   const text = fromUtf8(bytes);
-  return /^$|^ | $/.test(text) || QUOTED.test(text) || hasInvisible(text) ? quote(bytes) : text;
+  return /^$|^ | $/.test(text) || isEscaped(text) || hasInvisible(text) ? quote(bytes) : text;
 }
 
-/** The inverse of `lineOf`. */
-export function parseLine(line: string): Uint8Array {
-  return QUOTED.test(line) ? unescapeText(line.slice(1, -1)) : utf8(line);
+/** Whether a typed line is read with quotes and escapes. In an edit, `original` is the line from `editableLine`. */
+export function isEscaped(line: string, original = ""): boolean {
+  const text = line.trim();
+  return IN_QUOTES.test(original) ? PARTLY_QUOTED.test(text) : QUOTED.test(text) || BEGINS_BINARY.test(text);
+}
+
+/** The inverse of `lineOf` and, with `original`, of `editableLine`. Throws an error for the user if the escaped form is malformed. */
+export function parseLine(line: string, original = ""): Uint8Array {
+  if (!isEscaped(line, original)) return utf8(line);
+  const text = line.trim();
+  if (!text.startsWith('"'))
+    throw new Error("the text does not begin with the opening quote: type inside the quotes");
+  const closing = text.replace(/\\./gs, "__").indexOf('"', 1);
+  if (closing < 0) throw new Error("the closing quote is missing");
+  if (closing < text.length - 1)
+    throw new Error(
+      'there is text after the closing quote: type inside the quotes, and write \\" to store a quote',
+    );
+  return parseEscapes(text.slice(1, -1));
+}
+
+/** Like redis-cli, `unescapeText` drops the backslash of a malformed escape. This throws instead, so a typo stores nothing. */
+function parseEscapes(text: string): Uint8Array {
+  for (const [found, malformed] of text.matchAll(/\\(?:x[\da-fA-F]{2}|["'\\abnrt]|(x\w{0,2}|.?))/gsu)) {
+    if (malformed?.startsWith("x"))
+      throw new Error(`the escape ${found} needs two hexadecimal digits, as in \\x0f`);
+    if (malformed !== undefined) throw new Error(`unknown escape ${found} (write \\\\ to store a backslash)`);
+  }
+  return unescapeText(text);
 }
 
 /** `lineOf` for an element that is edited. Quotes around the line are never part of the element, so an edit cannot change their meaning. */
@@ -53,25 +85,17 @@ export function editableLine(bytes: Uint8Array): string {
   return IN_QUOTES.test(line) ? quote(bytes) : line;
 }
 
-/** Parses what the user has made of the `original` from `editableLine`. Throws an error for the user. */
-export function parseEdited(line: string, original: string): Uint8Array {
-  if (!IN_QUOTES.test(original)) return parseLine(line);
-  if (IN_QUOTES.test(line)) return unescapeText(line.slice(1, -1));
-  if (line.startsWith(original) || line.endsWith(original))
-    throw new Error("not saved: type inside the quotes, which are not part of the stored bytes");
-  return utf8(line);
-}
-
-/** The line after `pasted` has replaced the text between `before` and `after`. An input field would turn line breaks into spaces. */
-export function lineWithPasted(before: string, pasted: string, after: string): string {
-  const isInQuotes = before !== "" && after !== "" && QUOTED.test(before + after);
+/** The line after `pasted` has replaced the text between `before` and `after`. A text area would drop carriage returns. */
+export function lineWithPasted(before: string, pasted: string, after: string, original = ""): string {
+  const isInQuotes = before !== "" && after !== "" && isEscaped(before + after, original);
   return isInQuotes ? before + escapeBytes(utf8(pasted)) + after : lineOf(utf8(before + pasted + after));
 }
 
-/** Splits a line as the prompt does. Throws if it is malformed. */
+/** Splits a line as the prompt does. Throws if the line or one of its escapes is malformed. */
 export function parseWords(line: string): Uint8Array[] {
   const split = splitLine(line);
   if (split.kind === "malformed") throw new Error(split.message);
+  for (const [, quoted] of line.matchAll(WORD)) if (quoted) parseEscapes(quoted);
   return split.words.map(({ bytes }) => bytes);
 }
 
@@ -115,8 +139,9 @@ export function escapedText(bytes: Uint8Array): EditableText {
   return { text: escapeBytes(bytes), hasEscapes: true, lineEnd: "\n" };
 }
 
+/** Throws an error for the user if an escape is malformed. */
 export function bytesOfText({ text, hasEscapes, lineEnd }: EditableText): Uint8Array {
-  return hasEscapes ? unescapeText(text) : utf8(text.replaceAll("\n", lineEnd));
+  return hasEscapes ? parseEscapes(text) : utf8(text.replaceAll("\n", lineEnd));
 }
 
 function hasInvisible(text: string): boolean {

@@ -57,6 +57,19 @@ describe.skipIf(CHROMIUM === null)("late responses", () => {
     });
   });
 
+  test("the end of an addition does not take the focus from another box", async () => {
+    await client.command(["SADD", "crew", "ada"]);
+    await visit(urlOf("crew"), async (page) => {
+      const release = await hold(page, /EVAL/);
+      await field(page, "Member").fill("bob");
+      await press(page, "Add member");
+      await field(page, "Redis command").focus();
+      release();
+      await shows(detail(page), "2 members");
+      expect(await page.locator(":focus").getAttribute("aria-label")).toBe("Redis command");
+    });
+  });
+
   test("a saved string can be edited again before it has been read back", async () => {
     await client.put("text", "first");
     await visit(urlOf("text"), async (page) => {

@@ -81,6 +81,8 @@ describe.skipIf(CHROMIUM === null)("unsaved input", () => {
       await press(page, "Edit a");
       await field(page, "New value").fill("mine");
       await answer(page, "dismiss", () => press(page, "Edit b"));
+      await answer(page, "dismiss", () => field(page, "New value").press("Escape"));
+      await answer(page, "dismiss", () => press(page, "Cancel"));
       await answer(page, "dismiss", () => open(page, "first"));
       await page.getByLabel("Stale reads").check();
       await page.getByRole("searchbox").fill("nothing");

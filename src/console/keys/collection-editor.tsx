@@ -1,15 +1,7 @@
 import type { JSX } from "preact";
 import { useCallback, useRef, useState } from "preact/hooks";
-import { duration } from "../../health/figures.ts";
-import {
-  EDITABLE_BYTES_MAX,
-  editableLine,
-  isSame,
-  parseEdited,
-  parseLine,
-  parseWords,
-  previewOf,
-} from "../bytes.ts";
+import { bytes, duration } from "../../health/figures.ts";
+import { EDITABLE_BYTES_MAX, editableLine, isSame, parseLine, parseWords, previewOf } from "../bytes.ts";
 import { Empty, Failure, type Row, Table } from "../controls.tsx";
 import { count } from "../format.ts";
 import { useAction } from "../use-action.ts";
@@ -17,9 +9,9 @@ import { useRequest } from "../use-request.ts";
 import type { Collection, Element } from "./collections.ts";
 import { cellsOf } from "./element-cells.tsx";
 import { ElementEditor } from "./element-editor.tsx";
+import { ElementInputs } from "./element-inputs.tsx";
 import { parseTtl } from "./expiry.tsx";
 import { usePages } from "./pages.tsx";
-import { escapeLineBreaks, refuseLineBreaks } from "./pasting.ts";
 import { matcherOf, type Source } from "./search.ts";
 import type { Store } from "./store.ts";
 import { confirmDiscard, useUnsaved } from "./unsaved.ts";
@@ -54,14 +46,15 @@ export function CollectionEditor(props: Props): JSX.Element {
   const [edit, setEdit] = useState<Edit | undefined>(undefined);
   const isEdited = edit?.lines.some((line, at) => line !== edit.original[at]) ?? false;
   useUnsaved(isEdited);
-  const action = useAction();
+  const action = useAction(store);
   const onWrite = (): void => {
     pages.reload();
     length.reload();
     props.onWrite();
   };
+  const mayDiscard = (): boolean => !isEdited || confirmDiscard();
   const begin = (element: Element, part: Edit["part"]): void => {
-    if (isEdited && !confirmDiscard()) return;
+    if (!mayDiscard()) return;
     const lines = part === "ttl" ? [""] : element.slice(-inputs.length).map(editableLine);
     setEdit({ element, part, original: lines, lines });
   };
@@ -77,22 +70,21 @@ export function CollectionEditor(props: Props): JSX.Element {
     const expire = (ms: number | null): Promise<void> => collection.expire!(store, name, element, ms);
     const save = async (): Promise<unknown> => {
       if (part === "ttl") return expire(parseTtl(lines[0]!));
-      const cells = lines.map((line, at) => parseEdited(line, open.original[at]!));
+      const cells = lines.map((line, at) => parseLine(line, open.original[at]!));
       return isEdited && collection.update!(store, name, element, cells);
     };
     return (
       <ElementEditor
         key={`${part} ${label}`}
         title={`${part === "ttl" ? "TTL of" : "Edit"} the ${noun[0]} ${label}`}
-        inputs={
-          part === "ttl"
-            ? [{ label: "New TTL", line: lines[0]!, placeholder: "15m" }]
-            : inputs.map((input, at) => ({ label: `New ${input.toLowerCase()}`, line: lines[at]! }))
-        }
+        labels={part === "ttl" ? ["New TTL"] : inputs.map((input) => `New ${input.toLowerCase()}`)}
+        placeholder={part === "ttl" ? "15m" : undefined}
+        lines={lines}
+        original={open.original}
         isBusy={action.isRunning}
         onInput={(typed) => setEdit({ ...open, lines: typed })}
         onSave={() => finish(save)}
-        onCancel={() => setEdit(undefined)}
+        onCancel={() => mayDiscard() && setEdit(undefined)}
       >
         {part === "ttl" && element.ttlMs !== null && (
           <button type="button" onClick={() => finish(() => expire(null))}>
@@ -115,10 +107,16 @@ export function CollectionEditor(props: Props): JSX.Element {
         {text}
       </button>
     );
-    const isEditable = collection.update && element.every((cell) => cell.length <= EDITABLE_BYTES_MAX);
+    const editButton = element.every((cell) => cell.length <= EDITABLE_BYTES_MAX) ? (
+      button("Edit", "Edit", () => begin(element, "cells"))
+    ) : (
+      <span class="muted" title={`The console edits up to ${bytes(EDITABLE_BYTES_MAX)}.`}>
+        Too large to edit
+      </span>
+    );
     const buttons = (
       <div class="row" aria-current={(edit && isSame(edit.element[0]!, element[0]!)) || undefined}>
-        {isEditable && button("Edit", "Edit", () => begin(element, "cells"))}
+        {collection.update && editButton}
         {hasTtls && button("TTL", "TTL of", () => begin(element, "ttl"))}
         {button("Remove", "Remove", () => action.run(() => remove(element)))}
       </div>
@@ -142,8 +140,8 @@ export function CollectionEditor(props: Props): JSX.Element {
           onSearch={(text) => (text === search ? pages.reload() : setSearch(text))}
         />
       )}
-      {edit && editorOf(edit)}
       <Failure error={action.error} />
+      {edit && editorOf(edit)}
       {pages.items.length > 0 && <Table class="elements" columns={headings} rows={pages.items.map(rowOf)} />}
       {pages.isEmpty && exists && (
         <Empty>{search === "" ? `There are no ${noun[1]}.` : `No ${noun[0]} matches.`}</Empty>
@@ -171,33 +169,33 @@ function sourceOf(
 function AddForm({ store, name, collection, exists, onWrite }: Props): JSX.Element {
   const { hasWords, inputs, noun } = collection;
   const blank = inputs.map(() => "");
-  const [lines, setLines] = useState(blank);
+  const [lines, setLines] = useState<readonly string[]>(blank);
   useUnsaved(lines.some((line) => line !== ""));
   const form = useRef<HTMLFormElement>(null);
-  const action = useAction();
+  const action = useAction(store);
   const add = async (): Promise<void> => {
-    await collection.add(store, name, hasWords ? parseWords(lines[0]!) : lines.map(parseLine), exists);
+    if (lines[0] === "" && !hasWords) throw new Error(`type the ${noun[0]} first, or "" for an empty one`);
+    await collection.add(
+      store,
+      name,
+      hasWords ? parsePairs(lines[0]!) : lines.map((line) => parseLine(line)),
+      exists,
+    );
     setLines(blank);
-    form.current?.querySelector("input")?.focus();
+    // The user may have gone on to another box during the write.
+    if (form.current?.contains(document.activeElement)) form.current.querySelector("textarea")!.focus();
     onWrite();
   };
   return (
     <>
       <form ref={form} class="row add" onSubmit={action.onSubmit(add)}>
-        {inputs.map((input, at) => (
-          <input
-            key={input}
-            class="data"
-            aria-label={input}
-            placeholder={input}
-            autocomplete="off"
-            spellcheck={false}
-            readOnly={action.isRunning}
-            value={lines[at]}
-            onInput={({ currentTarget }) => setLines(lines.with(at, currentTarget.value))}
-            onPaste={hasWords ? refuseLineBreaks : escapeLineBreaks}
-          />
-        ))}
+        <ElementInputs
+          labels={inputs}
+          lines={lines}
+          hasWords={hasWords}
+          isBusy={action.isRunning}
+          onInput={setLines}
+        />
         <button type="submit" class="primary" aria-busy={action.isRunning}>
           Add {noun[0]}
         </button>
@@ -205,6 +203,14 @@ function AddForm({ store, name, collection, exists, onWrite }: Props): JSX.Eleme
       <Failure error={action.error} />
     </>
   );
+}
+
+/** Parses the fields and values of a stream entry. Throws an error for the user. */
+function parsePairs(line: string): Uint8Array[] {
+  const words = parseWords(line);
+  if (words.length === 0) throw new Error("type a field and its value first");
+  if (words.length % 2 === 1) throw new Error(`the field ${previewOf(words.at(-1)!)} has no value`);
+  return words;
 }
 
 function SearchForm(props: {

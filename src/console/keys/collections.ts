@@ -114,8 +114,8 @@ export const COLLECTIONS: Readonly<Record<string, Collection>> = {
     },
     searched: (element) => element.slice(0, 1),
     add: (store, key, [member, score], exists) =>
-      addUnique(store, key, "ZADD", ["NX", score!, member!], exists && "ZCARD"),
-    update: scripted(scripts.UPDATE_SCORED),
+      addUnique(store, key, "ZADD", ["NX", score!, member!], exists && "ZCARD").catch(explainScore),
+    update: (...args) => scripted(scripts.UPDATE_SCORED)(...args).catch(explainScore),
     remove: scripted(scripts.REMOVE_SCORED),
   },
   stream: {
@@ -140,6 +140,12 @@ export const COLLECTIONS: Readonly<Record<string, Collection>> = {
 function scripted(script: string, changed = ELEMENT_CHANGED) {
   return (store: Store, key: Uint8Array, element: Element, inputs: Element = []): Promise<void> =>
     scripts.runEdit(store, key, script, [...element, ...inputs, ...(element.neighbors ?? [])], changed);
+}
+
+/** The node decides which scores are valid, but its error speaks of a "value" and a "float". */
+function explainScore(error: Error): never {
+  if (!error.message.includes("not a valid float")) throw error;
+  throw new Error("the score must be a number, such as 7, -1.5 or inf", { cause: error });
 }
 
 /** With `lengthCommand`, the key must exist. */

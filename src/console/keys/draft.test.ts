@@ -53,3 +53,12 @@ test("invalid JSON is saved only after the formatting is turned off", () => {
 test("deeply nested JSON is not indented", () => {
   expect(draftOf(utf8("[".repeat(1000) + "]".repeat(1000))).json).toBeUndefined();
 });
+
+test.each(["\\xffq\\xf", "\\xff\\q", "\\xffq\\"])(
+  "the malformed %s is a change, but has no bytes",
+  (text) => {
+    const draft = { ...draftOf(Uint8Array.of(0xff, 0x71)), text };
+    expect(isChanged(draft)).toBe(true);
+    expect(() => bytesOfDraft(draft)).toThrow("escape");
+  },
+);

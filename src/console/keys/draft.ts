@@ -42,7 +42,7 @@ export function withEscapesToggled(draft: Draft): Draft {
   return { ...next, base: draft.base };
 }
 
-/** Throws an error for the user if indented JSON has become invalid. */
+/** Throws an error for the user if an escape or indented JSON has become invalid. */
 export function bytesOfDraft(draft: Draft): Uint8Array {
   const layout = draft.json?.layout;
   if (layout && joinJson(draft.text, layout) === undefined)
@@ -52,5 +52,10 @@ export function bytesOfDraft(draft: Draft): Uint8Array {
 
 export function isChanged(draft: Draft): boolean {
   const base = draft.base?.subarray(0, EDITABLE_BYTES_MAX) ?? new Uint8Array(0);
-  return !isSame(bytesOfText(unindented(draft)), base);
+  try {
+    return !isSame(bytesOfText(unindented(draft)), base);
+  } catch {
+    // Only an edit can produce a malformed escape. Saving reports it.
+    return true;
+  }
 }

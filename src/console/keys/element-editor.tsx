@@ -1,31 +1,23 @@
 import type { ComponentChildren, JSX } from "preact";
-import { useEffect, useRef } from "preact/hooks";
-import { escapeLineBreaks } from "./pasting.ts";
-
-export interface Input {
-  readonly label: string;
-  readonly line: string;
-  readonly placeholder?: string;
-}
+import { useLayoutEffect, useRef } from "preact/hooks";
+import { ElementInputs, type InputsProps } from "./element-inputs.tsx";
 
 /** The form that changes one element. It stands outside of the table, so a search or another page does not close it. */
-export function ElementEditor(props: {
-  readonly inputs: readonly Input[];
-  readonly title: string;
-  /** A write is running, and its end may close the form. */
-  readonly isBusy: boolean;
-  /** Further buttons. */
-  readonly children?: ComponentChildren;
-  readonly onInput: (lines: readonly string[]) => void;
-  readonly onSave: () => void;
-  readonly onCancel: () => void;
-}): JSX.Element {
-  const { inputs } = props;
+export function ElementEditor(
+  props: InputsProps & {
+    readonly title: string;
+    /** Further buttons. */
+    readonly children?: ComponentChildren;
+    readonly onSave: () => void;
+    readonly onCancel: () => void;
+  },
+): JSX.Element {
   const form = useRef<HTMLFormElement>(null);
-  useEffect(() => {
+  // An ordinary effect runs only after the next paint, when the user may be typing in another box.
+  useLayoutEffect(() => {
     const opener = document.activeElement as HTMLElement | null;
     const element = form.current!;
-    const last = [...element.querySelectorAll("input")].at(-1)!;
+    const last = [...element.querySelectorAll("textarea")].at(-1)!;
     last.focus();
     last.select();
     return () => {
@@ -42,25 +34,10 @@ export function ElementEditor(props: {
       ref={form}
       class="row notice accent element-editor"
       onSubmit={submit}
-      onKeyDown={({ key }) => key === "Escape" && props.onCancel()}
+      onKeyDown={({ key, isComposing }) => key === "Escape" && !isComposing && props.onCancel()}
     >
       <p>{props.title}</p>
-      {inputs.map(({ label, line, placeholder }, at) => (
-        <input
-          key={label}
-          class="data"
-          aria-label={label}
-          placeholder={placeholder}
-          autocomplete="off"
-          spellcheck={false}
-          readOnly={props.isBusy}
-          value={line}
-          onInput={({ currentTarget }) =>
-            props.onInput(inputs.map((it) => it.line).with(at, currentTarget.value))
-          }
-          onPaste={escapeLineBreaks}
-        />
-      ))}
+      <ElementInputs {...props} />
       <div class="row">
         <button type="submit" class="primary">
           Save

@@ -1,14 +1,14 @@
-/** An input field turns pasted line breaks into spaces. These handlers keep that from changing data unnoticed. */
+/** An input field turns pasted line breaks into spaces, and a text area drops carriage returns. These handlers prevent both. */
 import { lineWithPasted } from "../bytes.ts";
 
-/** For a field with one key or element: writes line breaks as escapes. */
-export function escapeLineBreaks(event: ClipboardEvent): void {
+/** For a field with one element: writes line breaks as escapes. `original` is as in `parseLine`. */
+export function escapeLineBreaks(event: ClipboardEvent, original?: string): void {
   const pasted = event.clipboardData?.getData("text") ?? "";
   if (!/[\r\n]/.test(pasted)) return;
   event.preventDefault();
-  const input = event.currentTarget as HTMLInputElement;
+  const input = event.currentTarget as HTMLTextAreaElement;
   const { value, selectionStart, selectionEnd } = input;
-  input.value = lineWithPasted(value.slice(0, selectionStart!), pasted, value.slice(selectionEnd!));
+  input.value = lineWithPasted(value.slice(0, selectionStart), pasted, value.slice(selectionEnd), original);
   input.dispatchEvent(new Event("input"));
 }
 
