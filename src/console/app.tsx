@@ -22,7 +22,8 @@ const VIEWS = { cluster: "Cluster", keys: "Keys", activity: "Activity", node: "N
 const HEALTH_WORDS = { ok: "Healthy", warning: "Degraded", critical: "Critical" } as const;
 
 export function App({ isDemo }: { readonly isDemo: boolean }): JSX.Element {
-  const [api, setApi] = useState(() => new Api());
+  // `session` changes with the user, which discards the Keys view with everything that was read or typed there.
+  const [{ api, session }, setLogin] = useState(() => ({ api: new Api(), session: 0 }));
   const [wantsLogin, setWantsLogin] = useState(false);
   const place = usePlace(mayNavigate);
   const view = (Object.hasOwn(VIEWS, place.view) ? place.view : "cluster") as keyof typeof VIEWS;
@@ -39,23 +40,30 @@ export function App({ isDemo }: { readonly isDemo: boolean }): JSX.Element {
   // A node also denies a host name that it does not serve. No login helps then.
   const lacksPermission = isDenied && error!.message.includes("permission");
   const hasUsers =
-    lacksPermission || value?.status.nodes.some(({ status }) => status?.access?.isOpen === false);
+    lacksPermission ||
+    value?.status.nodes.some(
+      ({ status }) => status?.access && (!status.access.isOpen || status.access.users > 1),
+    );
   const health = isOffline ? "Offline" : value && HEALTH_WORDS[value.health];
   useEffect(() => {
     document.title = health === undefined ? "Flotilla" : `${health} · Flotilla`;
   }, [health]);
 
-  const logIn = (next: Api): void => {
-    setApi(next);
+  const switchTo = (next: Api): void => {
+    const isSameUser = next.user === (api.user ?? "default");
+    setLogin({ api: next, session: isSameUser ? session : session + 1 });
     setWantsLogin(false);
   };
-  const content = (): JSX.Element => {
+  const content = (): JSX.Element | null => {
     if (showsLogin)
-      return <Login onLogin={logIn} onCancel={needsLogin ? undefined : () => setWantsLogin(false)} />;
-    if (view === "keys")
       return (
-        <KeysView key={api.user} api={api} parameters={place.parameters} onLoginLost={overview.reload} />
+        <Login
+          refusedUser={needsLogin ? api.user : undefined}
+          onLogin={switchTo}
+          onCancel={needsLogin ? undefined : () => setWantsLogin(false)}
+        />
       );
+    if (view === "keys") return null;
     if (isDenied) return lacksPermission ? <Denied error={error!} /> : <Failure error={error} />;
     if (view === "activity") return <ActivityView api={api} />;
     if (view === "cluster")
@@ -86,7 +94,7 @@ export function App({ isDemo }: { readonly isDemo: boolean }): JSX.Element {
         <div class="row">
           {health && <Badge tone={isOffline ? "critical" : value!.health}>{health}</Badge>}
           {api.user !== undefined && !needsLogin && (
-            <button type="button" onClick={() => mayLeave() && setApi(new Api())}>
+            <button type="button" onClick={() => mayLeave() && switchTo(new Api())}>
               Log out {api.user}
             </button>
           )}
@@ -100,6 +108,16 @@ export function App({ isDemo }: { readonly isDemo: boolean }): JSX.Element {
       <main class={isOffline ? "offline" : undefined}>
         {isOffline && <Offline overview={overview} urls={isDemo ? [] : [...history.urls]} />}
         {content()}
+        {/* The view stays mounted while a lost login is renewed, because it may hold unsaved input. */}
+        {view === "keys" && !wantsLogin && (
+          <div key={session} class="view" hidden={needsLogin}>
+            <KeysView
+              api={api}
+              parameters={place.parameters}
+              onLoginLost={needsLogin ? undefined : overview.reload}
+            />
+          </div>
+        )}
       </main>
     </>
   );

@@ -1,5 +1,5 @@
 import type { JSX } from "preact";
-import { useEffect, useRef } from "preact/hooks";
+import { useLayoutEffect, useRef } from "preact/hooks";
 import { Api } from "./api.ts";
 import { Card, Failure } from "./controls.tsx";
 import { useAction } from "./use-action.ts";
@@ -9,13 +9,15 @@ const IS_ENCRYPTED =
 
 /** The password stays in memory: a reload asks for it again. */
 export function Login(props: {
+  /** The user whose password the node has stopped accepting. */
+  readonly refusedUser: string | undefined;
   readonly onLogin: (api: Api) => void;
   readonly onCancel: (() => void) | undefined;
 }): JSX.Element {
   const action = useAction();
   const user = useRef<HTMLInputElement>(null);
   const password = useRef<HTMLInputElement>(null);
-  useEffect(() => user.current?.focus(), []);
+  useLayoutEffect(() => (props.refusedUser === undefined ? user : password).current?.focus(), []);
   const logIn = async (): Promise<void> => {
     const api = new Api({ user: user.current!.value.trim() || "default", password: password.current!.value });
     // Every user may list the keyspaces, and a stale list needs no majority.
@@ -24,12 +26,21 @@ export function Login(props: {
   };
   return (
     <Card title="Log in" class="login">
+      {props.refusedUser !== undefined ? (
+        <p class="notice warning" role="alert">
+          The login of {props.refusedUser} is no longer valid: the password has changed, or the user was
+          disabled or deleted. Log in as the same user to keep any unsaved input.
+        </p>
+      ) : (
+        !props.onCancel && <p class="muted">This cluster requires a login.</p>
+      )}
       <form class="stack" onSubmit={action.onSubmit(logIn)}>
         <label>
           User
           <input
             ref={user}
             name="username"
+            defaultValue={props.refusedUser}
             autocomplete="username"
             autocapitalize="off"
             placeholder="default"

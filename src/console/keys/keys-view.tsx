@@ -1,6 +1,6 @@
 import "./keys.css";
 import type { JSX } from "preact";
-import { useCallback, useEffect, useMemo, useState } from "preact/hooks";
+import { useCallback, useEffect, useMemo, useRef, useState } from "preact/hooks";
 import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
 import type { Keyspace } from "../../../protocol/messages.ts";
 import { type Api, hasCode } from "../api.ts";
@@ -17,7 +17,7 @@ const KEYSPACES_POLL_MS = 5000;
 export function KeysView(props: {
   readonly api: Api;
   readonly parameters: Place["parameters"];
-  readonly onLoginLost: () => void;
+  readonly onLoginLost: (() => void) | undefined;
 }): JSX.Element {
   const { api, onLoginLost } = props;
   const load = useCallback(
@@ -26,10 +26,12 @@ export function KeysView(props: {
   );
   const keyspaces = useRequest(load, KEYSPACES_POLL_MS);
   useEffect(() => {
-    if (hasCode(keyspaces.error, "UNAUTHENTICATED")) onLoginLost();
+    if (hasCode(keyspaces.error, "UNAUTHENTICATED")) onLoginLost?.();
   }, [keyspaces.error, onLoginLost]);
-  // A failed poll must not discard what the user is typing.
-  const request = keyspaces.value === undefined ? keyspaces : { ...keyspaces, error: undefined };
+  // Neither a failed poll nor a renewed login must discard what the user is typing.
+  const last = useRef(keyspaces.value);
+  last.current = keyspaces.value ?? last.current;
+  const request = last.current ? { ...keyspaces, value: last.current, error: undefined } : keyspaces;
   return <Loaded request={request}>{(loaded) => <Browser {...props} keyspaces={loaded.keyspaces} />}</Loaded>;
 }
 
