@@ -80,3 +80,20 @@ test("large collections and streams with groups come back unchanged, and only wh
   });
   expect(await storedData(to)).toEqual(expected);
 }, 120_000);
+
+test("collections with one element of the largest size come back unchanged", async () => {
+  const client = await cluster().connect();
+  for (const name of ["largest", "largest-copy"]) await client.createKeyspace(name);
+  const [from, to] = [await client.keyspace("largest"), await client.keyspace("largest-copy")];
+  const element = "x".repeat(8 * 2 ** 20);
+  for (const command of [
+    ["RPUSH", "list"],
+    ["SADD", "set"],
+    ["HSET", "hash", "f"],
+  ])
+    await from.command([...command, element]);
+  const path = join(directory, "largest.rdb");
+  expect(await run("export", path, "--keyspace", "largest")).toMatchObject({ code: 0, keys: 3 });
+  expect(await run("import", path, "--keyspace", "largest-copy")).toMatchObject({ code: 0, written: 3 });
+  expect(Bun.deepEquals(await storedData(to), await storedData(from))).toBe(true);
+}, 60_000);

@@ -3,7 +3,7 @@
  * name and then renamed, so every key appears whole, and an import that was interrupted can simply run again.
  */
 import { DEFAULT_KEYSPACE } from "../../../protocol/ids.ts";
-import { KEY_BYTES_MAX } from "../../../protocol/limits.ts";
+import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from "../../../protocol/limits.ts";
 import { Client } from "../../client/cluster-client.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
 import { encodePayload, resultOf } from "../../redis/rdb/dump-payload.ts";
@@ -144,9 +144,11 @@ class Importer {
     const chunks = chunksOf({ type: "parts", parts });
     try {
       const first = (await chunks.next()).value as Chunk;
-      if (!first.isLast) return await this.#takeLarge(destination, item, first, chunks);
+      const payload = first.isLast ? resultOf(encodePayload(first, 11)) : undefined;
+      // A single element of the largest size does not fit into the argument of RESTORE.
+      if (payload === undefined || payload.length > VALUE_BYTES_MAX)
+        return await this.#takeLarge(destination, item, first, chunks);
       if (first.type === "stream") warnOfWrongLength(this.#job, item.key, first.state());
-      const payload = resultOf(encodePayload(first, 11));
       await this.#queue.add(destination, { item, type: first.type, value: { type: "payload", payload } });
     } catch (error) {
       if (!(error instanceof AllFieldsExpired)) throw error;
