@@ -100,6 +100,7 @@ test("rows that do not fit are listed, and the others imported", async () => {
 test.each([
   ["twice.csv", "id,name,name\n1,a,b\n", BY_ID, 1, 'two columns have the name "name"'],
   ["unnamed.csv", "id,name\n1,a\n", [], 1, "Each row then becomes a hash"],
+  ["comment.json", '// users\n[{"key":"1"}]', ["--whole-rows"], 1, "the file must begin with [ or {"],
   ["object.json", '{"1":{"name":"Ada"}}', ["--whole-rows"], 1, "the file is one object"],
   ["both.csv", "key,a\n1,a\n", ["--whole-rows", "--value-column", "a"], 2, "cannot be combined"],
   ["dump.rdb", "", ["--whole-rows"], 2, "needs a CSV or JSON file"],

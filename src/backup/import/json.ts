@@ -24,7 +24,9 @@ export function jsonSource(format: "json" | "jsonl"): Source {
       const start = await peek(file, (text) => text.length >= START_CHARACTERS || hasSecondLine(text));
       if (start.trim() === "") throw badInput(1, "the file is empty");
       const pieces = startingWith(start, file);
-      if (/^\s*\[/.test(start)) yield* recordsOrRows(job, membersOfFile(pieces), options);
+      // `membersOfFile` names the fault of a .json file that begins with other text.
+      const hasArray = format === "json" ? !/^\s*\{/.test(start) : /^\s*\[/.test(start);
+      if (hasArray) yield* recordsOrRows(job, membersOfFile(pieces), options);
       else if (format === "json" && !LINES.test(start)) yield* keysOfObject(pieces, job, options);
       else yield* recordsOrRows(job, linesOf(pieces), options);
     } finally {
