@@ -369,6 +369,17 @@ test("the command line takes binary and empty prefixes, and refuses options that
     code: 1,
     output: expect.stringContaining("no keys to restore"),
   });
+  const mistyped = await cli(
+    node.addresses,
+    "backup",
+    store.location,
+    "--verify",
+    "--key",
+    "a",
+    "--keyspace",
+    "odrers",
+  );
+  expect(mistyped.errors).toContain('has no keyspace "odrers"');
   expect((await run("--prefix", "a*")).output).toContain("not a pattern");
   expect(await run("--prefix", "")).toMatchObject({
     code: 1,

@@ -39,6 +39,7 @@ export async function findKeyChanges(job: Job, verified: Verified, filter: KeyFi
   const ids = new Set<KeyspaceId | undefined>(
     name === DEFAULT_KEYSPACE ? [undefined] : named.map(({ id }) => id),
   );
+  if (ids.size === 0) job.warn(`the backup ${backup.manifest.id} has no keyspace ${JSON.stringify(name)}`);
   if (named.some(({ mode }) => mode === "quorum"))
     job.warn(`the keyspace ${name} is leaderless, so its writes are not archived`);
   const byEvent = new Map<string, EventRows>();
