@@ -100,6 +100,8 @@ describe("help", () => {
         put user:1 Ada
         put "a key" "line\\nbreak"
         put lock me --if-absent --ttl 10s
+
+      For the Redis command SET, see help redis set.
       "
     `);
   });

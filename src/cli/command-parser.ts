@@ -223,6 +223,9 @@ function addCommand(
   }
   if (command.details !== undefined) added.addHelpText("after", `\n${command.details.join("\n")}`);
   added.addHelpText("after", `\nExamples:\n${command.examples.map((example) => `  ${example}`).join("\n")}`);
+  const shared = command.alias ?? command.name;
+  if (surface === "repl" && isRedisCommand(shared))
+    added.addHelpText("after", `\nFor the Redis command ${shared.toUpperCase()}, see help redis ${shared}.`);
   added.action((...args: unknown[]) => {
     // After the declared arguments, Commander passes the options and itself.
     const values = args.slice(0, command.arguments.length).flat() as (string | undefined)[];

@@ -29,6 +29,13 @@ export function failureText(error: unknown): string {
   return `${message.replace(/\.$/, "")}. ${advice}`.trimEnd();
 }
 
+/** A node that requires TLS refuses a client with the same code. */
+export function needsLogin(error: unknown): boolean {
+  return (
+    error instanceof FlotillaError && error.code === "UNAUTHENTICATED" && !error.message.includes("use TLS")
+  );
+}
+
 const isJobFailure = (error: unknown): error is JobError | FileError =>
   error instanceof JobError || error instanceof FileError;
 
@@ -41,7 +48,7 @@ function adviceOn(error: FlotillaError): string {
     if (error.retryable || error.code === "SESSION_EXPIRED") return CHECK_FIRST;
   }
   if (error.code === "UNAUTHENTICATED") {
-    return error.message.includes("use TLS") ? "Name its certificate authority with --tls-ca." : LOG_IN;
+    return needsLogin(error) ? LOG_IN : "Name its certificate authority with --tls-ca.";
   }
   if (error.message.includes("with TLS: ")) {
     return "Check that the node uses TLS, and that --tls-ca names the authority that signed its certificate.";

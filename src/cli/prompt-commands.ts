@@ -32,8 +32,8 @@ export const PROMPT_COMMANDS: readonly CommandSyntax[] = [
     ...PLAIN,
     name: "connect",
     arguments: [
-      { syntax: "<host>", summary: "the host of any node, or host:port" },
-      { syntax: "[port]", summary: "its port" },
+      { syntax: "<host>", summary: "the host of any node" },
+      { syntax: "<port>", summary: "its port" },
     ],
     summary: "switch to the cluster of another node, with the same credentials and keyspace",
   },

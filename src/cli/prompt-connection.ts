@@ -64,7 +64,7 @@ export class PromptConnection {
     this.session.disconnect("connect has changed the node");
     this.close();
     this.#address = address;
-    await this.client();
+    this.#client = await this.#openOrLeaveKeyspace(this.#login);
   }
 
   async use(keyspace: string): Promise<void> {
@@ -112,7 +112,7 @@ export class PromptConnection {
   /** A client can't change its user, so a new one replaces it. The old one stays if the command fails. */
   async #logIn(args: RespCommand, { login, rest }: Credentials): Promise<BytesReply | undefined> {
     const [closings, before] = [this.#closings, this.#client];
-    const client = await this.#open(login, this.#keyspace);
+    const client = await this.#openOrLeaveKeyspace(login);
     this.session.disconnect("the user has changed");
     this.#client = client;
     try {
@@ -134,6 +134,20 @@ export class PromptConnection {
     this.#keyspace = undefined;
     this.#login = {};
     return "RESET";
+  }
+
+  /** Another cluster may lack the keyspace, and then no command could run. Only a command whose failure stops a script may leave it. */
+  async #openOrLeaveKeyspace(login: Login | undefined): Promise<Client> {
+    try {
+      return await this.#open(login, this.#keyspace);
+    } catch (error) {
+      if (!(error instanceof FlotillaError && error.code === "NO_KEYSPACE")) throw error;
+      const message = `there is no keyspace ${JSON.stringify(this.#keyspace)}, so the prompt has switched to the default one`;
+      this.close();
+      this.#keyspace = undefined;
+      this.#login = login;
+      throw new FlotillaError(error.code, message, "notDone");
+    }
   }
 
   async #open(login: Login | undefined, keyspace: string | undefined): Promise<Client> {

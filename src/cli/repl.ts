@@ -9,7 +9,7 @@ import { fromUtf8 } from "../lib/bytes.ts";
 import { type Action, UsageError } from "./command.ts";
 import { DECLINED } from "./commands/consent.ts";
 import { JOB_COMMANDS } from "./commands/jobs.ts";
-import { failureJson, failureText } from "./failure.ts";
+import { failureJson, failureText, needsLogin } from "./failure.ts";
 import { wrapped } from "./layout.ts";
 import type { Look } from "./look.ts";
 import {
@@ -54,7 +54,7 @@ const CLEAR_SCREEN = "\x1b[2J\x1b[H";
 
 const WATCH_HINT = "(this guards the next MULTI; to print changes, run flotilla watch in a shell)";
 /** As in redis-cli, these never reach a node, so they also work in a transaction. */
-const ALWAYS_LOCAL = ["exit", "help", "clear"];
+const ALWAYS_LOCAL = ["exit", "help", "clear", ":set"];
 
 export class Repl {
   showsHints = true;
@@ -198,7 +198,14 @@ export class Repl {
     const address = port === undefined ? host : formatAddress({ host, port: Number(port) });
     if (rest.length > 0 || parseAddress(address) === undefined)
       return this.#wrong("connect takes a host and a port, as in: connect 127.0.0.1 7001");
-    return this.#perform(() => this.#connection.connectTo(address).then(() => "done"));
+    return this.#perform(async () => {
+      await this.#connection.connectTo(address).catch((error: unknown) => {
+        // A script must reach the AUTH on its next line. Without one, its commands fail.
+        if (!needsLogin(error)) throw error;
+        this.#complain("(this cluster needs another login: auth <user> <password>)");
+      });
+      return "done";
+    });
   }
 
   async #runExtra(command: ExtraCommand, args: readonly string[]): Promise<LineResult> {

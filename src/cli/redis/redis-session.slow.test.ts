@@ -302,6 +302,27 @@ test("connect switches to another cluster, keeps the database, and never returns
   expect(repl.prompt).toEndWith("(not connected)> ");
 });
 
+test("after connect, a script may log in, and the prompt leaves a keyspace that the cluster lacks", async () => {
+  const other = (await startMemoryNodes(1))[0]!;
+  await using _ = { [Symbol.asyncDispose]: () => other.node.stop() };
+  const { repl, say } = prompt();
+  await say("keyspace create local", "use local");
+  expect(await repl.run(`connect ${addressOf(other)}`)).toBe("failed");
+  expect(await say()).toContain("switched to the default one");
+  expect(await say("select 0", "set here 1", "acl setuser default >secret")).toBe("OK\nOK\nOK");
+  await say(`connect ${addressOf(nodes[0]!)}`, "use local");
+  expect(await repl.run(`connect ${addressOf(other)}`)).toBe("done");
+  expect(await repl.run("get here")).toBe("failed");
+  expect(await say("auth secret")).toContain("switched to the default one");
+  expect(await say("multi", ":set nohints", "get here", "exec")).toBe('OK\nQUEUED\n1) "1"');
+});
+
+test("the help on a command names the Redis command of the same name", async () => {
+  const { say } = prompt();
+  expect(await say("help set")).toEndWith("see help redis set.");
+  expect(await say("help redis set")).toContain("KEEPTTL");
+});
+
 test("a question mark stands for help", async () => {
   const { say } = prompt();
   for (const topic of ["", "get", "zadd", "connect"])
