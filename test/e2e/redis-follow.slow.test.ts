@@ -147,6 +147,63 @@ describe.skipIf(usualPeer === undefined)("import --follow", () => {
     await expectCopyOf(usualPeer!, [redis], cluster());
   }, 120_000);
 
+  test("loads payloads that expand beyond the limits of RESTORE, from the snapshot and from the stream", async () => {
+    await using redis = await start();
+    await run(redis.client, [
+      ["EVAL", "for i = 1, 300000 do redis.call('RPUSH', 'many', 0) end", "0"],
+      ["EVAL", "for i = 1, 150 do redis.call('RPUSH', 'large', string.rep('x', 100000)) end", "0"],
+      ["EXPIRE", "many", "9000"],
+    ]);
+    await using follow = await following(redis.url);
+    const script = `
+      redis.call('SET', 'copy', redis.call('INCR', 'n'))
+      redis.call('RESTORE', 'copy', 9000000, redis.call('DUMP', 'large'), 'REPLACE')
+      redis.call('RPUSH', 'copy', 'last')`;
+    await run(redis.client, [
+      ["EVAL", script, "0"],
+      ["MOVE", "many", "1"],
+      ["WAIT", "1", "60000"],
+    ]);
+    await follow.complete();
+    await expectCopyOf(usualPeer!, [redis], cluster());
+  }, 120_000);
+
+  test("loads a stream with more trimmed pending entries than RESTORE accepts", async () => {
+    await using redis = await start();
+    const script = `
+      for i = 1, 260000 do
+        redis.call('XADD', 's', 'MAXLEN', 100, i .. '-0', 'f', i)
+        redis.call('XREADGROUP', 'GROUP', 'g', i % 2, 'STREAMS', 's', '>')
+      end`;
+    await run(redis.client, [
+      ["XGROUP", "CREATE", "s", "g", "0", "MKSTREAM"],
+      ["EVAL", script, "0"],
+      ["XDEL", "s", "259950-0"],
+    ]);
+    await using follow = new FollowProcess(cluster(), redis.url);
+    await follow.complete();
+    for (const command of [
+      ["XPENDING", "s", "g"],
+      ["XINFO", "GROUPS", "s"],
+      ["XRANGE", "s", "-", "+"],
+    ])
+      expect(await ask(...command)).toBe(await redis.client.call(...command));
+  }, 120_000);
+
+  test("divides a block that outlasts the timeout, and applies each of its writes once", async () => {
+    await using redis = await start();
+    await run(redis.client, [["ZADD", "{a}z", ...numbers(5000).flatMap((i) => [i, i])]]);
+    await using follow = await following(redis.url, "--timeout", "700");
+    const union = ["ZUNIONSTORE", "{a}sum", "2", "{a}sum", "{a}z"];
+    // All commands then arrive in one round.
+    follow.process.kill("SIGSTOP");
+    await run(redis.client, [...numbers(150).map(() => union), ["SET", "{a}last", "1"]]);
+    follow.process.kill("SIGCONT");
+    await eventually("the last write", 90_000, async () => (await ask("EXISTS", "{a}last")) === ":1");
+    await follow.complete();
+    await expectCopyOf(usualPeer!, [redis], cluster());
+  }, 120_000);
+
   test("a second import stops the first, and a lost backlog needs consent", async () => {
     await using redis = await start();
     await using first = await following(redis.url);

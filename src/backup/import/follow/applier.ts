@@ -1,28 +1,27 @@
 /** Applies units to the target. The result is that of their order, and each is atomic if the target's limits allow it. */
-import { CALL_BYTES_MAX, KEY_BYTES_MAX } from "../../../../protocol/limits.ts";
-import { errorCodeOf, fitsRespLimits } from "../../../../protocol/resp/single-command.ts";
+import { errorCodeOf } from "../../../../protocol/resp/single-command.ts";
+import { RdbError } from "../../../redis/rdb/value.ts";
+import { Refusal } from "../../items.ts";
 import { type Job, JobError } from "../../job.ts";
 import { isRejection, settled } from "../../retries.ts";
 import { AppliedFilter, type AppliedRange, rangesOf } from "./applied-ranges.ts";
-import { restoring } from "./command-forms.ts";
+import { commandsOf, inBlocks } from "./blocks.ts";
 import { lanesOf } from "./lanes.ts";
 import { SLOTS_MOVED } from "./source.ts";
-import { clearing, type Database, expectDatabase, type Target } from "./target.ts";
+import { type Database, expectDatabase, OVERSIZED, type Target } from "./target.ts";
+import { ATOMIC_KEYS_MAX } from "./unit-reader.ts";
 import {
   describeWrite,
   type Unit,
+  unitOfValue,
   upper,
-  type Words,
   type Write,
   weightOf,
   weightOfUnit,
   wordsOf,
 } from "./units.ts";
+import { isRestoring, piecesOfRestore, restoring } from "./value-commands.ts";
 
-/** A node serves no other request during a block. */
-const BLOCK_WEIGHT = 256 * 1024;
-/** An MSET of this many small SETs stays within the limits of a command. */
-const MERGED_SETS_MAX = Math.floor(CALL_BYTES_MAX / KEY_BYTES_MAX);
 const SLOT_COMMANDS = ["RESTORE-ASKING", "CLUSTER", "TRIMSLOTS", "SFLUSH", "FLUSHSLOT"];
 const START_AGAIN =
   "The import cannot get past this command; to start again, run FLUSHALL and FUNCTION FLUSH on the cluster";
@@ -65,47 +64,83 @@ export class Applier {
     await settled(lanes.map(([database, lane]) => this.#applyLane(database, lane)));
   }
 
-  async #applyLane(database: Database, units: readonly Unit[]): Promise<void> {
+  async #applyLane(database: Database, units: Iterable<Unit>): Promise<void> {
     for (const block of inBlocks(units, weightOfUnit)) await this.#applyBlock(database, block);
   }
 
-  /** Divides a block that exceeds a limit of the target. */
+  /** If the target cannot take a block, this divides it between its units, then a unit between its writes, and then the value of a RESTORE. */
   async #applyBlock(database: Database, units: readonly Unit[], isDivided = false): Promise<void> {
-    const [first] = units as [Unit];
     const error =
       !isDivided && units.some(({ isOversized }) => isOversized)
-        ? "it exceeds the size limit"
+        ? `it has more than ${ATOMIC_KEYS_MAX} writes, or too many bytes`
         : await this.#tryBlock(database, units);
     if (error === undefined) return;
     if (units.length > 1) {
       for (const half of halvesOf(units)) await this.#applyBlock(database, half);
       return;
     }
-    const subject = describeWrite(first.writes[0]!, first.database);
-    if (!isDivided) this.#job.warn(`dividing a transaction that begins with ${subject}: ${error}`);
+    const [unit] = units as [Unit];
+    const [first] = unit.writes as [Write];
+    if (!isDivided && first.id !== undefined)
+      this.#job.warn(
+        `dividing a transaction that begins with ${describeWrite(first, unit.database)}: ${error}`,
+      );
+    if (unit.writes.length === 1 && isRestoring(first.args)) return this.#restoreInPieces(database, unit);
     // The transaction is no longer atomic, so parts above the usual size would only delay other clients.
-    for (const half of halvesOf(first.writes))
+    for (const half of halvesOf(unit.writes))
       for (const writes of inBlocks(half, weightOf))
-        await this.#applyBlock(database, [{ ...first, writes }], true);
+        await this.#applyBlock(database, [{ ...unit, writes }], true);
   }
 
-  /** Returns the error if the target refuses the block, but may accept its parts. */
+  /** Returns the error if the target has not applied the block, but may accept its parts. */
   async #tryBlock(database: Database, units: readonly Unit[]): Promise<string | undefined> {
     const writes = units.flatMap((unit) => unit.writes);
     const [first] = units as [Unit];
     const flush = writes.find(({ name }) => name === "FLUSHDB");
     if (flush !== undefined) this.#expectNoCluster(flush, first.database);
     const { commands, origins } = commandsOf(writes, database);
-    const oversized = origins.find((_, at) => !fitsRespLimits(commands[at]!));
-    if (oversized !== undefined)
-      throw cannotApply(oversized, first.database, "the command or one of its values exceeds the size limit");
     const key = writes[0]!.keys[0] ?? database.shardKeys[0]!;
-    const outcome = await this.#target.apply({ database, key, commands, applied: units.flatMap(rangesOf) });
-    if (outcome.kind === "applied") return undefined;
+    const isDivisible = units.length > 1;
+    const outcome = await this.#target.apply({
+      database,
+      key,
+      commands,
+      applied: units.flatMap(rangesOf),
+      isDivisible,
+    });
+    if (outcome.kind === "applied") {
+      this.#count(writes);
+      return undefined;
+    }
     const { error, at } = outcome;
-    const isDivisible = units.length > 1 || (writes.length > 1 && errorCodeOf(error) === undefined);
-    if (at === undefined && isDivisible) return error;
-    throw cannotApply(origins[at ?? 0]!, first.database, `the cluster replied ${error}`);
+    const culprit = origins[at ?? 0]!;
+    const hasParts = (at === undefined && writes.length > 1) || isRestoring(culprit.args);
+    if (isDivisible || (hasParts && errorCodeOf(error) === undefined)) return error;
+    throw cannotApply(culprit, first.database, error === OVERSIZED ? error : `the cluster replied ${error}`);
+  }
+
+  /** The pieces begin by deleting the key, so a later run can repeat them until the write is recorded. */
+  async #restoreInPieces(database: Database, unit: Unit): Promise<void> {
+    const [write] = unit.writes as [Write];
+    const pieces = piecesOfRestore(write.args).map((args) => unitOfValue(unit.database, args));
+    try {
+      await this.#applyLane(database, pieces);
+    } catch (error) {
+      if (!(error instanceof RdbError || error instanceof Refusal)) throw error;
+      throw cannotApply(write, unit.database, error.message);
+    }
+    await this.#record(unit);
+  }
+
+  /** Records a unit that no block has recorded. */
+  async #record(unit: Unit): Promise<void> {
+    await this.#target.save(rangesOf(unit));
+    this.#count(unit.writes);
+  }
+
+  /** The progress of a snapshot counts its bytes instead. */
+  #count(writes: readonly Write[]): void {
+    if (writes[0]!.id !== undefined) this.#job.progress.advance(writes.length);
   }
 
   /** All earlier writes are applied, and no later one has begun. So an action that is interrupted before its record may be repeated. */
@@ -128,7 +163,7 @@ export class Applier {
         "the source must replicate the effects of scripts; set lua-replicate-commands to yes",
       );
     else throw cannotApply(write, unit.database, "Flotilla does not have this command");
-    await target.save(rangesOf(unit));
+    await this.#record(unit);
   }
 
   /** Each primary of a Redis Cluster sends the same changes, so these must not fail if they are made already. */
@@ -166,18 +201,11 @@ export class Applier {
     }
     const [payload, deadlineMs] = replies as [Uint8Array | null, number];
     if (payload === null) throw cannotApply(write, unit.database, "the key is missing from the copy");
-    const copyKey = isMove ? key : args[2]!;
-    const writes = restoring(copyKey, payload, Math.max(0, deadlineMs)).map((form) => ({
-      name,
-      args: form,
-      keys: [copyKey],
-      id: undefined,
-    }));
-    const copy = { ...unit, database: to, writes };
-    await this.#applyBlock(await this.#databaseOf(copy), [copy]);
+    const copy = unitOfValue(to, restoring(isMove ? key : args[2]!, payload, Math.max(0, deadlineMs)));
+    await this.#applyBlock(await this.#databaseOf({ ...unit, database: to }), [copy]);
     if (isMove)
       await this.#applyBlock(database, [{ ...unit, writes: [{ ...write, args: wordsOf("DEL", key) }] }]);
-    else await this.#target.save(rangesOf(unit));
+    else await this.#record(unit);
   }
 
   #databaseOf({ database, writes }: Unit): Promise<Database> {
@@ -191,44 +219,13 @@ export class Applier {
   }
 }
 
-/** `origins` has the write of each command. Consecutive plain SETs become one MSET, which takes both sides far less time. */
-function commandsOf(writes: readonly Write[], database: Database): { commands: Words[]; origins: Write[] } {
-  const commands: Words[] = [];
-  const origins: Write[] = [];
-  let strings: Uint8Array[] | undefined;
-  for (const write of writes) {
-    const { name, args } = write;
-    // A command that may exceed a limit stays alone, so that an error names its key.
-    const isPlainSet =
-      name === "SET" && args.length === 3 && args[1]!.length + args[2]!.length <= KEY_BYTES_MAX;
-    if (isPlainSet && strings !== undefined && strings.length < 2 * MERGED_SETS_MAX) {
-      strings.push(args[1]!, args[2]!);
-      continue;
-    }
-    strings = isPlainSet ? wordsOf("MSET", args[1]!, args[2]!) : undefined;
-    for (const command of name === "FLUSHDB" ? database.shardKeys.map(clearing) : [strings ?? args]) {
-      commands.push(command);
-      origins.push(write);
-    }
-  }
-  return { commands, origins };
-}
-
-/** Divides items into runs that each end as soon as they have the weight of a block. */
-function* inBlocks<Item>(items: readonly Item[], weigh: (item: Item) => number): Generator<Item[], void> {
-  for (let from = 0, end = 0; from < items.length; from = end) {
-    for (let weight = 0; end < items.length && weight < BLOCK_WEIGHT; ) weight += weigh(items[end++]!);
-    yield items.slice(from, end);
-  }
-}
-
 function halvesOf<Item>(items: readonly Item[]): Item[][] {
   return [items.slice(0, items.length >> 1), items.slice(items.length >> 1)];
 }
 
 function cannotApply(write: Write, database: number, cause: string): JobError {
-  return new JobError(
-    "BAD_INPUT",
-    `cannot apply ${describeWrite(write, database)}: ${cause}. ${START_AGAIN}`,
-  );
+  const advice = cause.includes("-cpu-ms")
+    ? "With a higher limit on the nodes, the import can continue"
+    : START_AGAIN;
+  return new JobError("BAD_INPUT", `cannot apply ${describeWrite(write, database)}: ${cause}. ${advice}`);
 }

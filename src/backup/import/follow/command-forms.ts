@@ -1,10 +1,7 @@
 /** Converts the form in which a source propagates a command into commands that the target accepts, and that have the same effect later. */
 import { fromUtf8 } from "../../../lib/bytes.ts";
-import { RdbError } from "../../../redis/rdb/value.ts";
-import { Refusal } from "../../items.ts";
-import { unpack } from "../../values.ts";
 import { upper, type Words, wordsOf } from "./units.ts";
-import { commandsOfValue, inPieces } from "./value-commands.ts";
+import { inPieces, restoring } from "./value-commands.ts";
 
 /** The commands that can be divided: the number of words before their items, and that of each item. */
 const DIVISIBLE = new Map<string, readonly [head: number, step: number]>([
@@ -40,33 +37,14 @@ export function formsOf(name: string, args: Words, receivedMs: number): readonly
       if (args.length < 4) return [args];
       const time = Number(fromUtf8(args[2]!));
       const isAbsolute = time === 0 || args.slice(4).some((option) => upper(option) === "ABSTTL");
-      return restoring(
-        args[1]!,
-        args[3]!,
-        isAbsolute ? Math.min(time, Number.MAX_SAFE_INTEGER) : after(args[2]!),
-      );
+      const deadlineMs = isAbsolute ? Math.min(time, Number.MAX_SAFE_INTEGER) : after(args[2]!);
+      return [restoring(args[1]!, args[3]!, deadlineMs)];
     }
     case "XADD":
     case "XTRIM":
       return [withPlainTrimming(args)];
     default:
       return divided(name, args);
-  }
-}
-
-/** The commands that replace a key with a result of DUMP. `deadlineMs`: 0 for none. */
-export function restoring(key: Uint8Array, payload: Uint8Array, deadlineMs: number): readonly Words[] {
-  const whole = [wordsOf("RESTORE", key, deadlineMs, payload, "ABSTTL", "REPLACE")];
-  if (payload.length <= WHOLE_BYTES_MAX) return whole;
-  try {
-    return [
-      wordsOf("DEL", key),
-      ...commandsOfValue(key, () => unpack({ type: "payload", payload }), deadlineMs || undefined),
-    ];
-  } catch (error) {
-    // The target then names the fault.
-    if (error instanceof RdbError || error instanceof Refusal) return whole;
-    throw error;
   }
 }
 

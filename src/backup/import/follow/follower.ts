@@ -139,12 +139,10 @@ export class Follower {
   }
 
   #count(units: readonly Unit[]): void {
-    const before = this.writes;
     for (const { writes } of units) {
       this.writes += writes.length;
       for (const { name } of writes) if (!EXPIRY_COMMANDS.includes(name)) this.clientWrites++;
     }
-    this.#parts.job.progress.advance(this.writes - before);
   }
 
   async #watchSlots(): Promise<void> {

@@ -13,9 +13,8 @@ import { checkpoints, type Job, JobError } from "../../job.ts";
 import { Refusals } from "../../refusals.ts";
 import { keyspaceOf, valueOfFound } from "../redis/found-items.ts";
 import type { Applier } from "./applier.ts";
-import { restoring } from "./command-forms.ts";
-import { ROUND_WEIGHT, type Unit, upper, type Words, weightOfUnit, wordsOf } from "./units.ts";
-import { commandsOfValue } from "./value-commands.ts";
+import { ROUND_WEIGHT, type Unit, unitOfValue, type Words, weightOfUnit, wordsOf } from "./units.ts";
+import { commandsOfValue, restoring } from "./value-commands.ts";
 
 const EMPTY_ZIPLIST_BYTES = 11;
 
@@ -96,17 +95,17 @@ export function streamDatabaseOf(file: ReadableFile): number {
 }
 
 function* unitsOf(record: RdbRecord): Generator<Unit, void> {
-  const writesOf = (args: Words, keys: Words) => [{ name: upper(args[0]), args, keys, id: undefined }];
-  if (record.kind === "library")
-    yield {
-      kind: "special",
-      primary: 0,
-      database: 0,
-      writes: writesOf(wordsOf("FUNCTION", "LOAD", record.code), []),
+  if (record.kind === "library") {
+    const write = {
+      name: "FUNCTION",
+      args: wordsOf("FUNCTION", "LOAD", record.code),
+      keys: [],
+      id: undefined,
     };
-  if (record.kind !== "key") return;
-  for (const args of commandsOfKey(record))
-    yield { kind: "keys", primary: 0, database: record.database, writes: writesOf(args, [record.key]) };
+    yield { kind: "special", primary: 0, database: 0, writes: [write] };
+  }
+  if (record.kind === "key")
+    for (const args of commandsOfKey(record)) yield unitOfValue(record.database, args);
 }
 
 function commandsOfKey({ key, value: found, deadlineMs }: RdbKey): Iterable<Words> {
@@ -114,7 +113,7 @@ function commandsOfKey({ key, value: found, deadlineMs }: RdbKey): Iterable<Word
     deadlineMs === undefined ? undefined : Math.min(Math.max(1, deadlineMs), Number.MAX_SAFE_INTEGER);
   const value = valueOfFound(found);
   if (value.type === "payload")
-    return isEmptyHash(value.payload) ? [] : restoring(key, value.payload, atMs ?? 0);
+    return isEmptyHash(value.payload) ? [] : [restoring(key, value.payload, atMs ?? 0)];
   return commandsOfValue(key, () => (value.type === "string" ? value : openValue(found)), atMs);
 }
 

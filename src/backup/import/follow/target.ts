@@ -4,7 +4,7 @@
  */
 import { DATABASES, isDatabase } from "../../../../protocol/databases.ts";
 import type { BytesReply } from "../../../../protocol/resp/resp-reply.ts";
-import { errorCodeOf } from "../../../../protocol/resp/single-command.ts";
+import { errorCodeOf, fitsRespLimits } from "../../../../protocol/resp/single-command.ts";
 import { shardOfSlot, slotOf } from "../../../../protocol/slots.ts";
 import { Client } from "../../../client/cluster-client.ts";
 import { FlotillaError } from "../../../client/errors.ts";
@@ -40,6 +40,8 @@ export interface Block {
   readonly key: Uint8Array;
   readonly commands: readonly Words[];
   readonly applied: readonly AppliedRange[];
+  /** The block is sent only once, and counts as refused if that fails. It may need more time than a request has, and its parts need less. */
+  readonly isDivisible?: boolean;
 }
 
 /** `replies` is missing if they were lost. A refused block has changed nothing; `at` is the index of the command that is at fault. */
@@ -55,6 +57,9 @@ interface ShardMark {
   /** Settles when the shard's latest block has ended. */
   turn: Promise<unknown>;
 }
+
+/** The error of a block with a command that cannot be sent. */
+export const OVERSIZED = "the command or one of its values exceeds the size limit";
 
 const PATIENCE_MS = 5 * 60_000;
 /** While the cluster takes no writes, the import prints the reason at this interval. A failover is over sooner. */
@@ -184,7 +189,9 @@ export class Target {
   }
 
   /** Applies a block after the earlier ones of its shard. Throws if another run has taken over. */
-  apply(block: Block): Promise<Exclude<Outcome, { kind: "overtaken" }>> {
+  async apply(block: Block): Promise<Exclude<Outcome, { kind: "overtaken" }>> {
+    const at = block.commands.findIndex((args) => !fitsRespLimits(args));
+    if (at >= 0) return { kind: "refused", error: OVERSIZED, at };
     const mark = this.#marks[block.database.shardOf(block.key)]!;
     const result = mark.turn.then(async () => {
       this.#job.signal.throwIfAborted();
@@ -196,7 +203,7 @@ export class Target {
       return outcome;
     });
     mark.turn = result.catch(() => undefined);
-    return result;
+    return await result;
   }
 
   /** Like `apply`, and throws if the block is refused. */
@@ -226,7 +233,7 @@ export class Target {
 
   /** Runs the block if the mark is the known one, and replaces the mark with `text`. `undefined` deletes it. */
   async #swap(
-    { database, key, commands }: Block,
+    { database, key, commands, isDivisible }: Block,
     mark: ShardMark,
     text: string | undefined,
   ): Promise<Outcome> {
@@ -238,16 +245,25 @@ export class Target {
       utf8(mark.version),
       utf8(text === undefined ? "" : `${version} ${text}`),
     ];
-    const replies = await this.#send(database.client, key, [[MULTI], swap, ...commands, [EXEC]]);
-    let outcome = outcomeOf(replies);
+    const block = [[MULTI], swap, ...commands, [EXEC]];
+    const shardKey = this.#default.shardKeys[database.shardOf(key)]!;
+    let outcome = await (isDivisible
+      ? sendOnce(database.client, key, block).then(outcomeOf, (error) => this.#cancel(shardKey, mark, error))
+      : this.#send(database.client, key, block).then(outcomeOf));
     // An earlier attempt may have changed the mark.
-    if (
-      outcome.kind === "overtaken" &&
-      (await this.#read(this.#default.shardKeys[database.shardOf(key)]!)).version === version
-    )
+    if (outcome.kind === "overtaken" && (await this.#read(shardKey)).version === version)
       outcome = { kind: "applied" };
     if (outcome.kind === "applied") mark.version = version;
     return outcome;
+  }
+
+  /** Gives the mark a new version, so that a block without a reply can no longer take effect. `overtaken`: that block may have come first. */
+  async #cancel(key: Uint8Array, mark: ShardMark, error: unknown): Promise<Outcome> {
+    if (!(error instanceof FlotillaError && error.retryable)) throw error;
+    const { text } = await this.#read(key);
+    const outcome = await this.#swap(this.#markOnly(key), mark, text);
+    if (outcome.kind === "refused") throw refusal(outcome.error);
+    return outcome.kind === "applied" ? { kind: "refused", error: error.message } : outcome;
   }
 
   async #read(key: Uint8Array): Promise<{ readonly version: string; readonly text: string }> {
@@ -262,13 +278,7 @@ export class Target {
     const startMs = this.#job.env.clock.nowMs();
     const attempt = async (isRepeated: boolean): Promise<BytesReply[]> => {
       if (isRepeated) await this.#runner.refresh();
-      const replies = await Client.pipeline(client, key, commands);
-      const problem = replies.includes(undefined)
-        ? "a node did not answer"
-        : replies.find(isTransient)?.message;
-      if (problem !== undefined)
-        throw new FlotillaError("UNAVAILABLE", `cannot write to the cluster: ${problem}`, "unknown");
-      return replies as BytesReply[];
+      return sendOnce(client, key, commands);
     };
     const shouldRetry = ({ retryable, message }: FlotillaError): boolean => {
       const nowMs = this.#job.env.clock.nowMs();
@@ -290,6 +300,16 @@ export function clearing(key: Uint8Array): Words {
 export function expectDatabase(number: number, subject: string): void {
   if (number >= DATABASES)
     throw new JobError("BAD_INPUT", `cannot apply ${subject}: the last database is ${DATABASES - 1}`);
+}
+
+/** Throws `FlotillaError` if another attempt might get other replies. */
+async function sendOnce(client: Client, key: Uint8Array, commands: readonly Words[]): Promise<BytesReply[]> {
+  const replies = await Client.pipeline(client, key, commands);
+  const problem = replies.includes(undefined)
+    ? "a node did not answer; if it is only slow, raise --timeout"
+    : replies.find(isTransient)?.message;
+  if (problem === undefined) return replies as BytesReply[];
+  throw new FlotillaError("UNAVAILABLE", `cannot write to the cluster: ${problem}`, "unknown");
 }
 
 /** `replies`: those of MULTI, the mark, the commands and EXEC. */

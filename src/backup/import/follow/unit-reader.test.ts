@@ -78,6 +78,11 @@ test("a transaction stays one unit up to the limit, and beyond it is returned be
     [1, false],
   ]);
   expect(shapesOf([["EXEC"], ["MULTI"], write, write, ["EXEC"]])).toEqual([[2, false]]);
+  expect(shapesOf([...largest, ["MOVE", "n", "1"], write, write, ["EXEC"]])).toEqual([
+    [ATOMIC_KEYS_MAX, false],
+    [1, false],
+    [2, false],
+  ]);
 });
 
 const NAMES =

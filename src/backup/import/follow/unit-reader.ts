@@ -63,12 +63,13 @@ export class UnitReader {
         (this.#isInTransaction && command.end - this.position.offset > ATOMIC_BYTES_MAX);
       // An oversized transaction cannot stay atomic, so it need not stay in memory. Its remaining commands become units of their own.
       if (this.#isInTransaction && !isOversized) continue;
+      // Without an open unit nothing is divided here, so the rest may still be atomic.
+      this.#isInTransaction &&= this.#openFrom === this.#units.length;
       for (const [at, unit] of this.#units.splice(0).entries()) {
         const isOnlyFlush = unit.writes.length === 1 && unit.writes[0]!.name === "FLUSHDB";
         if (isOnlyFlush) unit.kind = "special";
         complete.push(isOversized && at >= this.#openFrom ? { ...unit, isOversized } : unit);
       }
-      this.#isInTransaction = false;
       this.#openFrom = 0;
       this.#keyCount = 0;
       this.position = { offset: command.end, database: this.#database };

@@ -10,7 +10,7 @@ export interface Write {
   readonly name: string;
   readonly args: Words;
   readonly keys: Words;
-  /** An offset within the source's command, and so unique in its stream. `undefined`: the write belongs to a snapshot. */
+  /** An offset within the source's command, and so unique in its stream. `undefined`: no stream has the write, as in a snapshot. */
   readonly id: number | undefined;
 }
 
@@ -44,6 +44,12 @@ export function weightOf({ name, args }: Pick<Write, "name" | "args">): number {
 
 export function weightOfUnit({ writes }: Unit): number {
   return writes.reduce((sum, write) => sum + weightOf(write), 0);
+}
+
+/** A command that builds the value of its key, and has no place in a stream. */
+export function unitOfValue(database: number, args: Words): Unit {
+  const write = { name: upper(args[0]), args, keys: [args[1]!], id: undefined };
+  return { kind: "keys", primary: 0, database, writes: [write] };
 }
 
 export function wordsOf(...words: readonly (string | number | Uint8Array)[]): Uint8Array[] {

@@ -1,9 +1,10 @@
 /** The commands that create a key, in pieces that each fit into a transaction. */
-import { formatId, MIN_ID } from "../../../data/stream/id.ts";
+import { compareIds, formatId, MIN_ID, type StreamId } from "../../../data/stream/id.ts";
+import { fromUtf8 } from "../../../lib/bytes.ts";
 import { encodePayload, resultOf } from "../../../redis/rdb/dump-payload.ts";
 import type { RdbGroup, RdbHash, RdbStream, RdbStreamState, RdbValue } from "../../../redis/rdb/value.ts";
-import { scoreText } from "../../values.ts";
-import { type Words, wordsOf } from "./units.ts";
+import { scoreText, unpack } from "../../values.ts";
+import { upper, type Words, wordsOf } from "./units.ts";
 
 const PIECE_ITEMS = 2000;
 const PIECE_BYTES = 512 * 1024;
@@ -43,6 +44,23 @@ export function* commandsOfValue(
   if (deadlineMs !== undefined) yield wordsOf("PEXPIREAT", key, deadlineMs);
 }
 
+/** The command that replaces a key with a result of DUMP. `deadlineMs`: 0 for none. */
+export function restoring(key: Uint8Array, payload: Uint8Array, deadlineMs: number): Words {
+  return wordsOf("RESTORE", key, deadlineMs, payload, "ABSTTL", "REPLACE");
+}
+
+/** Whether `restoring` has made the command. */
+export function isRestoring(args: Words): boolean {
+  return upper(args[0]) === "RESTORE" && upper(args[5]) === "REPLACE";
+}
+
+/** Has the effect of a result of `restoring`, whatever its payload expands to. Throws `RdbError` or `Refusal`. */
+export function* piecesOfRestore([, key, deadlineMs, payload]: Words): Generator<Words, void> {
+  yield wordsOf("DEL", key!);
+  const open = (): RdbValue => unpack({ type: "payload", payload: payload! });
+  yield* commandsOfValue(key!, open, Number(fromUtf8(deadlineMs!)) || undefined);
+}
+
 /** Commands that begin with `head`, and together have the words of all items. */
 export function* inPieces<Item>(
   head: Words,
@@ -69,7 +87,7 @@ export function* inPieces<Item>(
 /** The groups come first, because only RESTORE sets the times of consumers, or makes a deleted entry pending. */
 function* commandsOfStream(key: Uint8Array, open: () => RdbStream): Generator<Words, void> {
   const { lastId, entriesAdded, maxDeletedId, groups } = stateOf(open());
-  const claimed = claimedEntries(groups, open);
+  const { claimed, trimmed } = claimedEntries(groups, open);
   const restored = groups.map((group) => ({
     ...group,
     consumers: group.consumers.map((one) => ({
@@ -84,7 +102,12 @@ function* commandsOfStream(key: Uint8Array, open: () => RdbStream): Generator<Wo
     0,
     resultOf(encodePayload({ type: "stream", elements: [], state: () => state }, 11)),
   );
-  for (const { id, fields } of open().elements) yield wordsOf("XADD", key, formatId(id)).concat(fields);
+  for (const id of trimmed) yield wordsOf("XADD", key, formatId(id), "", "");
+  let length = 0;
+  for (const { id, fields } of open().elements) {
+    yield wordsOf("XADD", key, formatId(id)).concat(fields);
+    length++;
+  }
   for (const { name, consumers } of groups) {
     for (const consumer of consumers) {
       for (const { id, deliveredMs, deliveries } of consumer.pending) {
@@ -94,6 +117,8 @@ function* commandsOfStream(key: Uint8Array, open: () => RdbStream): Generator<Wo
       }
     }
   }
+  for (let left = trimmed.length; left > 0; left -= PIECE_ITEMS)
+    yield wordsOf("XTRIM", key, "MAXLEN", length + Math.max(0, left - PIECE_ITEMS));
   yield wordsOf(
     "XSETID",
     key,
@@ -110,12 +135,20 @@ function stateOf(stream: RdbStream): RdbStreamState {
   return stream.state();
 }
 
-/** The ids of the pending entries that XCLAIM must add, because they are too many for RESTORE. */
-function claimedEntries(groups: readonly RdbGroup[], open: () => RdbStream): ReadonlySet<string> {
+/**
+ * `claimed`: the ids of the pending entries that XCLAIM must add, because they are too many for RESTORE. `trimmed`: those of them that precede
+ * the stream's first entry, in order. XCLAIM needs a placeholder for each.
+ */
+function claimedEntries(
+  groups: readonly RdbGroup[],
+  open: () => RdbStream,
+): { readonly claimed: ReadonlySet<string>; readonly trimmed: readonly StreamId[] } {
   const pending = groups.flatMap(({ consumers }) => consumers.flatMap((consumer) => consumer.pending));
-  const claimed = new Set<string>();
-  if (pending.length <= RESTORED_PENDING_MAX) return claimed;
-  const ids = new Set(pending.map(({ id }) => formatId(id)));
+  if (pending.length <= RESTORED_PENDING_MAX) return { claimed: new Set(), trimmed: [] };
+  const ids = new Map(pending.map(({ id }) => [formatId(id), id]));
+  const [first] = open().elements;
+  const trimmed = [...ids.values()].filter((id) => first === undefined || compareIds(id, first.id) < 0);
+  const claimed = new Set(trimmed.map(formatId));
   for (const { id } of open().elements) if (ids.has(formatId(id))) claimed.add(formatId(id));
-  return claimed;
+  return { claimed, trimmed: trimmed.sort(compareIds) };
 }
