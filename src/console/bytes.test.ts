@@ -52,8 +52,8 @@ test("a text with CRLF is edited without escapes, and keeps its line ends", () =
 });
 
 test("pasted line breaks are kept", () => {
-  expect(parseLine(lineWithPasted("x ", '{\n"a\\b"\n}', ""))).toEqual(utf8('x {\n"a\\b"\n}'));
-  expect(parseLine(lineWithPasted('"\\xff', "a\nb", '"'))).toEqual(Uint8Array.of(0xff, 97, 10, 98));
+  expect(parseLine(lineWithPasted("x ", '{\n"a\\b"\n}', "").join(""))).toEqual(utf8('x {\n"a\\b"\n}'));
+  expect(parseLine(lineWithPasted('"\\xff', "a\nb", '"').join(""))).toEqual(Uint8Array.of(0xff, 97, 10, 98));
 });
 
 test.each([
@@ -73,5 +73,19 @@ test("an edit in quotes ignores spaces around them, and may be replaced by plain
   expect(parseLine(' "\\xfe" ', '"\\xff"')).toEqual(Uint8Array.of(0xfe));
   expect(parseLine('{"a":"\\n"}', '""')).toEqual(utf8('{"a":"\\n"}'));
   for (const line of ["\\xfe", 'a"b"']) expect(() => parseLine(line, '"\\xff"')).toThrow("opening quote");
-  expect(lineWithPasted('"a', "\n", '" ', '""')).toBe('"a\\n" ');
+  expect(lineWithPasted('"a', "\n", '" ', '""').join("")).toBe('"a\\n" ');
+});
+
+test.each([
+  ["", "", "a\nb!"],
+  ["", " end", "a\nb! end"],
+  ['"x\\ny"', "", "x\nya\nb!"],
+  ["", '"x\\ny"', "a\nb!x\ny"],
+])("typing after lines were pasted between %j and %j continues them", (before, after, stored) => {
+  expect(parseLine(lineWithPasted(before, "a\nb", after).join("!"))).toEqual(utf8(stored));
+});
+
+test("a path is not taken for a byte escape", () => {
+  expect(parseLine("C:\\xampp", '""')).toEqual(utf8("C:\\xampp"));
+  expect(parseLine('"C:\\xampp\\php.exe" -v')).toEqual(utf8('"C:\\xampp\\php.exe" -v'));
 });

@@ -15,9 +15,9 @@ const JOINER = /(?<=\P{ASCII})(?:\u200c|\u200d)(?=\P{ASCII})/gu;
 /** Quotes are special only where plain text would not do: around nothing, a backslash, or a space at either end. */
 const QUOTED = /^"(?:| .*|.* |(?=.*\\).*)"$/s;
 /** A byte escape after an opening quote shows that escapes were meant, even if the closing quote is missing or misplaced. */
-const BEGINS_BINARY = /^".*\\x/s;
+const BEGINS_BINARY = /^".*\\x[\da-fA-F]{2}/s;
 /** Any remains of the escaped form: a quote at either end, or a byte escape. */
-const PARTLY_QUOTED = /^"|"$|\\x/;
+const PARTLY_QUOTED = /^"|"$|\\x[\da-fA-F]{2}/;
 /** A word of a well-formed command. The group is the text between double quotes. */
 const WORD = /"((?:\\.|[^"\\])*)"|'(?:\\.|[^'\\])*'|\S+/gs;
 const IN_QUOTES = /^".*"$/s;
@@ -85,10 +85,22 @@ export function editableLine(bytes: Uint8Array): string {
   return IN_QUOTES.test(line) ? quote(bytes) : line;
 }
 
-/** The line after `pasted` has replaced the text between `before` and `after`. A text area would drop carriage returns. */
-export function lineWithPasted(before: string, pasted: string, after: string, original = ""): string {
-  const isInQuotes = before !== "" && after !== "" && isEscaped(before + after, original);
-  return isInQuotes ? before + escapeBytes(utf8(pasted)) + after : lineOf(utf8(before + pasted + after));
+/**
+ * The escaped line after `pasted` has replaced the text between `before` and `after`, divided at the caret. The caret stays inside the quotes,
+ * because text that is typed behind them would make the whole line literal.
+ */
+export function lineWithPasted(
+  before: string,
+  pasted: string,
+  after: string,
+  original = "",
+): [head: string, tail: string] {
+  const escaped = (text: string): string => escapeBytes(utf8(text));
+  const rest = before + after;
+  if (!IN_QUOTES.test(rest.trim()) || !isEscaped(rest, original))
+    return [`"${escaped(before + pasted)}`, `${escaped(after)}"`];
+  const at = Math.min(Math.max(before.length, rest.indexOf('"') + 1), rest.lastIndexOf('"'));
+  return [rest.slice(0, at) + escaped(pasted), rest.slice(at)];
 }
 
 /** Splits a line as the prompt does. Throws if the line or one of its escapes is malformed. */

@@ -8,7 +8,14 @@ export function escapeLineBreaks(event: ClipboardEvent, original?: string): void
   event.preventDefault();
   const input = event.currentTarget as HTMLTextAreaElement;
   const { value, selectionStart, selectionEnd } = input;
-  input.value = lineWithPasted(value.slice(0, selectionStart), pasted, value.slice(selectionEnd), original);
+  const [head, tail] = lineWithPasted(
+    value.slice(0, selectionStart),
+    pasted,
+    value.slice(selectionEnd),
+    original,
+  );
+  input.value = head + tail;
+  input.setSelectionRange(head.length, head.length);
   input.dispatchEvent(new Event("input"));
 }
 
