@@ -83,6 +83,7 @@ export const LEVELS = [
       "activity",
     ],
   },
+  { level: 5, since: "0.5.0", features: [] },
 ] as const satisfies readonly {
   readonly level: number;
   readonly since: string;
