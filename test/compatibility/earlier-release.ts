@@ -27,6 +27,13 @@ export const RELEASES = [
     nodeFile: "src/bin/node.ts",
     redisCasesFile: "test/support/server/redis-cases.ts",
   },
+  {
+    version: "0.4.0",
+    commit: "3286e11",
+    featureLevel: 4,
+    nodeFile: "src/bin/node.ts",
+    redisCasesFile: "test/support/server/redis-cases.ts",
+  },
 ] as const;
 
 export type Release = (typeof RELEASES)[number];

@@ -1,4 +1,4 @@
-/** The names that a node offers on its HTTP port. `released/http-f69d13a.txt` was recorded with these functions. */
+/** The names that a node offers on its HTTP port. The files `released/http-*.txt` were recorded with these functions. */
 
 interface Operation {
   readonly parameters: readonly { readonly name: string; readonly in: string }[];

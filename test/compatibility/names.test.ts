@@ -1,4 +1,4 @@
-/** Every name that 0.2.0 and 0.3.0 offered to programs still exists. */
+/** Every name that the releases since 0.2.0 offered to programs still exists. */
 import { afterAll, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -76,7 +76,13 @@ function pathsOf(value: unknown, path = ""): string[] {
 }
 
 const lines = new Set(
-  ["names-1c71804.txt", "names-f69d13a.txt", "http-f69d13a.txt"].flatMap((name) =>
+  [
+    "names-1c71804.txt",
+    "names-f69d13a.txt",
+    "names-3286e11.txt",
+    "http-f69d13a.txt",
+    "http-3286e11.txt",
+  ].flatMap((name) =>
     readFileSync(join(import.meta.dir, "released", name), "utf8")
       .trim()
       .split("\n"),

@@ -1,4 +1,4 @@
-/** The three released nodes as processes, at free ports, on the code of today or of an earlier release. */
+/** The released nodes as processes, at free ports, on the code of today or of an earlier release. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Client } from "../../src/client/cluster-client.ts";
@@ -21,10 +21,10 @@ export class ReleasedCluster implements AsyncDisposable {
   #nodes: NodeProcess[] = [];
   readonly #clients: Client[] = [];
 
-  /** `directory` holds the directories `n1` to `n3`, which remember the ports from `basePort` on. */
-  constructor(directory: string, { basePort = 17411, hasSecret = false } = {}) {
+  /** `directory` holds the directories `n1`, `n2` and so on, which remember the ports from `basePort` on. */
+  constructor(directory: string, { basePort = 17411, hasSecret = false, nodes = 3 } = {}) {
     this.#directory = directory;
-    this.#ports = new Map(freePorts(3).map((port, index) => [basePort + index, port]));
+    this.#ports = new Map(freePorts(nodes).map((port, index) => [basePort + index, port]));
     this.#remembered = [...this.#ports.keys()];
     const secret = join(directory, "secret");
     if (hasSecret) writeFileSync(secret, "example".repeat(10));
@@ -76,14 +76,15 @@ export class ReleasedCluster implements AsyncDisposable {
     await node.start();
   }
 
-  async connect(): Promise<Client> {
+  /** `library` is the client class, by default today's. */
+  async connect(library: Pick<typeof Client, "open"> = Client): Promise<Client> {
     const network = bunTransport();
     const transport: Transport = {
       ...network,
       connect: (host, port, handler) => network.connect(host, this.#ports.get(port) ?? port, handler),
     };
     const addresses = this.#remembered.map((port) => `127.0.0.1:${port}`);
-    const client = await Client.open(
+    const client = await library.open(
       { addresses, requestTimeoutMs: 15_000 },
       { clock: systemClock(), transport, random: systemRandom() },
     );

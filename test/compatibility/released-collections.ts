@@ -1,4 +1,4 @@
-/** What the folders `types` and `backup` of version 0.3.0 hold. `released/README.md` describes them. */
+/** What the folders `types` and `backup` hold since version 0.3.0. `released/README.md` describes them. */
 import { expect } from "bun:test";
 import type { Client } from "../../src/client/client.ts";
 import { LATER_MS } from "./released-data.ts";

@@ -84,8 +84,13 @@ test.each(await releasedSources())(
     await runPrograms("after-");
 
     if (featureLevel < 3) return;
-    // Only today's library knows the coordinator. A Redis command is routed by its node.
+    // The library knows the coordinator since 0.4.0. A Redis command is routed by its node.
     const entries = KEYS.slice(0, 50).map((key) => [key, "2"] as const);
+    if (featureLevel >= 4) {
+      await store.batch(entries, { atomic: true });
+      expect(await store.getText(KEYS[0]!)).toBe("2");
+      return;
+    }
     const refusal = { code: "CROSS_SHARD", outcome: "notDone", message: expect.stringContaining("0.4.0") };
     await expect(store.batch(entries, { atomic: true })).rejects.toMatchObject(refusal);
     const putAll = store.transaction((tx) => {

@@ -7,12 +7,15 @@ import { connect } from "../../src/client/client.ts";
 import { fromUtf8, utf8 } from "../../src/lib/bytes.ts";
 import { open, type Store } from "../../src/storage/open.ts";
 import { TestStore, takeBackup } from "../support/backups.ts";
+import { cli } from "../support/cli.ts";
+import { withCluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
 import { freePorts } from "../support/free-port.ts";
 import { NodeProcess } from "../support/node-process.ts";
 import { RespClient } from "../support/server/resp-client.ts";
 import { testJob } from "../support/test-job.ts";
 import { RELEASES } from "./earlier-release.ts";
+import { ACROSS_CLUSTER, checkAcrossData } from "./released-accounts.ts";
 import { ReleasedCluster } from "./released-cluster.ts";
 import { checkCollectionData, TYPES_PORT } from "./released-collections.ts";
 import { checkClusterData, engineEntries, LATER_MS, unpackReleased } from "./released-data.ts";
@@ -70,21 +73,29 @@ test("a backup of what 0.2.0 stored can be restored", async () => {
   await checkClusterData(copy.client);
 }, 60_000);
 
-test("a backup of 0.3.0 with archived changes and a split can be restored", async () => {
-  using data = await unpackReleased("f69d13a");
-  await using copy = await restoredNode(new DirectoryStore(join(data.directory, "backup")));
-  await checkCollectionData(copy.client);
-}, 60_000);
+test.each(COMMITS.slice(2))(
+  "a backup of %s with archived changes and a split can be restored",
+  async (release) => {
+    using data = await unpackReleased(release);
+    await using copy = await restoredNode(new DirectoryStore(join(data.directory, "backup")));
+    await checkCollectionData(copy.client);
+  },
+  60_000,
+);
 
-test("the keys of that backup can be put back into a cluster in use", async () => {
-  using data = await unpackReleased("f69d13a");
-  const store = new DirectoryStore(join(data.directory, "backup"));
-  await using copy = await restoredNode(store);
-  await copy.client.command(["FLUSHDB"]);
-  const options = { keyspace: "default", prefix: utf8(""), untilMs: undefined, confirm: () => true };
-  await restorePrefix(store, copy.client, testJob(), options);
-  await checkCollectionData(copy.client);
-}, 60_000);
+test.each(COMMITS.slice(2))(
+  "the keys of that backup of %s can be put back into a cluster in use",
+  async (release) => {
+    using data = await unpackReleased(release);
+    const store = new DirectoryStore(join(data.directory, "backup"));
+    await using copy = await restoredNode(store);
+    await copy.client.command(["FLUSHDB"]);
+    const options = { keyspace: "default", prefix: utf8(""), untilMs: undefined, confirm: () => true };
+    await restorePrefix(store, copy.client, testJob(), options);
+    await checkCollectionData(copy.client);
+  },
+  60_000,
+);
 
 test.each(COMMITS)("a cluster of %s", async (release) => {
   using data = await unpackReleased(release);
@@ -142,15 +153,48 @@ test.each(COMMITS.slice(1))(
   60_000,
 );
 
-test("a killed cluster of 0.3.0 with collections, a function and two groups", async () => {
-  using data = await unpackReleased("f69d13a");
-  await using cluster = new ReleasedCluster(join(data.directory, "types"), { basePort: TYPES_PORT });
+test.each(COMMITS.slice(2))(
+  "a killed cluster of %s with collections, a function and two groups",
+  async (release) => {
+    using data = await unpackReleased(release);
+    await using cluster = new ReleasedCluster(join(data.directory, "types"), { basePort: TYPES_PORT });
+    for (const start of [1, 2]) {
+      await cluster.start();
+      const client = await cluster.connect();
+      await checkCollectionData(client);
+      expect((await client.topology()).groups).toHaveLength(2);
+      expect(await client.command<number>(["RPUSH", "starts", start])).toBe(start);
+      await cluster.stop();
+    }
+  },
+  60_000,
+);
+
+test("a cluster of 0.4.0 with four groups and four replicas, killed during transfers across groups", async () => {
+  using data = await unpackReleased("3286e11");
+  await using cluster = new ReleasedCluster(join(data.directory, "across"), ACROSS_CLUSTER);
   for (const start of [1, 2]) {
     await cluster.start();
     const client = await cluster.connect();
-    await checkCollectionData(client);
-    expect((await client.topology()).groups).toHaveLength(2);
+    await checkAcrossData(client);
+    expect((await client.topology()).groups).toHaveLength(4);
     expect(await client.command<number>(["RPUSH", "starts", start])).toBe(start);
     await cluster.stop();
   }
+}, 60_000);
+
+test("a backup of 0.4.0 with archived transfers across groups can be restored", async () => {
+  using data = await unpackReleased("3286e11");
+  await using copy = await restoredNode(new DirectoryStore(join(data.directory, "backup-across")));
+  await checkAcrossData(copy.client);
+}, 60_000);
+
+test("an export of 0.4.0 with deadlines of fields can be imported", async () => {
+  using data = await unpackReleased("3286e11");
+  await withCluster({ nodes: 1 }, async (cluster) => {
+    expect(await cli(cluster.addresses(), "import", join(data.directory, "export.jsonl"))).toMatchObject({
+      code: 0,
+    });
+    await checkAcrossData(await cluster.connect());
+  });
 }, 60_000);

@@ -80,7 +80,10 @@ describe.each(await releasedSources())("$version", ({ commit, root, main, redisC
     using data = await unpackReleased(commit);
     await using nodes = new ReleasedCluster(join(data.directory, "three"), { hasSecret: featureLevel > 1 });
     const runClient = async (library: string, prefix: string) => {
-      for (const program of ["client.ts", "client-0.2.0.ts", "client-0.3.0.ts"].slice(0, featureLevel)) {
+      for (const program of ["client.ts", "client-0.2.0.ts", "client-0.3.0.ts", "client-0.4.0.ts"].slice(
+        0,
+        featureLevel,
+      )) {
         expect(await runProgram(library, program, ["127.0.0.1:17411", prefix], nodes.ports)).toEqual(SUCCESS);
       }
     };
