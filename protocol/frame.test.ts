@@ -1,6 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
 import { concatBytes, utf8 } from "../src/lib/bytes.ts";
+import { cpuMsOf } from "../test/support/cpu-time.ts";
 import { ByteWriter } from "./cbor.ts";
 import { ProtocolError } from "./errors.ts";
 import { beginFrame, endFrame, type Frame, FrameReader } from "./frame.ts";
@@ -155,14 +156,15 @@ describe("a malformed stream is refused", () => {
     const bytes = frameBytes(1, 0, 1, new Uint8Array(1024 * 1024).fill(7));
     const reader = new FrameReader(bytes.length);
     let frames = 0;
-    const started = performance.now();
-    for (let at = 0; at < bytes.length; at++) {
-      reader.push(bytes.subarray(at, at + 1));
-      if (reader.next() !== undefined) frames++;
-    }
-    expect(frames).toBe(1);
+    const cpuMs = cpuMsOf(() => {
+      for (let at = 0; at < bytes.length; at++) {
+        reader.push(bytes.subarray(at, at + 1));
+        if (reader.next() !== undefined) frames++;
+      }
+      expect(frames).toBe(1);
+    });
     // This takes about 0.2 s. Copying everything at each byte would take minutes.
-    expect(performance.now() - started).toBeLessThan(10_000);
+    expect(cpuMs).toBeLessThan(10_000);
   });
 });
 

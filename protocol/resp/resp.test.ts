@@ -1,6 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
 import { concatBytes, fromUtf8, utf8 } from "../../src/lib/bytes.ts";
+import { cpuMsOf } from "../../test/support/cpu-time.ts";
 import { ByteWriter } from "../cbor.ts";
 import { ProtocolError } from "../errors.ts";
 import { RESP_LIMITS, type RespCommand, type RespLimits, RespReader, RespWriter } from "./resp.ts";
@@ -152,15 +153,16 @@ describe("RespReader", () => {
     const value = new Uint8Array(1024 * 1024).fill(0x2a);
     const stream = multibulk([utf8("SET"), utf8("k"), value]);
     const reader = new RespReader();
-    const started = performance.now();
-    for (let at = 0; at < stream.length - 1; at++) {
-      reader.push(stream.subarray(at, at + 1));
-      if (reader.next() !== undefined) throw new Error("too early");
-    }
-    reader.push(stream.subarray(stream.length - 1));
-    expect(reader.next()?.[2]).toEqual(value);
+    const cpuMs = cpuMsOf(() => {
+      for (let at = 0; at < stream.length - 1; at++) {
+        reader.push(stream.subarray(at, at + 1));
+        if (reader.next() !== undefined) throw new Error("too early");
+      }
+      reader.push(stream.subarray(stream.length - 1));
+      expect(reader.next()?.[2]).toEqual(value);
+    });
     // This takes about 0.2 s. Copying or searching everything at each byte would take minutes.
-    expect(performance.now() - started).toBeLessThan(10_000);
+    expect(cpuMs).toBeLessThan(10_000);
   });
 });
 

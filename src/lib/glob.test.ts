@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { cpuMsOf } from "../../test/support/cpu-time.ts";
 import { fromUtf8, utf8 } from "./bytes.ts";
 import { globMatches, globPrefix } from "./glob.ts";
 
@@ -33,10 +34,11 @@ test.each([
 });
 
 test("a pattern with many stars takes a bounded number of steps", () => {
-  const started = performance.now();
-  expect(matches("a*".repeat(50), `${"a".repeat(20_000)}b`)).toBe(true);
-  expect(matches(`${"a*".repeat(50)}c`, "a".repeat(20_000))).toBe(false);
-  expect(performance.now() - started).toBeLessThan(2_000);
+  const cpuMs = cpuMsOf(() => {
+    expect(matches("a*".repeat(50), `${"a".repeat(20_000)}b`)).toBe(true);
+    expect(matches(`${"a*".repeat(50)}c`, "a".repeat(20_000))).toBe(false);
+  });
+  expect(cpuMs).toBeLessThan(2_000);
 });
 
 test.each([

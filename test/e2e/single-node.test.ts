@@ -2,12 +2,15 @@
 import { expect, test } from "bun:test";
 import { fromUtf8 } from "../../src/lib/bytes.ts";
 import { withCluster } from "../support/cluster.ts";
+import { loopCpuMs } from "../support/watched-command.ts";
 
-/** The goal is one second, with more time for a machine that also runs other tests. */
-const SERVING_MS_MAX = 4000;
+/** The goal is one second, with more time for a slow processor. */
+const SERVING_CPU_MS_MAX = 4000;
+/** Longer than the test may take, so the node must not wait for an election. */
+const FLAGS = ["--election-timeout-ms", "60000"];
 
 test("a single node acknowledges a write soon after its start, and keeps it", async () => {
-  await withCluster({ nodes: 1 }, async (cluster) => {
+  await withCluster({ nodes: 1, flags: FLAGS }, async (cluster) => {
     const [node] = cluster.nodes as [(typeof cluster.nodes)[0]];
     const idleMib = node.residentBytes() / (1024 * 1024);
     const first = await cluster.connect();
@@ -24,7 +27,7 @@ test("a single node acknowledges a write soon after its start, and keeps it", as
         `alone: listens after ${listensMs.toFixed(0)} ms, first write acknowledged after ${writesMs.toFixed(0)} ms; ` +
           `${idleMib.toFixed(0)} MiB resident when idle`,
       );
-      expect(writesMs).toBeLessThan(SERVING_MS_MAX);
+      expect(loopCpuMs(node)).toBeLessThan(SERVING_CPU_MS_MAX);
       expect(fromUtf8((await client.get("kept"))!)).toBe("by one");
     }
   });

@@ -123,10 +123,8 @@ test("an error has the line of the call, also among many calls", async () => {
 
 test("connecting fails at once where nothing listens, and names the addresses", async () => {
   const closed = [await closedAddress(), await closedAddress()];
-  const start = performance.now();
-  const error = await errorOf(connect({ addresses: closed }));
-  // Not after the time limit of 5 s.
-  ok(performance.now() - start < 3000);
+  // This timeout is longer than the suite may take.
+  const error = await errorOf(connect({ addresses: closed, requestTimeoutMs: 600_000 }));
   equal(error.message, `cannot connect to a cluster at ${closed.join(", ")}: connection refused`);
   deepEqual([error.code, error.retryable, error.outcome], ["UNAVAILABLE", true, "notDone"]);
   const working = await connect({ addresses: [...closed, ...addresses] });

@@ -1,5 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { type Random, seededRandom } from "../../src/lib/prng.ts";
+import { cpuMsOf } from "./cpu-time.ts";
 import type { Action, Operation } from "./history.ts";
 import { assertLinearizable, checkLinearizable } from "./linearizability.ts";
 import { testSeed } from "./seed.ts";
@@ -324,11 +325,12 @@ test("the checker agrees with a brute-force search", () => {
 test("tens of thousands of operations take seconds, with many of unknown outcome too", () => {
   const random = seededRandom(SEED + 3);
   const history = honestHistory(random, { operations: 40_000, keys: 30, spread: 100, unknownOneIn: 100 });
-  const started = performance.now();
-  assertLinearizable(history);
-  const stormy = honestHistory(random, { operations: 3_000, keys: 30, spread: 100, unknownOneIn: 2 });
-  assertLinearizable(stormy);
-  expect(performance.now() - started).toBeLessThan(15_000);
+  const cpuMs = cpuMsOf(() => {
+    assertLinearizable(history);
+    const stormy = honestHistory(random, { operations: 3_000, keys: 30, spread: 100, unknownOneIn: 2 });
+    assertLinearizable(stormy);
+  });
+  expect(cpuMs).toBeLessThan(15_000);
 });
 
 test("a violation late in a long history with many unknown operations is found too", () => {
