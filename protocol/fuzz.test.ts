@@ -17,6 +17,7 @@ import {
 import { anyEffects } from "../test/support/protocol/effects.ts";
 import { frameOf, written } from "../test/support/protocol/frames.ts";
 import { anyGossip } from "../test/support/protocol/gossip.ts";
+import { testSeed } from "../test/support/seed.ts";
 import { CborReader } from "./cbor.ts";
 import { decodeObject } from "./cbor-object.ts";
 import { withCaller } from "./client/caller.ts";
@@ -42,9 +43,8 @@ import {
 import { encodePreamble, encodePreambleReply, parsePreamble, parsePreambleReply } from "./preamble.ts";
 import { RespReader } from "./resp/resp.ts";
 
-const SEED = Number(process.env.SEED ?? Math.floor(Math.random() * 2 ** 31));
+const SEED = testSeed("protocol/fuzz.test.ts");
 const RUNS = Number(process.env.FUZZ_RUNS ?? 20_000);
-console.log(`protocol/fuzz.test.ts: SEED=${SEED}`);
 
 const N1 = nodeId("n1");
 const N2 = nodeId("n2");

@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import { NO_SESSION } from "../../protocol/messages.ts";
+import { testSeed } from "../../test/support/seed.ts";
 import { seededRandom } from "../lib/prng.ts";
 import { BOOLEAN } from "./answers.ts";
 import { Call } from "./call.ts";
@@ -78,8 +79,7 @@ test("an answer to an old session does not affect the new one", () => {
 });
 
 test("numbers are dense, within the window, and acknowledged only when answered, in any order of answers", () => {
-  const seed = Math.floor(Math.random() * 2 ** 32);
-  console.info(`session seed ${seed}`);
+  const seed = testSeed("session");
   const random = seededRandom(seed);
   const { session, admitted, first } = opened(16);
   const answered = new Set<number>();

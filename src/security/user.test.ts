@@ -1,5 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
+import { testSeed } from "../../test/support/seed.ts";
 import { fromUtf8, prefixEnd, utf8 } from "../lib/bytes.ts";
 import { globMatches } from "../lib/glob.ts";
 import { type NamedCommand, Permissions } from "./permissions.ts";
@@ -93,8 +94,7 @@ describe("keys", () => {
     maxLength: 5,
   });
   test("a range is allowed only if every key in it is", () => {
-    const seed = Number(process.env.SEED ?? Date.now() % 1_000_000);
-    console.log(`ranges: SEED=${seed}`);
+    const seed = testSeed("ranges");
     fc.assert(
       fc.property(
         text,
@@ -142,8 +142,7 @@ test("channels and keyspaces", () => {
 });
 
 test("any rules either make a user, or are refused and change nothing", () => {
-  const seed = Number(process.env.SEED ?? Date.now() % 1_000_000);
-  console.log(`rules: SEED=${seed}`);
+  const seed = testSeed("rules");
   const words = [
     "on",
     "off",

@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import { encodePreamble, parsePreambleReply } from "../../protocol/preamble.ts";
+import { testSeed } from "../../test/support/seed.ts";
 import { BinaryClient } from "../../test/support/server/binary-client.ts";
 import { pushableClock } from "../../test/support/server/pushable-clock.ts";
 import { RawClient } from "../../test/support/server/raw-client.ts";
@@ -281,8 +282,7 @@ test("a stopping server closes its peers last, because requests in flight may ne
 });
 
 test("random bytes affect only their own connection", async () => {
-  const seed = Number(process.env.SEED ?? Date.now() % 1_000_000);
-  console.log(`random bytes: SEED=${seed}`);
+  const seed = testSeed("random bytes");
   const random = seededRandom(seed);
   const { port, server } = await start();
   const witness = await BinaryClient.connect(port);

@@ -4,6 +4,7 @@ import { fromUtf8, utf8 } from "../../src/lib/bytes.ts";
 import { seededRandom } from "../../src/lib/prng.ts";
 import { withCluster } from "../support/cluster.ts";
 import { RawConnection } from "../support/raw-connection.ts";
+import { testSeed } from "../support/seed.ts";
 import { compareWithRedis } from "../support/server/random/compare.ts";
 import { REDIS_CASES } from "../support/server/redis-cases.ts";
 import { startRedisServer } from "../support/server/redis-server.ts";
@@ -39,8 +40,7 @@ console.log(
 test.skipIf(redisServer === null).each(["0", "1"] as const)(
   "random commands through two nodes have Redis' replies, in database %s",
   async (database) => {
-    const seed = Number(process.env.SEED ?? Date.now() % 1_000_000);
-    console.log(`random commands: SEED=${seed}`);
+    const seed = testSeed("random commands");
     const redis = await startRedisServer(redisServer!);
     const ports = cluster()
       .nodes.slice(1)

@@ -2,6 +2,7 @@ import { describe, expect, test } from "bun:test";
 import { ERRORS, type ErrorName } from "../../../../protocol/errors.ts";
 import { THIS_PROGRAM } from "../../../../protocol/features.ts";
 import { eventually } from "../../../../test/support/eventually.ts";
+import { testSeed } from "../../../../test/support/seed.ts";
 import type { MemoryNode } from "../../../../test/support/server/memory-node.ts";
 import { pushableClock } from "../../../../test/support/server/pushable-clock.ts";
 import { HASH_SHAPES, LIST_SHAPES, SET_SHAPES } from "../../../../test/support/server/random/collections.ts";
@@ -50,8 +51,7 @@ test.each([
   ["Redis' own replies", REDIS_CASES],
   ["Flotilla's own commands", OWN_CASES],
 ])("%s: in one write to a store that answers reads in any order", async (_what, cases) => {
-  const seed = Number(process.env.SEED ?? Date.now() % 1_000_000);
-  console.log(`a slow store: SEED=${seed}`);
+  const seed = testSeed("a slow store");
   const { port, handler } = await start();
   answerInAnyOrder(handler, seededRandom(seed));
   const client = await RawClient.connect(port);

@@ -25,8 +25,7 @@ describe.skipIf(program === null)("random commands have Redis' replies", () => {
     ["RESP2", "a store that answers at once"],
     ["RESP3", "a store that answers reads in any order"],
   ])("in %s, with %s", async (version, store) => {
-    const seed = Number(process.env.SEED ?? Date.now() % 1_000_000);
-    console.log(`random commands: SEED=${seed}`);
+    const seed = testSeed("random commands");
     redis ??= await startRedisServer(program!);
     const { port, handler } = await start();
     if (store.includes("any order")) answerInAnyOrder(handler, seededRandom(seed));

@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { THIS_PROGRAM } from "../../../../protocol/features.ts";
 import { BATCH_KEYS_MAX, KEY_BYTES_MAX, VALUE_BYTES_MAX } from "../../../../protocol/limits.ts";
+import { testSeed } from "../../../../test/support/seed.ts";
 import { LEVEL_3 } from "../../../../test/support/server/groups.ts";
 import type { HeldRequest } from "../../../../test/support/server/interceptor.ts";
 import type { MemoryNode } from "../../../../test/support/server/memory-node.ts";
@@ -20,8 +21,7 @@ const hold = (server: MemoryNode): HeldRequest[] => {
 };
 
 test("replies have the order of the commands, whatever the order of the responses", async () => {
-  const seed = Number(process.env.SEED ?? Date.now() % 1_000_000);
-  console.log(`answers in random order: SEED=${seed}`);
+  const seed = testSeed("answers in random order");
   const random = seededRandom(seed);
   const server = await start();
   const held = hold(server);
@@ -239,8 +239,7 @@ test("a client that reads late gets all replies, in order", async () => {
 });
 
 test("large values whose responses come at once and in any order are sent completely and in order", async () => {
-  const seed = Number(process.env.SEED ?? Date.now() % 1_000_000);
-  console.log(`values in random order: SEED=${seed}`);
+  const seed = testSeed("values in random order");
   const random = seededRandom(seed);
   const server = await start({ replyBytesPause: 64 * 1024, replyBytesMax: 65 * 1024 * 1024 });
   const { handler } = server;
