@@ -2,11 +2,15 @@
  * Runs the quick tests; with `--slow`, those in `*.slow.test.ts`; with `--all`, both. The last line is the number of passed and failed
  * tests. Other arguments go to `bun test`, so `bun scripts/run-tests.ts src/raft` runs a part.
  *
- * All randomness in the tests comes from one seed, which is printed. `SEED=<seed>` in the environment repeats the run.
+ * The tests generate their inputs from one seed, which is printed. `SEED=<seed>` in the environment repeats those inputs, but not the
+ * timing of real processes.
+ *
+ * Skipped tests are listed with the prerequisites that the machine lacks. With `FLOTILLA_TEST_NO_SKIPS=1`, either fails the run.
  */
 import { mkdtempSync, openSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { missingPrerequisites } from "../test/support/prerequisites.ts";
 
 /** The default timeout of a test. Bun's own is 5 s, which is too short for real processes on a busy machine. */
 const TEST_MS_MAX = 20_000;
@@ -38,6 +42,8 @@ interface Counts {
   readonly failed: number;
   /** The file, name and error of each failed test. */
   readonly failures: readonly string[];
+  /** The file and name of each skipped test. */
+  readonly skipped: readonly string[];
 }
 
 interface Part {
@@ -54,6 +60,13 @@ const seed = process.env.SEED ?? String(crypto.getRandomValues(new Uint32Array(1
 const ENVIRONMENT = { ...process.env, SEED: seed, npm_config_user_agent: `bun/${Bun.version}` };
 console.log(`seed ${seed} (SEED=${seed} repeats it)`);
 
+const maySkip = process.env.FLOTILLA_TEST_NO_SKIPS !== "1";
+const missing = missingPrerequisites();
+if (!maySkip && missing.length > 0) {
+  console.log([...missing, "no test ran, because FLOTILLA_TEST_NO_SKIPS forbids skipping any"].join("\n"));
+  process.exit(1);
+}
+
 const directory = mkdtempSync(join(tmpdir(), "flotilla-tests-"));
 const asked = process.argv.slice(2);
 const suite = SUITES.get(asked.join());
@@ -65,16 +78,21 @@ rmSync(directory, { recursive: true });
 const exitCode = done.find((part) => part.exitCode !== 0)?.exitCode ?? 0;
 const counts = done.map((part) => part.counts).filter((each) => each !== undefined);
 // The output is long, and logs often keep only its end.
+const skipped = counts.flatMap((each) => each.skipped);
+for (const line of [...skipped, ...missing]) console.log(line);
+if (!maySkip && skipped.length > 0) console.log("FLOTILLA_TEST_NO_SKIPS counts skipped tests as failed");
 for (const { failures } of counts) for (const failure of failures) console.log(failure);
 if (counts.length < done.length) console.log("the tests ended without a report");
 const passed = counts.reduce((sum, each) => sum + each.passed, 0);
-const counted = counts.reduce((sum, each) => sum + each.failed, 0);
+const counted = counts.reduce((sum, each) => sum + each.failed, maySkip ? 0 : skipped.length);
 if (counts.length === done.length && passed + counted === 0) console.log("no tests ran");
 if (exitCode !== 0) console.log(`to repeat: SEED=${seed} bun scripts/run-tests.ts ${asked.join(" ")}`);
 // Failures outside of a test, such as in an import, show only in the exit code.
 const isWhole = exitCode === 0 && passed > 0 && counts.length === done.length;
 const failed = Math.max(counted, isWhole ? 0 : 1);
-console.log(`${passed} passed, ${failed} failed`);
+console.log(
+  `${passed} passed, ${failed} failed${maySkip && skipped.length > 0 ? `, ${skipped.length} skipped` : ""}`,
+);
 process.exit(failed === 0 ? 0 : 1);
 
 function runSuite(isSelected: (file: string) => boolean): readonly Promise<Part>[] {
@@ -113,7 +131,7 @@ async function runPart(selection: readonly string[], priority: "normal" | "low" 
   };
 }
 
-/** The totals of Bun's JUnit report, or `undefined` without one. Skipped tests are in neither number. */
+/** The totals of Bun's JUnit report, or `undefined` without one. Skipped tests have neither passed nor failed. */
 function readCounts(path: string): Counts | undefined {
   let xml: string;
   try {
@@ -125,20 +143,37 @@ function readCounts(path: string): Counts | undefined {
   if (totals === undefined) return undefined;
   const count = (name: string): number => Number(new RegExp(` ${name}="(\\d+)"`).exec(totals)?.[1] ?? 0);
   const failed = count("failures") + count("errors");
-  return { passed: count("tests") - failed - count("skipped"), failed, failures: failuresIn(xml) };
+  return {
+    passed: count("tests") - failed - count("skipped"),
+    failed,
+    failures: failuresIn(xml),
+    skipped: skippedIn(xml),
+  };
+}
+
+function skippedIn(xml: string): readonly string[] {
+  return Array.from(xml.matchAll(/<testcase ([^>]*)>\s*<skipped\b/g), ([, test]) =>
+    withoutEntities(`skipped: ${titleOf(test!)}`),
+  );
 }
 
 function failuresIn(xml: string): readonly string[] {
   return Array.from(
     xml.matchAll(/<testcase ([^>]*)>\s*<failure ([^>]*)>([^<]*)/g),
     ([, test, failure, text]) => {
-      const attribute = (tag: string, name: string): string =>
-        new RegExp(`\\b${name}="([^"]*)"`).exec(tag)?.[1] ?? "";
       const error = text!.trim() || attribute(failure!, "message");
-      const report = `failed: ${attribute(test!, "file")}:${attribute(test!, "line")}: ${attribute(test!, "name")}\n${error}`;
+      const report = `failed: ${titleOf(test!)}\n${error}`;
       return withoutEntities(report).slice(0, FAILURE_LENGTH_MAX);
     },
   );
+}
+
+function titleOf(test: string): string {
+  return `${attribute(test, "file")}:${attribute(test, "line")}: ${attribute(test, "name")}`;
+}
+
+function attribute(tag: string, name: string): string {
+  return new RegExp(`\\b${name}="([^"]*)"`).exec(tag)?.[1] ?? "";
 }
 
 function withoutEntities(text: string): string {

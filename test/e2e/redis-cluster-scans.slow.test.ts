@@ -7,6 +7,7 @@ import { Cluster } from "ioredis";
 import { createCluster } from "redis";
 import { type TestCluster, withCluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
+import { pythonWithRedis } from "../support/prerequisites.ts";
 
 const KEYS = Array.from({ length: 200 }, (_, i) => `key:${i}`);
 
@@ -70,10 +71,7 @@ async function nodeRedis(cluster: TestCluster): Promise<Client> {
   };
 }
 
-const PYTHON = ["/usr/bin/python3", "python3"].find(
-  (path) => Bun.which(path) !== null && Bun.spawnSync([path, "-c", "import redis.cluster"]).success,
-);
-if (PYTHON === undefined) console.log("redis-py is not installed: it is not tested");
+const PYTHON = pythonWithRedis();
 
 /** `sys.argv`: the port, what to do, and the value to write. */
 const SCRIPT = `

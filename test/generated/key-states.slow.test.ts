@@ -135,7 +135,9 @@ describe.each(KEYSPACE_KINDS)("in the keyspace %s", (kind) => {
     }),
   );
 
-  test.skipIf(!hasRedis72 || !isRaft)("Redis commands on keys of another type", () =>
+  // Leaderless keyspaces hold only strings.
+  if (!isRaft) return;
+  test.skipIf(!hasRedis72)("Redis commands on keys of another type", () =>
     compare("other", "expiring", (sample, index) => {
       const others = COLLECTION_TYPES.filter((type) => type !== sample.type);
       if (kind !== "default") return [others[(index + kindIndex) % others.length]!];

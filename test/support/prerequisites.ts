@@ -1,0 +1,51 @@
+/** What some tests need from the machine. Without it, they are skipped or leave out a part. `.ci/run` installs the programs. */
+import { RELEASES } from "../compatibility/earlier-release.ts";
+import { ROOT } from "../house/source-files.ts";
+import { CHROMIUM } from "./browser.ts";
+import { canRunContainers } from "./deploy/containers.ts";
+import { canFakeClocks } from "./fake-clock.ts";
+import { WEED } from "./s3-server.ts";
+import { furtherPeers } from "./server/redis-peers.ts";
+import { hasRedis72 } from "./server/redis-server.ts";
+import { canMount } from "./small-disk.ts";
+
+const onPath = (...programs: string[]): boolean => programs.every((name) => Bun.which(name) !== null);
+const succeeds = (...command: [string, ...string[]]): boolean =>
+  onPath(command[0]) && Bun.spawnSync(command, { cwd: ROOT }).success;
+
+/** A Python that has redis-py, if there is one. */
+export function pythonWithRedis(): string | undefined {
+  return ["/usr/bin/python3", "python3"].find((path) => succeeds(path, "-c", "import redis.cluster"));
+}
+
+/** A sentence for each prerequisite that this machine lacks, which names the tests that need it. */
+export function missingPrerequisites(): string[] {
+  const peers = furtherPeers().map(({ name }) => name);
+  const prerequisites: (readonly [name: string, isMet: boolean, tests: string])[] = [
+    ["redis-server 7.2 on the PATH", hasRedis72, "comparisons with Redis"],
+    ["redis-cli and redis-benchmark", onPath("redis-cli", "redis-benchmark"), "the tests with Redis' tools"],
+    ...["Redis 6.2", "Redis 8.8", "Valkey 9.1"].map(
+      (name) =>
+        [`${name} in FLOTILLA_TEST_PEERS`, peers.includes(name), "imports, exports and comparisons"] as const,
+    ),
+    ["redis-py", pythonWithRedis() !== undefined, "the scans of cluster clients"],
+    ["SeaweedFS' weed", WEED !== null, "backups to S3"],
+    ["prometheus and promtool", onPath("prometheus", "promtool"), "the alerts and the dashboard"],
+    ["Chromium", CHROMIUM !== null, "the web console"],
+    ["libfaketime", canFakeClocks, "a node with a wrong clock"],
+    ["curl", onPath("curl"), "the HTTP examples"],
+    ["node and npm", onPath("node", "npm"), "the package on Node"],
+    ["python3", onPath("python3"), "a node whose output is not read"],
+    ["permission to mount in a user namespace", canMount(), "full disks"],
+    ["permission to create a process namespace", succeeds("unshare", "-Urpf", "true"), "a node as process 1"],
+    ["ip and permission to create network namespaces", canRunContainers(), "the deployment files"],
+    [
+      "the full Git history",
+      RELEASES.every(({ commit }) => succeeds("git", "cat-file", "-e", commit)),
+      "the nodes and clients of released versions",
+    ],
+  ];
+  return prerequisites
+    .filter(([, isMet]) => !isMet)
+    .map(([name, , tests]) => `missing: ${name}, needed for ${tests}`);
+}
