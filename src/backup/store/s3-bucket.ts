@@ -6,6 +6,8 @@ import { AwsV4Signer } from "aws4fetch";
 import type { Timer } from "../../env/env.ts";
 import { shorten } from "../../lib/printable-text.ts";
 import { type Job, JobError, waited } from "../job.ts";
+import { S3Conditions } from "./s3-conditions.ts";
+import { isGatewayPage } from "./s3-gateway-page.ts";
 import { S3Xml } from "./s3-xml.ts";
 
 export interface S3Credentials {
@@ -68,27 +70,44 @@ const FAILURES_BEFORE_WARNING = 3;
 
 const REDIRECTS_MAX = 5;
 
-/** A gateway may redirect to a maintenance page for a while. */
-const TRANSIENT_STATUSES = [302, 303, 408, 429, 500, 502, 503, 504];
+/** A gateway may redirect to a maintenance page for a while. Cloudflare reports an unreachable service with 520 to 524. */
+const TRANSIENT_STATUSES = [302, 303, 408, 429, 500, 502, 503, 504, 509, 520, 521, 522, 523, 524];
 const TRANSIENT_CODES = [
-  "RequestTimeout",
   "InternalError",
-  "SlowDown",
   "ConditionalRequestConflict",
   "OperationAborted",
+  // The body was damaged in transit.
+  "IncompleteBody",
+  "BadDigest",
+  "XAmzContentSHA256Mismatch",
+  // Amazon's SDK repeats these (botocore, retries/standard.py).
+  "RequestTimeout",
+  "RequestTimeoutException",
+  "PriorRequestNotComplete",
+  "SlowDown",
+  "Throttling",
+  "ThrottlingException",
+  "ThrottledException",
+  "RequestThrottled",
+  "RequestThrottledException",
+  "TooManyRequestsException",
+  "RequestLimitExceeded",
+  "BandwidthLimitExceeded",
+  "LimitExceededException",
 ];
 
 export class S3Bucket {
-  /** `false` once the service has shown that it lacks conditional writes. */
-  hasConditions = true;
+  readonly conditions: S3Conditions;
   readonly #job: Job;
   readonly #url: string;
   readonly #credentials: S3Credentials;
   readonly #signingKeys = new Map<string, ArrayBuffer>();
   #hasAnswered = false;
+  #hasSucceeded = false;
 
   /** `url`: that of the bucket, without a slash at its end. */
   constructor(job: Job, url: string, credentials: S3Credentials) {
+    this.conditions = new S3Conditions(job);
     this.#job = job;
     this.#url = url;
     this.#credentials = credentials;
@@ -169,11 +188,14 @@ export class S3Bucket {
         pieces.push(piece);
       }
       const content = Buffer.concat(pieces);
+      if (isGatewayPage(request, response, content, this.#hasSucceeded))
+        throw new Error("a gateway answered with its own page instead of the data of S3");
       // The completion of a multipart upload reports a late failure with the status 200.
       if (!response.ok || (method === "POST" && content.includes("<Error>")))
         throw new S3Error(response.status, content);
       const received = { headers: response.headers, body: content };
       requireConfirmation(request, received);
+      this.#hasSucceeded = true;
       return received;
     } catch (error) {
       throw timedOut.signal.reason ?? error;

@@ -271,3 +271,92 @@ test("the service may join the parts of an upload for minutes without sending an
   await put(store, "large", TWO_PARTS);
   expect(pauses).toEqual([]);
 });
+
+const HTML = { "content-type": "text/html", etag: '"1"' };
+
+test.each<[string, boolean, () => Response]>([
+  ["a redirect to a page", true, () => new Response("<html>Back soon</html>", { headers: HTML })],
+  ["a redirect to plain text", true, () => new Response("Back soon")],
+  ["a redirect to a range of a page", true, () => new Response("<html>", { status: 206, headers: HTML })],
+  ["a redirect to a page that lacks the range", true, () => new Response("", { status: 416, headers: HTML })],
+  ["a redirect to a missing page", true, () => new Response("Not Found", { status: 404 })],
+  ["a page with the status 200", false, () => new Response("\n<!DOCTYPE html>Back soon", { headers: HTML })],
+])("a read that gets %s is repeated", async (_, isRedirected, page) => {
+  using mock = openMock();
+  const { s3, store, job } = mock;
+  await put(store, "file", utf8("old"));
+  const fault = alternating(isRedirected ? () => redirectTo("page", 302) : page);
+  s3.fault = (request, serve) => {
+    if (request.key === "page") return page();
+    return request.method === "PUT" ? undefined : fault(request, serve);
+  };
+  expect(`${await get(store, "file")}`).toBe("old");
+  expect(await store.list()).toEqual(["file"]);
+  await put(store, "file", utf8("new"), true);
+  expect([`${await get(store, "file")}`, job.warnings]).toEqual(["new", []]);
+});
+
+test("a gateway may redirect a read to an object of another name", async () => {
+  using mock = openMock();
+  mock.s3.objects.set("blob", utf8("a"));
+  mock.s3.fault = ({ key }) => (key === "blob" ? undefined : redirectTo("blob", 302));
+  expect(`${await get(mock.store, "file")}`).toBe("a");
+});
+
+test.each<[number, string]>([
+  [400, "ThrottlingException"],
+  [400, "RequestLimitExceeded"],
+  [400, "IncompleteBody"],
+  [400, "XAmzContentSHA256Mismatch"],
+  [509, "BandwidthLimitExceeded"],
+  [522, ""],
+])("a write is repeated after %d %s", async (status, code) => {
+  using mock = openMock();
+  mock.s3.fault = alternating(() => s3Error(status, code));
+  await put(mock.store, "file", utf8("a"));
+  expect(mock.s3.objects.size).toBe(1);
+});
+
+/** Fails the next `count` conditional writes. Returns the list of the writes without a condition. */
+function failConditions(s3: MockS3, count: number, status: number, code: string): string[] {
+  const plain: string[] = [];
+  let failures = 0;
+  s3.fault = ({ method, key, headers }) => {
+    if (headers.has("if-match") || headers.has("if-none-match"))
+      return failures++ < count ? s3Error(status, code) : undefined;
+    if (method === "PUT") plain.push(key);
+    return undefined;
+  };
+  return plain;
+}
+
+test.each<[number, string]>([
+  [400, "IncompleteBody"],
+  [400, "InvalidRequest"],
+  [403, "AccessDenied"],
+])("writes stay conditional after one %d %s", async (status, code) => {
+  using mock = openMock();
+  const plain = failConditions(mock.s3, 1, status, code);
+  for (const content of ["old", "new"]) await put(mock.store, "file", utf8(content), true);
+  expect([`${await get(mock.store, "file")}`, plain, mock.job.warnings]).toEqual(["new", [], []]);
+});
+
+test("a condition that the service has accepted before is never dropped", async () => {
+  using mock = openMock();
+  for (const content of ["first", "second"]) await put(mock.store, "file", utf8(content), true);
+  const plain = failConditions(mock.s3, Infinity, 403, "AccessDenied");
+  expect(`${await failureOf(put(mock.store, "file", utf8("third"), true))}`).toContain("403 AccessDenied");
+  expect(plain).toEqual([]);
+});
+
+test.each<[number, string]>([
+  [501, "NotImplemented"],
+  [400, "InvalidArgument"],
+  [412, "PreconditionFailed"],
+])("a service that answers every condition with %d %s causes one warning", async (status, code) => {
+  using mock = openMock();
+  const plain = failConditions(mock.s3, Infinity, status, code);
+  for (const content of ["old", "new"]) await put(mock.store, "file", utf8(content), true);
+  expect(plain).toHaveLength(2);
+  expect(mock.job.warnings).toEqual([expect.stringContaining("refuses conditional writes")]);
+});

@@ -7,6 +7,9 @@ import { attempt, type FileSink, Overtaken } from "./store.ts";
 const PART_BYTES = 16 * 1024 * 1024;
 /** Some services send nothing while they join the parts. */
 const COMPLETION_MS = 300_000;
+/** Services refuse a condition with various errors, so only the repetition tells a refusal from a single failure. */
+const CONDITION_ATTEMPTS = 3;
+const NOT_IMPLEMENTED = 501;
 
 /** Writes one object: with one request, or in parts if it is large. */
 export class S3Upload implements FileSink {
@@ -29,7 +32,7 @@ export class S3Upload implements FileSink {
     isContested: boolean,
   ): Promise<S3Upload> {
     const upload = new S3Upload(bucket, key, location);
-    if (isContested && bucket.hasConditions)
+    if (isContested && bucket.conditions.areSupported)
       upload.#replaces = await attempt("write", location, () => upload.#currentTag());
     return upload;
   }
@@ -101,20 +104,24 @@ export class S3Upload implements FileSink {
   /** Sends the request that makes the object appear. */
   async #publish(request: S3Request): Promise<void> {
     const replaces = this.#replaces;
-    if (replaces !== undefined) {
-      const headers: Record<string, string> =
-        replaces === null ? { "if-none-match": "*" } : { "if-match": replaces };
+    if (replaces === undefined) return void (await this.#bucket.send(request));
+    const { conditions } = this.#bucket;
+    const header = replaces === null ? "if-none-match" : "if-match";
+    const condition = `${request.method} ${header}`;
+    for (let attempts = 1; ; attempts++) {
       try {
-        await this.#bucket.send({ ...request, headers });
-        return;
+        await this.#bucket.send({ ...request, headers: { [header]: replaces ?? "*" } });
+        return conditions.noteAccepted(condition);
       } catch (error) {
         if (!(error instanceof S3Error)) throw error;
         if ((await this.#currentTag()) !== replaces) throw new Overtaken();
+        if (error.status !== NOT_IMPLEMENTED && attempts < CONDITION_ATTEMPTS) continue;
+        if (conditions.wasAccepted(condition)) throw error;
+        await this.#bucket.send(request);
+        // The service has refused a condition that held, and accepted the same request without it.
+        return conditions.turnOff(error.message);
       }
     }
-    await this.#bucket.send(request);
-    // The service has refused a condition that held, and accepted the same request without it.
-    if (replaces !== undefined) this.#bucket.hasConditions = false;
   }
 
   async #currentTag(): Promise<string | null> {
