@@ -20,10 +20,9 @@ export function keyCommands(find: FindCommand): readonly CommandRow[] {
     flags: ["loading", "stale"],
     summary: `Returns the keys among the arguments of a command${withFlags ? ", and how it uses each" : ""}.`,
     syntax: "command [arg ...]",
-    run: (context, args, position) => {
+    answer: (_server, args, writer) => {
       const keys = usedKeys(find, args.slice(2));
       if (typeof keys === "string") throw new CommandError(keys);
-      const writer = context.begin(position);
       writer.arrayHeader(keys.length);
       for (const { key, flags } of keys) {
         if (withFlags) writer.arrayHeader(2);
@@ -32,7 +31,6 @@ export function keyCommands(find: FindCommand): readonly CommandRow[] {
         writer.setHeader(flags.length);
         for (const flag of flags) writer.simple(flag);
       }
-      context.end(position);
     },
   }));
 }

@@ -8,6 +8,7 @@ import { type Arguments, optionName } from "../../../redis/arguments.ts";
 import type { Command } from "../../../redis/command.ts";
 import { CommandError, SYNTAX_ERROR } from "../../../redis/errors.ts";
 import type { KeySpec } from "../../../redis/key-specs.ts";
+import type { Reply } from "../../../redis/reply.ts";
 import { type Argument, parseSyntax } from "../../../redis/syntax.ts";
 import type { CommandContext } from "../context.ts";
 import { keyCommands } from "./command-keys.ts";
@@ -35,10 +36,7 @@ export function commandCommand(table: () => readonly Command[]): CommandRow {
         arity: 2,
         flags: ["loading", "stale"],
         summary: "Returns the number of commands.",
-        run: (context, _args, position) => {
-          context.begin(position).integer(table().length);
-          context.end(position);
-        },
+        answer: (_server, _args, reply) => reply.integer(table().length),
       },
       {
         name: "list",
@@ -47,7 +45,7 @@ export function commandCommand(table: () => readonly Command[]): CommandRow {
         tips: ["nondeterministic_output_order"],
         summary: "Returns the names of commands and subcommands.",
         syntax: "[FILTERBY (MODULE module-name | ACLCAT category | PATTERN pattern:pattern)]",
-        run: (context, args, position) => listNames(context, args, position, table()),
+        answer: ({ work }, args, reply) => listNames(reply, args, table(), work),
       },
       {
         name: "info",
@@ -78,12 +76,7 @@ export function commandCommand(table: () => readonly Command[]): CommandRow {
   };
 }
 
-function listNames(
-  context: CommandContext,
-  args: Arguments,
-  position: number,
-  table: readonly Command[],
-): void {
+function listNames(reply: Reply, args: Arguments, table: readonly Command[], work: Work): void {
   const [option, filter] = args.slice(2, 4).map(optionName);
   const isValid =
     args.length === 5 && option === "FILTERBY" && ["MODULE", "ACLCAT", "PATTERN"].includes(filter!);
@@ -92,15 +85,13 @@ function listNames(
   const category = fromUtf8(wanted);
   const names = withSubcommands(table)
     .filter(({ name, categories }) => {
-      if (filter === "PATTERN") return globMatches(wanted, utf8(name), context.server.work);
+      if (filter === "PATTERN") return globMatches(wanted, utf8(name), work);
       // No command comes from a module.
       return filter === undefined || (filter === "ACLCAT" && categories.some((one) => one === category));
     })
     .map(({ name }) => name);
-  const writer = context.begin(position);
-  writer.arrayHeader(names.length);
-  for (const name of names) writer.text(name);
-  context.end(position);
+  reply.arrayHeader(names.length);
+  for (const name of names) reply.text(name);
 }
 
 const NOTHING = new Uint8Array(0);

@@ -4,18 +4,23 @@ import type { Log } from "../../../env/env.ts";
 import { utf8 } from "../../../lib/bytes.ts";
 import { seededRandom } from "../../../lib/prng.ts";
 import { failureResponse } from "../../../net/request-failure.ts";
+import type { Execute } from "../../../redis/command.ts";
 import { findCopyStep } from "../../../redis/commands/copy-steps.ts";
 import { findVersionedRead } from "../../../redis/commands/versioned-reads.ts";
 import { RedisRunner } from "../../../redis/runner/runner.ts";
 import type { ServerContext } from "../context.ts";
 import { currentInfo } from "../diagnostics/server-commands.ts";
-import { findCommand } from "./command-table.ts";
+import { COMMANDS, findCommand } from "./command-table.ts";
+import type { Command } from "./server-command.ts";
 
 const NO_BYTES = new Uint8Array(0);
+/** An answer such as PUBSUB CHANNELS can be expensive, so it is charged enough to make the script's meter read the clock. */
+const ANSWER_BYTES = 256 * 1024;
 
 /** The runner for the shards of a node. It shares cursors, monitors and statistics with the node's connections. */
 export function createRunner(server: ServerContext, log: Log): CommandRunner {
   const { access, clock, cursors, monitors, subscriptions } = server;
+  const commands = new Map(COMMANDS.map((command) => [command, withAnswers(command, server)]));
   return new RedisRunner({
     access,
     clock,
@@ -39,7 +44,10 @@ export function createRunner(server: ServerContext, log: Log): CommandRunner {
     },
     keyEvents: server.keyEvents,
     statistics: server.times,
-    findCommand: (name) => findCommand(name) ?? findCopyStep(name) ?? findVersionedRead(name),
+    findCommand: (name) => {
+      const command = findCommand(name);
+      return command ? commands.get(command) : (findCopyStep(name) ?? findVersionedRead(name));
+    },
     monitor: (command, args, name) => {
       if (monitors.areWatching) monitors.show(command, args, { remote: "lua", database: { name } });
     },
@@ -47,4 +55,22 @@ export function createRunner(server: ServerContext, log: Log): CommandRunner {
     info: (sections) => currentInfo(server, sections),
     failureResponse: (error) => failureResponse(error, log),
   });
+}
+
+/** Lets scripts call the commands that have an `answer`. MULTI does not send them to the leader; see `mixed-block.ts`. */
+function withAnswers(command: Command, server: ServerContext): Command {
+  const { answer } = command.row;
+  if (answer !== undefined) {
+    const execute: Execute = (_transaction, args, reply, { work }) => {
+      answer(server, args, reply);
+      work.charge(ANSWER_BYTES);
+    };
+    return { ...command, isScriptable: true, execute };
+  }
+  if (command.subcommands.size === 0) return command;
+  const subcommands = Array.from(
+    command.subcommands,
+    ([name, one]) => [name, withAnswers(one, server)] as const,
+  );
+  return { ...command, subcommands: new Map(subcommands) };
 }

@@ -1,4 +1,4 @@
-/** Compares the tables of additional and missing commands in docs/redis.md with the commands of a node. */
+/** Compares the lists of commands in docs/redis.md with the commands of a node. */
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -36,4 +36,14 @@ test("every refused command is listed as missing", () => {
   // One row stands for all subcommands that change a cluster.
   const unlisted = refused.filter((name) => !missing.includes(name) && !/^(CLUSTER|SENTINEL) /.test(name));
   expect(unlisted).toEqual([]);
+});
+
+test("every command that only Flotilla refuses in scripts is listed", () => {
+  const sentence = PAGE.match(/a script cannot call .*/)![0];
+  const unlisted = all
+    .filter(({ isScriptable, row }) => !isScriptable && !row.answer && !row.flags.includes("noscript"))
+    .filter(({ row, subcommands }) => subcommands.size === 0 && row.group !== "flotilla")
+    .map(({ name }) => name.toUpperCase().replace("|", " "))
+    .filter((name) => !refused.includes(name) && !sentence.includes(`\`${name}\``));
+  expect(unlisted.filter((name) => !name.startsWith("CLUSTER "))).toEqual([]);
 });

@@ -7,6 +7,7 @@ import { systemClock } from "../../../env/system-clock.ts";
 import { Replica } from "../../../shard/replica.ts";
 
 const start = serverPerTest();
+const CALL = "return redis.pcall(unpack(ARGV))";
 
 test("the node that receives a script sends heartbeats while it compiles the script", async () => {
   const clock = systemClock();
@@ -40,4 +41,56 @@ test("in a transaction, WAITAOF runs on the client's node after the commit", asy
   using client = await RespClient.connect((await start()).port);
   const replies = await client.pipeline([["MULTI"], ["WAITAOF", "1", "0", "0"], ["INCR", "n"], ["EXEC"]]);
   expect(replies[3]).toBe("*2\r\n*2\r\n:1\r\n:0\r\n:1");
+});
+
+test("PUBSUB has the same replies in a script as outside", async () => {
+  const { port } = await start();
+  using client = await RespClient.connect(port);
+  using subscriber = await RespClient.connect(port);
+  await subscriber.pipeline([
+    ["SUBSCRIBE", "c*"],
+    ["PSUBSCRIBE", "p*"],
+    ["SSUBSCRIBE", "s"],
+  ]);
+  for (const [words, reply] of [
+    ["NUMSUB c* c", "*4\r\n$2\r\nc*\r\n:1\r\n$1\r\nc\r\n:0"],
+    ["NUMSUB", "*0"],
+    ["CHANNELS", "*1\r\n$2\r\nc*"],
+    ["CHANNELS x*", "*0"],
+    ["NUMPAT", ":1"],
+    ["SHARDCHANNELS", "*1\r\n$1\r\ns"],
+    ["SHARDNUMSUB s", "*2\r\n$1\r\ns\r\n:1"],
+    ["CHANNELS a b", "-ERR unknown subcommand or wrong number of arguments for 'CHANNELS'. Try PUBSUB HELP."],
+  ] as const) {
+    const args = ["PUBSUB", ...words.split(" ")];
+    expect(await client.call(...args)).toBe(reply);
+    expect(await client.call("EVAL", CALL, "0", ...args)).toBe(reply);
+    expect(await client.call("EVAL_RO", CALL, "0", ...args)).toBe(reply);
+  }
+});
+
+test("scripts may call the commands that only describe the node", async () => {
+  using client = await RespClient.connect((await start({}, { shards: 4, groups: 2 })).port);
+  const call = (words: string) => client.call("EVAL", CALL, "2", "a", "b", ...words.split(" "));
+  await client.call("CONFIG", "SET", "slowlog-log-slower-than", "-1");
+  for (const words of [
+    "COMMAND COUNT",
+    "COMMAND LIST FILTERBY PATTERN pub*",
+    "COMMAND LIST FILTERBY",
+    "COMMAND GETKEYS mset a 1 b 2",
+    "COMMAND GETKEYS ping",
+    "SLOWLOG LEN",
+    "SLOWLOG GET",
+    "LOLWUT",
+  ])
+    expect(await call(words), words).toBe(await client.call(...words.split(" ")));
+  expect(await call("LASTSAVE")).toMatch(/^:\d{10}$/);
+  expect(await call("MEMORY STATS")).toContain("keys.count");
+});
+
+test("a script needs the permission for PUBSUB", async () => {
+  using client = await RespClient.connect((await start()).port);
+  await client.call("ACL", "SETUSER", "app", "on", ">a long password", "+@all", "-pubsub");
+  expect(await client.call("AUTH", "app", "a long password")).toBe("+OK");
+  expect(await client.call("EVAL", CALL, "0", "PUBSUB", "NUMPAT")).toContain("'pubsub|numpat'");
 });

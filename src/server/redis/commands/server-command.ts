@@ -11,15 +11,21 @@ import {
 } from "../../../redis/command.ts";
 import { CommandError } from "../../../redis/errors.ts";
 import type { Script } from "../../../redis/lua/script.ts";
+import type { Reply } from "../../../redis/reply.ts";
 import type { WriteReply } from "../../../redis/translation.ts";
-import type { CommandContext } from "../context.ts";
+import type { CommandContext, ServerContext } from "../context.ts";
 
 /** Replies under `position` exactly once, now or later, or throws `CommandError`. The command has passed the checks of `admission.ts`. */
 export type RunCommand = (context: CommandContext, args: Arguments, position: number) => void | Promise<void>;
 
+/** Writes a reply from what the node knows now, and changes nothing. It may throw `CommandError` before it writes. */
+export type Answer = (server: ServerContext, args: Arguments, reply: Reply) => void;
+
 export interface CommandRow extends BaseRow {
   /** Serves the connection outside of MULTI. For a row with subcommands, it handles the command without arguments. */
   readonly run?: RunCommand;
+  /** Serves scripts, on the node that executes them. It also serves the connection if the row has no `run`. */
+  readonly answer?: Answer;
   /** For a command that needs `run` only with certain arguments, and is a step otherwise. */
   readonly isLocal?: (args: Arguments) => boolean;
   /**
@@ -52,7 +58,9 @@ export function defineCommands(
     const parts = defineCommands(row.group, categories, row.subcommands ?? [], `${row.name}|`);
     const subcommands = new Map(parts.map((part) => [part.row.name.toUpperCase(), part]));
     const run: RunCommand | undefined =
-      subcommands.size > 0 ? (...call) => runContainer(command, ...call) : row.run;
+      subcommands.size > 0
+        ? (...call) => runContainer(command, ...call)
+        : (row.run ?? (row.answer && runAnswer(row.answer)));
     const command: Command = {
       ...defineCommand(row, prefix + row.name),
       row,
@@ -63,6 +71,13 @@ export function defineCommands(
     };
     return command;
   });
+}
+
+function runAnswer(answer: Answer): RunCommand {
+  return (context, args, position) => {
+    answer(context.server, args, context.begin(position));
+    context.end(position);
+  };
 }
 
 function variantRows({ variant, translate: _, ...row }: CommandRow): readonly CommandRow[] {

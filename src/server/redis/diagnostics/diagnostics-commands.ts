@@ -9,7 +9,7 @@ import type { Reply } from "../../../redis/reply.ts";
 import { fanOut, type Translation } from "../../../redis/translation.ts";
 import { announcedVersion } from "../../../redis/version.ts";
 import type { CommandRow } from "../commands/server-command.ts";
-import type { CommandContext } from "../context.ts";
+import type { CommandContext, ServerContext } from "../context.ts";
 import { MEMORY_STATS } from "./memory-stats.ts";
 import { filterOf } from "./monitors.ts";
 
@@ -44,7 +44,7 @@ export const DIAGNOSTIC_COMMANDS: readonly CommandRow[] = [
         summary: "Returns the latest slow commands.",
         syntax: "[count:integer]",
         revealsAllKeyspaces: true,
-        run: getSlow,
+        answer: getSlow,
       },
       {
         name: "len",
@@ -52,7 +52,7 @@ export const DIAGNOSTIC_COMMANDS: readonly CommandRow[] = [
         flags: ["admin", "loading", "stale"],
         tips: [ALL_NODES, "response_policy:agg_sum", CHANGING],
         summary: "Returns the number of slow commands.",
-        run: (context, _args, position) => replyInteger(context, position, context.server.times.slow.length),
+        answer: ({ times }, _args, reply) => reply.integer(times.slow.length),
       },
       {
         name: "reset",
@@ -139,10 +139,7 @@ export const DIAGNOSTIC_COMMANDS: readonly CommandRow[] = [
     flags: ["readonly", "fast"],
     summary: "Returns the version of Redis that the node follows.",
     syntax: "[VERSION version:integer]",
-    run: (context, _args, position) => {
-      context.begin(position).verbatim(`Redis ver. ${announcedVersion(context.server.features)}\n`);
-      context.end(position);
-    },
+    answer: ({ features }, _args, reply) => reply.verbatim(`Redis ver. ${announcedVersion(features)}\n`),
   },
 ];
 
@@ -158,13 +155,11 @@ function monitor(context: CommandContext, args: Arguments, position: number): vo
   else context.server.monitors.add(context, options, filter, () => context.simple(position, "OK"));
 }
 
-function getSlow(context: CommandContext, args: Arguments, position: number): void {
+function getSlow({ times: { slow } }: ServerContext, args: Arguments, writer: Reply): void {
   const count = args.length === 2 ? 10 : args.length === 3 ? parseCount(args[2]!) : undefined;
   if (count === undefined || count < -1)
     throw new CommandError("ERR count should be greater than or equal to -1");
-  const { slow } = context.server.times;
   const shown = count < 0 ? slow : slow.slice(0, count);
-  const writer = context.begin(position);
   writer.arrayHeader(shown.length);
   for (const command of shown) {
     writer.arrayHeader(6);
@@ -176,7 +171,6 @@ function getSlow(context: CommandContext, args: Arguments, position: number): vo
     writer.text(command.client);
     writer.text(command.clientName);
   }
-  context.end(position);
 }
 
 function latest(context: CommandContext, _args: Arguments, position: number): void {

@@ -1,9 +1,11 @@
 /** MEMORY STATS, with those fields of Redis that have a meaning for a store on disk. They agree with INFO. */
-import type { ClientResponse, NodeStatus } from "../../../../protocol/messages.ts";
-import type { RespWriter } from "../../../../protocol/resp/resp.ts";
-import { errorText } from "../../../redis/errors.ts";
+import { LOADING } from "../../../redis/errors.ts";
+import type { Reply } from "../../../redis/reply.ts";
 import type { CommandRow } from "../commands/server-command.ts";
+import type { ServerContext } from "../context.ts";
 import { memoryPeakBytes } from "./info-text.ts";
+import type { DatabaseCount } from "./key-counts.ts";
+import { ownStatus } from "./server-commands.ts";
 
 export const MEMORY_STATS: CommandRow = {
   name: "stats",
@@ -13,24 +15,25 @@ export const MEMORY_STATS: CommandRow = {
   summary: "Returns the memory use of the node, and the number of keys in its replicas.",
   followsWrites: true,
   run: async (context, _args, position) => {
-    const { server } = context;
-    const keys = (await server.keyCounts.latest()).reduce((sum, count) => sum + count.keys, 0);
-    const reply = (_requestId: number, response: ClientResponse): void => {
-      const writer = context.begin(position);
-      if (response.kind !== "nodeStatus") writer.error(errorText(response));
-      else writeStats(writer, response.status, memoryPeakBytes(server, response.status), keys);
-      context.end(position);
-    };
-    server.handler.execute({ kind: "status", scope: "node" }, { reply }, 0, "forward");
+    const databases = await context.server.keyCounts.latest();
+    writeStats(context.begin(position), context.server, databases);
+    context.end(position);
   },
+  answer: (server, _args, reply) => writeStats(reply, server, server.keyCounts.cached),
 };
 
-function writeStats(writer: RespWriter, { memory }: NodeStatus, peakBytes: number, keys: number): void {
-  const { heapBytes, residentBytes } = memory;
+function writeStats(writer: Reply, server: ServerContext, databases: readonly DatabaseCount[]): void {
+  const status = ownStatus(server);
+  if (status === undefined) {
+    writer.error(LOADING);
+    return;
+  }
+  const peakBytes = memoryPeakBytes(server, status);
+  const { heapBytes, residentBytes } = status.memory;
   const integers = Object.entries({
     "peak.allocated": peakBytes,
     "total.allocated": heapBytes,
-    "keys.count": keys,
+    "keys.count": databases.reduce((sum, { keys }) => sum + keys, 0),
     "fragmentation.bytes": residentBytes - heapBytes,
   });
   const doubles = Object.entries({

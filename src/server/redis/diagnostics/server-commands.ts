@@ -49,10 +49,7 @@ export const SERVER_COMMANDS: readonly CommandRow[] = [
     categories: ["admin", "dangerous"],
     tips: ["nondeterministic_output"],
     summary: "Returns the current Unix time, because every acknowledged write is on disk.",
-    run: (context, _args, position) => {
-      context.begin(position).integer(Math.floor(context.server.clock.wallMs() / 1000));
-      context.end(position);
-    },
+    answer: ({ clock }, _args, reply) => reply.integer(Math.floor(clock.wallMs() / 1000)),
   },
   {
     name: "module",
@@ -102,14 +99,19 @@ function time(_args: Arguments, { node }: Scope): Translation {
 
 const sectionName = (section: Uint8Array): string => fromUtf8(section).toLowerCase();
 
-/** INFO for a transaction, which cannot wait for new key counts. A node reports its own status synchronously. */
+/** INFO for a transaction, which cannot wait for new key counts. */
 export function currentInfo(server: ServerContext, sections: Arguments): string {
+  return infoText(ownStatus(server), server, server.keyCounts.cached, sections.map(sectionName));
+}
+
+/** A node reports its own status synchronously. `undefined`: it is loading or stopping. */
+export function ownStatus(server: ServerContext): NodeStatus | undefined {
   let status: NodeStatus | undefined;
   const reply = (_requestId: number, response: ClientResponse): void => {
     if (response.kind === "nodeStatus") status = response.status;
   };
   server.handler.execute({ kind: "status", scope: "node" }, { reply }, 0, "forward");
-  return infoText(status, server, server.keyCounts.cached, sections.map(sectionName));
+  return status;
 }
 
 async function info(context: CommandContext, args: Arguments, position: number): Promise<void> {

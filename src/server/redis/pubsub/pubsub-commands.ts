@@ -8,6 +8,7 @@ import { escapeGlob } from "../../../lib/glob.ts";
 import { type Arguments, shownText } from "../../../redis/arguments.ts";
 import { CommandError, errorText, wrongSubcommand } from "../../../redis/errors.ts";
 import { keyAt, keysFrom } from "../../../redis/key-specs.ts";
+import { writeItems } from "../../../redis/reply.ts";
 import { askOtherNodes, publishToAll, readCounts } from "../cluster/other-nodes.ts";
 import type { CommandRow } from "../commands/server-command.ts";
 import type { CommandContext } from "../context.ts";
@@ -84,6 +85,7 @@ export const PUBSUB_COMMANDS: readonly CommandRow[] = [
             context.begin(position).integer(counts.size);
             context.end(position);
           }),
+        answer: ({ subscriptions }, _args, reply) => reply.integer(subscriptions.size("patterns")),
       },
       listCommand("shardchannels", "shardChannels", "Returns the shard channels that have subscribers."),
       countCommand(
@@ -204,12 +206,21 @@ function listCommand(name: string, topic: Topic, summary: string): CommandRow {
     summary,
     syntax: "[pattern:pattern]",
     run: (context, args, position) => {
-      if (args.length > 3) throw new CommandError(wrongSubcommand("PUBSUB", shownText(args[1]!)));
-      countSubscribers(context, position, topic, args[2] ?? ALL, (counts) => {
+      countSubscribers(context, position, topic, patternOf(args), (counts) => {
         context.list(position, Array.from(counts.keys(), bytesOfName), 0);
       });
     },
+    answer: ({ subscriptions }, args, reply) =>
+      writeItems(
+        reply,
+        subscriptions.list(topic, patternOf(args)).map(([channel]) => channel),
+      ),
   };
+}
+
+function patternOf(args: Arguments): Uint8Array {
+  if (args.length > 3) throw new CommandError(wrongSubcommand("PUBSUB", shownText(args[1]!)));
+  return args[2] ?? ALL;
 }
 
 function countCommand(name: string, topic: Topic, argument: string, summary: string): CommandRow {
@@ -220,6 +231,13 @@ function countCommand(name: string, topic: Topic, argument: string, summary: str
     summary,
     syntax: `[${argument} ...]`,
     run: (context, args, position) => countEach(context, args, position, topic),
+    answer: ({ subscriptions }, args, reply) => {
+      reply.arrayHeader(2 * (args.length - 2));
+      for (const channel of args.slice(2)) {
+        reply.bulk(channel);
+        reply.integer(subscriptions.list(topic, escapeGlob(channel))[0]?.[1] ?? 0);
+      }
+    },
   };
 }
 
