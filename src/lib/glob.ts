@@ -15,7 +15,9 @@ const STEPS_PER_CHARGE = 64 * 1024;
 export function escapeGlob(text: Uint8Array): Uint8Array {
   const pattern = new Uint8Array(2 * text.length);
   let length = 0;
-  for (const byte of text) {
+  // An iterator takes ten times as long, and a name may have megabytes.
+  for (let at = 0; at < text.length; at++) {
+    const byte = text[at]!;
     if (isSpecial(byte)) pattern[length++] = BACKSLASH;
     pattern[length++] = byte;
   }

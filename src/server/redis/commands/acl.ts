@@ -1,5 +1,6 @@
 /** ACL: users and what they may do. */
 
+import { USER_RULES_MAX } from "../../../../protocol/client/access-requests.ts";
 import type { ReplySink } from "../../../../protocol/client/request-handler.ts";
 import type { ClientResponse } from "../../../../protocol/messages.ts";
 import type { RespWriter } from "../../../../protocol/resp/resp.ts";
@@ -52,7 +53,8 @@ export function aclCommand(
         summary: "Creates or changes a user.",
         syntax: "username [rule ...]",
         run: (context, args, position) => {
-          const [user, ...rules] = args.slice(2).map(decodeRule);
+          // One rule too many suffices for the refusal.
+          const [user, ...rules] = args.slice(2, 4 + USER_RULES_MAX).map(decodeRule);
           change(context, user!, rules, (response) => {
             if (response.kind === "boolean") context.simple(position, "OK");
             else context.error(position, errorText(response));
