@@ -179,6 +179,7 @@ describe.skipIf(usualPeer === undefined)("import --follow", () => {
       ["XGROUP", "CREATE", "s", "g", "0", "MKSTREAM"],
       ["EVAL", script, "0"],
       ["XDEL", "s", "259950-0"],
+      ["XCLAIM", "s", "g", "1", "0", "259991-0", "259995-0", "RETRYCOUNT", "7"],
     ]);
     await using follow = new FollowProcess(cluster(), redis.url);
     await follow.complete();
@@ -188,7 +189,12 @@ describe.skipIf(usualPeer === undefined)("import --follow", () => {
       ["XRANGE", "s", "-", "+"],
     ])
       expect(await ask(...command)).toBe(await redis.client.call(...command));
-  }, 120_000);
+    const deliveries = `
+      local counts = {}
+      for i, entry in ipairs(redis.call('XPENDING', KEYS[1], 'g', '259990', '+', 10)) do counts[i] = entry[4] end
+      return table.concat(counts)`;
+    expect(await ask("EVAL", deliveries, "1", "s")).toBe("$10\r\n1711171111");
+  }, 300_000);
 
   test("divides a block that outlasts the timeout, and applies each of its writes once", async () => {
     await using redis = await start();

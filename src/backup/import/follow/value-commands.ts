@@ -2,7 +2,14 @@
 import { compareIds, formatId, MIN_ID, type StreamId } from "../../../data/stream/id.ts";
 import { fromUtf8 } from "../../../lib/bytes.ts";
 import { encodePayload, resultOf } from "../../../redis/rdb/dump-payload.ts";
-import type { RdbGroup, RdbHash, RdbStream, RdbStreamState, RdbValue } from "../../../redis/rdb/value.ts";
+import type {
+  RdbGroup,
+  RdbHash,
+  RdbPending,
+  RdbStream,
+  RdbStreamState,
+  RdbValue,
+} from "../../../redis/rdb/value.ts";
 import { scoreText, unpack } from "../../values.ts";
 import { upper, type Words, wordsOf } from "./units.ts";
 
@@ -110,11 +117,8 @@ function* commandsOfStream(key: Uint8Array, open: () => RdbStream): Generator<Wo
   }
   for (const { name, consumers } of groups) {
     for (const consumer of consumers) {
-      for (const { id, deliveredMs, deliveries } of consumer.pending) {
-        if (!claimed.has(formatId(id))) continue;
-        const options = ["TIME", deliveredMs, "RETRYCOUNT", deliveries, "FORCE", "JUSTID"];
-        yield wordsOf("XCLAIM", key, name, consumer.name, 0, formatId(id), ...options);
-      }
+      const pending = consumer.pending.filter(({ id }) => claimed.has(formatId(id)));
+      yield* claims(wordsOf("XCLAIM", key, name, consumer.name, 0), pending);
     }
   }
   for (let left = trimmed.length; left > 0; left -= PIECE_ITEMS)
@@ -128,6 +132,15 @@ function* commandsOfStream(key: Uint8Array, open: () => RdbStream): Generator<Wo
     "MAXDELETEDID",
     formatId(maxDeletedId),
   );
+}
+
+/** Entries that were delivered together share a command. */
+function* claims(head: Words, pending: readonly RdbPending[]): Generator<Words, void> {
+  for (const entries of Map.groupBy(pending, (one) => `${one.deliveredMs} ${one.deliveries}`).values()) {
+    const { deliveredMs, deliveries } = entries[0]!;
+    const options = wordsOf("TIME", deliveredMs, "RETRYCOUNT", deliveries, "FORCE", "JUSTID");
+    for (const args of inPieces(head, entries, ({ id }) => wordsOf(formatId(id)))) yield args.concat(options);
+  }
 }
 
 function stateOf(stream: RdbStream): RdbStreamState {
