@@ -1,12 +1,13 @@
 /** Runs a command on a node process while a second client measures what that costs the other clients. Linux only. */
 import { readFileSync, writeFileSync } from "node:fs";
+import { referenceMs } from "./cpu-time.ts";
 import type { NodeProcess } from "./node-process.ts";
 import { RespClient, type Word } from "./server/resp-client.ts";
 
 export interface CommandCost {
   /** The first line of the reply. `undefined`: the command was still running or waiting, and its client has left. */
   readonly reply: string | undefined;
-  /** The most CPU time that the event loop of a node used between two replies to PING. */
+  /** The most CPU time that the event loop of a node used between two replies to PING, converted by `referenceMs`. */
   readonly stallMs: number;
   /** The most by which the resident memory of a node has grown meanwhile. */
   readonly growthBytes: number;
@@ -16,6 +17,7 @@ export interface CommandCost {
 const PINGS_MAX = 150;
 /** A write is applied, and a long reply continues, after the first bytes of the reply. */
 const PINGS_AFTER_REPLY = 3;
+const SHORT_STALL_MS = 70;
 
 /** Sends `words` to the first of `nodes`, `times` times in a pipeline, and watches all nodes. The client reads only the beginning of the reply. */
 export async function costOf(
@@ -58,10 +60,11 @@ export async function costOf(
   const stallMs = Math.max(...(await stalls));
   const growthBytes = Math.max(...nodes.map((node, i) => peakBytesOf(node) - beforeBytes[i]!));
   client.close();
-  return { reply, stallMs, growthBytes };
+  // Most stalls are far below every limit, and not worth a calibration.
+  return { reply, stallMs: stallMs < SHORT_STALL_MS ? stallMs : referenceMs(stallMs), growthBytes };
 }
 
-/** The CPU time of the main thread. It does not depend on what else the machine does. */
+/** The CPU time of the main thread. It does not include the time that the thread waits for a core. */
 export function loopCpuMs({ pid }: NodeProcess): number {
   return Number(readFileSync(`/proc/${pid}/task/${pid}/schedstat`, "utf8").split(" ")[0]) / 1e6;
 }
