@@ -17,6 +17,8 @@ import { createKey } from "./key-types.ts";
 
 const SEED = testSeed("random commands");
 const ROUNDS = Number(process.env.ROUNDS ?? 2);
+/** Each request has its own timeout. This one must not come first, because Bun then kills the nodes that the later tests need. */
+const TEST_MS_MAX = 300_000 * ROUNDS;
 const LEADERLESS = ["lww", "siblings", "counter"] as const;
 const INTERNAL = /^-.*(internal|unexpected (?!symbol)|TypeError|RangeError)/im;
 /** With valid arguments, these commands delay or suppress replies by design. They get only words that are invalid for them. */
@@ -114,7 +116,7 @@ test.each(["0", "1", ...LEADERLESS])(
       }
     }
   },
-  30_000 * ROUNDS,
+  TEST_MS_MAX,
 );
 
 test(
@@ -139,7 +141,7 @@ test(
       });
     }
   },
-  30_000 * ROUNDS,
+  TEST_MS_MAX,
 );
 
 test("all nodes are alive, and a node replays its log after a crash", async () => {
