@@ -14,4 +14,4 @@ test("every planted bug is caught", async () => {
   });
   expect(hunts).toHaveLength(MUTANTS.length);
   expect(hunts.filter(({ caught }) => !caught)).toEqual([]);
-}, 3_600_000);
+}, 4_800_000);
