@@ -1,6 +1,7 @@
 import { Command, InvalidArgumentError, Option } from "commander";
 import type { QuorumLevel } from "../../protocol/messages.ts";
 import { addConnectionOptions, type ConnectionSettings } from "../cli/connection-options.ts";
+import { withoutUrlPassword } from "../lib/url-password.ts";
 import { DISTRIBUTIONS, type Distribution } from "./distribution.ts";
 import { BENCH, type DriverOptions, type LoadProgram } from "./program.ts";
 import { WORKLOADS, type WorkloadName } from "./workload.ts";
@@ -114,6 +115,7 @@ export function benchCommand({ name, drivers, keyPrefix }: LoadProgram = BENCH):
     )
     .helpOption("-h, --help", "print this help")
     .addHelpText("after", examples(name))
+    .configureOutput({ outputError: (text, write) => write(withoutUrlPassword(text)) })
     .exitOverride()
     .allowExcessArguments(false)
     .addOption(

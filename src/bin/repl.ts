@@ -1,4 +1,5 @@
 /** `flotilla repl`: a prompt for the commands on a cluster. */
+
 import { Command, CommanderError } from "commander";
 import { askSecret } from "../cli/ask-secret.ts";
 import { UsageError } from "../cli/command.ts";
@@ -7,6 +8,7 @@ import { checkNpmFlags } from "../cli/damaged-arguments.ts";
 import { withEnvFiles } from "../cli/env-files.ts";
 import { runRepl } from "../cli/run-repl.ts";
 import { commandPrefix } from "../lib/own-command.ts";
+import { withoutUrlPassword } from "../lib/url-password.ts";
 
 const EXIT_USAGE = 2;
 
@@ -17,6 +19,7 @@ async function main(): Promise<number> {
   const settings = addConnectionOptions(command)
     .option("--json", "print replies as JSON, one a line")
     .helpOption("-h, --help", "print this help")
+    .configureOutput({ outputError: (text, write) => write(withoutUrlPassword(text)) })
     .exitOverride()
     .parse()
     .opts<ConnectionSettings & { readonly json?: boolean }>();
@@ -34,7 +37,7 @@ try {
   // A cancelled command may still be connecting. All output has reached a terminal, but not always a pipe.
   if (process.stdin.isTTY === true) process.exit();
 } catch (error) {
-  if (error instanceof UsageError) process.stderr.write(`error: ${error.message}\n`);
+  if (error instanceof UsageError) process.stderr.write(`error: ${withoutUrlPassword(error.message)}\n`);
   else if (!(error instanceof CommanderError)) throw error;
   process.exitCode = error instanceof CommanderError && error.exitCode === 0 ? 0 : EXIT_USAGE;
 }

@@ -21,6 +21,7 @@ import { utf8 } from "../lib/bytes.ts";
 import { ownCommand } from "../lib/own-command.ts";
 import { escapeControls } from "../lib/printable-text.ts";
 import { seededRandom } from "../lib/prng.ts";
+import { withoutUrlPassword } from "../lib/url-password.ts";
 
 type Variables = Readonly<Record<string, string | undefined>>;
 
@@ -46,7 +47,8 @@ export async function runBench(
     return summary.succeeded > 0 ? 0 : 1;
   } catch (error) {
     if (error instanceof CommanderError) return error.exitCode === 0 ? 0 : 2;
-    const text = error instanceof FlotillaError ? failureText(error) : (error as Error).message;
+    const text =
+      error instanceof FlotillaError ? failureText(error) : withoutUrlPassword((error as Error).message);
     process.stderr.write(`error: ${text.split("\n").map(escapeControls).join("\n")}\n`);
     return error instanceof UsageError ? 2 : 1;
   }

@@ -49,6 +49,29 @@ function commandLine(input = new Uint8Array(), look: Look = { tables: false, col
   return { world, cluster, run, asked, written };
 }
 
+test.each([
+  "URL",
+  "backup target --follow=URL",
+  "backup target --keep URL",
+  "import file --format URL",
+  "expire key URL",
+  "help URL",
+])("the error about %s hides the password", async (line) => {
+  const { run } = commandLine();
+  const { code, errors } = await run(...line.replace("URL", "redis://app:hunter2@host").split(" "));
+  expect(code).toBe(2);
+  expect(errors).not.toContain("hunter2");
+});
+
+test("JSON escapes the characters that control a terminal, and keeps their value", async () => {
+  const { run } = commandLine();
+  const value = "a\u009b\u202e\u007f";
+  await run("put", "key", value);
+  const { out } = await run("--json", "get", "key");
+  expect(out).toContain(String.raw`a\u009b\u202e\u007f`);
+  expect(JSON.parse(out)).toMatchObject({ value });
+});
+
 describe("replies and exit codes", () => {
   test("0 for yes, 1 for no, 2 for a wrong command line", async () => {
     const { run } = commandLine();

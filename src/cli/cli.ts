@@ -4,6 +4,8 @@ import { selectDatabase } from "../client/select-database.ts";
 import { assert } from "../lib/assert.ts";
 import { utf8 } from "../lib/bytes.ts";
 import { commandPrefix } from "../lib/own-command.ts";
+import { printableJson } from "../lib/printable-text.ts";
+import { withoutUrlPassword } from "../lib/url-password.ts";
 import { UsageError } from "./command.ts";
 import { parseLine, type Settings, shellWord } from "./command-parser.ts";
 import { type AskSecret, clientOptions } from "./connection-options.ts";
@@ -67,7 +69,7 @@ export async function runOnce(args: readonly string[], around: Surroundings): Pr
     return around.flush();
   };
   const fail = (error: unknown): void => {
-    if (parsed.settings.json === true) around.writeOut(utf8(`${JSON.stringify(failureJson(error))}\n`));
+    if (parsed.settings.json === true) around.writeOut(utf8(`${printableJson(failureJson(error))}\n`));
     else say(`error: ${failureText(error)}`);
   };
   const { keyspace, json: asJson = false } = parsed.settings;
@@ -128,12 +130,14 @@ export async function runOnce(args: readonly string[], around: Surroundings): Pr
 const exitCodeOf = (reply: Reply): number => reply.exitCode ?? (reply.ok ? EXIT_OK : EXIT_NO);
 
 function rendered(reply: Reply, settings: Settings, look: Look): Uint8Array {
-  if (settings.json === true) return utf8(`${JSON.stringify(reply.json())}\n`);
+  if (settings.json === true) return utf8(`${printableJson(reply.json())}\n`);
   if (settings.raw === true && reply.raw !== undefined) return reply.raw();
   return utf8(`${shownText(reply, look)}\n`);
 }
 
 function usage(message: string, around: Surroundings): number {
-  around.writeError(`${message.startsWith("Usage:") ? "" : "error: "}${message}\n`);
+  around.writeError(
+    message.startsWith("Usage:") ? `${message}\n` : `error: ${withoutUrlPassword(message)}\n`,
+  );
   return EXIT_USAGE;
 }

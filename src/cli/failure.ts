@@ -4,6 +4,7 @@ import { FlotillaError } from "../client/client.ts";
 import { FileError } from "../env/env.ts";
 import { ownCommand } from "../lib/own-command.ts";
 import { escapeControls } from "../lib/printable-text.ts";
+import { withoutUrlPassword } from "../lib/url-password.ts";
 
 /** Such an error begins with its code, and may end in an argument, so it gets no period. */
 const REDIS_ERROR = /^[A-Z]{3,} /;
@@ -24,7 +25,7 @@ const ADVICE: Partial<Record<ErrorName, string>> = {
 export function failureText(error: unknown): string {
   if (!(error instanceof FlotillaError || isJobFailure(error))) throw error;
   const advice = error instanceof FlotillaError ? adviceOn(error) : "";
-  const message = escapeControls(error.message);
+  const message = escapeControls(withoutUrlPassword(error.message));
   if (advice === "" && REDIS_ERROR.test(message)) return message;
   return `${message.replace(/\.$/, "")}. ${advice}`.trimEnd();
 }
@@ -64,9 +65,11 @@ function adviceOn(error: FlotillaError): string {
 export function failureJson(error: unknown, line?: number): unknown {
   if (isJobFailure(error)) {
     const outcome = error instanceof JobError ? error.outcome : "unknown";
-    return { error: { code: error.code, message: error.message, outcome, retryable: false } };
+    return {
+      error: { code: error.code, message: withoutUrlPassword(error.message), outcome, retryable: false },
+    };
   }
   if (!(error instanceof FlotillaError)) throw error;
-  const { code, message, outcome, retryable } = error;
-  return { error: { code, message, outcome, retryable, line } };
+  const { code, outcome, retryable } = error;
+  return { error: { code, message: withoutUrlPassword(error.message), outcome, retryable, line } };
 }

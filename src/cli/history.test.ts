@@ -13,15 +13,28 @@ test.each([
   "2 redis auth hunter2",
   "hello 3 auth bob hunter2",
   "config set requirepass hunter2",
+  "atuh hunter2",
+  "login bob hunter2",
+  "config set primaryauth hunter2",
+  "config set tls-key-file-pass hunter2",
+  "sentinel set main auth-pass hunter2",
+  "connect --token=hunter2",
+  "hset app db_password hunter2",
+  'connect "redis://bob:hunter 2@localhost"',
   "redis-cli -a hunter2",
   "connect redis://bob:hunter2@localhost",
 ])("%s stays out of the history", (line) => {
   expect(mayContainSecret(line)).toBe(true);
 });
 
-test.each(['put page "<p>"', "put auth on", "use auth", "user list", "user set bob ~app:* --new-password"])(
-  "%s is kept",
-  (line) => {
-    expect(mayContainSecret(line)).toBe(false);
-  },
-);
+test.each([
+  'put page "<p>"',
+  "put auth on",
+  "use auth",
+  "require auth on",
+  "hgetall token:1",
+  "user list",
+  "user set bob ~app:* --new-password",
+])("%s is kept", (line) => {
+  expect(mayContainSecret(line)).toBe(false);
+});

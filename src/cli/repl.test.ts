@@ -41,6 +41,11 @@ test("runs commands and prints the replies", async () => {
   expect((await say("exit")).result).toBe("exit");
 });
 
+test("an error hides the password of a URL", async () => {
+  const { said } = await session().say("status --to=redis://app:hunter2@host");
+  expect(said).toContain("--to=redis://(redacted)@host");
+});
+
 test("asks before a change that costs redundancy", async () => {
   const questions: string[] = [];
   const { cluster, say } = session(false, (question) => {

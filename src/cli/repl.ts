@@ -2,10 +2,13 @@
  * The REPL without its terminal: lines in, text out. It connects when a command first needs a connection, and again
  * after a failure, so that it keeps working when a node dies.
  */
+
 import type { BytesReply } from "../../protocol/resp/resp-reply.ts";
 import { FlotillaError } from "../client/client.ts";
 import { formatAddress, parseAddress } from "../lib/address.ts";
 import { fromUtf8 } from "../lib/bytes.ts";
+import { printableJson } from "../lib/printable-text.ts";
+import { withoutUrlPassword } from "../lib/url-password.ts";
 import { type Action, UsageError } from "./command.ts";
 import { DECLINED } from "./commands/consent.ts";
 import { JOB_COMMANDS } from "./commands/jobs.ts";
@@ -290,13 +293,13 @@ export class Repl {
   #report(error: unknown): LineResult {
     if (error instanceof UsageError) return this.#wrong(error.message);
     if (this.#parts.asJson !== true) return this.#wrong(failureText(error));
-    this.#parts.print(JSON.stringify(failureJson(error, this.#lineNumber)));
+    this.#parts.print(printableJson(failureJson(error, this.#lineNumber)));
     return "failed";
   }
 
   #printReply(reply: Reply): void {
     this.#parts.print(
-      this.#parts.asJson === true ? JSON.stringify(reply.json()) : shownText(reply, this.#parts.look),
+      this.#parts.asJson === true ? printableJson(reply.json()) : shownText(reply, this.#parts.look),
     );
     if (reply.notice !== undefined && this.#parts.asJson !== true) this.#parts.printError(reply.notice);
   }
@@ -329,7 +332,7 @@ export class Repl {
 
   #wrong(message: string): LineResult {
     const where = this.#lineNumber === undefined ? "" : `line ${this.#lineNumber}: `;
-    this.#complain(`error: ${where}${message}`);
+    this.#complain(`error: ${where}${withoutUrlPassword(message)}`);
     return "failed";
   }
 }

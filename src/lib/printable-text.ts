@@ -19,3 +19,8 @@ export function shorten(text: string, lengthMax = 256): string {
   const start = Buffer.from(text.slice(0, lengthMax)).toString();
   return `${start}... (${text.length - lengthMax} more characters)`;
 }
+
+/** `JSON.stringify` for a terminal. It alone escapes only the control characters below U+0020. */
+export function printableJson(value: unknown): string {
+  return escapeControls(JSON.stringify(value));
+}

@@ -2,7 +2,9 @@
  * Removes passwords from the arguments that errors, SLOWLOG and MONITOR repeat. A command may be unknown, mistyped or wrongly quoted, so a
  * password is recognized by the words before it and not by its position.
  */
+
 import { nameOfBytes, utf8 } from "../lib/bytes.ts";
+import { announcesSecret, mayHoldSecret } from "../lib/secret-words.ts";
 import { type Arguments, optionName, shownText } from "./arguments.ts";
 
 interface KnownCommand {
@@ -12,13 +14,6 @@ interface KnownCommand {
 }
 
 const REDACTED = utf8("(redacted)");
-const KEYWORD = "AUTH2?|PASS(WORD|WD)?|SECRET|TOKEN|LOGIN|SETUSER";
-/** A word that may hold a secret or announce one: it has a keyword, or is a URL with credentials. */
-const SUSPECT = new RegExp(`${KEYWORD}|://[^/]*@`, "i");
-/** The name of a command, option or setting that is followed by a secret. */
-const ANNOUNCEMENT = new RegExp(`^[A-Z-]{0,32}(${KEYWORD})$`, "i");
-/** AUTH with one wrong, missing, added or swapped letter. */
-const MISTYPED_AUTH = /^(.?UTH|A.?TH|AU.?H|AUT.?|A.UTH|AU.TH|AUT.H|UATH|ATUH|AUHT)$/i;
 
 /** The arguments of a known command. Keys, values and messages are the application's data, and remain. */
 export function withoutSecrets(command: KnownCommand, args: Arguments): Arguments {
@@ -46,8 +41,8 @@ export function withoutSecrets(command: KnownCommand, args: Arguments): Argument
 export function withoutMarkedSecrets(args: Arguments): Arguments {
   for (const [at, arg] of args.entries()) {
     const word = nameOfBytes(arg);
-    if (ANNOUNCEMENT.test(word) || MISTYPED_AUTH.test(word)) return hiddenFrom(args, at + 1);
-    if (SUSPECT.test(word)) return hiddenFrom(args, at);
+    if (announcesSecret(word)) return hiddenFrom(args, at + 1);
+    if (mayHoldSecret(word)) return hiddenFrom(args, at);
   }
   return args;
 }

@@ -11,6 +11,7 @@ test("labels have short names, values without spaces, and a valid weight", () =>
   for (const labels of [{ Zone: "x" }, { zone: "a b" }, { zone: "" }, { weight: "0" }, { weight: "heavy" }]) {
     expect(faultOfLabels(labels as Record<string, string>)).toBeString();
   }
+  expect(faultOfLabels({ zone: "zürich" })).toContain("ASCII");
   const many = Object.fromEntries(Array.from({ length: 17 }, (_, i) => [`l${i}`, "x"]));
   expect(faultOfLabels(many)).toBe("a node can have 16 labels, found 17");
   expect([weightOf({}), weightOf({ weight: "0.5" }), weightOf({ weight: "-1" })]).toEqual([

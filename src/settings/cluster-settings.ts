@@ -58,7 +58,7 @@ export function faultOfLabels(labels: Readonly<Record<string, string>>): string 
       return `the name of a label must start with a letter and have 1 to 32 of a-z, 0-9, _ and -, found "${name}"`;
     }
     if (!LABEL_VALUE.test(labels[name]!)) {
-      return `the value of the label ${name} must have 1 to 128 characters and no spaces, found "${labels[name]}"`;
+      return `the value of the label ${name} must have 1 to 128 printable ASCII characters and no spaces, found "${labels[name]}"`;
     }
   }
   if (weightOf(labels) === undefined) {

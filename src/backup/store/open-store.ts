@@ -11,7 +11,7 @@ export function openStore(location: string, variables: Variables, job: Job): Bac
   if (location === "") throw new JobError("BAD_LOCATION", "the location of the backup is empty");
   if (!/^[a-z][a-z0-9+.-]*:\/\//i.test(location)) return new DirectoryStore(location);
   const [, bucket, path = ""] = /^s3:\/\/([^/]+)\/*(.*?)\/*$/i.exec(location) ?? [];
-  if (bucket === undefined)
+  if (bucket === undefined || bucket.includes("@"))
     throw new JobError("BAD_LOCATION", `a backup needs a directory or s3://bucket/prefix, found ${location}`);
   const prefix = path === "" ? "" : `${path}/`;
   return new S3Store(openBucket(bucket, variables, job), `s3://${bucket}/${prefix}`.slice(0, -1), prefix);

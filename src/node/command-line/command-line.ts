@@ -1,8 +1,10 @@
 /** Reads the arguments of the server commands. An error is one line, with the flag that the user may have meant. */
+
 import { Command, CommanderError } from "commander";
 import { version } from "../../../package.json";
 import { FileError } from "../../env/env.ts";
 import { expandHome } from "../../env/home-path.ts";
+import { withoutUrlPassword } from "../../lib/url-password.ts";
 import { numberFrom, SettingError } from "../../settings/setting.ts";
 
 export const EXIT_OK = 0;
@@ -13,7 +15,7 @@ export class Stop extends Error {
   override readonly name = "Stop";
   readonly exitCode: typeof EXIT_OK | typeof EXIT_USAGE;
   constructor(message: string, exitCode: typeof EXIT_OK | typeof EXIT_USAGE = EXIT_USAGE) {
-    super(message);
+    super(exitCode === EXIT_OK ? message : withoutUrlPassword(message));
     this.exitCode = exitCode;
   }
 }

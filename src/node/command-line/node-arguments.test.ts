@@ -150,6 +150,7 @@ describe("flags", () => {
       ["--id", "n1", "--election-timeout-ms", "250"],
     ],
     ['unexpected "n1": every setting has a flag, see --help', ["n1"]],
+    ['unexpected "redis://(redacted)@h": every setting has a flag, see --help', ["redis://app:hunter2@h"]],
     ["--id is missing: each node needs a name, for example --id n1", ["--port", "7001"]],
     ['--id must be 1 to 64 letters, digits, dots, _ or -, found "n 1"', ["--id", "n 1"]],
     ['--id must be 1 to 64 letters, digits, dots, _ or -, found ".."', ["--id", ".."]],

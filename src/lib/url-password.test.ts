@@ -1,0 +1,22 @@
+import { expect, test } from "bun:test";
+import { withoutUrlPassword } from "./url-password.ts";
+
+test.each(["app:secret", "secret", ":a/b c", "app:a@b", "app:a://b", "a/b"])(
+  "%s is hidden",
+  (credentials) => {
+    expect(withoutUrlPassword(`needs s3://bucket/prefix, found "redis://${credentials}@[::1]:6379"`)).toBe(
+      'needs s3://bucket/prefix, found "redis://(redacted)@[::1]:6379"',
+    );
+  },
+);
+
+test("a key of S3 is hidden, also with a slash", () => {
+  expect(withoutUrlPassword("s3://id:a/b@bucket/prefix")).toBe("s3://(redacted)@bucket/prefix");
+});
+
+test.each(["ada@example.org", "@ redis://host", "s3://bucket/ada@host", "redis://[[user]:password@]host"])(
+  "%s stays",
+  (text) => {
+    expect(withoutUrlPassword(text)).toBe(text);
+  },
+);
