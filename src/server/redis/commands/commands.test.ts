@@ -216,7 +216,7 @@ test("INFO counts the keys of each database, and those that expire", async () =>
     await handler.putAll(1_000, (i) => [`k${i}`, utf8("v")]);
     await eventually("the keys are counted", 5_000, async () => {
       const found = await client.send("INFO", ["keyspace"]);
-      return found === "# Keyspace\r\ndb0:keys=1000,expires=0,avg_ttl=0\r\n" || undefined;
+      return found === "# Keyspace\r\ndb0:keys=1000,expires=0,avg_ttl=0,subexpiry=0\r\n" || undefined;
     });
     await client.send("FLUSHDB", []);
     await client.set("a", "1");
@@ -228,7 +228,7 @@ test("INFO counts the keys of each database, and those that expire", async () =>
       return found.includes("db7") ? found : undefined;
     });
     expect(text).toMatch(
-      /^# Keyspace\r\ndb0:keys=2,expires=1,avg_ttl=\d{5,6}\r\ndb7:keys=1,expires=0,avg_ttl=0\r\n$/,
+      /^# Keyspace\r\ndb0:keys=2,expires=1,avg_ttl=\d{5,6},subexpiry=0\r\ndb7:keys=1,expires=0,avg_ttl=0,subexpiry=0\r\n$/,
     );
   } finally {
     client.close();

@@ -6,6 +6,7 @@ import { seededRandom } from "../../../lib/prng.ts";
 import { failureResponse } from "../../../net/request-failure.ts";
 import type { Execute } from "../../../redis/command.ts";
 import { findCopyStep } from "../../../redis/commands/copy-steps.ts";
+import { findFieldExpiryStep } from "../../../redis/commands/field-expiry-step.ts";
 import { findVersionedRead } from "../../../redis/commands/versioned-reads.ts";
 import { RedisRunner } from "../../../redis/runner/runner.ts";
 import type { ServerContext } from "../context.ts";
@@ -46,7 +47,9 @@ export function createRunner(server: ServerContext, log: Log): CommandRunner {
     statistics: server.times,
     findCommand: (name) => {
       const command = findCommand(name);
-      return command ? commands.get(command) : (findCopyStep(name) ?? findVersionedRead(name));
+      return command
+        ? commands.get(command)
+        : (findCopyStep(name) ?? findVersionedRead(name) ?? findFieldExpiryStep(name));
     },
     monitor: (command, args, name) => {
       if (monitors.areWatching) monitors.show(command, args, { remote: "lua", database: { name } });

@@ -1,4 +1,5 @@
 import { afterAll, expect, test } from "bun:test";
+import { eventually } from "../../../../test/support/eventually.ts";
 import { startMemoryNodes } from "../../../../test/support/server/memory-node.ts";
 import { RespClient } from "../../../../test/support/server/resp-client.ts";
 
@@ -57,4 +58,25 @@ test("LASTSAVE is the current time", async () => {
   const before = Math.floor(Date.now() / 1000) - 1;
   const seconds = Number((await client.call("LASTSAVE")).slice(1));
   expect(seconds).toBeWithin(before, Date.now() / 1000 + 1);
+});
+
+test("subexpiry counts the hashes in which a field expires, also among many other keys", async () => {
+  const strings = Array.from({ length: 200 }, (_, i) => `SET string${i} v`);
+  const hashes = [
+    "HSETEX one EX 100 FIELDS 2 a 1 b 2",
+    "HSETEX two EX 100 FIELDS 1 a 1",
+    "HSET two b 2",
+    "HSET plain a 1",
+  ];
+  const run = (...commands: string[]) => client.pipeline(commands.map((command) => command.split(" ")));
+  const untilCounted = (count: number) =>
+    eventually(
+      `subexpiry is ${count}`,
+      20_000,
+      async () => (await fields("keyspace")).db3 === `keys=203,expires=0,avg_ttl=0,subexpiry=${count}`,
+    );
+  await run("SELECT 3", ...strings, ...hashes, "ACL SETUSER app on >a-long-password");
+  await untilCounted(2);
+  await run("HPERSIST two FIELDS 1 a");
+  await untilCounted(1);
 });

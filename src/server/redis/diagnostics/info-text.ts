@@ -244,12 +244,12 @@ function allSections(
         [50, 99, 99.9].map((percent) => `p${percent}=${percentile(count, percent).toFixed(3)}`).join(),
       ]),
     ],
-    clusterSection(server),
+    clusterSection(asker),
     [
       "Keyspace",
-      databases.map(({ database, keys, expiring, averageTtlMs }) => [
+      databases.map(({ database, keys, expiring, averageTtlMs, withExpiringFields }) => [
         `db${database}`,
-        `keys=${keys},expires=${expiring},avg_ttl=${averageTtlMs}`,
+        `keys=${keys},expires=${expiring},avg_ttl=${averageTtlMs},subexpiry=${withExpiringFields}`,
       ]),
     ],
   ];

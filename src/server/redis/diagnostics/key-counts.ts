@@ -1,11 +1,15 @@
+import { decodeResult, sizeOfStep } from "../../../../protocol/client/call-codec.ts";
 import { withCaller } from "../../../../protocol/client/caller.ts";
+import type { LocalCall } from "../../../../protocol/client/local-pipeline.ts";
 import type { RequestHandler } from "../../../../protocol/client/request-handler.ts";
 import { shardId } from "../../../../protocol/ids.ts";
 import { keyAfter } from "../../../../protocol/key-after.ts";
 import { SCAN_ENTRIES_MAX } from "../../../../protocol/limits.ts";
 import type { ClientRequest, ClientResponse, Keyspace, Scan } from "../../../../protocol/messages.ts";
 import type { Clock, Log } from "../../../env/env.ts";
+import { fromUtf8 } from "../../../lib/bytes.ts";
 import { type Access, SERVER } from "../../../net/access.ts";
+import { HAS_EXPIRING_FIELDS } from "../../../redis/commands/field-expiry-step.ts";
 import type { ClusterMap, RedirectMode } from "../cluster/cluster-map.ts";
 import { isDatabase, shardOfDatabase } from "../databases/databases.ts";
 
@@ -17,6 +21,8 @@ export interface DatabaseCount {
   /** Keys that expire, and the average time that is left to them. Both come from a sample, if there are many keys. */
   readonly expiring: number;
   readonly averageTtlMs: number;
+  /** Hashes in which a field expires. It comes from a sample, if there are many hashes. */
+  readonly withExpiringFields: number;
 }
 
 interface CountedServer {
@@ -36,6 +42,8 @@ const SMALL_WAIT_MS = 250;
 /** Counting reads all keys, so it pauses for this many times as long as it takes. */
 const PAUSES = 20;
 const SAMPLES_MAX = 64;
+/** An upper bound of what the encoding of a query adds to its step. */
+const HEADER_BYTES = 256;
 
 /** How many keys each database has, for INFO. As for DBSIZE, cluster clients get the keys of the shards that this node leads. */
 export class KeyCounts {
@@ -119,6 +127,7 @@ export class KeyCounts {
     const shards = cluster.topology()?.shards ?? [];
     const only = shardOfDatabase(keyspace, shards.length);
     const sample = new Sample();
+    const hashes = new Sample();
     for (const [shard, { leader }] of shards.entries()) {
       if ((only !== undefined && shard !== only) || (redirect === "moved" && leader !== cluster.self))
         continue;
@@ -137,7 +146,10 @@ export class KeyCounts {
         };
         start = await this.#ask(scan, (response) => {
           if (response.kind !== "entries") return undefined;
-          for (const { key } of response.entries) sample.add(key);
+          for (const { key, type } of response.entries) {
+            sample.add(key);
+            if (type === "hash") hashes.add(key);
+          }
           const last = response.more ? response.entries.at(-1) : undefined;
           return last === undefined ? undefined : keyAfter(last.key);
         });
@@ -154,12 +166,36 @@ export class KeyCounts {
       expiring++;
       leftMs += ttl;
     }
+    let withExpiringFields = 0;
+    for (const { key } of hashes.kept) if (await this.#hasExpiringFields(key, keyspace)) withExpiringFields++;
     return {
       database,
       keys: sample.count,
-      expiring: Math.round((sample.count * expiring) / Math.max(1, sample.kept.length)),
+      expiring: sample.extrapolate(expiring),
       averageTtlMs: expiring === 0 ? 0 : Math.round(leftMs / expiring),
+      withExpiringFields: hashes.extrapolate(withExpiringFields),
     };
+  }
+
+  /** A replica on a node of an earlier version does not know the step. Its error must not cost the other counts. */
+  #hasExpiringFields(key: Uint8Array, keyspace: Keyspace | undefined): Promise<boolean> {
+    const step = [HAS_EXPIRING_FIELDS, key];
+    const request: LocalCall = {
+      kind: "query",
+      consistency: "stale",
+      key,
+      keyspace: keyspace?.id,
+      commands: new Uint8Array(0),
+      isTransaction: false,
+      isPipeline: true,
+      protocolVersion: 2,
+      pipeline: { database: undefined, scripts: [], steps: [step], bytes: HEADER_BYTES + sizeOfStep(step) },
+    };
+    return this.#ask(
+      request,
+      (response) =>
+        response.kind === "value" && fromUtf8(decodeResult(response.value!).replies[0]!) === ":1\r\n",
+    ).catch(() => false);
   }
 
   /** Sends a request, and resolves with what `use` makes of the response, which it borrows. Rejects if that is an error. */
@@ -190,5 +226,10 @@ class Sample {
     this.kept.push({ key: new Uint8Array(key), ticket });
     if (this.kept.length <= SAMPLES_MAX) return;
     this.#ticketEnd = this.kept.sort((a, b) => a.ticket - b.ticket).pop()!.ticket;
+  }
+
+  /** Estimates how many of all keys have a property that `found` of the kept ones have. */
+  extrapolate(found: number): number {
+    return Math.round((this.count * found) / Math.max(1, this.kept.length));
   }
 }
