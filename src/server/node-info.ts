@@ -6,6 +6,6 @@ export interface NodeInfo {
   /** Flotilla's version. */
   readonly version: string;
   readonly processId: number;
-  /** INFO reports `cluster_enabled:0`. */
+  /** CLUSTER is refused, and INFO reports `cluster_enabled:0`. */
   readonly isStandalone?: boolean | undefined;
 }

@@ -42,7 +42,7 @@ export interface NodeConfig {
   readonly redirect?: "forward" | "moved";
   /** The master names that SENTINEL MASTERS lists, if they differ from the default. */
   readonly sentinelNames?: readonly string[] | undefined;
-  /** INFO reports `cluster_enabled:0`. */
+  /** CLUSTER is refused, and INFO reports `cluster_enabled:0`. */
   readonly reportStandalone?: boolean | undefined;
   /** The paths of this node's certificate, its key, and the certificates of the authority. */
   readonly tls?: { readonly cert: string; readonly key: string; readonly ca: string } | undefined;

@@ -141,7 +141,7 @@ export const NODE_SETTINGS = {
   }),
   reportStandalone: setting<boolean>({
     placeholder: "",
-    help: "report cluster_enabled:0 in INFO, for tools that would otherwise use Redis Cluster mode",
+    help: "refuse CLUSTER and report cluster_enabled:0 in INFO, for tools that would otherwise use Redis Cluster mode",
     default: false,
     isSwitch: true,
     parse: (text) => text === "true",

@@ -20,8 +20,10 @@ function nodeRedis(nodes: readonly NodeProcess[]) {
   return createSentinel(options).on("error", () => {});
 }
 
+/** Asks as a client that gets replicas. */
 async function ask({ port }: NodeProcess, ...words: string[]): Promise<string> {
   using client = await RespClient.connect(port);
+  await client.call("CLIENT", "SETINFO", "lib-name", "ioredis");
   return await client.call("SENTINEL", ...words);
 }
 

@@ -10,6 +10,7 @@ import type { Arguments } from "../../../redis/arguments.ts";
 import { errorText, LOADING, notSupported } from "../../../redis/errors.ts";
 import type { CommandRow, RunCommand } from "../commands/server-command.ts";
 import type { CommandContext } from "../context.ts";
+import { hidesCluster } from "../sentinel/handshake.ts";
 import {
   type ClusterView,
   clientView,
@@ -48,7 +49,7 @@ export const CLUSTER_COMMANDS: readonly CommandRow[] = [
     arity: -2,
     flags: [],
     summary: "Describes the nodes, and which of them serve which slots and keys.",
-    subcommands: [
+    subcommands: unlessHidden([
       {
         name: "slots",
         arity: 2,
@@ -134,7 +135,7 @@ export const CLUSTER_COMMANDS: readonly CommandRow[] = [
           context.translate(() => getKeysInSlot(args, context.server), args, position),
       },
       ...MANUAL_SUBCOMMANDS.map(refusedSubcommand),
-    ],
+    ]),
   },
   {
     name: "readonly",
@@ -163,6 +164,16 @@ export const CLUSTER_COMMANDS: readonly CommandRow[] = [
     run: (context, _args, position) => context.simple(position, "OK"),
   },
 ];
+
+function unlessHidden(subcommands: readonly CommandRow[]): readonly CommandRow[] {
+  return subcommands.map((row) => ({
+    ...row,
+    run: (context, args, position) =>
+      hidesCluster(context)
+        ? context.error(position, "ERR This instance has cluster support disabled")
+        : row.run!(context, args, position),
+  }));
+}
 
 function refusedSubcommand(name: string): CommandRow {
   return {

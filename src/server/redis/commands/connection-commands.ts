@@ -10,6 +10,7 @@ import { announcedVersion } from "../../../redis/version.ts";
 import { quotedArgument } from "../../../redis/without-secrets.ts";
 import { DEFAULT_USER_NAME } from "../../../security/user.ts";
 import type { CommandContext } from "../context.ts";
+import { serverMode } from "../sentinel/handshake.ts";
 import { clientNameError } from "./client-commands.ts";
 import type { CommandRow } from "./server-command.ts";
 import { WAIT_COMMANDS } from "./wait-commands.ts";
@@ -205,7 +206,8 @@ function greetingOf({ protocolVersion }: CommandContext, args: Arguments): Greet
   return { version, name, login };
 }
 
-function writeHello(writer: RespWriter, { id, protocolVersion, server }: CommandContext): void {
+function writeHello(writer: RespWriter, context: CommandContext): void {
+  const { id, protocolVersion, server } = context;
   writer.mapHeader(7);
   writer.text("server");
   writer.text("redis");
@@ -216,7 +218,7 @@ function writeHello(writer: RespWriter, { id, protocolVersion, server }: Command
   writer.text("id");
   writer.integer(id);
   writer.text("mode");
-  writer.text(server.redirect === "moved" ? "cluster" : "standalone");
+  writer.text(serverMode(context));
   writer.text("role");
   writer.text("master");
   writer.text("modules");

@@ -32,6 +32,7 @@ export class Admission {
   admit(container: Command, args: Arguments): PendingCommand | undefined {
     const { server, transaction, redirects } = this.#client;
     const command = commandIn(container, args);
+    this.#client.handshake.observe(command.name);
     const error = validate(container, args) ?? this.#validateState(command) ?? this.#authorize(command, args);
     const redirect = error === undefined && redirects ? this.#redirectOf(command, args) : undefined;
     if (error !== undefined) {

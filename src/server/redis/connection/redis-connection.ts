@@ -17,6 +17,7 @@ import { recordCommand } from "../../activity/sampled-requests.ts";
 import { ClientIdentity } from "../../client-identity.ts";
 import { findCommand, isHttp, unknownCommand } from "../commands/command-table.ts";
 import { readsFunctions } from "../functions/function-cache.ts";
+import { Handshake } from "../sentinel/handshake.ts";
 import type { Tracker } from "../tracking/tracker.ts";
 import { Admission } from "./admission.ts";
 import type { Client, ClientServer } from "./client.ts";
@@ -61,6 +62,7 @@ export class RedisConnection implements ConnectionProtocol, Client {
   name = "";
   libraryName = "";
   libraryVersion = "";
+  readonly handshake = new Handshake();
   database: Keyspace | undefined = undefined;
   redirects: boolean;
   readsStale = false;
@@ -155,6 +157,7 @@ export class RedisConnection implements ConnectionProtocol, Client {
     const replies = this.#replies;
     if (replies.isPassThrough && this.#blocked === undefined && answerGet(this, replies.writer)) {
       this.#lastCommand = GET;
+      this.handshake.observe(GET.name);
       return true;
     }
     const args = this.#blocked ?? this.input.next();

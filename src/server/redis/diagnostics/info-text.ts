@@ -3,12 +3,14 @@ import { onePerGroup } from "../../../../protocol/client/shard-rows.ts";
 import type { NodeStatus } from "../../../../protocol/messages.ts";
 import { announcedVersion } from "../../../redis/version.ts";
 import type { ServerContext } from "../context.ts";
+import { type Asker, hidesCluster, serverMode } from "../sentinel/handshake.ts";
 import { percentile } from "./command-times.ts";
 import type { DatabaseCount } from "./key-counts.ts";
 
 /** Sections that INFO shows only if they are asked for. */
 const ON_REQUEST = ["Commandstats", "Latencystats"];
 
+type InfoAsker = Asker & { readonly server: ServerContext };
 type Field = readonly [name: string, value: string | number];
 
 /**
@@ -17,11 +19,11 @@ type Field = readonly [name: string, value: string | number];
  */
 export function infoText(
   status: NodeStatus | undefined,
-  server: ServerContext,
+  asker: InfoAsker,
   databases: readonly DatabaseCount[],
   sections: readonly string[],
 ): string {
-  const all = status === undefined ? sectionsWhileLoading(server) : allSections(status, server, databases);
+  const all = status === undefined ? sectionsWhileLoading(asker) : allSections(status, asker, databases);
   return all
     .filter(([name]) => isWanted(name, sections))
     .map(
@@ -38,9 +40,9 @@ export function isWanted(section: string, sections: readonly string[]): boolean 
 type Section = readonly [name: string, fields: readonly Field[]];
 
 /** Clients read `loading`, and ask again after the stated seconds. */
-function sectionsWhileLoading(server: ServerContext): readonly Section[] {
+function sectionsWhileLoading(asker: InfoAsker): readonly Section[] {
   return [
-    ["Server", versionFields(server)],
+    ["Server", versionFields(asker)],
     [
       "Persistence",
       [
@@ -49,19 +51,20 @@ function sectionsWhileLoading(server: ServerContext): readonly Section[] {
       ],
     ],
     ["Replication", [["role", "master"]]],
-    clusterSection(server),
+    clusterSection(asker),
   ];
 }
 
 /** With 0, redis-py and redis-cli refuse to treat the node as one of a cluster. */
-function clusterSection({ info }: ServerContext): Section {
-  return ["Cluster", [["cluster_enabled", info.isStandalone ? 0 : 1]]];
+function clusterSection(asker: InfoAsker): Section {
+  return ["Cluster", [["cluster_enabled", hidesCluster(asker) ? 0 : 1]]];
 }
 
-function versionFields(server: ServerContext): readonly Field[] {
+function versionFields(asker: InfoAsker): readonly Field[] {
+  const { server } = asker;
   return [
     ["redis_version", announcedVersion(server.features)],
-    ["redis_mode", server.redirect === "moved" ? "cluster" : "standalone"],
+    ["redis_mode", serverMode(asker)],
     ["arch_bits", 64],
     ["process_id", server.info.processId],
     ["tcp_port", server.port],
@@ -82,9 +85,10 @@ export function memoryPeakBytes({ times }: ServerContext, { memory }: NodeStatus
 
 function allSections(
   status: NodeStatus,
-  server: ServerContext,
+  asker: InfoAsker,
   databases: readonly DatabaseCount[],
 ): readonly Section[] {
+  const { server } = asker;
   const { requests, memory, storage, shards, peers } = status;
   const { subscriptions, times, traffic, trafficPerSecond: rates } = server;
   const peak = memoryPeakBytes(server, status);
@@ -96,7 +100,7 @@ function allSections(
     [
       "Server",
       [
-        ...versionFields(server),
+        ...versionFields(asker),
         ["os", `${type()} ${release()} ${machine()}`],
         ["run_id", server.runId],
         ["server_time_usec", Math.floor(server.clock.wallMs() * 1000)],

@@ -101,7 +101,7 @@ const sectionName = (section: Uint8Array): string => fromUtf8(section).toLowerCa
 
 /** INFO for a transaction, which cannot wait for new key counts. */
 export function currentInfo(server: ServerContext, sections: Arguments): string {
-  return infoText(ownStatus(server), server, server.keyCounts.cached, sections.map(sectionName));
+  return infoText(ownStatus(server), { server }, server.keyCounts.cached, sections.map(sectionName));
 }
 
 /** A node reports its own status synchronously. `undefined`: it is loading or stopping. */
@@ -118,7 +118,7 @@ async function info(context: CommandContext, args: Arguments, position: number):
   const sections = args.slice(1).map(sectionName);
   const { server } = context;
   if (server.isLoading) {
-    context.begin(position).verbatim(infoText(undefined, server, [], sections));
+    context.begin(position).verbatim(infoText(undefined, context, [], sections));
     context.end(position);
     return;
   }
@@ -126,7 +126,7 @@ async function info(context: CommandContext, args: Arguments, position: number):
   const databases = isWanted("Keyspace", sections) ? await server.keyCounts.latest() : [];
   replyWithStatus(context, position, "node", (response) => {
     if (response.kind !== "nodeStatus") return undefined;
-    const text = infoText(response.status, server, databases, sections);
+    const text = infoText(response.status, context, databases, sections);
     return hidesRole ? text.replace("role:master\r\n", "") : text;
   });
 }

@@ -3,9 +3,11 @@ import type { TopologyNode } from "../../../../protocol/messages.ts";
 import type { RespWriter } from "../../../../protocol/resp/resp.ts";
 import { parseAddress } from "../../../lib/address.ts";
 import { fromUtf8 } from "../../../lib/bytes.ts";
-import { notSupported } from "../../../redis/errors.ts";
+import type { Arguments } from "../../../redis/arguments.ts";
+import { CommandError, notSupported } from "../../../redis/errors.ts";
 import type { CommandRow } from "../commands/server-command.ts";
-import type { ServerContext } from "../context.ts";
+import type { CommandContext, ServerContext } from "../context.ts";
+import { needsStandalone } from "./handshake.ts";
 import type { SentinelView } from "./sentinel-view.ts";
 
 /** Replies to a question. `name`: the master name in the command, if it has one. */
@@ -13,6 +15,8 @@ type Answer = (writer: RespWriter, view: SentinelView, server: ServerContext, na
 type Fields = Readonly<Record<string, string | number>>;
 
 const NO_MASTER = "this node is starting, or reaches no leader; ask another node";
+const NO_SENTINEL =
+  "ERR this connection uses the node as a data server; send SENTINEL MASTERS on a new connection";
 const AUTOMATIC = "the cluster monitors its own nodes and elects its leaders";
 const REFUSED: Readonly<Record<string, string>> = {
   config: AUTOMATIC,
@@ -38,7 +42,7 @@ export const SENTINEL_COMMAND: CommandRow = {
     question("get-master-addr-by-name", 3, "Returns the host and port of the master.", masterAddress),
     question("master", 3, "Describes the master.", oneMaster),
     question("masters", 2, "Describes the master once for each name in --sentinel-names.", allMasters),
-    question("replicas", 3, "Describes the available nodes other than the master.", replicas),
+    question("replicas", 3, "Describes the other available nodes to clients that need replicas.", replicas),
     question("slaves", 3, "The same as SENTINEL REPLICAS.", replicas),
     question("sentinels", 3, "Describes the available nodes other than this one.", sentinels),
     question("ckquorum", 3, "Checks that this node can name a master.", checkQuorum),
@@ -59,13 +63,26 @@ function question(name: string, arity: 2 | 3, summary: string, answer: Answer): 
     summary,
     ...(arity === 3 && { syntax: "master-name" }),
     run: (context, args, position) => {
+      if (name === "masters" && needsStandalone(context)) throw new CommandError(NO_SENTINEL);
       const masterName = arity === 3 ? fromUtf8(args[2]!) : "";
+      const listsReplicas = needsReplicas(context, args);
       context.server.sentinel.ask(masterName, (view) => {
-        answer(context.begin(position), view, context.server, masterName);
+        const shown = listsReplicas ? view : { ...view, replicas: [] };
+        answer(context.begin(position), shown, context.server, masterName);
         context.end(position);
       });
     },
   };
+}
+
+/**
+ * Every node reports the role `master`, and a client such as Predis fails if a listed replica does so. Therefore only those clients get
+ * replicas that do not check their role, and cannot fall back on the master. Older versions of ioredis send no library name, but spell
+ * the command in lower case.
+ */
+function needsReplicas({ libraryName }: CommandContext, args: Arguments): boolean {
+  if (libraryName !== "") return /^(ioredis|node-redis|Lettuce)/.test(libraryName);
+  return fromUtf8(args[0]!) === "sentinel" && fromUtf8(args[1]!) === "slaves";
 }
 
 function refusal(name: string, reason: string): CommandRow {

@@ -11,12 +11,12 @@ export interface SentinelOptions extends NodeHealth {
 }
 
 interface SentinelServer {
-  readonly clock: Clock;
+  readonly clock: Pick<Clock, "nowMs">;
   readonly cluster: Pick<ClusterMap, "topology">;
   readonly subscriptions: Subscriptions;
 }
 
-/** How long a question waits for the end of an election. Some clients fail at once if no master is named. */
+/** How long a question waits for the end of an election, or of the node's start. Some clients fail at once if no master is named. */
 const ELECTION_WAIT_MS = 3_000;
 
 export class Sentinel {
@@ -25,6 +25,7 @@ export class Sentinel {
   readonly #server: SentinelServer;
   readonly #events: SentinelEvents;
   readonly #checkedClients = new WeakSet<object>();
+  readonly #startedMs: number;
   #wasAsked = false;
   #questions: { readonly deadlineMs: number; readonly answer: (view: SentinelView) => void }[] = [];
 
@@ -33,14 +34,15 @@ export class Sentinel {
     this.names = names;
     this.#events = new SentinelEvents(server.clock, server.subscriptions, names);
     this.#health = health;
+    this.#startedMs = server.clock.nowMs();
   }
 
-  /** Calls `answer` with the current view, or after the election that is in progress. `name`: the master name in the question, or empty. */
+  /** Calls `answer` with the current view, or later if a master is expected soon. `name`: the master name in the question, or empty. */
   ask(name: string, answer: (view: SentinelView) => void): void {
     this.#wasAsked = true;
     this.#events.addName(name);
     const view = this.#observe();
-    if (!view.isElecting) answer(view);
+    if (!this.#expectsMaster(view)) answer(view);
     else this.#questions.push({ deadlineMs: this.#server.clock.nowMs() + ELECTION_WAIT_MS, answer });
   }
 
@@ -66,9 +68,16 @@ export class Sentinel {
     const questions = this.#questions;
     this.#questions = [];
     for (const question of questions) {
-      if (view.isElecting && nowMs < question.deadlineMs) this.#questions.push(question);
+      if (this.#expectsMaster(view) && nowMs < question.deadlineMs) this.#questions.push(question);
       else question.answer(view);
     }
+  }
+
+  /** A node that has just started is not connected to the others yet. */
+  #expectsMaster({ master, isElecting }: SentinelView): boolean {
+    return (
+      isElecting || (master === undefined && this.#server.clock.nowMs() < this.#startedMs + ELECTION_WAIT_MS)
+    );
   }
 
   #observe(): SentinelView {

@@ -1,0 +1,95 @@
+/** Replays the commands with which clients find out what kind of server they have reached. */
+import { afterAll, expect, test } from "bun:test";
+import { eventually } from "../../../../test/support/eventually.ts";
+import { startMemoryNodes } from "../../../../test/support/server/memory-node.ts";
+import { RespClient } from "../../../../test/support/server/resp-client.ts";
+
+const nodes = await startMemoryNodes(3);
+const single = (await startMemoryNodes(1))[0]!;
+afterAll(() => Promise.all([...nodes, single].map(({ node }) => node.stop())));
+
+/** Sends the commands in one pipeline on a new connection. */
+async function replay(port: number, ...commands: string[]): Promise<string[]> {
+  using client = await RespClient.connect(port);
+  return await client.pipeline(commands.map((command) => command.split(" ")));
+}
+
+const NO_CLUSTER = "-ERR This instance has cluster support disabled";
+const setLibrary = (name: string): string => `CLIENT SETINFO lib-name ${name}`;
+
+test("for Predis, Sentinel lists no replica, as ROLE and INFO say", async () => {
+  for (const { port } of [...nodes, single]) {
+    for (const first of ["PING", setLibrary("predis")]) {
+      const questions = ["SENTINEL slaves any", "SENTINEL REPLICAS any", "SENTINEL MASTER any"];
+      const [, slaves, replicas, master] = await replay(port, first, ...questions);
+      expect([slaves, replicas]).toEqual(["*0", "*0"]);
+      expect(master).toContain("num-slaves\r\n$1\r\n0");
+    }
+    const [role, info] = await replay(port, "ROLE", "INFO replication");
+    expect(role).toBe("*3\r\n$6\r\nmaster\r\n:0\r\n*0");
+    expect(info).toContain("role:master\r\nconnected_slaves:0");
+  }
+});
+
+test.each([
+  ["ioredis", setLibrary("ioredis"), "SENTINEL SLAVES any"],
+  ["ioredis without CLIENT SETINFO", "PING", "sentinel slaves any"],
+  ["node-redis", setLibrary("node-redis(tag)"), "SENTINEL REPLICAS any"],
+  ["Lettuce", setLibrary("Lettuce"), "SENTINEL REPLICAS any"],
+])("%s, which fails without replicas, gets the other nodes", async (_client, first, question) => {
+  const ask = (port: number): Promise<string[]> => replay(port, first, question, "SENTINEL MASTER any");
+  const [, , master] = await eventually("both other nodes are listed", 20_000, async () => {
+    const replies = await ask(nodes[0]!.port);
+    return replies[1]!.startsWith("*2\r\n") ? replies : undefined;
+  });
+  if (first !== "PING") expect(master).toMatch(/num-slaves\r\n\$1\r\n[12]/);
+  expect((await ask(single.port))[1]).toContain(`127.0.0.1:${single.port}`);
+});
+
+test("a connection is told that the node is a sentinel until it does what a sentinel cannot", async () => {
+  const replies = await replay(single.port, "INFO server", "SENTINEL MASTERS", "INFO server", "HELLO");
+  expect(replies[0]).toContain("redis_mode:standalone");
+  expect(replies[1]).toContain("mymaster");
+  expect(replies[2]).toContain("redis_mode:sentinel");
+  expect(replies[3]).toContain("mode\r\n$8\r\nsentinel");
+  for (const command of ["GET key", "SET key 1", "CLIENT SETNAME name"]) {
+    using client = await RespClient.connect(single.port);
+    await client.call("SENTINEL", "MASTERS");
+    await client.call(...command.split(" "));
+    expect(await client.call("INFO", "server")).toContain("redis_mode:standalone");
+  }
+});
+
+const PROBES = ["SENTINEL MASTERS", "INFO replication", "INFO server", "CLUSTER NODES"];
+
+test.each([
+  ["by default", ["CLIENT SETNAME host", setLibrary("SE.Redis"), "CLIENT ID", "CONFIG GET databases"]],
+  ["without CONFIG", ["CLIENT SETNAME host", setLibrary("SE.Redis")]],
+  ["without CLIENT SETINFO", ["CLIENT SETNAME host", "CONFIG GET databases"]],
+])("StackExchange.Redis finds a standalone server %s", async (_case, first) => {
+  // The client probes again on the same connection when it reconfigures itself.
+  const replies = await replay(single.port, ...first, ...PROBES, "GET tie", ...PROBES, "INFO cluster");
+  for (const at of [first.length, first.length + PROBES.length + 1]) {
+    const [masters, replication, server, cluster] = replies.slice(at);
+    expect(masters).toStartWith("-ERR");
+    expect(replication).toContain("role:master");
+    expect(server).toContain("redis_mode:standalone");
+    expect(cluster).toBe(NO_CLUSTER);
+  }
+  expect(replies.at(-1)).toContain("cluster_enabled:0");
+});
+
+test("other clients find a cluster, also after they have asked Sentinel", async () => {
+  for (const first of [["PING"], [setLibrary("redis-py")], ["GET key", "CONFIG GET databases"]]) {
+    const replies = await replay(single.port, ...first, ...PROBES, "INFO cluster");
+    expect(replies[first.length]).toContain("mymaster");
+    expect(replies.at(-2)).toContain("myself,master");
+    expect(replies.at(-1)).toContain("cluster_enabled:1");
+  }
+});
+
+test("StackExchange.Redis finds a standalone server if its user may run neither CONFIG nor INFO", async () => {
+  await replay(single.port, "ACL SETUSER app on >a-long-password ~* +@all -@dangerous");
+  const replies = await replay(single.port, "AUTH app a-long-password", "CONFIG GET databases", ...PROBES);
+  expect(replies.map((reply) => reply.split(" ")[0]).join(" ")).toBe("+OK -NOPERM -ERR -NOPERM -NOPERM -ERR");
+});
