@@ -77,3 +77,16 @@ test("proposals of earlier terms in the log wait for their own entries", () => {
   expect(answers).toEqual([]);
   expect(queue.applied(logIndex(3), term(1))).toBe(proposal);
 });
+
+test("the queue keeps no proposal after it was applied", async () => {
+  const queue = new ProposalQueue();
+  const references = Array.from({ length: 50 }, (_, i) => {
+    queue.push(proposalAt(i + 1, 1).proposal);
+    return new WeakRef(queue.applied(logIndex(i + 1), term(1))!);
+  });
+  await new Promise(setImmediate);
+  Bun.gc(true);
+  // The collector scans the stack conservatively, so it may keep a few.
+  expect(references.filter((reference) => reference.deref() !== undefined).length).toBeLessThan(10);
+  expect(queue.waiting).toBe(0);
+});

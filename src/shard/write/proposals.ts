@@ -83,15 +83,14 @@ export class Proposal implements ResponseReceiver {
 
 /** The proposals that are in the log and not applied, by index. */
 export class ProposalQueue {
-  #queue: Proposal[] = [];
-  #head = 0;
+  readonly #queue: Proposal[] = [];
 
   /** The number of waiting requests. */
   waiting = 0;
 
   /** The number of waiting requests that count toward the limit of the queue. */
   get limitedCount(): number {
-    return this.#queue.slice(this.#head).reduce((sum, { limitedCount }) => sum + limitedCount, 0);
+    return this.#queue.reduce((sum, { limitedCount }) => sum + limitedCount, 0);
   }
 
   push(proposal: Proposal): void {
@@ -108,7 +107,7 @@ export class ProposalQueue {
    */
   applied(index: LogIndex, entryTerm: Term): Proposal | undefined {
     for (;;) {
-      const first = this.#queue[this.#head];
+      const first = this.#queue[0];
       if (first === undefined || first.term > entryTerm) return undefined;
       if (first.term === entryTerm) {
         if (first.index !== index) return undefined;
@@ -128,7 +127,7 @@ export class ProposalQueue {
   /** Fails the proposals from before `startedBeforeMs` with `response`. They may still be applied. */
   expire(startedBeforeMs: number, response: ErrorResponse): void {
     for (;;) {
-      const first = this.#queue[this.#head];
+      const first = this.#queue[0];
       if (first === undefined || first.startedMs >= startedBeforeMs) return;
       this.#shift();
       first.fail(response);
@@ -136,11 +135,6 @@ export class ProposalQueue {
   }
 
   #shift(): void {
-    this.waiting -= this.#queue[this.#head]!.count;
-    this.#head++;
-    if (this.#head > 64 && this.#head * 2 > this.#queue.length) {
-      this.#queue = this.#queue.slice(this.#head);
-      this.#head = 0;
-    }
+    this.waiting -= this.#queue.shift()!.count;
   }
 }
