@@ -20,7 +20,8 @@ import type { NodeInfo } from "../node-info.ts";
 import type { BlockedClients } from "./blocking/blocked-clients.ts";
 import type { ClusterMap, RedirectMode } from "./cluster/cluster-map.ts";
 import type { ClientPause } from "./connection/client-pause.ts";
-import type { QueuedCommands, WatchedKey } from "./connection/queued-commands.ts";
+import type { QueuedCommands } from "./connection/queued-commands.ts";
+import type { WatchList } from "./connection/watch-list.ts";
 import type { CommandTimes } from "./diagnostics/command-times.ts";
 import type { KeyCounts } from "./diagnostics/key-counts.ts";
 import type { Monitors } from "./diagnostics/monitors.ts";
@@ -52,7 +53,7 @@ export interface CommandContext extends Subscriber {
   /** What the connection has queued since MULTI. */
   transaction: QueuedCommands | undefined;
   /** The keys that it watches. */
-  watched: WatchedKey[];
+  readonly watched: WatchList;
   /** Whether the connection follows the rules of Redis Cluster, and gets MOVED for keys that another node leads. */
   readonly redirects: boolean;
   /** Set by READONLY: this node's replica serves reads. */

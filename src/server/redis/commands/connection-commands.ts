@@ -108,7 +108,7 @@ function reset(context: CommandContext, _args: Arguments, position: number): voi
   context.database = undefined;
   context.readsStale = false;
   context.transaction = undefined;
-  context.watched = [];
+  context.watched.clear();
   context.server.subscriptions.removeAll(context);
   context.server.keyNotifications.review();
   context.server.tracking.disable(context);

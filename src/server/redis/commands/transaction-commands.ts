@@ -2,7 +2,7 @@
 
 import type { Step } from "../../../../protocol/client/call-codec.ts";
 import type { ClientResponse } from "../../../../protocol/messages.ts";
-import { fromUtf8, nameOfBytes, utf8 } from "../../../lib/bytes.ts";
+import { fromUtf8, utf8 } from "../../../lib/bytes.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
 import { CommandError, CROSS_SLOT } from "../../../redis/errors.ts";
 import { keysFrom } from "../../../redis/key-specs.ts";
@@ -10,8 +10,9 @@ import type { Script } from "../../../redis/lua/script.ts";
 import { type WriteReply, writeOk } from "../../../redis/translation.ts";
 import { GroupMap } from "../cluster/group-map.ts";
 import { keysByGroup, queryGroups } from "../connection/group-queries.ts";
-import { isLocalInMulti, QueuedCommands, type WatchedKey } from "../connection/queued-commands.ts";
+import { isLocalInMulti, QueuedCommands } from "../connection/queued-commands.ts";
 import { replyIn } from "../connection/requests.ts";
+import type { WatchedKey } from "../connection/watch-list.ts";
 import type { CommandContext } from "../context.ts";
 import { validateAtomicKeys } from "../databases/database-scope.ts";
 import { prepareCall } from "./scripts.ts";
@@ -47,7 +48,7 @@ export const TRANSACTION_COMMANDS: readonly CommandRow[] = [
     run: (context, _args, position) => {
       if (context.transaction === undefined) throw new CommandError("ERR DISCARD without MULTI");
       context.transaction = undefined;
-      context.watched = [];
+      context.watched.clear();
       context.simple(position, "OK");
     },
   },
@@ -74,7 +75,7 @@ export const TRANSACTION_COMMANDS: readonly CommandRow[] = [
     translate: () => writeOk,
     summary: "Forgets the watched keys.",
     run: (context, _args, position) => {
-      context.watched = [];
+      context.watched.clear();
       context.simple(position, "OK");
     },
   },
@@ -102,10 +103,9 @@ function requestTokens(context: CommandContext, args: Arguments, position: numbe
       requestTokens(context, args, position, new GroupMap(server.shards));
     else if (error !== undefined) context.error(position, error);
     else {
-      if (!context.watched.every(hasToken)) forgetFailures(context, keys);
       for (const [part, tokens] of results.entries())
         for (const [i, key] of parts[part]!.keys.entries())
-          context.watched.push({ database, key, token: utf8(tokens[i]!) });
+          context.watched.add(database, key, utf8(tokens[i]!));
       context.simple(position, "OK");
     }
   });
@@ -121,23 +121,14 @@ function hasToken(watched: WatchedKey): watched is WatchedKey & { readonly token
   return watched.token !== undefined;
 }
 
-/** A successful WATCH replaces a failed one of the same key. */
-function forgetFailures(context: CommandContext, keys: readonly Uint8Array[]): void {
-  const names = new Set(keys.map(nameOfBytes));
-  context.watched = context.watched.filter(
-    ({ database, key, token }) =>
-      token !== undefined || database?.id !== context.database?.id || !names.has(nameOfBytes(key)),
-  );
-}
-
 /** Ends the connection's transaction, and returns its commands as one step. */
 function takeBlock(context: CommandContext, scripts: Script[]): Step | WriteReply {
   const { transaction } = context;
   context.transaction = undefined;
   if (transaction === undefined) throw new CommandError("ERR EXEC without MULTI");
-  const watched = context.watched.filter(hasToken);
-  const isGuarded = watched.length === context.watched.length;
-  context.watched = [];
+  const watched = context.watched.all.filter(hasToken);
+  const isGuarded = watched.length === context.watched.size;
+  context.watched.clear();
   if (transaction.isAborted)
     throw new CommandError("EXECABORT Transaction discarded because of previous errors.");
   if (!isGuarded) return (reply) => reply.nullArray();

@@ -110,7 +110,7 @@ export class Admission {
   /** Ends the MULTI block after an invalid EXEC, and returns the reply. */
   #discard(error: string): string {
     this.#client.transaction = undefined;
-    this.#client.watched = [];
+    this.#client.watched.clear();
     return error.replace("ERR", "EXECABORT Transaction discarded because of:");
   }
 
@@ -133,8 +133,8 @@ export class Admission {
     else if (transaction !== undefined && command.name === "exec") {
       const { commands, localCount } = transaction;
       if (localCount > 0) pending.mixedBlock = commands;
-      const needsLeader = localCount === 0 || localCount < commands.length || watched.length > 0;
-      if (needsLeader) pending.homeKey = transaction.keys[0] ?? watched[0]?.key ?? NO_KEY;
+      const needsLeader = localCount === 0 || localCount < commands.length || watched.size > 0;
+      if (needsLeader) pending.homeKey = transaction.keys[0] ?? watched.all[0]?.key ?? NO_KEY;
       pending.isReadOnly = transaction.isReadOnly;
     } else return pending;
     const isBarrier = transaction?.followsWrites || pending.mixedBlock !== undefined;

@@ -46,5 +46,5 @@ export function guardState(
   }
   // After a closed connection, a client could resend the rest of its transaction without WATCH.
   const { database, watched } = context;
-  for (const key of args.slice(1)) watched.push({ database, key, token: undefined });
+  for (const key of args.slice(1)) watched.add(database, key, undefined);
 }

@@ -106,7 +106,7 @@ function spansGroups(
     return false;
   const { transaction, watched } = connection;
   const used =
-    command.name === "exec" ? [...transaction!.keys, ...watched.map(({ key }) => key)] : (keys ?? []);
+    command.name === "exec" ? [...transaction!.keys, ...watched.all.map(({ key }) => key)] : (keys ?? []);
   return (used.length > 0 || homeKey !== undefined) && groups.groupOfKeys(used) === SEVERAL_GROUPS;
 }
 

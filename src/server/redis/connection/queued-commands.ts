@@ -1,6 +1,5 @@
 import { sizeOfStep } from "../../../../protocol/client/call-codec.ts";
 import { CALL_BYTES_MAX } from "../../../../protocol/limits.ts";
-import type { Keyspace } from "../../../../protocol/messages.ts";
 import type { Arguments } from "../../../redis/arguments.ts";
 import { type Command, keysIn } from "../../../redis/command.ts";
 import { readsFunctions } from "../functions/function-cache.ts";
@@ -48,12 +47,4 @@ export function isLocalInMulti({ name, row, access, isTransactional }: Command):
 export interface QueuedCommand {
   readonly command: Command;
   readonly args: Arguments;
-}
-
-export interface WatchedKey {
-  /** `undefined`: the default keyspace. */
-  readonly database: Keyspace | undefined;
-  readonly key: Uint8Array;
-  /** The watch token from the key's shard. `undefined`: WATCH failed, so the key counts as changed unless it is watched again. */
-  readonly token: Uint8Array | undefined;
 }

@@ -26,12 +26,13 @@ import { Dispatcher } from "./dispatcher.ts";
 import { ListReply } from "./list-reply.ts";
 import type { PendingCommand } from "./pending-command.ts";
 import { plan } from "./plan.ts";
-import type { QueuedCommands, WatchedKey } from "./queued-commands.ts";
+import type { QueuedCommands } from "./queued-commands.ts";
 import { answerGet, GET } from "./quick-get.ts";
 import { ReplyQueue } from "./reply-queue.ts";
 import { scoped } from "./requests.ts";
 import { Scheduler } from "./scheduler.ts";
 import { mayLeaveGroup } from "./undeclared-keys.ts";
+import { WatchList } from "./watch-list.ts";
 
 /** How often a command that waits for the node to start is tried again. */
 const START_CHECK_MS = 20;
@@ -69,7 +70,7 @@ export class RedisConnection implements ConnectionProtocol, Client {
   isSubscribed = false;
   tracker: Tracker | undefined = undefined;
   transaction: QueuedCommands | undefined = undefined;
-  watched: WatchedKey[] = [];
+  readonly watched = new WatchList();
 
   readonly #replies: ReplyQueue;
   readonly #admission: Admission;
@@ -381,7 +382,7 @@ export class RedisConnection implements ConnectionProtocol, Client {
       `resp=${this.protocolVersion}`,
       `lib-name=${this.libraryName}`,
       `lib-ver=${this.libraryVersion}`,
-      `watch=${this.watched.length}`,
+      `watch=${this.watched.size}`,
     ].join(" ");
   }
 }

@@ -124,7 +124,7 @@ function allSections(
         ["blocked_clients", server.blocked.count],
         ["tracking_clients", server.tracking.clients],
         ["pubsub_clients", clients.filter(({ isSubscribed }) => isSubscribed).length],
-        ["watching_clients", clients.filter(({ watched }) => watched.length > 0).length],
+        ["watching_clients", clients.filter(({ watched }) => watched.size > 0).length],
       ],
     ],
     [
