@@ -4,7 +4,11 @@ import { WorkMeter } from "./work-meter.ts";
 function setUp() {
   const time = { nowMs: 0, cpuMs: 0 };
   const clock = { nowMs: () => time.nowMs, cpuMs: () => time.cpuMs };
-  const meter = new WorkMeter(clock, { commandCpuMs: 100, scriptCpuMs: 200, heldBytesMax: 1000 }, () => {});
+  const meter = new WorkMeter(
+    clock,
+    { commandCpuMs: 100, scriptCpuMs: 200, transactionCpuMs: 100_000, heldBytesMax: 1000 },
+    () => {},
+  );
   const compute = (ms: number) => {
     meter.check();
     time.nowMs += ms;

@@ -29,6 +29,8 @@ export interface WorkLimits {
   readonly commandCpuMs: number;
   /** The same for a script, including the commands that it calls. */
   readonly scriptCpuMs: number;
+  /** The CPU time of a whole transaction, however much `allow` has added. */
+  readonly transactionCpuMs: number;
   /** The memory that a command may hold. */
   readonly heldBytesMax: number;
 }
@@ -46,7 +48,7 @@ const ITEM_CPU_MS = 0.005;
 const ITEMS_SHARE_MAX = 2 / 3;
 
 export class CpuLimitExceeded extends TransactionAborted {
-  constructor(subject: "command" | "script", limitMs: number) {
+  constructor(subject: "command" | "script" | "transaction", limitMs: number) {
     super(
       // The client's node divides a read of several keys, such as MGET, that is refused with TOO_LARGE.
       subject === "command" ? "TOO_LARGE" : "BAD_REQUEST",
@@ -60,6 +62,7 @@ class Measurement {
   subject: "command" | "script" = "command";
   /** Added to the limit. */
   allowanceMs = 0;
+  isTransaction = false;
   items = 0;
   /** The clocks at the first check. Most commands end before it, and so never read a clock. */
   startMs: number | undefined;
@@ -132,6 +135,7 @@ export class WorkMeter implements Work {
   /** Exempts up to `cpuMs` from the limit. What the work so far has not needed lapses, so cheap commands save nothing for an expensive one. */
   allow(cpuMs: number): void {
     this.#current!.allowanceMs += cpuMs;
+    this.#current!.isTransaction = true;
   }
 
   addedItem(): void {
@@ -172,11 +176,14 @@ export class WorkMeter implements Work {
     current.elapsedMs = nowMs - current.startMs;
     const limitMs = this.#limitMs(current);
     // CPU time never exceeds elapsed time, and reading it takes a system call.
-    if (current.elapsedMs <= limitMs && current.allowanceMs === 0) return;
+    if (current.elapsedMs <= limitMs && !current.isTransaction) return;
     const usedMs = this.cpuMs() - current.startCpuMs;
     current.allowanceMs = Math.min(current.allowanceMs, usedMs);
     if (usedMs - current.allowanceMs > limitMs)
       throw new CpuLimitExceeded(current.subject, Math.floor(limitMs));
+    const { transactionCpuMs } = this.#limits;
+    if (current.isTransaction && usedMs > transactionCpuMs)
+      throw new CpuLimitExceeded("transaction", transactionCpuMs);
   }
 
   #limitMs({ subject, items }: Measurement): number {

@@ -77,7 +77,14 @@ export class Services {
     const forwardMsMax = Math.max(DEFAULT_SERVER_LIMITS.forwardMsMax, requestTimeoutMs);
     const serverLimits = { ...DEFAULT_SERVER_LIMITS, forwardMsMax, ...options.server };
     this.timings = timingsOf(timingOptions);
-    this.workLimits = { commandCpuMs, scriptCpuMs, heldBytesMax: serverLimits.heldBytesMax };
+    const transactionCpuMs =
+      timingOptions.transactionCpuMs || Math.max(requestTimeoutMs, commandCpuMs, scriptCpuMs);
+    this.workLimits = {
+      commandCpuMs,
+      scriptCpuMs,
+      transactionCpuMs,
+      heldBytesMax: serverLimits.heldBytesMax,
+    };
     this.runId = randomId(env.random);
     this.startedMs = env.clock.nowMs();
     this.startedAtMs = Math.max(0, Math.round(env.clock.wallMs()));

@@ -40,6 +40,10 @@ export const TIMING_SETTINGS = {
     ...milliseconds(2_000),
     help: "the same for a Lua script or function; keep both below half of --request-timeout-ms",
   },
+  transactionCpuMs: {
+    ...milliseconds(0),
+    help: "CPU time after which a whole Redis transaction is rolled back (0: the request timeout, or a higher limit of a command or script)",
+  },
   leaseDriftPercent: {
     placeholder: "percent",
     help: "most that a clock of the cluster runs faster or slower than real time; allows reads by lease (0: no leases)",
@@ -86,7 +90,7 @@ export function faultOfTimings(options: TimingOptions): string | undefined {
   const name = (key: keyof TimingOptions) => `--${flagOf(key)} (${options[key]})`;
   for (const key of KEYS) {
     const value = options[key];
-    if (key === "leaseDriftPercent") continue;
+    if (key === "leaseDriftPercent" || (key === "transactionCpuMs" && value === 0)) continue;
     if (!Number.isInteger(value) || value < 1 || value > TIME_MS_MAX) {
       return `--${flagOf(key)} must be a whole number of milliseconds from 1 to ${TIME_MS_MAX}, found ${value}`;
     }

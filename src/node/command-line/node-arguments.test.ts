@@ -74,6 +74,7 @@ describe("flags", () => {
       ...["--id", "n1", "--tick-ms", "20", "--heartbeat-ms=40", "--election-timeout-ms", "200"],
       ...["--request-timeout-ms", "3000", "--idle-ms", "1000", "--lease-drift-percent", "5"],
       ...["--lost-after-ms", "9000", "--command-cpu-ms", "300", "--script-cpu-ms", "700"],
+      ...["--transaction-cpu-ms", "1500"],
     );
     expect(timings).toEqual({
       tickMs: 20,
@@ -84,6 +85,7 @@ describe("flags", () => {
       lostAfterMs: 9_000,
       commandCpuMs: 300,
       scriptCpuMs: 700,
+      transactionCpuMs: 1500,
       leaseDriftPercent: 5,
     });
   });

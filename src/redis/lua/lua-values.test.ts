@@ -19,7 +19,7 @@ interface StackFunctions {
 function createState() {
   const work = new WorkMeter(
     { nowMs: () => 0 },
-    { commandCpuMs: 0, scriptCpuMs: 0, heldBytesMax: 0 },
+    { commandCpuMs: 0, scriptCpuMs: 0, transactionCpuMs: 0, heldBytesMax: 0 },
     () => {},
   );
   const instance = new LuaInstance(work, () => {});

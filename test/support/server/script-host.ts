@@ -20,7 +20,7 @@ export function scriptHost(
   let heartbeat = (): void => {};
   const work = new WorkMeter(
     { nowMs: () => nowMs++ },
-    { commandCpuMs: 0, scriptCpuMs, heldBytesMax: 0 },
+    { commandCpuMs: 0, scriptCpuMs, transactionCpuMs: 0, heldBytesMax: 0 },
     () => heartbeat(),
   );
   const host = new LuaHost(work, seededRandom(1), { ...SCRIPT_LIMITS, ...limits });
