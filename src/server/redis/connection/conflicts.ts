@@ -1,4 +1,3 @@
-import { equalBytes } from "../../../lib/bytes.ts";
 import { SEVERAL_GROUPS } from "../cluster/group-map.ts";
 import type { PendingCommand } from "./pending-command.ts";
 import { SENT_AT_ONCE } from "./scatter-gather.ts";
@@ -6,8 +5,6 @@ import { SENT_AT_ONCE } from "./scatter-gather.ts";
 /** What a command does to its keys, as bits. */
 const READS = 1;
 const WRITES = 2;
-
-const BUCKETS = 64;
 
 export interface ConflictDependencies {
   /** Tests the connection's pending commands. */
@@ -17,14 +14,16 @@ export interface ConflictDependencies {
 
 /**
  * Tracks the keys of a connection's pending commands on one route, and finds those that a separate request must not overtake. `Access`
- * has the rules. Counters by key hash usually rule out a conflict without a comparison of keys.
+ * has the rules. A search takes constant time per key, because it compares only hashes. A collision makes a command wait, which is harmless.
  */
 export class ConflictTracker {
   readonly #route: PendingCommand["route"];
   readonly #deps: ConflictDependencies;
-  /** By hash: the number of keys that are read, and that are written. */
-  readonly #readsOf = new Uint32Array(BUCKETS);
-  readonly #writesOf = new Uint32Array(BUCKETS);
+  /** By the hash of a key: how often it is read, and how often it is written. */
+  readonly #readsOf = new Map<number, number>();
+  readonly #writesOf = new Map<number, number>();
+  /** The commands whose keys are not counted yet. A pipeline of only reads or only writes never searches, and so hashes no key. */
+  readonly #unindexed = new Set<PendingCommand>();
   /** The number of commands that read, that write, and that use keys without naming them. */
   #readers = 0;
   #writers = 0;
@@ -39,20 +38,16 @@ export class ConflictTracker {
     return this.#writers > 0;
   }
 
-  /** Whether a command may use keys that it does not name. */
-  get hasUnnamed(): boolean {
-    return this.#unnamed > 0;
-  }
-
   add(pending: PendingCommand): void {
     pending.route = this.#route;
-    if (namesKeys(pending)) pending.bucket = bucketOf(pending.key!);
     this.#count(pending, 1);
+    if (namesKeys(pending)) this.#unindexed.add(pending);
   }
 
   remove(pending: PendingCommand): void {
     pending.route = undefined;
     this.#count(pending, -1);
+    if (namesKeys(pending) && !this.#unindexed.delete(pending)) this.#index(pending, -1);
   }
 
   /** Whether `next` reads what a tracked command writes, or the reverse. `Scheduler` orders two writes, and `ReadOrder` two reads. */
@@ -76,12 +71,11 @@ export class ConflictTracker {
     ) {
       return true;
     }
-    return someKey(next, (key) => {
-      const bucket = bucketOf(key);
-      const isPossible =
-        (followsWrites && this.#writesOf[bucket]! > 0) || (followsReads && this.#readsOf[bucket]! > 0);
-      return isPossible && this.#some(opposed, (other) => hasKey(other, key, bucket));
-    });
+    for (const pending of this.#unindexed) this.#index(pending, 1);
+    this.#unindexed.clear();
+    return hashesOf(next).some(
+      (hash) => (followsWrites && this.#writesOf.has(hash)) || (followsReads && this.#readsOf.has(hash)),
+    );
   }
 
   #some(use: number, matches: (other: PendingCommand) => boolean): boolean {
@@ -99,37 +93,33 @@ export class ConflictTracker {
 
   #count(pending: PendingCommand, change: 1 | -1): void {
     const use = useOf(pending);
-    const reads = use & READS ? change : 0;
-    const writes = use & WRITES ? change : 0;
-    this.#readers += reads;
-    this.#writers += writes;
-    if (!namesKeys(pending)) {
-      this.#unnamed += change;
-      return;
-    }
-    const { keys } = pending;
-    this.#readsOf[pending.bucket]! += reads;
-    this.#writesOf[pending.bucket]! += writes;
-    if (keys === undefined) return;
-    for (let i = 1; i < keys.length; i++) {
-      const bucket = bucketOf(keys[i]!);
-      this.#readsOf[bucket]! += reads;
-      this.#writesOf[bucket]! += writes;
+    if (use & READS) this.#readers += change;
+    if (use & WRITES) this.#writers += change;
+    if (!namesKeys(pending)) this.#unnamed += change;
+  }
+
+  #index(pending: PendingCommand, change: 1 | -1): void {
+    const use = useOf(pending);
+    for (const hash of hashesOf(pending)) {
+      if (use & READS) addTo(this.#readsOf, hash, change);
+      if (use & WRITES) addTo(this.#writesOf, hash, change);
     }
   }
+}
+
+function addTo(counts: Map<number, number>, hash: number, change: number): void {
+  const count = (counts.get(hash) ?? 0) + change;
+  if (count === 0) counts.delete(hash);
+  else counts.set(hash, count);
 }
 
 function namesKeys({ key, homeKey }: PendingCommand): boolean {
   return homeKey === undefined && key !== undefined;
 }
 
-function someKey({ key, keys }: PendingCommand, matches: (key: Uint8Array) => boolean): boolean {
-  return keys === undefined ? matches(key!) : keys.some(matches);
-}
-
-function hasKey(pending: PendingCommand, key: Uint8Array, bucket: number): boolean {
-  if (!namesKeys(pending) || (pending.bucket !== bucket && !pending.command.hasSeveralKeys)) return false;
-  return someKey(pending, (other) => equalBytes(key, other));
+function hashesOf(pending: PendingCommand): readonly number[] {
+  pending.hashes ??= (pending.keys ?? [pending.key!]).map((key) => Bun.hash.crc32(key) | 0);
+  return pending.hashes;
 }
 
 function useOf(pending: PendingCommand): number {
@@ -138,12 +128,4 @@ function useOf(pending: PendingCommand): number {
   // Later writes of the same keys must not overtake requests that are still to be sent.
   const sendsLater = command.isDivisible && keys !== undefined && keys.length > SENT_AT_ONCE;
   return access === "updateKeys" || sendsLater ? READS | WRITES : WRITES;
-}
-
-/** Hashes the length and the last four bytes: keys that are used together differ there. */
-function bucketOf(key: Uint8Array): number {
-  const length = key.length;
-  let hash = length;
-  for (let i = length > 4 ? length - 4 : 0; i < length; i++) hash = (hash * 31 + key[i]!) | 0;
-  return hash & (BUCKETS - 1);
 }

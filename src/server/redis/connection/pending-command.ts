@@ -40,9 +40,9 @@ export class PendingCommand {
   group: number | undefined = undefined;
   /** `queued`: through the `GroupQueue` of its group. `coordinated`: through that of the coordinator. `undefined`: the command takes no part in conflicts. */
   route: "direct" | "queued" | "coordinated" | undefined = undefined;
-  /** The hash of the first key. The key itself has left the CPU's cache when the command ends. */
-  bucket = 0;
-  /** The hashes of all keys, once `WrittenKeys` needed them. */
+  /** Set while the command goes to the coordinator only to keep its order. If it exceeds a limit there, its own group executes it. */
+  isGuest = false;
+  /** The hashes of all keys, once a `ConflictTracker` needed them. */
   hashes: readonly number[] | undefined = undefined;
   /** Set for the EXEC of a block with local commands: all commands of the block. */
   mixedBlock: readonly QueuedCommand[] | undefined = undefined;

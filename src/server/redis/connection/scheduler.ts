@@ -6,7 +6,6 @@ import { GroupQueue } from "./group-queue.ts";
 import type { PendingCommand } from "./pending-command.ts";
 import { sendsPipelines } from "./plan.ts";
 import type { ReplyQueue } from "./reply-queue.ts";
-import { WrittenKeys } from "./written-keys.ts";
 
 /**
  * How a command is sent:
@@ -58,8 +57,6 @@ export class Scheduler {
   /** How many direct and queued commands may turn out to need keys of other groups, and the one group to which they were all sent. */
   #mayLeave = 0;
   #soleGroup = 0;
-  /** The keys of the direct writes to Raft groups that are in flight. */
-  readonly #written = new WrittenKeys();
   /** By group, and then the coordinator's. A queue exists while it has commands. */
   readonly #queues: (GroupQueue | undefined)[] = [];
   readonly #ready: GroupQueue[] = [];
@@ -112,7 +109,7 @@ export class Scheduler {
         return isAlone ? "direct" : undefined;
       default:
         if (this.#direct.conflictsWith(next) || this.#mayOvertakeWrite(next)) return undefined;
-        if (this.#coordinated?.sharesKeyWith(next) || next.plan === "coordinated")
+        if (next.plan === "coordinated" || this.#coordinated?.sharesKeyWith(next))
           return this.#mayJoinCoordinator(next) ? "coordinated" : undefined;
         if (this.#mayMeetInOtherGroup(next)) return undefined;
         if (next.writes && this.#canQueue(next)) return "queued";
@@ -129,8 +126,7 @@ export class Scheduler {
     else if (pending.access !== "none" && pending.access !== "afterWrites") {
       this.#direct.add(pending);
       this.#confine(pending);
-      if (this.#mayBeRetried(pending)) this.#written.add(pending);
-      else if (pending.plan === "doubleRead" || pending.plan === "coordinated") {
+      if (!pending.writes && (pending.plan === "doubleRead" || pending.plan === "coordinated")) {
         this.#spanningReads ??= new Set();
         this.#spanningReads.add(pending);
       }
@@ -143,6 +139,7 @@ export class Scheduler {
       this.#confine(pending);
     } else {
       if (this.groupOf(pending) === SEVERAL_GROUPS) this.#spanning++;
+      else pending.isGuest = true;
       pending.plan = "coordinated";
       this.#coordinated ??= this.#newTracker(route);
       this.#coordinated.add(pending);
@@ -179,8 +176,7 @@ export class Scheduler {
     else if (pending === this.#barrier) this.#barrier = undefined;
     else if (pending.route === "direct") {
       this.#direct.remove(pending);
-      if (this.#mayBeRetried(pending)) this.#written.remove(pending);
-      else this.#spanningReads?.delete(pending);
+      this.#spanningReads?.delete(pending);
     } else if (pending.route !== undefined) {
       const index = this.#queueIndexOf(pending);
       if (pending.route === "coordinated" && pending.group === SEVERAL_GROUPS) this.#spanning--;
@@ -234,22 +230,13 @@ export class Scheduler {
    * responses are then lost, the forwarder retries both, and the first write takes effect after the second.
    */
   #mayOvertakeWrite(next: PendingCommand): boolean {
-    if (!this.#direct.hasWrites || !this.#mayBeRetried(next)) return false;
-    const areNamed = next.homeKey === undefined && next.key !== undefined && !this.#direct.hasUnnamed;
-    return areNamed ? this.#written.hasKeyOf(next) : this.#direct.sharesKeyWith(next);
+    const mayBeRetried = next.writes && this.#client.database?.mode !== "quorum";
+    return mayBeRetried && this.#direct.hasWrites && this.#direct.sharesKeyWith(next);
   }
 
   #mayOvertakeRead(next: PendingCommand): boolean {
     const spans = next.plan === "doubleRead" || (this.#spanningReads?.size ?? 0) > 0;
     return spans && this.#direct.sharesKeyWith(next);
-  }
-
-  /**
-   * Whether the command is a write to a Raft group, which the forwarder may retry. The result is the same when the command replies, because
-   * the connection's database changes only while no command is pending.
-   */
-  #mayBeRetried(pending: PendingCommand): boolean {
-    return pending.writes && this.#client.database?.mode !== "quorum";
   }
 
   #canQueue(pending: PendingCommand): boolean {
